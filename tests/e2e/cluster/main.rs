@@ -7,6 +7,7 @@
 #![expect(clippy::print_stderr, reason = "logs help to analyse failures")]
 
 mod access;
+mod aggregates;
 mod backfill;
 mod backup;
 mod browser;

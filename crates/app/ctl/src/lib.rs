@@ -6,6 +6,7 @@ mod adoption;
 mod backups;
 mod catalog;
 mod cluster;
+mod combiner;
 mod commands;
 mod deletions;
 mod flags;
@@ -23,6 +24,7 @@ mod slots;
 mod status;
 mod table;
 mod tenant;
+mod unlisted;
 mod verify;
 
 pub use catalog::{entry_of, open, repair_catalog};

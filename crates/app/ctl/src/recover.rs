@@ -18,6 +18,7 @@ use serde_json::{Value, json};
 use crate::adoption::{Adoption, add_settings};
 use crate::catalog::{blocks_of, drop_replaced, entry_of, objects_of, open, repair_catalog};
 use crate::cluster::{Cluster, ORDER_LIMIT, failed};
+use crate::combiner::LeftOut;
 use crate::flags::BucketPlace;
 use crate::output::{CommandOutput, Consent, Output, confirm, progress};
 use crate::saved_lifecycle::LifecyclePlan;
@@ -77,7 +78,7 @@ pub(crate) async fn bucket(
         progress(output, line);
     }
     let before = time(before_ms.unwrap_or(i64::MIN));
-    let data = json!({
+    let mut data = json!({
         "cluster": format!("{lost_id:032x}"),
         "dryRun": consent.dry_run,
         "blocks": count,
@@ -100,7 +101,10 @@ pub(crate) async fn bucket(
     withdrawn.context("protect the blocks from the retention")?;
     lifecycle.apply(cluster).await?;
     add_settings(cluster, &store, settings).await?;
-    runs.adopt(cluster, &store).await?;
+    let LeftOut(left_out) = runs.adopt(cluster, &store).await?;
+    left_out.iter().for_each(|what| progress(output, &format!("! {what}")));
+    unread.extend(left_out);
+    data["unreadable"] = json!(unread);
     let entries = blocks.iter().map(entry_of).collect();
     repair_catalog(cluster, CatalogMend { blocks: entries, removed: Vec::new(), adopted_before_ms: before_ms }).await?;
     // This comes last: a shard that saw how far its runs reach, and no adoption yet, would hide its later blocks from queries.

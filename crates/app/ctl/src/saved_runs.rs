@@ -3,16 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use bucket::Bucket;
-use cluster_state::{ClusterState, ManifestChange, ManifestRef, Replacement, RunHistory};
+use cluster_state::{ClusterState, ManifestChange, ManifestRef, Replacement, RunHistory, day_range};
 use model::{TenantId, TimeRange};
 use runs::{Aggregates, AggregatesChange, Edit, Editor, Manifests, Run, RunKeys, RunsError, SavedCatalog};
 use series::QueryError;
 use stdx::Rng;
 
 use crate::cluster::{Cluster, ORDER_LIMIT, failed};
+use crate::combiner::{Combiner, LeftOut};
 use crate::output::{REPEAT, with_advice};
+use crate::unlisted::{Unlisted, begin_repair, end_repair};
 
 /// The newest saved catalog of each cluster, except for clusters that another one, or that of `state`, has adopted.
 pub(crate) async fn saved_catalogs(
@@ -40,8 +42,7 @@ type ListedAggregates = (TenantId, i64, Arc<Aggregates>, Option<Arc<Aggregates>>
 pub(crate) struct FoundRuns {
     listed: BTreeMap<TenantId, Vec<Listed>>,
     aggregates: Vec<ListedAggregates>,
-    /// A run for each file that no manifest lists.
-    unlisted: BTreeMap<TenantId, Vec<Arc<Run>>>,
+    unlisted: Unlisted,
     /// The manifests of which both copies are damaged or missing.
     pub(crate) lost_manifests: Vec<ManifestRef>,
     /// The keys of the files that are missing.
@@ -92,7 +93,7 @@ impl FoundRuns {
         Ok(found)
     }
 
-    /// Reads the files of runs that none of the manifests lists, if `is_wanted` accepts their cluster and key. Older ones come first.
+    /// Reads the files that none of the manifests lists, if `is_wanted` accepts their cluster and key. Older ones come first.
     pub(crate) async fn add_unlisted(
         &mut self,
         bucket: &Bucket,
@@ -106,8 +107,8 @@ impl FoundRuns {
             else {
                 continue;
             };
-            match Run::of_file(bucket, key, *size_bytes, hash).await {
-                Ok(run) => self.unlisted.entry(tenant).or_default().push(Arc::new(run)),
+            match self.unlisted.add(bucket, key, *size_bytes, tenant, hash).await {
+                Ok(()) => {}
                 Err(QueryError::Corrupt(what)) => self.unread.push(what),
                 Err(error) => return Err(with_advice(error.into(), REPEAT)),
             }
@@ -122,11 +123,11 @@ impl FoundRuns {
 
     /// Whether the bucket has neither a manifest nor a file.
     pub(crate) fn is_empty(&self) -> bool {
-        self.listed.is_empty() && self.aggregates.is_empty() && self.unlisted.is_empty()
+        self.listed.is_empty() && self.aggregates.is_empty() && self.unlisted.files().next().is_none()
     }
 
     fn left(&self) -> impl Iterator<Item = &Arc<Run>> {
-        self.listed.values().flatten().filter_map(|(_, left)| left.as_ref()).chain(self.unlisted.values().flatten())
+        self.listed.values().flatten().filter_map(|(_, left)| left.as_ref())
     }
 
     fn left_aggregates(&self) -> impl Iterator<Item = &Arc<Aggregates>> {
@@ -136,12 +137,13 @@ impl FoundRuns {
     /// The keys of the files that exist.
     pub(crate) fn keys(&self) -> BTreeSet<String> {
         let aggregated = self.left_aggregates().flat_map(|aggregates| &aggregates.files);
-        self.left().flat_map(|run| &run.files).chain(aggregated).map(|file| file.key.clone()).collect()
+        let files = self.left().flat_map(|run| &run.files).chain(aggregated).chain(self.unlisted.files());
+        files.map(|file| file.key.clone()).collect()
     }
 
     /// The keys of the files that no manifest lists.
     pub(crate) fn unlisted_keys(&self) -> Vec<String> {
-        self.unlisted.values().flatten().flat_map(|run| &run.files).map(|file| file.key.clone()).collect()
+        self.unlisted.files().map(|file| file.key.clone()).collect()
     }
 
     /// The times of the samples.
@@ -149,17 +151,20 @@ impl FoundRuns {
         self.left()
             .map(|run| run.range())
             .chain(self.left_aggregates().filter_map(|it| it.range()))
+            .chain(self.unlisted.ranges())
             .reduce(TimeRange::union)
     }
 
     /// Takes what is lost out of the cluster's own runs, and adds the unlisted files.
     pub(crate) async fn repair(&self, cluster: &Cluster, bucket: &Bucket) -> Result<()> {
+        let keys = RunKeys(cluster.state().await?.cluster_id);
         for lost in &self.lost_manifests {
+            begin_repair(bucket, keys, &lost.tenant).await?;
             let expected_key = Some(lost.key.clone());
             let change = ManifestChange { tenant: lost.tenant.clone(), period: lost.period(), expected_key, new: None };
             replace(cluster, &Replacement { manifests: vec![change], ..Replacement::default() }).await?;
         }
-        self.list_unlisted(cluster, bucket).await?;
+        self.unlisted.list_runs(cluster, bucket).await?;
         for (tenant, runs) in &self.listed {
             for (run, left) in runs.iter().filter(|(run, left)| left.as_ref() != Some(run)) {
                 let removed = vec![run.clone()];
@@ -179,42 +184,49 @@ impl FoundRuns {
             edit(cluster, bucket, &Edit { tenant: tenant.clone(), aggregates, keeps_files: true, ..Edit::default() })
                 .await?;
         }
+        self.unlisted.list_aggregates(cluster, bucket).await?;
+        // A file that can't be read may still be restored.
+        if self.unread.is_empty() {
+            end_repair(bucket, keys).await?;
+        }
         Ok(())
     }
 
-    /// Adds the runs, which are those of other clusters, to the catalog.
-    pub(crate) async fn adopt(&self, cluster: &Cluster, bucket: &Bucket) -> Result<()> {
+    /// Adds the runs and aggregates, which are those of other clusters, to the catalog. Its own samples are preferred to aggregates.
+    pub(crate) async fn adopt(&self, cluster: &Cluster, bucket: &Bucket) -> Result<LeftOut> {
+        let mut left_out = LeftOut::default();
+        if self.is_empty() {
+            return Ok(left_out);
+        }
+        let combiner = Combiner::open(cluster, bucket).await?;
         for (tenant, runs) in &self.listed {
             let adopted = runs.iter().filter_map(|(_, left)| left.clone()).collect();
-            edit(cluster, bucket, &Edit { tenant: tenant.clone(), adopted, ..Edit::default() }).await?;
+            left_out.add(combiner.adopt_runs(tenant, adopted).await?);
         }
-        for (tenant, period, _, left) in self.aggregates.iter().filter(|(.., left)| left.is_some()) {
-            let own = match cluster.state().await?.runs.manifest(tenant, *period) {
+        self.unlisted.list_runs(cluster, bucket).await?;
+        for (tenant, period, _, left) in &self.aggregates {
+            let Some(left) = left else { continue };
+            let state = cluster.state().await?;
+            let own = match state.runs.manifest(tenant, *period) {
                 Some(own) => Manifests::new(bucket.clone()).load(own).await?,
                 None => Arc::default(),
             };
-            let has_gone_days = left.iter().flat_map(|left| left.days.values()).any(|day| day.raw_is_gone);
-            match own.raw_gone_days().is_empty() {
-                _ if own.aggregates == *left => {}
-                true => {
-                    let aggregates = Some(change(*period, own.aggregates.clone(), left.clone()));
-                    edit(cluster, bucket, &Edit { tenant: tenant.clone(), aggregates, ..Edit::default() }).await?;
-                }
-                false if has_gone_days => {
-                    let why = "two clusters have only aggregates of some of its days, and these can't be merged";
-                    bail!("adopt period {period} of tenant {tenant}: {why}");
-                }
-                false => {}
+            if own.aggregates.as_ref() == Some(left) {
+                continue;
+            }
+            let gone = left.raw_gone_days();
+            let has_own_floats = own.runs.iter().any(|run| run.has_floats() && gone.contains(&run.day()))
+                || gone.iter().any(|day| state.blocks.overlapping(tenant, day_range(*day)).next().is_some());
+            if has_own_floats || !own.raw_gone_days().is_empty() {
+                left_out.add(combiner.adopt_aggregates(tenant, *period, left).await?);
+            } else {
+                // There is nothing to combine them with, so their files are listed as they are.
+                let aggregates = Some(change(*period, own.aggregates.clone(), Some(left.clone())));
+                edit(cluster, bucket, &Edit { tenant: tenant.clone(), aggregates, ..Edit::default() }).await?;
             }
         }
-        self.list_unlisted(cluster, bucket).await
-    }
-
-    async fn list_unlisted(&self, cluster: &Cluster, bucket: &Bucket) -> Result<()> {
-        for (tenant, added) in &self.unlisted {
-            edit(cluster, bucket, &Edit { tenant: tenant.clone(), added: added.clone(), ..Edit::default() }).await?;
-        }
-        Ok(())
+        self.unlisted.list_aggregates(cluster, bucket).await?;
+        Ok(left_out)
     }
 }
 
@@ -262,7 +274,7 @@ pub(crate) async fn restore(cluster: &Cluster, state: &ClusterState, saved: &Sav
     replace(cluster, &Replacement { merged_blocks: Vec::new(), manifests, adopted }).await
 }
 
-async fn edit(cluster: &Cluster, bucket: &Bucket, edit: &Edit) -> Result<()> {
+pub(crate) async fn edit(cluster: &Cluster, bucket: &Bucket, edit: &Edit) -> Result<()> {
     let editor = Editor::new(Manifests::new(bucket.clone()), Rng::from_entropy());
     let state = cluster.state().await?;
     let replacement = editor.prepare(&state, cluster.clock.wall_ms(), edit).await;

@@ -6,18 +6,20 @@ mod results;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use api::{parse_time, rfc3339};
 use block::BlockOrigin;
 use clap::Args;
-use cluster_state::{CatalogMend, NO_SHARD};
+use cluster_state::{CatalogMend, NO_SHARD, PROTECTED_HISTORY, day_of, how_to_raise};
 use ctl::{BucketPlace, Cluster, Place, entry_of, open, repair_catalog};
 use model::{Labels, NameScheme, TenantId, Timestamp};
 use promql::ParseOptions;
 use rules::{Defaults, Group};
-use stdx::Clock;
+use runs::RunFile;
+use stdx::{Clock, Rng};
 
 use self::blocks::PastShard;
 use self::past_rule::{PastRule, recording_rules, stages};
@@ -68,6 +70,8 @@ pub(crate) struct Options {
 struct Written {
     blocks: usize,
     samples: u64,
+    /// The samples that hourly aggregates of other results cover.
+    conflicting: u64,
 }
 
 /// Evaluates the rules, and adds blocks with their results to the cluster.
@@ -106,8 +110,14 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     for stage in stages(rules) {
         destination.backfill(stage, start_ms, end_ms, &mut written).await?;
     }
-    let Written { blocks, samples } = written;
+    let Written { blocks, samples, conflicting } = written;
     println!("{samples} samples in {blocks} blocks; {skipped} alerting rules were skipped");
+    if conflicting > 0 {
+        bail!(
+            "{conflicting} of them are not stored, because the cluster has hourly aggregates of other results at their \
+             times: delete these series first to replace them"
+        );
+    }
     Ok(ExitCode::SUCCESS)
 }
 
@@ -183,13 +193,23 @@ impl Destination {
     async fn add_block(&self, contents: &head::CutContents, written: &mut Written) -> Result<()> {
         let built = ingester::build_block(contents.series()?);
         let (parts, summary) = built.context("build a block")?;
-        let cluster_id = self.cluster.state().await?.cluster_id;
+        let state = self.cluster.state().await?;
+        let cluster_id = state.cluster_id;
+        let mut gone = state.runs.overlapping(&self.tenant, summary.range).filter_map(|period| period.raw_gone);
+        let lacks_raw = gone.any(|days| days.overlaps(summary.range));
+        if lacks_raw && state.feature_level < PROTECTED_HISTORY {
+            bail!("add results to a day that has only aggregates: {}", how_to_raise(&state, PROTECTED_HISTORY));
+        }
         // A number of its own for each block. The id of a block derives from it.
         let cut = self.clock.wall_ms().unsigned_abs() * 1000 + written.blocks as u64 % 1000;
         let origin = BlockOrigin { cluster_id, tenant: self.tenant.clone(), shard: NO_SHARD, cut };
         let id = origin.block_id(contents.end_ms);
         let uploaded = bucket::upload_block(&self.bucket, id, &origin, summary, &parts).await;
         let uploaded = uploaded.context("write a block")?;
+        if lacks_raw {
+            let file = RunFile::describe(&self.bucket, &uploaded.key, summary.size_bytes, summary.hash).await?;
+            written.conflicting += self.conflicting(file).await.context("compare results with aggregates")?;
+        }
         let entry = entry_of(&uploaded);
         repair_catalog(&self.cluster, CatalogMend { blocks: vec![entry], ..CatalogMend::default() }).await?;
         let from = rfc3339(summary.range.start());
@@ -198,6 +218,15 @@ impl Destination {
         written.blocks += 1;
         written.samples += samples;
         Ok(())
+    }
+
+    /// How many samples of a block are covered by aggregates of other samples.
+    async fn conflicting(&self, block: RunFile) -> Result<u64> {
+        let client = self.cluster.client().clone();
+        let cluster =
+            compactor::Destination::open(client, self.bucket.clone(), self.clock.clone(), Rng::from_entropy());
+        let day = day_of(block.range.start());
+        Ok(cluster.await?.compare_run(&self.tenant, day, &self.bucket, &[Arc::new(block)]).await?.conflicting)
     }
 
     async fn wait_until_readable(&self, series: &Labels, time_ms: i64) -> Result<()> {

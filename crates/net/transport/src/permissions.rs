@@ -7,7 +7,7 @@ use crate::role::Role;
 use Role::{Compactor, Gateway, Ingester, Operator, Querier, Scraper};
 
 /// All gRPC methods, and the roles whose certificates allow them. A method that is missing here can't be called with a certificate.
-pub const METHODS: [(&str, &[Role]); 52] = [
+pub const METHODS: [(&str, &[Role]); 53] = [
     ("ringwood.meta.v1.Meta/Discover", &[Ingester]),
     ("ringwood.meta.v1.Meta/Form", &[Ingester]),
     ("ringwood.meta.v1.Meta/Register", &[Ingester]),
@@ -36,6 +36,7 @@ pub const METHODS: [(&str, &[Role]); 52] = [
     ("ringwood.compaction.v1.Compaction/Work", &[Ingester, Compactor]),
     ("ringwood.compaction.v1.Compaction/Status", &[Ingester, Querier, Scraper, Gateway, Compactor, Operator]),
     ("ringwood.compaction.v1.Compaction/Storage", &[Ingester, Operator]),
+    ("ringwood.compaction.v1.Compaction/Conflicts", &[Ingester, Scraper]),
     ("ringwood.ingest.v1.Ingest/Append", &[Ingester, Scraper, Gateway]),
     ("ringwood.ingest.v1.Ingest/ReadIndex", &[Ingester, Querier]),
     ("ringwood.ingest.v1.Ingest/ChangeReplicas", &[Ingester]),

@@ -59,5 +59,6 @@ pub use query_trace::{traced, with_trace};
 pub use ranges::BlockRanges;
 pub use scratch::Scratch;
 pub use upload::{
-    PACK_BLOCKS, Uploaded, delete_block, list_blocks, list_blocks_except, upload_block, upload_file, upload_pack,
+    PACK_BLOCKS, Uploaded, delete_block, hash_of, list_blocks, list_blocks_except, upload_block, upload_file,
+    upload_pack,
 };

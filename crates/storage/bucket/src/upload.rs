@@ -157,6 +157,18 @@ pub async fn upload_file(
     parts: &[Bytes],
 ) -> Result<(), BucketError> {
     bucket.upload(key, parts).await?;
+    let found = hash_of(bucket, key, size_bytes).await?;
+    if found != expected_hash {
+        return Err(bucket.error(Operation::Upload, key, Failure::Hash { found, expected: expected_hash }));
+    }
+    Ok(())
+}
+
+/// Reads a file of a known size, and returns its xxh3.
+///
+/// # Errors
+/// If a request fails.
+pub async fn hash_of(bucket: &Bucket, key: &str, size_bytes: u64) -> Result<u128, BucketError> {
     let mut hash = Xxh3::new();
     let mut start = 0;
     while start < size_bytes {
@@ -164,11 +176,7 @@ pub async fn upload_file(
         hash.update(&bucket.read_range(key, start..end).await?);
         start = end;
     }
-    let found = hash.digest128();
-    if found != expected_hash {
-        return Err(bucket.error(Operation::Upload, key, Failure::Hash { found, expected: expected_hash }));
-    }
-    Ok(())
+    Ok(hash.digest128())
 }
 
 /// Deletes a block or a pack, and the files of its failed uploads. `meta.json` is deleted first.

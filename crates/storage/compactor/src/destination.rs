@@ -1,11 +1,13 @@
-//! Adds runs to a cluster from outside of it.
+//! Adds runs and aggregates to a cluster from outside of it.
+
+mod aggregates;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bucket::{Bucket, BucketError};
-use cluster_state::{Client, ClusterState, LIFECYCLE, day_range, how_to_raise, period_of};
+use cluster_state::{Client, ClusterState, LIFECYCLE, PROTECTED_HISTORY, day_range, how_to_raise, period_of};
 use model::{BlockId, TenantId, TimeRange};
 use proto::compaction as wire;
 use proto::compaction::compaction_client::CompactionClient;
@@ -13,7 +15,8 @@ use runs::{Edit, Editor, Filter, Manifests, Run, RunKeys, RunsError, ThroughClie
 use stdx::{Backoff, Classified, Clock, ErrorClass, Rng};
 use transport::{ErrorKind, RpcError};
 
-use crate::Sorted;
+pub use self::aggregates::Incoming;
+use crate::{MergeError, Overlap, Sorted};
 
 /// The timeout of a request to meta: longer than an election takes.
 const REQUEST_LIMIT: Duration = Duration::from_secs(15);
@@ -47,6 +50,12 @@ pub enum DestinationError {
     /// Runs could not be read or changed.
     #[error(transparent)]
     Runs(#[from] RunsError),
+    /// A file whose samples were to be added is missing or damaged.
+    #[error("{0}")]
+    DamagedSource(String),
+    /// The files of the cluster could not be read, or new ones could not be written.
+    #[error(transparent)]
+    Merge(#[from] MergeError),
 }
 
 impl Classified for DestinationError {
@@ -56,6 +65,8 @@ impl Classified for DestinationError {
             Self::Meta(error) => error.class(),
             Self::Bucket(error) => error.class(),
             Self::Runs(error) => error.class(),
+            Self::DamagedSource(_) => ErrorClass::Corrupt,
+            Self::Merge(error) => error.class(),
         }
     }
 }
@@ -69,8 +80,10 @@ pub enum Verdict {
     Imported,
     /// Retention would remove the day at once.
     BeyondRetention,
-    /// The day has only aggregates, which can't tell new samples from known ones.
+    /// The raw floats of the day are gone, and the feature level is too low for it to take others.
     RawGone,
+    /// Aggregates cover some of the samples. It has taken the others.
+    Overlapping(Overlap),
 }
 
 /// A cluster and its bucket.
@@ -144,7 +157,7 @@ impl Destination {
         let manifest = self.editor.manifests().load(reference).await?;
         Ok(match key {
             Some(key) if manifest.imports.contains(&(day, key)) => Verdict::Imported,
-            _ if manifest.raw_gone_days().contains(&day) => Verdict::RawGone,
+            _ if state.feature_level < PROTECTED_HISTORY && manifest.raw_gone_days().contains(&day) => Verdict::RawGone,
             _ => Verdict::Wanted,
         })
     }
@@ -163,21 +176,37 @@ impl Destination {
         let Some(range) = sorted.files.iter().map(|file| file.range).reduce(TimeRange::union) else {
             return Ok(Verdict::Wanted);
         };
+        let overlap = self.compare_run(tenant, day, self.bucket(), &sorted.files).await?;
+        let verdict = |overlap: Overlap| match overlap.known + overlap.conflicting {
+            0 => Verdict::Wanted,
+            _ => Verdict::Overlapping(overlap),
+        };
         let content = sorted.files.iter().map(|file| file.hash).fold(0, u128::wrapping_add);
         let run =
             Run { id: self.new_id(), files: sorted.files, content, backfilled: Some(range), applied: BTreeSet::new() };
         // The content recognizes an attempt whose answer was lost, and the same samples from a source without keys.
+        let key = key.filter(|_| overlap.conflicting == 0);
         let imported = Some((day, key.into_iter().chain([content]).collect()));
         let edit = Edit { tenant: tenant.clone(), added: vec![Arc::new(run)], imported, ..Edit::default() };
+        if overlap.added == 0 {
+            return self.discard(&edit).await.map(|()| verdict(overlap));
+        }
         let mut attempt = 1;
         loop {
-            match self.commit(&edit).await {
-                Ok(()) => return Ok(Verdict::Wanted),
-                Err(RunsError::Imported) if attempt > 1 => return Ok(Verdict::Wanted),
-                Err(RunsError::Imported) => return self.discard(&edit).await.map(|()| Verdict::Imported),
-                Err(RunsError::RawGone) => return self.discard(&edit).await.map(|()| Verdict::RawGone),
-                Err(RunsError::Meta(_) | RunsError::NotLeader) if attempt < ATTEMPTS => attempt += 1,
-                Err(error) => return Err(error.into()),
+            let refusal = match self.add_runs(&edit).await {
+                Ok(overlap) => return Ok(verdict(overlap)),
+                Err(DestinationError::Runs(refusal)) => refusal,
+                Err(error) => return Err(error),
+            };
+            match refusal {
+                RunsError::Imported if attempt > 1 => return Ok(verdict(overlap)),
+                RunsError::Imported if overlap.conflicting > 0 => {
+                    return self.discard(&edit).await.map(|()| verdict(overlap));
+                }
+                RunsError::Imported => return self.discard(&edit).await.map(|()| Verdict::Imported),
+                RunsError::RawGone => return self.discard(&edit).await.map(|()| Verdict::RawGone),
+                RunsError::Meta(_) | RunsError::NotLeader if attempt < ATTEMPTS => attempt += 1,
+                error => return Err(error.into()),
             }
         }
     }

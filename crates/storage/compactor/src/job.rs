@@ -11,7 +11,7 @@ use cluster_state::wire::{WireError, range_to_proto};
 use cluster_state::{Block, NO_SHARD, day_of, day_range};
 use model::{BlockId, TenantId, TimeRange};
 use proto::compaction as wire;
-use runs::{AggregatedDay, Aggregates, AggregatesChange, Edit, Filter, Run, RunFile};
+use runs::{AggregatedDay, Aggregates, AggregatesChange, Edit, Filter, Run, RunFile, RunsError};
 use series::QueryError;
 
 /// What a job reads.
@@ -107,8 +107,19 @@ pub(crate) enum Kind {
     Merge,
     /// The input is these files of a run. Its other files stay.
     Rewrite { whole: Arc<Run>, files: Range<usize> },
-    /// The inputs become the aggregates of a period, with these `days`. `kept_days` are taken from the former ones.
-    Aggregate { period: i64, former: Option<Arc<Aggregates>>, days: BTreeMap<i64, AggregatedDay>, kept_days: Vec<i64> },
+    /// The inputs become the aggregates of a period.
+    Aggregate {
+        period: i64,
+        former: Option<Arc<Aggregates>>,
+        /// The days of the new aggregates.
+        days: BTreeMap<i64, AggregatedDay>,
+        /// The days whose aggregates are taken from the former ones.
+        kept_days: Vec<i64>,
+        /// The kept days to which the floats of their runs are added, with their versions.
+        late_days: BTreeMap<i64, u128>,
+    },
+    /// The inputs are all runs of the days that the filter names, and lose their floats, which `former` has. It then has these `days`.
+    DropFloats { period: i64, former: Arc<Aggregates>, days: BTreeMap<i64, AggregatedDay> },
 }
 
 /// Why the results that workers report for a job can't be committed.
@@ -122,6 +133,10 @@ pub(crate) enum ResultsError {
     Bucket(#[from] BucketError),
     #[error("{key} has {found} bytes instead of {expected}")]
     Size { key: String, found: u64, expected: u64 },
+    #[error("the raw samples stay, because {what}")]
+    DamagedAggregates { id: BlockId, what: String },
+    #[error(transparent)]
+    Runs(#[from] RunsError),
 }
 
 impl Job {
@@ -138,6 +153,12 @@ impl Job {
             },
             ..wire::Task::default()
         }
+    }
+
+    /// The ids of what no other job may change meanwhile.
+    pub(crate) fn held_ids(&self) -> impl Iterator<Item = BlockId> {
+        let aggregates = if let Kind::DropFloats { former, .. } = &self.kind { Some(former.id) } else { None };
+        self.inputs.iter().map(Input::id).chain(aggregates)
     }
 
     /// The times of its samples.
@@ -177,14 +198,15 @@ impl Job {
         let files = results.iter().flat_map(|done| &done.files).map(|it| RunFile::from_proto(it.clone()).map(Arc::new));
         let mut files = files.collect::<Result<Vec<_>, _>>()?;
         let mut edit = Edit { tenant: self.tenant.clone(), ..Edit::default() };
-        if let Kind::Aggregate { period, former, days, .. } = &self.kind {
+        if let Kind::Aggregate { period, former, days, late_days, .. } = &self.kind {
             let mut histogram_metrics: BTreeSet<_> = results.into_iter().flat_map(|it| it.histogram_metrics).collect();
             histogram_metrics.extend(former.iter().flat_map(|former| former.histogram_metrics.iter().cloned()));
             let new = Some(Arc::new(Aggregates { id: new_id(), files, days: days.clone(), histogram_metrics }));
             let period = *period;
             let expected = former.clone();
             let dropped_days = BTreeSet::new();
-            return Ok(Edit { aggregates: Some(AggregatesChange { period, expected, new, dropped_days }), ..edit });
+            let aggregates = Some(AggregatesChange { period, expected, new, dropped_days });
+            return Ok(Edit { aggregates, compared_days: late_days.clone(), ..edit });
         }
         let read: u64 = results.iter().map(|done| done.input_samples).sum();
         let expected: u64 = self.inputs.iter().map(Input::sample_count).sum();
@@ -202,6 +224,12 @@ impl Job {
             edit.removed = vec![whole.clone()];
             files = [&whole.files[..replaced.start], &files, &whole.files[replaced.end..]].concat();
         }
+        if let Kind::DropFloats { period, former, days } = &self.kind {
+            let new = Some(Arc::new(Aggregates { id: new_id(), days: days.clone(), ..Aggregates::clone(former) }));
+            let dropped_days = self.filter.raw_gone_days.clone();
+            edit.aggregates =
+                Some(AggregatesChange { period: *period, expected: Some(former.clone()), new, dropped_days });
+        }
         let has_dropped = results.iter().any(|done| done.dropped_samples > 0);
         let day = |file: &Arc<RunFile>| day_of(file.range.start());
         files.sort_by_key(day);
@@ -210,13 +238,18 @@ impl Job {
             let times = day_range(day(&files[0]));
             let inputs = self.inputs.iter().filter(|input| input.range().overlaps(times));
             let backfilled = inputs.clone().filter_map(Input::backfilled).map(|range| range.intersection(times));
-            Arc::new(Run {
+            let has_floats = inputs.clone().any(|input| !matches!(input, Input::Run(run) if !run.has_floats()));
+            let mut run = Run {
                 id,
                 files: files.to_vec(),
                 content: inputs.map(Input::content).fold(if has_dropped { id.0 } else { 0 }, u128::wrapping_add),
                 backfilled: backfilled.reduce(TimeRange::union),
                 applied: self.filter.of_day(day(&files[0])).ids(),
-            })
+            };
+            if !has_floats {
+                run.note_no_floats();
+            }
+            Arc::new(run)
         };
         Ok(Edit { added: files.chunk_by(|a, b| day(a) == day(b)).map(run).collect(), ..edit })
     }
@@ -229,6 +262,7 @@ impl fmt::Display for Job {
             (Kind::Merge, _) => write!(f, "{} blocks", self.inputs.len())?,
             (Kind::Rewrite { files, .. }, _) => write!(f, "{} files with deleted or expired samples", files.len())?,
             (Kind::Aggregate { days, .. }, _) => write!(f, "the aggregates of {} days", days.len())?,
+            (Kind::DropFloats { .. }, _) => write!(f, "the histograms of {} days", self.filter.raw_gone_days.len())?,
         }
         write!(f, " of tenant {}", self.tenant)?;
         let start_ms = self.inputs.iter().map(|input| input.range().start().as_ms()).min();

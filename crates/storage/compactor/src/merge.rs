@@ -1,6 +1,7 @@
 //! Runs a task: merges its inputs into files, uploads these, and reads them back.
 
 mod aggregate;
+mod combine;
 mod day;
 mod digest;
 mod encode;
@@ -24,9 +25,12 @@ use stdx::{Classified, CpuPool, Disk, ErrorClass};
 use telemetry::Registry;
 
 use self::aggregate::Aggregate;
+pub(crate) use self::aggregate::HourWriter;
+pub(crate) use self::combine::Combine;
 use self::day::MergeDay;
 pub(crate) use self::inputs::Inputs;
 pub(crate) use self::output::Output;
+pub use self::pass::Workspace;
 pub(crate) use self::pass::{Convert, Target};
 pub(crate) use self::source::Source;
 use crate::metrics::WorkerMetrics;
@@ -83,16 +87,14 @@ impl Classified for MergeError {
 /// Runs tasks, one at a time.
 pub struct Merger {
     bucket: Bucket,
-    cpu: CpuPool,
-    disk: Arc<dyn Disk>,
-    scratch_file: PathBuf,
+    workspace: Workspace,
     pub(crate) metrics: WorkerMetrics,
 }
 
 impl Merger {
     /// Files that are too large for memory are written to `scratch_file` first. Its folder must exist.
     pub fn new(bucket: Bucket, cpu: CpuPool, disk: Arc<dyn Disk>, scratch_file: PathBuf, registry: &Registry) -> Self {
-        Self { bucket, cpu, disk, scratch_file, metrics: WorkerMetrics::register(registry) }
+        Self { bucket, workspace: Workspace { cpu, disk, scratch_file }, metrics: WorkerMetrics::register(registry) }
     }
 
     /// Writes the files of a task: aggregates in one pass over the inputs, and runs in one for each day in which these have samples.
@@ -106,7 +108,10 @@ impl Merger {
         let mut next = first_from(Timestamp::MIN);
         if let (Some(aggregation), Some(time)) = (&task.aggregation, next) {
             let mut inputs = self.inputs(task, TimeRange::ALL);
-            inputs.last_has_aggregates(aggregation.kept_days.iter().copied().map(day_range).collect());
+            if !aggregation.kept_days.is_empty() {
+                let days = aggregation.kept_days.iter().copied().map(day_range).collect();
+                inputs.read_as_aggregates(task.inputs.len() - 1, days);
+            }
             let aggregate = self.write(task, inputs, Aggregate::new(period_of(time), &filter), &mut done).await?;
             done.histogram_metrics = aggregate.histogram_metrics.into_iter().collect();
             return Ok(done);
@@ -140,14 +145,7 @@ impl Merger {
         convert: C,
         done: &mut wire::Done,
     ) -> Result<C, MergeError> {
-        let target = Target {
-            bucket: &self.bucket,
-            folder: &task.folder,
-            file_bytes: task.file_bytes,
-            cpu: &self.cpu,
-            disk: self.disk.clone(),
-            scratch_file: self.scratch_file.clone(),
-        };
+        let target = Target { file_bytes: task.file_bytes, ..self.workspace.target(&self.bucket, &task.folder) };
         let note = |file: RunFile| {
             self.metrics.samples.inc_by(file.sample_count);
             self.metrics.written_bytes.inc_by(file.size_bytes);

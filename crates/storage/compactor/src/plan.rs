@@ -1,5 +1,6 @@
 //! Decides what is merged next, newest data first.
 
+mod aggregates;
 mod blocks;
 mod days;
 mod lifecycle;
@@ -47,7 +48,7 @@ impl Planner {
         let mut jobs = self.day_jobs(&period.reference.tenant, period.manifest, &period.filter);
         self.busy.extend(jobs.iter().flat_map(|job| &job.inputs).map(Input::id));
         jobs.extend(self.rewrite_jobs(period));
-        jobs.extend(self.aggregates_job(period));
+        jobs.extend(self.aggregates_job(period).or_else(|| self.drop_floats_job(period)));
         jobs
     }
 }

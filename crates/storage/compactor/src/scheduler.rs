@@ -2,8 +2,9 @@
 
 mod board;
 mod periods;
+mod read_back;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +16,7 @@ use futures::future::BoxFuture;
 use model::{BlockId, TimeRange};
 use parking_lot::Mutex;
 use proto::compaction as wire;
-use runs::{Edit, Editor, LeaderCatalog, RunsError};
+use runs::{Editor, LeaderCatalog, RunsError};
 use stdx::{Clock, CpuPool, Instant, Rng};
 use telemetry::Registry;
 use tokio::sync::Notify;
@@ -92,7 +93,7 @@ impl Scheduler {
             let new = || Board::new(self.settings, state.cluster_id, self.metrics.clone(), now);
             self.board.lock().get_or_insert_with(new).expire(now);
             while let Some((job, results)) = self.with_board(Board::take_finished).flatten() {
-                self.commit(&state, &job, results).await;
+                self.commit(&job, results).await;
             }
             // Plans must see what was just committed.
             let Some((state, now_ms)) = self.env.catalog.leading().await else { continue };
@@ -132,19 +133,8 @@ impl Scheduler {
     /// Plans further jobs once workers have begun the earlier ones. Returns false if there is nothing to do.
     async fn plan(&self, state: &ClusterState, now_ms: i64, planning: &mut Planning) -> bool {
         let Some((busy, damaged)) = self.with_board(|board| board.excluded_inputs()).flatten() else { return true };
-        let Settings { open_day_runs, downsamples, .. } = self.settings;
-        let limits = (self.env.limits)();
         let settled_version = planning.settled_version;
-        let mut planner = Planner {
-            state: state.clone(),
-            now_ms,
-            limits,
-            open_day_runs,
-            downsamples,
-            settled_version,
-            busy,
-            damaged,
-        };
+        let mut planner = Planner { settled_version, busy, damaged, ..self.planner(state, now_ms) };
         let (mut jobs, planner) = self.env.cpu.run(move || (planner.block_jobs(), planner)).await;
         let mut has_planned = self.plan_periods(planner, &mut planning.idle, &mut jobs).await;
         for job in jobs {
@@ -161,6 +151,20 @@ impl Scheduler {
         has_planned
     }
 
+    /// A planner to which all inputs are available.
+    fn planner(&self, state: &ClusterState, now_ms: i64) -> Planner {
+        Planner {
+            state: state.clone(),
+            now_ms,
+            limits: (self.env.limits)(),
+            open_day_runs: self.settings.open_day_runs,
+            downsamples: self.settings.downsamples,
+            settled_version: 0,
+            busy: BTreeSet::new(),
+            damaged: BTreeSet::new(),
+        }
+    }
+
     /// Loads the manifests that a job may change.
     async fn load_manifests(&self, state: &ClusterState, job: &Job) -> Result<(), RunsError> {
         let periods = period_of(job.range().start())..=period_of(job.range().end());
@@ -172,31 +176,26 @@ impl Scheduler {
         Ok(())
     }
 
-    /// The edit for the results of a job, if this node's bucket has their files: a worker may use another bucket by mistake.
-    async fn checked_edit(&self, job: &Job, results: Vec<wire::Done>) -> Result<Edit, ResultsError> {
-        let edit = job.edit(results, || self.new_id())?;
-        let files: Vec<_> = edit.added.iter().flat_map(|run| run.files.clone()).collect();
-        for file in files {
-            let size_bytes = self.env.editor.manifests().bucket().size(&file.key).await?;
-            if size_bytes != file.size_bytes {
-                return Err(ResultsError::Size { key: file.key.clone(), found: size_bytes, expected: file.size_bytes });
-            }
-        }
-        Ok(edit)
-    }
-
-    async fn commit(&self, state: &ClusterState, job: &Job, results: Vec<wire::Done>) {
+    async fn commit(&self, job: &Job, results: Vec<wire::Done>) {
         let fail = |error: &dyn Error| {
             self.with_board(|board| board.fail(job, &stdx::error_chain(error), self.env.clock.now()));
         };
         let edit = match self.checked_edit(job, results).await {
-            Ok(edit) => edit,
+            Ok(Some(edit)) => edit,
+            Ok(None) => return,
+            Err(error @ ResultsError::DamagedAggregates { id, .. }) => {
+                self.with_board(|board| board.note_damage(job, id, error.to_string(), self.env.clock.now()));
+                return;
+            }
             Err(error) => return fail(&error),
         };
-        warn_of_late_samples(state, &edit);
         match self.env.editor.commit(&*self.env.catalog, &edit).await {
             Ok(()) => {
                 tracing::info!(%job, "merged into runs");
+                if let Some(change) = edit.aggregates.as_ref().filter(|change| !change.dropped_days.is_empty()) {
+                    let raw_days = change.dropped_days.len();
+                    tracing::info!(tenant = %job.tenant, raw_days, "removed what the retention policy does not keep");
+                }
                 let blocks = job.inputs.iter().filter(|input| matches!(input, Input::Block(..)));
                 self.metrics.merged_blocks.inc_by(blocks.count() as u64);
                 self.with_board(Board::note_completion);
@@ -219,21 +218,6 @@ impl Scheduler {
         self.metrics.unmerged_blocks.set(state.blocks.len() as i64);
         self.metrics.unmerged_bytes.set(state.blocks.size_bytes().cast_signed());
         self.metrics.run_bytes.set(state.runs.size_bytes().cast_signed());
-    }
-}
-
-/// Aggregates can't tell new samples from known ones, so floats that come after the raw ones of their day are gone get lost.
-fn warn_of_late_samples(state: &ClusterState, edit: &Edit) {
-    for run in edit.added.iter().filter(|_| !edit.merged_blocks.is_empty()) {
-        let mut periods = state.runs.overlapping(&edit.tenant, run.range());
-        if periods.any(|it| it.raw_gone.is_some_and(|gone| gone.overlaps(run.range()))) {
-            tracing::warn!(
-                tenant = %edit.tenant,
-                from_ms = run.range().start().as_ms(),
-                samples = run.sample_count(),
-                "samples have arrived for a day that has only aggregates; their floats are dropped"
-            );
-        }
     }
 }
 

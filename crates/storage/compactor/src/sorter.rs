@@ -12,8 +12,8 @@ use runs::RunFile;
 use series::{Chunk, Samples, Series};
 use stdx::{CpuPool, Disk};
 
-use crate::merge::{Convert, Inputs, MergeError, Output, Source, Target};
-use crate::{Checksum, Settings};
+use crate::merge::{Convert, Inputs, MergeError, Output, Source};
+use crate::{Checksum, Workspace};
 
 /// The size of the decoded samples at which a sorter is full.
 const BUFFER_BYTES: usize = 128 << 20;
@@ -23,9 +23,7 @@ const MERGED_SPILLS: usize = 32;
 /// Collects samples, and writes those of each day as the files of one run. Of two with the same timestamp, the first one is kept.
 pub struct Sorter {
     scratch: Bucket,
-    cpu: CpuPool,
-    disk: Arc<dyn Disk>,
-    scratch_file: PathBuf,
+    workspace: Workspace,
     days: BTreeMap<i64, Day>,
     spill_count: u64,
     pub(crate) buffer_bytes: usize,
@@ -58,7 +56,8 @@ pub struct Sorted {
 impl Sorter {
     /// A sorter that keeps spills in `scratch`, which nothing else may use, and the file that it is writing in `scratch_file`.
     pub fn new(scratch: Bucket, cpu: CpuPool, disk: Arc<dyn Disk>, scratch_file: PathBuf) -> Self {
-        Self { scratch, cpu, disk, scratch_file, days: BTreeMap::new(), spill_count: 0, buffer_bytes: BUFFER_BYTES }
+        let workspace = Workspace { cpu, disk, scratch_file };
+        Self { scratch, workspace, days: BTreeMap::new(), spill_count: 0, buffer_bytes: BUFFER_BYTES }
     }
 
     /// Adds samples of a series. The timestamps of its floats must ascend, and those of its histograms too.
@@ -148,16 +147,8 @@ impl Sorter {
             buffered
         };
         let mut sources: Vec<_> = spills.iter().map(|(_, files)| Source::of_run(self.scratch.clone(), files)).collect();
-        sources.push(Source::Memory(self.cpu.run(sort).await.into_iter()));
-        let file_bytes = Settings::default().file_bytes;
-        let target = Target {
-            bucket,
-            folder,
-            file_bytes,
-            cpu: &self.cpu,
-            disk: self.disk.clone(),
-            scratch_file: self.scratch_file.clone(),
-        };
+        sources.push(Source::Memory(self.workspace.cpu.run(sort).await.into_iter()));
+        let target = self.workspace.target(bucket, folder);
         let mut files = Vec::new();
         let counted = target.write(Inputs::new(sources), Counted::default(), |file| files.push(Arc::new(file))).await?;
         day.duplicates += counted.duplicates;

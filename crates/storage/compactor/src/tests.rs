@@ -1,5 +1,6 @@
 //! Compaction and retention together, in virtual time.
 
+mod aggregates;
 mod cluster;
 mod flips;
 mod lifecycle;

@@ -238,7 +238,7 @@ impl<'a> Importer<'a> {
             DayOutcome::Stored(_) | DayOutcome::Planned(_) => self.summary.days += 1,
             DayOutcome::AlreadyImported => self.summary.imported_before += 1,
             DayOutcome::BeyondRetention => self.summary.beyond_retention += 1,
-            DayOutcome::RawGone => return self.fail(report.to_string()),
+            DayOutcome::RawGone | DayOutcome::Conflicting(_) => return self.fail(report.to_string()),
         }
         (self.observe)(Event::Day(report));
     }
@@ -264,6 +264,8 @@ fn refusal(verdict: Verdict) -> Option<DayOutcome> {
         Verdict::Imported => Some(DayOutcome::AlreadyImported),
         Verdict::BeyondRetention => Some(DayOutcome::BeyondRetention),
         Verdict::RawGone => Some(DayOutcome::RawGone),
+        Verdict::Overlapping(overlap) if overlap.conflicting > 0 => Some(DayOutcome::Conflicting(overlap.conflicting)),
+        Verdict::Overlapping(overlap) => (overlap.added == 0).then_some(DayOutcome::AlreadyImported),
     }
 }
 

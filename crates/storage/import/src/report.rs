@@ -67,6 +67,8 @@ pub enum DayOutcome {
     BeyondRetention,
     /// The cluster has only aggregates of this day, to which no samples can be added.
     RawGone,
+    /// This many samples are not stored, because hourly aggregates of other samples cover their times. The others are stored.
+    Conflicting(u64),
 }
 
 impl fmt::Display for DayReport {
@@ -79,6 +81,9 @@ impl fmt::Display for DayReport {
             DayOutcome::AlreadyImported => write!(f, "already imported"),
             DayOutcome::BeyondRetention => write!(f, "skipped, because it is older than the retention"),
             DayOutcome::RawGone => write!(f, "not imported, because the cluster keeps only aggregates of this day"),
+            DayOutcome::Conflicting(samples) => {
+                write!(f, "{samples} samples not imported, because the cluster has aggregates of others at their times")
+            }
         }
     }
 }

@@ -7,14 +7,14 @@ use bucket::Bucket;
 use cluster_state::Client;
 use compactor::{Merger, RunLimits, Scheduler, SchedulerEnv, Settings, ThroughMeta, WorkSource, Worker};
 use meta::MetaService;
-use model::NodeId;
+use model::{NodeId, TenantId};
 use proto::compaction as wire;
 use proto::compaction::compaction_server::Compaction;
 use retention::{Limits, Retention};
 use runs::{Editor, Manifests};
 use tokio::sync::watch;
 use tonic::{Request, Response, Status};
-use transport::{ErrorKind, RpcError};
+use transport::{ErrorKind, RECEIVERS, RpcError, check_writer};
 
 use crate::catalog::OfLeader;
 use crate::{IngesterConfig, IngesterEnv};
@@ -41,6 +41,7 @@ pub(crate) struct CompactionService {
     meta: MetaService,
     scheduler: Arc<Scheduler>,
     bucket: Bucket,
+    manifests: Manifests,
     limits: watch::Receiver<Limits>,
 }
 
@@ -48,7 +49,8 @@ impl CompactionService {
     /// Starts the scheduler and retention.
     pub(crate) fn start(meta: MetaService, catalog: OfLeader, config: &IngesterConfig, env: &IngesterEnv) -> Self {
         let catalog = Arc::new(catalog);
-        let editor = Editor::new(Manifests::new(env.bucket.clone()), env.rng.fork());
+        let manifests = Manifests::new(env.bucket.clone());
+        let editor = Editor::new(manifests.clone(), env.rng.fork());
         let limits = config.retention.clone();
         let delay = config.compaction.deletion_delay;
         let retention =
@@ -66,7 +68,7 @@ impl CompactionService {
         let scheduler = Arc::new(Scheduler::new(config.compaction.settings, scheduler_env, &env.registry));
         let running = scheduler.clone();
         env.tasks.spawn_until_stopped("compaction-scheduler", async move { running.run().await });
-        Self { meta, scheduler, bucket: env.bucket.clone(), limits: config.retention.clone() }
+        Self { meta, scheduler, bucket: env.bucket.clone(), manifests, limits: config.retention.clone() }
     }
 }
 
@@ -92,6 +94,20 @@ impl Compaction for CompactionService {
             };
         let retention_ms = self.limits.borrow().time.map(|time| i64::try_from(time.as_millis()).unwrap_or(i64::MAX));
         Ok(Response::new(wire::StorageReply { bucket_url: self.bucket.url().to_owned(), has_key, retention_ms }))
+    }
+
+    async fn conflicts(
+        &self,
+        request: Request<wire::ConflictsRequest>,
+    ) -> Result<Response<wire::ConflictsReply>, Status> {
+        let (_, sender, request) = request.into_parts();
+        check_writer(&sender, RECEIVERS, &request.tenant)?;
+        let tenant =
+            TenantId::new(&request.tenant).ok_or_else(|| RpcError::new(ErrorKind::Rejected, "invalid tenant"))?;
+        let state = self.meta.leader_state().await?;
+        let conflicts = compactor::conflicts(&self.manifests, &state, &tenant, request.series).await;
+        let conflicts = conflicts.map_err(|error| RpcError::new(ErrorKind::Unavailable, error.to_string()))?;
+        Ok(Response::new(wire::ConflictsReply { conflicts }))
     }
 }
 

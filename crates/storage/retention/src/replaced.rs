@@ -148,7 +148,12 @@ impl Removals {
         let mut needed = listed_keys(manifests, state.runs.manifests().collect()).await?;
         needed.extend(self.0.values().flat_map(|(_, removal)| removal.keys.iter().cloned()));
         let mut objects = manifests.bucket().list(&RunKeys(state.cluster_id).folder()).await?;
+        let keys = RunKeys(state.cluster_id);
+        // After a manifest was lost, the files that nothing names may be the only copy.
+        let in_repair = objects.iter().filter_map(|object| keys.parse_repair_mark(&object.key));
+        let kept: Vec<String> = in_repair.map(|tenant| format!("{}/{tenant}/", keys.folder())).collect();
         objects.retain(|object| is_abandoned(object, now_ms) && !needed.contains(&object.key));
+        objects.retain(|object| !kept.iter().any(|folder| object.key.starts_with(folder)));
         for object in &objects {
             manifests.bucket().delete(&object.key).await?;
         }

@@ -27,17 +27,25 @@ pub struct Aggregates {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AggregatedDay {
     /// The [content](crate::Run::content) of the runs from which they were computed. With another one they are outdated, and not read.
+    /// Once raw floats are gone, it is the sum over all runs that have lost theirs, unless aggregates were added from elsewhere.
     pub content: u128,
-    /// Whether retention has given up its raw floats. Its aggregates are then read whatever its runs are.
+    /// Whether they have floats that no run has. They are then read whatever its runs are, together with the floats of these.
     pub raw_is_gone: bool,
     /// From then on, the [ids](crate::DayFilter::ids) of the deletions and retention rules whose hours they do not have.
     pub applied: BTreeSet<u64>,
+    /// The content of its runs when floats that came later were added to the aggregates, until these floats are dropped too.
+    pub late_content: Option<u128>,
 }
 
 impl Aggregates {
     /// From the first day to the last one.
     pub fn range(&self) -> Option<TimeRange> {
         self.days.keys().copied().map(day_range).reduce(TimeRange::union)
+    }
+
+    /// The days whose raw floats are gone.
+    pub fn raw_gone_days(&self) -> BTreeSet<i64> {
+        self.days.iter().filter(|(_, day)| day.raw_is_gone).map(|(day, _)| *day).collect()
     }
 
     /// The size of the files.
@@ -52,6 +60,7 @@ impl Aggregates {
             content: id_to_proto(it.content),
             raw_is_gone: it.raw_is_gone,
             applied: it.applied.iter().copied().collect(),
+            late_content: it.late_content.map(id_to_proto).unwrap_or_default(),
         });
         wire::Aggregates {
             id: id_to_proto(self.id.0),
@@ -66,10 +75,11 @@ impl Aggregates {
     /// # Errors
     /// If an id or a range is invalid.
     pub fn from_proto(message: wire::Aggregates) -> Result<Self, WireError> {
-        let day = |wire::AggregatedDay { day, content, raw_is_gone, applied }| {
+        let day = |wire::AggregatedDay { day, content, raw_is_gone, applied, late_content }| {
             let content = id_from_proto(&content)?;
             let applied = applied.into_iter().collect();
-            Ok((day, AggregatedDay { content, raw_is_gone, applied }))
+            let late_content = (!late_content.is_empty()).then(|| id_from_proto(&late_content)).transpose()?;
+            Ok((day, AggregatedDay { content, raw_is_gone, applied, late_content }))
         };
         let files = message.files.into_iter().map(|file| RunFile::from_proto(file).map(Arc::new));
         Ok(Self {

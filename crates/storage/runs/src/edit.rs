@@ -1,6 +1,6 @@
 //! Changes the runs of a tenant.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cluster_state::{ClusterState, ManifestChange, PERIOD_DAYS, Replacement, period_of};
@@ -32,6 +32,10 @@ pub struct Edit {
     pub aggregates: Option<AggregatesChange>,
     /// The day of an import, and the keys by which it is recognized. The edit is refused if one of these is known for that day.
     pub imported: Option<(i64, Vec<u128>)>,
+    /// The [versions](Manifest::version_of) that some days must have, because their samples were compared with those of the edit.
+    pub compared_days: BTreeMap<i64, u128>,
+    /// The keys of files that no manifest lists, and whose samples are in the catalog with this edit. They are deleted like removed ones.
+    pub consumed_keys: Vec<String>,
 }
 
 /// Replaces the aggregates of a period.
@@ -43,14 +47,14 @@ pub struct AggregatesChange {
     pub expected: Option<Arc<Aggregates>>,
     /// Those that it gets.
     pub new: Option<Arc<Aggregates>>,
-    /// The days whose floats are given up. Their aggregates must be of the runs that they have.
+    /// The days whose floats are given up. Their aggregates must have all floats of their runs.
     pub dropped_days: BTreeSet<i64>,
 }
 
 impl AggregatesChange {
     fn apply(&self, manifest: &mut Manifest) -> Result<(), RunsError> {
         let id = |aggregates: &Option<Arc<Aggregates>>| aggregates.as_ref().map(|it| it.id);
-        if id(&manifest.aggregates) != id(&self.expected) || !self.dropped_days.is_subset(&manifest.current_days()) {
+        if id(&manifest.aggregates) != id(&self.expected) || !self.dropped_days.is_subset(&manifest.aggregated_days()) {
             return Err(RunsError::Gone(format!("the state of the aggregates of period {}", self.period)));
         }
         manifest.aggregates = self.new.clone().filter(|new| !new.days.is_empty());
@@ -68,10 +72,14 @@ impl Edit {
             if keys.iter().any(|key| manifest.imports.contains(&(*day, *key))) {
                 return Err(RunsError::Imported);
             }
-            if manifest.raw_gone_days().contains(day) {
+            if manifest.raw_gone_days().contains(day) && !self.compared_days.contains_key(day) {
                 return Err(RunsError::RawGone);
             }
             manifest.imports.extend(keys.iter().map(|key| (*day, *key)));
+        }
+        let mut compared = self.compared_days.iter().filter(|(day, _)| day.div_euclid(PERIOD_DAYS) == period);
+        if let Some((day, _)) = compared.find(|(day, version)| manifest.version_of(**day) != **version) {
+            return Err(RunsError::Gone(format!("the state of day {day}")));
         }
         if let Some(change) = self.aggregates.as_ref().filter(|change| change.period == period) {
             change.apply(manifest)?;
@@ -97,7 +105,9 @@ impl Edit {
     /// The periods whose manifests it changes.
     fn periods(&self) -> BTreeSet<i64> {
         let runs = self.removed.iter().chain(&self.added).chain(&self.adopted);
-        runs.map(|run| period_of(run.range().start())).chain(self.aggregates.as_ref().map(|it| it.period)).collect()
+        let aggregated = self.aggregates.as_ref().map(|change| change.period);
+        let imported = self.imported.as_ref().map(|(day, _)| day.div_euclid(PERIOD_DAYS));
+        runs.map(|run| period_of(run.range().start())).chain(aggregated).chain(imported).collect()
     }
 
     /// The keys of the files that it takes out of the catalog.
@@ -166,6 +176,7 @@ impl Editor {
             removal.blocks.push((*id, block.key.clone()));
         }
         removal.keys.extend(edit.removed_keys());
+        removal.keys.extend(edit.consumed_keys.iter().cloned());
         SavedCatalog::check_current(bucket, state).await?;
 
         let mut changes = Vec::new();

@@ -66,8 +66,8 @@ pub enum RunsError {
     /// What an edit imports was imported before.
     #[error("these samples were imported before")]
     Imported,
-    /// An edit imports samples into a day that has only aggregates, which can't tell new samples from known ones.
-    #[error("retention has removed the raw samples of that day")]
+    /// An edit imports samples into a day without raw floats, and they were not compared with its aggregates.
+    #[error("the raw samples of that day are gone, and it takes others only from feature level 6 on")]
     RawGone,
     /// Meta has lost changes that the bucket has, for example because it was recovered from a replica that lagged.
     #[error(

@@ -13,7 +13,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::{Manifest, Run, RunFile};
 
 /// The id for the removal of all floats from the runs of a day.
-const FLOATS_ID: u64 = 1;
+pub(crate) const FLOATS_ID: u64 = 1;
 
 /// What is removed from the samples of a tenant, as of some time.
 #[derive(Clone, Debug, Default)]
@@ -24,7 +24,7 @@ pub struct Filter {
     pub policy: Option<Arc<Policy>>,
     /// The time by which the ages of days are judged, in ms.
     pub now_ms: i64,
-    /// The days whose floats are kept only as aggregates.
+    /// The days whose floats are kept only as aggregates. Only jobs that compute aggregates or drop floats have any.
     pub raw_gone_days: BTreeSet<i64>,
 }
 
@@ -77,7 +77,7 @@ impl Filter {
         let Some(aggregates) = &manifest.aggregates else { return Vec::new() };
         let current = manifest.current_days();
         let days = aggregates.days.iter().filter(|(day, _)| !current.contains(day));
-        let days: Vec<_> = days.map(|(day, it)| (DayFilter { drops_floats: false, ..self.of_day(*day) }, it)).collect();
+        let days: Vec<_> = days.map(|(day, it)| (self.of_day(*day), it)).collect();
         aggregates
             .files
             .iter()
@@ -133,8 +133,7 @@ impl DayFilter {
         let may_match = |selector: &Selector, range| file.may_match(&selector.0, self.day.intersection(range));
         let mut deletions = self.deletions.iter().filter(|deletion| !applied.contains(&deletion.id));
         let expiry = self.expiry.as_ref().filter(|_| self.expiry_id().is_some_and(|id| !applied.contains(&id)));
-        self.drops_floats && !applied.contains(&FLOATS_ID)
-            || deletions.any(|it| it.selectors.iter().any(|selector| may_match(selector, it.range)))
+        deletions.any(|it| it.selectors.iter().any(|selector| may_match(selector, it.range)))
             || expiry.is_some_and(|(rules, others)| {
                 *others || rules.iter().any(|(selector, has_ended)| *has_ended && may_match(selector, self.day))
             })

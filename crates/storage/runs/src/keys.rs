@@ -4,11 +4,12 @@
 //! runs/<cluster>/<tenant>/<ULID of a task>/<hash>.rwb   a file of a run
 //! runs/<cluster>/<tenant>/<ULID of a task>/<hash>.rwa   a file of aggregates
 //! runs/<cluster>/<tenant>/<ULID>.manifest               a manifest
+//! runs/<cluster>/<tenant>/repair                        the mark of an unfinished repair
 //! catalog/<cluster>/versions/<sequence number>          a saved catalog
 //! catalog/<cluster>/removals/<time in ms>-<ULID>        a removal
 //! ```
 //!
-//! No key is used twice, so an object that is being deleted is never needed again.
+//! No key of a file or a document is used twice, so an object that is being deleted is never needed again.
 
 use bucket::{CATALOG_FOLDER, RUNS_FOLDER};
 use model::{BlockId, TenantId};
@@ -38,9 +39,24 @@ impl RunKeys {
         format!("{task}/{hash:032x}.rwa")
     }
 
-    /// The cluster, the tenant and the hash of a file of a run; `None` for other keys.
+    /// Whether a key is that of a file of aggregates.
+    pub fn is_aggregates(key: &str) -> bool {
+        key.ends_with(".rwa")
+    }
+
+    /// The key of an empty object that exists while files of a tenant that no manifest lists may be the only copy of their samples.
+    pub fn repair_mark(self, tenant: &TenantId) -> String {
+        format!("{}/{tenant}/repair", self.folder())
+    }
+
+    /// The tenant of a [mark](Self::repair_mark) of this cluster; `None` for other keys.
+    pub fn parse_repair_mark(self, key: &str) -> Option<TenantId> {
+        TenantId::new(key.strip_suffix("/repair")?.strip_prefix(&self.folder())?.strip_prefix('/')?)
+    }
+
+    /// The cluster, the tenant and the hash of a file of a run or of aggregates; `None` for other keys.
     pub fn parse_file(key: &str) -> Option<(u128, TenantId, u128)> {
-        let parts: Vec<&str> = key.strip_suffix(".rwb")?.split('/').collect();
+        let parts: Vec<&str> = key.strip_suffix(".rwb").or_else(|| key.strip_suffix(".rwa"))?.split('/').collect();
         let [RUNS_FOLDER, cluster, tenant, _, hash] = parts[..] else { return None };
         Some((u128::from_str_radix(cluster, 16).ok()?, TenantId::new(tenant)?, u128::from_str_radix(hash, 16).ok()?))
     }

@@ -12,6 +12,7 @@ use model::{BlockId, Matcher, TenantId, TimeRange, Timestamp};
 use proto::runs as wire;
 use xxhash_rust::xxh3::xxh3_128;
 
+use crate::filter::FLOATS_ID;
 use crate::{Aggregates, DocumentError, document};
 
 /// A file of a run, in the format of a block.
@@ -118,6 +119,16 @@ impl Run {
         self.files.iter().map(|file| file.sample_count).sum()
     }
 
+    /// Whether it may have floats: these were not dropped from it.
+    pub fn has_floats(&self) -> bool {
+        !self.applied.contains(&FLOATS_ID)
+    }
+
+    /// Records that it has no floats.
+    pub fn note_no_floats(&mut self) {
+        self.applied.insert(FLOATS_ID);
+    }
+
     /// The sum of the contents of some runs.
     pub fn content_of(runs: &[Arc<Self>]) -> u128 {
         runs.iter().map(|run| run.content).fold(0, u128::wrapping_add)
@@ -215,8 +226,7 @@ impl Manifest {
 
     /// The days whose floats are kept only as aggregates.
     pub fn raw_gone_days(&self) -> BTreeSet<i64> {
-        let days = self.aggregates.iter().flat_map(|aggregates| &aggregates.days);
-        days.filter(|(_, day)| day.raw_is_gone).map(|(day, _)| *day).collect()
+        self.aggregates.as_deref().map(Aggregates::raw_gone_days).unwrap_or_default()
     }
 
     /// The days whose aggregates were computed from the runs that they have now.
@@ -226,6 +236,23 @@ impl Manifest {
             aggregates.days.get(day).is_some_and(|it| !it.raw_is_gone && it.content == Run::content_of(runs))
         };
         self.days().into_iter().filter(is_current).map(|(day, _)| day).collect()
+    }
+
+    /// The days whose aggregates have all floats of the runs that they have now, so that these may be dropped.
+    pub fn aggregated_days(&self) -> BTreeSet<i64> {
+        let Some(aggregates) = &self.aggregates else { return BTreeSet::new() };
+        let has_late = |(day, runs): &(i64, Vec<Arc<Run>>)| {
+            aggregates.days.get(day).is_some_and(|it| it.raw_is_gone && it.late_content == Some(Run::content_of(runs)))
+        };
+        self.days().into_iter().filter(has_late).map(|(day, _)| day).chain(self.current_days()).collect()
+    }
+
+    /// A number that changes when a day gets further samples, in runs or as aggregates. Merging runs does not change it.
+    pub fn version_of(&self, day: i64) -> u128 {
+        let aggregated = self.aggregates.as_ref().and_then(|it| it.days.get(&day)).filter(|it| it.raw_is_gone);
+        let of_aggregates = aggregated.into_iter().flat_map(|it| [1, it.content, it.late_content.unwrap_or(0)]);
+        let of_runs = self.runs.iter().filter(|run| run.day() == day).map(|run| run.content);
+        of_runs.chain(of_aggregates).fold(0, u128::wrapping_add)
     }
 
     /// The reference that meta keeps; `None` if there are no files.

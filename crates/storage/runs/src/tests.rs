@@ -59,7 +59,7 @@ fn state(sequence: u64) -> ClusterState {
 
 /// The document of a golden file, which no flipped bit and no truncation leaves valid.
 fn golden<T: std::fmt::Debug>(name: &str, written: &[u8], decode: fn(&[u8]) -> Result<T, DocumentError>) -> T {
-    let path = format!("tests/data/level-5.{name}");
+    let path = format!("tests/data/{name}");
     if std::env::var_os("UPDATE_EXPECT").is_some() {
         std::fs::write(&path, written).unwrap();
     }
@@ -75,11 +75,25 @@ fn golden<T: std::fmt::Debug>(name: &str, written: &[u8], decode: fn(&[u8]) -> R
 
 #[test]
 fn golden_documents_stay_readable_and_damage_is_detected() {
-    assert_eq!(golden("manifest", &manifest().encode(), Manifest::decode), manifest());
-    assert_eq!(golden("catalog", &catalog(7).encode(), SavedCatalog::decode), catalog(7));
+    assert_eq!(golden("level-5.manifest", &manifest().encode(), Manifest::decode), manifest());
+    assert_eq!(golden("level-5.catalog", &catalog(7).encode(), SavedCatalog::decode), catalog(7));
     let blocks = vec![(BlockId(1), "blocks/a".to_owned())];
     let removal = Removal { tenant: TenantId::default(), blocks, keys: vec!["runs/m".to_owned()] };
-    assert_eq!(golden("removal", &removal.encode(), Removal::decode), removal);
+    assert_eq!(golden("level-5.removal", &removal.encode(), Removal::decode), removal);
+}
+
+#[test]
+fn floats_of_a_day_may_be_dropped_only_while_its_aggregates_have_all_of_them() {
+    let day = manifest().runs[0].day();
+    let with = |aggregated: AggregatedDay| {
+        let aggregates = Aggregates { days: [(day, aggregated)].into(), ..Aggregates::of_files(0, Vec::new()) };
+        Manifest { aggregates: Some(Arc::new(aggregates)), ..manifest() }
+    };
+    let gone = |late_content| AggregatedDay { content: 6, raw_is_gone: true, late_content, ..AggregatedDay::default() };
+    let raw = |content| AggregatedDay { content, ..AggregatedDay::default() };
+    let manifests = [raw(6), raw(7), gone(None), gone(Some(7)), gone(Some(6))].map(with);
+    assert_eq!(manifests.each_ref().map(|it| it.aggregated_days().contains(&day)), [true, false, false, false, true]);
+    assert_eq!(golden("level-6.manifest", &manifests[4].encode(), Manifest::decode), manifests[4]);
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 //! A [`Writer`] asks the shards which replica of an HA pair is elected, sends the samples of that one and all other series to their
 //! shards, and returns what these have rejected.
 
+mod aggregated;
 mod metadata;
 mod pairs;
 mod rejections;

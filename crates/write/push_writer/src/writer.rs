@@ -15,6 +15,7 @@ use stdx::Clock;
 use telemetry::{Counter, Registry};
 use transport::RECEIVERS;
 
+use crate::aggregated::reject_covered;
 use crate::metadata::StoredMetadata;
 use crate::pairs::{PairLabels, Paired};
 use crate::rejections::rejections;
@@ -138,7 +139,8 @@ impl Writer {
         settings: PushSettings,
     ) -> Result<Vec<Rejection>, WriteError> {
         let ring = RingName::new(RECEIVERS).expect("the name is valid");
-        let pushed = pushed.in_order();
+        let mut pushed = pushed.in_order();
+        let covered = reject_covered(&self.client, tenant, &mut pushed).await?;
         let mut pause = ROOM_PAUSES.0;
         let until = self.clock.now() + LIMIT / 2;
         loop {
@@ -146,7 +148,7 @@ impl Writer {
             let answers = answers(sent.map_err(|error| WriteError::Invalid(error.to_string()))?).await?;
             let has = |reason: &&str| answers.iter().flat_map(|answer| &answer.rejected).any(|it| it.reason == *reason);
             match [POSTPONED, WAITS_FOR_ROOM].into_iter().find(has) {
-                None => return Ok(rejections(&answers, &pushed)),
+                None => return Ok(rejections(&answers, &pushed).into_iter().chain(covered).collect()),
                 Some(WAITS_FOR_ROOM) if self.clock.now() < until => self.clock.sleep(pause).await,
                 Some(why) => {
                     return Err(WriteError::Unavailable(format!("{why}; the samples of known series are stored")));

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
 use bucket::{Bucket, BucketFault, FaultKind};
-use cluster_state::ManifestRef;
-use runs::{Manifests, RunFile, RunKeys, RunsError, check_manifest, copies_of};
+use cluster_state::{ManifestRef, day_range};
+use model::{TenantId, TimeRange};
+use runs::{Manifest, Manifests, RunFile, RunKeys, RunsError, check_manifest, copies_of};
 use verify::Fault;
 
 use super::Report;
@@ -13,12 +14,14 @@ use super::bucket::{RESTORE, of_object, times};
 use crate::catalog::objects_of;
 use crate::cluster::Cluster;
 use crate::saved_runs::{clusters_with_runs, saved_catalogs};
+use crate::unlisted::tenants_in_repair;
 
 /// Checks the runs that a cluster has, or else those of the catalogs that are saved in the bucket.
 pub(super) async fn check(bucket: &Bucket, cluster: Option<&Cluster>, report: &mut Report) -> Result<()> {
-    if cluster.is_none() {
-        report.faults.extend(missing_catalogs(bucket).await?);
-    }
+    report.faults.extend(match cluster {
+        Some(cluster) => unfinished_repairs(bucket, RunKeys(cluster.state().await?.cluster_id)).await?,
+        None => missing_catalogs(bucket).await?,
+    });
     let mut faults = Vec::new();
     let mut files = Vec::new();
     let mut runs = 0;
@@ -27,6 +30,10 @@ pub(super) async fn check(bucket: &Bucket, cluster: Option<&Cluster>, report: &m
         let checked = check_manifest(bucket, &reference, begins).await?;
         let ranges: BTreeMap<&str, _> = checked.manifest.files().map(|file| (&*file.key, file.range)).collect();
         for fault in &checked.faults {
+            if RunKeys::is_aggregates(&fault.key) {
+                faults.push(fault_of_aggregates(fault, &reference.tenant, &checked.manifest));
+                continue;
+            }
             let range = ranges.get(&*fault.key).copied().unwrap_or(reference.range);
             faults.push(fault_of(fault, &format!("of tenant {} {}", reference.tenant, times(range))));
         }
@@ -48,6 +55,18 @@ pub(super) async fn check(bucket: &Bucket, cluster: Option<&Cluster>, report: &m
     }
     report.counts.push(("runs", runs));
     Ok(())
+}
+
+/// A fault for each tenant that may have samples in files that no manifest lists.
+async fn unfinished_repairs(bucket: &Bucket, keys: RunKeys) -> Result<Vec<Fault>> {
+    let fault = |tenant: &TenantId| Fault {
+        file: keys.repair_mark(tenant),
+        offset: None,
+        what: "a manifest was lost, and the repair has not listed all files again".to_owned(),
+        means: format!("queries may miss samples of tenant {tenant}, and its unused files are not deleted"),
+        mend: "ringwood ctl catalog rebuild; restore or delete the files that it can't read".to_owned(),
+    };
+    Ok(tenants_in_repair(bucket, keys).await?.iter().map(fault).collect())
 }
 
 /// A fault for each cluster whose runs no saved catalog lists.
@@ -101,6 +120,24 @@ async fn listed_keys(bucket: &Bucket, references: Vec<ManifestRef>) -> Result<BT
         }
     }
     Ok(keys)
+}
+
+fn fault_of_aggregates(fault: &BucketFault, tenant: &TenantId, manifest: &Manifest) -> Fault {
+    let rebuild = "delete the object, and run `ringwood ctl catalog rebuild`";
+    let (means, mend) = match manifest.raw_gone_days().into_iter().map(day_range).reduce(TimeRange::union) {
+        Some(gone) => (
+            format!(
+                "these aggregates are the only copy of floats of tenant {tenant} {}, and queries may fail",
+                times(gone)
+            ),
+            format!("{RESTORE}; else {rebuild}, and then `ringwood ctl restore`"),
+        ),
+        None => (
+            format!("queries of tenant {tenant} that read aggregates may fail; all their raw samples exist"),
+            format!("{rebuild}: the aggregates are then computed again"),
+        ),
+    };
+    Fault { file: fault.key.clone(), offset: fault.offset, what: fault.what.clone(), means, mend }
 }
 
 fn fault_of(fault: &BucketFault, samples: &str) -> Fault {

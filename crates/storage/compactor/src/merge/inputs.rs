@@ -1,7 +1,7 @@
 //! Merges the series of several inputs.
 
 use std::cmp::{Ordering, Reverse};
-use std::collections::BinaryHeap;
+use std::collections::{BTreeMap, BinaryHeap};
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
@@ -20,8 +20,8 @@ pub(crate) struct Inputs {
     heads: BinaryHeap<Reverse<Head>>,
     /// The sources whose next series is not in `heads` yet.
     waiting: Vec<usize>,
-    /// If there are any, the last source has aggregates, of which these days are read.
-    aggregated_days: Arc<[TimeRange]>,
+    /// The sources that have aggregates, with the days that are read from them.
+    aggregated_days: BTreeMap<usize, Arc<[TimeRange]>>,
 }
 
 /// The next series of a source. The order is that of blocks, and then that of the sources.
@@ -33,12 +33,18 @@ struct Head {
 impl Inputs {
     pub(crate) fn new(sources: Vec<Source>) -> Self {
         let waiting = (0..sources.len()).collect();
-        Self { sources, heads: BinaryHeap::new(), waiting, aggregated_days: Arc::new([]) }
+        Self { sources, heads: BinaryHeap::new(), waiting, aggregated_days: BTreeMap::new() }
     }
 
-    /// Reads these days, if there are any, as aggregates from the last source.
-    pub(super) fn last_has_aggregates(&mut self, days: Arc<[TimeRange]>) {
-        self.aggregated_days = days;
+    /// Reads these days of a source as aggregates.
+    pub(crate) fn read_as_aggregates(&mut self, source: usize, days: Arc<[TimeRange]>) {
+        self.aggregated_days.insert(source, days);
+    }
+
+    /// The next series; `None` at the end.
+    pub(crate) async fn read_series(&mut self) -> Result<Option<Series>, MergeError> {
+        self.load().await?;
+        Ok(self.next_series())
     }
 
     /// Whether the next series, or the end, is known without a [load](Self::load).
@@ -75,9 +81,9 @@ impl Inputs {
             Some(series) => self.heads.push(Reverse(Head { series, source })),
             None => self.waiting.push(source),
         }
-        Some(match source + 1 == self.sources.len() && !self.aggregated_days.is_empty() {
-            true => Series::of_aggregates(series.labels, series.chunks, self.aggregated_days.clone()),
-            false => series,
+        Some(match self.aggregated_days.get(&source) {
+            Some(days) => Series::of_aggregates(series.labels, series.chunks, days.clone()),
+            None => series,
         })
     }
 }

@@ -10,6 +10,7 @@ use stdx::{CpuPool, Disk};
 
 use super::output::Written;
 use super::{Inputs, MergeError, Output};
+use crate::Settings;
 
 /// How many samples are merged in one piece of work of the pool, which can't be canceled.
 const STEP_SAMPLES: usize = 4 << 20;
@@ -20,16 +21,31 @@ pub(crate) trait Convert: Send + 'static {
     fn add(&mut self, series: &Series, output: &mut Output) -> Result<usize, MergeError>;
 }
 
+/// What a process needs to write files.
+#[derive(Clone)]
+pub struct Workspace {
+    /// Decodes and encodes.
+    pub cpu: CpuPool,
+    /// The disk of the scratch file.
+    pub disk: Arc<dyn Disk>,
+    /// The place of a file that is too large for memory, until it is uploaded. Its folder must exist.
+    pub scratch_file: PathBuf,
+}
+
+impl Workspace {
+    /// The target for files of the default size below a folder.
+    pub(crate) fn target<'a>(&'a self, bucket: &'a Bucket, folder: &'a str) -> Target<'a> {
+        Target { bucket, folder, file_bytes: Settings::default().file_bytes, workspace: self }
+    }
+}
+
 /// Where the files of a pass go.
 pub(crate) struct Target<'a> {
     pub(crate) bucket: &'a Bucket,
     pub(crate) folder: &'a str,
     /// The size at which a file is full.
     pub(crate) file_bytes: u64,
-    pub(crate) cpu: &'a CpuPool,
-    pub(crate) disk: Arc<dyn Disk>,
-    /// The place of a file that is too large for memory, until it is uploaded.
-    pub(crate) scratch_file: PathBuf,
+    pub(crate) workspace: &'a Workspace,
 }
 
 impl Target<'_> {
@@ -40,14 +56,15 @@ impl Target<'_> {
         convert: C,
         mut note: impl FnMut(RunFile),
     ) -> Result<C, MergeError> {
-        let Self { bucket, folder, file_bytes, cpu, disk, scratch_file } = self;
+        let Self { bucket, folder, file_bytes, workspace } = self;
+        let Workspace { cpu, disk, scratch_file } = workspace.clone();
         let mut pass = Box::new(Pass { inputs, convert, output: None, file_bytes, disk, scratch_file });
         while !pass.inputs.has_ended() || pass.output.is_some() {
             pass.inputs.load().await?;
             let written;
             (pass, written) = cpu.run(move || pass.advance().map(|written| (pass, written))).await?;
             if let Some(written) = written {
-                note(written.upload(bucket, cpu, folder).await?);
+                note(written.upload(bucket, &cpu, folder).await?);
             }
         }
         Ok(pass.convert)

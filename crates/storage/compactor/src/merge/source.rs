@@ -29,7 +29,7 @@ pub(crate) struct Files {
 }
 
 impl Source {
-    pub(super) fn new(bucket: Bucket, files: Vec<InputFile>, metrics: MetricRange) -> Self {
+    pub(crate) fn new(bucket: Bucket, files: Vec<InputFile>, metrics: MetricRange) -> Self {
         let cache = PageCache::without_metrics(0);
         Self::Files(Box::new(Files { bucket, cache, files: files.into_iter(), metrics, open: None }))
     }

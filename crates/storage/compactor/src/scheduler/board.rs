@@ -12,7 +12,7 @@ use runs::RunKeys;
 use stdx::Instant;
 
 use crate::Settings;
-use crate::job::{Input, Job};
+use crate::job::Job;
 use crate::metrics::SchedulerMetrics;
 
 /// A job is given up after this time: files that no manifest lists are deleted when they are a day old.
@@ -87,7 +87,7 @@ impl Board {
 
     /// The inputs that a plan must not use: busy ones and damaged ones. `None` while planned jobs wait for a worker.
     pub(super) fn excluded_inputs(&self) -> Option<(BTreeSet<BlockId>, BTreeSet<BlockId>)> {
-        let planned = self.jobs.iter().flat_map(|planned| &planned.job.inputs).map(Input::id);
+        let planned = self.jobs.iter().flat_map(|planned| planned.job.held_ids());
         let busy = || planned.chain(self.postponed.keys().copied()).collect();
         self.jobs
             .iter()
@@ -160,12 +160,15 @@ impl Board {
     fn fail_task(&mut self, job: usize, failed: wire::Failed, now: Instant) {
         let job = self.jobs.remove(job).job;
         match failed.damaged_input.and_then(|input| job.inputs.get(input as usize)) {
-            Some(input) => {
-                self.note_failure(format!("merge {job}: {}", failed.message), now);
-                self.damaged.insert(input.id(), (now, failed.message));
-            }
+            Some(input) => self.note_damage(&job, input.id(), failed.message, now),
             None => self.fail(&job, &failed.message, now),
         }
+    }
+
+    /// Records that a job has failed because something that it needs is damaged or missing.
+    pub(super) fn note_damage(&mut self, job: &Job, id: BlockId, what: String, now: Instant) {
+        self.note_failure(format!("merge {job}: {what}"), now);
+        self.damaged.insert(id, (now, what));
     }
 
     /// Takes tasks from workers whose leases have ended, and ends the pauses of inputs.

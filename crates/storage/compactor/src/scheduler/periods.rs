@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use cluster_state::{Lifecycle, ManifestRef};
-use runs::{Filter, RunsError};
+use runs::{Manifest, RunsError};
 
 use super::Scheduler;
 use crate::job::Job;
@@ -56,6 +56,17 @@ impl Scheduler {
         has_edited
     }
 
+    /// A period, as a planner sees it.
+    pub(super) fn period<'a>(
+        &self,
+        planner: &Planner,
+        reference: &'a ManifestRef,
+        manifest: &'a Manifest,
+    ) -> Period<'a> {
+        let shipped_before_ms = self.env.catalog.oldest_in_shards_ms(&planner.state, &reference.tenant);
+        Period { reference, manifest, filter: planner.filter(&reference.tenant), shipped_before_ms }
+    }
+
     /// The jobs of a period; `None` if its manifest was changed instead.
     async fn plan_period(
         &self,
@@ -65,17 +76,14 @@ impl Scheduler {
     ) -> Result<Option<Vec<Job>>, RunsError> {
         let manifest = self.env.editor.manifests().load(reference).await?;
         let tenant = &reference.tenant;
-        let filter = Filter { raw_gone_days: manifest.raw_gone_days(), ..planner.filter(tenant) };
-        let shipped_before_ms = self.env.catalog.oldest_in_shards_ms(&planner.state, tenant);
-        let period = Period { reference, manifest: &manifest, filter, shipped_before_ms };
+        let period = self.period(planner, reference, &manifest);
         if let Some(edit) = planner.direct_edit(&period, || self.new_id()) {
             self.env.editor.commit(&*self.env.catalog, &edit).await?;
-            let raw_days = edit.aggregates.map_or(0, |change| change.dropped_days.len());
-            tracing::info!(%tenant, runs = edit.removed.len(), raw_days, "removed what the retention policy does not keep");
+            tracing::info!(%tenant, runs = edit.removed.len(), "removed what the retention policy does not keep");
             return Ok(None);
         }
         let jobs = planner.period_jobs(&period);
-        if jobs.is_empty() && shipped_before_ms.is_some() && !planner.waits(&period) {
+        if jobs.is_empty() && period.shipped_before_ms.is_some() && !planner.waits(&period) {
             idle.keys.insert(reference.key.clone());
         }
         Ok(Some(jobs))

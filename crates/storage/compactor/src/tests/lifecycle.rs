@@ -16,11 +16,11 @@ fn selector(name: &str, value: &str) -> Selector {
     Selector([Matcher::equal(name, value)].into())
 }
 
-async fn manifests(cluster: &Cluster) -> Vec<Arc<Manifest>> {
+pub(super) async fn manifests(cluster: &Cluster) -> Vec<Arc<Manifest>> {
     Manifests::new(cluster.bucket.clone()).overlapping(&cluster.meta.state(), &tenant(), TimeRange::ALL).await.unwrap()
 }
 
-async fn set_policy(cluster: &Cluster, new: Policy) {
+pub(super) async fn set_policy(cluster: &Cluster, new: Policy) {
     let expected = cluster.meta.state().lifecycle.policy_of(&tenant()).map(|policy| Policy::clone(policy));
     cluster.meta.change_lifecycle(LifecycleChange::SetPolicy { tenant: None, expected, new: Some(new) }).await.unwrap();
     cluster.clock.sleep(30 * MINUTE).await;
