@@ -81,7 +81,8 @@ impl Head {
     /// Marks a cut as shipped: its blocks are in the bucket, and in the catalog from `catalog_version` on. Drops the data of
     /// shipped cuts that end before `drop_before_ms`. Cuts are shipped in order; repeating a shipped one only drops data.
     pub fn shipped(&mut self, shipped: &Shipped) -> bool {
-        let Shipped { cut, catalog_version, drop_before_ms, keep_uncut, drop_around_unshipped } = *shipped;
+        let Shipped { cut, catalog_version, drop_before_ms, keep_uncut, drop_around_unshipped, keep_after_cut } =
+            *shipped;
         if cut > self.last_shipped + 1 || cut > self.last_cut {
             return false;
         }
@@ -89,11 +90,12 @@ impl Head {
         self.last_shipped = self.last_shipped.max(cut);
         if drop_around_unshipped {
             // The cut may have had a backlog from before `held_from_ms`, which is dropped at once.
-            let end_ms = drop_before_ms.max(self.held_from_ms);
+            let cut_end_ms = self.cut_end_ms.filter(|_| keep_after_cut).unwrap_or(i64::MAX);
+            let end_ms = drop_before_ms.max(self.held_from_ms.min(cut_end_ms));
             let mut unshipped: Vec<u64> = self.unshipped_granules().map(|granule| granule.id).collect();
             unshipped.sort_unstable();
             self.drop_data(&Dropping { end_ms, keep_uncut, unshipped });
-            self.held_from_ms = end_ms;
+            self.held_from_ms = end_ms.max(self.held_from_ms);
             self.held_version = catalog_version.max(self.held_version);
             return true;
         }
@@ -121,6 +123,7 @@ impl Head {
             head.drop_data(dropping);
             self.removed_series += series - head.index.len();
             head.find_oldest();
+            head.future.forget_before(head.oldest.unwrap_or(i64::MAX));
             if head.is_empty() {
                 self.tenants.remove(&tenant);
             }
@@ -210,6 +213,10 @@ impl TenantHead {
         }
         let over = self.standalone.get(at).filter(|it| it.is_pushed() && it.is_over(end_ms, keep_uncut));
         let Some(standalone) = over else { return };
+        if self.deltas.get(&at).is_some_and(|deltas| deltas.is_in_use(end_ms)) {
+            return;
+        }
+        self.deltas.remove(&at);
         self.index.remove(standalone.id(), standalone.pairs());
         self.pushed.remove(standalone.fingerprint().hash(), at);
         self.free_id(standalone.id());
@@ -226,8 +233,9 @@ impl TenantHead {
         self.make_timed_dormant(target, end_ms, keep_uncut);
         // A granule that is kept has all its series, including those that ended before `end_ms`.
         let first = target.first_time().unwrap_or(i64::MAX);
-        let over: Vec<u32> =
-            target.members.dormant.iter().filter(|(_, last)| **last < first).map(|(member, _)| *member).collect();
+        let is_over = |member: u32, last| self.future.last_of(target.members.series[member as usize], last) < first;
+        let dormant = target.members.dormant.iter();
+        let over: Vec<u32> = dormant.filter(|(member, last)| is_over(**member, **last)).map(|(at, _)| *at).collect();
         if !over.is_empty() {
             // Their ids may be reused by series with other start timestamps.
             let gone: BTreeSet<u32> = over.iter().map(|member| target.members.series[*member as usize]).collect();

@@ -1,11 +1,14 @@
 //! Elects the replica of an HA pair whose samples are stored for a target.
 //!
 //! Only the timestamps of samples decide, so that a repeated or late request is judged by the time at which it was scraped.
+//! [`coverage`] has the rules from the feature level [`COVERED_TIMES`] on, and this file those of entries with lower levels.
+
+mod coverage;
 
 use model::{TargetId, TenantId};
 use proto::entry::{Claim, Term};
 use proto::head;
-use record::LONG_INTERVALS;
+use record::{COVERED_TIMES, LONG_INTERVALS};
 use ring::TenantSlots;
 
 use crate::head::Head;
@@ -20,6 +23,9 @@ const MISSED_INTERVALS: i64 = 2;
 const TERMS: usize = 8;
 /// How many timestamps of the probe are kept. The interval is their smallest distance, so that one missed scrape has no effect.
 const PROBE_TIMES: usize = 3;
+/// The approximate memory of an election without its terms, and of each of its probes.
+const ELECTION_BYTES: usize = 256;
+const PROBE_BYTES: usize = 80;
 
 /// The elections of one target.
 #[derive(Clone, Debug)]
@@ -33,6 +39,8 @@ pub(crate) struct Election {
     interval_ms: i64,
     /// Formerly elected replicas that have samples after the current term, with the first and the last time of these.
     returned: Vec<Term>,
+    /// The probes of the replicas, the most recently used one last.
+    probes: Vec<head::Probe>,
 }
 
 impl Head {
@@ -49,6 +57,9 @@ impl Head {
             return None;
         }
         Some(self.with_tenant(tenant, |head, _| {
+            if feature_level >= COVERED_TIMES {
+                return coverage::claim(&mut head.elections, target, claim);
+            }
             head.elections.entry(target).or_insert_with(|| Election::new(claim)).claim(claim, feature_level)
         }))
     }
@@ -56,7 +67,10 @@ impl Head {
 
 impl Election {
     fn new(claim: &Claim) -> Self {
-        let current = Term { replica: claim.replica, first_ms: i64::MIN, last_ms: claim.newest_ms };
+        Self::with(Term { replica: claim.replica, first_ms: i64::MIN, last_ms: claim.newest_ms })
+    }
+
+    fn with(current: Term) -> Self {
         Self {
             past: Vec::new(),
             current,
@@ -64,7 +78,12 @@ impl Election {
             probe_times: Vec::new(),
             interval_ms: DEFAULT_INTERVAL_MS,
             returned: Vec::new(),
+            probes: Vec::new(),
         }
+    }
+
+    pub(crate) fn size_bytes(&self) -> usize {
+        ELECTION_BYTES + size_of_val(&self.past[..]) + self.probes.len() * PROBE_BYTES
     }
 
     /// The time of the newest sample of the elected replica, in ms.
@@ -144,6 +163,7 @@ impl Election {
             probe_times_ms: self.probe_times.clone(),
             interval_ms: self.interval_ms,
             returned: self.returned.clone(),
+            probes: self.probes.clone(),
         }
     }
 
@@ -155,11 +175,12 @@ impl Election {
             probe_times_ms: probe_times,
             interval_ms,
             returned,
+            probes,
             ..
         } = saved;
         let target = record::decode_target(&target_id, "").map_err(|error| damaged(error.to_string()))?;
         let current = past.pop().ok_or_else(|| damaged("an election has no term"))?;
-        Ok((target, Self { past, current, probe, probe_times, interval_ms, returned }))
+        Ok((target, Self { past, current, probe, probe_times, interval_ms, returned, probes }))
     }
 }
 

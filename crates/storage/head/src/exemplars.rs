@@ -150,6 +150,17 @@ impl Exemplars {
         }
     }
 
+    /// The exemplars up to a time, in ms.
+    pub(crate) fn until(&self, time_ms: i64) -> Self {
+        let Saved { series, exemplars } = self.to_saved();
+        let mut kept = Self::default();
+        for (at, sent) in exemplars.iter().filter(|(_, sent)| sent.exemplar.timestamp.as_ms() <= time_ms) {
+            let (tenant, labels) = series[*at as usize];
+            kept.put_saved(tenant, labels, sent);
+        }
+        kept
+    }
+
     fn has_series(&self, key: &Key) -> bool {
         self.of_series(&key.tenant, &key.series, i64::MIN..=i64::MAX).next().is_some()
     }

@@ -13,10 +13,7 @@ use crate::slots::SlotState;
 use crate::standalone::{Bounds, Fingerprint};
 use crate::tenant::TenantHead;
 use crate::view::HeadView;
-use record::{BACKLOGS, Outcome, PushOptions, PushedRef, RecordResult, Rejected, ScrapeRow, SentExemplar};
-
-/// How much older than the newest sample of its tenant a backlog may be, in ms: an outage over a long weekend fits.
-const BACKLOG_MS: i64 = 7 * 24 * 3_600_000;
+use record::{BACKLOG_MS, BACKLOGS, Outcome, PushOptions, PushedRef, RecordResult, Rejected, ScrapeRow, SentExemplar};
 
 /// The limits of a head. Part of the replicated state, so that all replicas decide alike.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -201,7 +198,7 @@ impl Head {
                 // An earlier series of the record may have had the same labels.
                 let found = found.or_else(|| head.find_pushed(key));
                 let found = head.admit_pushed(series, key, found, options, &mut additions, &mut answer);
-                head.push(series, found, &rules, closed, &mut answer);
+                head.push(series, found, options, &rules, closed, &mut answer);
             }
             additions.finish(&mut head.index);
             answer
@@ -293,7 +290,7 @@ impl Head {
             series: self.tenants.values().map(|tenant| tenant.index.len()).sum(),
             label_pairs: self.tenants.values().map(|tenant| tenant.index.pair_count() as u64).sum(),
             granules: self.tenants.values().map(granules).sum(),
-            newest_ms: self.tenants.values().filter_map(|tenant| tenant.newest).max(),
+            newest_ms: self.tenants.values().filter_map(|tenant| tenant.newest_sample_ms()).max(),
             unshipped_cuts: self.cuts.len() as u64,
             exemplars: self.exemplars.len() as u64,
         }

@@ -10,6 +10,7 @@
 
 mod bits;
 mod cut;
+mod deltas;
 mod election;
 mod exemplars;
 mod granule;
@@ -20,6 +21,7 @@ mod piece;
 mod pushed_families;
 mod quota;
 mod resizes;
+mod rewind;
 mod row;
 mod save;
 mod segment;

@@ -1,10 +1,8 @@
 //! The memory use of a head.
 
+use crate::election::Election;
 use crate::granule::Granule;
 use crate::head::Head;
-
-/// The approximate memory for the elections of one target.
-const ELECTION_BYTES: usize = 256;
 
 /// The memory use of heads by structure, in bytes. Mapped files are not counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -63,8 +61,9 @@ impl Head {
             let postings = tenant.index.labels().flat_map(|(_, values)| values.map(|(_, series)| series.size_bytes()));
             used.postings += postings.sum::<usize>();
             used.label_texts += tenant.index.text_bytes();
-            used.series +=
-                tenant.series.size_bytes() + tenant.pushed.size_bytes() + tenant.elections.len() * ELECTION_BYTES;
+            used.series += tenant.series.size_bytes() + tenant.pushed.size_bytes();
+            used.series += tenant.elections.values().map(Election::size_bytes).sum::<usize>();
+            used.series += tenant.deltas.values().map(|deltas| deltas.size_bytes()).sum::<usize>();
             used.layouts += tenant.pushed_families.size_bytes();
             used.granule_lists += tenant.uncut.len() * size_of::<Granule>();
             tenant.targets.iter().flatten().for_each(|target| target.add_memory(used));

@@ -79,6 +79,14 @@ impl Quota {
         }
     }
 
+    /// Lets nothing last longer because of a time after `now_ms`.
+    pub(crate) fn rewind(&mut self, now_ms: i64) {
+        // A refusal would stay final.
+        self.give_up();
+        self.last_scrape_wait_ms = self.last_scrape_wait_ms.min(now_ms);
+        self.late.rewind(now_ms);
+    }
+
     /// The state for a snapshot; `None` if it is the default.
     pub(crate) fn to_proto(&self) -> Option<quota::Quota> {
         let saved = quota::Quota {
@@ -193,7 +201,7 @@ pub(crate) fn to_gaps(series: &RoaringBitmap) -> Vec<u32> {
     series.iter().map(|series| series - std::mem::replace(&mut last, series)).collect()
 }
 
-fn from_gaps(gaps: &[u32]) -> RoaringBitmap {
+pub(crate) fn from_gaps(gaps: &[u32]) -> RoaringBitmap {
     let mut last = 0u32;
     let next = |gap: &u32| {
         last = last.saturating_add(*gap);

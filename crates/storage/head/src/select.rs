@@ -409,7 +409,8 @@ impl<'a> Presence<'a> {
                     return true;
                 }
                 let Some(target) = head.targets[at as usize].as_ref() else { return false };
-                let is_past = || target.members.dormant.get(&member).is_some_and(|last| *last < range.start().as_ms());
+                let last_ms = || target.members.dormant.get(&member).map(|last| head.future.last_of(series, *last));
+                let is_past = || last_ms().is_some_and(|last| last < range.start().as_ms());
                 let has_rows = match self.rows(at, target) {
                     Rows::None => false,
                     Rows::OfSome => !is_past(),

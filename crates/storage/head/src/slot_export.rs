@@ -2,8 +2,8 @@
 //!
 //! Samples are not exported. The export has the state by which the new owner decides as the old one would have: which ticks are
 //! stored, the series in the newest row of each target (those missing from the next row get a staleness marker), the newest
-//! sample of each series with its own timestamps, and the elections of HA pairs. Layouts and reference rows are not
-//! exported: senders are asked for them again.
+//! sample of each series with its own timestamps, the counted deltas, and the elections of HA pairs. Layouts and reference rows
+//! are not exported: senders are asked for them again.
 
 mod adopt;
 
@@ -13,6 +13,7 @@ use model::{Labels, Slot, TargetId, TenantId};
 use prost::Message;
 use proto::head;
 
+use crate::deltas::CountedDeltas;
 use crate::election::Election;
 use crate::save::{ticks_from_proto, ticks_to_proto, timed_from_proto, timed_to_proto};
 use crate::segment::SegmentError;
@@ -68,6 +69,7 @@ pub(crate) struct ExportedSeries {
     last: Option<Timed>,
     is_alive: bool,
     is_released: bool,
+    deltas: Option<CountedDeltas>,
 }
 
 /// The encoded state of tenants for each destination that gets any. `destination` gets the slot that a target or series has among
@@ -84,10 +86,11 @@ pub(crate) fn pieces<'a, D: Ord>(
             }
         }
         // The standalone series of a target's member is exported with the target.
-        for standalone in tenant.standalone.iter().filter(|standalone| standalone.is_pushed()) {
+        for (at, standalone) in tenant.standalone.places().filter(|(_, standalone)| standalone.is_pushed()) {
             let labels = labels_of(&tenant.index, standalone.pairs());
             if let Some(to) = destination(name, ring::slot_of_series(name, &labels)) {
-                let series = series_to_proto(name.as_str(), tenant, &labels, standalone, false);
+                let mut series = series_to_proto(name.as_str(), tenant, &labels, standalone, false);
+                series.deltas = tenant.deltas.get(&at).map(|deltas| deltas.to_proto(0));
                 packings.entry(to).or_default().add(series, |piece| &mut piece.pushed);
             }
         }
@@ -178,6 +181,7 @@ fn series_to_proto(
         labels: bytes::Bytes::copy_from_slice(labels.canonical_bytes()),
         last: Some(timed_to_proto(standalone.last().as_slice())),
         alive,
+        deltas: None,
     }
 }
 
@@ -255,6 +259,7 @@ fn series_from_proto(message: head::ExportedSeries, tenant: TenantId) -> Result<
         last,
         is_alive: message.alive,
         is_released: message.released,
+        deltas: message.deltas.map(CountedDeltas::from_proto),
     })
 }
 

@@ -1,5 +1,6 @@
 //! The data of one tenant in a shard.
 
+mod delta;
 mod places;
 mod rejections;
 mod scrape;
@@ -11,17 +12,19 @@ use index::{Additions, IdsByHash, Index, PairId};
 use model::{Labels, LabelsRef, TargetId, Value};
 use stdx::PagedVec;
 
+use crate::deltas::CountedDeltas;
 use crate::election::Election;
 use crate::granule::{Closed, Granule, Granules};
 use crate::head::Rules;
 use crate::members::NONE;
 use crate::pushed_families::PushedFamilies;
 use crate::quota::{Candidate, Quota};
+use crate::rewind::FutureSamples;
 use crate::row;
 use crate::standalone::{Appended, Fingerprint, StandaloneTable, Timed};
 use crate::target::{Families, Target};
 pub(crate) use places::{Place, Places};
-use record::{PARTS_ARE_KEPT, PushOptions, PushedRef, RecordResult, ScrapeKind, ScrapeRow};
+use record::{PARTS_ARE_KEPT, PushOptions, PushedRef, RecordResult, SUMMED_DELTAS, ScrapeKind, ScrapeRow};
 use rejections::Rejections;
 use scrape::Scrape;
 
@@ -41,7 +44,7 @@ pub(crate) struct TenantHead {
     pub(crate) pushed: IdsByHash,
     /// The distinct metadata of metric families, by hash.
     pub(crate) families: OrdMap<u64, Families>,
-    /// The newest time of any sample, in ms.
+    /// The newest time of any sample but those in `future`, in ms.
     pub(crate) newest: Option<i64>,
     /// The oldest time of any sample, in ms. It is not saved, so only reads may depend on it.
     pub(crate) oldest: Option<i64>,
@@ -51,6 +54,9 @@ pub(crate) struct TenantHead {
     pub(crate) elections: OrdMap<TargetId, Election>,
     pub(crate) pushed_families: PushedFamilies,
     pub(crate) quota: Quota,
+    /// The pushed series that are sums of deltas, by place.
+    pub(crate) deltas: OrdMap<u32, Arc<CountedDeltas>>,
+    pub(crate) future: FutureSamples,
 }
 
 /// The owner of a granule.
@@ -87,6 +93,7 @@ impl TenantHead {
         let mut scrape = Scrape { tenant: self, target: Arc::make_mut(&mut target), at, row, rules, closed };
         let mut answer = match row.kind {
             ScrapeKind::Final => scrape.end(),
+            ScrapeKind::Reservation => scrape.reserve().unwrap_or_else(|answer| answer),
             ScrapeKind::Row => scrape.append().unwrap_or_else(|answer| answer),
         };
         if self.oldest.is_none_or(|oldest| row.timestamp_ms < oldest) {
@@ -112,6 +119,7 @@ impl TenantHead {
         &mut self,
         pushed: &PushedRef<'_>,
         found: Result<u32, Arc<str>>,
+        options: &PushOptions,
         rules: &Rules,
         closed: &mut Closed<'_>,
         answer: &mut RecordResult,
@@ -136,7 +144,10 @@ impl TenantHead {
                 continue;
             }
             let sample = Timed { time, value: value.clone(), start };
-            let mut appended = self.append_timed(at, sample.clone(), rules, closed);
+            let mut appended = match pushed.delta.filter(|_| options.feature_level >= SUMMED_DELTAS) {
+                Some(range) => self.add_delta(at, &sample, *range, options.wall_ms, rules, closed),
+                None => self.append_timed(at, sample.clone(), rules, closed),
+            };
             if rejections.is_stored(appended, &sample, self.standalone.get(at), closed.all()) {
                 appended = Appended::Known;
             }
@@ -245,6 +256,11 @@ impl TenantHead {
             self.oldest = Some(self.oldest.map_or(time, |oldest| oldest.min(time)));
         }
         appended
+    }
+
+    /// The newest time of any sample, in ms.
+    pub(crate) fn newest_sample_ms(&self) -> Option<i64> {
+        self.newest.max(self.future.newest_ms())
     }
 
     /// Finds the oldest sample, after data were loaded or dropped.

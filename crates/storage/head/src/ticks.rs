@@ -64,6 +64,14 @@ impl Ticks {
         self.runs.drain(..ended);
     }
 
+    /// Forgets the ticks after `tick`.
+    pub(crate) fn forget_after(&mut self, tick: i64) {
+        self.runs.retain(|run| run.first <= tick);
+        if let Some(run) = self.runs.last_mut().filter(|run| run.last() > tick) {
+            run.count = ((tick - run.first) / run.step) as u64 + 1;
+        }
+    }
+
     pub(crate) fn runs(&self) -> &[Run] {
         &self.runs
     }
@@ -101,6 +109,9 @@ mod tests {
         let mut ticks = Ticks::default();
         (0..1000).for_each(|number| ticks.insert(number * 15_000));
         assert_eq!(ticks.runs(), [Run { first: 0, step: 15_000, count: 1000 }]);
+        let mut earlier = ticks.clone();
+        earlier.forget_after(44_999);
+        assert_eq!(earlier.runs(), [Run { first: 0, step: 15_000, count: 3 }]);
         ticks.forget_before(999 * 15_000);
         assert_eq!(ticks.newest(), Some(999 * 15_000));
         ticks.forget_before(999 * 15_000 + 1);

@@ -75,7 +75,7 @@ impl HeadView {
 
     /// The time in ms of the newest sample of a tenant; `None` if it has none. Cheap.
     pub fn newest_ms(&self, tenant: &TenantId) -> Option<i64> {
-        self.0.tenants.get(tenant)?.newest
+        self.0.tenants.get(tenant)?.newest_sample_ms()
     }
 
     /// The cuts that are not shipped yet, ascending, each with its end in ms.
@@ -162,7 +162,7 @@ impl HeadView {
 
     /// The time range that the samples of this view can have. Cheap, and possibly wider than the actual range.
     pub fn time_range(&self) -> TimeRange {
-        let newest = self.0.tenants.values().filter_map(|tenant| tenant.newest).max();
+        let newest = self.0.tenants.values().filter_map(|tenant| tenant.newest_sample_ms()).max();
         newest.map_or(TimeRange::new(model::Timestamp(0), model::Timestamp(0)), |newest| {
             // A backlog may be older than the time from which on the head has everything.
             TimeRange::inclusive(model::Timestamp(i64::MIN), model::Timestamp(newest))

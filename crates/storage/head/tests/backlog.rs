@@ -36,7 +36,8 @@ fn ship(head: &mut Head, drop_before_ms: i64) {
         catalog_version: cut,
         drop_before_ms,
         keep_uncut: true,
-        drop_around_unshipped: true
+        drop_around_unshipped: true,
+        keep_after_cut: false,
     }));
 }
 

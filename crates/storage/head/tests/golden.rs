@@ -10,7 +10,7 @@ use bytes::Bytes;
 use chunk::{Chunk, Markers};
 use head::{Head, HeadLimits, SegmentFile};
 use model::{Histogram, Labels, Metadata, MetricType, STALE_NAN, TargetId, TenantId, TimeRange, Value};
-use proto::entry::{Claim, Shipped};
+use proto::entry::{Claim, DeltaRange, Rewind, Shipped};
 use record::{
     LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, PushOptions, PushedSeries, ScrapeKind, ScrapeRow,
 };
@@ -19,6 +19,7 @@ const SEGMENT: &str = "v1.seg";
 const OPEN: &str = "level-2.head";
 const OPEN_OF_LEVEL_4: &str = "level-4.head";
 const OPEN_OF_LEVEL_5: &str = "level-5.head";
+const OPEN_OF_LEVEL_6: &str = "level-6.head";
 const WINDOW_MS: i64 = 1_000;
 
 fn file(name: &str) -> PathBuf {
@@ -123,6 +124,24 @@ fn golden_of_level_5() -> Head {
     head
 }
 
+/// The same with samples in the future, a sum of deltas, and an election by covered times.
+fn golden_of_level_6() -> Head {
+    let mut head = golden_of_level_5();
+    let tenant = TenantId::default();
+    let slots = ring::TenantSlots::new(2, 1).unwrap();
+    head.rewind(&Rewind { now_ms: -100_000, ..Rewind::default() });
+    let mut batch = record::PushedBatch::default();
+    batch.begin(Labels::from_pairs([("__name__", "sum")]).borrowed());
+    batch.add_sample(5_000, Value::Float(2.0), 0);
+    batch.set_delta(DeltaRange { stream: 9, start_ns: 4_000_000_000, end_ns: 5_000_000_000 });
+    let options = PushOptions { slots, feature_level: record::SUMMED_DELTAS, wall_ms: 5_001, ..PushOptions::default() };
+    assert_eq!(head.append_pushed(&tenant, batch.iter(), &options).stored, 1);
+    let claim =
+        Claim { replica: 1, probe: 3, probe_times_ms: vec![10, 20], times_ms: vec![10, 20, 90], ..Claim::default() };
+    assert_eq!(head.claim(&tenant, slots, TargetId(5), &claim, record::COVERED_TIMES).unwrap().len(), 2);
+    head
+}
+
 /// The files of a snapshot: the segment's, and that of everything else.
 fn save(head: &Head) -> (Vec<u8>, Vec<u8>) {
     let view = head.view();
@@ -163,6 +182,7 @@ fn snapshots_of_all_levels_can_be_read() {
     check_loaded(OPEN, golden());
     check_loaded(OPEN_OF_LEVEL_4, golden_of_level_4());
     check_loaded(OPEN_OF_LEVEL_5, golden_of_level_5());
+    check_loaded(OPEN_OF_LEVEL_6, golden_of_level_6());
 }
 
 fn check_loaded(open: &str, head: Head) {
@@ -188,9 +208,14 @@ fn written_snapshots_match_the_golden_files() {
     let (segment, open) = save(&golden());
     let of_level_4 = save(&golden_of_level_4()).1;
     let of_level_5 = save(&golden_of_level_5()).1;
-    for (name, bytes) in
-        [(SEGMENT, segment), (OPEN, open), (OPEN_OF_LEVEL_4, of_level_4), (OPEN_OF_LEVEL_5, of_level_5)]
-    {
+    let of_level_6 = save(&golden_of_level_6()).1;
+    for (name, bytes) in [
+        (SEGMENT, segment),
+        (OPEN, open),
+        (OPEN_OF_LEVEL_4, of_level_4),
+        (OPEN_OF_LEVEL_5, of_level_5),
+        (OPEN_OF_LEVEL_6, of_level_6),
+    ] {
         if std::env::var_os("UPDATE_EXPECT").is_some() {
             fs::write(file(name), &bytes).unwrap();
         }
@@ -211,7 +236,7 @@ fn a_loaded_head_stays_equal_when_the_ids_of_dropped_labels_are_used_again() {
         catalog_version: 1,
         drop_before_ms: WINDOW_MS,
         keep_uncut: true,
-        drop_around_unshipped: false
+        ..Shipped::default()
     }));
     assert_eq!(head.series_count(), 2);
     let mut loaded = Head::load(&head.view().open_file(), |name| panic!("{name} was dropped")).unwrap();

@@ -157,7 +157,7 @@ fn samples_of_shipped_windows_are_kept_until_their_own_cut_is_shipped() {
             catalog_version: cut,
             drop_before_ms: minutes * MINUTE,
             keep_uncut: true,
-            drop_around_unshipped: false,
+            ..Shipped::default()
         }));
     };
     push(&mut head, "a", [(0, 1.0), (500 * MINUTE, 1.0)]);

@@ -41,7 +41,7 @@ pub(crate) enum Outcome {
     NotLeader(Option<NodeId>),
     /// The records may or may not be committed later.
     Unknown,
-    /// The shard's queue is full.
+    /// The shard's queue is full, or its leader has not received the feature level of the records yet.
     Busy,
 }
 
@@ -163,10 +163,17 @@ impl Batching {
     }
 
     /// Submits an entry to the log, and returns before it is committed.
-    async fn propose(&self, batch: Vec<Request>) {
+    async fn propose(&self, mut batch: Vec<Request>) {
         let status = self.group.status();
         if status.role != RaftRole::Leader {
             answer_all(batch, || Outcome::NotLeader(status.leader));
+            return;
+        }
+        let feature_level = self.meta.state().feature_level;
+        let is_early =
+            |request: &mut Request| request.records.iter().any(|it| record::needed_level(it) > feature_level);
+        answer_all(batch.extract_if(.., is_early).collect(), || Outcome::Busy);
+        if batch.is_empty() {
             return;
         }
         let slots: Vec<Option<Slot>> = batch.iter().flat_map(|request| &request.records).map(slot_of).collect();

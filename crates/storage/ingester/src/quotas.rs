@@ -156,7 +156,7 @@ impl Quotas {
             let Some(Body::Scrape(scrape)) = &record.record else { continue };
             let is_split_off = scrape.part > 0
                 && (scrape.definition.is_some() || scrape.delta.is_some())
-                && scrape.kind() == entry::ScrapeKind::Row;
+                && scrape.kind() != entry::ScrapeKind::Final;
             if is_split_off && self.0.tenants.if_loaded(&record.tenant).is_some_and(|it| it.limits_series()) {
                 let continued = steps::ask_parents(&self.0.client, record, scrape).await;
                 let limits = Some(quota::Limits { continued, ..quota::Limits::default() });

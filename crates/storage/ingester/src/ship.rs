@@ -5,6 +5,7 @@
 //! that are in both.
 
 mod cuts;
+mod rewind;
 mod uploads;
 
 use std::collections::HashMap;
@@ -27,6 +28,7 @@ use tokio::sync::Semaphore;
 use transport::RpcError;
 
 use self::cuts::CutSchedule;
+use self::rewind::Rewinds;
 use self::uploads::Uploads;
 use crate::metrics::Metrics;
 use crate::replica::Replica;
@@ -88,12 +90,13 @@ impl Shipper {
     pub(crate) async fn run(self, replica: Arc<Replica>) {
         let mut backoff = stdx::Backoff::new(CHECK_INTERVAL, LONGEST_PAUSE, self.rng.fork());
         let mut schedule = CutSchedule::default();
+        let mut rewinds = Rewinds::default();
         loop {
             self.clock.sleep_about(self.rng.duration(CHECK_INTERVAL / 2, CHECK_INTERVAL)).await;
             if !replica.leads() {
                 continue;
             }
-            match self.step(&replica, &mut schedule).await {
+            match self.step(&replica, &mut schedule, &mut rewinds).await {
                 Ok(()) => backoff.reset(),
                 Err(error) => {
                     if let ShipError::Segment(damaged) = &error {
@@ -109,11 +112,17 @@ impl Shipper {
     }
 
     /// Takes all steps that are due now.
-    async fn step(&self, replica: &Replica, schedule: &mut CutSchedule) -> Result<(), ShipError> {
+    async fn step(
+        &self,
+        replica: &Replica,
+        schedule: &mut CutSchedule,
+        rewinds: &mut Rewinds,
+    ) -> Result<(), ShipError> {
         // A window that is cut too early can't be reopened.
         if self.time.known_ms().is_none() {
             return Ok(());
         }
+        self.handle_future(replica, rewinds).await?;
         let (_, view) = replica.group.view().await;
         if let Some(cut) = schedule.due(&view, self.clock.wall_ms(), self.clock.now()) {
             propose(replica, Command::Cut(cut)).await?;
@@ -207,7 +216,15 @@ impl Shipper {
         let level = self.client.state().feature_level;
         let keep_uncut = level >= record::PUSH_OPTIONS;
         let drop_around_unshipped = level >= record::BACKLOGS;
-        Command::Shipped(entry::Shipped { cut, catalog_version, drop_before_ms, keep_uncut, drop_around_unshipped })
+        let keep_after_cut = level >= record::REWINDS;
+        Command::Shipped(entry::Shipped {
+            cut,
+            catalog_version,
+            drop_before_ms,
+            keep_uncut,
+            drop_around_unshipped,
+            keep_after_cut,
+        })
     }
 
     /// The time in ms before which data are dropped from this node once they are in the bucket: the start of a window.

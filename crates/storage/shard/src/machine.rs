@@ -102,7 +102,7 @@ impl ShardMachine {
             Some(Body::Samples(samples)) => {
                 let slots = record::decode_slots(record)?;
                 let out_of_order_ms = samples.out_of_order_window_ms;
-                let options = PushOptions { refuse_new_series, limits, slots, out_of_order_ms, feature_level };
+                let options = PushOptions { refuse_new_series, limits, slots, out_of_order_ms, feature_level, wall_ms };
                 self.head.append_pushed(&tenant, record::decode_samples(samples)?.iter(), &options)
             }
             Some(Body::Claim(claim)) => {
@@ -154,6 +154,10 @@ impl ShardMachine {
             },
             Command::Cut(cut) => self.head.cut(cut.cut, cut.end_ms),
             Command::Shipped(shipped) => self.head.shipped(shipped),
+            Command::Rewind(rewind) => {
+                self.head.rewind(rewind);
+                true
+            }
             Command::DeletionsVersion(version) => self.head.note_deletions(*version),
             Command::Limits(limits) => {
                 self.head.set_limits(HeadLimits {

@@ -65,6 +65,28 @@ fn a_scrape_is_stored_once_and_an_unknown_layout_claims_no_tick() {
     assert_eq!(series.map(Result::unwrap).count(), 2);
 }
 
+#[test]
+fn a_reservation_admits_series_without_a_sample_or_a_tick() {
+    let entry = |kind: entry::ScrapeKind, values: &[f64], refusal: &str| -> Bytes {
+        let mut record = scrape(1, 1000, values, true);
+        if let Some(entry::record::Record::Scrape(scrape)) = &mut record.record {
+            scrape.set_kind(kind);
+        }
+        record.verdict = Some(entry::Verdict { refuse_new_series: refusal.to_owned(), ..entry::Verdict::default() });
+        let batch =
+            entry::Batch { map_epoch: 1, wall_ms: 0, records: vec![record], feature_level: record::RESERVATIONS };
+        entry::Entry { entry: Some(entry::entry::Entry::Batch(batch)) }.encode_to_vec().into()
+    };
+    let mut machine = ShardMachine::new(HeadLimits::default());
+    let mut counts = |entry: Bytes| {
+        let answer = apply(&mut machine, &entry).remove(0);
+        [answer.stored, answer.new_series, answer.refused_series]
+    };
+    assert_eq!(counts(entry(entry::ScrapeKind::Reservation, &[0.0; 2], "")), [0, 2, 0]);
+    assert_eq!(counts(entry(entry::ScrapeKind::Reservation, &[0.0; 3], "no memory")), [0, 0, 1]);
+    assert_eq!(counts(entry(entry::ScrapeKind::Row, &[1.0; 2], "no memory")), [2, 0, 0]);
+}
+
 /// A scrape of a target with two series and an interval of 15 s; `refuse`: the leader refuses new series.
 fn page(tick: i64, defined: bool, refuse: bool) -> Bytes {
     let mut record = scrape(1, tick, &[1.0, 2.0], defined);

@@ -100,6 +100,9 @@ pub(crate) fn records<'a>(
             gathering.samples.push(&sample, start_ms);
             gathering.note(&sample.value);
         }
+        if let Some(range) = series.delta {
+            gathering.deltas.push(entry::Delta { series: gathering.series.len() as u32 - 1, range: Some(*range) });
+        }
         // Behind the samples, since the shard has the exemplars of known series only.
         gathering.add_exemplars(exemplars);
     }
@@ -159,6 +162,7 @@ struct Gathering<'a> {
     histogram_counts: Vec<u32>,
     samples: Samples,
     exemplars: Vec<entry::Exemplar>,
+    deltas: Vec<entry::Delta>,
     cells: usize,
     /// The size of the labels of series and exemplars.
     text_bytes: usize,
@@ -225,7 +229,7 @@ impl<'a> Gathering<'a> {
     }
 
     fn record(self, envelope: Envelope<'_>) -> Result<Counted, EncodeError> {
-        let Self { series, float_counts, mut histogram_counts, samples, exemplars, .. } = self;
+        let Self { series, float_counts, mut histogram_counts, samples, exemplars, deltas, .. } = self;
         if samples.histograms.is_empty() {
             // Missing counts are 0.
             histogram_counts.clear();
@@ -248,6 +252,7 @@ impl<'a> Gathering<'a> {
             out_of_order_window_ms: i64::try_from(envelope.settings.out_of_order_window.as_millis())
                 .unwrap_or(i64::MAX),
             postpone_new_series: envelope.settings.postpones_new_series,
+            deltas,
         };
         let count = samples.len() as u32;
         let record = Some(Body::Samples(record));
@@ -291,6 +296,25 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
+
+    #[test]
+    fn deltas_stay_marked_when_they_are_sorted_and_encoded() {
+        let mut batch = PushedBatch::default();
+        for (name, time, is_delta) in [("a", 3, true), ("b", 1, false), ("a", 2, true)] {
+            batch.begin(Labels::from_pairs([("__name__", name)]).borrowed());
+            batch.add_sample(time, Value::Float(1.0), 0);
+            if is_delta {
+                batch.set_delta(entry::DeltaRange { stream: 7, start_ns: 0, end_ns: time });
+            }
+        }
+        let envelope = Envelope { tenant: &TenantId::default(), ring: "", settings: PushSettings::default() };
+        let (record, _) = records(envelope, batch.in_order().iter()).unwrap().remove(0);
+        assert_eq!(record::needed_level(&record), record::SUMMED_DELTAS);
+        let Some(Body::Samples(samples)) = &record.record else { panic!("{record:?}") };
+        let decoded = record::decode_samples(samples).unwrap();
+        let ends: Vec<_> = decoded.iter().map(|series| series.delta.map(|range| range.end_ns)).collect();
+        assert_eq!(ends, [Some(2), Some(3), None]);
+    }
 
     #[test]
     fn floats_and_histograms_of_a_series_reach_their_shard_in_order() {

@@ -10,7 +10,7 @@ use crate::definition::{decode_borrowed, decode_definition};
 use crate::limits::RecordLimits;
 use crate::pushed::PushedBatch;
 use crate::routing::decode_slots;
-use crate::row::{LayoutChange, OUTAGES, ScrapeKind, ScrapeRow, SentExemplar};
+use crate::row::{LayoutChange, OUTAGES, RESERVATIONS, SUMMED_DELTAS, ScrapeKind, ScrapeRow, SentExemplar};
 
 /// Why a record or a command can't be applied by any replica. A shard answers it with the outcome `Malformed`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -21,6 +21,16 @@ impl Malformed {
     /// An error with the text of `reason`, which the answer carries to the sender.
     pub fn new(reason: impl Display) -> Self {
         Self(reason.to_string())
+    }
+}
+
+/// The feature level below which a shard would take a record for something else: a delta for a total, or a reservation for a row.
+/// 0 for other records.
+pub fn needed_level(record: &entry::Record) -> u32 {
+    match &record.record {
+        Some(entry::record::Record::Samples(samples)) if !samples.deltas.is_empty() => SUMMED_DELTAS,
+        Some(entry::record::Record::Scrape(scrape)) if scrape.kind() == entry::ScrapeKind::Reservation => RESERVATIONS,
+        _ => 0,
     }
 }
 
@@ -35,7 +45,9 @@ pub fn decode_scrape<'a>(
     feature_level: u32,
 ) -> Result<ScrapeRow<'a>, Malformed> {
     let kind = match scrape.kind() {
-        entry::ScrapeKind::Row => ScrapeKind::Row,
+        entry::ScrapeKind::Reservation if feature_level >= RESERVATIONS => ScrapeKind::Reservation,
+        // Binaries of lower levels read an unknown kind as the default one.
+        entry::ScrapeKind::Row | entry::ScrapeKind::Reservation => ScrapeKind::Row,
         entry::ScrapeKind::Final => ScrapeKind::Final,
     };
     Ok(ScrapeRow {
@@ -163,6 +175,7 @@ pub fn decode_samples(samples: &entry::Samples) -> Result<PushedBatch, Malformed
     let mut exemplars = exemplars(&samples.exemplars)?;
     exemplars.sort_by_key(|(of, _)| *of);
     let mut exemplars = exemplars.into_iter().peekable();
+    let mut deltas = samples.deltas.iter().peekable();
     let mut batch = PushedBatch::default();
     batch.reserve(series.len(), series.iter().map(|labels| labels.canonical_bytes().len()).sum());
     for (at, (labels, (float_count, histogram_count))) in (0..).zip(series.into_iter().zip(counts)) {
@@ -178,6 +191,9 @@ pub fn decode_samples(samples: &entry::Samples) -> Result<PushedBatch, Malformed
         }
         while let Some((_, exemplar)) = exemplars.next_if(|(of, _)| *of == at) {
             batch.add_exemplar(exemplar);
+        }
+        if let Some(range) = deltas.next_if(|delta| delta.series == at).and_then(|delta| delta.range) {
+            batch.set_delta(range);
         }
     }
     match exemplars.next() {

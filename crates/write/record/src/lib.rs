@@ -11,15 +11,16 @@ mod pushed;
 mod routing;
 mod row;
 
-pub use decode::{Malformed, decode_samples, decode_scrape, decode_target};
+pub use decode::{Malformed, decode_samples, decode_scrape, decode_target, needed_level};
 pub use definition::{
     DefinitionError, decode_definition, decode_family, encode_definition, encode_family, encode_series,
 };
 pub use limits::{REPORT_SERIES, RecordLimits, SeriesLimits, WAITS_FOR_ROOM};
+pub use proto::entry::DeltaRange;
 pub use pushed::{PushedBatch, PushedRef, PushedSeries};
 pub use routing::{METADATA_SLOT, decode_slots, encode_slots, key_slot, route};
 pub use row::{
-    BACKLOGS, CONTINUED_SERIES, LONG_INTERVALS, LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, POSTPONED,
-    PUSH_OPTIONS, PushOptions, REFUSED_ARE_ASKED_FOR, RecordResult, Rejected, ScrapeKind, ScrapeRow, SentExemplar,
-    reference_hash,
+    BACKLOG_MS, BACKLOGS, CONTINUED_SERIES, COVERED_TIMES, LONG_INTERVALS, LayoutChange, LayoutDefinition, Outcome,
+    PARTS_ARE_KEPT, POSTPONED, PUSH_OPTIONS, PushOptions, REFUSED_ARE_ASKED_FOR, RESERVATIONS, REWINDS, RecordResult,
+    Rejected, SUMMED_DELTAS, ScrapeKind, ScrapeRow, SentExemplar, reference_hash,
 };

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use model::{Labels, LabelsList, LabelsRef, Value};
+use proto::entry::DeltaRange;
 
 use crate::row::SentExemplar;
 
@@ -30,11 +31,13 @@ pub struct PushedRef<'a> {
     pub starts: &'a [i64],
     /// See [`PushedSeries::exemplars`].
     pub exemplars: &'a [SentExemplar],
+    /// Set if its only sample is a delta, which the shard adds to the newest sample of the series.
+    pub delta: Option<&'a DeltaRange>,
 }
 
 impl<'a> From<&'a PushedSeries> for PushedRef<'a> {
     fn from(PushedSeries { labels, samples, starts, exemplars }: &'a PushedSeries) -> Self {
-        Self { labels: labels.borrowed(), samples, starts, exemplars }
+        Self { labels: labels.borrowed(), samples, starts, exemplars, delta: None }
     }
 }
 
@@ -46,9 +49,9 @@ impl<'a> PushedRef<'a> {
         self.samples.iter().enumerate().map(move |(at, (time, value))| (*time, value, start(at)))
     }
 
-    /// Copies the series.
+    /// Copies the series, without the mark of a delta.
     pub fn to_series(self) -> PushedSeries {
-        let Self { labels, samples, starts, exemplars } = self;
+        let Self { labels, samples, starts, exemplars, .. } = self;
         PushedSeries {
             labels: labels.to_labels(),
             samples: samples.into(),
@@ -68,6 +71,8 @@ pub struct PushedBatch {
     exemplars: Vec<SentExemplar>,
     /// The positions of the first sample and the first exemplar of each series.
     firsts: Vec<(usize, usize)>,
+    /// By series, up to the last one that is a delta.
+    deltas: Vec<Option<DeltaRange>>,
 }
 
 impl PushedBatch {
@@ -95,6 +100,19 @@ impl PushedBatch {
         self.samples.push((time_ms, value));
     }
 
+    /// Marks the only sample of the last series as a delta.
+    pub fn set_delta(&mut self, range: DeltaRange) {
+        self.deltas.resize(self.firsts.len(), None);
+        if let Some(last) = self.deltas.last_mut() {
+            *last = Some(range);
+        }
+    }
+
+    /// Whether some sample is a delta.
+    pub fn has_deltas(&self) -> bool {
+        !self.deltas.is_empty()
+    }
+
     /// Adds an exemplar to the last series.
     pub fn add_exemplar(&mut self, exemplar: SentExemplar) {
         self.exemplars.push(exemplar);
@@ -107,6 +125,9 @@ impl PushedBatch {
             series.exemplars.iter().filter(|sent| is_wanted(sent.exemplar.timestamp.as_ms())).peekable();
         if samples.peek().is_some() || exemplars.peek().is_some() {
             self.begin(series.labels);
+            if let Some(range) = series.delta.filter(|_| samples.peek().is_some()) {
+                self.set_delta(*range);
+            }
             samples.for_each(|(time, value, start)| self.add_sample(time, value.clone(), start));
             self.exemplars.extend(exemplars.cloned());
         }
@@ -126,7 +147,13 @@ impl PushedBatch {
             entries[place].push(series);
         }
         let mut sorted = Self::default();
-        for of_series in entries {
+        for mut of_series in entries {
+            if of_series.iter().any(|series| series.delta.is_some()) {
+                // Each delta needs an entry of its own.
+                of_series.sort_by_key(|series| series.samples.first().map(|(time, _)| *time));
+                of_series.into_iter().for_each(|series| sorted.add_series(series, |_| true));
+                continue;
+            }
             let mut samples: Vec<_> = of_series.iter().flat_map(|series| series.samples_with_starts()).collect();
             samples.sort_by_key(|(time, ..)| *time);
             sorted.begin(of_series[0].labels);
@@ -177,6 +204,7 @@ impl PushedBatch {
             samples: &self.samples[sample..sample_end],
             starts: self.starts.get(sample..sample_end.min(self.starts.len())).unwrap_or_default(),
             exemplars: &self.exemplars[exemplar..exemplar_end],
+            delta: self.deltas.get(at).and_then(Option::as_ref),
         }
     }
 

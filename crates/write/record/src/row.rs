@@ -22,6 +22,17 @@ pub const BACKLOGS: u32 = 5;
 pub const CONTINUED_SERIES: u32 = 5;
 /// From this feature level on, the replicas of an HA pair are not elected in turn while their interval is unknown.
 pub const LONG_INTERVALS: u32 = 5;
+/// From this feature level on, a sample of an HA pair is dropped only if the other replica has covered its time.
+pub const COVERED_TIMES: u32 = 6;
+/// From this feature level on, shards add up deltas.
+pub const SUMMED_DELTAS: u32 = 6;
+/// From this feature level on, shards take records of the kind [`ScrapeKind::Reservation`].
+pub const RESERVATIONS: u32 = 6;
+/// From this feature level on, a shard that is ahead of the cluster's time is rewound.
+pub const REWINDS: u32 = 6;
+
+/// How much older than the newest sample of its tenant a backlog may be, in ms: an outage over a long weekend fits.
+pub const BACKLOG_MS: i64 = 7 * 24 * 3_600_000;
 
 /// The reason for refusing new series of a record whose receiver has asked for that.
 pub const POSTPONED: &str = "new series wait while the receiver is overloaded";
@@ -34,6 +45,8 @@ pub enum ScrapeKind {
     /// The target was removed from service discovery: its series get a staleness marker, except for those that the record defines
     /// ([`CONTINUED_SERIES`]). Claims no tick.
     Final,
+    /// The series that the record defines are admitted or refused ahead of their first row. Stores no sample, and claims no tick.
+    Reservation,
 }
 
 /// One part of one scrape: a row of values with a common timestamp, except for those with timestamps of their own.
@@ -161,8 +174,10 @@ pub struct PushOptions {
     pub slots: TenantSlots,
     /// How much older than the tenant's newest sample the samples may be, in ms; 0: the limit of the shard applies.
     pub out_of_order_ms: i64,
-    /// The feature level that applies: see [`BACKLOGS`].
+    /// The feature level that applies: see [`BACKLOGS`] and [`SUMMED_DELTAS`].
     pub feature_level: u32,
+    /// The leader's wall clock, in ms.
+    pub wall_ms: i64,
 }
 
 /// An exemplar as it was sent.

@@ -74,8 +74,14 @@ fn golden(feature_level: u32, ring: &str) -> entry::Entry {
     let mut records = vec![record(Body::Scrape(scrape)), record(Body::Samples(samples))];
     if has_level_4 {
         let target_id = Bytes::copy_from_slice(&8u128.to_be_bytes());
-        let claim =
-            entry::Claim { target_id, replica: 1, newest_ms: 30_000, probe: 2, probe_times_ms: vec![15_000, 30_000] };
+        let claim = entry::Claim {
+            target_id,
+            replica: 1,
+            newest_ms: 30_000,
+            probe: 2,
+            probe_times_ms: vec![15_000, 30_000],
+            times_ms: Vec::new(),
+        };
         let families = layout.families.iter().map(|(name, metadata)| record::encode_family(name, metadata)).collect();
         records.extend([Body::Claim(claim), Body::Metadata(entry::Families { families })].map(record));
     }
@@ -141,4 +147,20 @@ fn as_float(value: &Value) -> Option<f64> {
         Value::Float(value) => Some(*value),
         Value::Histogram(_) => None,
     }
+}
+
+#[test]
+fn the_additions_of_level_6_keep_their_bytes() {
+    fn check<M: Message + Default + PartialEq>(message: &M, bytes: &[u8]) {
+        assert_eq!(message.encode_to_vec(), bytes);
+        assert!(M::decode(bytes).is_ok_and(|read| read == *message));
+    }
+    let rewind = entry::Rewind { now_ms: 1, shipped_until_ms: 2, last_shipped: 3 };
+    check(&entry::Entry { entry: Some(Command::Rewind(rewind)) }, b"\x82\x05\x06\x08\x01\x10\x02\x18\x03");
+    check(&entry::Shipped { keep_after_cut: true, ..Default::default() }, b"\x80\x05\x01");
+    check(&entry::Claim { times_ms: vec![1, 2], ..Default::default() }, b"\x82\x05\x02\x02\x04");
+    check(&entry::Scrape { kind: entry::ScrapeKind::Reservation.into(), ..Default::default() }, b"\x40\x50");
+    let delta = entry::Delta { series: 1, range: Some(entry::DeltaRange { stream: 2, start_ns: 3, end_ns: 4 }) };
+    let bytes = b"\x82\x05\x11\x08\x01\x12\x0d\x09\x02\0\0\0\0\0\0\0\x10\x06\x18\x08";
+    check(&entry::Samples { deltas: vec![delta], ..Default::default() }, bytes);
 }

@@ -35,6 +35,10 @@ impl Late {
         self.0.iter().any(|(until_ms, all)| *until_ms >= since_ms && all.contains(series))
     }
 
+    pub(super) fn rewind(&mut self, now_ms: i64) {
+        self.0.iter_mut().for_each(|(until_ms, _)| *until_ms = now_ms.min(*until_ms));
+    }
+
     pub(super) fn forget(&mut self, series: u32) {
         for (_, all) in self.0.iter_mut().filter(|(_, all)| all.contains(series)) {
             Arc::make_mut(all).remove(series);

@@ -10,10 +10,12 @@ use prost::Message;
 use proto::{entry, head};
 
 use super::{Numbered, Numbers, damaged, target, tenant_id};
+use crate::deltas::CountedDeltas;
 use crate::election::Election;
 use crate::members::NONE;
 use crate::pushed_families::PushedFamilies;
 use crate::quota::Quota;
+use crate::rewind::FutureSamples;
 use crate::segment::SegmentError;
 use crate::standalone::{Fingerprint, StandaloneTable};
 use crate::target::Families;
@@ -78,6 +80,8 @@ pub(super) fn to_proto(name: &TenantId, tenant: &TenantHead, numbers: &Numbers) 
         elections: tenant.elections.iter().map(|(target, election)| election.to_proto("", *target)).collect(),
         pushed_families: tenant.pushed_families.to_proto(),
         quota: tenant.quota.to_proto(),
+        deltas: tenant.deltas.iter().map(|(at, deltas)| deltas.to_proto(*at)).collect(),
+        future: tenant.future.to_proto(),
     }
 }
 
@@ -125,6 +129,8 @@ pub(super) fn from_proto(saved: head::Tenant, granules: &Numbered) -> Result<(Te
         elections: saved.elections.into_iter().map(Election::from_proto).collect::<Result<_, _>>()?,
         pushed_families: PushedFamilies::from_proto(saved.pushed_families)?,
         quota: Quota::from_proto(saved.quota.unwrap_or_default())?,
+        deltas: saved.deltas.into_iter().map(|it| (it.place, Arc::new(CountedDeltas::from_proto(it)))).collect(),
+        future: saved.future.map(FutureSamples::from_proto).unwrap_or_default(),
         ..TenantHead::default()
     };
     let index = &mut tenant.index;

@@ -114,6 +114,10 @@ impl TenantHead {
             at
         });
         self.adopt_last(at, &series);
+        match series.deltas {
+            Some(deltas) => self.deltas.insert(at, Arc::new(deltas)),
+            None => self.deltas.remove(&at),
+        };
     }
 
     fn adopt_last(&mut self, at: u32, series: &ExportedSeries) {

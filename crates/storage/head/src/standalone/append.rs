@@ -137,6 +137,15 @@ impl StandaloneMut<'_> {
         }
     }
 
+    /// Closes the open samples and forgets the newest one, so that a sample of any time is in order.
+    pub(crate) fn restart(&mut self, store: &mut impl FnMut(Frame) -> Granule) {
+        self.close_granule(store);
+        if self.get().plain().is_some() {
+            self.extra_mut().plain = None;
+        }
+        self.page.set_open(self.slot, Open::Empty);
+    }
+
     /// Removes the open samples.
     pub(super) fn take_open(&mut self) -> Vec<Timed> {
         let samples = self.get().open_samples().into_owned();

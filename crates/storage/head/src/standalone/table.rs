@@ -69,7 +69,7 @@ pub(super) enum Open {
     /// The place has no series.
     #[default]
     Free,
-    /// The series has never had a sample.
+    /// The series has no newest sample: it is new, or was restarted.
     Empty,
     /// Floats without start timestamps.
     Packed(Packed),

@@ -48,7 +48,7 @@ impl<'a> Rejections<'a> {
         series: Option<StandaloneSeries<'_>>,
         granules: &Granules,
     ) -> bool {
-        if !matches!(appended, Appended::OutOfOrder | Appended::TooOld) {
+        if !matches!(appended, Appended::OutOfOrder | Appended::TooOld | Appended::ForgottenDelta) {
             return false;
         }
         let stored = self.stored.get_or_insert_with(|| {
@@ -57,6 +57,10 @@ impl<'a> Rejections<'a> {
             let read = series.zip(range).map(|(series, range)| series.read(range, granules));
             read.and_then(Result::ok).unwrap_or_default()
         });
+        if appended == Appended::ForgottenDelta {
+            // The stored sample has the total, so only its time can be compared.
+            return [&stored.float_times, &stored.histogram_times].iter().any(|times| times.contains(&sample.time));
+        }
         match &sample.value {
             Value::Float(value) => {
                 let found = stored.float_times.binary_search(&sample.time);

@@ -2,6 +2,7 @@
 
 mod admission;
 mod end;
+mod reserve;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;

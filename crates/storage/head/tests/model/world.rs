@@ -517,7 +517,7 @@ impl World {
             catalog_version: version,
             drop_before_ms: drop_before,
             keep_uncut: true,
-            drop_around_unshipped: false,
+            ..Default::default()
         };
         assert!(self.head.shipped(&shipped));
         self.shipped = cut;

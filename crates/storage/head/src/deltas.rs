@@ -1,0 +1,99 @@
+//! Series that are sums of deltas.
+//!
+//! The total of such a series is its newest sample. Beside it, the series has the times that the counted deltas cover: so a repeated
+//! delta is added once, and one that a later one has overtaken is added nevertheless.
+
+mod total;
+
+use proto::entry::DeltaRange;
+use proto::head;
+
+pub(crate) use total::total_after;
+
+const NS_PER_MS: i64 = 1_000_000;
+/// The most ranges of a series. A stream without pauses needs one.
+const MAX_RANGES: usize = 128;
+/// How long before the newest range another one may end, and for how long after its last delta a total is kept, in ms. Senders repeat
+/// a request for a few minutes.
+const KEPT_MS: i64 = 3_600_000;
+
+/// Which deltas are part of the total of a series.
+#[derive(Clone, Debug)]
+pub(crate) struct CountedDeltas {
+    /// Ascending by their ends. Those of one stream neither overlap nor touch.
+    ranges: Vec<DeltaRange>,
+    /// It is unknown whether other deltas are counted that end at or before this time.
+    forgotten_until_ns: i64,
+    /// When a delta was last added.
+    received_ms: i64,
+}
+
+/// Whether a delta is part of a total.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    New,
+    Counted,
+    Forgotten,
+}
+
+impl CountedDeltas {
+    /// The state before the first delta of a series. If it has a sample, a receiver may have added the deltas up to that time.
+    pub(crate) fn after(last_ms: Option<i64>) -> Self {
+        let end_of = |time_ms: i64| time_ms.saturating_mul(NS_PER_MS).saturating_add(NS_PER_MS - 1);
+        Self { ranges: Vec::new(), forgotten_until_ns: last_ms.map_or(i64::MIN, end_of), received_ms: i64::MIN }
+    }
+
+    pub(crate) fn verdict(&self, delta: DeltaRange) -> Verdict {
+        let has = |range: &DeltaRange| {
+            range.stream == delta.stream && range.start_ns < delta.end_ns && delta.end_ns <= range.end_ns
+        };
+        if self.ranges.iter().rev().any(has) {
+            Verdict::Counted
+        } else if delta.end_ns <= self.forgotten_until_ns {
+            Verdict::Forgotten
+        } else {
+            Verdict::New
+        }
+    }
+
+    pub(crate) fn add(&mut self, mut delta: DeltaRange, wall_ms: i64) {
+        delta.start_ns = delta.start_ns.min(delta.end_ns.saturating_sub(1));
+        let mut joined = delta;
+        self.ranges.retain(|range| {
+            let touches =
+                range.stream == delta.stream && range.start_ns <= delta.end_ns && delta.start_ns <= range.end_ns;
+            if touches {
+                joined.start_ns = joined.start_ns.min(range.start_ns);
+                joined.end_ns = joined.end_ns.max(range.end_ns);
+            }
+            !touches
+        });
+        self.ranges.insert(self.ranges.partition_point(|range| range.end_ns <= joined.end_ns), joined);
+        let oldest_ns = self.ranges[self.ranges.len() - 1].end_ns.saturating_sub(KEPT_MS * NS_PER_MS);
+        let old = self.ranges.partition_point(|range| range.end_ns < oldest_ns);
+        let excess = self.ranges.len().saturating_sub(MAX_RANGES);
+        for forgotten in self.ranges.drain(..old.max(excess)) {
+            self.forgotten_until_ns = self.forgotten_until_ns.max(forgotten.end_ns);
+        }
+        self.received_ms = wall_ms;
+    }
+
+    /// Whether the total is kept although its series has no samples from `end_ms` on: the sender may be delivering a backlog.
+    pub(crate) fn is_in_use(&self, end_ms: i64) -> bool {
+        self.received_ms.saturating_add(KEPT_MS) >= end_ms
+    }
+
+    pub(crate) fn size_bytes(&self) -> usize {
+        2 * size_of::<Self>() + size_of_val(&self.ranges[..])
+    }
+
+    pub(crate) fn to_proto(&self, place: u32) -> head::CountedDeltas {
+        let Self { ranges, forgotten_until_ns, received_ms } = self.clone();
+        head::CountedDeltas { place, ranges, forgotten_until_ns, received_ms }
+    }
+
+    pub(crate) fn from_proto(saved: head::CountedDeltas) -> Self {
+        let head::CountedDeltas { ranges, forgotten_until_ns, received_ms, .. } = saved;
+        Self { ranges, forgotten_until_ns, received_ms }
+    }
+}

@@ -1,0 +1,163 @@
+//! Stores a sample of an HA pair unless another replica has covered its time.
+//!
+//! A term is a time in which its replica has sent every scrape. It covers that time, and less than one interval before and after it.
+//! Any replica may fill the rest, at any later moment: the time after the last term, and that between two.
+
+use imbl::OrdMap;
+use model::TargetId;
+use proto::entry::{Claim, Term};
+use proto::head::Probe;
+
+use super::{Election, PROBE_TIMES, keep_last};
+
+/// How many terms are kept. The time of an older one is not covered, so that a backlog for it is stored, if need be twice.
+const TERMS: usize = 32;
+/// For how many replicas the interval is measured. The names of replicas may change with each restart.
+const PROBES: usize = 4;
+
+/// Gives the replica of a claim the times that no other one has covered. Returns its terms.
+pub(super) fn claim(elections: &mut OrdMap<TargetId, Election>, target: TargetId, claim: &Claim) -> Vec<Term> {
+    if let Some(first_ms) = claim.times_ms.first().copied().filter(|_| !elections.contains_key(&target)) {
+        elections.insert(target, Election::with(Term { replica: claim.replica, first_ms, last_ms: first_ms }));
+    }
+    elections.get_mut(&target).map_or_else(Vec::new, |election| election.cover(claim))
+}
+
+impl Election {
+    fn cover(&mut self, claim: &Claim) -> Vec<Term> {
+        self.measure_replica(claim);
+        let mut terms = std::mem::take(&mut self.past);
+        terms.push(self.current);
+        for time_ms in &claim.times_ms {
+            add_time(&mut terms, claim.replica, *time_ms, self.interval_ms.unsigned_abs());
+        }
+        let own = terms.iter().copied().filter(|term| term.replica == claim.replica).collect();
+        keep_last(&mut terms, TERMS);
+        self.current = terms.pop().expect("an election has a term");
+        terms.shrink_to_fit();
+        self.past = terms;
+        own
+    }
+
+    /// Measures the interval at every replica, elected or not: with too short an estimate they would be elected in turn.
+    fn measure_replica(&mut self, claim: &Claim) {
+        let distances = |probe: &Probe| {
+            let pairs = probe.times_ms.windows(2);
+            pairs.map(|pair| pair[1].saturating_sub(pair[0])).collect::<Vec<_>>()
+        };
+        let was_measured = self.probes.iter().any(|probe| probe.times_ms.len() > 1);
+        let known = self.probes.iter().position(|probe| probe.replica == claim.replica);
+        let known = known.map(|at| self.probes.remove(at)).filter(|probe| probe.series <= claim.probe);
+        let mut probe = known.unwrap_or(Probe { replica: claim.replica, series: claim.probe, times_ms: Vec::new() });
+        if probe.series == claim.probe {
+            for time in &claim.probe_times_ms {
+                if probe.times_ms.last().is_none_or(|last| last < time) {
+                    probe.times_ms.push(*time);
+                    keep_last(&mut probe.times_ms, PROBE_TIMES);
+                }
+            }
+            self.interval_ms = match distances(&probe)[..] {
+                // A single distance may be an outage.
+                [only] if was_measured => only.min(self.interval_ms),
+                ref all => all.iter().copied().min().unwrap_or(self.interval_ms),
+            };
+        }
+        self.probes.push(probe);
+        keep_last(&mut self.probes, PROBES);
+    }
+}
+
+/// Adds a time to the terms of a replica, unless another one has covered it.
+fn add_time(terms: &mut Vec<Term>, replica: u64, time_ms: i64, interval_ms: u64) {
+    let at = terms.partition_point(|term| term.first_ms <= time_ms);
+    let before = at.checked_sub(1).map(|before| terms[before]);
+    let after = terms.get(at).copied();
+    let distance = |term: &Term| time_ms.abs_diff(time_ms.max(term.first_ms).min(term.last_ms));
+    let covers = |term: &Term| distance(term) == 0 || term.replica != replica && distance(term) < interval_ms;
+    if before.iter().chain(&after).any(covers) {
+        return;
+    }
+    // In a shorter gap, the replica would cover every sample of another one anyway.
+    let is_continued = |term: &Term| term.replica == replica && distance(term) < interval_ms.saturating_mul(2);
+    let before = before.filter(is_continued);
+    let after = after.filter(is_continued);
+    let first_ms = before.map_or(time_ms, |term| term.first_ms);
+    let last_ms = after.map_or(time_ms, |term| term.last_ms);
+    let replaced = at - usize::from(before.is_some())..at + usize::from(after.is_some());
+    terms.splice(replaced, [Term { replica, first_ms, last_ms }]);
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// Which of these scrapes, each with its replica and its time in seconds, are stored.
+    fn stored(scrapes: &[(u64, i64)]) -> Vec<(u64, i64)> {
+        let mut elections = OrdMap::new();
+        let is_stored = |(replica, second): &(u64, i64)| {
+            let time = second * 1000;
+            let sent =
+                Claim { replica: *replica, times_ms: vec![time], probe_times_ms: vec![time], ..Claim::default() };
+            claim(&mut elections, TargetId(1), &sent).iter().any(|term| (term.first_ms..=term.last_ms).contains(&time))
+        };
+        scrapes.iter().copied().filter(is_stored).collect()
+    }
+
+    #[test]
+    fn the_other_replica_is_stored_from_the_first_interval_without_a_scrape() {
+        let scrapes = [(1, 0), (2, 3), (1, 10), (2, 13), (2, 23), (1, 30), (2, 33), (1, 10)];
+        assert_eq!(stored(&scrapes), [(1, 0), (1, 10), (2, 23), (2, 33), (1, 10)]);
+    }
+
+    #[test]
+    fn a_backlog_fills_the_time_that_a_restarted_replica_has_lost() {
+        let before = [(1, 0), (2, 3), (1, 10), (2, 13)];
+        let after = [(2, 53), (1, 20), (1, 30), (1, 40), (1, 50), (1, 60)];
+        assert_eq!(stored(&[&before[..], &after].concat())[2..], [(2, 53), (1, 20), (1, 30), (1, 40)]);
+        // The elected replica restarts.
+        let after = [(1, 60), (2, 23), (2, 33), (2, 43), (2, 53), (2, 63)];
+        assert_eq!(stored(&[&before[..], &after].concat())[2..], [(1, 60), (2, 23), (2, 33), (2, 43)]);
+    }
+
+    #[test]
+    fn the_first_replica_does_not_cover_the_time_before_its_first_scrape() {
+        assert_eq!(stored(&[(1, 100), (1, 110), (2, 83), (2, 93)]), [(1, 100), (1, 110), (2, 83)]);
+    }
+
+    #[test]
+    fn replicas_are_not_elected_in_turn_at_any_interval_or_after_it_has_changed() {
+        let pair = |from: i64, interval: i64, quarters: i64| {
+            let times = (0..10).map(move |scrape| from + scrape * interval);
+            times.flat_map(move |time| [(1, time), (2, time + interval * quarters / 4)])
+        };
+        let intervals = [4, 15, 60, 240, 300, 3600];
+        for (before, after) in intervals.into_iter().flat_map(|before| intervals.map(|after| (before, after))) {
+            for quarters in 1..4 {
+                let scrapes = pair(0, before, quarters).chain(pair(10 * before, after, quarters));
+                let stored = stored(&scrapes.collect::<Vec<_>>());
+                // Until a longer interval is measured, both replicas may be stored.
+                assert!((19..=23).contains(&stored.len()), "{before} s, then {after} s: {stored:?}");
+            }
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn each_time_is_stored_or_covered_and_no_interval_has_both_replicas(
+            scrapes in prop::collection::vec((0u64..3, 0i64..40), 1..120),
+        ) {
+            let mut terms = Vec::new();
+            let mut kept: Vec<(u64, i64)> = Vec::new();
+            for (replica, tick) in scrapes {
+                let time = tick * 10 + replica as i64 * 3;
+                add_time(&mut terms, replica, time, 10);
+                let is_covered = kept.iter().any(|(other, at)| *other != replica && at.abs_diff(time) < 10);
+                let has = |term: &Term| term.replica == replica && (term.first_ms..=term.last_ms).contains(&time);
+                prop_assert_eq!(terms.iter().any(has), !is_covered, "{} in {:?}", time, terms);
+                kept.extend((!is_covered).then_some((replica, time)));
+            }
+        }
+    }
+}

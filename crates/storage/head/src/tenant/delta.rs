@@ -1,0 +1,38 @@
+//! Adds a delta to the newest sample of its series.
+
+use std::sync::Arc;
+
+use proto::entry::DeltaRange;
+
+use super::TenantHead;
+use crate::deltas::{CountedDeltas, Verdict, total_after};
+use crate::granule::Closed;
+use crate::head::Rules;
+use crate::standalone::{Appended, StandaloneSeries, Timed};
+
+impl TenantHead {
+    /// Stores the total after a delta, unless that delta is counted already. `wall_ms` is the leader's clock.
+    pub(super) fn add_delta(
+        &mut self,
+        at: u32,
+        delta: &Timed,
+        range: DeltaRange,
+        wall_ms: i64,
+        rules: &Rules,
+        closed: &mut Closed<'_>,
+    ) -> Appended {
+        let last = self.standalone.get(at).and_then(StandaloneSeries::last);
+        let first = || Arc::new(CountedDeltas::after(last.as_ref().map(|last| last.time)));
+        match self.deltas.get(&at).cloned().unwrap_or_else(first).verdict(range) {
+            Verdict::Counted => return Appended::Known,
+            Verdict::Forgotten => return Appended::ForgottenDelta,
+            Verdict::New => {}
+        }
+        let Some(total) = total_after(last.as_ref(), delta) else { return Appended::InvalidTotal };
+        let appended = self.append_timed(at, total, rules, closed);
+        if appended == Appended::Stored {
+            Arc::make_mut(self.deltas.entry(at).or_insert_with(first)).add(range, wall_ms);
+        }
+        appended
+    }
+}
