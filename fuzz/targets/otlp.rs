@@ -22,7 +22,7 @@ libfuzzer_sys::fuzz_target!(|input: (u16, &[u8])| {
         prefixes_underscores: is_set(6),
         keeps_underscores: is_set(7),
         adds_types: is_set(8),
-        deltas: [Deltas::Refused, Deltas::Stored, Deltas::Summed][usize::from(bits >> 10) % 3],
+        deltas: [Deltas::Refused, Deltas::Stored, Deltas::Summed, Deltas::SummedHere][usize::from(bits >> 10) % 4],
         lookback: Duration::from_secs(300),
     };
     let totals = DeltaTotals::default().of(&TenantId::default());

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use model::Labels;
 use proto::entry::record::Record as Body;
 use proto::entry::{Claim, RecordAnswer};
-use record::{PushedBatch, PushedRef};
+use record::{COVERED_TIMES, PushedBatch, PushedRef};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 /// How many timestamps a claim has for measuring the scrape interval.
@@ -29,6 +29,14 @@ pub(crate) struct Paired<'a> {
     others: Vec<PushedRef<'a>>,
 }
 
+/// The series of a request that are stored.
+pub(crate) struct Kept {
+    /// Those of elected replicas, without the label of the replica.
+    pub(crate) elected: PushedBatch,
+    /// Those of no pair.
+    pub(crate) others: PushedBatch,
+}
+
 /// A series of a pair.
 struct Member<'a> {
     /// Its labels without that of the replica.
@@ -38,7 +46,7 @@ struct Member<'a> {
 
 impl<'a> Paired<'a> {
     /// `None` if no series belongs to a pair.
-    pub(crate) fn find(series: &'a PushedBatch, names: PairLabels<'_>) -> Option<Self> {
+    pub(crate) fn find(series: &'a PushedBatch, names: PairLabels<'_>, feature_level: u32) -> Option<Self> {
         let replica_of =
             |one: PushedRef<'a>| one.labels.get(names.replica).filter(|_| one.labels.get(names.cluster).is_some());
         series.iter().find_map(replica_of)?;
@@ -50,7 +58,7 @@ impl<'a> Paired<'a> {
                 continue;
             };
             let labels = Labels::from_sorted(sent.labels.iter().filter(|(name, _)| *name != names.replica));
-            let target = xxh3_128(labels.only(&[names.cluster, "job", "instance"]).canonical_bytes());
+            let target = target_of(&labels, names.cluster, feature_level);
             paired.entry((target, xxh3_64(replica.as_bytes()))).or_default().push(Member { labels, sent });
         }
         Some(Self { paired, others })
@@ -62,16 +70,32 @@ impl<'a> Paired<'a> {
     }
 
     /// The request without what replicas have sent while they were not elected, by the answers to the claims.
-    pub(crate) fn keep_elected(self, answers: &[RecordAnswer]) -> PushedBatch {
-        let mut kept = PushedBatch::default();
-        self.others.into_iter().for_each(|series| kept.add_series(series, |_| true));
+    pub(crate) fn keep_elected(self, answers: &[RecordAnswer]) -> Kept {
+        let mut others = PushedBatch::default();
+        self.others.into_iter().for_each(|series| others.add_series(series, |_| true));
+        let mut elected = PushedBatch::default();
         for (series, answer) in self.paired.into_values().zip(answers) {
             let is_elected = |time| answer.terms.iter().any(|term| (term.first_ms..=term.last_ms).contains(&time));
+            // Exemplars are older than their scrape, which may be the first one of a term.
+            let has_elected_samples = series.iter().flat_map(times).any(is_elected);
             for Member { labels, sent } in series {
-                kept.add_series(PushedRef { labels: labels.borrowed(), ..sent }, is_elected);
+                let sent = PushedRef { labels: labels.borrowed(), ..sent };
+                elected.add_series(PushedRef { exemplars: &[], ..sent }, is_elected);
+                elected.add_series(PushedRef { samples: &[], ..sent }, |time| has_elected_samples || is_elected(time));
             }
         }
-        kept
+        Kept { elected, others }
+    }
+}
+
+/// The hash of the series that share an election with this one.
+fn target_of(labels: &Labels, cluster: &str, feature_level: u32) -> u128 {
+    // Other series, such as the results of rules, may come from several pairs that divide the targets of a cluster.
+    let is_of_target = labels.get("job").is_some() && labels.get("instance").is_some();
+    if is_of_target || feature_level < COVERED_TIMES {
+        xxh3_128(labels.only(&[cluster, "job", "instance"]).canonical_bytes())
+    } else {
+        xxh3_128(labels.canonical_bytes())
     }
 }
 
@@ -84,8 +108,12 @@ fn claim(target: u128, replica: u64, series: &[Member<'_>]) -> Claim {
     probe_times_ms.drain(..probe_times_ms.len().saturating_sub(PROBE_TIMES));
     let exemplar_times =
         || series.iter().flat_map(|one| one.sent.exemplars).map(|sent| sent.exemplar.timestamp.as_ms());
-    let newest_ms = series.iter().flat_map(times).max().or_else(|| exemplar_times().max()).unwrap_or(i64::MIN);
-    Claim { target_id: target.to_be_bytes().to_vec().into(), replica, newest_ms, probe: rank(probe), probe_times_ms }
+    let mut times_ms: Vec<i64> = series.iter().flat_map(times).collect();
+    times_ms.sort_unstable();
+    times_ms.dedup();
+    let newest_ms = times_ms.last().copied().or_else(|| exemplar_times().max()).unwrap_or(i64::MIN);
+    let target_id = target.to_be_bytes().to_vec().into();
+    Claim { target_id, replica, newest_ms, probe: rank(probe), probe_times_ms, times_ms }
 }
 
 fn times(series: &Member<'_>) -> impl Iterator<Item = i64> {

@@ -4,20 +4,20 @@ use std::time::Duration;
 
 use cluster_state::{Client, how_to_raise};
 use distributor::{Appended, Distributor, Dropped, Outgoing, PushSettings};
-use futures::future::try_join;
+use futures::future::try_join3;
 use model::{Metadata, RingName, TenantId};
 use proto::entry::record::Record as Body;
 use proto::entry::{Families, Outcome, Record, RecordAnswer};
 use proto::quota::RateRequest;
 use receiver::{Rejection, WriteError, Written};
-use record::{POSTPONED, PUSH_OPTIONS, PushedBatch, WAITS_FOR_ROOM};
+use record::{BACKLOG_MS, COVERED_TIMES, POSTPONED, PUSH_OPTIONS, PushedBatch, SUMMED_DELTAS, WAITS_FOR_ROOM};
 use stdx::Clock;
 use telemetry::{Counter, Registry};
 use transport::RECEIVERS;
 
 use crate::aggregated::reject_covered;
 use crate::metadata::StoredMetadata;
-use crate::pairs::{PairLabels, Paired};
+use crate::pairs::{Kept, PairLabels, Paired};
 use crate::rejections::rejections;
 
 /// How long a client waits for the cluster: Prometheus gives up after thirty seconds.
@@ -85,10 +85,13 @@ impl Writer {
         written: Written,
         options: WriteOptions<'_>,
     ) -> Result<Vec<Rejection>, WriteError> {
-        let Written { mut series, metadata, is_overloaded } = written;
+        let Written { series, metadata, is_overloaded } = written;
         let postpones_new_series = is_overloaded || self.distributor.fill_ratio() >= FULL / 2.0;
         let settings = |out_of_order_window| PushSettings { out_of_order_window, postpones_new_series };
         let state = self.client.state();
+        if series.has_deltas() && state.feature_level < SUMMED_DELTAS {
+            return Err(WriteError::Unavailable("the state of the cluster is not loaded yet".to_owned()));
+        }
         if state.feature_level < PUSH_OPTIONS {
             let mut rejections = self.store_series(tenant, series, settings(Duration::ZERO)).await?;
             if let Some(first) = rejections.first_mut().filter(|_| !options.out_of_order_window.is_zero()) {
@@ -97,16 +100,36 @@ impl Writer {
             return Ok(rejections);
         }
         let sent = series.sample_count();
-        if let Some(paired) = Paired::find(&series, options.pairs) {
-            let elected = self.append(tenant, paired.claims()).await?;
-            series = paired.keep_elected(&elected);
-        }
-        self.check_rate(tenant, series.sample_count(), options.rate).await?;
-        let dropped = (sent - series.sample_count()) as u64;
-        let storing = self.store_series(tenant, series, settings(options.out_of_order_window));
-        let (rejections, ()) = try_join(storing, self.store_metadata(tenant, metadata)).await?;
-        self.deduplicated_samples.inc_by(dropped);
+        let Kept { elected, others } = self.elect(tenant, series, options.pairs, state.feature_level).await?;
+        let kept = elected.sample_count() + others.sample_count();
+        self.check_rate(tenant, kept, options.rate).await?;
+        // A replica fills the gaps of the other one, whose later samples may be stored already.
+        let gaps_ms = if state.feature_level >= COVERED_TIMES { BACKLOG_MS.unsigned_abs() } else { 0 };
+        let window_of_pairs = options.out_of_order_window.max(Duration::from_millis(gaps_ms));
+        let (mut rejections, of_pairs, ()) = try_join3(
+            self.store_series(tenant, others, settings(options.out_of_order_window)),
+            self.store_series(tenant, elected, settings(window_of_pairs)),
+            self.store_metadata(tenant, metadata),
+        )
+        .await?;
+        rejections.extend(of_pairs);
+        self.deduplicated_samples.inc_by((sent - kept) as u64);
         Ok(rejections)
+    }
+
+    /// Leaves out the samples of HA pairs whose replica is not elected for their time.
+    async fn elect(
+        &self,
+        tenant: &TenantId,
+        series: PushedBatch,
+        names: PairLabels<'_>,
+        feature_level: u32,
+    ) -> Result<Kept, WriteError> {
+        if let Some(paired) = Paired::find(&series, names, feature_level) {
+            let answers = self.append(tenant, paired.claims()).await?;
+            return Ok(paired.keep_elected(&answers));
+        }
+        Ok(Kept { elected: PushedBatch::default(), others: series })
     }
 
     /// Counts samples at the leader of the tenant's home shard. Without its answer they pass.
@@ -138,6 +161,9 @@ impl Writer {
         pushed: PushedBatch,
         settings: PushSettings,
     ) -> Result<Vec<Rejection>, WriteError> {
+        if pushed.is_empty() {
+            return Ok(Vec::new());
+        }
         let ring = RingName::new(RECEIVERS).expect("the name is valid");
         let mut pushed = pushed.in_order();
         let covered = reject_covered(&self.client, tenant, &mut pushed).await?;

@@ -7,6 +7,7 @@ mod labels;
 mod messages;
 mod names;
 mod points;
+mod streams;
 mod target_info;
 mod values;
 
@@ -59,8 +60,10 @@ pub enum Deltas {
     Refused,
     /// They are stored as they are.
     Stored,
-    /// They are added up, and stored like cumulative ones.
+    /// The shard of each series adds them up, and stores them like cumulative ones.
     Summed,
+    /// This process adds them up, because the cluster is below the feature level [`record::SUMMED_DELTAS`].
+    SummedHere,
 }
 
 /// Resource attributes that become labels.
@@ -87,7 +90,7 @@ pub enum OtlpEncoding {
     Json,
 }
 
-/// Reads an export request, and adds its series to `received`. `totals` are used for [`Deltas::Summed`].
+/// Reads an export request, and adds its series to `received`. `totals` are used for [`Deltas::SummedHere`].
 ///
 /// # Errors
 /// If it is no such request, or too large.
@@ -112,7 +115,7 @@ pub fn read_otlp(
             request.map_err(Refusal::invalid)?.unwrap_or_default()
         }
     };
-    if settings.deltas == Deltas::Summed {
+    if settings.deltas == Deltas::SummedHere {
         totals.accumulate(&mut request, received);
     }
     Converter::new(settings, received).convert(&request);

@@ -73,6 +73,10 @@ impl WriteBackend for ProcessBackend {
             keeps_underscores: otlp.label_name_preserve_multiple_underscores,
             deltas: match ["otlp-deltatocumulative", "otlp-native-delta-ingestion"].map(|name| self.flags.enables(name))
             {
+                // Until the level is known, the writer refuses deltas, and their sender repeats them.
+                [true, _] if (1..record::SUMMED_DELTAS).contains(&self.client.state().feature_level) => {
+                    Deltas::SummedHere
+                }
                 [true, _] => Deltas::Summed,
                 [false, true] => Deltas::Stored,
                 [false, false] => Deltas::Refused,

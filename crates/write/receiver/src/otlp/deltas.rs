@@ -1,4 +1,4 @@
-//! Turns metrics with delta temporality into cumulative ones.
+//! Turns metrics with delta temporality into cumulative ones, in a cluster whose feature level does not let the shards do that.
 //!
 //! As in Prometheus, the totals are in the memory of one process. After a restart they begin again, which queries take for the reset of
 //! a counter.
@@ -10,11 +10,11 @@ use std::sync::Arc;
 use go_compat::quote;
 use model::TenantId;
 use parking_lot::Mutex;
-use prost::Message;
-use xxhash_rust::xxh3::{xxh3_128, xxh3_128_with_seed};
+use xxhash_rust::xxh3::xxh3_128;
 
 use self::addition::Additive;
-use super::messages::{Attribute, CUMULATIVE, DELTA, ExportRequest, Metric, to_ms};
+use super::messages::{CUMULATIVE, DELTA, ExportRequest, Metric, to_ms};
+use super::streams::{with_attributes, with_scope, with_texts};
 use crate::Received;
 
 /// A stream without points for this long is forgotten, as in Prometheus.
@@ -102,8 +102,7 @@ impl TenantTotals {
         for metrics in &mut request.resource_metrics {
             let resource = with_attributes(self.owner, metrics.resource.as_ref().map_or(&[], |it| &it.attributes));
             for of_scope in &mut metrics.scope_metrics {
-                let scope = of_scope.scope.clone().unwrap_or_default();
-                let scope = with_attributes(with_texts(resource, &[&scope.name, &scope.version]), &scope.attributes);
+                let scope = with_scope(resource, of_scope);
                 for Metric { name, unit, sum, histogram, exponential_histogram, .. } in &mut of_scope.metrics {
                     let name = name.as_str();
                     let unit = unit.as_str();
@@ -190,16 +189,4 @@ impl Totals {
         point.take_values(total);
         Ok(())
     }
-}
-
-/// Extends a hash by texts.
-fn with_texts(hash: u128, texts: &[&str]) -> u128 {
-    let add = |hash: u128, text: &&str| xxh3_128(&[&hash.to_le_bytes(), text.as_bytes()].concat());
-    texts.iter().fold(hash, add)
-}
-
-/// Extends a hash by attributes, whose order does not matter.
-fn with_attributes(hash: u128, attributes: &[Attribute]) -> u128 {
-    let hashes = attributes.iter().map(|attribute| xxh3_128_with_seed(&attribute.encode_to_vec(), hash as u64));
-    xxh3_128([hash, hashes.fold(0, u128::wrapping_add)].map(u128::to_le_bytes).as_flattened())
 }

@@ -7,6 +7,7 @@ use model::{
     BUCKET_LABEL, Exemplar, Histogram, Labels, LabelsBuilder, METRIC_NAME, Metadata, MetricType, QUANTILE_LABEL,
     STALE_NAN, Timestamp,
 };
+use record::DeltaRange;
 
 use super::histograms::{of_explicit, of_exponential};
 use super::labels::{Family, LabelSource};
@@ -15,6 +16,7 @@ use super::messages::{
     Point, PointExemplar, ResourceMetrics, Summary, to_ms,
 };
 use super::names::{InvalidName, Suffix};
+use super::streams::{with_attributes, with_scope, with_texts};
 use super::target_info::Span;
 use super::values::text_of;
 use super::{Deltas, OtlpSettings};
@@ -33,6 +35,8 @@ pub(super) struct Converter<'a> {
     pub(super) infos: HashSet<(Labels, i64)>,
     /// The series and times of the other samples.
     seen: foldhash::HashSet<(Labels, i64)>,
+    /// The time that the current point covers, if it is a delta that its shards add up.
+    delta: Option<DeltaRange>,
 }
 
 /// A metric, and the name of its family.
@@ -40,6 +44,8 @@ struct Named<'m> {
     metric: &'m Metric,
     name: String,
     family: Family,
+    /// The hash of the metric with its resource and its scope, if it has deltas that shards add up.
+    summed: Option<u128>,
 }
 
 /// Why a whole metric is left out.
@@ -55,13 +61,20 @@ enum InvalidMetric {
 
 impl<'a> Converter<'a> {
     pub(super) fn new(settings: &'a OtlpSettings, received: &'a mut Received) -> Self {
-        Self { settings, labels: LabelSource::new(settings), received, infos: HashSet::new(), seen: Default::default() }
+        Self {
+            settings,
+            labels: LabelSource::new(settings),
+            received,
+            infos: HashSet::new(),
+            seen: Default::default(),
+            delta: None,
+        }
     }
 
     /// Whether the series has no sample in this millisecond yet. Points have nanoseconds, so a second one is no mistake of the client:
-    /// as in Prometheus, it is left out without an error.
+    /// as in Prometheus, it is left out without an error, unless it is added to a total.
     fn is_first(&mut self, labels: &Labels, time_ms: i64) -> bool {
-        let is_first = self.seen.insert((labels.clone(), time_ms));
+        let is_first = self.delta.is_some() || self.seen.insert((labels.clone(), time_ms));
         if !is_first {
             self.received.rejected += 1;
             self.received.text_bytes += labels.size_bytes() as u64;
@@ -84,9 +97,11 @@ impl<'a> Converter<'a> {
                     self.received.reject(points, format!("{fault}, in the attributes of a scope"));
                     continue;
                 }
+                let sums = self.settings.deltas == Deltas::Summed;
+                let origin = sums.then(|| with_scope(with_attributes(0, &resource.attributes), scope));
                 for metric in &scope.metrics {
                     metric.times().into_iter().for_each(|time| span.add(time));
-                    if let Err(fault) = self.metric(metric) {
+                    if let Err(fault) = self.metric(metric, origin) {
                         self.received.reject(metric.times().len(), fault.to_string());
                     }
                 }
@@ -95,35 +110,32 @@ impl<'a> Converter<'a> {
         }
     }
 
-    fn metric(&mut self, metric: &Metric) -> Result<(), InvalidMetric> {
-        if let Some(temporality) = metric.temporality()
-            && temporality != CUMULATIVE
-            && !(temporality == DELTA && self.settings.deltas == Deltas::Stored)
-        {
-            return Err(InvalidMetric::Temporality(metric.name.clone()));
-        }
+    /// `origin` is the hash of the resource and the scope if shards add up deltas.
+    fn metric(&mut self, metric: &Metric, origin: Option<u128>) -> Result<(), InvalidMetric> {
+        let (summed, is_stored_delta) = match (metric.temporality(), origin) {
+            (None | Some(CUMULATIVE), _) => (None, false),
+            (Some(DELTA), Some(origin)) => (Some(with_texts(origin, &[&metric.name, &metric.unit])), false),
+            (Some(DELTA), None) if self.settings.deltas == Deltas::Stored => (None, true),
+            _ => return Err(InvalidMetric::Temporality(metric.name.clone())),
+        };
+        let metric_type = if is_stored_delta { MetricType::Unknown } else { metric.metric_type() };
         let naming = self.settings.naming();
         let name = naming.metric(&metric.name, &metric.unit, metric.suffix())?;
         // As in Prometheus, the unit is translated twice if it becomes a label.
         let unit = super::names::Naming { allows_utf8: false, ..naming }.unit(&metric.unit);
-        let metadata = Metadata {
-            metric_type: metric.metric_type(),
-            help: metric.description.as_str().into(),
-            unit: unit.as_str().into(),
-        };
+        let metadata = Metadata { metric_type, help: metric.description.as_str().into(), unit: unit.as_str().into() };
         self.received.describe(&name, metadata);
-        let named = Named { metric, name, family: Family { metric_type: metric.metric_type(), unit } };
+        let named = Named { metric, name, family: Family { metric_type, unit }, summed };
         match metric {
             Metric { gauge: Some(gauge), .. } => self.numbers(&named, &gauge.data_points),
             Metric { sum: Some(sum), .. } => self.numbers(&named, &sum.data_points),
             Metric { histogram: Some(histogram), .. } if self.settings.converts_histograms => {
-                self.native_histograms(&named, histogram.aggregation_temporality, &histogram.data_points, of_explicit)
+                self.native_histograms(&named, is_stored_delta, &histogram.data_points, of_explicit)
             }
             Metric { histogram: Some(histogram), .. } => self.classic_histograms(&named, histogram),
-            Metric {
-                exponential_histogram: Some(ExponentialHistogram { data_points, aggregation_temporality }),
-                ..
-            } => self.native_histograms(&named, *aggregation_temporality, data_points, of_exponential),
+            Metric { exponential_histogram: Some(ExponentialHistogram { data_points, .. }), .. } => {
+                self.native_histograms(&named, is_stored_delta, data_points, of_exponential)
+            }
             Metric { summary: Some(summary), .. } => self.summaries(&named, summary),
             _ => return Err(InvalidMetric::Type(metric.name.clone())),
         }
@@ -132,7 +144,7 @@ impl<'a> Converter<'a> {
 
     fn numbers(&mut self, named: &Named<'_>, points: &[NumberPoint]) {
         for point in points {
-            let Some(labels) = self.labels_of(named, &point.attributes) else { continue };
+            let Some(labels) = self.begin_point(named, point) else { continue };
             let value = point.as_double.or(point.as_int.map(|value| value as f64)).unwrap_or_default();
             // Gauges have no exemplars in Prometheus.
             let exemplars = if named.metric.gauge.is_some() { Vec::new() } else { self.exemplars(&point.exemplars) };
@@ -144,7 +156,7 @@ impl<'a> Converter<'a> {
         let [sum_name, count_name, bucket_name] =
             ["sum", "count", "bucket"].map(|part| format!("{}_{part}", named.name));
         for point in &histogram.data_points {
-            let Some(labels) = self.labels_of(named, &point.attributes) else { continue };
+            let Some(labels) = self.begin_point(named, point) else { continue };
             if let Some(sum) = point.sum {
                 self.float(&labels, &sum_name, &[], point, sum, Vec::new());
             }
@@ -171,18 +183,18 @@ impl<'a> Converter<'a> {
     fn native_histograms<P: HistogramPoint>(
         &mut self,
         named: &Named<'_>,
-        temporality: i32,
+        is_stored_delta: bool,
         points: &[P],
         convert: fn(&P, bool) -> Result<Histogram, UnusableHistogram>,
     ) {
         for point in points {
-            let Some(labels) = self.labels_of(named, point.attributes()) else { continue };
+            let Some(labels) = self.begin_point(named, point) else { continue };
             let exemplars = self.exemplars(point.exemplars());
             let labels = finished(&labels, &named.name, &[]);
             let histogram =
-                Timed { time: point.time_ms(), value: convert(point, temporality == DELTA), start: point.start_ms() };
+                Timed { time: point.time_ms(), value: convert(point, is_stored_delta), start: point.start_ms() };
             if histogram.value.is_err() || self.is_first(&labels, histogram.time) {
-                self.received.add(labels, std::iter::empty(), std::iter::once(histogram), exemplars);
+                self.add(|received| received.add(labels, std::iter::empty(), std::iter::once(histogram), exemplars));
             }
         }
     }
@@ -190,7 +202,7 @@ impl<'a> Converter<'a> {
     fn summaries(&mut self, named: &Named<'_>, summary: &Summary) {
         let [sum_name, count_name] = ["sum", "count"].map(|part| format!("{}_{part}", named.name));
         for point in &summary.data_points {
-            let Some(labels) = self.labels_of(named, &point.attributes) else { continue };
+            let Some(labels) = self.begin_point(named, point) else { continue };
             self.float(&labels, &sum_name, &[], point, point.sum, Vec::new());
             self.float(&labels, &count_name, &[], point, point.count as f64, Vec::new());
             for quantile in &point.quantile_values {
@@ -200,12 +212,13 @@ impl<'a> Converter<'a> {
         }
     }
 
-    /// The labels of a data point; `None` if they are invalid, which is reported.
-    fn labels_of(&mut self, named: &Named<'_>, attributes: &[super::messages::Attribute]) -> Option<LabelsBuilder> {
+    /// Makes a data point the current one. Returns its labels; `None` if they are invalid, which is reported.
+    fn begin_point(&mut self, named: &Named<'_>, point: &impl Point) -> Option<LabelsBuilder> {
         if self.received.is_too_large() {
             return None;
         }
-        match self.labels.of_point(attributes, &named.family) {
+        self.delta = named.summed.filter(|_| !point.is_end()).map(|metric| delta_range(metric, point));
+        match self.labels.of_point(point.attributes(), &named.family) {
             Ok(labels) => Some(labels),
             Err(fault) => {
                 self.received.reject(1, format!("{fault}, in the attributes of metric {}", quote(&named.metric.name)));
@@ -231,7 +244,16 @@ impl<'a> Converter<'a> {
         let float = Timed { time: point.time_ms(), value, start: point.start_ms() };
         let labels = finished(labels, name, more);
         if self.is_first(&labels, float.time) {
-            self.received.add(labels, std::iter::once(float), std::iter::empty(), exemplars);
+            self.add(|received| received.add(labels, std::iter::once(float), std::iter::empty(), exemplars));
+        }
+    }
+
+    /// Adds a series with one sample of the current point, and marks that as a delta unless it is rejected.
+    fn add(&mut self, add_series: impl FnOnce(&mut Received)) {
+        let before = self.received.series.sample_count();
+        add_series(self.received);
+        if let Some(range) = self.delta.filter(|_| self.received.series.sample_count() > before) {
+            self.received.series.set_delta(range);
         }
     }
 
@@ -277,9 +299,6 @@ impl Metric {
     }
 
     fn metric_type(&self) -> MetricType {
-        if self.temporality() == Some(DELTA) {
-            return MetricType::Unknown;
-        }
         match self {
             Self { gauge: Some(_), .. } => MetricType::Gauge,
             Self { sum: Some(sum), .. } if sum.is_monotonic => MetricType::Counter,
@@ -304,6 +323,13 @@ impl Metric {
             _ => Vec::new(),
         }
     }
+}
+
+/// The time that a delta of a metric covers. Without a start, that is only its end.
+fn delta_range(metric: u128, point: &impl Point) -> DeltaRange {
+    let end_ns = point.time().cast_signed();
+    let start_ns = if point.start() == 0 { end_ns } else { point.start().cast_signed() };
+    DeltaRange { stream: with_attributes(metric, point.attributes()) as u64, start_ns, end_ns }
 }
 
 /// The number of data points of a resource.

@@ -44,7 +44,8 @@ fn read_with(request: &str, settings: &OtlpSettings, totals: &TenantTotals, now_
             Value::Histogram(histogram) => format!(" {histogram}@{time}^{start}"),
         });
         let exemplars = series.exemplars.iter().map(|it| format!(" #{}={}", it.exemplar.labels, it.exemplar.value));
-        format!("{}{}{}", series.labels, samples.collect::<String>(), exemplars.collect::<String>())
+        let delta = series.delta.map(|range| format!(" ({}, {}]", range.start_ns, range.end_ns)).unwrap_or_default();
+        format!("{}{}{}{delta}", series.labels, samples.collect::<String>(), exemplars.collect::<String>())
     });
     (shown.collect(), received.faults.to_string())
 }
@@ -63,8 +64,27 @@ fn only_the_first_point_of_a_millisecond_is_kept() {
 }
 
 #[test]
+fn deltas_for_shards_are_marked_also_within_one_millisecond() {
+    let points = [
+        r#"{"startTimeUnixNano":5,"timeUnixNano":1000000,"asInt":3}"#,
+        r#"{"timeUnixNano":1000001,"asInt":4}"#,
+        r#"{"timeUnixNano":9000000000000,"asInt":5}"#,
+        r#"{"timeUnixNano":2000000,"flags":1}"#,
+    ];
+    let sum = format!(r#"{{"aggregationTemporality":1,"isMonotonic":true,"dataPoints":[{}]}}"#, points.join(","));
+    let gauge = r#"{"name":"b","gauge":{"dataPoints":[{"timeUnixNano":1000000,"asInt":1}]}}"#;
+    let request = metrics(&format!(r#"{{"name":"a","sum":{sum}}},{gauge}"#));
+    let (series, faults) = read_with(&request, &OtlpSettings { deltas: Deltas::Summed, ..settings() }, &totals(), 0);
+    assert_eq!(
+        series,
+        ["a_total 3@1^0 (5, 1000000]", "a_total 4@1^0 (1000001, 1000001]", "a_total NaN@2^0", "b 1@1^0"]
+    );
+    assert!(faults.contains("too far in the future"), "{faults}");
+}
+
+#[test]
 fn deltas_are_added_once_for_each_tenant_until_their_stream_is_forgotten() {
-    let settings = OtlpSettings { deltas: Deltas::Summed, ..settings() };
+    let settings = OtlpSettings { deltas: Deltas::SummedHere, ..settings() };
     let totals = DeltaTotals::default();
     let send = |tenant: &str, start_ms: i64, time_ms: i64, now_ms| {
         let point = format!(r#"{{"startTimeUnixNano":"{start_ms}000000","timeUnixNano":"{time_ms}000000","asInt":3}}"#);
@@ -91,7 +111,8 @@ fn deltas_in_several_entries_are_added_in_the_order_of_their_times() {
         format!(r#"{{"name":"a","sum":{{"aggregationTemporality":1,"isMonotonic":true,"dataPoints":[{point}]}}}}"#)
     };
     let request = metrics(&[30, 20].map(entry).join(","));
-    let (series, faults) = read_with(&request, &OtlpSettings { deltas: Deltas::Summed, ..settings() }, &totals(), 0);
+    let (series, faults) =
+        read_with(&request, &OtlpSettings { deltas: Deltas::SummedHere, ..settings() }, &totals(), 0);
     assert_eq!([series.join(", "), faults], ["a_total 6@30^10, a_total 3@20^10", ""]);
 }
 
@@ -105,7 +126,8 @@ fn exponential_deltas_that_are_far_apart_get_a_lower_scale() {
     let points = [point(1, -(1 << 24)), point(2, (1 << 24) - 1)].join(",");
     let histogram = format!(r#"{{"aggregationTemporality":1,"dataPoints":[{points}]}}"#);
     let request = metrics(&format!(r#"{{"name":"a","exponentialHistogram":{histogram}}}"#));
-    let (series, faults) = read_with(&request, &OtlpSettings { deltas: Deltas::Summed, ..settings() }, &totals(), 0);
+    let (series, faults) =
+        read_with(&request, &OtlpSettings { deltas: Deltas::SummedHere, ..settings() }, &totals(), 0);
     // Scale 2 has 128 buckets from 2^-16 to 2^16.
     assert!(
         faults.is_empty() && series[1].contains("count:2") && series[1].contains("(55108.98"),
