@@ -59,6 +59,7 @@ mod rings;
 mod rule_objects;
 mod rules;
 mod running;
+mod senders;
 mod start;
 mod status;
 mod store;

@@ -59,6 +59,7 @@ impl BatchJobs {
         let environment = pushgateway::Environment {
             state: SharedState::new(client.clone(), &world.bucket, CpuPool::inline(), clock.clone()),
             cluster: client,
+            client: process.client.clone(),
             sink: Arc::new(sink),
             cpu: CpuPool::inline(),
             rng: rng.fork(),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster_state::Client;
 use membership::{Backlogs, Cluster, Identity, Leaving, RingMember, WorkerRing};
 use model::TenantId;
 use receiver::{GroupChange, GroupLabels, PushedGroup};
@@ -12,6 +13,7 @@ use stdx::{Clock, CpuPool, Rng, Tasks};
 use telemetry::{Counter, Gauge, Registry};
 
 use crate::repeating::Repeating;
+use crate::reserving::Reserving;
 use crate::store::Store;
 
 /// How long before each tick the changes of other receivers are read, at most.
@@ -34,6 +36,8 @@ pub struct Config {
 pub struct Environment {
     /// The connection to meta, which has the membership.
     pub cluster: Arc<dyn Cluster>,
+    /// Has the feature level.
+    pub client: Client,
     /// The destination of samples.
     pub sink: Arc<dyn Sink>,
     /// Has the groups.
@@ -53,6 +57,7 @@ pub struct Environment {
 /// Takes pushes, and stores the last values of the groups that it owns.
 pub struct Pushgateway {
     store: Arc<Store>,
+    reserving: Reserving,
     leaving: Leaving,
     /// The task that stores the last values.
     repeating: Tasks,
@@ -61,7 +66,7 @@ pub struct Pushgateway {
 impl Pushgateway {
     /// Joins the other receivers at once.
     pub fn start(config: Config, environment: Environment) -> Self {
-        let Environment { cluster, sink, state, cpu, rng, clock, registry, tasks } = environment;
+        let Environment { cluster, client, sink, state, cpu, rng, clock, registry, tasks } = environment;
         let ring = WorkerRing::Receivers.name();
         let Config { name, incarnation, address, interval } = config;
         let identity = Identity { ring: ring.clone(), name, incarnation, address };
@@ -75,6 +80,13 @@ impl Pushgateway {
         let groups = registry.register("pushgateway_groups", help, Gauge::default());
         let running = tasks.child();
         running.spawn_until_stopped("pushed-groups", follow(store.clone(), interval_ms, clock.clone(), groups));
+        let reserving = Reserving {
+            ring: ring.clone(),
+            known: store.known.clone(),
+            client,
+            sink: sink.clone(),
+            clock: clock.clone(),
+        };
         let repeating = Repeating {
             ring,
             interval_ms,
@@ -88,16 +100,25 @@ impl Pushgateway {
             ),
         };
         running.spawn_until_stopped("pushgateway", repeating.run(member));
-        Self { store, leaving, repeating: running }
+        Self { store, reserving, leaving, repeating: running }
     }
 
     /// Changes a group.
     ///
     /// # Errors
-    /// [`StateError::Refused`] if the change can't be stored. After other errors it may be stored nevertheless.
+    /// [`StateError::Refused`] if the change can't be stored, or a limit refuses pushed series. After other errors it may be stored nevertheless.
     pub async fn change(&self, tenant: &TenantId, labels: &GroupLabels, change: GroupChange) -> Result<(), StateError> {
         let is_push = matches!(change, GroupChange::Replace(_) | GroupChange::Merge(_));
-        let outcome = self.store.change(tenant, labels, change).await;
+        let reserved = match &change {
+            GroupChange::Replace(pushed) | GroupChange::Merge(pushed) => {
+                self.reserving.reserve(tenant, labels, pushed).await
+            }
+            GroupChange::Fail | GroupChange::Delete => Ok(()),
+        };
+        let outcome = match reserved {
+            Ok(()) => self.store.change(tenant, labels, change).await,
+            Err(error) => Err(error),
+        };
         // The group shows when a push failed last. A tenant at its limit has no room for that either.
         if is_push
             && matches!(outcome, Err(StateError::Refused(_)))

@@ -208,7 +208,7 @@ fn key_of(tenant: &TenantId, id: TargetId) -> Key {
 }
 
 /// The id of a group, which decides its owner and its key.
-fn id_of(tenant: &TenantId, labels: &GroupLabels) -> TargetId {
+pub(crate) fn id_of(tenant: &TenantId, labels: &GroupLabels) -> TargetId {
     let mut hash = Xxh3::new();
     let pairs = labels.iter().flat_map(|(name, value)| [name.as_str(), value.as_str()]);
     for text in std::iter::once(tenant.as_str()).chain(pairs) {

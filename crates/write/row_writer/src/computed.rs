@@ -118,6 +118,28 @@ impl ComputedSeries {
         self.settle(shipped)
     }
 
+    /// Asks the shards to admit series ahead of the first result that has them. Returns how many they have refused, and why. It needs
+    /// the feature level [`record::RESERVATIONS`].
+    ///
+    /// # Errors
+    /// If the request can't be delivered, or is rejected as a whole.
+    pub async fn reserve(
+        mut self,
+        sink: &Arc<dyn Sink>,
+        now_ms: i64,
+        series: &[Labels],
+    ) -> Result<Option<(u32, String)>, NotStored> {
+        let header =
+            self.header(ComputedTick { tick_ms: now_ms, timestamp_ms: now_ms, interval_ms: 0, owner_epoch: 0 });
+        let rows = self.rows(series.iter().map(|labels| (labels.clone(), Value::Float(0.0))).collect(), header.stamp);
+        let shipments = Shipment::rows(&header, rows).into_iter().map(Shipment::into_reservation).collect();
+        self.settle(ship(sink.clone(), shipments, PartOrder::Together).await)?;
+        let count = self.refusals.values().map(|(count, _)| count).sum();
+        // A refusal for good comes first.
+        let reasons = self.refusals.into_values().map(|(_, why)| why);
+        Ok(reasons.min_by_key(|why| why == record::WAITS_FOR_ROOM).map(|why| (count, why)))
+    }
+
     /// Sends a result, whose first records are being sent when this returns. `None` if there is nothing to send.
     fn send(
         &mut self,
@@ -126,18 +148,7 @@ impl ComputedSeries {
         series: Vec<(Labels, Value)>,
     ) -> Result<Option<BoxFuture<'static, Vec<Shipped>>>, NotStored> {
         check_histograms(&series)?;
-        let stamp = Stamp { tick_ms: at.tick_ms, timestamp_ms: at.timestamp_ms, wall_ms: at.tick_ms };
-        let header = Header {
-            ring: self.ring.clone(),
-            feature_level: self.record_level,
-            tenant: self.tenant.clone(),
-            target: self.target,
-            owner_epoch: at.owner_epoch,
-            interval_ms: at.interval_ms,
-            failed_without_lease: false,
-            writer: self.writer,
-            stamp,
-        };
+        let header = self.header(at);
         let (shipments, order) = if series.is_empty() {
             if self.ends_left == 0 {
                 return Ok(None);
@@ -148,10 +159,24 @@ impl ComputedSeries {
             (Shipment::final_records(&header, parts, &[]), PartOrder::Together)
         } else {
             self.ends_left = ENDS;
-            let rows = self.rows(series, stamp);
+            let rows = self.rows(series, header.stamp);
             (Shipment::rows(&header, rows), self.layouts.part_order(at.tick_ms))
         };
         Ok(Some(ship(sink.clone(), shipments, order)))
+    }
+
+    fn header(&self, at: ComputedTick) -> Header {
+        Header {
+            ring: self.ring.clone(),
+            feature_level: self.record_level,
+            tenant: self.tenant.clone(),
+            target: self.target,
+            owner_epoch: at.owner_epoch,
+            interval_ms: at.interval_ms,
+            failed_without_lease: false,
+            writer: self.writer,
+            stamp: Stamp { tick_ms: at.tick_ms, timestamp_ms: at.timestamp_ms, wall_ms: at.tick_ms },
+        }
     }
 
     /// The rows of a result whose histograms are valid.

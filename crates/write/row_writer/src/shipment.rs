@@ -127,6 +127,15 @@ impl Shipment {
         (0..).zip(of_parts).map(shipment).collect()
     }
 
+    /// Changes a row into a reservation of its series.
+    pub(crate) fn into_reservation(mut self) -> Self {
+        if let Some(record::Record::Scrape(scrape)) = &mut self.outgoing.record.record {
+            scrape.set_kind(ScrapeKind::Reservation);
+        }
+        self.outgoing.samples = 0;
+        self
+    }
+
     /// The record, and its outcome if a shard stores it. For benchmarks, which have no shard.
     pub fn into_record(mut self) -> (Record, Shipped) {
         let record = std::mem::take(&mut self.outgoing.record);
@@ -174,7 +183,9 @@ impl Shipment {
         let whole = self.exchange.as_ref()?;
         let rows = split::split(scrape, whole.row(), answer.parts);
         let pieces = rows.into_iter().map(|(part, row)| Self::row(&self.header, part, answer.parts, row));
-        let mut pieces: Vec<Self> = pieces.collect();
+        let is_reservation = scrape.kind() == ScrapeKind::Reservation;
+        let mut pieces: Vec<Self> =
+            pieces.map(|row| if is_reservation { row.into_reservation() } else { row }).collect();
         if let Some(first) = &mut pieces[0].exchange {
             first.set_split_from(whole);
         }

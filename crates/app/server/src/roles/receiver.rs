@@ -46,6 +46,7 @@ fn pushgateway(process: &Process, services: &Services, interval: Duration) -> Ar
     };
     let environment = Environment {
         cluster: Arc::new(client.clone()),
+        client: client.clone(),
         sink: distributor.clone(),
         state: process.shared_state(client),
         cpu: process.pools.scraping.clone(),
