@@ -157,6 +157,10 @@ impl ScrapeLoop {
                     has_ended = false;
                     let (tick, skipped) = schedule.next(last_tick, clock.wall_ms());
                     if self.wait_until(tick).await {
+                        if tick <= last_tick {
+                            // The clock was set back. Staleness markers need not follow the samples in the future.
+                            self.newest_ms = None;
+                        }
                         self.shared.metrics.missed_scrapes.inc_by(skipped);
                         last_tick = tick;
                         self.scrape(&order, schedule, tick).await;
@@ -311,8 +315,10 @@ impl ScrapeLoop {
     fn settle(&mut self, shipped: Vec<Shipped>) {
         for shipped in shipped {
             self.pages.layouts.on_shipped(&shipped);
+            let Some(delivery) = &shipped.delivery else { continue };
+            self.status.lock().note_delivery(shipped.part, delivery);
             // Dropped samples are counted where they are dropped.
-            let Some(Ok(answer)) = &shipped.delivery else { continue };
+            let Ok(answer) = delivery else { continue };
             self.shared.metrics.delivery.count_answer(answer);
             let outcome = match answer.outcome() {
                 Outcome::Stored => {

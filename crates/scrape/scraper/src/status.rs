@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use distributor::Delivery;
 use model::Labels;
 use parking_lot::Mutex;
-use proto::entry::RecordAnswer;
+use proto::entry::{Outcome, RecordAnswer};
 use row_writer::Families;
 
 use crate::target::Target;
@@ -44,6 +45,8 @@ pub struct ScrapeStatus {
     pub health: Health,
     /// The error, with Prometheus' message; empty if it succeeded.
     pub last_error: String,
+    /// Why the last answered scrape is not stored, by part. The target is up nevertheless.
+    pub rejections: BTreeMap<u32, String>,
     /// Why shards refuse series of the target, by part. The target is up nevertheless.
     pub refusals: BTreeMap<u32, String>,
     /// Why scrapes of the target are stored late; empty if they are not.
@@ -57,14 +60,23 @@ pub struct ScrapeStatus {
 }
 
 impl ScrapeStatus {
-    /// The error of the last scrape, or else why series are refused or delayed; empty if none of these.
+    /// The error of the last scrape, or else why scrapes or series are refused or delayed; empty if none of these.
     pub fn problem(&self) -> String {
-        match self.refusals.values().next() {
+        match (self.rejections.values().next(), self.refusals.values().next()) {
             _ if !self.last_error.is_empty() => self.last_error.clone(),
-            Some(why) => format!("some series are not stored: {why}"),
-            None if !self.delay.is_empty() => format!("samples are delayed: {}", self.delay),
-            None => String::new(),
+            (Some(why), _) => format!("the scrape is not stored: {why}"),
+            (None, Some(why)) => format!("some series are not stored: {why}"),
+            (None, None) if !self.delay.is_empty() => format!("samples are delayed: {}", self.delay),
+            (None, None) => String::new(),
         }
+    }
+
+    /// Notes whether a part of a scrape is stored.
+    pub(crate) fn note_delivery(&mut self, part: u32, delivery: &Delivery) {
+        match delivery.as_ref().map_or_else(|dropped| Some(dropped.to_string()), rejection) {
+            Some(why) => self.rejections.insert(part, why),
+            None => self.rejections.remove(&part),
+        };
     }
 
     /// Notes the answer to a stored part of a scrape. A shard tries refused series again only in some scrapes.
@@ -78,6 +90,24 @@ impl ScrapeStatus {
             self.refusals.remove(&part);
         }
     }
+}
+
+/// Why a shard has not stored a scrape; `None` if it has this one, or that of another scraper.
+fn rejection(answer: &RecordAnswer) -> Option<String> {
+    Some(match answer.outcome() {
+        Outcome::Stored | Outcome::Duplicate | Outcome::Superseded => return None,
+        Outcome::TooOld => {
+            "it is much older than the newest samples of its shard: it was delayed, or a clock is or was wrong"
+                .to_owned()
+        }
+        Outcome::TooNew => {
+            "it is ahead of the cluster's time: check the clocks of the scraper and the ingesters".to_owned()
+        }
+        Outcome::Malformed => format!("it is invalid: {}", answer.reason),
+        other @ (Outcome::UnknownLayout | Outcome::UnknownReference | Outcome::Moved | Outcome::Split) => {
+            format!("its shard has answered {} to each attempt", other.as_str_name())
+        }
+    })
 }
 
 /// An active target.
@@ -106,3 +136,23 @@ pub struct PoolTargets {
 
 /// A status that a scrape loop updates and the API reads.
 pub(crate) type SharedStatus = Arc<Mutex<ScrapeStatus>>;
+
+#[cfg(test)]
+mod tests {
+    use distributor::Dropped;
+
+    use super::*;
+
+    #[test]
+    fn a_target_shows_why_a_part_is_not_stored_until_it_is() {
+        let answer = |outcome: Outcome| Ok(RecordAnswer { outcome: outcome.into(), ..RecordAnswer::default() });
+        let mut status = ScrapeStatus::default();
+        status.note_delivery(1, &answer(Outcome::TooOld));
+        status.note_delivery(0, &answer(Outcome::Stored));
+        assert!(status.problem().starts_with("the scrape is not stored: it is much older"), "{}", status.problem());
+        status.note_delivery(1, &Err(Dropped::BufferFull));
+        assert_eq!(status.problem(), "the scrape is not stored: the buffer was full");
+        status.note_delivery(1, &answer(Outcome::Duplicate));
+        assert_eq!(status.problem(), "");
+    }
+}
