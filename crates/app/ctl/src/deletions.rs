@@ -1,5 +1,7 @@
 //! Deletes series, and lists, cancels and begins deletions.
 
+mod future;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, bail};
@@ -13,6 +15,7 @@ use serde_json::json;
 use series::{Budget, Consistency, Hints, Select};
 use stdx::{ByteSize, Rng};
 
+use self::future::FutureSamples;
 use crate::cluster::failed;
 use crate::output::{CommandOutput, Consent, confirm, progress};
 use crate::{BucketChoice, Cluster, Output, Table};
@@ -32,7 +35,7 @@ pub(crate) struct DeleteSeries {
     /// Time of the first sample to delete, as RFC 3339 or Unix seconds. Default: no limit.
     #[arg(long, value_parser = api::parse_time)]
     start: Option<Timestamp>,
-    /// Time of the last sample to delete. Default, and at the latest: now.
+    /// Time of the last sample to delete. Default: no limit. Samples that are scraped or pushed later stay.
     #[arg(long, value_parser = api::parse_time)]
     end: Option<Timestamp>,
     #[command(flatten)]
@@ -110,51 +113,66 @@ pub(crate) async fn matching(
 /// Shows what matches, and deletes it after a confirmation.
 pub(crate) async fn delete_series(cluster: &Cluster, options: DeleteSeries, output: Output) -> Result<CommandOutput> {
     let DeleteSeries { selectors, tenant, start, end, consent: Consent { dry_run, yes }, bucket } = options;
-    let end = end.unwrap_or(Timestamp::MAX).min(Timestamp(cluster.clock.wall_ms()));
-    let range = TimeRange::inclusive(start.unwrap_or(Timestamp::MIN), end);
-    if range.is_empty() {
-        bail!("--start is after the end of the deletion, which is {}", shown(end.as_ms()));
+    let asked = TimeRange::inclusive(start.unwrap_or(Timestamp::MIN), end.unwrap_or(Timestamp::MAX));
+    if asked.is_empty() {
+        bail!("--start is after --end");
     }
+    let now_ms = cluster.clock.wall_ms();
+    let range = asked.intersection(TimeRange::inclusive(Timestamp::MIN, Timestamp(now_ms)));
     let querier = cluster.querier(cluster.bucket(&bucket).await?).await?;
+    let future = FutureSamples::find(&querier, &tenant, &selectors, asked, now_ms).await?;
+    if range.is_empty() && future.series.is_empty() {
+        bail!("--start is after the present, {}, and no sample is more than ten minutes ahead of it", shown(now_ms));
+    }
     let mut metrics: BTreeMap<String, (u64, Labels)> = BTreeMap::new();
-    for (at, selector) in selectors.iter().enumerate() {
+    for (at, selector) in selectors.iter().enumerate().filter(|_| !range.is_empty()) {
         for (metric, (count, example)) in matching(&querier, &tenant, selector, &selectors[..at], range).await? {
             metrics.entry(metric).or_insert((0, example)).0 += count;
         }
     }
-    let mut metrics: Vec<_> = metrics.into_iter().collect();
-    metrics.sort_by_key(|(_, (count, _))| std::cmp::Reverse(*count));
-    let count: u64 = metrics.iter().map(|(_, (count, _))| count).sum();
-    if count == 0 {
-        return Ok(CommandOutput::good(json!({"series": 0}), format!("no series of tenant {tenant} matches\n")));
+    let count: u64 = metrics.values().map(|(count, _)| count).sum();
+    let mut report = json!({"series": count});
+    let mut deletions = Vec::new();
+    if count > 0 {
+        let from = start.map(|start| format!("from {} ", shown(start.as_ms()))).unwrap_or_default();
+        let until = shown(range.end().as_ms() - 1);
+        let series = format!("{count} series of {} metrics of tenant {tenant}", metrics.len());
+        progress(output, &format!("{}{series} have samples {from}up to {until}.", largest(metrics).to_text()));
+        deletions.push(Deletion::request(Rng::from_entropy().u64(), tenant.clone(), selectors.clone(), range));
     }
-    let mut table = Table::new(&["METRIC", "SERIES", "EXAMPLE"]);
-    for (metric, (count, example)) in metrics.iter().take(SHOWN_METRICS) {
-        table.row(vec![metric.clone(), count.to_string(), example.to_string()]);
+    if !future.series.is_empty() {
+        progress(output, &future.preview());
+        report["futureSeries"] = json!(future.series.len());
+        deletions.extend(future.deletions(&tenant, &selectors, now_ms));
     }
-    let from = start.map(|start| format!("from {} ", shown(start.as_ms()))).unwrap_or_default();
-    let names = metrics.len();
-    let until = shown(end.as_ms());
-    progress(
-        output,
-        &format!(
-            "{}{count} series of {names} metrics of tenant {tenant} have samples {from}up to {until}.",
-            table.to_text()
-        ),
-    );
+    if deletions.is_empty() {
+        return Ok(CommandOutput::good(report, format!("no series of tenant {tenant} matches\n")));
+    }
     if dry_run {
-        return Ok(CommandOutput::good(json!({"series": count}), ""));
+        return Ok(CommandOutput::good(report, ""));
     }
     confirm(yes, "Delete these samples?")?;
-    let id = Rng::from_entropy().u64();
-    let change = LifecycleChange::Delete(Deletion::request(id, tenant.clone(), selectors, range));
-    querier
-        .change_deletions(&tenant, change)
-        .await
-        .map_err(|error| failed(&format!("make the deletion {id:016x}"), &error))?;
-    let text =
-        format!("the samples are deleted; for 24 hours, `ringwood ctl deletions cancel {id:016x}` brings them back\n");
-    Ok(CommandOutput::good(json!({"series": count, "id": format!("{id:016x}")}), text))
+    let ids: Vec<String> = deletions.iter().map(|deletion| format!("{:016x}", deletion.id)).collect();
+    for (id, deletion) in ids.iter().zip(deletions) {
+        let made = querier.change_deletions(&tenant, LifecycleChange::Delete(deletion)).await;
+        made.map_err(|error| failed(&format!("make the deletion {id}"), &error))?;
+    }
+    report["id"] = json!(ids[0]);
+    report["ids"] = json!(ids);
+    let cancel: Vec<String> = ids.iter().map(|id| format!("`ringwood ctl deletions cancel {id}`")).collect();
+    let text = format!("the samples are deleted; for 24 hours, {} brings them back\n", cancel.join(" with "));
+    Ok(CommandOutput::good(report, text))
+}
+
+/// The metrics with the most series.
+fn largest(metrics: BTreeMap<String, (u64, Labels)>) -> Table {
+    let mut metrics: Vec<_> = metrics.into_iter().collect();
+    metrics.sort_by_key(|(_, (count, _))| std::cmp::Reverse(*count));
+    let mut table = Table::new(&["METRIC", "SERIES", "EXAMPLE"]);
+    for (metric, (count, example)) in metrics.into_iter().take(SHOWN_METRICS) {
+        table.row(vec![metric, count.to_string(), example.to_string()]);
+    }
+    table
 }
 
 pub(crate) async fn run(cluster: &Cluster, command: DeletionsCommand) -> Result<CommandOutput> {
