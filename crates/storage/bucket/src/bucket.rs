@@ -22,6 +22,9 @@ use crate::{BucketConfig, BucketError, DiskCache, Fault, Faults, Operation, Writ
 
 const SHORTEST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
+/// How long a refused certificate is retried: one server behind an address may have a wrong one, or be about to get its new one.
+/// It is shorter than the deadline, because a wrong setting is the more frequent cause.
+const CERTIFICATE_LIMIT: Duration = Duration::from_secs(30);
 /// The timeout of an attempt that has timeouts of its own.
 const NO_TIMEOUT: Duration = Duration::from_secs(365 * 24 * 3600);
 /// A store that has listed this many objects in the order of their keys is taken to list all in that order.
@@ -110,6 +113,11 @@ impl Bucket {
     /// The URL of the bucket.
     pub fn url(&self) -> &str {
         &self.core.url
+    }
+
+    /// The endpoint of its store, unless that is local or the default of its provider.
+    pub fn endpoint(&self) -> Option<String> {
+        store::endpoint_of(&self.core.config)
     }
 
     /// Whether it is a local directory.
@@ -278,6 +286,7 @@ impl Bucket {
         }
         let mut too_late = clock.now() + timeouts.total;
         let mut backoff = Backoff::new(SHORTEST_PAUSE, LONGEST_PAUSE, rng.fork());
+        let mut refused_since = None;
         loop {
             self.check_guard(operation, key).await?;
             // The wait for a permit is no fault of the store, so it counts for no timeout.
@@ -295,7 +304,11 @@ impl Bucket {
             let pause = backoff.next_pause();
             let error = self.error(operation, key, failure);
             metrics.failed(operation, error.kind());
-            if !error.is_retryable() || clock.now() + pause >= too_late {
+            let may_pass = match error.is_refused_certificate() {
+                true => clock.now() + pause < *refused_since.get_or_insert(started) + CERTIFICATE_LIMIT,
+                false => error.is_retryable(),
+            };
+            if !may_pass || clock.now() + pause >= too_late {
                 return Err(error);
             }
             clock.sleep(pause).await;

@@ -15,6 +15,8 @@ pub struct BucketConfig {
     ///
     /// Endpoints that begin with `http://` are used without TLS, with the bucket name in the path.
     pub settings: BTreeMap<String, String>,
+    /// Which of these environment variables apply.
+    pub inheritance: Inheritance,
     /// The timeout of one attempt. Multipart uploads get this time for every four parts.
     pub attempt_timeout: Duration,
     /// The time after which operations are not retried.
@@ -23,6 +25,15 @@ pub struct BucketConfig {
     pub concurrency: usize,
     /// Objects above this size are uploaded in parts of this size.
     pub part_bytes: usize,
+}
+
+/// Which environment variables configure a bucket beside its settings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Inheritance {
+    /// All of them: they are meant for this bucket.
+    All,
+    /// Those that do not contradict the settings: they may be meant for the bucket of the cluster.
+    Compatible,
 }
 
 impl BucketConfig {
@@ -43,11 +54,17 @@ impl BucketConfig {
         Self {
             url: url.to_owned(),
             settings: BTreeMap::new(),
+            inheritance: Inheritance::All,
             attempt_timeout: Self::ATTEMPT_TIMEOUT,
             deadline: Self::DEADLINE,
             concurrency,
             part_bytes: Self::PART_BYTES,
         }
+    }
+
+    /// A bucket that a command uses beside that of the cluster: for backups, or as the source of an import.
+    pub fn beside(url: &str, settings: BTreeMap<String, String>) -> Self {
+        Self { settings, inheritance: Inheritance::Compatible, ..Self::new(url) }
     }
 }
 
@@ -62,6 +79,7 @@ impl fmt::Debug for BucketConfig {
         f.debug_struct("BucketConfig")
             .field("url", &self.url)
             .field("settings", &self.settings.keys())
+            .field("inheritance", &self.inheritance)
             .field("attempt_timeout", &self.attempt_timeout)
             .field("deadline", &self.deadline)
             .field("concurrency", &self.concurrency)

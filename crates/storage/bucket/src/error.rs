@@ -118,6 +118,11 @@ impl BucketError {
             && !matches!(&*self.cause, Failure::Store(error) if response::is_misconfigured(error))
     }
 
+    /// Whether one side of the connection has refused the certificate of the other.
+    pub(crate) fn is_refused_certificate(&self) -> bool {
+        matches!(&*self.cause, Failure::Store(error) if http_client::is_tls_refusal(error))
+    }
+
     /// The key of the object or directory.
     pub fn key(&self) -> &str {
         &self.key
@@ -247,8 +252,11 @@ impl Failure {
 #[cfg(test)]
 mod tests {
     use object_store::client::{HttpError, HttpErrorKind};
+    use stdx::{Clock, Rng};
+    use telemetry::Registry;
 
     use super::*;
+    use crate::{Bucket, BucketConfig};
 
     fn failed(operation: Operation, source: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> BucketError {
         let error = object_store::Error::Generic { store: "S3", source: source.into() };
@@ -279,5 +287,23 @@ mod tests {
         assert_eq!(expired.class(), ErrorClass::Setup);
         assert!(!expired.is_rejected_by_store());
         assert!(connect(io::ErrorKind::ConnectionRefused.into()).is_retryable());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_refused_certificate_is_retried_for_a_short_time() {
+        let clock = Clock::system();
+        let config = BucketConfig::new("memory://");
+        let bucket = Bucket::open(config, clock.clone(), &Rng::from_seed(1), &Registry::new()).unwrap();
+        let refused_for = async |seconds| {
+            let end = clock.now() + Duration::from_secs(seconds);
+            let attempt = async |_, _| {
+                let cause = io::Error::other(rustls::Error::from(rustls::CertificateError::Expired));
+                let source = HttpError::new(HttpErrorKind::Connect, cause).into();
+                if clock.now() < end { Err(object_store::Error::Generic { store: "S3", source }.into()) } else { Ok(()) }
+            };
+            bucket.run(Operation::Read, "k", bucket.timeouts(), attempt).await.map_err(|error| error.class())
+        };
+        assert_eq!(refused_for(15).await, Ok(()));
+        assert_eq!(refused_for(31).await, Err(ErrorClass::Setup));
     }
 }

@@ -15,14 +15,17 @@ use object_store::prefix::PrefixStore;
 use object_store::{ClientConfigKey, ObjectStore, RetryConfig};
 use stdx::Clock;
 
-use crate::config::{BucketConfig, folder_of};
+use crate::config::{BucketConfig, Inheritance, folder_of};
 use crate::error::Failure;
 use crate::folder::Folder;
+use crate::inherit::{self, Sources, Values};
 use crate::key_files::{self, Files, KeyFiles};
 
 /// How often `object_store` retries failed requests, in addition to the retries of a [`Bucket`](crate::Bucket), which can't
 /// retry single parts of an upload.
 const RETRIES_BELOW: usize = 2;
+/// The settings for the name of a bucket.
+const NAMES_OF_BUCKET: [&str; 3] = ["aws_bucket", "google_bucket", "azure_container_name"];
 
 /// The store for a URL, and the directory if it is a local one.
 pub(crate) fn open(config: &BucketConfig) -> Result<(Arc<dyn ObjectStore>, Option<Folder>), Failure> {
@@ -37,23 +40,38 @@ fn open_remote(config: &BucketConfig) -> Result<Arc<dyn ObjectStore>, Failure> {
     let Some((scheme, rest)) = config.url.split_once("://") else {
         return Err(Failure::Url(config.url.clone()));
     };
-    let (name, prefix) = rest.split_once('/').unwrap_or((rest, ""));
+    let (_, prefix) = rest.split_once('/').unwrap_or((rest, ""));
+    let variables = variables_of_process();
     match scheme {
         "memory" => Ok(Arc::new(InMemory::new())),
-        "s3" => {
-            let builder = with_settings(AmazonS3Builder::from_env().with_bucket_name(name), config)?;
-            below(builder.with_retry(retries(config)).build()?, prefix)
-        }
-        "gs" => {
-            let builder = with_settings(GoogleCloudStorageBuilder::from_env().with_bucket_name(name), config)?;
-            below(builder.with_retry(retries(config)).build()?, prefix)
-        }
-        "az" => {
-            let builder = with_settings(MicrosoftAzureBuilder::from_env().with_container_name(name), config)?;
-            below(builder.with_retry(retries(config)).build()?, prefix)
-        }
+        "s3" => below(builder_for::<AmazonS3Builder>(config, variables)?.build()?, prefix),
+        "gs" => below(builder_for::<GoogleCloudStorageBuilder>(config, variables)?.build()?, prefix),
+        "az" => below(builder_for::<MicrosoftAzureBuilder>(config, variables)?.build()?, prefix),
         _ => Err(Failure::Scheme(scheme.to_owned())),
     }
+}
+
+/// The endpoint that the settings or the environment name; `None` for that of the provider, and for a local bucket.
+pub(crate) fn endpoint_of(config: &BucketConfig) -> Option<String> {
+    fn of<B: Builder>(config: &BucketConfig) -> Option<String> {
+        let builder: B = configured(config, &variables_of_process(), &Files::new()).ok()?;
+        let mut of_store = B::ENDPOINTS.iter().filter(|key| key.as_ref() != AmazonS3ConfigKey::StsEndpoint.as_ref());
+        of_store.find_map(|key| builder.get(key)).map(|url| url.trim_end_matches('/').to_owned())
+    }
+    match config.url.split_once("://")?.0 {
+        "s3" => of::<AmazonS3Builder>(config),
+        "gs" => of::<GoogleCloudStorageBuilder>(config),
+        "az" => of::<MicrosoftAzureBuilder>(config),
+        _ => None,
+    }
+}
+
+/// The environment variables, with the names by which builders know them. Of two for one setting, the later one counts.
+fn variables_of_process() -> Vec<(String, String)> {
+    let renamed = |name, known_as: &str| Some((known_as.to_owned(), std::env::var(name).ok()?));
+    let all = std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+    let account = renamed("SERVICE_ACCOUNT", "GOOGLE_SERVICE_ACCOUNT");
+    account.into_iter().chain(all).chain(renamed("IDENTITY_ENDPOINT", "AZURE_IDENTITY_ENDPOINT")).collect()
 }
 
 /// Opens a local directory. Files are synced, so that blocks survive a power loss.
@@ -67,27 +85,38 @@ fn retries(config: &BucketConfig) -> RetryConfig {
 }
 
 /// The common interface of the builders of `object_store`.
-trait Builder: Sized {
-    type Key: FromStr + 'static;
+trait Builder: Sized + 'static {
+    type Key: FromStr + AsRef<str> + 'static;
     /// The prefix of its environment variables.
     const ENVIRONMENT: &'static str;
-    /// The settings for endpoints.
+    /// The settings for endpoints. The first one that is set counts.
     const ENDPOINTS: &'static [Self::Key];
 
+    fn of_bucket(name: &str, retries: RetryConfig) -> Self;
     fn set(self, key: Self::Key, value: String) -> Self;
     fn get(&self, key: &Self::Key) -> Option<String>;
     fn allow_http() -> Self::Key;
-    /// Takes credentials from files with the names of environment variables.
-    fn with_key_files(self, folder: &str, logins: StoreLogins) -> Self;
+    /// The names of the variables that contradict the settings.
+    fn contradicted(sources: &Sources<'_>) -> Vec<&'static str>;
+    /// Takes credentials from the builder that `create` returns for the files of a folder.
+    fn with_key_files(
+        self,
+        folder: &str,
+        create: impl Fn(&Files) -> object_store::Result<Self> + Send + Sync + 'static,
+    ) -> Self;
     fn with_logins(self, logins: &StoreLogins) -> object_store::Result<Self>;
 }
 
 macro_rules! builder {
-    ($builder:ty, $key:ident, $cloud:ident, $environment:literal, $($endpoint:ident),+) => {
+    ($builder:ty, $key:ident, $cloud:ident, $environment:literal, $with_name:ident, $($endpoint:ident),+) => {
         impl Builder for $builder {
             type Key = $key;
             const ENVIRONMENT: &'static str = $environment;
             const ENDPOINTS: &'static [$key] = &[$($key::$endpoint),+];
+
+            fn of_bucket(name: &str, retries: RetryConfig) -> Self {
+                Self::new().$with_name(name).with_retry(retries)
+            }
 
             fn set(self, key: $key, value: String) -> Self {
                 self.with_config(key, value)
@@ -97,15 +126,17 @@ macro_rules! builder {
                 self.get_config_value(key)
             }
 
-            fn with_key_files(self, folder: &str, logins: StoreLogins) -> Self {
-                let base = self.clone();
-                let create = move |files: &Files| {
-                    let own = files.iter().filter(|(name, _)| name.starts_with($environment));
-                    let known = own.filter_map(|(name, text)| Some((name.to_ascii_lowercase().parse().ok()?, text)));
-                    let builder = known.fold(base.clone(), |builder, (key, text)| builder.with_config(key, text));
-                    Ok(builder.with_logins(&logins)?.build()?.credentials().clone())
-                };
-                self.with_credentials(Arc::new(KeyFiles::new(folder, create)))
+            fn contradicted(sources: &Sources<'_>) -> Vec<&'static str> {
+                inherit::$cloud(sources)
+            }
+
+            fn with_key_files(
+                self,
+                folder: &str,
+                create: impl Fn(&Files) -> object_store::Result<Self> + Send + Sync + 'static,
+            ) -> Self {
+                let provider = move |files: &Files| Ok(create(files)?.build()?.credentials().clone());
+                self.with_credentials(Arc::new(KeyFiles::new(folder, provider)))
             }
 
             fn with_logins(self, logins: &StoreLogins) -> object_store::Result<Self> {
@@ -119,32 +150,72 @@ macro_rules! builder {
     };
 }
 
-builder!(AmazonS3Builder, AmazonS3ConfigKey, aws, "AWS_", Endpoint, S3Endpoint, StsEndpoint);
-builder!(GoogleCloudStorageBuilder, GoogleConfigKey, google, "GOOGLE_", BaseUrl);
-builder!(MicrosoftAzureBuilder, AzureConfigKey, azure, "AZURE_", Endpoint);
+builder!(AmazonS3Builder, AmazonS3ConfigKey, aws, "AWS_", with_bucket_name, S3Endpoint, Endpoint, StsEndpoint);
+builder!(GoogleCloudStorageBuilder, GoogleConfigKey, google, "GOOGLE_", with_bucket_name, BaseUrl);
+builder!(MicrosoftAzureBuilder, AzureConfigKey, azure, "AZURE_", with_container_name, Endpoint);
 
-/// Applies the settings to a builder that already has those of the environment. An endpoint that begins with `http://` enables
-/// plain HTTP, unless the settings forbid it.
-fn with_settings<B: Builder>(mut builder: B, config: &BucketConfig) -> Result<B, Failure> {
+/// The builder for a bucket, with its credentials.
+fn builder_for<B: Builder>(config: &BucketConfig, variables: Vec<(String, String)>) -> Result<B, Failure> {
     install_crypto();
-    let key = |name: &str| name.to_ascii_lowercase().parse().map_err(|_| Failure::UnknownSetting(name.to_owned()));
-    builder = builder.set(key("timeout")?, format!("{}s", config.attempt_timeout.as_secs().max(1)));
-    let is_for_builder = |name: &str| name != key_files::SETTING && !StoreLogins::has_setting(name);
-    for (name, value) in config.settings.iter().filter(|(name, _)| is_for_builder(name)) {
-        builder = builder.set(key(name)?, value.clone());
-    }
-    let says_http = |name: &str| name.to_ascii_lowercase().ends_with("allow_http");
-    let is_decided = config.settings.keys().any(|name| says_http(name))
-        || std::env::var_os(format!("{}ALLOW_HTTP", B::ENVIRONMENT)).is_some();
-    let is_plain = |key: &B::Key| builder.get(key).is_some_and(|url| url.starts_with("http://"));
-    if !is_decided && B::ENDPOINTS.iter().any(is_plain) {
-        builder = builder.set(B::allow_http(), "true".to_owned());
-    }
+    let builder: B = configured(config, &variables, &Files::new())?;
     let logins = StoreLogins::new(&config.settings, Environment::of_process(Clock::system()));
-    Ok(match config.settings.get(key_files::SETTING) {
-        Some(folder) => builder.with_key_files(folder, logins),
-        None => builder.with_logins(&logins)?,
-    })
+    let Some(folder) = config.settings.get(key_files::SETTING) else { return Ok(builder.with_logins(&logins)?) };
+    let config = config.clone();
+    let create = move |files: &Files| {
+        let invalid = |failure: Failure| object_store::Error::Generic { store: key_files::SETTING, source: failure.into() };
+        configured::<B>(&config, &variables, files).map_err(invalid)?.with_logins(&logins)
+    };
+    Ok(builder.with_key_files(folder, create))
+}
+
+/// A builder with the variables that apply, then the settings, and then the files, which have the names of variables. An endpoint
+/// that begins with `http://` enables plain HTTP, unless one of these forbids it.
+fn configured<B: Builder>(config: &BucketConfig, variables: &[(String, String)], files: &Files) -> Result<B, Failure> {
+    let key = |name: &str| -> Result<B::Key, Failure> {
+        name.to_ascii_lowercase().parse().map_err(|_| Failure::UnknownSetting(name.to_owned()))
+    };
+    let of_variable = |name: &str, value: &String| {
+        let key = key(name).ok().filter(|_| name.starts_with(B::ENVIRONMENT))?;
+        Some((key, value.clone()))
+    };
+    let mut own = Vec::new();
+    let mut logins = Values::new();
+    for (name, value) in config.settings.iter().filter(|(name, _)| *name != key_files::SETTING) {
+        if StoreLogins::has_setting(name) {
+            logins.insert(name.to_ascii_lowercase(), value.clone());
+        } else {
+            own.push((key(name)?, value.clone()));
+        }
+    }
+    own.extend(files.iter().filter_map(|(name, text)| of_variable(name, text)));
+    let mut inherited: Vec<_> = variables.iter().filter_map(|(name, value)| of_variable(name, value)).collect();
+    let bucket = bucket_name(&config.url);
+    if config.inheritance == Inheritance::Compatible {
+        let by_name = |values: &[(B::Key, String)]| -> Values {
+            values.iter().map(|(key, value)| (key.as_ref().to_owned(), value.clone())).collect()
+        };
+        let mut settings = by_name(&own);
+        settings.append(&mut logins);
+        let sources = Sources { bucket, settings, variables: by_name(&inherited) };
+        let contradicted = B::contradicted(&sources);
+        inherited.retain(|(key, _)| !contradicted.contains(&key.as_ref()) && !sources.settings.contains_key(key.as_ref()));
+        own.retain(|(_, value)| !value.is_empty());
+    }
+
+    let allow_http = B::allow_http();
+    let is_decided = inherited.iter().chain(&own).any(|(key, _)| key.as_ref() == allow_http.as_ref());
+    // The URL names the bucket, whatever the environment says.
+    inherited.retain(|(key, _)| !NAMES_OF_BUCKET.contains(&key.as_ref()));
+    let timeout = (key("timeout")?, format!("{}s", config.attempt_timeout.as_secs().max(1)));
+    let values = inherited.into_iter().chain([timeout]).chain(own);
+    let builder = values.fold(B::of_bucket(bucket, retries(config)), |builder, (key, value)| builder.set(key, value));
+    let is_plain = B::ENDPOINTS.iter().any(|key| builder.get(key).is_some_and(|url| url.starts_with("http://")));
+    Ok(if is_plain && !is_decided { builder.set(allow_http, "true".to_owned()) } else { builder })
+}
+
+fn bucket_name(url: &str) -> &str {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    rest.split_once('/').map_or(rest, |(name, _)| name)
 }
 
 fn below(store: impl ObjectStore, prefix: &str) -> Result<Arc<dyn ObjectStore>, Failure> {
@@ -156,38 +227,4 @@ fn below(store: impl ObjectStore, prefix: &str) -> Result<Arc<dyn ObjectStore>, 
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn rotated_keys_are_used() {
-        let folder = tempfile::tempdir().unwrap();
-        let mut config = BucketConfig::new("s3://a");
-        config.settings.insert(key_files::SETTING.to_owned(), folder.path().display().to_string());
-        let builder =
-            AmazonS3Builder::new().with_bucket_name("a").with_access_key_id("id").with_secret_access_key("old");
-        let store = with_settings(builder, &config).unwrap().build().unwrap();
-        for key in ["first", "second"] {
-            fs::write(folder.path().join("AWS_SECRET_ACCESS_KEY"), format!("{key}\r\n")).unwrap();
-            tokio::time::advance(std::time::Duration::from_secs(11)).await;
-            assert_eq!(store.credentials().get_credential().await.unwrap().secret_key, key);
-        }
-    }
-
-    #[test]
-    fn a_plain_http_endpoint_enables_http() {
-        let allows = |builder: AmazonS3Builder, settings: &[(&str, &str)]| {
-            let mut config = BucketConfig::new("s3://a");
-            config.settings = settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-            with_settings(builder, &config).unwrap().get(&AmazonS3Builder::allow_http()).unwrap()
-        };
-        let of_environment = |name: &str, url: &str| AmazonS3Builder::new().with_config(name.parse().unwrap(), url);
-        for name in ["aws_endpoint", "aws_endpoint_url", "aws_endpoint_url_s3"] {
-            assert_eq!(allows(of_environment(name, "http://localhost:9000"), &[]), "true", "{name}");
-            assert_eq!(allows(AmazonS3Builder::new(), &[(name, "http://localhost:9000")]), "true", "{name}");
-            assert_eq!(allows(of_environment(name, "https://localhost:9000"), &[]), "false", "{name}");
-        }
-        let forbidden = [("aws_endpoint", "http://localhost:9000"), ("AWS_ALLOW_HTTP", "false")];
-        assert_eq!(allows(AmazonS3Builder::new(), &forbidden), "false");
-    }
-}
+mod tests;
