@@ -12,6 +12,7 @@
 mod batches;
 mod blocks;
 mod content;
+mod days;
 mod deleted;
 mod divide;
 mod exemplars;

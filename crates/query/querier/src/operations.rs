@@ -1,11 +1,11 @@
 //! What the commands of operators ask a querier, beside queries.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{DAY_MS, Deletion, LifecycleChange, day_of};
-use model::{TenantId, TimeRange, Timestamp};
+use cluster_state::{Deletion, LifecycleChange};
+use model::TenantId;
 use retention::Progress;
 use series::{Budget, Consistency, QueryError, Select, SeriesStream, merge};
 use transport::{ErrorKind, RpcError};
@@ -76,25 +76,6 @@ impl Querier {
             found.push((deletion.clone(), retention::progress(deletion, &state, &self.manifests, before_ms).await?));
         }
         Ok(found)
-    }
-
-    /// The numbers of the UTC days in which a tenant may have samples or aggregates, ascending.
-    ///
-    /// # Errors
-    /// If a shard or a manifest can't be read.
-    pub async fn days(&self, tenant: &TenantId) -> Result<Vec<i64>, QueryError> {
-        let held = self.held(tenant, Consistency::Strong).await?;
-        let state = self.state_for(&held).await?;
-        let unknown = || QueryError::Unavailable("a shard does not report its oldest sample".to_owned());
-        let oldest_ms = held.iter().map(|(_, held)| held.oldest_ms).min().flatten().ok_or_else(unknown)?;
-        let in_shards = TimeRange::new(Timestamp(oldest_ms), Timestamp(self.shards.clock.wall_ms() + DAY_MS));
-        let ranges = state.blocks.overlapping(tenant, TimeRange::ALL).map(|(_, block)| block.range).chain([in_shards]);
-        let days_of = |range: TimeRange| day_of(range.start())..=day_of(Timestamp(range.end().as_ms() - 1));
-        let mut days: BTreeSet<i64> = ranges.filter(|range| !range.is_empty()).flat_map(days_of).collect();
-        for manifest in self.manifests.overlapping(&state, tenant, TimeRange::ALL).await? {
-            days.extend(manifest.runs.iter().map(|run| run.day()).chain(manifest.raw_gone_days()));
-        }
-        Ok(days.into_iter().collect())
     }
 
     /// The series of the shards and of the blocks that are not merged yet, including the samples of deletions that are not completed.
