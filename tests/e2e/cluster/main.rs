@@ -55,6 +55,7 @@ mod reference;
 mod remote_storage;
 mod remote_write;
 mod reshard;
+mod restore;
 mod rings;
 mod rule_objects;
 mod rules;

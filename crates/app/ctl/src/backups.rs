@@ -9,12 +9,13 @@ use std::sync::Arc;
 use anyhow::{Context, Result, anyhow, bail};
 use api::rfc3339;
 use backup::{Backup, Created, Env, Repository};
-use bucket::Bucket;
+use bucket::{Bucket, BucketConfig};
 use clap::Args;
 use model::Timestamp;
 use serde_json::{Value, json};
 use shared_flags::setting;
 use stdx::{ByteSize, Clock, CpuPool, RealDisk, Rng, error_chain};
+use telemetry::Registry;
 use tempfile::TempDir;
 
 use crate::output::{CommandOutput, Output, progress};
@@ -62,8 +63,23 @@ impl BackupPlace {
 
     /// Opens the location, which must exist.
     pub(crate) fn open(&self) -> Result<Repository> {
-        let bucket = open(&self.url()?, &BucketSettings { settings: self.settings.clone() })?;
-        Ok(Repository::new(bucket, Clock::system(), Rng::from_entropy()))
+        Ok(Repository::new(self.bucket()?, Clock::system(), Rng::from_entropy()))
+    }
+
+    fn bucket(&self) -> Result<Bucket> {
+        let url = self.url()?;
+        // Opening creates a missing directory, which would hide a mistyped path.
+        if let Some(folder) = bucket::folder_of(&url) {
+            std::fs::metadata(folder).with_context(|| format!("look for the bucket {url}"))?;
+        }
+        let config = BucketConfig::beside(&url, self.settings.iter().cloned().collect());
+        Ok(Bucket::open(config, Clock::system(), &Rng::from_entropy(), &Registry::new())?)
+    }
+
+    /// Whether the location is in another bucket, or is that bucket. Stores at different endpoints may use the same names.
+    fn is_in(&self, other: &Bucket) -> Result<bool> {
+        let has_its_url = format!("{}/", self.url()?).starts_with(&format!("{}/", canonical_url(other.url())?));
+        Ok(has_its_url && (other.is_folder() || self.bucket()?.endpoint() == other.endpoint()))
     }
 
     /// The ids of its backups, oldest first.
@@ -102,11 +118,12 @@ fn resolved(path: &Path) -> io::Result<PathBuf> {
 }
 
 /// What a backup or a restore works with, and its scratch folder, which is removed when it is dropped.
-pub(crate) fn env_of(cluster: &Cluster, bucket: Bucket, output: Output) -> Result<(Env, TempDir)> {
+pub(crate) async fn env_of(cluster: &Cluster, bucket: Bucket, output: Output) -> Result<(Env, TempDir)> {
     let folder = tempfile::Builder::new().prefix("ringwood-backup-").tempdir();
     let folder = folder.context("create a scratch folder in TMPDIR")?;
     let env = Env {
         client: cluster.client().clone(),
+        querier: cluster.querier(bucket.clone()).await?,
         bucket,
         disk: Arc::new(RealDisk),
         scratch: folder.path().to_owned(),
@@ -124,7 +141,7 @@ pub(crate) async fn create(place: &Place, options: &BackupOptions, output: Outpu
     let cluster = Cluster::with_catalog(place).await?;
     let url = options.place.url()?;
     let bucket = cluster.bucket(&options.bucket).await?;
-    if format!("{url}/").starts_with(&format!("{}/", canonical_url(bucket.url())?)) {
+    if options.place.is_in(&bucket)? {
         bail!("{url} is in the bucket of the cluster: a backup needs another bucket, prefix or folder");
     }
     if url.starts_with("memory://") {
@@ -134,9 +151,8 @@ pub(crate) async fn create(place: &Place, options: &BackupOptions, output: Outpu
         std::fs::create_dir_all(folder).with_context(|| format!("create {}", folder.display()))?;
     }
     let repository = options.place.open()?;
-    let querier = cluster.querier(bucket.clone()).await?;
-    let (env, _scratch) = env_of(&cluster, bucket, output)?;
-    let creating = async { Ok(backup::create(&env, &querier, &repository).await?) };
+    let (env, _scratch) = env_of(&cluster, bucket, output).await?;
+    let creating = async { Ok(backup::create(&env, &repository).await?) };
     let Created { id, backup, new_files, new_bytes } = until_interrupted(creating).await?;
     let text = format!(
         "Backup {id} is complete: {} tenants, {} files with {}, of which {new_files} with {} are new.\n",
@@ -149,7 +165,7 @@ pub(crate) async fn create(place: &Place, options: &BackupOptions, output: Outpu
     result.data["newFiles"] = new_files.into();
     result.data["newBytes"] = new_bytes.into();
     let Some(keep) = options.keep else { return Ok(result) };
-    match repository.prune(backup.cluster_id, keep).await {
+    match repository.prune(backup.cluster_id, &id, keep).await {
         Ok(Some(backup::Pruned { backups, files, bytes })) => {
             result.text +=
                 &format!("Deleted {} backups, and {files} files with {}.\n", backups.len(), ByteSize(bytes).rounded());
@@ -204,7 +220,14 @@ pub(crate) async fn list(options: &ListOptions) -> Result<CommandOutput> {
         row["state"] = state.into();
         rows.push(row);
     }
-    let text = table.to_text() + &faults.iter().map(|fault| format!("{fault}\n")).collect::<String>();
+    let mut text = table.to_text() + &faults.iter().map(|fault| format!("{fault}\n")).collect::<String>();
+    let damaged: Vec<String> = checked.into_iter().filter(|(_, is_intact)| !is_intact).map(|(key, _)| key).collect();
+    if !damaged.is_empty() {
+        text += &match repository.mark_damaged(&damaged).await {
+            Ok(()) => "The next backup copies these files again, if the cluster still has them.\n".to_owned(),
+            Err(error) => format!("Later backups will use these files, because they can't be marked: {}\n", error_chain(&error)),
+        };
+    }
     Ok(CommandOutput { is_good: faults.is_empty(), data: json!({"backups": rows, "faults": faults}), text })
 }
 

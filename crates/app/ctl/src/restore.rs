@@ -1,16 +1,22 @@
 //! `ringwood ctl restore`.
 
-use anyhow::{Context, Result};
-use backup::{Plan, PlanOptions, PolicyOutcome, TenantPlan, date_of};
+mod preview;
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context, Result, bail};
+use api::rfc3339;
+use backup::{Backup, BackupError, Plan, PlanOptions, Repository, Shortfalls};
 use clap::Args;
 use compactor::Destination;
-use model::TenantId;
-use serde_json::{Value, json};
-use stdx::ByteSize;
+use model::{TenantId, Timestamp};
+use serde_json::json;
+use stdx::{ByteSize, error_chain};
 
 use crate::backups::{BackupPlace, env_of};
+use crate::deletions::tenant;
 use crate::output::{CommandOutput, Consent, Output, confirm, progress, with_advice};
-use crate::{BucketChoice, Cluster, Place, Table, until_interrupted};
+use crate::{BucketChoice, Cluster, Place, until_interrupted};
 
 /// The arguments of `ringwood ctl restore`.
 #[derive(Debug, Args)]
@@ -20,6 +26,15 @@ pub(crate) struct RestoreOptions {
     /// Id of the backup, as listed by `ctl backups`. Default: the newest one.
     #[arg(long, value_name = "ID")]
     backup: Option<String>,
+    /// Take the newest backup of this cluster, as listed by `ctl backups`. Needed if several clusters have backups there.
+    #[arg(long, value_name = "ID", conflicts_with = "backup")]
+    cluster: Option<String>,
+    /// Restore only this tenant. Can be repeated.
+    #[arg(long = "tenant", value_name = "TENANT", value_parser = tenant)]
+    tenants: Vec<TenantId>,
+    /// Restore only samples and aggregates: no retention policies, and no other settings.
+    #[arg(long)]
+    samples_only: bool,
     /// Set no retention policies. Use this if they would remove what an old backup has.
     #[arg(long)]
     skip_policies: bool,
@@ -35,31 +50,42 @@ pub(crate) struct RestoreOptions {
 /// Adds what the cluster lacks of a backup.
 pub(crate) async fn run(place: &Place, options: &RestoreOptions, output: Output) -> Result<CommandOutput> {
     let repository = options.place.open()?;
-    let mut ids = options.place.ids(&repository).await?;
-    ids.retain(|id| options.backup.as_ref().is_none_or(|wanted| wanted == id));
-    let unknown = || format!("{} has no such backup: `ringwood ctl backups` lists them", options.place.location);
-    let id = ids.pop().with_context(unknown)?;
+    let id = choose(&repository, options, output).await?;
     let backup = repository.load(&id).await?;
+    if let Some(tenant) = options.tenants.iter().find(|tenant| !backup.has_tenant(tenant)) {
+        bail!("backup {id} has nothing of tenant {tenant}");
+    }
+    let choices = PlanOptions {
+        is_repeated: options.again,
+        skips_policies: options.skip_policies || options.samples_only,
+        skips_settings: options.samples_only,
+        tenants: options.tenants.iter().cloned().collect(),
+    };
 
     let cluster = Cluster::with_catalog(place).await?;
     let state = cluster.state().await?;
-    let (env, _scratch) = env_of(&cluster, cluster.bucket(&options.bucket).await?, output)?;
+    let (env, _scratch) = env_of(&cluster, cluster.bucket(&options.bucket).await?, output).await?;
     let destination =
         Destination::open(env.client.clone(), env.bucket.clone(), env.clock.clone(), env.rng.fork()).await?;
-    let choices = PlanOptions { is_repeated: options.again, skips_policies: options.skip_policies };
-    let plan = Plan::new(&env, &backup, choices).await?;
-    progress(output, &format!("Backup {id}, of cluster {:032x}:\n{}", backup.cluster_id, text_of(&plan)));
+    progress(output, &format!("Backup {id}, of cluster {:032x}:", backup.cluster_id));
+    let plan = Plan::new(&env, &repository, &backup, &choices).await.map_err(explained)?;
+    let note = note_on_deleted_samples(&backup, &plan);
+    progress(output, &preview::text_of(&plan, &choices));
 
-    let mut faults: Vec<String> = plan.tenants.iter().filter_map(|(tenant, plan)| conflict_of(tenant, plan)).collect();
+    let mut shortfalls: BTreeMap<TenantId, Shortfalls> =
+        plan.tenants.iter().map(|(tenant, plan)| (tenant.clone(), plan.shortfalls.clone())).collect();
     let is_restored = plan.has_work() && !options.consent.dry_run;
+    note.iter().for_each(|note| progress(output, note));
     if is_restored {
+        faults_of(&shortfalls).iter().for_each(|fault| progress(output, &format!("warning: {fault}")));
         confirm(options.consent.yes, &format!("This is added to cluster {:032x}.", state.cluster_id))?;
-        let restoring = async { Ok(backup::restore(&env, &destination, &repository, &plan).await?) };
-        let damaged = until_interrupted(restoring).await;
-        let damaged = damaged.map_err(|error| with_advice(error, "The same command continues the restore"))?;
-        faults.extend(damaged.iter().map(|fault| format!("{fault}, so its day or its aggregates are left out")));
+        let restoring = async { Ok(backup::restore(&env, &destination, &repository, &backup, &choices, &plan).await?) };
+        let restored = until_interrupted(restoring).await;
+        shortfalls = restored.map_err(|error| with_advice(error, "The same command continues the restore"))?;
     }
+    let faults = faults_of(&shortfalls);
     let result = match (plan.has_work(), is_restored, faults.is_empty()) {
+        (false, _, true) if choices.skips_settings || !choices.tenants.is_empty() => "The cluster has this part of the backup already.",
         (false, _, true) => "The cluster has all of this backup already.",
         (_, false, _) => "Nothing was changed.",
         (_, true, true) => "The backup is restored.",
@@ -67,86 +93,71 @@ pub(crate) async fn run(place: &Place, options: &RestoreOptions, output: Output)
     };
     let text = faults.iter().map(|fault| format!("error: {fault}\n")).collect::<String>() + result + "\n";
     let is_good = faults.is_empty();
-    let data = json!({"id": id, "restored": is_restored, "plan": json_of(&plan), "faults": faults});
+    let data = json!({"id": id, "restored": is_restored, "plan": preview::json_of(&plan), "note": note, "faults": faults});
     Ok(CommandOutput { data, text, is_good })
 }
 
-fn conflict_of(tenant: &TenantId, plan: &TenantPlan) -> Option<String> {
-    let first = date_of(*plan.conflicts.first()?);
-    let last = date_of(*plan.conflicts.last()?);
-    Some(format!(
-        "{} days of tenant {tenant} from {first} to {last} are left out: hourly aggregates without raw samples can't be \
-         merged with what the other side has. Restore into a new cluster",
-        plan.conflicts.len()
-    ))
-}
-
-fn bytes_of(plan: &TenantPlan) -> u64 {
-    plan.files().map(|file| file.size_bytes).sum()
-}
-
-fn policy_outcome(outcome: PolicyOutcome) -> (&'static str, &'static str) {
-    match outcome {
-        PolicyOutcome::Set => ("set", "is set"),
-        PolicyOutcome::HasOther => ("hasOther", "is not set: the cluster has another one"),
-        PolicyOutcome::WouldRemove => ("wouldRemove", "is not set: it could remove samples that the cluster has now"),
-        PolicyOutcome::Skipped => ("skipped", "is not set, because of --skip-policies"),
+/// A restore repairs the files of runs and aggregates, but no block and no manifest.
+fn explained(error: BackupError) -> anyhow::Error {
+    const REBUILD: &str = "If that object of the cluster is lost, run `ringwood ctl catalog rebuild`, and restore again";
+    match error {
+        BackupError::Compare(_) | BackupError::Runs(_) => with_advice(error.into(), REBUILD),
+        error => error.into(),
     }
 }
 
-fn text_of(plan: &Plan) -> String {
-    let mut table = Table::new(&["TENANT", "DAYS", "FROM", "TO", "FILES", "SIZE"]);
-    let mut lines = Vec::new();
-    for (tenant, plan) in &plan.tenants {
-        let days = plan.all_days();
-        let [from, to] = [days.first(), days.last()].map(|day| day.copied().map(date_of).unwrap_or_default());
-        let files = plan.files().count().to_string();
-        let size = ByteSize(bytes_of(plan)).rounded();
-        table.row(vec![tenant.to_string(), days.len().to_string(), from, to, files, size]);
-        for deletion in &plan.deletions {
-            let selectors = deletion.selectors.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
-            let id = deletion.id;
-            lines.push(format!(
-                "Deletion {id:016x} is added, and applies to all samples of {tenant} in its range: {selectors}"
-            ));
+/// The id of the backup. The newest one may be that of a new and empty cluster, so no choice between clusters is made.
+async fn choose(repository: &Repository, options: &RestoreOptions, output: Output) -> Result<String> {
+    let location = &options.place.location;
+    let ids = options.place.ids(repository).await?;
+    let unknown = || format!("{location} has no such backup: `ringwood ctl backups` lists them");
+    if let Some(wanted) = &options.backup {
+        return ids.into_iter().find(|id| id == wanted).with_context(unknown);
+    }
+    let mut newest: Vec<Candidate> = Vec::new();
+    for id in ids.into_iter().rev() {
+        let backup = match repository.load(&id).await {
+            Ok(backup) => backup,
+            Err(error) if newest.is_empty() => return Err(with_advice(error.into(), "--backup names an earlier one")),
+            Err(error) => {
+                progress(output, &format!("warning: an earlier backup is unreadable: {}", error_chain(&error)));
+                continue;
+            }
+        };
+        let cluster = format!("{:032x}", backup.cluster_id);
+        if options.cluster.as_ref() == Some(&cluster) {
+            return Ok(id);
         }
-        if plan.expired_days > 0 {
-            let days = plan.expired_days;
-            lines.push(format!("Retention then removes samples of {tenant} from {days} of these days at once."));
+        if options.cluster.is_none() && newest.iter().all(|other| other.cluster != cluster) {
+            newest.push(Candidate { id, cluster, size: ByteSize(backup.size_bytes()) });
         }
     }
-    for (tenant, _, outcome) in &plan.policies {
-        let whose = tenant.as_ref().map_or("all other tenants", TenantId::as_str);
-        lines.push(format!("The retention policy of {whose} {}.", policy_outcome(*outcome).1));
+    if newest.len() > 1 {
+        let choice = |it: &Candidate| format!("--cluster={} (backup {} with {})", it.cluster, it.id, it.size.rounded());
+        let choices: Vec<_> = newest.iter().map(choice).collect();
+        bail!("{location} has backups of {} clusters. Choose one: {}", newest.len(), choices.join(", or "));
     }
-    let [schedules, groups, links] = plan.settings.counts();
-    lines.push(format!(
-        "{schedules} schedules of silences, {groups} groups of batch jobs and {links} short links are added."
-    ));
-    let samples = if plan.tenants.is_empty() { "No samples are added.\n".to_owned() } else { table.to_text() };
-    samples + &lines.join("\n")
+    newest.pop().map(|it| it.id).with_context(unknown)
 }
 
-fn json_of(plan: &Plan) -> Value {
-    let tenants = plan.tenants.iter().map(|(tenant, plan)| {
-        json!({
-            "name": tenant.as_str(),
-            "days": plan.all_days().len(),
-            "files": plan.files().count(),
-            "bytes": bytes_of(plan),
-            "deletions": plan.deletions.iter().map(|deletion| format!("{:016x}", deletion.id)).collect::<Vec<_>>(),
-            "expiredDays": plan.expired_days,
-        })
-    });
-    let policies = plan.policies.iter().map(|(tenant, _, outcome)| {
-        json!({"tenant": tenant.as_ref().map(TenantId::as_str), "outcome": policy_outcome(*outcome).0})
-    });
-    let [schedules, groups, links] = plan.settings.counts();
-    json!({
-        "tenants": tenants.collect::<Value>(),
-        "policies": policies.collect::<Value>(),
-        "schedules": schedules,
-        "batchJobs": groups,
-        "links": links,
-    })
+/// The newest backup of a cluster.
+struct Candidate {
+    id: String,
+    cluster: String,
+    size: ByteSize,
+}
+
+/// No cluster keeps a list of its completed deletions, so this is said whenever samples are added.
+fn note_on_deleted_samples(backup: &Backup, plan: &Plan) -> Option<String> {
+    let began = rfc3339(Timestamp(backup.began_ms));
+    let adds_samples = plan.tenants.values().any(|tenant| tenant.samples > 0);
+    adds_samples.then(|| format!("Samples that were deleted or removed since {began} come back with this restore."))
+}
+
+fn faults_of(shortfalls: &BTreeMap<TenantId, Shortfalls>) -> Vec<String> {
+    let mut faults = Vec::new();
+    for (tenant, shortfalls) in shortfalls {
+        faults.extend(shortfalls.messages().into_iter().map(|message| format!("tenant {tenant}: {message}")));
+    }
+    faults
 }

@@ -181,7 +181,7 @@ impl Options {
             }
             Some(_) => {
                 let settings = self.source_settings.iter().cloned().collect();
-                let config = bucket::BucketConfig { settings, ..bucket::BucketConfig::new(text) };
+                let config = bucket::BucketConfig::beside(text, settings);
                 Source::Bucket(bucket::Bucket::open(config, clock.clone(), rng, &Registry::new())?)
             }
         };

@@ -41,7 +41,7 @@ impl Document {
     }
 
     /// Reads what meta has. Settings that only a later release knows are kept, and have no effect.
-    pub(crate) fn parse_stored(bytes: &[u8]) -> Self {
+    pub fn parse_stored(bytes: &[u8]) -> Self {
         let mut document = Self::default();
         let mut reader = Reader::default();
         let read = yaml::decode(bytes).and_then(|text| yaml::parse(&text)).map_err(Mistakes::from).and_then(|root| {

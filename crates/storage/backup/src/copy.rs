@@ -1,9 +1,10 @@
 //! Copies a file from one bucket to another, and verifies both.
 
 use std::io::Write;
+use std::sync::Arc;
 
 use bucket::{Bucket, BucketConfig, BucketError, ErrorKind, Scratch, upload_file};
-use runs::RunFile;
+use runs::{RunFile, RunKeys};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::BackupError;
@@ -34,6 +35,25 @@ pub(crate) async fn read_verified(bucket: &Bucket, file: &RunFile, output: &mut 
         return Err(BackupError::Damaged { place: place(), what: "its hash is wrong".to_owned() });
     }
     Ok(())
+}
+
+/// The fault of a file that is missing or damaged.
+pub(crate) async fn fault_of(bucket: &Bucket, file: &RunFile) -> Result<Option<BackupError>, BackupError> {
+    match read_verified(bucket, file, &mut std::io::sink()).await {
+        Err(fault) if fault.is_of_file() => Ok(Some(fault)),
+        read => read.map(|()| None),
+    }
+}
+
+/// The key of a file in another folder, with the same ending.
+pub(crate) fn key_in(folder: &str, file: &RunFile) -> String {
+    let key = if file.key.ends_with(".rwa") { RunKeys::aggregates_file } else { RunKeys::file };
+    key(folder, file.hash)
+}
+
+/// A file with another key.
+pub(crate) fn moved(file: &RunFile, key: String) -> Arc<RunFile> {
+    Arc::new(RunFile { key, ..file.clone() })
 }
 
 /// Copies a file to a key, and reads the copy back.

@@ -7,19 +7,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bucket::Scratch;
 use cluster_state::{ClusterState, Lifecycle, period_of};
 use futures::{StreamExt, stream};
 use model::TenantId;
-use querier::Querier;
 use runs::{Aggregates, Manifest, Run, RunFile, RunsError};
 use stdx::ByteSize;
 
-use crate::copy::{FILES_AT_ONCE, copy};
+use crate::copy::{FILES_AT_ONCE, moved};
 use crate::env::load_manifests;
+use crate::files::{Trusted, first_key};
 use crate::lock::Purpose;
-use crate::repository::{folder_of, key_in, moved};
-use crate::{Backup, BackupError, Env, Repository, Settings, recent};
+use crate::recent::{self, Extents, date_of};
+use crate::{Backup, BackupError, Env, Repository, Settings};
 
 /// How often a step is repeated because the cluster has changed meanwhile.
 const ATTEMPTS: usize = 5;
@@ -44,16 +43,16 @@ pub struct Created {
 /// # Errors
 /// If the cluster or a bucket can't be reached, or a file of the cluster is missing or damaged. There is no new backup then, and the
 /// next attempt uses the files that were copied.
-pub async fn create(env: &Env, querier: &Querier, repository: &Repository) -> Result<Created, BackupError> {
+pub async fn create(env: &Env, repository: &Repository) -> Result<Created, BackupError> {
     let creating = async {
         let began_ms = env.clock.wall_ms();
         let began = env.clock.now();
-        let before = repository.files().await?;
-        let mut copier = Copier { env, querier, repository, present: before.clone() };
+        let before = repository.trusted().await?;
+        let mut copier = Copier { env, repository, present: before.clone() };
         copier.copy_runs().await?;
         for _ in 0..ATTEMPTS {
-            let (first, days) = recent::days(env, began).await?;
-            let recent = recent::write(env, querier, repository, days).await?;
+            let (first, extents) = recent::extents(env, began).await?;
+            let recent = copier.copy_recent(extents).await?;
             let (state, mut manifests) = copier.copy_runs().await?;
             if has_lost_deletion(&first.lifecycle, &state.lifecycle) {
                 (env.progress)("A deletion has ended meanwhile, so recent samples are read again.");
@@ -85,7 +84,7 @@ pub(crate) fn has_lost_deletion(first: &Lifecycle, last: &Lifecycle) -> bool {
 async fn finish(
     repository: &Repository,
     backup: Backup,
-    before: &BTreeMap<String, u64>,
+    before: &Trusted,
 ) -> Result<Created, BackupError> {
     // The lock of a process that was paused for long has expired.
     let present = repository.files().await?;
@@ -93,7 +92,7 @@ async fn finish(
     if let Some(key) = files.keys().find(|key| !present.contains_key(**key)) {
         return Err(BackupError::Missing(format!("{key} in {}", repository.bucket.url())));
     }
-    files.retain(|key, file| before.get(*key) != Some(&file.size_bytes));
+    files.retain(|_, file| !before.has(file));
     let new_files = files.len();
     let new_bytes = files.values().map(|file| file.size_bytes).sum();
     Ok(Created { id: repository.save(&backup).await?, backup, new_files, new_bytes })
@@ -101,15 +100,33 @@ async fn finish(
 
 struct Copier<'a> {
     env: &'a Env,
-    querier: &'a Querier,
     repository: &'a Repository,
-    /// The sizes of the files in the repository.
-    present: BTreeMap<String, u64>,
+    /// The files in the repository.
+    present: Trusted,
 }
 
 type Periods = BTreeMap<(TenantId, i64), Manifest>;
 
 impl Copier<'_> {
+    /// Writes the samples of shards and blocks to the repository, as one run for each tenant and day.
+    async fn copy_recent(&mut self, extents: Extents) -> Result<Vec<(TenantId, Run)>, BackupError> {
+        let env = self.env;
+        let mut runs = Vec::new();
+        for (tenant, ranges) in extents {
+            for day in env.querier.recent_days(&tenant, &ranges).await? {
+                let Some(mut run) = recent::write_day(env, &tenant, day).await? else { continue };
+                for file in &mut run.files {
+                    let key = self.repository.store(&env.spills, &tenant, file, env.scratch_file()).await?;
+                    env.spills.delete(&file.key).await?;
+                    *file = moved(file, key);
+                }
+                (env.progress)(&format!("Wrote {} recent samples of {} for {tenant}.", run.sample_count(), date_of(day)));
+                runs.push((tenant.clone(), run));
+            }
+        }
+        Ok(runs)
+    }
+
     /// Copies the files of the newest state. Returns it, and its manifests with the keys of the copies.
     async fn copy_runs(&mut self) -> Result<(Arc<ClusterState>, Periods), BackupError> {
         let mut state = self.env.state().await?;
@@ -131,42 +148,59 @@ impl Copier<'_> {
     }
 
     async fn copy_state(&mut self, state: &ClusterState) -> Result<Periods, BackupError> {
-        let manifests = load_manifests(&self.querier.manifests(), state).await?;
-        let mut periods = Periods::new();
+        let manifests = load_manifests(self.env, state, |_| true).await?;
         let mut missing = BTreeMap::new();
-        for (reference, (tenant, manifest)) in state.runs.manifests().zip(&manifests) {
-            let folder = folder_of(tenant);
-            let keyed = manifest.files().map(|file| (key_in(&folder, file), &**file));
-            missing.extend(keyed.filter(|(key, file)| self.present.get(key) != Some(&file.size_bytes)));
-            periods.insert((tenant.clone(), reference.period()), in_folder(manifest, &folder));
+        for ((tenant, _), manifest) in &manifests {
+            let lacking = manifest.files().filter(|file| self.present.copy_of(tenant, file).is_none());
+            missing.extend(lacking.map(|file| (first_key(tenant, file), (tenant, &**file))));
         }
-        self.copy_files(missing).await?;
+        let mut faults = self.copy_files(missing.into_values().collect()).await?;
+        let mut periods = Periods::new();
+        for ((tenant, period), manifest) in &manifests {
+            let mut copies = |files: &[Arc<RunFile>]| -> Result<Vec<_>, BackupError> {
+                let mut fault = |file| faults.remove(&first_key(tenant, file)).unwrap_or(BackupError::Missing(file.key.clone()));
+                files.iter().map(|file| self.present.copy_of(tenant, file).ok_or_else(|| fault(file))).collect()
+            };
+            let mut saved = Manifest { runs: Vec::new(), aggregates: None, ..Manifest::clone(manifest) };
+            for run in &manifest.runs {
+                saved.runs.push(Arc::new(Run { files: copies(&run.files)?, ..Run::clone(run) }));
+            }
+            if let Some(aggregates) = &manifest.aggregates {
+                match copies(&aggregates.files) {
+                    Ok(files) => saved.aggregates = Some(Arc::new(Aggregates { files, ..Aggregates::clone(aggregates) })),
+                    Err(fault) if manifest.raw_gone_days().is_empty() => {
+                        (self.env.progress)(&format!("{fault}. The backup has the raw samples of these aggregates."));
+                    }
+                    Err(fault) => return Err(fault),
+                }
+            }
+            periods.insert((tenant.clone(), *period), saved);
+        }
         Ok(periods)
     }
 
-    /// A missing file is reported only after all others are copied, so that the next attempt is short.
-    async fn copy_files(&mut self, files: BTreeMap<String, &RunFile>) -> Result<(), BackupError> {
-        let env = self.env;
-        let target = &self.repository.bucket;
-        let all = ByteSize(files.values().map(|file| file.size_bytes).sum()).rounded();
+    /// Returns the faults of the files that are missing or damaged, by their [first keys](first_key). All others are copied, so that
+    /// the next attempt is short.
+    async fn copy_files(&mut self, files: Vec<(&TenantId, &RunFile)>) -> Result<BTreeMap<String, BackupError>, BackupError> {
+        let Self { env, repository, .. } = *self;
+        let all = ByteSize(files.iter().map(|(_, file)| file.size_bytes).sum()).rounded();
         if !files.is_empty() {
             (env.progress)(&format!("Copying {} files with {all}.", files.len()));
         }
-        let copy = async |(key, file): (String, &RunFile)| {
-            let scratch = Scratch::new(env.disk.clone(), env.scratch_path());
-            copy(&env.bucket, file, target, &key, scratch).await.map(|()| (key, file.size_bytes))
-        };
-        let mut copies = stream::iter(files).map(copy).buffer_unordered(FILES_AT_ONCE);
-        let mut outcome = Ok(());
+        let copies = files.into_iter().map(async |(tenant, file)| {
+            (tenant, file, repository.store(&env.bucket, tenant, file, env.scratch_file()).await)
+        });
+        let mut copies = stream::iter(copies).buffer_unordered(FILES_AT_ONCE);
+        let mut faults = BTreeMap::new();
         let mut done_bytes = 0;
         let mut shown = env.clock.now();
-        while let Some(copied) = copies.next().await {
+        while let Some((tenant, file, copied)) = copies.next().await {
             match copied {
-                Ok((key, size_bytes)) => {
-                    self.present.insert(key, size_bytes);
-                    done_bytes += size_bytes;
+                Ok(key) => {
+                    self.present.add(key, file.size_bytes);
+                    done_bytes += file.size_bytes;
                 }
-                Err(error @ BackupError::Missing(_)) => outcome = Err(error),
+                Err(fault) if fault.is_of_file() => drop(faults.insert(first_key(tenant, file), fault)),
                 Err(error) => return Err(error),
             }
             if env.clock.now() >= shown + PROGRESS_INTERVAL {
@@ -174,17 +208,6 @@ impl Copier<'_> {
                 (env.progress)(&format!("Copied {} of {all}.", ByteSize(done_bytes).rounded()));
             }
         }
-        outcome
-    }
-}
-
-/// A manifest with the keys that its files have in another folder.
-fn in_folder(manifest: &Manifest, folder: &str) -> Manifest {
-    let run = |run: &Arc<Run>| Arc::new(Run { files: moved(&run.files, folder), ..Run::clone(run) });
-    let aggregates = |it: &Aggregates| Arc::new(Aggregates { files: moved(&it.files, folder), ..it.clone() });
-    Manifest {
-        runs: manifest.runs.iter().map(run).collect(),
-        aggregates: manifest.aggregates.as_deref().map(aggregates),
-        imports: manifest.imports.clone(),
+        Ok(faults)
     }
 }

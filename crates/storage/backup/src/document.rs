@@ -93,6 +93,18 @@ impl Backup {
         tenants
     }
 
+    /// Whether it has samples, a policy or settings of a tenant.
+    pub fn has_tenant(&self, tenant: &TenantId) -> bool {
+        self.periods_of(tenant).next().is_some()
+            || self.lifecycle.policies.contains_key(&Some(tenant.clone()))
+            || self.settings.of_tenants(&[tenant.clone()].into()) != Settings::default()
+    }
+
+    /// The manifests of a tenant, oldest first.
+    pub(crate) fn periods_of(&self, tenant: &TenantId) -> impl Iterator<Item = (&(TenantId, i64), &Manifest)> {
+        self.manifests.range((tenant.clone(), i64::MIN)..=(tenant.clone(), i64::MAX))
+    }
+
     pub(crate) fn encode(&self) -> Result<Bytes, DocumentError> {
         let periods = self.manifests.iter().map(|((tenant, number), manifest)| Period {
             tenant: tenant.to_string(),

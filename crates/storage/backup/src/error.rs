@@ -3,7 +3,8 @@
 use std::io;
 
 use bucket::BucketError;
-use compactor::MergeError;
+use compactor::{DestinationError, MergeError};
+use read_back::ReadBackError;
 use runs::RunsError;
 use series::QueryError;
 use shared_state::StateError;
@@ -43,8 +44,14 @@ pub enum BackupError {
     /// Recent samples can't be read.
     #[error("read recent samples: {0}")]
     Read(#[from] QueryError),
-    /// Recent samples can't be written.
-    #[error("write recent samples: {0}")]
+    /// The samples of the backup can't be compared with those of the cluster.
+    #[error("compare the backup with the cluster: {0}")]
+    Compare(#[from] ReadBackError),
+    /// Runs or aggregates can't be added.
+    #[error(transparent)]
+    Destination(#[from] DestinationError),
+    /// Samples can't be written.
+    #[error("write samples: {0}")]
     Write(#[from] MergeError),
     /// Meta does not answer, or refuses a change.
     #[error("ask meta: {0}")]
@@ -68,12 +75,26 @@ pub enum BackupError {
     Locked(String),
 }
 
+impl BackupError {
+    /// Whether a file is missing or damaged.
+    pub(crate) fn is_of_file(&self) -> bool {
+        matches!(self, Self::Missing(_) | Self::Damaged { .. })
+    }
+
+    /// Whether the feature level is too low for a day to have both aggregates and other raw floats.
+    pub(crate) fn is_of_level(&self) -> bool {
+        matches!(self, Self::Destination(DestinationError::Level(_) | DestinationError::Runs(RunsError::RawGone)))
+    }
+}
+
 impl Classified for BackupError {
     fn class(&self) -> ErrorClass {
         match self {
             Self::Bucket(error) => error.class(),
             Self::Runs(error) => error.class(),
             Self::Read(error) => error.class(),
+            Self::Compare(error) => error.class(),
+            Self::Destination(error) => error.class(),
             Self::Write(error) => error.class(),
             Self::Meta(error) => error.class(),
             Self::Settings(error) => error.class(),

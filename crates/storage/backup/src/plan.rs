@@ -1,94 +1,172 @@
 //! What a cluster lacks of a backup.
 //!
-//! A manifest records a key for each restored run, as it does for imports. So a restore that is repeated adds nothing, also after
-//! compaction has merged these runs.
+//! A plan compares the samples of the backup with those that a query returns. It is shown, carried out, and then made again: a
+//! restore has succeeded if the second plan finds nothing.
+
+mod damage;
+mod deletions;
+mod period;
+pub(crate) mod policies;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cluster_state::{Deletion, Lifecycle, PERIOD_DAYS, Policy};
+use cluster_state::{Deletion, Lifecycle, Policy};
 use model::TenantId;
-use runs::{Aggregates, Manifest, Manifests, Run, RunFile};
+use runs::{Aggregates, Run, RunFile};
+use stdx::Instant;
 use xxhash_rust::xxh3::Xxh3;
 
+pub use self::damage::{Damage, Remedy};
+pub use self::deletions::DeletionOutcome;
+use self::period::Planner;
+pub use self::policies::PolicyOutcome;
 use crate::env::load_manifests;
-use crate::recent::{self, Days};
-use crate::{Backup, BackupError, Env, Settings};
+use crate::shortfall::Shortfalls;
+use crate::{Backup, BackupError, Env, Repository, Settings, recent};
 
 /// What a restore is to do differently.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct PlanOptions {
-    /// Whether runs that were restored before are added again, because their samples were deleted since.
+    /// Whether samples are added that an earlier restore had added, and that were deleted or removed since.
     pub is_repeated: bool,
     /// Whether no policy is set.
     pub skips_policies: bool,
+    /// Whether no other setting is added.
+    pub skips_settings: bool,
+    /// The tenants that are restored; none: all, and what belongs to no tenant.
+    pub tenants: BTreeSet<TenantId>,
 }
 
 /// What a restore does.
 #[derive(Clone, Debug, Default)]
 pub struct Plan {
-    /// The tenants that get samples, or can't get some.
+    /// The tenants that get samples, can't get some, or have deletions in the backup.
     pub tenants: BTreeMap<TenantId, TenantPlan>,
     /// The policies that the cluster does not have in the same form, by tenant; `None` is the default of all tenants.
     pub policies: Vec<(Option<TenantId>, Arc<Policy>, PolicyOutcome)>,
     /// The settings that it lacks.
     pub settings: Settings,
+    /// The settings that are not restored, because it has others in their place.
+    pub overruled_settings: Settings,
 }
 
 /// What a tenant gets.
 #[derive(Clone, Debug, Default)]
 pub struct TenantPlan {
-    /// The runs by day, each with the keys that are recorded for it.
-    pub days: BTreeMap<i64, (Vec<Arc<Run>>, Vec<u128>)>,
-    /// The aggregates by period.
+    /// The days that get raw samples.
+    pub days: BTreeMap<i64, DayPlan>,
+    /// The aggregates by period, with the days that are taken from them.
     pub aggregates: BTreeMap<i64, Arc<Aggregates>>,
-    /// The deletions whose samples the backup may have.
-    pub deletions: Vec<Arc<Deletion>>,
-    /// The days that can't be restored: the cluster and the backup both have samples there, and one of them only as aggregates.
-    pub conflicts: BTreeSet<i64>,
-    /// The number of days from which retention then removes samples at once.
-    pub expired_days: usize,
-}
-
-/// What becomes of a policy.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PolicyOutcome {
-    /// It is set.
-    Set,
-    /// The cluster has another one, and keeps it.
-    HasOther,
-    /// It would remove samples that the cluster does not have from the backup.
-    WouldRemove,
-    /// [`PlanOptions::skips_policies`].
-    Skipped,
-}
-
-/// What the cluster has.
-#[derive(Default)]
-pub(crate) struct Present {
-    pub(crate) manifests: BTreeMap<(TenantId, i64), Arc<Manifest>>,
-    /// The days that have samples outside of runs.
-    pub(crate) recent: Days,
+    /// The files of the cluster that are missing or damaged.
+    pub damage: Vec<Damage>,
+    /// The deletions that were not completed when the backup was made.
+    pub deletions: Vec<(Arc<Deletion>, DeletionOutcome)>,
+    /// The number of samples that are added, including those behind aggregates.
+    pub samples: u64,
+    /// Some of their metrics.
+    pub metrics: BTreeSet<String>,
+    /// What a query will not return of the backup.
+    pub shortfalls: Shortfalls,
+    /// The deletions and the retention whose samples are not added.
     pub(crate) lifecycle: Lifecycle,
-    /// The retention of its flags, in ms.
-    pub(crate) retention_ms: Option<i64>,
+}
+
+/// How a day gets its samples.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DayPlan {
+    /// Its runs in the backup.
+    pub runs: Vec<Arc<Run>>,
+    /// What is taken from them.
+    pub addition: Addition,
+    /// Whether they take the place of the aggregates, which are all that the cluster has of the day's floats.
+    pub replaces_aggregates: bool,
+    /// The keys that are recorded for the day.
+    pub(crate) keys: Vec<u128>,
+}
+
+/// What is taken from the runs of a day.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Addition {
+    /// Their files, because the cluster has none of their samples.
+    Files,
+    /// The samples that the cluster lacks.
+    MissingSamples,
+}
+
+/// Why a plan is made.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Pass {
+    /// To be carried out.
+    Preview,
+    /// To check a restore that began at this time.
+    ReadBack(Instant),
+}
+
+impl PlanOptions {
+    pub(crate) fn has_tenant(&self, tenant: &TenantId) -> bool {
+        self.tenants.is_empty() || self.tenants.contains(tenant)
+    }
 }
 
 impl Plan {
     /// Compares a backup with a cluster.
     ///
     /// # Errors
-    /// If the cluster or its bucket can't be read.
-    pub async fn new(env: &Env, backup: &Backup, options: PlanOptions) -> Result<Self, BackupError> {
-        let (state, recent) = recent::days(env, env.clock.now()).await?;
-        let manifests = load_manifests(&Manifests::new(env.bucket.clone()), &state).await?;
-        let periods = state.runs.manifests().map(|reference| reference.period());
-        let manifests = manifests.into_iter().zip(periods).map(|((tenant, it), period)| ((tenant, period), it));
-        let retention_ms = compactor::storage(&env.client, "").await?.retention_ms;
-        let lifecycle = Lifecycle::clone(&state.lifecycle);
-        let present = Present { manifests: manifests.collect(), recent, lifecycle, retention_ms };
-        let plan = Self::compare(backup, &present, options, env.clock.wall_ms());
-        Ok(Self { settings: backup.settings.missing_in(env).await?, ..plan })
+    /// If the cluster, its bucket or the repository can't be read.
+    pub async fn new(
+        env: &Env,
+        repository: &Repository,
+        backup: &Backup,
+        options: &PlanOptions,
+    ) -> Result<Self, BackupError> {
+        Self::make(env, repository, backup, options, Pass::Preview).await
+    }
+
+    pub(crate) async fn make(
+        env: &Env,
+        repository: &Repository,
+        backup: &Backup,
+        options: &PlanOptions,
+        pass: Pass,
+    ) -> Result<Self, BackupError> {
+        let since = if let Pass::ReadBack(began) = pass { began } else { env.clock.now() };
+        let (state, extents) = recent::extents(env, since).await?;
+        let manifests = load_manifests(env, &state, |tenant| options.has_tenant(tenant)).await?;
+        let own = policies::oldest_own_days(backup, &manifests, &extents);
+        let policies = policies::compare(backup, &state.lifecycle, &own, options, env.clock.wall_ms());
+        let mut lifecycle = Lifecycle::clone(&state.lifecycle);
+        let set = policies.iter().filter(|(.., outcome)| *outcome == PolicyOutcome::Set);
+        lifecycle.policies.extend(set.map(|(tenant, policy, _)| (tenant.clone(), policy.clone())));
+        let flag_retention_ms = compactor::storage(&env.client, "").await?.retention_ms;
+
+        let is_repeated = options.is_repeated || matches!(pass, Pass::ReadBack(_));
+        let is_own = backup.cluster_id == state.cluster_id;
+        let mut tenants = BTreeMap::new();
+        for tenant in backup.tenants().into_iter().filter(|tenant| options.has_tenant(tenant)) {
+            let deletions = deletions::compare(env, backup, &state, tenant).await;
+            let lifecycle = deletions::with_those_left_out(&lifecycle, &deletions, pass);
+            let mut plan = TenantPlan { deletions, lifecycle, ..TenantPlan::default() };
+            let recent = extents.get(tenant).map_or(&[][..], Vec::as_slice);
+            let mut planner = Planner { env, repository, tenant, recent, flag_retention_ms, is_repeated, is_own, plan: &mut plan };
+            for ((_, period), saved) in backup.periods_of(tenant) {
+                planner.add_period(*period, saved).await?;
+            }
+            if !plan.has_work() {
+                plan.deletions.retain(|(_, outcome)| *outcome != DeletionOutcome::Added);
+            }
+            if plan.has_work() || !plan.shortfalls.is_empty() || !plan.deletions.is_empty() {
+                tenants.insert(tenant.clone(), plan);
+            }
+        }
+        let mut plan = Self { tenants, policies, ..Self::default() };
+        if !options.skips_settings {
+            let wanted = backup.settings.of_tenants(&options.tenants);
+            let present = Settings::read(env).await?;
+            plan.settings = wanted.missing_in(&present);
+            plan.overruled_settings = wanted.differing_in(&present);
+        }
+        Ok(plan)
     }
 
     /// Whether it changes the cluster.
@@ -97,133 +175,25 @@ impl Plan {
             || self.policies.iter().any(|(.., outcome)| *outcome == PolicyOutcome::Set)
             || self.settings != Settings::default()
     }
-
-    pub(crate) fn compare(backup: &Backup, present: &Present, options: PlanOptions, now_ms: i64) -> Self {
-        let mut plan = Self::default();
-        let own = own_days(backup, present);
-        let nothing = Manifest::default();
-        for (place @ (tenant, period), saved) in &backup.manifests {
-            let current = present.manifests.get(place).map_or(&nothing, |manifest| manifest);
-            let of_tenant = plan.tenants.entry(tenant.clone()).or_default();
-            of_tenant.add_runs(saved, current, options);
-            if let Some(aggregates) = &saved.aggregates {
-                of_tenant.add_aggregates(*period, aggregates, current, own.get(tenant).unwrap_or(&BTreeSet::new()));
-            }
-        }
-        let mut lifecycle = present.lifecycle.clone();
-        for (tenant, policy) in &backup.lifecycle.policies {
-            let applies_to = |other: &TenantId| match tenant {
-                Some(tenant) => tenant == other,
-                None => [&backup.lifecycle, &present.lifecycle]
-                    .iter()
-                    .all(|it| !it.policies.contains_key(&Some(other.clone()))),
-            };
-            let would_remove = |(other, days): (&TenantId, &BTreeSet<i64>)| {
-                let is_longer = present.lifecycle.policy_of(other).is_some_and(|current| policy.keeps_all_of(current));
-                applies_to(other) && !is_longer && days.first().is_some_and(|day| affects(policy, *day, now_ms))
-            };
-            let outcome = match present.lifecycle.policies.get(tenant) {
-                Some(current) if current == policy => continue,
-                Some(_) => PolicyOutcome::HasOther,
-                None if options.skips_policies => PolicyOutcome::Skipped,
-                None if own.iter().any(would_remove) => PolicyOutcome::WouldRemove,
-                None => PolicyOutcome::Set,
-            };
-            plan.policies.push((tenant.clone(), policy.clone(), outcome));
-        }
-        plan.protect_tenants_without_policy(&present.lifecycle);
-        let set = plan.policies.iter().filter(|(.., outcome)| *outcome == PolicyOutcome::Set);
-        lifecycle.policies.extend(set.map(|(tenant, policy, _)| (tenant.clone(), policy.clone())));
-
-        plan.tenants.retain(|_, of_tenant| of_tenant.has_work() || !of_tenant.conflicts.is_empty());
-        for (tenant, of_tenant) in plan.tenants.iter_mut().filter(|(_, of_tenant)| of_tenant.has_work()) {
-            of_tenant.deletions = backup.lifecycle.deletions_of(tenant).cloned().collect();
-            // What the policy of the backup had removed by then is gone already.
-            let before = backup.lifecycle.policy_of(tenant);
-            let after = lifecycle.policy_of(tenant);
-            let ended =
-                |policy: &Policy, day, at_ms| periods(policy).filter(|it| Policy::has_ended(*it, day, at_ms)).count();
-            let is_expired = |day: &&i64| {
-                let removed =
-                    after.filter(|after| before == Some(after)).map_or(0, |it| ended(it, **day, backup.began_ms));
-                after.is_some_and(|policy| ended(policy, **day, now_ms) > removed)
-                    || present.retention_ms.is_some_and(|period_ms| Policy::has_ended(period_ms, **day, now_ms))
-            };
-            of_tenant.expired_days = of_tenant.days.keys().filter(is_expired).count();
-        }
-        plan
-    }
-
-    /// A tenant that does not get its own policy would get the default one, which may be shorter.
-    fn protect_tenants_without_policy(&mut self, present: &Lifecycle) {
-        let is_left_out = |(tenant, _, outcome): &(Option<TenantId>, _, _)| {
-            *outcome == PolicyOutcome::WouldRemove && !present.policies.contains_key(tenant)
-        };
-        if self.policies.iter().any(is_left_out)
-            && let Some((None, _, outcome @ PolicyOutcome::Set)) = self.policies.first_mut()
-        {
-            *outcome = PolicyOutcome::WouldRemove;
-        }
-    }
 }
 
 impl TenantPlan {
-    /// The files that are copied.
+    /// The files of the backup that are copied, or from which samples are taken.
     pub fn files(&self) -> impl Iterator<Item = &Arc<RunFile>> {
-        let of_runs = self.days.values().flat_map(|(runs, _)| runs).flat_map(|run| &run.files);
-        of_runs.chain(self.aggregates.values().flat_map(|aggregates| &aggregates.files))
+        let of_runs = self.days.values().flat_map(|day| &day.runs).flat_map(|run| &run.files);
+        let copies = self.damage.iter().filter_map(Damage::copy);
+        of_runs.chain(self.aggregates.values().flat_map(|aggregates| &aggregates.files)).chain(copies)
     }
 
     /// The days that get runs or aggregates.
     pub fn all_days(&self) -> BTreeSet<i64> {
-        self.days
-            .keys()
-            .chain(self.aggregates.values().flat_map(|aggregates| aggregates.days.keys()))
-            .copied()
-            .collect()
+        let of_aggregates = self.aggregates.values().flat_map(|aggregates| aggregates.days.keys());
+        self.days.keys().chain(of_aggregates).copied().collect()
     }
 
-    fn has_work(&self) -> bool {
-        !self.days.is_empty() || !self.aggregates.is_empty()
-    }
-
-    fn add_runs(&mut self, saved: &Manifest, current: &Manifest, options: PlanOptions) {
-        let raw_gone = current.raw_gone_days();
-        for (day, mut runs) in saved.days() {
-            let is_known = |key: &u128| current.imports.contains(&(day, *key));
-            // The cluster that the backup is of still has most of its runs.
-            runs.retain(|run| current.runs.iter().all(|other| other.id != run.id));
-            runs.retain(|run| options.is_repeated || !is_known(&key_of(&run.files)));
-            if runs.is_empty() {
-                continue;
-            }
-            if raw_gone.contains(&day) {
-                self.conflicts.insert(day);
-                continue;
-            }
-            // With the keys of imports, the cluster recognizes their sources as the former one did.
-            let imports = saved.imports.range((day, 0)..=(day, u128::MAX)).map(|(_, key)| *key);
-            let keys = runs.iter().map(|run| key_of(&run.files)).chain(imports).filter(|key| !is_known(key)).collect();
-            self.days.insert(day, (runs, keys));
-        }
-    }
-
-    /// `own` has the days with samples that are not from the backup.
-    fn add_aggregates(&mut self, period: i64, saved: &Arc<Aggregates>, current: &Manifest, own: &BTreeSet<i64>) {
-        let only_aggregated = only_aggregated(saved);
-        let raw_gone = current.raw_gone_days();
-        let can_add = if only_aggregated.is_empty() {
-            // The cluster can compute these itself.
-            current.aggregates.is_none() && self.days.keys().any(|day| day.div_euclid(PERIOD_DAYS) == period)
-        } else if has_aggregates(current, saved) {
-            false
-        } else {
-            // A period has one set of aggregates, and retention removes all floats from the runs of these days.
-            let has_room = raw_gone.is_empty() && only_aggregated.is_disjoint(own);
-            self.conflicts.extend(only_aggregated.iter().filter(|_| !has_room));
-            has_room
-        };
-        self.aggregates.extend(can_add.then(|| (period, saved.clone())));
+    /// Whether it changes the samples or the files of the tenant.
+    pub fn has_work(&self) -> bool {
+        !self.days.is_empty() || !self.aggregates.is_empty() || self.damage.iter().any(|it| it.remedy != Remedy::None)
     }
 }
 
@@ -235,47 +205,7 @@ pub(crate) fn key_of(files: &[Arc<RunFile>]) -> u128 {
     hash.digest128()
 }
 
-/// The days whose raw floats are gone.
-pub(crate) fn only_aggregated(aggregates: &Aggregates) -> BTreeSet<i64> {
-    aggregates.days.iter().filter(|(_, day)| day.raw_is_gone).map(|(day, _)| *day).collect()
-}
-
-/// Whether a manifest has these aggregates, or has had them restored.
-fn has_aggregates(current: &Manifest, saved: &Aggregates) -> bool {
-    let key = key_of(&saved.files);
-    current.aggregates.as_ref().is_some_and(|it| it.id == saved.id) || current.imports.iter().any(|(_, it)| *it == key)
-}
-
-/// The days on which the cluster has samples that an earlier restore of this backup has not added.
-fn own_days(backup: &Backup, present: &Present) -> Days {
-    let mut own = present.recent.clone();
-    let nothing = Manifest::default();
-    for (place @ (tenant, _), current) in &present.manifests {
-        let saved = backup.manifests.get(place).unwrap_or(&nothing);
-        let saved_days = saved.days();
-        // Merging does not change the sum of the contents of a day.
-        let is_restored = |day: i64, runs: &[Arc<Run>]| {
-            saved_days.get(&day).is_some_and(|saved| {
-                Run::content_of(saved) == Run::content_of(runs)
-                    && saved.iter().all(|run| current.imports.contains(&(day, key_of(&run.files))))
-            })
-        };
-        let days = own.entry(tenant.clone()).or_default();
-        days.extend(current.days().into_iter().filter(|(day, runs)| !is_restored(*day, runs)).map(|(day, _)| day));
-        let key = saved.aggregates.as_ref().map(|aggregates| key_of(&aggregates.files));
-        if current.imports.iter().all(|(_, known)| Some(*known) != key) {
-            days.extend(current.raw_gone_days());
-        }
-    }
-    own
-}
-
-/// All periods of a policy, in ms.
-fn periods(policy: &Policy) -> impl Iterator<Item = i64> {
-    policy.rules.iter().map(|rule| rule.keep_ms).chain([policy.raw_ms]).chain(policy.hourly_ms)
-}
-
-/// Whether a policy may remove something from a day.
-fn affects(policy: &Policy, day: i64, now_ms: i64) -> bool {
-    periods(policy).any(|period_ms| Policy::has_ended(period_ms, day, now_ms))
+/// The files of some runs.
+pub(crate) fn files_of(runs: &[Arc<Run>]) -> Vec<Arc<RunFile>> {
+    runs.iter().flat_map(|run| &run.files).cloned().collect()
 }

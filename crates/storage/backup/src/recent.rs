@@ -1,24 +1,20 @@
 //! The samples that are in no run yet: those of shards, and of blocks that are not merged.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bucket::Bucket;
-use cluster_state::{ClusterState, day_of, day_range, tenants_in_shards};
-use compactor::Sorter;
+use cluster_state::{ClusterState, day_range, tenants_in_shards};
 use futures::TryStreamExt;
 use go_compat::{Decimals, format_rfc3339};
-use model::{BlockId, METRIC_NAME, MatchOp, Matcher, TenantId, TimeRange, Timestamp};
+use model::{METRIC_NAME, MatchOp, Matcher, TenantId, TimeRange, Timestamp};
 use proto::meta::{NodeStatus, ReplicaStatus};
-use querier::Querier;
 use runs::Run;
 use series::{Budget, Hints, Samples, Select};
 use stdx::Instant;
 
 use crate::env::META_LIMIT;
-use crate::repository::folder_of;
-use crate::{BackupError, Env, Repository};
+use crate::{BackupError, Env};
 
 /// A report that meta has received this long after a time was made after that time: heartbeats time out sooner.
 const REPORT_DELAY: Duration = Duration::from_millis(2_500);
@@ -26,11 +22,11 @@ const REPORT_DELAY: Duration = Duration::from_millis(2_500);
 const LEADERS_LIMIT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// UTC days by tenant.
-pub(crate) type Days = BTreeMap<TenantId, BTreeSet<i64>>;
+/// Ranges of times by tenant. One may span any number of days without samples.
+pub(crate) type Extents = BTreeMap<TenantId, Vec<TimeRange>>;
 
-/// The newest state, and the days that may have samples which were acknowledged before `since` and are in none of its runs.
-pub(crate) async fn days(env: &Env, since: Instant) -> Result<(Arc<ClusterState>, Days), BackupError> {
+/// The newest state, and the times of the samples that were acknowledged before `since` and are in none of its runs.
+pub(crate) async fn extents(env: &Env, since: Instant) -> Result<(Arc<ClusterState>, Extents), BackupError> {
     let end = env.clock.now() + LEADERS_LIMIT;
     let fresh_from = since + REPORT_DELAY;
     loop {
@@ -42,12 +38,11 @@ pub(crate) async fn days(env: &Env, since: Instant) -> Result<(Arc<ClusterState>
         let reports = || status.nodes.iter().filter(is_fresh).flat_map(|node| &node.replicas);
         if tenants_in_shards(&state, reports()).is_some() {
             let blocks = state.blocks.values().map(|block| (block.tenant.clone(), block.range));
-            let mut days = Days::new();
+            let mut extents = Extents::new();
             for (tenant, range) in reports().flat_map(heads).chain(blocks).filter(|(_, range)| !range.is_empty()) {
-                let last = day_of(Timestamp(range.end().as_ms() - 1));
-                days.entry(tenant).or_default().extend(day_of(range.start())..=last);
+                extents.entry(tenant).or_default().push(range);
             }
-            return Ok((state, days));
+            return Ok((state, extents));
         }
         if env.clock.now() >= end {
             return Err(BackupError::NoLeader);
@@ -63,35 +58,11 @@ fn heads(report: &ReplicaStatus) -> impl Iterator<Item = (TenantId, TimeRange)> 
     extents.map(|(tenant, it)| (tenant, TimeRange::inclusive(Timestamp(it.oldest_ms), Timestamp(it.newest_ms))))
 }
 
-/// Writes these samples to the repository, as one run for each tenant and day.
-pub(crate) async fn write(
-    env: &Env,
-    querier: &Querier,
-    repository: &Repository,
-    days: Days,
-) -> Result<Vec<(TenantId, Run)>, BackupError> {
-    let mut runs = Vec::new();
-    for (tenant, days) in days {
-        for day in days {
-            let Some(run) = write_day(env, querier, &repository.bucket, &tenant, day).await? else { continue };
-            (env.progress)(&format!("Wrote {} recent samples of {} for {tenant}.", run.sample_count(), date_of(day)));
-            runs.push((tenant.clone(), run));
-        }
-    }
-    Ok(runs)
-}
-
-async fn write_day(
-    env: &Env,
-    querier: &Querier,
-    target: &Bucket,
-    tenant: &TenantId,
-    day: i64,
-) -> Result<Option<Run>, BackupError> {
-    let all = Matcher::new(MatchOp::NotEqual, METRIC_NAME, "").expect("an inequality always compiles");
-    let select = Select { matchers: [all].into(), range: day_range(day), hints: Hints::default() };
-    let mut batches = querier.recent(tenant, select, &Budget::unlimited()).await?;
-    let mut sorter = Sorter::new(env.spills.clone(), env.cpu.clone(), env.disk.clone(), env.scratch_path());
+/// Writes the samples of a tenant and day as a run in [`Env::spills`].
+pub(crate) async fn write_day(env: &Env, tenant: &TenantId, day: i64) -> Result<Option<Run>, BackupError> {
+    let select = all_series(day_range(day));
+    let mut batches = env.querier.recent(tenant, select, &Budget::unlimited()).await?;
+    let mut sorter = env.sorter();
     let mut samples = Samples::new();
     while let Some(batch) = batches.try_next().await? {
         for series in batch {
@@ -102,10 +73,14 @@ async fn write_day(
             }
         }
     }
-    let files = sorter.finish_day(day, target, &folder_of(tenant)).await?.files;
-    let content = files.iter().map(|file| file.hash).fold(0, u128::wrapping_add);
-    let id = BlockId::new(env.clock.wall_ms(), env.rng.u128());
-    Ok((!files.is_empty()).then(|| Run { id, files, content, backfilled: None, applied: BTreeSet::new() }))
+    let folder = format!("recent-{:016x}", env.rng.u64());
+    Ok(env.new_run(sorter.finish_day(day, &env.spills, &folder).await?.files))
+}
+
+/// The selection of all series.
+fn all_series(range: TimeRange) -> Select {
+    let all = Matcher::new(MatchOp::NotEqual, METRIC_NAME, "").expect("an inequality always compiles");
+    Select { matchers: [all].into(), range, hints: Hints::default() }
 }
 
 /// A UTC day as `2026-08-21`.

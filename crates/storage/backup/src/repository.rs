@@ -4,27 +4,26 @@
 //! backups/<id>                   the document of a backup
 //! files/<tenant>/<hash>.rwb      a file of a run
 //! files/<tenant>/<hash>.rwa      a file of aggregates
-//! locks/<purpose>-<number>       a process is at work
+//! damaged/<tenant>/<file>@<time> a verification has found that file damaged
+//! locks/<purpose>-<number>.<n>   a process is at work
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
-use std::sync::Arc;
+use std::time::Duration;
 
 use bucket::{Bucket, ErrorKind};
 use futures::{StreamExt, TryStreamExt, stream};
 use go_compat::{Decimals, format_rfc3339};
-use model::TenantId;
-use runs::{RunFile, RunKeys};
+use runs::RunFile;
 use stdx::{Clock, Rng};
 
-use crate::copy::{FILES_AT_ONCE, read_verified};
+use crate::copy::{FILES_AT_ONCE, fault_of};
 use crate::document::LIMIT_BYTES;
 use crate::lock::Purpose;
 use crate::{Backup, BackupError};
 
 const BACKUPS_FOLDER: &str = "backups";
-const FILES_FOLDER: &str = "files";
 /// The shape of an id, with 0 for each digit: the time at which its backup began, and a random number.
 const ID_SHAPE: &str = "00000000T000000.000Z-00000000";
 /// How many files are deleted at once.
@@ -85,7 +84,8 @@ impl Repository {
         let bytes = backup.encode().map_err(|source| BackupError::Document { place: self.place_of(&id), source })?;
         self.bucket.create(&key, bytes.clone()).await?;
         if self.bucket.read(&key, LIMIT_BYTES).await? != bytes {
-            self.bucket.delete(&key).await?;
+            // One that stays is listed as unreadable.
+            self.try_to_delete(&key).await;
             let what = "it differs from what was just written".to_owned();
             return Err(BackupError::Damaged { place: self.place_of(&id), what });
         }
@@ -96,15 +96,9 @@ impl Repository {
         format!("{} in {}", document_key(id), self.bucket.url())
     }
 
-    /// The size of each file, by its key. Objects with other names are not those of a backup.
-    pub(crate) async fn files(&self) -> Result<BTreeMap<String, u64>, BackupError> {
-        let is_file = |key: &str| {
-            let hash =
-                key.rsplit_once('/').and_then(|(_, name)| name.strip_suffix(".rwb").or(name.strip_suffix(".rwa")));
-            hash.is_some_and(|hash| hash.len() == 32 && hash.bytes().all(|byte| byte.is_ascii_hexdigit()))
-        };
-        let listed = self.bucket.list(FILES_FOLDER).await?.into_iter();
-        Ok(listed.filter(|object| is_file(&object.key)).map(|object| (object.key, object.size_bytes)).collect())
+    /// Deletes an object if the store permits it. Stores refuse in many ways, of which some look like an outage, so there is one attempt.
+    pub(crate) async fn try_to_delete(&self, key: &str) -> bool {
+        self.bucket.with_deadline(Duration::ZERO).delete(key).await.is_ok()
     }
 
     /// Reads files, and returns the key and the fault of each that is missing or damaged.
@@ -115,20 +109,19 @@ impl Repository {
         &self,
         files: impl IntoIterator<Item = &'a RunFile>,
     ) -> Result<BTreeMap<String, BackupError>, BackupError> {
-        let check = async |file: &RunFile| match read_verified(&self.bucket, file, &mut std::io::sink()).await {
-            Err(fault @ (BackupError::Missing(_) | BackupError::Damaged { .. })) => Ok(Some((file.key.clone(), fault))),
-            read => read.map(|()| None),
+        let check = async |file: &RunFile| -> Result<_, BackupError> {
+            Ok(fault_of(&self.bucket, file).await?.map(|fault| (file.key.clone(), fault)))
         };
         let faults: Vec<_> = stream::iter(files).map(check).buffer_unordered(FILES_AT_ONCE).try_collect().await?;
         Ok(faults.into_iter().flatten().collect())
     }
 
-    /// Deletes all but the newest backups of a cluster, and then the files that no backup lists. Returns `None` without deleting
-    /// anything while another process makes a backup.
+    /// Deletes all but the newest backups of a cluster, and then the files that no backup lists. The backup `made` stays, also if a
+    /// wrong clock has given others a later time. Returns `None` without deleting anything while another process makes a backup.
     ///
     /// # Errors
     /// If a request fails, or a document is damaged: the files that it needs are unknown then.
-    pub async fn prune(&self, cluster_id: u128, keep: NonZeroUsize) -> Result<Option<Pruned>, BackupError> {
+    pub async fn prune(&self, cluster_id: u128, made: &str, keep: NonZeroUsize) -> Result<Option<Pruned>, BackupError> {
         let pruning = async {
             let mut pruned = Pruned::default();
             let mut needed = BTreeSet::new();
@@ -137,7 +130,7 @@ impl Repository {
                 let backup = self.load(&id).await?;
                 // A new and empty cluster must not push out the backups of the one that it is to replace.
                 kept += usize::from(backup.cluster_id == cluster_id);
-                if backup.cluster_id == cluster_id && kept > keep.get() {
+                if backup.cluster_id == cluster_id && kept > keep.get() && id != made {
                     pruned.backups.insert(0, id);
                 } else {
                     needed.extend(backup.files().into_keys().map(str::to_owned));
@@ -147,10 +140,11 @@ impl Repository {
                 self.bucket.delete(&document_key(id)).await?;
             }
             let mut unneeded = self.files().await?;
+            let marks = self.needless_marks(&needed).await?;
             unneeded.retain(|key, _| !needed.contains(key));
-            let deletions = stream::iter(unneeded.keys()).map(|key| self.bucket.delete(key));
+            let deletions = stream::iter(unneeded.keys().chain(&marks)).map(|key| self.bucket.delete(key));
             deletions.buffer_unordered(DELETIONS_AT_ONCE).try_collect::<()>().await?;
-            Ok(Pruned { files: unneeded.len(), bytes: unneeded.values().sum(), ..pruned })
+            Ok(Pruned { files: unneeded.len(), bytes: unneeded.values().map(|file| file.size_bytes).sum(), ..pruned })
         };
         self.locked(Purpose::Prune, pruning).await
     }
@@ -158,20 +152,4 @@ impl Repository {
 
 fn document_key(id: &str) -> String {
     format!("{BACKUPS_FOLDER}/{id}")
-}
-
-/// The folder with the files of a tenant.
-pub(crate) fn folder_of(tenant: &TenantId) -> String {
-    format!("{FILES_FOLDER}/{tenant}")
-}
-
-/// The key of a file in another folder, with the same ending.
-pub(crate) fn key_in(folder: &str, file: &RunFile) -> String {
-    let key = if file.key.ends_with(".rwa") { RunKeys::aggregates_file } else { RunKeys::file };
-    key(folder, file.hash)
-}
-
-/// Files with the keys that they have in another folder.
-pub(crate) fn moved(files: &[Arc<RunFile>], folder: &str) -> Vec<Arc<RunFile>> {
-    files.iter().map(|file| RunFile { key: key_in(folder, file), ..RunFile::clone(file) }.into()).collect()
 }

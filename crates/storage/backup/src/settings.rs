@@ -1,16 +1,15 @@
 //! What users have set, apart from samples and their lifecycle.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bucket::ErrorKind;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
+use model::TenantId;
 use shared_state::{Key, Listing, Space, StateError, Version};
 
 use crate::{BackupError, Env};
 
-/// The spaces of the shared state that a backup has. The others describe the progress of one cluster's processes.
-const SPACES: [Space; 4] = [Space::Schedules, Space::BatchJobs, Space::TenantSettings, Space::RuleGroups];
 /// The folder of short links in the cluster's bucket.
 const LINKS_FOLDER: &str = "links";
 /// More than any link has.
@@ -28,10 +27,12 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// The numbers of schedules of silences, of groups of batch jobs, and of short links.
-    pub fn counts(&self) -> [usize; 3] {
-        let [schedules, groups, ..] = SPACES.map(|space| self.values.keys().filter(|key| key.space == space).count());
-        [schedules, groups, self.links.len()]
+    /// The spaces of the shared state that a backup has. The others describe the progress of one cluster's processes.
+    pub const SPACES: [Space; 4] = [Space::Schedules, Space::BatchJobs, Space::TenantSettings, Space::RuleGroups];
+
+    /// The number of values in a space.
+    pub fn count(&self, space: Space) -> usize {
+        self.values.keys().filter(|key| key.space == space).count()
     }
 
     /// The settings of a cluster. Those that are deleted meanwhile are left out.
@@ -47,12 +48,29 @@ impl Settings {
         Ok(Self { values: values.into_iter().flatten().collect(), links: links.into_iter().flatten().collect() })
     }
 
+    /// Those that belong to some tenants alone; all if no tenant is named. One value has the settings of all tenants.
+    pub(crate) fn of_tenants(&self, tenants: &BTreeSet<TenantId>) -> Self {
+        let mut wanted = self.clone();
+        if !tenants.is_empty() {
+            wanted.values.retain(|key, _| key.space != Space::TenantSettings && tenants.contains(&key.tenant));
+            wanted.links.clear();
+        }
+        wanted
+    }
+
     /// Those that a cluster does not have.
-    pub(crate) async fn missing_in(&self, env: &Env) -> Result<Self, BackupError> {
+    pub(crate) fn missing_in(&self, present: &Self) -> Self {
         let mut missing = self.clone();
-        keys(env).await?.iter().for_each(|key| drop(missing.values.remove(key)));
-        link_ids(env).await?.iter().for_each(|id| drop(missing.links.remove(id)));
-        Ok(missing)
+        missing.values.retain(|key, _| !present.values.contains_key(key));
+        missing.links.retain(|id, _| !present.links.contains_key(id));
+        missing
+    }
+
+    /// The values in whose place a cluster has others. Those of batch jobs are left out, because each push changes them.
+    pub(crate) fn differing_in(&self, present: &Self) -> Self {
+        let mut values = self.values.clone();
+        values.retain(|key, value| key.space != Space::BatchJobs && present.values.get(key).is_some_and(|it| it != value));
+        Self { values, links: BTreeMap::new() }
     }
 
     /// Adds them to a cluster. What that has already is kept.
@@ -75,7 +93,7 @@ impl Settings {
 
 async fn keys(env: &Env) -> Result<Vec<Key>, BackupError> {
     let mut keys = Vec::new();
-    for space in SPACES {
+    for space in Settings::SPACES {
         let mut listing = Listing::default();
         env.shared_state().list(space, None, &mut listing).await?;
         keys.extend(listing.versions.into_keys());

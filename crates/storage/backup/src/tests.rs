@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
+use std::time::Duration;
 
-use bucket::{Bucket, BucketConfig, Scratch};
+use bucket::{Bucket, BucketConfig, Fault, Faults, Operation, Scratch};
 use bytes::Bytes;
 use cluster_state::{DAY_MS, Deletion, Lifecycle, Policy, day_range};
 use model::{BlockId, Matcher, Selector, TenantId};
@@ -17,8 +18,9 @@ use xxhash_rust::xxh3::xxh3_128;
 use crate::copy::copy;
 use crate::create::has_lost_deletion;
 use crate::lock::Purpose;
-use crate::plan::{Present, key_of};
-use crate::{Backup, BackupError, Plan, PlanOptions, PolicyOutcome, Repository, Settings};
+use crate::plan::{key_of, policies};
+use crate::recent::Extents;
+use crate::{Backup, BackupError, PlanOptions, PolicyOutcome, Repository, Settings};
 
 const GOLDEN: &str = "\
     52574241434b0a0128b52ffd609d00450900c40f0a10000110e8071ab5020a01611aaf020a8c010a105c7401c0ec22eeeeeaf06c6480b2cd\
@@ -85,10 +87,17 @@ fn repository() -> Repository {
     Repository::new(bucket(), Clock::system(), Rng::from_seed(1))
 }
 
-/// Compares on day 30.
-fn plan(backup: &Backup, current: Manifest) -> Plan {
-    let present = Present { manifests: BTreeMap::from([((tenant(), 0), Arc::new(current))]), ..Present::default() };
-    Plan::compare(backup, &present, PlanOptions::default(), 30 * DAY_MS)
+/// A store that refuses deletions as if it were unavailable.
+struct NoDeletions;
+
+impl Faults for NoDeletions {
+    fn next(&self, operation: Operation, _: &str) -> Fault {
+        if operation == Operation::Delete { Fault::Refused } else { Fault::None }
+    }
+}
+
+fn protected(repository: &Repository) -> Repository {
+    Repository { bucket: repository.bucket.with_faults(Arc::new(NoDeletions)), ..repository.clone() }
 }
 
 /// What a cluster has after the runs of a day were restored and merged.
@@ -152,10 +161,13 @@ async fn pruning_keeps_shared_files_other_clusters_and_foreign_objects() {
     for foreign in ["files/a/notes.txt", "backups/notes.txt"] {
         repository.bucket.create(foreign, "x".into()).await.unwrap();
     }
-    let during_backup = repository.locked(Purpose::Backup, repository.prune(1, one)).await.unwrap();
+    let during_backup = repository.locked(Purpose::Backup, repository.prune(1, &ids[2], one)).await.unwrap();
     assert_eq!((during_backup, &repository.ids().await.unwrap()), (Some(None), &ids));
 
-    let pruned = repository.prune(1, one).await.unwrap().unwrap();
+    let after_wrong_clock = repository.prune(1, &ids[1], one).await.unwrap().unwrap();
+    assert!(after_wrong_clock.backups.is_empty());
+
+    let pruned = repository.prune(1, &ids[2], one).await.unwrap().unwrap();
     assert_eq!((pruned.backups, pruned.files, pruned.bytes), (vec![ids.remove(1)], 1, 3));
     assert_eq!(repository.ids().await.unwrap(), ids);
     assert_eq!(repository.bucket.list("").await.unwrap().len(), 2 + 3 + 2, "documents, files and foreign objects");
@@ -175,47 +187,68 @@ fn recent_samples_are_outdated_by_any_deletion_that_has_ended() {
     assert_eq!(after.map(|last| has_lost_deletion(&with(&[1], 0), &last)), [false, false, true, true, true]);
 }
 
-#[test]
-fn a_plan_has_only_the_days_that_the_cluster_lacks() {
-    let mut backup = backup_of(Manifest { imports: [(2, 77)].into(), ..manifest(&[(1, "x"), (2, "y")]) });
-    backup.lifecycle.deletions.push(deletion(7));
-    let resumed = &plan(&backup, restored(1, "x")).tenants[&tenant()];
-    assert_eq!(resumed.days, [(2, (vec![run(2, "y")], vec![key_of(&[file(2, "y")]), 77]))].into());
-    assert_eq!(resumed.deletions, [deletion(7)]);
-    let in_same_cluster = plan(&backup, manifest(&[(1, "x"), (2, "y")]));
-    assert!(!in_same_cluster.has_work() && in_same_cluster.tenants.is_empty());
+#[tokio::test(start_paused = true)]
+async fn locks_end_where_nothing_may_be_deleted() {
+    let repository = repository();
+    let protected = protected(&repository);
+    let is_free = async |purpose| protected.locked(purpose, async { Ok(()) }).await.unwrap().is_some();
+    let across_renewals = async {
+        repository.clock.sleep(Duration::from_secs(150)).await;
+        Ok(is_free(Purpose::Prune).await)
+    };
+    assert_eq!(protected.locked(Purpose::Backup, across_renewals).await.unwrap(), Some(false));
+    for purpose in [Purpose::Prune, Purpose::Backup, Purpose::Prune] {
+        assert!(is_free(purpose).await, "{purpose:?}");
+    }
+    repository.bucket.create("locks/prune-0123456789abcdef", "\n".into()).await.unwrap();
+    assert!(!is_free(Purpose::Backup).await, "the lock of an earlier release counts");
 }
 
-#[test]
-fn aggregates_never_take_the_place_of_samples_of_the_cluster() {
-    let outcome = |backup: &Backup, current| {
-        let of_tenant = plan(backup, current).tenants.remove(&tenant()).unwrap_or_default();
-        (of_tenant.aggregates.len(), Vec::from_iter(of_tenant.conflicts))
-    };
-    let backup = backup_of(only_aggregates(1, "x"));
-    assert_eq!(outcome(&backup, manifest(&[(2, "own")])), (1, vec![]));
-    assert_eq!(outcome(&backup, manifest(&[(1, "own")])), (0, vec![1]));
-    assert_eq!(outcome(&backup, only_aggregates(2, "own")), (0, vec![1]));
-    let done = Manifest { imports: [(1, key_of(&[file(1, "x")]))].into(), ..only_aggregates(1, "rewritten") };
-    assert_eq!(outcome(&backup, done), (0, vec![]));
-    assert_eq!(outcome(&backup_of(manifest(&[(1, "raw")])), only_aggregates(1, "own")), (0, vec![1]));
+#[tokio::test]
+async fn a_damaged_file_is_replaced_or_gets_another_name() {
+    let from = bucket();
+    let file = file(0, "good");
+    from.create(&file.key, "good".into()).await.unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let second_key = file.key.replace(".rwb", "-2.rwb");
+    for (repository, expected) in [(repository(), &file.key), (protected(&repository()), &second_key)] {
+        repository.bucket.create(&file.key, "gold".into()).await.unwrap();
+        let trusted_key = async || repository.trusted().await.unwrap().copy_of(&tenant(), &file).map(|it| it.key.clone());
+        assert_eq!(trusted_key().await.as_ref(), Some(&file.key));
+        repository.mark_damaged(std::slice::from_ref(&file.key)).await.unwrap();
+        assert_eq!(trusted_key().await, None);
+
+        // The store tells objects apart by their times in ms.
+        repository.clock.sleep(Duration::from_millis(2)).await;
+        let scratch = Scratch::new(Arc::new(RealDisk), folder.path().join("scratch"));
+        assert_eq!(&repository.store(&from, &tenant(), &file, scratch).await.unwrap(), expected);
+        assert_eq!(repository.bucket.read(expected, 10).await.unwrap(), "good");
+        assert_eq!(trusted_key().await.as_ref(), Some(expected));
+    }
 }
 
 #[test]
 fn a_policy_is_set_only_if_it_removes_nothing_but_restored_samples() {
     use PolicyOutcome::{HasOther, Set, WouldRemove};
-    let outcomes = |plan: Plan| plan.policies.into_iter().map(|(.., outcome)| outcome).collect::<Vec<_>>();
     let mut backup = backup_of(manifest(&[(1, "x"), (25, "y")]));
-    backup.lifecycle.policies = [(None, days_policy(2)), (Some(tenant()), days_policy(10))].into();
-    assert_eq!(plan(&backup, Manifest::default()).tenants[&tenant()].expired_days, 1);
-    assert_eq!(outcomes(plan(&backup, manifest(&[(25, "own")]))), [Set, Set]);
-    assert_eq!(outcomes(plan(&backup, restored(1, "x"))), [Set, Set]);
+    let downsampling = Arc::new(Policy { hourly_ms: Some(20 * DAY_MS), ..Policy::clone(&days_policy(10)) });
+    backup.lifecycle.policies = [(None, days_policy(2)), (Some(tenant()), downsampling)].into();
+    let outcomes_with = |current: Manifest, present: &Lifecycle, options: &PlanOptions| -> Vec<_> {
+        let own = policies::oldest_own_days(&backup, &[((tenant(), 0), Arc::new(current))].into(), &Extents::new());
+        policies::compare(&backup, present, &own, options, 30 * DAY_MS).into_iter().map(|(.., it)| it).collect()
+    };
+    let outcomes = |current| outcomes_with(current, &Lifecycle::default(), &PlanOptions::default());
+    for current in [manifest(&[(25, "own")]), restored(1, "x"), only_aggregates(15, "own")] {
+        assert_eq!(outcomes(current), [Set, Set]);
+    }
     let mut mixed = restored(1, "x");
     mixed.runs.push(run(1, "own"));
-    for current in [manifest(&[(2, "own")]), manifest(&[(1, "x")]), mixed] {
-        assert_eq!(outcomes(plan(&backup, current)), [WouldRemove, WouldRemove]);
+    for current in [manifest(&[(15, "own")]), manifest(&[(1, "x")]), mixed, only_aggregates(2, "own")] {
+        assert_eq!(outcomes(current), [WouldRemove, WouldRemove]);
     }
     let policies = [(None, days_policy(2)), (Some(tenant()), days_policy(99))].into();
-    let present = Present { lifecycle: Lifecycle { policies, ..Lifecycle::default() }, ..Present::default() };
-    assert_eq!(outcomes(Plan::compare(&backup, &present, PlanOptions::default(), 30 * DAY_MS)), [HasOther]);
+    let present = Lifecycle { policies, ..Lifecycle::default() };
+    assert_eq!(outcomes_with(Manifest::default(), &present, &PlanOptions::default()), [HasOther]);
+    let one_tenant = PlanOptions { tenants: [tenant()].into(), ..PlanOptions::default() };
+    assert_eq!(outcomes_with(Manifest::default(), &Lifecycle::default(), &one_tenant), [Set]);
 }
