@@ -8,10 +8,11 @@ use std::collections::BTreeMap;
 use model::{Labels, TimeRange};
 use series::Samples;
 
+use crate::downsampled::append_windows;
 use crate::file::{Buffered, File};
 use crate::index::{ChunkPlace, Index};
 use crate::tombstones::{self, Deleted};
-use crate::{Error, append_chunk, retain};
+use crate::{ChunkError, Error, Window, append_chunk, retain};
 
 const SEGMENT_MAGIC: u32 = 0x85BD_40DD;
 /// A piece of a series ends with the chunk that brings it to this many floats, or this many histograms.
@@ -96,7 +97,7 @@ impl BlockReader {
             && samples.histograms.len() < PIECE_HISTOGRAMS
             && let Some(chunk) = self.chunks.next()
         {
-            outcome = self.read_chunk(chunk.reference, samples);
+            outcome = self.read_chunk(chunk.reference, |encoding, bytes| append_chunk(encoding.into(), bytes, samples));
         }
         let wanted = self.range.start().as_ms()..self.range.end().as_ms();
         retain(samples, |time| wanted.contains(&time));
@@ -104,12 +105,26 @@ impl BlockReader {
         outcome
     }
 
+    /// Appends the windows of the next chunk of the current series, in a block that Thanos has downsampled. They may be outside
+    /// of the range.
+    ///
+    /// # Errors
+    /// If the chunk can't be read. The next call continues after it.
+    pub fn read_windows(&mut self, windows: &mut Vec<Window>) -> Result<(), Error> {
+        let Some(chunk) = self.chunks.next() else { return Ok(()) };
+        self.read_chunk(chunk.reference, |encoding, bytes| append_windows(encoding, bytes, windows))
+    }
+
     /// The part of the block that is read, from 0 to 1.
     pub fn progress(&self) -> f64 {
         self.index.progress()
     }
 
-    fn read_chunk(&mut self, reference: u64, samples: &mut Samples) -> Result<(), Error> {
+    fn read_chunk(
+        &mut self,
+        reference: u64,
+        decode: impl FnOnce(u8, &[u8]) -> Result<(), ChunkError>,
+    ) -> Result<(), Error> {
         let number = (reference >> 32) + 1;
         let offset = reference & 0xffff_ffff;
         let segment = match &mut self.segment {
@@ -127,6 +142,6 @@ impl BlockReader {
         };
         let (length, content) = segment.length(offset)?;
         let bytes = segment.checked(content, length + 1)?;
-        append_chunk(bytes[0].into(), &bytes[1..], samples).map_err(|reason| segment.file.damaged(offset, reason))
+        decode(bytes[0], &bytes[1..]).map_err(|reason| segment.file.damaged(offset, reason))
     }
 }

@@ -70,6 +70,12 @@ pub enum ChunkError {
     /// One of its histograms is inconsistent.
     #[error("a histogram is invalid: {0}")]
     Histogram(#[from] model::HistogramError),
+    /// It is downsampled, and its parts are cut off or do not fit together.
+    #[error("the aggregates of a downsampled chunk are incomplete")]
+    Aggregates,
+    /// It is downsampled, and has native histograms.
+    #[error("downsampled native histograms are not supported")]
+    DownsampledHistograms,
 }
 
 /// What is wrong with some bytes, whose file and position the caller knows.

@@ -8,6 +8,7 @@
 
 mod block;
 mod cursor;
+mod downsampled;
 mod error;
 mod file;
 mod head;
@@ -20,8 +21,9 @@ mod tombstones;
 mod wal;
 
 pub use block::{BlockFiles, BlockReader};
+pub use downsampled::Window;
 pub use error::{ChunkError, Error, MetaError};
 pub use file::{File, ReadAt};
 pub use head::{Head, HeadFiles, HeadReader};
-pub use meta::BlockMeta;
+pub use meta::{BlockMeta, Partition};
 pub use samples::{append_chunk, retain, sort};

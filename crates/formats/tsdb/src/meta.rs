@@ -31,6 +31,20 @@ pub struct BlockMeta {
     pub external_labels: Option<Labels>,
     /// The interval to which Thanos has downsampled it, in ms; 0 for raw samples.
     pub resolution_ms: i64,
+    /// Which of the series of its sources it has, if the compactor of Cortex has divided them.
+    pub partition: Option<Partition>,
+}
+
+/// The series whose hash leaves the remainder `id` when it is divided by `count`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub struct Partition {
+    /// The number of the partition.
+    #[serde(rename = "partition_id")]
+    pub id: u64,
+    /// The number of all partitions.
+    #[serde(rename = "partition_count")]
+    pub count: u64,
 }
 
 #[derive(Deserialize)]
@@ -70,6 +84,8 @@ struct Parent {
 struct Thanos {
     labels: Option<BTreeMap<String, String>>,
     downsample: Downsample,
+    /// Each system that builds on Thanos has its own.
+    extensions: serde_json::Value,
 }
 
 #[derive(Default, Deserialize)]
@@ -95,7 +111,10 @@ impl BlockMeta {
         let compaction = json.compaction.unwrap_or_default();
         let labels =
             |thanos: &Thanos| thanos.labels.iter().flatten().map(|(name, value)| (&**name, &**value)).collect();
+        let partition = json.thanos.as_ref().map(|thanos| &thanos.extensions["partition_info"]);
+        let partition = partition.map(Option::<Partition>::deserialize).transpose()?.flatten();
         Ok(Self {
+            partition: partition.filter(|partition| partition.count != 1),
             id: id(&json.ulid)?,
             range: TimeRange::new(Timestamp(json.min_time), Timestamp(json.max_time)),
             sample_count: json.stats.unwrap_or_default().num_samples,
