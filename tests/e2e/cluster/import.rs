@@ -4,6 +4,7 @@ mod blocks;
 mod exports;
 mod prometheus;
 mod pushed;
+mod stored;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

@@ -219,7 +219,7 @@ impl Lifecycle {
             let mut sorter = Sorter::new(world.bucket.clone(), CpuPool::inline(), Arc::new(RealDisk), "unused".into());
             sorter.add(&labels_of(target, 0), &samples);
             let sorted = sorter.finish_day(day, destination.bucket(), &destination.new_folder(tenant)).await?;
-            destination.add_files(tenant, day, sorted, None).await?;
+            destination.add_files(tenant, day, sorted.files).await?;
             Ok::<_, Box<dyn std::error::Error + Send + Sync>>(self.reader.client.newest_state(REQUEST_LIMIT).await?)
         })
         .await;

@@ -12,12 +12,15 @@ use api::Notice;
 use bucket::Bucket;
 use cluster_state::{Client, day_range};
 use compactor::Destination;
-use import::{Context, DayOutcome, Estimate, Event, Importer, Options, Plan, Source, Summary};
+use import::{Context, Estimate, Event, Importer, Options, Plan, Source, Summary, Target};
+use ingester::Ingester;
 use model::{TenantId, TimeRange, Timestamp};
 use parking_lot::Mutex;
+use querier::{CacheLimits, Querier, QuerierEnv};
 use stdx::{Backoff, CpuPool, Disk, RealDisk, error_chain};
+use telemetry::Registry;
 
-use self::state::State;
+use self::state::{Resumed, State};
 use crate::process::Process;
 
 const SCRATCH_FOLDER: &str = "import-scratch";
@@ -94,7 +97,7 @@ pub(crate) fn decide(process: &Process, node_folder: &Path) -> Result<Decision> 
 }
 
 /// Carries out a decision. An import runs in the background.
-pub(crate) fn start(process: &Process, client: &Client, decision: Decision) -> ImportNotice {
+pub(crate) fn start(process: &Process, ingester: &Ingester, decision: Decision) -> ImportNotice {
     let folder = process.flags.storage.path.clone();
     let notice = ImportNotice::default();
     match decision {
@@ -105,7 +108,20 @@ pub(crate) fn start(process: &Process, client: &Client, decision: Decision) -> I
         }
         Decision::Import => {}
     }
+    let client = ingester.client();
+    let querier = Querier::new(QuerierEnv {
+        client: client.clone(),
+        nodes: process.nodes.clone(),
+        local: Some(ingester.local_shards()),
+        bucket: process.bucket.clone(),
+        // No day is read often enough for a cache.
+        cache: CacheLimits { page_bytes: 0, index_bytes: 0 },
+        clock: process.clock.clone(),
+        rng: process.rng.fork(),
+        registry: Registry::new(),
+    });
     let import = Import {
+        querier,
         context: Context {
             clock: process.clock.clone(),
             rng: process.rng.fork(),
@@ -131,6 +147,8 @@ struct Import {
     folder: PathBuf,
     tenant: TenantId,
     client: Client,
+    /// Reads the samples back.
+    querier: Querier,
     bucket: Bucket,
     notice: ImportNotice,
     started: Timestamp,
@@ -160,8 +178,7 @@ impl Import {
                 }
             }
         };
-        let Summary { days, beyond_retention, stored, failures, .. } = summary;
-        let samples = stored.samples;
+        let Summary { days, beyond_retention, stored: samples, failures, .. } = summary;
         if !failures.is_empty() {
             tracing::info!(days, samples, beyond_retention, "a part of the history of Prometheus is stored");
             return self.show(report_failures(&self.folder, &failures));
@@ -179,11 +196,13 @@ impl Import {
         let Context { clock, rng, .. } = &self.context;
         let destination =
             Destination::open(self.client.clone(), self.bucket.clone(), clock.clone(), rng.fork()).await?;
+        let target = Target { destination, querier: self.querier.clone(), clock: clock.clone() };
         self.on_disk(|folder| remove_scratch(folder).and_then(|()| fs::create_dir(folder.join(SCRATCH_FOLDER))))
             .await?;
         let mut options = Options { tenant: Some(self.tenant.clone()), ..Options::default() };
         let is_pending = self.on_disk(State::read).await? == Some(State::Pending);
-        if !is_pending && let Some(day) = self.on_disk(state::last_day).await? {
+        let mut resumed = if is_pending { Resumed::default() } else { self.on_disk(Resumed::read).await? };
+        if let Some(day) = resumed.last_day {
             options.range = TimeRange::new(day_range(day).end(), Timestamp::MAX);
         }
         let plan = Plan::of(Source::Path(self.folder.clone()), options, &self.context).await?;
@@ -193,9 +212,10 @@ impl Import {
             self.on_disk(|folder| State::Started.write(folder)).await?;
         }
         let mut logged = clock.now();
-        let mut has_failed = false;
+        let mut is_reading = false;
         let mut observe = |event| match event {
             Event::Progress(progress) => {
+                is_reading = true;
                 self.show(format!(
                     "The history of Prometheus is being imported: {progress}. Older samples are missing until then."
                 ));
@@ -205,22 +225,26 @@ impl Import {
                 }
             }
             Event::Day(day) => {
-                // Days are stored in ascending order. Those after a failure are read again, so that it is reported again.
-                if !has_failed
-                    && matches!(day.outcome, DayOutcome::Stored(_))
-                    && let Err(error) = state::write_last_day(&self.folder, day.day)
-                {
-                    tracing::warn!(%error, "can't record the progress of the import");
+                // Days are read in ascending order, and none is read again: its samples may have been deleted since. Those that
+                // need not be read are reported before the first progress.
+                if is_reading {
+                    resumed.last_day = Some(day.day);
+                    if let Err(error) = resumed.write(&self.folder) {
+                        tracing::warn!(%error, "can't record the progress of the import");
+                    }
                 }
                 tracing::info!("import of Prometheus: {day}");
             }
             Event::Note(note) => tracing::info!("import of Prometheus: {note}"),
             Event::Failure(failure) => {
-                has_failed = true;
                 tracing::error!("import of Prometheus: {failure}");
+                if !resumed.failures.contains(&failure) {
+                    resumed.failures.push(failure);
+                }
             }
         };
-        let summary = Importer::new(&self.context, &mut observe).run(plan, &destination).await?;
+        let summary = Importer::new(&self.context, &mut observe).run(plan, &target).await?;
+        let summary = Summary { failures: resumed.failures, ..summary };
         let state =
             if summary.failures.is_empty() { State::Complete } else { State::Incomplete(summary.failures.clone()) };
         self.on_disk(move |folder| state.write(folder)).await?;

@@ -3,26 +3,25 @@
 mod blocks;
 mod past_rule;
 mod results;
+mod stored;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use api::{parse_time, rfc3339};
-use block::BlockOrigin;
 use clap::Args;
-use cluster_state::{CatalogMend, NO_SHARD, PROTECTED_HISTORY, day_of, how_to_raise};
-use ctl::{BucketPlace, Cluster, Place, entry_of, open, repair_catalog};
+use ctl::{BucketChoice, BucketPlace, Cluster, Place};
+use import::{REVIVAL_NOTE, reasons_of};
 use model::{Labels, NameScheme, TenantId, Timestamp};
 use promql::ParseOptions;
 use rules::{Defaults, Group};
-use runs::RunFile;
-use stdx::{Clock, Rng};
+use stdx::{Clock, CpuPool, Rng};
 
 use self::blocks::PastShard;
 use self::past_rule::{PastRule, recording_rules, stages};
+use self::stored::{Store, Written};
 use crate::client::Client;
 use crate::time_range::check_order;
 
@@ -65,16 +64,7 @@ pub(crate) struct Options {
     bucket: BucketPlace,
 }
 
-/// What was written.
-#[derive(Default)]
-struct Written {
-    blocks: usize,
-    samples: u64,
-    /// The samples that hourly aggregates of other results cover.
-    conflicting: u64,
-}
-
-/// Evaluates the rules, and adds blocks with their results to the cluster.
+/// Evaluates the rules, and adds blocks with their results to the cluster. The exit code is 1 if a query does not return all.
 ///
 /// # Errors
 /// If an argument or a rule file is invalid, a rule can't be evaluated, or the cluster or its bucket can't be reached.
@@ -96,29 +86,27 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     let url = options.place.url.as_deref().unwrap_or(DEFAULT_URL);
     let mut headers = options.headers.clone();
     headers.push(("X-Scope-OrgID".to_owned(), options.tenant.as_str().to_owned()));
-    let bucket = open(&options.bucket.url, &options.bucket.settings)?;
+    let client = Client::new(url, &headers, options.place.http_config.as_deref())?;
     let cluster = Cluster::with_catalog(&options.place).await?;
-    let destination = Destination {
-        client: Client::new(url, &headers, options.place.http_config.as_deref())?,
-        bucket: cluster.guarded(&bucket),
-        bucket_url: options.bucket.url.clone(),
-        cluster,
-        tenant: options.tenant.clone(),
-        clock,
-    };
+    let choice = BucketChoice { url: Some(options.bucket.url.clone()), settings: options.bucket.settings.clone() };
+    let target = crate::import::target(&cluster, &choice, &clock, &Rng::from_entropy()).await?;
+    let store = Store { cluster, target, tenant: options.tenant.clone(), cpu: CpuPool::new(1) };
+    let destination = Destination { client, store, clock };
     let mut written = Written::default();
     for stage in stages(rules) {
         destination.backfill(stage, start_ms, end_ms, &mut written).await?;
     }
-    let Written { blocks, samples, conflicting } = written;
-    println!("{samples} samples in {blocks} blocks; {skipped} alerting rules were skipped");
-    if conflicting > 0 {
-        bail!(
-            "{conflicting} of them are not stored, because the cluster has hourly aggregates of other results at their \
-             times: delete these series first to replace them"
-        );
+    let Written { blocks, samples, known, comparison } = written;
+    if blocks > 0 && destination.store.target.has_deleted().await? {
+        println!("Note: {REVIVAL_NOTE}.");
     }
-    Ok(ExitCode::SUCCESS)
+    if known > 0 {
+        println!("{known} samples were stored already");
+    }
+    println!("{samples} samples in {blocks} blocks; {skipped} alerting rules were skipped");
+    let reasons = reasons_of(&comparison);
+    reasons.iter().for_each(|reason| eprintln!("Error: {reason}."));
+    Ok(if reasons.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 fn range(options: &Options, now_ms: i64) -> Result<(i64, i64)> {
@@ -155,10 +143,7 @@ impl Options {
 /// The cluster that has the series, and gets the results.
 struct Destination {
     client: Client,
-    bucket: bucket::Bucket,
-    bucket_url: String,
-    cluster: Cluster,
-    tenant: TenantId,
+    store: Store,
     clock: Clock,
 }
 
@@ -175,12 +160,15 @@ impl Destination {
         let mut from_ms = start_ms;
         while from_ms <= end_ms {
             let until_ms = ((from_ms.div_euclid(BLOCK_MS) + 1) * BLOCK_MS).min(end_ms + 1);
-            let shard = PastShard::new(self.tenant.clone());
+            let shard = PastShard::new(self.store.tenant.clone());
+            let mut of_day = None;
             for rule in &mut rules {
-                newest = rule.evaluate(&self.client, from_ms, until_ms, &shard).await?.or(newest);
+                of_day = rule.evaluate(&self.client, from_ms, until_ms, &shard).await?.or(of_day);
             }
-            if let Some(contents) = shard.finish(until_ms)? {
-                self.add_block(&contents, written).await?;
+            if let Some(contents) = shard.finish(until_ms)?
+                && self.store.add(&contents, written).await?
+            {
+                newest = of_day.or(newest);
             }
             from_ms = until_ms;
         }
@@ -188,45 +176,6 @@ impl Destination {
             Some((series, time_ms)) => self.wait_until_readable(&series, time_ms).await,
             None => Ok(()),
         }
-    }
-
-    async fn add_block(&self, contents: &head::CutContents, written: &mut Written) -> Result<()> {
-        let built = ingester::build_block(contents.series()?);
-        let (parts, summary) = built.context("build a block")?;
-        let state = self.cluster.state().await?;
-        let cluster_id = state.cluster_id;
-        let mut gone = state.runs.overlapping(&self.tenant, summary.range).filter_map(|period| period.raw_gone);
-        let lacks_raw = gone.any(|days| days.overlaps(summary.range));
-        if lacks_raw && state.feature_level < PROTECTED_HISTORY {
-            bail!("add results to a day that has only aggregates: {}", how_to_raise(&state, PROTECTED_HISTORY));
-        }
-        // A number of its own for each block. The id of a block derives from it.
-        let cut = self.clock.wall_ms().unsigned_abs() * 1000 + written.blocks as u64 % 1000;
-        let origin = BlockOrigin { cluster_id, tenant: self.tenant.clone(), shard: NO_SHARD, cut };
-        let id = origin.block_id(contents.end_ms);
-        let uploaded = bucket::upload_block(&self.bucket, id, &origin, summary, &parts).await;
-        let uploaded = uploaded.context("write a block")?;
-        if lacks_raw {
-            let file = RunFile::describe(&self.bucket, &uploaded.key, summary.size_bytes, summary.hash).await?;
-            written.conflicting += self.conflicting(file).await.context("compare results with aggregates")?;
-        }
-        let entry = entry_of(&uploaded);
-        repair_catalog(&self.cluster, CatalogMend { blocks: vec![entry], ..CatalogMend::default() }).await?;
-        let from = rfc3339(summary.range.start());
-        let samples = summary.sample_count;
-        println!("{from}: {samples} samples of {} series in {}", summary.series_count, uploaded.key);
-        written.blocks += 1;
-        written.samples += samples;
-        Ok(())
-    }
-
-    /// How many samples of a block are covered by aggregates of other samples.
-    async fn conflicting(&self, block: RunFile) -> Result<u64> {
-        let client = self.cluster.client().clone();
-        let cluster =
-            compactor::Destination::open(client, self.bucket.clone(), self.clock.clone(), Rng::from_entropy());
-        let day = day_of(block.range.start());
-        Ok(cluster.await?.compare_run(&self.tenant, day, &self.bucket, &[Arc::new(block)]).await?.conflicting)
     }
 
     async fn wait_until_readable(&self, series: &Labels, time_ms: i64) -> Result<()> {
@@ -240,7 +189,7 @@ impl Destination {
                     "the server does not return {series} at {}, which was written: does it belong to the cluster and \
                      read {}?",
                     rfc3339(Timestamp(time_ms)),
-                    self.bucket_url
+                    self.store.target.destination.bucket().url()
                 );
             }
             self.clock.sleep(POLL_INTERVAL).await;

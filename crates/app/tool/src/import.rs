@@ -13,7 +13,7 @@ use clap::Args;
 use compactor::Destination;
 use ctl::{BucketChoice, Cluster, Place};
 use http_client::{HttpClient, parse_headers};
-use import::{Context, Endpoint, Importer, Plan, Source};
+use import::{Context, Endpoint, Importer, Plan, Source, Target};
 use model::{Selector, TenantId, TimeRange, Timestamp};
 use promql::ParseOptions;
 use stdx::{Clock, CpuPool, RealDisk, Rng, error_chain};
@@ -86,7 +86,7 @@ fn label(text: &str) -> Result<(String, String)> {
     }
 }
 
-/// Imports the sources in turn. The exit code is 1 if samples of one are lost.
+/// Imports the sources in turn. The exit code is 1 if samples of one are left out.
 ///
 /// # Errors
 /// If an argument or a source is invalid, or the cluster or its bucket fails.
@@ -130,14 +130,14 @@ async fn import_all(options: &Options) -> Result<ExitCode> {
                 Err(error) => return Err(error),
             }
         }
-        let destination = connection.as_ref().map(|(_, destination)| destination);
+        let target = connection.as_ref().map(|(_, target)| target);
         let estimate = plan.estimate();
         let mut printer = Printer::new(clock.clone());
         let mut observe = |event| printer.print(event);
         let importer = Importer::new(&context, &mut observe);
-        let outcome = match destination {
-            Some(destination) if !options.dry_run => importer.run(plan, destination).await,
-            _ => importer.dry_run(plan, destination).await,
+        let outcome = match target {
+            Some(target) if !options.dry_run => importer.run(plan, target).await,
+            _ => importer.dry_run(plan, target).await,
         };
         drop(printer);
         let summary = outcome?;
@@ -188,11 +188,20 @@ impl Options {
         Ok((text.to_owned(), source))
     }
 
-    /// The destination works as long as the cluster is not dropped.
-    async fn connect(&self, clock: &Clock, rng: &Rng) -> Result<(Cluster, Destination)> {
+    /// The target works as long as the cluster is not dropped.
+    async fn connect(&self, clock: &Clock, rng: &Rng) -> Result<(Cluster, Target)> {
         let cluster = Cluster::with_catalog(&self.place).await?;
-        let bucket = cluster.bucket(&self.bucket).await?;
-        let destination = Destination::open(cluster.client().clone(), bucket, clock.clone(), rng.fork()).await?;
-        Ok((cluster, destination))
+        let target = target(&cluster, &self.bucket, clock, rng).await?;
+        Ok((cluster, target))
     }
+}
+
+/// A cluster as the target of new samples.
+///
+/// # Errors
+/// If it can't be reached, or does not use this bucket.
+pub(crate) async fn target(cluster: &Cluster, choice: &BucketChoice, clock: &Clock, rng: &Rng) -> Result<Target> {
+    let bucket = cluster.bucket(choice).await?;
+    let destination = Destination::open(cluster.client().clone(), bucket.clone(), clock.clone(), rng.fork()).await?;
+    Ok(Target { destination, querier: cluster.querier(bucket).await?, clock: clock.clone() })
 }

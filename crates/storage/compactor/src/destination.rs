@@ -11,12 +11,12 @@ use cluster_state::{Client, ClusterState, LIFECYCLE, PROTECTED_HISTORY, day_rang
 use model::{BlockId, TenantId, TimeRange};
 use proto::compaction as wire;
 use proto::compaction::compaction_client::CompactionClient;
-use runs::{Edit, Editor, Filter, Manifests, Run, RunKeys, RunsError, ThroughClient};
+use runs::{Edit, Editor, Filter, Manifests, Run, RunFile, RunKeys, RunsError, ThroughClient};
 use stdx::{Backoff, Classified, Clock, ErrorClass, Rng};
 use transport::{ErrorKind, RpcError};
 
 pub use self::aggregates::Incoming;
-use crate::{MergeError, Overlap, Sorted};
+use crate::MergeError;
 
 /// The timeout of a request to meta: longer than an election takes.
 const REQUEST_LIMIT: Duration = Duration::from_secs(15);
@@ -76,14 +76,10 @@ impl Classified for DestinationError {
 pub enum Verdict {
     /// It takes them.
     Wanted,
-    /// Samples with that key were imported before.
-    Imported,
     /// Retention would remove the day at once.
     BeyondRetention,
     /// The raw floats of the day are gone, and the feature level is too low for it to take others.
     RawGone,
-    /// Aggregates cover some of the samples. It has taken the others.
-    Overlapping(Overlap),
 }
 
 /// A cluster and its bucket.
@@ -140,11 +136,11 @@ impl Destination {
         self.keys.task(tenant, self.new_id())
     }
 
-    /// Whether the cluster takes a day. `key` identifies its samples; without one they are taken again.
+    /// Whether the cluster takes samples of a day.
     ///
     /// # Errors
     /// If a request fails.
-    pub async fn verdict(&self, tenant: &TenantId, day: i64, key: Option<u128>) -> Result<Verdict, DestinationError> {
+    pub async fn verdict(&self, tenant: &TenantId, day: i64) -> Result<Verdict, DestinationError> {
         let state = self.state().await?;
         let now_ms = self.catalog.1.wall_ms();
         let times = day_range(day);
@@ -155,14 +151,11 @@ impl Destination {
         }
         let Some(reference) = state.runs.manifest(tenant, period_of(times.start())) else { return Ok(Verdict::Wanted) };
         let manifest = self.editor.manifests().load(reference).await?;
-        Ok(match key {
-            Some(key) if manifest.imports.contains(&(day, key)) => Verdict::Imported,
-            _ if state.feature_level < PROTECTED_HISTORY && manifest.raw_gone_days().contains(&day) => Verdict::RawGone,
-            _ => Verdict::Wanted,
-        })
+        let is_closed = state.feature_level < PROTECTED_HISTORY && manifest.raw_gone_days().contains(&day);
+        Ok(if is_closed { Verdict::RawGone } else { Verdict::Wanted })
     }
 
-    /// Adds the files of a day as a run, unless the verdict has changed. Samples that the cluster has already are preferred to these.
+    /// Adds the files of a day as a run, unless the verdict has changed. The samples of earlier runs are preferred to these.
     ///
     /// # Errors
     /// If a request fails. The run may have been added nevertheless.
@@ -170,43 +163,43 @@ impl Destination {
         &self,
         tenant: &TenantId,
         day: i64,
-        sorted: Sorted,
-        key: Option<u128>,
+        files: Vec<Arc<RunFile>>,
     ) -> Result<Verdict, DestinationError> {
-        let Some(range) = sorted.files.iter().map(|file| file.range).reduce(TimeRange::union) else {
+        let Some(range) = files.iter().map(|file| file.range).reduce(TimeRange::union) else {
             return Ok(Verdict::Wanted);
         };
-        let overlap = self.compare_run(tenant, day, self.bucket(), &sorted.files).await?;
-        let verdict = |overlap: Overlap| match overlap.known + overlap.conflicting {
-            0 => Verdict::Wanted,
-            _ => Verdict::Overlapping(overlap),
-        };
-        let content = sorted.files.iter().map(|file| file.hash).fold(0, u128::wrapping_add);
-        let run =
-            Run { id: self.new_id(), files: sorted.files, content, backfilled: Some(range), applied: BTreeSet::new() };
-        // The content recognizes an attempt whose answer was lost, and the same samples from a source without keys.
-        let key = key.filter(|_| overlap.conflicting == 0);
-        let imported = Some((day, key.into_iter().chain([content]).collect()));
+        let content = files.iter().map(|file| file.hash).fold(0, u128::wrapping_add);
+        let run = Run { id: self.new_id(), files, content, backfilled: Some(range), applied: BTreeSet::new() };
+        // The id recognizes an attempt whose answer was lost, also after compaction.
+        let imported = Some((day, vec![run.id.0]));
         let edit = Edit { tenant: tenant.clone(), added: vec![Arc::new(run)], imported, ..Edit::default() };
-        if overlap.added == 0 {
-            return self.discard(&edit).await.map(|()| verdict(overlap));
+        match self.add_once(&edit).await {
+            Err(DestinationError::Runs(RunsError::RawGone)) => self.discard(&edit).await.map(|()| Verdict::RawGone),
+            added => added.map(|()| Verdict::Wanted),
         }
+    }
+
+    /// Adds keys to those that the manifest has for the imports of a day, unless it has one of them.
+    ///
+    /// # Errors
+    /// If a request fails.
+    pub async fn record(&self, tenant: &TenantId, day: i64, keys: Vec<u128>) -> Result<(), DestinationError> {
+        if keys.is_empty() {
+            return Ok(());
+        }
+        self.add_once(&Edit { tenant: tenant.clone(), imported: Some((day, keys)), ..Edit::default() }).await
+    }
+
+    /// Makes an edit that its keys identify, so that it can be repeated when an answer is lost.
+    async fn add_once(&self, edit: &Edit) -> Result<(), DestinationError> {
         let mut attempt = 1;
         loop {
-            let refusal = match self.add_runs(&edit).await {
-                Ok(overlap) => return Ok(verdict(overlap)),
-                Err(DestinationError::Runs(refusal)) => refusal,
-                Err(error) => return Err(error),
-            };
-            match refusal {
-                RunsError::Imported if attempt > 1 => return Ok(verdict(overlap)),
-                RunsError::Imported if overlap.conflicting > 0 => {
-                    return self.discard(&edit).await.map(|()| verdict(overlap));
+            match self.add_runs(edit).await {
+                Ok(_) | Err(DestinationError::Runs(RunsError::Imported)) => return Ok(()),
+                Err(DestinationError::Runs(RunsError::Meta(_) | RunsError::NotLeader)) if attempt < ATTEMPTS => {
+                    attempt += 1
                 }
-                RunsError::Imported => return self.discard(&edit).await.map(|()| Verdict::Imported),
-                RunsError::RawGone => return self.discard(&edit).await.map(|()| Verdict::RawGone),
-                RunsError::Meta(_) | RunsError::NotLeader if attempt < ATTEMPTS => attempt += 1,
-                error => return Err(error.into()),
+                Err(error) => return Err(error),
             }
         }
     }
@@ -228,14 +221,6 @@ impl Destination {
         self.editor.commit(&self.catalog, edit).await
     }
 
-    /// Whether a deletion that is not completed overlaps a range. It would also remove samples that are added now.
-    ///
-    /// # Errors
-    /// If meta does not answer.
-    pub async fn has_deletions(&self, tenant: &TenantId, range: TimeRange) -> Result<bool, DestinationError> {
-        Ok(self.state().await?.lifecycle.deletions_of(tenant).any(|deletion| deletion.range.overlaps(range)))
-    }
-
     /// Deletes the files of a refused edit. A repair of the catalog would list them, with the samples of completed deletions.
     async fn discard(&self, edit: &Edit) -> Result<(), DestinationError> {
         let state = self.state().await?;
@@ -250,7 +235,11 @@ impl Destination {
         Ok(())
     }
 
-    async fn state(&self) -> Result<Arc<ClusterState>, RpcError> {
+    /// The state with all changes that are made so far.
+    ///
+    /// # Errors
+    /// If meta does not answer.
+    pub async fn state(&self) -> Result<Arc<ClusterState>, RpcError> {
         self.catalog.0.newest_state(REQUEST_LIMIT).await
     }
 

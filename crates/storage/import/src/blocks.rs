@@ -1,6 +1,7 @@
 //! Sources that consist of blocks: data directories and snapshots of Prometheus, and buckets of Thanos, Mimir and Cortex.
 
 mod choice;
+mod downsampled;
 mod found;
 mod head_files;
 mod readers;
@@ -13,13 +14,14 @@ use std::path::Path;
 use model::{BlockId, Labels, Timestamp};
 use tsdb::{BlockFiles, File, Head, HeadReader};
 
-use self::choice::Chosen;
+use self::choice::{Choice, Chosen};
+pub(crate) use self::downsampled::{DownsampledUnit, HourStage};
 use self::found::Found;
 use self::readers::{BlockUnit, HeadUnit, read_error};
 pub(crate) use self::store::Store;
 use crate::Plan;
 use crate::error::SourceError;
-use crate::unit::{Open, Size, Unit, share};
+use crate::unit::{Open, Size, Unit};
 
 /// How often a directory is opened while Prometheus replaces its blocks or its checkpoint at that moment.
 const ATTEMPTS: usize = 5;
@@ -47,6 +49,7 @@ pub(crate) fn plan(plan: &mut Plan, store: &Store) -> Result<(), SourceError> {
         plan.notes.clear();
         plan.failures.clear();
         plan.units.clear();
+        plan.downsampled.clear();
         let before = head_files::generation(folder).map_err(failed)?;
         // The logs are opened first: whatever leaves them later is then in a block, or in the open files.
         let opened = head_files::open(store, folder, &mut plan.failures)
@@ -76,6 +79,7 @@ pub(crate) fn plan(plan: &mut Plan, store: &Store) -> Result<(), SourceError> {
             is_dated: true,
             id: None,
             external_labels: Labels::empty(),
+            replica: Labels::empty(),
             size: Some(Size { samples: head.sample_count(), bytes }),
             open: Box::new(move |_| Ok(Box::new(HeadUnit(HeadReader::new(head))))),
         });
@@ -97,11 +101,13 @@ fn plan_blocks(plan: &mut Plan, store: &Store, has_wal: bool) -> Result<Timestam
     let count = if found.len() == 1 { "1 block".to_owned() } else { format!("{} blocks", found.len()) };
     plan.description = format!("{kind} with {count}{}", if has_wal { " and a WAL" } else { "" });
 
-    let mut chosen = choice::choose(&found, &plan.options, &mut plan.notes);
-    chosen.retain(|chosen| chosen.range.overlaps(plan.options.range));
-    chosen.sort_by_key(|chosen| std::cmp::Reverse(chosen.range.end()));
+    let Choice { raw: mut chosen, downsampled } = choice::choose(&found, &plan.options, &mut plan.notes);
+    for part in downsampled {
+        downsampled::plan(plan, store, part);
+    }
+    chosen.sort_by_key(|chosen| std::cmp::Reverse(chosen.block.meta.range.end()));
     let mut open_files = 0;
-    for Chosen { block, range, external_labels } in chosen {
+    for Chosen { block, external_labels, replica } in chosen {
         open_files += block.files.len();
         let held = (has_wal && open_files <= MOST_OPEN_FILES).then(|| open_block(store, &block.folder, &block.files));
         let store = store.clone();
@@ -115,11 +121,12 @@ fn plan_blocks(plan: &mut Plan, store: &Store, has_wal: bool) -> Result<Timestam
         plan.units.push(Unit {
             name: Found::name(&block.folder),
             tenant: block.tenant.clone(),
-            range,
+            range: block.meta.range,
             is_dated: true,
             id: Some(block.meta.id),
             external_labels,
-            size: Some(size.times(share(range, block.meta.range))),
+            replica,
+            size: Some(size),
             open,
         });
     }

@@ -1,37 +1,34 @@
 //! Sources that are read over HTTP: endpoints of remote read, and VictoriaMetrics.
 
 mod body;
+mod division;
 mod remote_read;
+mod requests;
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue, Method};
 use http_client::{HttpClient, Request, parse_url};
 use model::{Labels, METRIC_NAME, MatchOp, Matcher, TimeRange, Timestamp};
-use series::Samples;
 use stdx::Clock;
 use url::Url;
 
 use self::body::Body;
-use self::remote_read::RemoteRead;
+use self::division::Part;
+use self::requests::Requests;
 use crate::Plan;
 use crate::context::wait_for;
 use crate::error::{ImportError, SourceError};
 use crate::options::selector_text;
-use crate::text::{JsonLines, Lines};
-use crate::unit::{ReadError, Reader, Select, Unit, days_of, range_of};
+use crate::unit::{Unit, days_of, range_of};
 
 /// How long a server may take for the headers of a response, and for each further part.
 const SILENCE_LIMIT: Duration = Duration::from_secs(300);
 /// The time range of a request of remote read, in ms. Servers that do not stream hold its samples in memory.
 const WINDOW_MS: i64 = 2 * 60 * 60 * 1000;
-/// The pauses before a failed request is repeated.
-const PAUSES: [Duration; 3] = [Duration::from_secs(1), Duration::from_secs(4), Duration::from_secs(15)];
 const EXPORT_PATH: &str = "/api/v1/export";
 const READ_PATH: &str = "/api/v1/read";
 
@@ -41,6 +38,8 @@ pub struct Endpoint {
     url: Url,
     client: HttpClient,
     headers: HeaderMap,
+    /// The parameter that has the selector in a request of the export and of labels.
+    selector_parameter: &'static str,
     /// Whether a request has got a response. Until then failures are not repeated, so that a wrong URL fails at once.
     has_answered: Arc<AtomicBool>,
 }
@@ -61,7 +60,7 @@ impl Endpoint {
         headers
             .entry("user-agent")
             .or_insert(HeaderValue::from_static(concat!("Ringwood/", env!("CARGO_PKG_VERSION"))));
-        Ok(Self { url, client, headers, has_answered: Arc::default() })
+        Ok(Self { url, client, headers, selector_parameter: "match[]", has_answered: Arc::default() })
     }
 
     /// The URL without credentials and parameters.
@@ -84,10 +83,13 @@ impl Endpoint {
             Protocol::RemoteRead => return Err(SourceError::NoStart { name: self.name() }),
         };
         let mut selectors = plan.options.selectors.clone();
-        if selectors.is_empty()
-            && !self.url.query_pairs().any(|(name, _)| name == "match[]" && protocol == Protocol::Export)
-        {
+        if selectors.is_empty() {
             selectors.push(vec![Matcher::new(MatchOp::Regex, METRIC_NAME, ".+").expect("the expression is valid")]);
+            // VictoriaMetrics joins several `match[]` by "or", but applies `extra_filters[]` to each of them.
+            if protocol == Protocol::Export && self.url.query_pairs().any(|(name, _)| name == "match[]") {
+                self.selector_parameter = "extra_filters[]";
+                selectors = vec![Vec::new()];
+            }
         }
         for range in ranges {
             let endpoint = self.clone();
@@ -100,11 +102,10 @@ impl Endpoint {
                 is_dated,
                 id: None,
                 external_labels: Labels::empty(),
+                replica: Labels::empty(),
                 size: None,
                 open: Box::new(move |range| {
-                    let requests = endpoint.requests(protocol, range, &selectors).map_err(ReadError::Failed)?;
-                    let total = requests.len();
-                    Ok(Box::new(Requests { endpoint, protocol, clock, requests, total, response: None, failures: 0 }))
+                    Ok(Box::new(Requests::new(endpoint, protocol, clock, parts(protocol, range, &selectors))))
                 }),
             });
         }
@@ -123,52 +124,47 @@ impl Endpoint {
         self.url.set_path(&format!("{path}{EXPORT_PATH}"));
         let range = TimeRange::new(Timestamp(1000), Timestamp(2000));
         let selector = vec![Matcher::equal(METRIC_NAME, "up")];
-        for (probe, _) in self.requests(Protocol::Export, range, &[selector])? {
-            match self.open(probe, clock) {
-                Ok(body) if body.content_type.contains("json") => return Ok(Protocol::Export),
-                Err(error @ SourceError::Unreachable { .. }) => return Err(error),
-                _ => {}
-            }
+        match self.open(self.request(Protocol::Export, &Part::new(selector, range))?, clock) {
+            Ok(body) if body.content_type.contains("json") => return Ok(Protocol::Export),
+            Err(error @ SourceError::Unreachable { .. }) => return Err(error),
+            _ => {}
         }
         self.url.set_path(&format!("{path}{READ_PATH}"));
         Ok(Protocol::RemoteRead)
     }
 
-    /// The requests for a time range, each with its own range.
-    fn requests(
-        &self,
-        protocol: Protocol,
-        range: TimeRange,
-        selectors: &[Vec<Matcher>],
-    ) -> Result<VecDeque<(Request, TimeRange)>, SourceError> {
-        let request = |url: &Url| {
-            let uri = parse_url(url.as_str()).map_err(|source| SourceError::Uri { name: self.name(), source })?;
-            Ok::<_, SourceError>(Request { headers: self.headers.clone(), ..Request::get(uri, SILENCE_LIMIT) })
-        };
-        let start_ms = range.start().as_ms();
-        let end_ms = range.end().as_ms();
+    /// The request for the samples of a part.
+    fn request(&self, protocol: Protocol, part: &Part) -> Result<Request, SourceError> {
         if protocol == Protocol::Export {
-            let mut url = self.url.clone();
-            // The server rounds fractions of seconds, so the range is a little larger. It has no samples before 1970.
-            url.query_pairs_mut()
-                .extend_pairs(selectors.iter().map(|selector| ("match[]", selector_text(selector))))
-                .append_pair("start", &(start_ms.max(0) / 1000).to_string())
-                .append_pair("end", &(end_ms.max(0) / 1000 + 1).to_string())
-                .append_pair("max_rows_per_line", "50000");
-            let mut request = request(&url)?;
+            let mut url = self.selecting(part);
+            url.query_pairs_mut().append_pair("max_rows_per_line", "50000");
+            let mut request = self.get(&url)?;
             request.headers.insert("accept-encoding", HeaderValue::from_static("gzip"));
-            return Ok([(request, range)].into());
+            return Ok(request);
         }
-        let mut request = Request { method: Method::POST, ..request(&self.url)? };
+        let body = remote_read::query(&part.selector, part.range);
+        let mut request = Request { method: Method::POST, body, ..self.get(&self.url)? };
         for (name, value) in remote_read::HEADERS {
             request.headers.insert(name, HeaderValue::from_static(value));
         }
-        let windows = (start_ms..end_ms)
-            .step_by(WINDOW_MS as usize)
-            .map(|from| TimeRange::new(Timestamp(from), Timestamp(end_ms.min(from + WINDOW_MS))));
-        let all = windows
-            .flat_map(|window| selectors.iter().map(move |selector| (remote_read::query(selector, window), window)));
-        Ok(all.map(|(body, window): (Bytes, _)| (Request { body, ..request.clone() }, window)).collect())
+        Ok(request)
+    }
+
+    /// The URL with the parameters that select a part.
+    fn selecting(&self, part: &Part) -> Url {
+        let mut url = self.url.clone();
+        let selector = Some(&part.selector).filter(|selector| !selector.is_empty());
+        // The server rounds fractions of seconds, so the range is a little larger. It has no samples before 1970.
+        url.query_pairs_mut()
+            .extend_pairs(selector.map(|selector| (self.selector_parameter, selector_text(selector))))
+            .append_pair("start", &(part.range.start().as_ms().max(0) / 1000).to_string())
+            .append_pair("end", &(part.range.end().as_ms().max(0) / 1000 + 1).to_string());
+        url
+    }
+
+    fn get(&self, url: &Url) -> Result<Request, SourceError> {
+        let uri = parse_url(url.as_str()).map_err(|source| SourceError::Uri { name: self.name(), source })?;
+        Ok(Request { headers: self.headers.clone(), ..Request::get(uri, SILENCE_LIMIT) })
     }
 
     /// Sends a request, and waits for the headers of a successful response.
@@ -188,76 +184,16 @@ impl Endpoint {
     }
 }
 
-/// Reads the responses to some requests. A request that fails is repeated, and the sorter drops the samples that come twice.
-struct Requests {
-    endpoint: Endpoint,
-    protocol: Protocol,
-    clock: Clock,
-    /// The current request, and those after it.
-    requests: VecDeque<(Request, TimeRange)>,
-    total: usize,
-    response: Option<Box<dyn Reader>>,
-    /// How often the current request has failed.
-    failures: usize,
-}
-
-impl Requests {
-    fn read(&mut self, select: &Select<'_>, samples: &mut Samples) -> Result<Option<Labels>, SourceError> {
-        while let Some((request, range)) = self.requests.front() {
-            let response = match &mut self.response {
-                Some(response) => response,
-                None => {
-                    let body = self.endpoint.open(request.clone(), &self.clock)?;
-                    let name = self.endpoint.name();
-                    self.response.insert(match self.protocol {
-                        Protocol::RemoteRead => Box::new(RemoteRead::new(name, body)?),
-                        Protocol::Export => Box::new(JsonLines::new(Lines::new(&name, body, 0)?, TimeRange::ALL)),
-                    })
-                }
-            };
-            if let Some(labels) = response.next(select, samples)? {
-                // Chunks may reach into the neighbouring windows.
-                tsdb::retain(samples, |time| range.contains(Timestamp(time)));
-                return Ok(Some(labels));
-            }
-            self.requests.pop_front();
-            self.response = None;
-            self.failures = 0;
-        }
-        Ok(None)
-    }
-}
-
-impl Reader for Requests {
-    fn next(&mut self, select: &Select<'_>, samples: &mut Samples) -> Result<Option<Labels>, ReadError> {
-        loop {
-            match (self.read(select, samples), PAUSES.get(self.failures)) {
-                (Ok(labels), _) => return Ok(labels),
-                (Err(error), Some(pause))
-                    if is_repeated(&error) && self.endpoint.has_answered.load(Ordering::Relaxed) =>
-                {
-                    let clock = self.clock.clone();
-                    wait_for(async move { clock.sleep(*pause).await }).map_err(|_| ReadError::Failed(error))?;
-                    self.response = None;
-                    self.failures += 1;
-                }
-                (Err(error), _) => return Err(ReadError::Failed(error)),
-            }
-        }
-    }
-
-    fn progress(&self) -> f64 {
-        1.0 - self.requests.len() as f64 / self.total.max(1) as f64
-    }
-}
-
-/// Whether a request is repeated after this error. That includes invalid responses, which a server that ends may have cut off.
-fn is_repeated(error: &SourceError) -> bool {
-    match error {
-        SourceError::Status { status, .. } => {
-            status.is_server_error() || *status == http::StatusCode::TOO_MANY_REQUESTS
-        }
-        SourceError::NotRemoteRead { .. } | SourceError::Stopped(_) => false,
-        _ => true,
-    }
+/// The parts in which a time range is requested, unless the server refuses them.
+fn parts(protocol: Protocol, range: TimeRange, selectors: &[Vec<Matcher>]) -> Vec<Part> {
+    let end_ms = range.end().as_ms();
+    let windows = match protocol {
+        Protocol::Export => vec![range],
+        Protocol::RemoteRead => (range.start().as_ms()..end_ms)
+            .step_by(WINDOW_MS as usize)
+            .map(|from| TimeRange::new(Timestamp(from), Timestamp(end_ms.min(from + WINDOW_MS))))
+            .collect(),
+    };
+    let of_window = |window| selectors.iter().map(move |selector| Part::new(selector.clone(), window));
+    windows.into_iter().flat_map(of_window).collect()
 }

@@ -23,7 +23,7 @@ enum Cause {
     Source(SourceError),
     #[error("{action}: {}", stdx::error_chain(source.as_ref()))]
     Destination { action: String, class: ErrorClass, source: BoxError },
-    #[error("find the scratch folder: {0}")]
+    #[error("use the scratch folder: {0}")]
     ScratchFolder(#[source] io::Error),
 }
 

@@ -1,19 +1,27 @@
 //! Carries out a plan, tenant by tenant and day by day.
 
+mod downsampled;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bucket::{Bucket, BucketConfig};
-use compactor::{Destination, Sorter, Verdict};
+use compactor::Verdict;
+use go_compat::{Decimals, format_rfc3339};
 use model::{TenantId, TimeRange};
 use stdx::Instant;
-use telemetry::Registry;
-use xxhash_rust::xxh3::xxh3_128;
 
+use crate::day::{Day, DayError, Stored};
 use crate::error::failed;
-use crate::stage::{Damage, Sink, Stage};
+use crate::receipts::day_keys;
+use crate::replicas::Replicas;
+use crate::report::{day_text, range_text, tally_text};
+use crate::scratch::Scratch;
+use crate::stage::{Sink, Stage};
 use crate::unit::{Unit, days_of, range_of, share};
-use crate::{Context, DayOutcome, DayReport, Event, ImportError, Options, Plan, Progress, Summary};
+use crate::{
+    Context, DayOutcome, DayReport, Event, ImportError, Options, Plan, Progress, REVIVAL_NOTE, Summary, Target,
+    reasons_of,
+};
 
 /// Carries out a plan.
 pub struct Importer<'a> {
@@ -25,17 +33,22 @@ pub struct Importer<'a> {
     /// The weights of all units that are read, and of the finished ones.
     total_weight: f64,
     finished_weight: f64,
+    /// Whether the note about deleted series is given.
+    has_warned: bool,
 }
 
 /// The units of a tenant, and what is known about their days.
+#[derive(Default)]
 struct Work {
     tenant: TenantId,
     /// In the order of their start.
     units: Vec<Unit>,
     /// The key of each day that consists of intact blocks.
     keys: BTreeMap<i64, u128>,
-    /// The days that are not read, or not stored.
+    /// The days that are not read.
     skipped: BTreeSet<i64>,
+    /// The days that are older than the retention, and are not reported as a failure yet.
+    expired: BTreeSet<i64>,
 }
 
 impl<'a> Importer<'a> {
@@ -50,37 +63,48 @@ impl<'a> Importer<'a> {
             read_samples: 0,
             total_weight: 0.0,
             finished_weight: 0.0,
+            has_warned: false,
         }
     }
 
     /// Imports the samples. If the future is dropped, the days that are reported stay imported.
     ///
     /// # Errors
-    /// If the source or the destination fails. Damaged blocks are no error: see [`Summary::failures`].
-    pub async fn run(mut self, plan: Plan, destination: &Destination) -> Result<Summary, ImportError> {
-        let (options, works) = self.prepare(plan, Some(destination)).await?;
-        for (number, mut work) in works.into_iter().enumerate() {
-            let mut sink = Sink::Sorter(Box::new(self.sorter(number)?));
+    /// If the source or the cluster fails. Samples that are left out are no error: see [`Summary::failures`].
+    pub async fn run(mut self, mut plan: Plan, target: &Target) -> Result<Summary, ImportError> {
+        let scratch = Scratch::new(self.context)?;
+        let downsampled = std::mem::take(&mut plan.downsampled);
+        let (options, works) = self.prepare(plan, Some(target), &scratch).await?;
+        for mut work in works {
+            let mut replicas = Replicas::new(&scratch, self.context.cpu.clone());
             let mut units = std::mem::take(&mut work.units).into_iter().peekable();
             while let Some(unit) = units.next() {
-                sink = self.read(unit, &options, &mut work, sink).await?;
+                let sink = Sink::Sorter(replicas.take(&unit.replica).await?);
+                let read = self.read(unit, &options, &mut work, sink, &scratch).await?;
+                let Sink::Sorter(sorter) = read else { unreachable!("`read` returns the sink that it got") };
+                replicas.put_back(sorter);
                 let open_from = units.peek().map_or(i64::MAX, |next| *days_of(next.range).start());
-                let Sink::Sorter(sorter) = &mut sink else { unreachable!("`read` returns the sink that it got") };
-                for day in BTreeSet::from_iter(sorter.days()).range(..open_from) {
-                    self.finish(*day, sorter, &mut work, destination).await?;
+                for day in replicas.days().range(..open_from) {
+                    self.finish(*day, &mut replicas, &mut work, target, &scratch).await?;
                 }
             }
+            self.report_expired(&mut work);
+        }
+        for units in self.wanted_periods(downsampled, Some(target)).await? {
+            self.import_period(&units, &options, target, &scratch).await?;
         }
         Ok(self.summary)
     }
 
-    /// Reports what [`Self::run`] would do. Only sources that do not tell their size are read. Without a destination, no day
-    /// counts as imported or as beyond the retention.
+    /// Reports what [`Self::run`] would do. Only sources that do not tell their size are read, and no sample is compared with the
+    /// cluster. Without a target, no day counts as imported or as beyond the retention.
     ///
     /// # Errors
-    /// If the source or the destination fails.
-    pub async fn dry_run(mut self, plan: Plan, destination: Option<&Destination>) -> Result<Summary, ImportError> {
-        let (options, works) = self.prepare(plan, destination).await?;
+    /// If the source or the cluster fails.
+    pub async fn dry_run(mut self, mut plan: Plan, target: Option<&Target>) -> Result<Summary, ImportError> {
+        let scratch = Scratch::new(self.context)?;
+        let downsampled = std::mem::take(&mut plan.downsampled);
+        let (options, works) = self.prepare(plan, target, &scratch).await?;
         for mut work in works {
             let mut counts = BTreeMap::<i64, u64>::new();
             for unit in std::mem::take(&mut work.units) {
@@ -91,25 +115,35 @@ impl<'a> Importer<'a> {
                     }
                     continue;
                 }
-                let read = self.read(unit, &options, &mut work, Sink::Counts(counts)).await?;
+                let read = self.read(unit, &options, &mut work, Sink::Counts(counts), &scratch).await?;
                 let Sink::Counts(read) = read else { unreachable!("`read` returns the sink that it got") };
                 counts = read;
             }
+            let days = counts.keys().map(|day| range_of(*day..=*day)).reduce(TimeRange::union);
             for (day, samples) in counts {
-                if self.is_wanted(day, &mut work, destination).await? {
-                    self.summary.source.samples = self.summary.source.samples.saturating_add(samples);
+                if !self.is_expired(day, &mut work, target).await? {
+                    self.summary.stored = self.summary.stored.saturating_add(samples);
                     self.report(&work.tenant, day, DayOutcome::Planned(samples));
                 }
             }
+            self.report_expired(&mut work);
+            if let (Some(target), Some(days)) = (target, days) {
+                self.warn_of_deletions(target).await?;
+                self.note_pending_deletions(target, &work.tenant, days).await?;
+            }
+        }
+        for units in self.wanted_periods(downsampled, target).await? {
+            self.plan_period(&units);
         }
         Ok(self.summary)
     }
 
-    /// Divides the units by tenant, and asks the cluster which of their days it wants.
+    /// Divides the units by tenant, and finds the days of blocks that need not be read.
     async fn prepare(
         &mut self,
         plan: Plan,
-        destination: Option<&Destination>,
+        target: Option<&Target>,
+        scratch: &Scratch,
     ) -> Result<(Arc<Options>, Vec<Work>), ImportError> {
         plan.notes.into_iter().for_each(|note| (self.observe)(Event::Note(note)));
         plan.failures.into_iter().for_each(|failure| self.fail(failure));
@@ -117,52 +151,53 @@ impl<'a> Importer<'a> {
         for unit in plan.units {
             match works.last_mut() {
                 Some(work) if work.tenant == unit.tenant => work.units.push(unit),
-                _ => works.push(Work {
-                    tenant: unit.tenant.clone(),
-                    units: vec![unit],
-                    keys: BTreeMap::new(),
-                    skipped: BTreeSet::new(),
-                }),
+                _ => works.push(Work { tenant: unit.tenant.clone(), units: vec![unit], ..Work::default() }),
             }
         }
+        let cpu = &self.context.cpu;
         for work in &mut works {
-            let keys = day_keys(&work.units, &plan.options);
-            work.keys = keys.iter().filter_map(|(day, key)| Some((*day, (*key)?))).collect();
-            for day in keys.into_keys() {
-                self.is_wanted(day, work, destination).await?;
+            for (day, key) in day_keys(&work.units, &plan.options) {
+                work.keys.extend(key.map(|key| (day, key)));
+                if self.is_expired(day, work, target).await? {
+                    work.skipped.insert(day);
+                } else if let Some(target) = target
+                    && (Day { target, scratch, cpu, tenant: &work.tenant, day, key }).is_confirmed().await?
+                {
+                    work.skipped.insert(day);
+                    self.report(&work.tenant, day, DayOutcome::AlreadyImported);
+                }
             }
+            self.report_expired(work);
             work.units.retain(|unit| wanted_range(unit, &work.skipped).is_some());
             self.total_weight += work.units.iter().map(|unit| weight(unit, &work.skipped)).sum::<f64>();
-            if let Some(destination) = destination
-                && let Some(range) = work.units.iter().map(|unit| unit.range).reduce(TimeRange::union)
-                && destination.has_deletions(&work.tenant, range).await.map_err(failed("ask the cluster"))?
-            {
-                (self.observe)(Event::Note(format!(
-                    "the tenant {} has pending deletions in this time range, which also apply to the imported samples",
-                    work.tenant
-                )));
-            }
         }
         self.started = self.context.clock.now();
         Ok((Arc::new(plan.options), works))
     }
 
-    /// Whether the cluster takes a day. If not, the day is reported once.
-    async fn is_wanted(
-        &mut self,
-        day: i64,
-        work: &mut Work,
-        destination: Option<&Destination>,
-    ) -> Result<bool, ImportError> {
-        if work.skipped.contains(&day) {
-            return Ok(false);
+    /// Whether the retention would remove a day at once. Such a day is reported.
+    async fn is_expired(&mut self, day: i64, work: &mut Work, target: Option<&Target>) -> Result<bool, ImportError> {
+        let Some(target) = target else { return Ok(false) };
+        let verdict = target.destination.verdict(&work.tenant, day).await.map_err(failed("ask the cluster"))?;
+        if verdict == Verdict::BeyondRetention {
+            work.expired.insert(day);
+            self.report(&work.tenant, day, DayOutcome::BeyondRetention);
         }
-        let Some(destination) = destination else { return Ok(true) };
-        let verdict = destination.verdict(&work.tenant, day, work.keys.get(&day).copied()).await;
-        let Some(outcome) = refusal(verdict.map_err(failed("ask the cluster"))?) else { return Ok(true) };
-        work.skipped.insert(day);
-        self.report(&work.tenant, day, outcome);
-        Ok(false)
+        Ok(verdict == Verdict::BeyondRetention)
+    }
+
+    /// Reports the days that are older than the retention as one failure.
+    fn report_expired(&mut self, work: &mut Work) {
+        let expired = std::mem::take(&mut work.expired);
+        let (Some(first), Some(last)) = (expired.first(), expired.last()) else { return };
+        let range = range_of(*first..=*last);
+        self.fail(format!(
+            "tenant {}: the samples from {} are left out, because the retention would remove them at once. Raise it, or set \
+             --start={}",
+            work.tenant,
+            range_text(range),
+            format_rfc3339(range.end().as_ms(), Decimals::Shortest)
+        ));
     }
 
     async fn read(
@@ -171,6 +206,7 @@ impl<'a> Importer<'a> {
         options: &Arc<Options>,
         work: &mut Work,
         mut sink: Sink,
+        scratch: &Scratch,
     ) -> Result<Sink, ImportError> {
         let Some(range) = wanted_range(&unit, &work.skipped) else { return Ok(sink) };
         let weight = weight(&unit, &work.skipped);
@@ -180,8 +216,7 @@ impl<'a> Importer<'a> {
             if let Sink::Sorter(sorter) = &mut sink
                 && sorter.is_full()
             {
-                let folder = self.context.scratch_folder.display();
-                sorter.spill().await.map_err(failed(&format!("write to the scratch folder {folder}")))?;
+                scratch.spill(sorter).await?;
             }
             (self.observe)(Event::Progress(Progress {
                 done: ((self.finished_weight + weight * stage.progress()) / self.total_weight.max(1.0)).min(1.0),
@@ -191,81 +226,125 @@ impl<'a> Importer<'a> {
         }
         self.finished_weight += weight;
         self.read_samples += stage.read_samples;
-        self.summary.repeated_samples += stage.repeated_samples;
-        if let Some(Damage { first, count }) = stage.damage {
+        self.summary.repeated += stage.repeated_samples;
+        if let Some(damage) = stage.damage {
             // Without a key, these days are read again when the block is repaired.
             work.keys.retain(|day, _| !days_of(range).contains(day));
-            let others = if count > 1 { format!(", and {} more parts", count - 1) } else { String::new() };
             self.fail(format!(
-                "{} is damaged: {first}{others}; {} of its samples could be read",
+                "{} is damaged: {damage}; {} of its samples could be read",
                 unit.name, stage.read_samples
             ));
         }
         Ok(sink)
     }
 
-    /// Stores a day whose samples are all in the sorter.
+    /// Stores a day whose samples are all in the sorters.
     async fn finish(
         &mut self,
         day: i64,
-        sorter: &mut Sorter,
+        replicas: &mut Replicas<'_>,
         work: &mut Work,
-        destination: &Destination,
+        target: &Target,
+        scratch: &Scratch,
     ) -> Result<(), ImportError> {
-        if !self.is_wanted(day, work, Some(destination)).await? {
-            return Ok(());
+        let sorted = replicas.finish_day(day).await?;
+        let samples: u64 = sorted.files.iter().map(|file| file.sample_count).sum();
+        self.summary.repeated += sorted.repeated;
+        self.summary.replicated += sorted.replicated;
+        if self.is_expired(day, work, Some(target)).await? {
+            self.summary.left_out += samples;
+            return scratch.remove(&sorted.files).await;
         }
-        let folder = destination.new_folder(&work.tenant);
-        let sorted =
-            sorter.finish_day(day, destination.bucket(), &folder).await.map_err(failed("write a day to the bucket"))?;
-        let source = sorted.source;
-        let stored = sorted.stored;
-        let duplicates = sorted.duplicates;
-        let added = destination.add_files(&work.tenant, day, sorted, work.keys.get(&day).copied()).await;
-        let outcome = refusal(added.map_err(failed("add a day to the cluster"))?).unwrap_or_else(|| {
-            self.summary.source += source;
-            self.summary.stored += stored;
-            self.summary.duplicates += duplicates;
-            DayOutcome::Stored(stored.samples)
-        });
-        self.report(&work.tenant, day, outcome);
+        let tenant = &work.tenant;
+        let key = work.keys.get(&day).copied();
+        match (Day { target, scratch, cpu: &self.context.cpu, tenant, day, key }).store(&sorted.files).await {
+            Ok(stored) => self.report_stored(target, tenant, day, stored).await?,
+            Err(DayError::Failed(error)) => return Err(error),
+            Err(DayError::Unreadable(error)) => {
+                self.summary.left_out += samples;
+                self.fail(format!(
+                    "{}: a query of this day fails: {error}. Import again after a repair; `ringwood ctl verify` names the \
+                     damaged files",
+                    day_text(tenant, day)
+                ));
+                self.report(tenant, day, DayOutcome::Incomplete { stored: 0, left_out: samples });
+            }
+        }
+        scratch.remove(&sorted.files).await
+    }
+
+    async fn report_stored(
+        &mut self,
+        target: &Target,
+        tenant: &TenantId,
+        day: i64,
+        stored: Stored,
+    ) -> Result<(), ImportError> {
+        let left_out = stored.comparison.total() - stored.comparison.present;
+        self.account(target, &day_text(tenant, day), &stored).await?;
+        let outcome = match (stored.added.samples, left_out) {
+            (0, 0) => DayOutcome::AlreadyImported,
+            (stored, 0) => DayOutcome::Stored(stored),
+            (stored, left_out) => DayOutcome::Incomplete { stored, left_out },
+        };
+        self.report(tenant, day, outcome);
+        Ok(())
+    }
+
+    /// Counts the samples of a day or a period with this name, and reports those that are left out or have come back.
+    async fn account(&mut self, target: &Target, name: &str, stored: &Stored) -> Result<(), ImportError> {
+        let Stored { comparison, added, is_revived } = stored;
+        self.summary.stored += added.samples;
+        self.summary.stored_before += comparison.present - added.samples;
+        self.summary.left_out += comparison.total() - comparison.present;
+        if *is_revived {
+            let note =
+                format!("{name}: {} were deleted or lost after an earlier import, and are back", tally_text(added));
+            (self.observe)(Event::Note(note));
+        } else if added.samples > 0 {
+            self.warn_of_deletions(target).await?;
+        }
+        reasons_of(comparison).into_iter().for_each(|reason| self.fail(format!("{name}: {reason}")));
+        Ok(())
+    }
+
+    async fn warn_of_deletions(&mut self, target: &Target) -> Result<(), ImportError> {
+        if !self.has_warned && target.has_deleted().await? {
+            self.has_warned = true;
+            (self.observe)(Event::Note(REVIVAL_NOTE.to_owned()));
+        }
+        Ok(())
+    }
+
+    async fn note_pending_deletions(
+        &mut self,
+        target: &Target,
+        tenant: &TenantId,
+        range: TimeRange,
+    ) -> Result<(), ImportError> {
+        let state = target.destination.state().await.map_err(failed("ask the cluster"))?;
+        if state.lifecycle.deletions_of(tenant).any(|deletion| deletion.range.overlaps(range)) {
+            (self.observe)(Event::Note(format!(
+                "the tenant {tenant} has deletions in this time range that are not completed. The import leaves out the samples \
+                 to which they apply"
+            )));
+        }
         Ok(())
     }
 
     fn report(&mut self, tenant: &TenantId, day: i64, outcome: DayOutcome) {
-        let report = DayReport { tenant: tenant.clone(), day, outcome };
         match outcome {
-            DayOutcome::Stored(_) | DayOutcome::Planned(_) => self.summary.days += 1,
+            DayOutcome::Incomplete { stored: 0, .. } => {}
+            DayOutcome::Stored(_) | DayOutcome::Planned(_) | DayOutcome::Incomplete { .. } => self.summary.days += 1,
             DayOutcome::AlreadyImported => self.summary.imported_before += 1,
             DayOutcome::BeyondRetention => self.summary.beyond_retention += 1,
-            DayOutcome::RawGone | DayOutcome::Conflicting(_) => return self.fail(report.to_string()),
         }
-        (self.observe)(Event::Day(report));
+        (self.observe)(Event::Day(DayReport { tenant: tenant.clone(), day, outcome }));
     }
 
     fn fail(&mut self, failure: String) {
         self.summary.failures.push(failure.clone());
         (self.observe)(Event::Failure(failure));
-    }
-
-    fn sorter(&self, number: usize) -> Result<Sorter, ImportError> {
-        let Context { clock, rng, cpu, disk, scratch_folder } = self.context;
-        let folder = std::path::absolute(scratch_folder).map_err(ImportError::scratch_folder)?;
-        let config = BucketConfig::new(&format!("file://{}/sorted-{number}", folder.display()));
-        let scratch =
-            Bucket::open(config, clock.clone(), rng, &Registry::new()).map_err(failed("open the scratch folder"))?;
-        Ok(Sorter::new(scratch, cpu.clone(), disk.clone(), folder.join(format!("file-{number}"))))
-    }
-}
-
-fn refusal(verdict: Verdict) -> Option<DayOutcome> {
-    match verdict {
-        Verdict::Wanted => None,
-        Verdict::Imported => Some(DayOutcome::AlreadyImported),
-        Verdict::BeyondRetention => Some(DayOutcome::BeyondRetention),
-        Verdict::RawGone => Some(DayOutcome::RawGone),
-        Verdict::Overlapping(overlap) if overlap.conflicting > 0 => Some(DayOutcome::Conflicting(overlap.conflicting)),
-        Verdict::Overlapping(overlap) => (overlap.added == 0).then_some(DayOutcome::AlreadyImported),
     }
 }
 
@@ -280,22 +359,4 @@ fn wanted_range(unit: &Unit, skipped: &BTreeSet<i64>) -> Option<TimeRange> {
 fn weight(unit: &Unit, skipped: &BTreeSet<i64>) -> f64 {
     let wanted = wanted_range(unit, skipped).map_or(0.0, |range| share(range, unit.range));
     unit.size.map_or(1.0, |size| size.samples as f64 * wanted).max(1.0)
-}
-
-/// All days that dated units touch. A day has a key if its samples follow from the ids of blocks and from the options.
-fn day_keys(units: &[Unit], options: &Options) -> BTreeMap<i64, Option<u128>> {
-    let mut parts = BTreeMap::<i64, Vec<Option<String>>>::new();
-    for unit in units.iter().filter(|unit| unit.is_dated) {
-        for day in days_of(unit.range) {
-            let range = unit.range.intersection(range_of(day..=day));
-            let part = unit.id.map(|id| format!("{id} {} {} {}\n", range.start(), range.end(), unit.external_labels));
-            parts.entry(day).or_default().push(part);
-        }
-    }
-    let key = |mut parts: Vec<Option<String>>| {
-        parts.sort();
-        let blocks: String = parts.into_iter().collect::<Option<_>>()?;
-        Some(xxh3_128((options.fingerprint() + &blocks).as_bytes()))
-    };
-    parts.into_iter().map(|(day, parts)| (day, key(parts))).collect()
 }

@@ -4,20 +4,27 @@
 //! the order of their start, into a [`compactor::Sorter`]. When no later unit has samples of a day, the day becomes a run of
 //! the cluster. Samples pass through no log and no head, and a source is never written to.
 //!
-//! The cluster records a key for each day, a hash of its blocks and of the [`Options`], and the checksum of its samples. So an
-//! import that is repeated skips the days that it has, and adds nothing twice.
+//! A day is first sorted in the scratch folder, where the replicas of each series become one. It is then compared with what a query
+//! returns, the missing samples are added, and it is compared again. So an import that is repeated adds nothing twice, and
+//! reports only what a query confirms.
 //!
 //! Sources are read by blocking code, on the threads of a [`stdx::CpuPool`].
 
 mod blocks;
 mod context;
+mod day;
 mod endpoint;
 mod error;
 mod importer;
 mod options;
+mod period;
 mod plan;
+mod receipts;
+mod replicas;
 mod report;
+mod scratch;
 mod stage;
+mod target;
 mod text;
 mod unit;
 
@@ -28,4 +35,5 @@ pub use error::ImportError;
 pub use importer::Importer;
 pub use options::Options;
 pub use plan::{Estimate, Plan, Source};
-pub use report::{DayOutcome, DayReport, Event, Progress, Summary};
+pub use report::{DayOutcome, DayReport, Event, Progress, REVIVAL_NOTE, Summary, reasons_of};
+pub use target::Target;

@@ -2,11 +2,12 @@
 
 use std::collections::HashMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use bucket::Bucket;
 use model::{TenantId, TimeRange, Timestamp};
 
-use crate::blocks::{self, Store};
+use crate::blocks::{self, DownsampledUnit, Store};
 use crate::error::SourceError;
 use crate::report::range_text;
 use crate::unit::{DAY_MS, Unit, days_of, share};
@@ -38,6 +39,7 @@ pub struct Plan {
     /// The parts of the source that are damaged.
     pub(crate) failures: Vec<String>,
     pub(crate) units: Vec<Unit>,
+    pub(crate) downsampled: Vec<Arc<DownsampledUnit>>,
     pub(crate) options: Options,
     /// The times that a sample can have.
     pub(crate) plausible: TimeRange,
@@ -69,6 +71,7 @@ impl Plan {
                 notes: Vec::new(),
                 failures: Vec::new(),
                 units: Vec::new(),
+                downsampled: Vec::new(),
                 options,
                 plausible,
             };
@@ -92,9 +95,10 @@ impl Plan {
             let day = days.entry((&unit.tenant, *days_of(unit.range).start())).or_default();
             *day = day.saturating_add(size.samples);
         }
-        // A unit is read while the days of those before it may still be open.
+        // A unit is read while the days of those before it may still be open. A day is written again when it is finished.
+        let largest_day = days.into_values().max().unwrap_or(0);
         estimate.scratch_samples =
-            days.into_values().max().unwrap_or(0).saturating_add(largest_unit).min(estimate.samples);
+            largest_day.saturating_add(largest_unit).min(estimate.samples).saturating_add(largest_day);
         Some(estimate)
     }
 

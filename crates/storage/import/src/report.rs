@@ -3,9 +3,13 @@
 use std::fmt;
 use std::time::Duration;
 
-use compactor::Checksum;
 use go_compat::{Date, Decimals, format_rfc3339};
 use model::{TenantId, TimeRange, format_duration};
+use read_back::{Comparison, Tally, advice_on_deletions};
+
+/// The note of a command that has added samples to a cluster which has completed a deletion.
+pub const REVIVAL_NOTE: &str = "series were deleted in this cluster, which keeps no list of them. If the added samples are of \
+                                such series, they are back, and have to be deleted again";
 
 /// Something that has happened.
 #[derive(Debug)]
@@ -61,52 +65,96 @@ pub enum DayOutcome {
     Stored(u64),
     /// A dry run would store about this many samples.
     Planned(u64),
-    /// An earlier import has stored the same samples.
+    /// A query returns all its samples already.
     AlreadyImported,
-    /// The retention would delete it at once.
+    /// The retention would remove it at once.
     BeyondRetention,
-    /// The cluster has only aggregates of this day, to which no samples can be added.
-    RawGone,
-    /// This many samples are not stored, because hourly aggregates of other samples cover their times. The others are stored.
-    Conflicting(u64),
+    /// Some samples are left out, for reasons that failures name.
+    Incomplete {
+        /// The number of samples that are stored.
+        stored: u64,
+        /// The number of the others that the cluster lacks.
+        left_out: u64,
+    },
 }
 
 impl fmt::Display for DayReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Date { year, month, day } = Date::from_unix_days(self.day);
-        write!(f, "{year:04}-{month:02}-{day:02}, tenant {}: ", self.tenant)?;
+        write!(f, "{}: ", day_text(&self.tenant, self.day))?;
         match self.outcome {
             DayOutcome::Stored(samples) => write!(f, "{samples} samples imported"),
             DayOutcome::Planned(samples) => write!(f, "about {samples} samples would be imported"),
             DayOutcome::AlreadyImported => write!(f, "already imported"),
             DayOutcome::BeyondRetention => write!(f, "skipped, because it is older than the retention"),
-            DayOutcome::RawGone => write!(f, "not imported, because the cluster keeps only aggregates of this day"),
-            DayOutcome::Conflicting(samples) => {
-                write!(f, "{samples} samples not imported, because the cluster has aggregates of others at their times")
-            }
+            DayOutcome::Incomplete { stored, left_out } => write!(f, "{stored} samples imported, {left_out} left out"),
         }
     }
 }
 
-/// The result of an import.
+/// The result of an import. Each sample that is read counts in one of the numbers of samples.
 #[derive(Debug, Default)]
 pub struct Summary {
-    /// The days that are stored, or that a dry run would store.
+    /// The days that have got samples, or would get some in a dry run.
     pub days: usize,
-    /// The days that an earlier import has stored.
+    /// The days of which a query returned all samples before.
     pub imported_before: usize,
     /// The days that are older than the retention.
     pub beyond_retention: usize,
-    /// The samples of the stored days, as read from the source. A dry run estimates their number, and has no sum.
-    pub source: Checksum,
-    /// The samples of these days, as read back from the bucket.
-    pub stored: Checksum,
-    /// The samples of `source` that are not stored, because another one has the same series and timestamp.
-    pub duplicates: Checksum,
-    /// The same for samples that were left out before they were counted in `source`.
-    pub repeated_samples: u64,
+    /// The samples that a query returns, and did not return before. A dry run estimates them.
+    pub stored: u64,
+    /// Those of `stored` that the source has only in downsampled blocks.
+    pub aggregated: u64,
+    /// The samples that a query returned before.
+    pub stored_before: u64,
+    /// The samples that repeat a timestamp of their series.
+    pub repeated: u64,
+    /// The samples whose series and time another replica covers.
+    pub replicated: u64,
+    /// The samples that a query does not return. The failures have the reasons.
+    pub left_out: u64,
     /// The texts of all [`Event::Failure`]s.
     pub failures: Vec<String>,
+}
+
+impl Summary {
+    /// The number of samples that were read from the source.
+    pub fn read(&self) -> u64 {
+        self.stored + self.stored_before + self.repeated + self.replicated + self.left_out
+    }
+}
+
+/// Why a query does not return some samples after they were offered to the cluster, and what to do: a text for each reason.
+pub fn reasons_of(comparison: &Comparison) -> Vec<String> {
+    let Comparison { missing, conflicting, expired, hidden, deletions, .. } = comparison;
+    let reasons = [
+        (hidden, format!("a deletion that is not completed applies to them. {}", advice_on_deletions(deletions))),
+        (expired, "the retention removes them at once. Raise it, or leave them out by --start".to_owned()),
+        (
+            conflicting,
+            "the cluster has other values for their series and times, and keeps these. To replace them, delete them first"
+                .to_owned(),
+        ),
+        (
+            missing,
+            "a query does not return them. Before feature level 6, a day of which the cluster keeps only aggregates takes no \
+             samples; otherwise run the command again"
+                .to_owned(),
+        ),
+    ];
+    let reasons = reasons.into_iter().filter(|(tally, _)| tally.samples > 0);
+    reasons.map(|(tally, reason)| format!("{} are left out, because {reason}", tally_text(tally))).collect()
+}
+
+/// A number of samples in messages.
+pub(crate) fn tally_text(Tally { samples, example }: &Tally) -> String {
+    let example = example.as_ref().map(|labels| format!(" (such as those of {labels})")).unwrap_or_default();
+    format!("{samples} samples{example}")
+}
+
+/// A day of a tenant in messages.
+pub(crate) fn day_text(tenant: &TenantId, day: i64) -> String {
+    let Date { year, month, day } = Date::from_unix_days(day);
+    format!("{year:04}-{month:02}-{day:02}, tenant {tenant}")
 }
 
 /// A time range in messages.

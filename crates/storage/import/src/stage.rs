@@ -1,6 +1,7 @@
 //! Reads a unit into a sorter, in steps.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::sync::Arc;
 
 use compactor::Sorter;
@@ -40,8 +41,21 @@ pub(crate) struct Stage {
 /// The places of a unit where samples are lost.
 pub(crate) struct Damage {
     /// The description of the first one.
-    pub(crate) first: String,
-    pub(crate) count: u64,
+    first: String,
+    count: u64,
+}
+
+impl Damage {
+    pub(crate) fn note(damage: &mut Option<Self>, description: String) {
+        damage.get_or_insert(Self { first: description, count: 0 }).count += 1;
+    }
+}
+
+impl fmt::Display for Damage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.first)?;
+        if self.count > 1 { write!(f, ", and {} more parts", self.count - 1) } else { Ok(()) }
+    }
 }
 
 impl Stage {
@@ -101,14 +115,10 @@ impl Stage {
 
     fn note(&mut self, error: ReadError) -> Result<(), ImportError> {
         match error {
-            ReadError::Damaged(error) => self.note_damage(error.to_string()),
+            ReadError::Damaged(error) => Damage::note(&mut self.damage, error.to_string()),
             ReadError::Failed(error) => return Err(error.into()),
         }
         Ok(())
-    }
-
-    fn note_damage(&mut self, description: String) {
-        self.damage.get_or_insert(Damage { first: description, count: 0 }).count += 1;
     }
 
     fn add(&mut self, labels: &Labels, sink: &mut Sink) {
@@ -120,12 +130,8 @@ impl Stage {
         if self.samples.is_empty() {
             return;
         }
-        // No receiver stores such series either, and exports would not find those without a metric name.
-        if labels.metric().is_empty() {
-            return self.note_damage(format!("the series {labels} has no metric name"));
-        }
-        if labels.iter().any(|(name, _)| name.is_empty()) {
-            return self.note_damage(format!("the series {labels} has a label without a name"));
+        if let Some(fault) = fault_of(labels) {
+            return Damage::note(&mut self.damage, fault);
         }
         simplify_markers(&mut self.samples);
         self.repeated_samples += tsdb::sort(&mut self.samples) as u64;
@@ -138,6 +144,14 @@ impl Stage {
             }
         }
     }
+}
+
+/// Why a series can't be stored. No receiver stores such series either, and exports would not find those without a metric name.
+pub(crate) fn fault_of(labels: &Labels) -> Option<String> {
+    if labels.metric().is_empty() {
+        return Some(format!("the series {labels} has no metric name"));
+    }
+    labels.iter().any(|(name, _)| name.is_empty()).then(|| format!("the series {labels} has a label without a name"))
 }
 
 /// Reduces staleness markers to what a chunk keeps of them, which is their timestamp. Otherwise the checksums would differ.

@@ -33,6 +33,7 @@ pub(crate) fn plan(plan: &mut Plan, path: &Path) -> Result<(), SourceError> {
         is_dated: false,
         id: None,
         external_labels: Labels::empty(),
+        replica: Labels::empty(),
         size: None,
         open: Box::new(move |_| Ok(reader.into_inner().expect("the mutex is never locked"))),
     });

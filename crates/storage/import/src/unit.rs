@@ -22,6 +22,8 @@ pub(crate) struct Unit {
     /// Its ULID, if it is a block and so never changes.
     pub(crate) id: Option<BlockId>,
     pub(crate) external_labels: Labels,
+    /// The labels that tell its replica from others with the same series. They are not stored.
+    pub(crate) replica: Labels,
     /// The approximate number of its samples in `range`, and their size in the source.
     pub(crate) size: Option<Size>,
     pub(crate) open: Open,

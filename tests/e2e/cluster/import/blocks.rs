@@ -20,8 +20,12 @@ fn write_blocks(
     times: impl Iterator<Item = i64>,
     thanos: Option<Value>,
 ) -> Vec<PathBuf> {
+    write_lines(promtool, folder, times.map(|time| format!("a 1 {time}\nb 1 {time}\n")).collect(), thanos)
+}
+
+/// The same for some lines of OpenMetrics.
+fn write_lines(promtool: &Path, folder: &Path, lines: String, thanos: Option<Value>) -> Vec<PathBuf> {
     let own = tempfile::tempdir().unwrap();
-    let lines: String = times.map(|time| format!("a 1 {time}\nb 1 {time}\n")).collect();
     fs::write(own.path().join("in"), lines + "# EOF\n").unwrap();
     let arguments = ["tsdb", "create-blocks-from", "--max-block-duration=18h", "openmetrics", "in"];
     let run = Command::new(promtool).args(arguments).arg(folder.join("new")).current_dir(own.path()).output().unwrap();
@@ -104,7 +108,7 @@ fn a_first_start_waits_for_room_resumes_and_names_damaged_blocks() {
         assert_eq!(log().contains("importing the history"), !is_restart, "{}", log());
         assert!(!log().contains("the history of Prometheus is imported"), "{}", log());
         assert!(read(&state).starts_with(&format!("incomplete\nthe block {}", name(damaged))));
-        assert_eq!(read(&last_day), format!("{}\n", end_day - 2));
+        assert_eq!(read(&last_day), format!("{}\n", end_day - 1));
         expect_count(port, "a", "72");
     }
 
@@ -142,14 +146,14 @@ fn an_import_continues_after_a_kill_and_after_a_repair() {
     toggle_damage(damaged);
     ringwood.import(&[source], 0);
     ringwood.expect("anonymous", count, end, "{}=192");
-    assert!(ringwood.import(&[source], 0).ends_with("Skipped 8 days that an earlier import has stored.\n"));
+    assert!(ringwood.import(&[source], 0).ends_with("Skipped 8 days that the cluster has already.\n"));
 
     let range = [format!("--start={}", end - 30 * HOUR), format!("--end={}", end - 20 * HOUR)];
     ringwood.import(&[source, "--match=b", "--label=site=x", "--tenant=part", &range[0], &range[1]], 0);
     ringwood.expect("part", "count_over_time({site='x'}[30d])", end, "{site:x}=11");
 
     let keeping = Ringwood::start(&["--storage.tsdb.retention.time=5d"]);
-    assert!(keeping.import(&[source], 0).contains("older than the retention"));
+    assert!(keeping.import(&[source], 1).contains("older than the retention"));
     keeping.expect("anonymous", "count_over_time(b[2d])", end - 1, "{}=48");
     keeping.expect("anonymous", "count_over_time(b[2d])", end - 6 * DAY, "");
 }
@@ -183,8 +187,15 @@ fn buckets_of_thanos_and_mimir_are_imported() {
     let count = "count_over_time(a[1d])";
     let time = start + 3 * HOUR;
     let output = ringwood.import(&[&thanos, &setting], 0);
-    assert!(output.contains(r#"{site="old"} is not imported from"#) && output.contains("has no meta.json"), "{output}");
-    ringwood.expect("anonymous", count, time, "{site:x}=121");
+    assert!(
+        output.contains("20 samples are imported as hourly aggregates") && output.contains("has no meta.json"),
+        "{output}"
+    );
+    let accounted = ["source:320samples", "stored:240samples", "ofanotherreplica:60samples"];
+    assert!(accounted.iter().all(|line| output.replace(' ', "").contains(line)), "{output}");
+    ringwood.expect("anonymous", "count_over_time(a{site='x'}[1d])", time, "{site:x}=120");
+    ringwood.expect("anonymous", "count_over_time(a{site='old'}[1d])", time, "{site:old}=10");
+    assert!(!ringwood.import(&[&thanos, &setting], 0).contains("Imported"));
 
     assert!(ringwood.import(&[&mimir, &setting, "--tenant=all"], 1).contains("it has the tenants one, two, whose"));
     assert!(ringwood.import(&[&empty, &setting], 1).contains("has neither blocks nor a WAL"));
@@ -192,4 +203,22 @@ fn buckets_of_thanos_and_mimir_are_imported() {
     for (tenant, expected) in [("one", "{}=10"), ("two", "{}=10"), ("gone", "")] {
         ringwood.expect(tenant, count, time, expected);
     }
+}
+
+#[test]
+fn shards_that_are_named_as_replicas_keep_their_series() {
+    let Some(promtool) = tool("promtool") else { return };
+    let source = tempfile::tempdir().unwrap();
+    let start = (now() - 3 * DAY) / (18 * HOUR) * (18 * HOUR);
+    // Two shards of two replicas. The first replica of each has a gap, and the second one ends early.
+    for (number, shard) in [0, 0, 1, 1].into_iter().enumerate() {
+        let minutes = (0..60).filter(|minute| if number % 2 == 0 { !(10..20).contains(minute) } else { *minute < 40 });
+        let offset = 7 * (number as i64 % 2);
+        let lines = minutes.map(|minute| format!("a{{shard=\"{shard}\"}} 1 {}\n", start + minute * 60 + offset));
+        let thanos = json!({"labels": {"prometheus_replica": number.to_string()}});
+        write_lines(&promtool, source.path(), lines.collect(), Some(thanos));
+    }
+    let ringwood = Ringwood::start(&[]);
+    ringwood.import(&[source.path().to_str().unwrap()], 0);
+    ringwood.expect("anonymous", "count_over_time(a[1d])", start + HOUR, "{shard:0}=60 {shard:1}=60");
 }

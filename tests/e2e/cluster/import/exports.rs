@@ -27,7 +27,6 @@ fn a_file_is_imported_whole_or_not_at_all() {
     let output = ringwood.import(&["good.txt"], 0);
     assert!(output.contains("Imported 72 samples") && output.contains("Left out 1 samples"), "{output}");
     ringwood.expect("anonymous", "sum_over_time(a[9d])", end, "{b:d}=2556");
-    // The days of a file are written before the cluster can tell that it has them.
     let stored = || BTreeSet::from_iter(files_with("rwb", &ringwood.folder.path().join("data/bucket/runs")));
     let before = stored();
     assert!(!ringwood.import(&["good.txt"], 0).contains("samples imported"));
@@ -51,15 +50,17 @@ fn victoria_metrics_is_imported_from_its_url_and_from_a_file() {
     let folder = tempfile::tempdir().unwrap();
     let port = processes::free_ports(1)[0];
     let end = now() - HOUR;
-    let _victoria = Running::start(&program, folder.path(), &[format!("-httpListenAddr=127.0.0.1:{port}")]);
+    // The samples are of three series, so every import has to divide its requests.
+    let flags = [format!("-httpListenAddr=127.0.0.1:{port}"), "-search.maxExportSeries=2".to_owned()];
+    let _victoria = Running::start(&program, folder.path(), &flags);
     wait_until("VictoriaMetrics is ready", TIMEOUT, || get(port, "/health"));
     let times = || (end - DAY..end).step_by(60);
     push(port, Kinds::Floats, times());
     let export = wait_until("the samples can be exported", TIMEOUT, || {
         get(port, "/internal/force_flush");
-        get(port, "/api/v1/export?match[]=%7Bjob=%22pushed%22%7D")
-            .map(|(_, text)| text)
-            .filter(|text| text.matches(',').count() > 6 * 1440)
+        let export = |metric| get(port, &format!("/api/v1/export?match[]={metric}")).map(|(_, text)| text);
+        let text: String = ["counter", "deleted", "ending"].into_iter().filter_map(export).collect();
+        Some(text).filter(|text| text.matches(',').count() > 6 * 1440)
     });
     let ringwood = Ringwood::start(&[]);
     fs::write(ringwood.folder.path().join("export"), export).unwrap();
@@ -67,9 +68,10 @@ fn victoria_metrics_is_imported_from_its_url_and_from_a_file() {
     let start = format!("--start={}", end - 2 * DAY);
     assert!(ringwood.import(&[&url, "--tenant=url"], 0).contains("is the export of VictoriaMetrics"));
     ringwood.import(&[&format!("{url}/api/v1/export"), "--tenant=days", &start, "--match={job='pushed'}"], 0);
+    ringwood.import(&[&format!("{url}/api/v1/export?match[]=%7Bjob=%22pushed%22%7D"), "--tenant=selected"], 0);
     ringwood.import(&["export", "--tenant=file"], 0);
     let sum: i64 = times().map(|time| time % 5000).sum();
-    for tenant in ["url", "days", "file"] {
+    for tenant in ["url", "days", "selected", "file"] {
         ringwood.expect(tenant, "sum_over_time(counter[2d])", end, &format!("{{job:pushed}}={sum}"));
         // A tenth of the samples are staleness markers.
         ringwood.expect(tenant, "count_over_time(ending[2d])", end, "{job:pushed}=1296");

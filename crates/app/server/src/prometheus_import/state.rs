@@ -14,7 +14,7 @@ const DAY_FILE: &str = "prometheus-import.day";
 pub(super) enum State {
     /// They are imported once the disk has room.
     Pending,
-    /// Some days may be imported.
+    /// Some days may be imported. The further lines of the file are the failures so far.
     Started,
     /// They are never imported again, so that samples which are deleted do not return.
     Complete,
@@ -63,19 +63,33 @@ impl State {
     }
 }
 
-/// The UTC day up to which an import that has started is complete.
-pub(super) fn last_day(folder: &Path) -> io::Result<Option<i64>> {
-    match fs::read_to_string(folder.join(DAY_FILE)) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        text => {
-            text?.trim().parse().map(Some).map_err(|error| io::Error::other(format!("the file {DAY_FILE}: {error}")))
-        }
-    }
+/// How far an import has come that has started. The cluster can't tell that: its samples may have been deleted since.
+#[derive(Debug, Default)]
+pub(super) struct Resumed {
+    /// The UTC day up to which it has read the source.
+    pub(super) last_day: Option<i64>,
+    /// Why it has left samples out.
+    pub(super) failures: Vec<String>,
 }
 
-/// Records that day. The cluster forgets the import of a day when all of its samples are deleted.
-pub(super) fn write_last_day(folder: &Path, day: i64) -> io::Result<()> {
-    replace(folder, DAY_FILE, &day.to_string())
+impl Resumed {
+    pub(super) fn read(folder: &Path) -> io::Result<Self> {
+        let read = |name| match fs::read_to_string(folder.join(name)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            text => text.map(Some),
+        };
+        let last_day = read(DAY_FILE)?.map(|text| text.trim().parse()).transpose();
+        let last_day = last_day.map_err(|error| io::Error::other(format!("the file {DAY_FILE}: {error}")))?;
+        Ok(Self { last_day, failures: read(FILE)?.unwrap_or_default().lines().skip(1).map(str::to_owned).collect() })
+    }
+
+    /// Writes the failures first, so that no day is passed over without them.
+    pub(super) fn write(&self, folder: &Path) -> io::Result<()> {
+        if !self.failures.is_empty() {
+            replace(folder, FILE, &format!("{}\n{}", State::Started.word(), self.failures.join("\n")))?;
+        }
+        self.last_day.map_or(Ok(()), |day| replace(folder, DAY_FILE, &day.to_string()))
+    }
 }
 
 fn replace(folder: &Path, name: &str, text: &str) -> io::Result<()> {

@@ -77,7 +77,7 @@ impl IngesterRole {
         if let Some(file) = tenants_file {
             file.follow(process, ingester.clone());
         }
-        let import = prometheus_import::start(process, ingester.client(), decision);
+        let import = prometheus_import::start(process, &ingester, decision);
         Ok(Self { ingester, import, scaling })
     }
 

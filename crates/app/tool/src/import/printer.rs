@@ -59,31 +59,40 @@ fn days(count: usize) -> String {
     if count == 1 { "1 day".to_owned() } else { format!("{count} days") }
 }
 
-/// Prints the counts and checksums of source and result.
+/// Prints what has become of the samples of the source.
 pub(super) fn print_result(summary: &Summary) {
     if summary.days > 0 {
-        println!("Imported {} samples of {}.", summary.stored.samples, days(summary.days));
-        for (name, checksum) in
-            [("source:    ", summary.source), ("stored:    ", summary.stored), ("duplicates:", summary.duplicates)]
-        {
-            if checksum.samples > 0 {
-                println!("  {name} {:>14} samples, checksum {:016x}", checksum.samples, checksum.sum);
-            }
+        println!("Imported {} samples of {}.", summary.stored, days(summary.days));
+    }
+    for (name, samples) in [
+        ("source:", summary.read()),
+        ("stored:", summary.stored - summary.aggregated),
+        ("stored as aggregates:", summary.aggregated),
+        ("already stored:", summary.stored_before),
+        ("duplicates:", summary.repeated),
+        ("of another replica:", summary.replicated),
+        ("left out:", summary.left_out),
+    ] {
+        if samples > 0 {
+            println!("  {name:<21} {samples:>14} samples");
         }
-        // A day for which they differ is an error, and is not added to the cluster.
-        println!("The counts and checksums of source and result match.");
+    }
+    if summary.days > 0 && summary.failures.is_empty() {
+        // A day whose checksums differ is an error, and is not added to the cluster.
+        println!("The counts and checksums of source and result match, and a query returns every stored sample.");
     }
     print_rest(summary);
 }
 
 /// Prints the result of a dry run.
 pub(super) fn print_cost(summary: &Summary, estimate: Option<Estimate>, has_selectors: bool) {
-    if summary.days > 0 {
-        let samples = summary.source.samples;
+    if summary.stored > 0 {
+        let samples = summary.stored;
         let bound = if has_selectors && estimate.is_some() { "at most" } else { "about" };
         println!("The import would add {bound} {samples} samples of {}.", days(summary.days));
-        let [bucket, scratch] = [samples, estimate.map_or(samples, |estimate| estimate.scratch_samples.min(samples))]
-            .map(|samples| ByteSize(Plan::stored_bytes(samples)).rounded());
+        let [bucket, scratch] =
+            [samples, estimate.map_or(samples, |estimate| estimate.scratch_samples.min(samples.saturating_mul(2)))]
+                .map(|samples| ByteSize(Plan::stored_bytes(samples)).rounded());
         let read = estimate.map(|estimate| format!("read up to {}, and ", ByteSize(estimate.source_bytes).rounded()));
         println!(
             "It would {}need up to {bucket} in the bucket and {scratch} in the scratch directory.",
@@ -95,11 +104,11 @@ pub(super) fn print_cost(summary: &Summary, estimate: Option<Estimate>, has_sele
 }
 
 fn print_rest(summary: &Summary) {
-    if summary.repeated_samples > 0 {
-        println!("Left out {} samples that repeat a timestamp of their series.", summary.repeated_samples);
+    if summary.repeated > 0 {
+        println!("Left out {} samples that repeat a timestamp of their series.", summary.repeated);
     }
     if summary.imported_before > 0 {
-        println!("Skipped {} that an earlier import has stored.", days(summary.imported_before));
+        println!("Skipped {} that the cluster has already.", days(summary.imported_before));
     }
     if summary.beyond_retention > 0 {
         println!("Skipped {} that the retention would delete at once.", days(summary.beyond_retention));

@@ -1,83 +1,109 @@
-//! Chooses the blocks that are read: no deleted, replaced or downsampled ones, and one replica of an HA pair at a time.
+//! Chooses the blocks that are read: no deleted or replaced ones, and downsampled ones only where nothing finer is left.
+//!
+//! The blocks of all replicas are read, because only their series tell whether they are copies or shards of each other.
 
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use model::{BlockId, Labels, TimeRange, Timestamp};
 
 use super::found::Found;
 use crate::Options;
-use crate::report::range_text;
 
 /// The label of the blocks into which Mimir's compactor divides the series of others.
 const SHARD_LABEL: &str = "__compactor_shard_id__";
 /// The label of the replicas of Thanos Receive. They have equal samples, but each only some of the series.
 const RECEIVE_LABEL: &str = "receive_replica";
-/// Another replica is chosen when it has this many times the samples of the present one. Equal replicas differ a little.
-const BETTER: f64 = 1.01;
 
-/// A part of a block that is read.
+/// The blocks that are read.
+pub(super) struct Choice<'a> {
+    pub(super) raw: Vec<Chosen<'a>>,
+    pub(super) downsampled: Vec<Downsampled<'a>>,
+}
+
+/// A block that is read.
 pub(super) struct Chosen<'a> {
     pub(super) block: &'a Found,
-    pub(super) range: TimeRange,
     /// The labels that its series get.
     pub(super) external_labels: Labels,
+    /// Its replica labels.
+    pub(super) replica: Labels,
 }
 
-/// The blocks of one tenant with the same external labels, apart from the values of replica labels.
-#[derive(Default)]
-struct Stream<'a> {
-    /// The raw blocks by the values of their replica labels.
-    replicas: BTreeMap<Labels, Vec<&'a Found>>,
+/// The parts of a downsampled block for which no block with the same labels has a finer resolution.
+pub(super) struct Downsampled<'a> {
+    pub(super) chosen: Chosen<'a>,
+    /// Ascending, and not empty.
+    pub(super) ranges: Vec<TimeRange>,
+    /// Whether another replica has raw blocks for some of these times.
+    pub(super) has_raw_replica: bool,
 }
 
-pub(super) fn choose<'a>(found: &'a [Found], options: &Options, notes: &mut Vec<String>) -> Vec<Chosen<'a>> {
+pub(super) fn choose<'a>(found: &'a [Found], options: &Options, notes: &mut Vec<String>) -> Choice<'a> {
+    let wanted = found.iter().filter(|block| block.meta.range.overlaps(options.range));
     let (deleted, kept): (Vec<&Found>, Vec<&Found>) =
-        found.iter().partition(|block| block.is_marked_for_deletion || block.meta.is_deletable);
-    let (downsampled, raw): (Vec<&Found>, Vec<&Found>) =
-        kept.into_iter().partition(|block| block.meta.resolution_ms != 0);
-    let replaced = replaced(&raw);
-    for (count, reason) in [
-        (deleted.len(), "are marked for deletion"),
-        (replaced.len(), "are replaced by compacted ones"),
-        (downsampled.len(), "are downsampled"),
+        wanted.partition(|block| block.is_marked_for_deletion || block.meta.is_deletable);
+    let replaced = replaced(&kept);
+    let (replaced, kept): (Vec<&Found>, Vec<&Found>) =
+        kept.into_iter().partition(|block| replaced.contains(block.folder.as_str()));
+    let chosen = |block: &'a Found| {
+        let (external_labels, replica) = split_labels(block, options);
+        Chosen { block, external_labels, replica }
+    };
+    let raw: Vec<_> = kept.iter().filter(|block| block.meta.resolution_ms == 0).map(|block| chosen(block)).collect();
+    let mut raw_times = HashMap::<_, Vec<TimeRange>>::new();
+    for Chosen { block, external_labels, .. } in &raw {
+        raw_times.entry((&block.tenant, external_labels)).or_default().push(block.meta.range);
+    }
+    let mut downsampled = Vec::new();
+    let mut superseded = Vec::new();
+    for (block, ranges) in finest_times(&kept, options.range) {
+        let chosen = chosen(block);
+        let mut others = raw_times.get(&(&block.tenant, &chosen.external_labels)).into_iter().flatten();
+        let has_raw_replica = others.any(|other| ranges.iter().any(|range| range.overlaps(*other)));
+        match ranges.is_empty() {
+            true => superseded.push(block),
+            false => downsampled.push(Downsampled { chosen, ranges, has_raw_replica }),
+        }
+    }
+    for (blocks, reason) in [
+        (deleted, "are marked for deletion"),
+        (replaced, "are replaced by compacted ones"),
+        (superseded, "are downsampled from others that are read"),
     ] {
-        if count > 0 {
-            notes.push(format!("blocks that {reason} are skipped: {count}"));
+        if !blocks.is_empty() {
+            let samples = blocks.iter().map(|block| block.meta.sample_count).fold(0, u64::saturating_add);
+            notes.push(format!("blocks that {reason} are skipped: {}, with {samples} samples", blocks.len()));
         }
     }
+    Choice { raw, downsampled }
+}
 
-    let mut streams = BTreeMap::<(&str, Labels, Vec<String>), Stream<'_>>::new();
-    for block in raw.into_iter().filter(|block| !replaced.contains(block.folder.as_str())) {
-        let (labels, replica) = split_labels(block, options);
-        // A ruler and a Prometheus with the same labels are no replicas of each other.
-        let names = replica.iter().map(|(name, _)| name.to_owned()).collect();
-        streams
-            .entry((block.tenant.as_str(), labels, names))
-            .or_default()
-            .replicas
-            .entry(replica)
-            .or_default()
-            .push(block);
+/// Each downsampled block, with its times in `wanted` for which no block with the same labels has a finer resolution.
+fn finest_times<'a>(blocks: &[&'a Found], wanted: TimeRange) -> Vec<(&'a Found, Vec<TimeRange>)> {
+    let mut streams = BTreeMap::<_, BTreeMap<i64, Vec<&Found>>>::new();
+    for block in blocks {
+        let resolutions = streams.entry((block.tenant.as_str(), &block.meta.external_labels)).or_default();
+        resolutions.entry(block.meta.resolution_ms).or_default().push(block);
     }
-    let mut chosen = Vec::new();
-    for ((_, labels, _), stream) in &streams {
-        for (replica, period) in stream.periods() {
-            if stream.replicas.len() > 1 && period.overlaps(options.range) {
-                notes.push(format!("of the replicas of {labels}, {replica} is read from {}", range_text(period)));
+    let mut finest = Vec::new();
+    for resolutions in streams.into_values() {
+        let mut finer = Vec::<TimeRange>::new();
+        for (resolution_ms, blocks) in resolutions {
+            let starts = [Timestamp::MIN].into_iter().chain(finer.iter().map(|range| range.end()));
+            let ends = finer.iter().map(|range| range.start()).chain([Timestamp::MAX]);
+            let gaps: Vec<_> = starts.zip(ends).map(|(start, end)| TimeRange::new(start, end)).collect();
+            for block in blocks.iter().filter(|_| resolution_ms != 0) {
+                let own = gaps.iter().map(|gap| gap.intersection(block.meta.range).intersection(wanted));
+                finest.push((*block, own.filter(|range| !range.is_empty()).collect()));
             }
-            let blocks = stream.replicas[replica].iter().filter(|block| block.meta.range.overlaps(period));
-            chosen.extend(blocks.map(|block| Chosen {
-                block,
-                range: block.meta.range.intersection(period),
-                external_labels: labels.clone(),
-            }));
+            finer.extend(blocks.iter().map(|block| block.meta.range));
+            finer = merged(finer);
         }
     }
-    note_downsampled(&downsampled, &chosen, options, notes);
-    chosen
+    finest
 }
 
 /// The external labels that are kept, and the replica labels.
@@ -108,76 +134,24 @@ fn replaced<'a>(blocks: &[&'a Found]) -> HashSet<&'a str> {
     blocks.iter().filter(|block| is_replaced(block)).map(|block| block.folder.as_str()).collect()
 }
 
+/// Whether `new` was compacted from `old`, and has all of its series.
+///
+/// Blocks with the same sources do not replace each other: Mimir and Cortex divide the series of their sources among several.
 fn replaces(new: &Found, old: &Found) -> bool {
     fn shard(block: &Found) -> Option<&str> {
         block.meta.external_labels.as_ref()?.get(SHARD_LABEL)
     }
-    let is_comparable = new.tenant == old.tenant && shard(new) == shard(old);
+    let is_same_part = shard(new) == shard(old) && new.meta.partition == old.meta.partition;
+    let is_comparable = new.tenant == old.tenant && new.meta.resolution_ms == old.meta.resolution_ms;
     let new = &new.meta;
     let old = &old.meta;
-    if !is_comparable || new.id == old.id || new.range.union(old.range) != new.range {
+    if !is_same_part || !is_comparable || new.id == old.id || new.range.union(old.range) != new.range {
         return false;
     }
     let sources: HashSet<&BlockId> = new.sources.iter().collect();
     let has_sources = !old.sources.is_empty() && old.sources.iter().all(|source| sources.contains(source));
-    // Of two blocks with the same sources, the later one is a rewrite of the earlier one.
-    let is_later = (new.sources.len(), new.id) > (old.sources.len(), old.id);
-    has_sources && is_later || new.parents.contains(&old.id) && !old.parents.contains(&new.id)
-}
-
-impl Stream<'_> {
-    /// For each period that has blocks, the replica with the most samples per time.
-    fn periods(&self) -> Vec<(&Labels, TimeRange)> {
-        let ranges = self.replicas.values().flatten().map(|block| block.meta.range);
-        if self.replicas.len() == 1 {
-            return self.replicas.keys().zip(ranges.reduce(TimeRange::union)).collect();
-        }
-        let bounds = Vec::from_iter(ranges.flat_map(|range| [range.start(), range.end()]).collect::<BTreeSet<_>>());
-        let mut periods = Vec::<(&Labels, TimeRange)>::new();
-        for period in bounds.windows(2).map(|pair| TimeRange::new(pair[0], pair[1])) {
-            let present = periods.last().map(|(replica, _)| *replica);
-            let candidates = self.replicas.iter().filter_map(|(replica, blocks)| {
-                let covering = blocks.iter().filter(|block| block.meta.range.overlaps(period));
-                let density = covering.map(|block| density(block)).reduce(|a, b| a + b)?;
-                Some((replica, if Some(replica) == present { density * BETTER } else { density }))
-            });
-            let Some((best, _)) = candidates.rev().max_by(|a, b| a.1.total_cmp(&b.1)) else { continue };
-            match periods.last_mut() {
-                Some((replica, range)) if *replica == best => *range = range.union(period),
-                _ => periods.push((best, period)),
-            }
-        }
-        periods
-    }
-}
-
-fn density(block: &Found) -> f64 {
-    block.meta.sample_count as f64 / block.meta.range.end().as_ms().abs_diff(block.meta.range.start().as_ms()) as f64
-}
-
-/// Names the times that only downsampled blocks cover.
-fn note_downsampled(downsampled: &[&Found], chosen: &[Chosen<'_>], options: &Options, notes: &mut Vec<String>) {
-    let mut streams = BTreeMap::<(&str, Labels), Vec<TimeRange>>::new();
-    for block in downsampled {
-        let range = block.meta.range.intersection(options.range);
-        streams.entry((block.tenant.as_str(), split_labels(block, options).0)).or_default().push(range);
-    }
-    for ((tenant, labels), ranges) in streams {
-        let own = chosen.iter().filter(|raw| raw.block.tenant.as_str() == tenant && raw.external_labels == labels);
-        let raw = merged(own.map(|raw| raw.range).collect());
-        // The gaps between the ranges of raw blocks.
-        let starts = [Timestamp::MIN].into_iter().chain(raw.iter().map(|range| range.end()));
-        let ends = raw.iter().map(|range| range.start()).chain([Timestamp::MAX]);
-        let ranges = merged(ranges);
-        for gap in starts.zip(ends).map(|(start, end)| TimeRange::new(start, end)) {
-            for lost in ranges.iter().map(|range| range.intersection(gap)).filter(|lost| !lost.is_empty()) {
-                notes.push(format!(
-                    "{labels} is not imported from {}: only downsampled blocks cover this time, and they have no raw samples",
-                    range_text(lost)
-                ));
-            }
-        }
-    }
+    has_sources && new.sources.len() > old.sources.len() && new.external_labels == old.external_labels
+        || new.parents.contains(&old.id) && !old.parents.contains(&new.id)
 }
 
 /// The same times, as ascending ranges that do not touch.

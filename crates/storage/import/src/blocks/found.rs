@@ -138,11 +138,15 @@ fn choose_parents(plan: &mut Plan, listing: &Listing) -> Result<BTreeSet<String>
     };
     let (mut chosen, others): (BTreeSet<String>, BTreeSet<String>) = all.iter().cloned().partition(is_read);
     if wanted.is_empty() && !others.is_empty() {
+        // The snapshots of a data directory are copies of its blocks.
+        let has_samples = listing.blocks.iter().any(|((parent, _), files)| {
+            others.contains(parent) && !parent.starts_with("snapshots/") && files.contains_key("index")
+        });
         let unread = TenantsError::Unread(others.into_iter().collect());
         if chosen.is_empty() {
             return Err(unread);
         }
-        plan.notes.push(unread.to_string());
+        if has_samples { &mut plan.failures } else { &mut plan.notes }.push(unread.to_string());
     }
     for deleted in &listing.deleted_parents {
         if chosen.remove(deleted) {

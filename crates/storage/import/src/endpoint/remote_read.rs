@@ -45,8 +45,8 @@ pub(super) fn query(selector: &[Matcher], range: TimeRange) -> Bytes {
 type Decoded = Result<(Vec<Label>, Samples), BoxError>;
 
 #[derive(Debug, thiserror::Error)]
-#[error("it is not streamed, and has more than 1 GiB. Import fewer series at a time, by --match")]
-struct TooLarge;
+#[error("it is not streamed, and has more than 1 GiB")]
+pub(super) struct TooLarge;
 
 /// Reads a response.
 pub(super) struct RemoteRead {

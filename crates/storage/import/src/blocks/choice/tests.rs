@@ -5,7 +5,7 @@ use model::{BlockId, TenantId};
 use serde_json::{Value, json};
 use tsdb::BlockMeta;
 
-use super::{Found, choose};
+use super::{Choice, Found, choose};
 use crate::Options;
 
 /// A block from one second to another, whose folder is its number.
@@ -25,16 +25,18 @@ fn block(number: u128, seconds: Range<i64>, samples: u64, sources: &[u128], labe
     }
 }
 
-/// The chosen parts, and the notes.
-fn chosen(found: &[Found]) -> (Vec<String>, String) {
-    let mut notes = Vec::new();
-    let parts = choose(found, &Options::default(), &mut notes).into_iter().map(|part| {
-        let [start, end] = [part.range.start(), part.range.end()].map(|time| time.as_ms() / 1000);
-        format!("{} {start}-{end} {}", part.block.folder, part.external_labels)
-    });
-    let mut parts: Vec<String> = parts.collect();
+/// The chosen blocks, downsampled ones with their seconds.
+fn chosen(found: &[Found]) -> Vec<String> {
+    let Choice { raw, downsampled } = choose(found, &Options::default(), &mut Vec::new());
+    let mut parts: Vec<String> = raw.iter().map(|part| part.block.folder.clone()).collect();
+    for part in downsampled {
+        for range in part.ranges {
+            let [start, end] = [range.start(), range.end()].map(|time| time.as_ms() / 1000);
+            parts.push(format!("{} {start}-{end}", part.chosen.block.folder));
+        }
+    }
     parts.sort();
-    (parts, notes.join("\n"))
+    parts
 }
 
 #[test]
@@ -43,14 +45,15 @@ fn replaced_and_deleted_blocks_are_skipped() {
         block(1, 0..10, 1, &[1], json!({})),
         block(2, 10..20, 1, &[2], json!({})),
         block(3, 0..20, 2, &[1, 2], json!({})),
-        block(4, 0..20, 2, &[1, 2], json!({})),
+        block(4, 0..20, 2, &[4], json!({})),
         // It overlaps, and has other sources.
         block(5, 5..15, 1, &[5], json!({})),
     ];
-    assert_eq!(chosen(&found).0, ["4 0-20 {}", "5 5-15 {}"]);
+    found[3].meta.parents = vec![BlockId(3)];
+    assert_eq!(chosen(&found), ["4", "5"]);
     found[2].is_marked_for_deletion = true;
     found[3].meta.is_deletable = true;
-    assert_eq!(chosen(&found).0, ["1 0-10 {}", "2 10-20 {}", "5 5-15 {}"]);
+    assert_eq!(chosen(&found), ["1", "2", "5"]);
 }
 
 #[test]
@@ -64,41 +67,39 @@ fn a_shard_replaces_only_the_same_shard() {
         shard(3, &[1], "2_of_2"),
         shard(4, &[1, 9], "2_of_2"),
     ];
-    assert_eq!(chosen(&found).0, ["1 0-10 {}", "2 0-10 {}", "4 0-10 {}"]);
+    assert_eq!(chosen(&found), ["1", "2", "4"]);
 }
 
 #[test]
-fn the_densest_replica_of_each_period_is_read() {
-    let replica = |number, range, samples, replica| {
-        block(number, range, samples, &[number], json!({"site": "x", "replica": replica}))
+fn a_partition_replaces_only_the_same_partition() {
+    let partition = |number, sources, id| {
+        let mut found = block(number, 0..10, 1, sources, json!({}));
+        let meta = json!({
+            "ulid": BlockId(number).to_string(), "minTime": 0, "maxTime": 1, "version": 1,
+            "thanos": {"extensions": {"partition_info": {"partitioned_group_id": 7, "partition_count": 2, "partition_id": id}}},
+        });
+        found.meta.partition = BlockMeta::parse(meta.to_string().as_bytes()).unwrap().partition;
+        found
+    };
+    let whole = |number, sources| block(number, 0..10, 2, sources, json!({}));
+    let found = [whole(1, &[1]), partition(2, &[1, 8], 0), partition(3, &[1, 8], 1), partition(4, &[1, 8, 9], 1)];
+    assert_eq!(chosen(&found), ["1", "2", "4"]);
+    assert_eq!(chosen(&[whole(2, &[1, 8]), whole(3, &[1, 8])]), ["2", "3"]);
+}
+
+#[test]
+fn downsampled_blocks_are_read_where_their_replica_has_nothing_finer() {
+    let at = |number, seconds, resolution_ms, replica| {
+        let mut found = block(number, seconds, 1, &[1], json!({"a": "b", "replica": replica}));
+        found.meta.resolution_ms = resolution_ms;
+        found
     };
     let found = [
-        replica(1, 0..30, 3000, "a"),
-        // Denser, but by too little for a change; then much denser; then alone.
-        replica(2, 5..10, 501, "b"),
-        replica(3, 10..20, 1500, "b"),
-        replica(4, 25..40, 900, "b"),
-        block(5, 0..30, 1, &[5], json!({"site": "x", "rule_replica": "a"})),
-        block(6, 0..30, 1, &[6], json!({"site": "y", "receive_replica": "0"})),
-        block(7, 0..30, 9, &[7], json!({"site": "y", "receive_replica": "1"})),
+        at(1, 20..30, 0, "0"),
+        at(2, 10..40, 300_000, "0"),
+        at(3, 0..30, 3_600_000, "0"),
+        at(4, 20..30, 3_600_000, "0"),
+        at(5, 20..30, 3_600_000, "1"),
     ];
-    let expected = ["1 0-10 x", "1 20-30 x", "3 10-20 x", "4 30-40 x", "5 0-30 x", "6 0-30 y", "7 0-30 y"];
-    let (parts, notes) = chosen(&found);
-    assert_eq!(parts.iter().map(|part| part.replace("{site=\"", "").replace("\"}", "")).collect::<Vec<_>>(), expected);
-    assert!(notes.contains(r#"{replica="b"} is read from 1970-01-01T00:00:10Z to 1970-01-01T00:00:20Z"#), "{notes}");
-}
-
-#[test]
-fn times_that_only_downsampled_blocks_cover_are_named() {
-    let mut found = [
-        block(1, 20..30, 1, &[1], json!({"a": "b"})),
-        block(2, 0..10, 1, &[8], json!({"a": "b"})),
-        block(3, 10..30, 1, &[1, 9], json!({"a": "b"})),
-    ];
-    found[1].meta.resolution_ms = 3_600_000;
-    found[2].meta.resolution_ms = 300_000;
-    let (parts, notes) = chosen(&found);
-    assert_eq!(parts, [r#"1 20-30 {a="b"}"#]);
-    assert!(notes.contains(r#"{a="b"} is not imported from 1970-01-01T00:00:00Z to 1970-01-01T00:00:20Z"#), "{notes}");
-    assert_eq!(notes.lines().count(), 2, "{notes}");
+    assert_eq!(chosen(&found), ["1", "2 10-20", "2 30-40", "3 0-10", "5 20-30"]);
 }
