@@ -48,7 +48,7 @@ impl Single {
 
     /// Imports 24 samples of each metric, five days ago.
     fn import(&self, tenant: &str, metrics: &[&str]) {
-        let line = |metric, hour| format!("{metric} {hour} {}\n", days_ago(5) / 1000 + hour * 3600 + 60);
+        let line = |metric, hour: i64| format!("{metric} {hour} {}\n", days_ago(5) / 1000 + hour * 3600 + 60);
         let text: String = metrics.iter().flat_map(|metric| (0..24).map(move |hour| line(metric, hour))).collect();
         fs::write(self.folder.path().join("past.om"), text + "# EOF\n").unwrap();
         self.tool(&["import", "past.om", &format!("--tenant={tenant}")]);
