@@ -5,6 +5,7 @@ use std::process::Command;
 
 use testkit::skip;
 
+use crate::cluster::{TIMEOUT, wait_until};
 use crate::http::{get, get_json, post_with};
 use crate::running::Running;
 
@@ -87,6 +88,6 @@ fn the_retention_is_shown_as_it_applies() {
     assert_eq!(shown(), ["100y", "0B", "100y"]);
     std::fs::write(&file, "storage: {tsdb: {retention: {time: 30d, size: 2GB}}}").unwrap();
     assert_eq!(post_with(port, "/-/reload", &[], &[]).unwrap().0, 200);
-    assert_eq!(shown(), ["30d", "2GiB", "30d or 2GiB"]);
+    wait_until("meta has the retention", TIMEOUT, || (shown() == ["30d", "2GiB", "30d or 2GiB"]).then_some(()));
     assert!(get(port, "/api/v1/status/flags").unwrap().1.contains(r#""web.enable-remote-write-receiver":"true""#));
 }

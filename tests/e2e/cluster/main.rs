@@ -56,6 +56,7 @@ mod remote_storage;
 mod remote_write;
 mod reshard;
 mod restore;
+mod retention;
 mod rings;
 mod rule_objects;
 mod rules;

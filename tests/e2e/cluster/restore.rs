@@ -70,7 +70,8 @@ impl Single {
     /// The files of a tenant in the bucket that have this ending.
     fn files(&self, tenant: &str, ending: &str) -> Vec<PathBuf> {
         let entries = |folder: PathBuf| fs::read_dir(folder).into_iter().flatten().map(|entry| entry.unwrap().path());
-        let tasks = entries(self.folder.path().join("data/bucket/runs")).flat_map(|cluster| entries(cluster.join(tenant)));
+        let tasks =
+            entries(self.folder.path().join("data/bucket/runs")).flat_map(|cluster| entries(cluster.join(tenant)));
         tasks.flat_map(entries).filter(|file| file.extension().is_some_and(|it| it == ending)).collect()
     }
 }

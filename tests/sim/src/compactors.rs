@@ -23,7 +23,7 @@ pub(crate) const DELETION_DELAY: Duration = Duration::from_secs(10);
 pub(crate) fn config(is_enabled: bool) -> CompactionConfig {
     let settings =
         Settings { is_enabled, wait_for_shards: LEASE, lease: LEASE, open_day_runs: 1, ..Settings::default() };
-    CompactionConfig { settings, deletion_delay: DELETION_DELAY, is_compactor: false }
+    CompactionConfig { settings, deletion_delay: DELETION_DELAY, undo_period: DELETION_DELAY, is_compactor: false }
 }
 
 /// Starts two compactors. While both are paused, ingesters do their tasks a second time.

@@ -64,7 +64,7 @@ pub struct World {
     /// The configured number of exemplars that all shards keep together.
     pub max_exemplars: watch::Sender<Option<u64>>,
     /// How long blocks are kept.
-    pub retention: watch::Sender<Limits>,
+    pub retention: watch::Sender<Option<Limits>>,
 }
 
 /// A running ingester.
@@ -94,7 +94,7 @@ impl World {
             tenants: Tenants::default(),
             outage,
             max_exemplars: watch::Sender::new(Some(1000)),
-            retention: watch::Sender::default(),
+            retention: watch::Sender::new(Some(Limits::default())),
             wires: Wires::new(clock.clone(), rng.fork()),
             coverage,
             names: names.iter().map(|name| (*name).to_owned()).collect(),
@@ -156,6 +156,7 @@ impl World {
             scrub_every: SCRUB_EVERY,
             max_exemplars: self.max_exemplars.subscribe(),
             retention: self.retention.subscribe(),
+            retention_policies: watch::Sender::default().subscribe(),
             compaction: crate::compactors::config(self.has_compaction),
             replace_after: Some(REPLACE_AFTER),
             move_slots_after: None,

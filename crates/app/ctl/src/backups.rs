@@ -225,7 +225,9 @@ pub(crate) async fn list(options: &ListOptions) -> Result<CommandOutput> {
     if !damaged.is_empty() {
         text += &match repository.mark_damaged(&damaged).await {
             Ok(()) => "The next backup copies these files again, if the cluster still has them.\n".to_owned(),
-            Err(error) => format!("Later backups will use these files, because they can't be marked: {}\n", error_chain(&error)),
+            Err(error) => {
+                format!("Later backups will use these files, because they can't be marked: {}\n", error_chain(&error))
+            }
         };
     }
     Ok(CommandOutput { is_good: faults.is_empty(), data: json!({"backups": rows, "faults": faults}), text })

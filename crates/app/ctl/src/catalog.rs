@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use anyhow::{Context, Result, bail};
-use bucket::{BlockKeys, Bucket, BucketConfig, RUNS_FOLDER, Uploaded, list_blocks};
+use anyhow::{Context, Result};
+use bucket::{BlockKeys, Bucket, BucketConfig, Uploaded, list_blocks};
 use cluster_state::{Block, CatalogMend, ClusterState, ManifestRef, NO_SHARD, RUNS, RunHistory};
-use cluster_status::ClusterStatus;
 use model::BlockId;
-use runs::SavedCatalog;
+use runs::{RemovedRecords, SavedCatalog};
 use serde_json::{Value, json};
 use stdx::{Clock, Rng};
 use telemetry::Registry;
@@ -93,19 +92,6 @@ impl Difference {
     }
 }
 
-/// Allows the cluster to delete blocks beyond the retention.
-pub(crate) async fn confirm_retention(status: &ClusterStatus, place: &BucketPlace) -> Result<CommandOutput> {
-    let bucket = open(&place.url, &place.settings)?;
-    let cluster_id = u128::from_str_radix(&status.cluster_id, 16);
-    let cluster_id = cluster_id.with_context(|| format!("the cluster's id {:?}", status.cluster_id))?;
-    if bucket.list(RUNS_FOLDER).await?.is_empty() && bucket.list(BlockKeys::FOLDER).await?.is_empty() {
-        bail!("{} has no blocks: is it the right bucket?", place.url);
-    }
-    retention::confirm(&bucket, cluster_id).await?;
-    let text = "blocks beyond the retention will be deleted\n".to_owned();
-    Ok(CommandOutput::good(json!({"confirmed": true}), text))
-}
-
 /// The blocks in a bucket, without those that retention has removed, and messages about those that can't be read.
 pub(crate) async fn blocks_of(bucket: &Bucket) -> Result<(Vec<Uploaded>, Vec<String>)> {
     let mut blocks = Vec::new();
@@ -159,6 +145,8 @@ pub(crate) async fn rebuild(
     if !runs.has_losses() {
         drop_replaced(&bucket, &state, &mut blocks).await?;
         replaced = retention::replaced_keys(&bucket, state.cluster_id).await?;
+        let adopted = later.as_ref().map_or(&*state.runs.history, |saved| &saved.history).adopted_clusters.clone();
+        replaced.extend(drop_removed(&bucket, &state, adopted, &mut blocks).await?);
     }
     let mut repaired = ClusterState::clone(&state);
     if let Some(saved) = &later {
@@ -247,6 +235,20 @@ fn add_runs(output: &mut CommandOutput, runs: &FoundRuns, is_restored: bool) {
 pub(crate) async fn objects_of(bucket: &Bucket) -> Result<Objects> {
     let listed = bucket.list("").await?;
     Ok(listed.into_iter().map(|object| (object.key, object.size_bytes)).collect())
+}
+
+/// Leaves out the blocks that the retention of some clusters has removed, and returns the keys of such files of runs. An undo lists them.
+pub(crate) async fn drop_removed(
+    bucket: &Bucket,
+    state: &ClusterState,
+    clusters: BTreeSet<u128>,
+    blocks: &mut Vec<Uploaded>,
+) -> Result<BTreeSet<String>> {
+    let mut records = RemovedRecords::default();
+    records.update_of(bucket, clusters).await?;
+    let removed: BTreeSet<&BlockId> = records.iter().flat_map(|record| record.removed.blocks.keys()).collect();
+    blocks.retain(|block| state.blocks.contains_key(&block.meta.id) || !removed.contains(&block.meta.id));
+    Ok(records.iter().flat_map(|record| record.removed.manifest.files()).map(|file| file.key.clone()).collect())
 }
 
 /// Leaves out the blocks that the cluster has merged into runs, and is going to delete.

@@ -9,10 +9,10 @@ use serde_json::json;
 use stdx::error_chain;
 
 use crate::cluster::{self, Cluster};
-use crate::flags::{CatalogCommand, Ctl, CtlCommand, Place, RecoverCommand, RetentionCommand};
+use crate::flags::{CatalogCommand, Ctl, CtlCommand, RecoverCommand, RetentionCommand};
 use crate::output::{CommandOutput, Output, print};
 use crate::policy::Update;
-use crate::{backups, catalog, deletions, orders, policy, recover, restore, slots, status, tenant, verify};
+use crate::{backups, catalog, deletions, orders, policy, recover, restore, slots, status, tenant, undo, verify};
 
 /// Runs a command.
 pub fn run(ctl: Ctl) -> Result<ExitCode> {
@@ -88,7 +88,7 @@ async fn execute(ctl: Ctl) -> Result<CommandOutput> {
             deletions::delete_series(&Cluster::with_catalog(&place).await?, options, output).await
         }
         CtlCommand::Deletions { command } => deletions::run(&Cluster::with_catalog(&place).await?, command).await,
-        CtlCommand::Retention { command } => retention(&place, command, output).await,
+        CtlCommand::Retention { command } => retention(&Cluster::with_catalog(&place).await?, command, output).await,
         CtlCommand::Recover { command: RecoverCommand::Bucket { bucket, cluster, consent } } => {
             recover::bucket(&Cluster::with_catalog(&place).await?, &bucket, cluster, consent, output).await
         }
@@ -103,15 +103,20 @@ async fn execute(ctl: Ctl) -> Result<CommandOutput> {
     }
 }
 
-async fn retention(place: &Place, command: RetentionCommand, output: Output) -> Result<CommandOutput> {
-    let (change, update) = match command {
-        RetentionCommand::Confirm { bucket } => {
-            return catalog::confirm_retention(&cluster::status(place).await?, &bucket).await;
+async fn retention(cluster: &Cluster, command: RetentionCommand, output: Output) -> Result<CommandOutput> {
+    match command {
+        RetentionCommand::Show => policy::show(cluster).await,
+        RetentionCommand::Set { entries, change } => {
+            policy::change(cluster, change, Update::Set(entries), output).await
         }
-        RetentionCommand::Show => return policy::show(&Cluster::with_catalog(place).await?).await,
-        RetentionCommand::Set { entries, change } => (change, Update::Set(entries)),
-        RetentionCommand::Add { entries, change } => (change, Update::Add(entries)),
-        RetentionCommand::Unset(change) => (change, Update::Unset),
-    };
-    policy::change(&Cluster::with_catalog(place).await?, change, update, output).await
+        RetentionCommand::Add { entries, change } => {
+            policy::change(cluster, change, Update::Add(entries), output).await
+        }
+        RetentionCommand::Unset(change) => policy::change(cluster, change, Update::Unset, output).await,
+        RetentionCommand::Confirm { consent, bucket } => {
+            policy::confirm_removal(cluster, consent, &bucket, output).await
+        }
+        RetentionCommand::Removed(choice) => undo::list(cluster, &choice).await,
+        RetentionCommand::Undo { choice, consent } => undo::bring_back(cluster, &choice, consent, output).await,
+    }
 }

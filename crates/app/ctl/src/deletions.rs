@@ -3,6 +3,7 @@
 mod future;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
@@ -11,6 +12,7 @@ use futures::TryStreamExt;
 use go_compat::{Decimals, format_rfc3339};
 use model::{Labels, Matcher, Selector, TenantId, TimeRange, Timestamp};
 use querier::Querier;
+use runs::RemovedRecords;
 use serde_json::json;
 use series::{Budget, Consistency, Hints, Select};
 use stdx::{ByteSize, Rng};
@@ -119,7 +121,8 @@ pub(crate) async fn delete_series(cluster: &Cluster, options: DeleteSeries, outp
     }
     let now_ms = cluster.clock.wall_ms();
     let range = asked.intersection(TimeRange::inclusive(Timestamp::MIN, Timestamp(now_ms)));
-    let querier = cluster.querier(cluster.bucket(&bucket).await?).await?;
+    let bucket = cluster.bucket(&bucket).await?;
+    let querier = cluster.querier(bucket.clone()).await?;
     let future = FutureSamples::find(&querier, &tenant, &selectors, asked, now_ms).await?;
     if range.is_empty() && future.series.is_empty() {
         bail!("--start is after the present, {}, and no sample is more than ten minutes ahead of it", shown(now_ms));
@@ -138,8 +141,16 @@ pub(crate) async fn delete_series(cluster: &Cluster, options: DeleteSeries, outp
         let until = shown(range.end().as_ms() - 1);
         let series = format!("{count} series of {} metrics of tenant {tenant}", metrics.len());
         progress(output, &format!("{}{series} have samples {from}up to {until}.", largest(metrics).to_text()));
-        deletions.push(Deletion::request(Rng::from_entropy().u64(), tenant.clone(), selectors.clone(), range));
     }
+    let past = Arc::new(Deletion::request(Rng::from_entropy().u64(), tenant.clone(), selectors.clone(), range));
+    let state = cluster.state().await?;
+    let removed = RemovedRecords::read(&bucket, &state).await?;
+    // No query finds these series, but an undo would bring them back.
+    let reaches_removed = removed.of_tenant(&tenant).iter().any(|record| record.removed.may_have(&past));
+    if reaches_removed {
+        progress(output, "Data that retention has removed may have such samples, and lose them too.");
+    }
+    deletions.extend((count > 0 || reaches_removed).then(|| Arc::unwrap_or_clone(past)));
     if !future.series.is_empty() {
         progress(output, &future.preview());
         report["futureSeries"] = json!(future.series.len());

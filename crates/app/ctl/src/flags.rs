@@ -2,12 +2,14 @@
 
 use clap::{Args, Subcommand};
 use shared_flags::{ClusterTlsFlags, ring, setting};
+use tenant_settings::PolicyEntry;
 
 use crate::backups::{BackupOptions, ListOptions};
 use crate::deletions::{DeleteSeries, DeletionsCommand};
 use crate::output::{Consent, Output};
-use crate::policy::{Entry, PolicyChange, entry};
+use crate::policy::PolicyChange;
 use crate::restore::RestoreOptions;
+use crate::undo::RemovedChoice;
 
 /// The arguments of `ringwood ctl`.
 #[derive(Debug, Args)]
@@ -231,32 +233,43 @@ pub(crate) enum CatalogCommand {
 /// The commands of `ringwood ctl retention`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RetentionCommand {
-    /// Show the retention policies.
+    /// Show the limits and policies that are in effect, and what waits for a confirmation.
     Show,
-    /// Replace a retention policy. One that may keep less shows what it would delete, and asks for confirmation.
+    /// Replace a retention policy. One that may keep less shows what it would remove, and asks for confirmation.
     Set {
         /// 'raw: 30d' for raw samples, '1h: 3y' for hourly aggregates, '{namespace="dev"}: 7d' for all of some series, or
         /// 'resolution: auto' for approximate queries. The first selector that matches decides. A period may be forever.
-        #[arg(value_name = "ENTRY", required = true, value_parser = entry)]
-        entries: Vec<Entry>,
+        #[arg(value_name = "ENTRY", required = true, value_parser = PolicyEntry::parse)]
+        entries: Vec<PolicyEntry>,
         #[command(flatten)]
         change: PolicyChange,
     },
     /// Add entries to a retention policy. New selectors come before those that it has.
     Add {
         /// As for `ctl retention set`.
-        #[arg(value_name = "ENTRY", required = true, value_parser = entry)]
-        entries: Vec<Entry>,
+        #[arg(value_name = "ENTRY", required = true, value_parser = PolicyEntry::parse)]
+        entries: Vec<PolicyEntry>,
         #[command(flatten)]
         change: PolicyChange,
     },
     /// Remove a retention policy.
     Unset(PolicyChange),
-    /// Allow the cluster to delete blocks beyond the retention. Needed once, if there were such blocks when a retention was first
-    /// configured.
+    /// Let the limits and policies of files take effect that wait for it, and end all holds. Shows what is then removed, and asks for
+    /// confirmation if there is a terminal.
     Confirm {
         #[command(flatten)]
-        bucket: BucketPlace,
+        consent: Consent,
+        #[command(flatten)]
+        bucket: BucketChoice,
+    },
+    /// List what retention has removed, and can be brought back.
+    Removed(RemovedChoice),
+    /// Bring back what retention has removed. Shows it, and asks for confirmation if there is a terminal.
+    Undo {
+        #[command(flatten)]
+        choice: RemovedChoice,
+        #[command(flatten)]
+        consent: Consent,
     },
 }
 

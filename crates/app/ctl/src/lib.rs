@@ -24,6 +24,7 @@ mod slots;
 mod status;
 mod table;
 mod tenant;
+mod undo;
 mod unlisted;
 mod verify;
 

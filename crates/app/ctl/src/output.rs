@@ -74,6 +74,14 @@ pub(crate) fn confirm(yes: bool, question: &str) -> Result<()> {
     if answer.trim() == "yes" { Ok(()) } else { Err(anyhow!("nothing was done")) }
 }
 
+/// Asks for confirmation of a command whose name says what it does. Scripts need no `--yes`.
+///
+/// # Errors
+/// If the answer is not yes.
+pub(crate) fn confirm_on_terminal(yes: bool, question: &str) -> Result<()> {
+    confirm(yes || !std::io::stdin().is_terminal(), question)
+}
+
 /// Prints a result. A reader that has had enough, such as `head`, is no error.
 pub(crate) fn print(text: &str) -> Result<()> {
     match std::io::stdout().write_all(text.as_bytes()) {

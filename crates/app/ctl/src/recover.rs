@@ -16,7 +16,7 @@ use runs::SavedCatalog;
 use serde_json::{Value, json};
 
 use crate::adoption::{Adoption, add_settings};
-use crate::catalog::{blocks_of, drop_replaced, entry_of, objects_of, open, repair_catalog};
+use crate::catalog::{blocks_of, drop_removed, drop_replaced, entry_of, objects_of, open, repair_catalog};
 use crate::cluster::{Cluster, ORDER_LIMIT, failed};
 use crate::combiner::LeftOut;
 use crate::flags::BucketPlace;
@@ -61,9 +61,14 @@ pub(crate) async fn bucket(
     drop_replaced(&store, &state, &mut blocks).await?;
     let saved = SavedCatalog::newest(&store, *lost_id).await?.unwrap_or_default();
     let objects = objects_of(&store).await?;
-    let own = FoundRuns::of(&store, state.runs.manifests().map(Arc::as_ref), &objects).await?.keys();
+    let mut known = FoundRuns::of(&store, state.runs.manifests().map(Arc::as_ref), &objects).await?.keys();
     let mut runs = FoundRuns::of(&store, saved.manifests.iter(), &objects).await?;
-    runs.add_unlisted(&store, &objects, |cluster_id, key| lineage.contains(&cluster_id) && !own.contains(key)).await?;
+    // After a loss, removed files may be the only copy of some samples.
+    if !runs.has_losses() {
+        known.extend(drop_removed(&store, &state, lineage.clone(), &mut blocks).await?);
+    }
+    runs.add_unlisted(&store, &objects, |cluster_id, key| lineage.contains(&cluster_id) && !known.contains(key))
+        .await?;
     unread.extend(runs.missing.iter().map(|key| format!("{key}: it is missing")).chain(runs.unread.iter().cloned()));
     let ends = blocks.iter().map(|block| end_of(block).max(block.meta.cut_end_ms()));
     let before_ms = ends.chain(runs.range().map(|range| range.end().as_ms())).max();

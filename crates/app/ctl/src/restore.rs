@@ -8,12 +8,14 @@ use anyhow::{Context, Result, bail};
 use api::rfc3339;
 use backup::{Backup, BackupError, Plan, PlanOptions, Repository, Shortfalls};
 use clap::Args;
+use cluster_state::PauseKind;
 use compactor::Destination;
 use model::{TenantId, Timestamp};
 use serde_json::json;
 use stdx::{ByteSize, error_chain};
 
 use crate::backups::{BackupPlace, env_of};
+use crate::cluster::failed;
 use crate::deletions::tenant;
 use crate::output::{CommandOutput, Consent, Output, confirm, progress, with_advice};
 use crate::{BucketChoice, Cluster, Place, until_interrupted};
@@ -80,12 +82,16 @@ pub(crate) async fn run(place: &Place, options: &RestoreOptions, output: Output)
         faults_of(&shortfalls).iter().for_each(|fault| progress(output, &format!("warning: {fault}")));
         confirm(options.consent.yes, &format!("This is added to cluster {:032x}.", state.cluster_id))?;
         let restoring = async { Ok(backup::restore(&env, &destination, &repository, &backup, &choices, &plan).await?) };
-        let restored = until_interrupted(restoring).await;
+        let restoring = until_interrupted(restoring);
+        let restored = retention::while_paused(&env.client, &env.clock, &env.rng, PauseKind::Restore, restoring).await;
+        let restored = restored.map_err(|error| failed("pause the retention", &error))?;
         shortfalls = restored.map_err(|error| with_advice(error, "The same command continues the restore"))?;
     }
     let faults = faults_of(&shortfalls);
     let result = match (plan.has_work(), is_restored, faults.is_empty()) {
-        (false, _, true) if choices.skips_settings || !choices.tenants.is_empty() => "The cluster has this part of the backup already.",
+        (false, _, true) if choices.skips_settings || !choices.tenants.is_empty() => {
+            "The cluster has this part of the backup already."
+        }
         (false, _, true) => "The cluster has all of this backup already.",
         (_, false, _) => "Nothing was changed.",
         (_, true, true) => "The backup is restored.",
@@ -93,13 +99,15 @@ pub(crate) async fn run(place: &Place, options: &RestoreOptions, output: Output)
     };
     let text = faults.iter().map(|fault| format!("error: {fault}\n")).collect::<String>() + result + "\n";
     let is_good = faults.is_empty();
-    let data = json!({"id": id, "restored": is_restored, "plan": preview::json_of(&plan), "note": note, "faults": faults});
+    let data =
+        json!({"id": id, "restored": is_restored, "plan": preview::json_of(&plan), "note": note, "faults": faults});
     Ok(CommandOutput { data, text, is_good })
 }
 
 /// A restore repairs the files of runs and aggregates, but no block and no manifest.
 fn explained(error: BackupError) -> anyhow::Error {
-    const REBUILD: &str = "If that object of the cluster is lost, run `ringwood ctl catalog rebuild`, and restore again";
+    const REBUILD: &str =
+        "If that object of the cluster is lost, run `ringwood ctl catalog rebuild`, and restore again";
     match error {
         BackupError::Compare(_) | BackupError::Runs(_) => with_advice(error.into(), REBUILD),
         error => error.into(),

@@ -8,7 +8,6 @@ use cluster_state::{ClusterState, Deletion, Lifecycle, LifecycleChange, Policy};
 use model::TenantId;
 
 use crate::cluster::Cluster;
-use crate::policy::entries_of;
 
 /// The changes of a cluster's lifecycle, and what an operator must know about them.
 #[derive(Default)]
@@ -112,7 +111,7 @@ fn subject(tenant: &Option<TenantId>) -> String {
 }
 
 fn text(policy: Option<&Arc<Policy>>) -> String {
-    policy.map_or_else(|| "none".to_owned(), |policy| format!("'{}'", entries_of(policy).join("' '")))
+    policy.map_or_else(|| "none".to_owned(), |policy| format!("'{}'", policy.entries().join("' '")))
 }
 
 fn name(deletion: &Deletion) -> String {

@@ -46,7 +46,11 @@ pub(crate) enum TenantCommand {
 }
 
 fn setting(text: &str) -> Result<Layer> {
-    Layer::parse(text).map_err(|mistakes| anyhow!("{mistakes}; a setting is written as 'key: value'"))
+    let layer = Layer::parse(text).map_err(|mistakes| anyhow!("{mistakes}; a setting is written as 'key: value'"))?;
+    if layer.entries().any(|(key, _)| tenant_settings::Settings::RETENTION_KEYS.contains(&key)) {
+        bail!("`ringwood ctl retention set` changes the retention, and shows first what that removes");
+    }
+    Ok(layer)
 }
 
 pub(crate) async fn run(cluster: &Cluster, command: TenantCommand) -> Result<CommandOutput> {

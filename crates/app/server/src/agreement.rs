@@ -26,10 +26,9 @@ pub(crate) fn report(process: &Process, client: &Client, node: Option<NodeId>) {
     let of_flags = if node.is_some() { of_ingester(flags) } else { Settings::new() };
     let retention = process.retention.subscribe();
     let settings = move || {
-        let limits = *retention.borrow();
-        let is_set = node.is_some() || limits.is_set();
+        let limits = retention.borrow().filter(|limits| node.is_some() || limits.is_set());
         let mut settings = of_flags.clone();
-        settings.extend(is_set.then(|| (RETENTION.to_owned(), ShownRetention::of(limits).to_string())));
+        settings.extend(limits.map(|limits| (RETENTION.to_owned(), ShownRetention::of(limits).to_string())));
         settings
     };
     let reporter = Reporter {
@@ -58,9 +57,10 @@ fn of_ingester(flags: &ServerFlags) -> Settings {
     let ServerFlags { compaction, shards, cluster, .. } = flags;
     let values = [
         ("--cluster.finalize-after", span(cluster.finalize_after)),
-        ("--compaction.deletion-delay", span(compaction.deletion_delay)),
+        ("--compaction.deletion-delay", span(compaction.deletion_delay())),
         ("--compaction.downsample", compaction.downsamples.to_string()),
         ("--compaction.enabled", compaction.is_enabled.to_string()),
+        ("--compaction.undo-period", span(compaction.undo_period())),
         ("--compaction.wait-for-shards", span(compaction.wait_for_shards)),
         ("--placement.move-slots-after", span(shards.move_slots_after)),
         ("--placement.replace-after", span(shards.replace_after)),

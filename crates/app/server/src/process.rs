@@ -33,8 +33,10 @@ pub(crate) struct Process {
     pub(crate) pools: Pools,
     /// How many exemplars all shards keep together, once the configuration is loaded.
     pub(crate) max_exemplars: watch::Sender<Option<u64>>,
-    /// How long blocks are kept.
-    pub(crate) retention: watch::Sender<Limits>,
+    /// The retention of the flags and of the configuration, once that is loaded.
+    pub(crate) retention: watch::Sender<Option<Limits>>,
+    /// The retention policies of the tenants' file.
+    pub(crate) retention_policies: watch::Sender<cluster_state::Policies>,
     /// The values in effect of the settings that all processes must agree on, once meta has answered.
     pub(crate) agreed_settings: watch::Sender<ownership::Settings>,
     /// The settings of tenants, which [`Services`](crate::services::Services) keeps current.
@@ -82,6 +84,7 @@ impl Process {
             tasks,
             max_exemplars: watch::Sender::new(None),
             retention: watch::Sender::default(),
+            retention_policies: watch::Sender::default(),
             agreed_settings: watch::Sender::default(),
             tenants: Tenants::default(),
         })

@@ -76,7 +76,7 @@ struct RetentionSettings {
     /// The limits of the command line, which apply where the configuration has none.
     of_flags: Limits,
     /// The limits for the ingester of this process, if it has one.
-    limits: watch::Sender<Limits>,
+    limits: watch::Sender<Option<Limits>>,
 }
 
 impl RetentionSettings {
@@ -85,7 +85,7 @@ impl RetentionSettings {
         let time = written.map(|retention| retention.time).filter(|time| !time.is_zero());
         let size = written.and_then(|retention| u64::try_from(retention.size.0).ok()).filter(|size| *size > 0);
         let limits = Limits { time: time.or(self.of_flags.time), size: size.map(ByteSize).or(self.of_flags.size) };
-        self.limits.send_if_modified(|known| std::mem::replace(known, limits) != limits);
+        self.limits.send_if_modified(|known| known.replace(limits) != Some(limits));
     }
 }
 
@@ -168,7 +168,7 @@ impl Settings {
 
     /// How long blocks are kept, by the flags and the configuration of this process.
     pub(crate) fn retention(&self) -> Limits {
-        *self.retention.limits.borrow()
+        self.retention.limits.borrow().unwrap_or_default()
     }
 
     /// The query log, if it is enabled.

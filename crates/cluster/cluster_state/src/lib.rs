@@ -12,6 +12,7 @@ mod mend;
 mod outside;
 mod policy;
 mod recent;
+mod retention;
 mod runs;
 mod scrapers;
 mod state;
@@ -31,6 +32,7 @@ pub use mend::CatalogMend;
 pub use outside::{GATEWAY, ThroughGateway};
 pub use policy::{FOREVER_MS, InvalidPolicy, Policy, PolicyRule};
 pub use recent::Recent;
+pub use retention::{Configured, Hold, Limits, Pause, PauseKind, Policies, RetentionState};
 pub use runs::{
     DAY_MS, ManifestChange, ManifestRef, PERIOD_DAYS, Replacement, RunHistory, Runs, day_of, day_range, period_of,
 };

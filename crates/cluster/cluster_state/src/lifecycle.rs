@@ -1,11 +1,10 @@
 //! Deletions of series, and which retention policy a tenant has.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use model::{Labels, Matcher, Selector, TenantId, TimeRange};
 
-use crate::Policy;
+use crate::{FOREVER_MS, Limits, PauseKind, Policies, Policy, RetentionState};
 
 /// A deletion of samples. Queriers hide them from its request on, and it is kept until no shard and no object has them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,8 +57,10 @@ impl Deletion {
 pub struct Lifecycle {
     /// In the order of their requests.
     pub deletions: Vec<Arc<Deletion>>,
-    /// The policies by tenant. That of `None` applies to all tenants without one.
-    pub policies: BTreeMap<Option<TenantId>, Arc<Policy>>,
+    /// The policies that operators have set by command.
+    pub policies: Policies,
+    /// The rest of the retention. `None` below feature level 6: the limits of the leader of meta then apply beside all policies.
+    pub retention: Option<RetentionState>,
     /// The version of the state that has last added or canceled a deletion.
     pub deletions_version: u64,
     /// The id of the deletion that was completed last; 0: none.
@@ -72,9 +73,30 @@ impl Lifecycle {
         self.deletions.iter().filter(move |deletion| deletion.tenant == *tenant)
     }
 
-    /// The policy that applies to a tenant.
+    /// The policy that applies to a tenant, as it was written.
     pub fn policy_of(&self, tenant: &TenantId) -> Option<&Arc<Policy>> {
-        self.policies.get(&Some(tenant.clone())).or_else(|| self.policies.get(&None))
+        self.policy_for(&Some(tenant.clone()))
+    }
+
+    /// The same, and for `None` that of all tenants without their own. A command's policy replaces that of the file.
+    pub fn policy_for(&self, tenant: &Option<TenantId>) -> Option<&Arc<Policy>> {
+        let of_file = |tenant| self.retention.as_ref()?.configured.policies.get(tenant);
+        [tenant, &None].into_iter().find_map(|tenant| self.policies.get(tenant).or_else(|| of_file(tenant)))
+    }
+
+    /// The limits that are in effect; `None` below feature level 6.
+    pub fn limits(&self) -> Option<Limits> {
+        self.retention.as_ref().map(|retention| retention.configured.limits)
+    }
+
+    /// The periods that are in effect for a tenant: its policy with the default. `None` if it has neither.
+    pub fn retention_of(&self, tenant: &TenantId) -> Option<Arc<Policy>> {
+        let default_ms = self.limits().unwrap_or_default().time_ms();
+        match self.policy_of(tenant) {
+            Some(policy) if !policy.inherits_raw => Some(policy.clone()),
+            Some(policy) => Some(Arc::new(policy.with_default(default_ms))),
+            None => (default_ms != FOREVER_MS).then(|| Arc::new(Policy::empty().with_default(default_ms))),
+        }
     }
 }
 
@@ -98,4 +120,15 @@ pub enum LifecycleChange {
         /// Its new policy.
         new: Option<Policy>,
     },
+    /// Replaces the state of retention, except for its pauses. Refused unless it has the next revision.
+    SetRetention {
+        /// The new state.
+        new: RetentionState,
+        /// These replace the policies of their tenants.
+        policies: Policies,
+    },
+    /// Begins or renews the pause with this id.
+    Pause(u64, PauseKind),
+    /// Ends the pause with this id.
+    Resume(u64),
 }

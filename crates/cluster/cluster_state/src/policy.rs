@@ -12,6 +12,8 @@ pub const FOREVER_MS: i64 = i64::MAX;
 pub struct Policy {
     /// The period of raw samples.
     pub raw_ms: i64,
+    /// Whether the policy does not name that period. [`Self::with_default`] then replaces it.
+    pub inherits_raw: bool,
     /// The period of hourly aggregates, which is not shorter; `None`: the policy asks for none.
     pub hourly_ms: Option<i64>,
     /// The first rule that matches a series decides when all of it is removed.
@@ -32,7 +34,7 @@ pub struct PolicyRule {
 impl Default for Policy {
     /// Keeps everything.
     fn default() -> Self {
-        Self { raw_ms: FOREVER_MS, hourly_ms: None, rules: Vec::new(), is_approximate: false }
+        Self { raw_ms: FOREVER_MS, inherits_raw: false, hourly_ms: None, rules: Vec::new(), is_approximate: false }
     }
 }
 
@@ -43,7 +45,9 @@ pub enum InvalidPolicy {
     #[error("a policy removes whole days, so its periods are at least 1d, not {}", format_duration(*.0))]
     ShortPeriod(i64),
     /// Aggregates would be removed before their raw samples.
-    #[error("the period of 1h must not be shorter than that of raw, which is for ever by default")]
+    #[error(
+        "the period of 1h must not be shorter than that of raw, which is --storage.tsdb.retention.time or for ever by default"
+    )]
     HourlyShorterThanRaw,
     /// The policy has this many rules.
     #[error("a policy has at most {most} rules, not {0}", most = Policy::MOST_RULES)]
@@ -53,6 +57,58 @@ pub enum InvalidPolicy {
 impl Policy {
     /// The most rules of a policy.
     pub const MOST_RULES: usize = 100;
+
+    /// A policy without entries.
+    pub fn empty() -> Self {
+        Self { inherits_raw: true, ..Self::default() }
+    }
+
+    /// The policy that is in effect if raw samples are kept for `default_ms` by default. Aggregates last at least as long as these.
+    #[must_use]
+    pub fn with_default(&self, default_ms: i64) -> Self {
+        let raw_ms = if self.inherits_raw { default_ms } else { self.raw_ms };
+        let hourly_ms = self.hourly_ms.map(|hourly_ms| hourly_ms.max(raw_ms));
+        Self { raw_ms, inherits_raw: false, hourly_ms, ..self.clone() }
+    }
+
+    /// The policy that keeps what this one keeps if `limit_ms` applies beside it, given that this is also the default.
+    #[must_use]
+    pub fn shortened_to(&self, limit_ms: i64) -> Self {
+        // No period of a policy is that short, so none of them has had an effect.
+        if limit_ms < DAY_MS {
+            return Self { is_approximate: self.is_approximate, ..Self::empty() };
+        }
+        let rule = |rule: &PolicyRule| PolicyRule { keep_ms: rule.keep_ms.min(limit_ms), ..rule.clone() };
+        let inherits_raw = self.raw_ms == FOREVER_MS;
+        Self {
+            raw_ms: if inherits_raw { FOREVER_MS } else { self.raw_ms.min(limit_ms) },
+            inherits_raw,
+            hourly_ms: self.hourly_ms.map(|hourly_ms| hourly_ms.min(limit_ms)),
+            rules: self.rules.iter().map(rule).collect(),
+            is_approximate: self.is_approximate,
+        }
+    }
+
+    /// The period after which the first samples are removed.
+    pub fn shortest_ms(&self) -> i64 {
+        self.rules.iter().map(|rule| rule.keep_ms).fold(self.raw_ms, i64::min)
+    }
+
+    /// The period after which nothing is left.
+    pub fn longest_ms(&self) -> i64 {
+        self.rules.iter().map(|rule| rule.keep_ms).fold(self.default_ms(), i64::max)
+    }
+
+    /// The entries that make it, as they are written.
+    pub fn entries(&self) -> Vec<String> {
+        let period = |ms| if ms == FOREVER_MS { "forever".to_owned() } else { format_duration(ms) };
+        let mut entries = Vec::new();
+        entries.extend((!self.inherits_raw).then(|| format!("raw: {}", period(self.raw_ms))));
+        entries.extend(self.hourly_ms.map(|period_ms| format!("1h: {}", period(period_ms))));
+        entries.extend(self.rules.iter().map(|rule| format!("{}: {}", rule.selector, period(rule.keep_ms))));
+        entries.extend(self.is_approximate.then(|| "resolution: auto".to_owned()));
+        entries
+    }
 
     /// The period of series that no rule matches.
     pub fn default_ms(&self) -> i64 {
@@ -96,11 +152,11 @@ impl Policy {
     /// # Errors
     /// Why the policy is invalid.
     pub fn check(&self) -> Result<(), InvalidPolicy> {
-        let mut periods = self.rules.iter().map(|rule| rule.keep_ms).chain([self.raw_ms]);
+        let mut periods = self.rules.iter().map(|rule| rule.keep_ms).chain([self.raw_ms]).chain(self.hourly_ms);
         if let Some(short) = periods.find(|period| *period < DAY_MS) {
             return Err(InvalidPolicy::ShortPeriod(short));
         }
-        if self.hourly_ms.is_some_and(|hourly_ms| hourly_ms < self.raw_ms) {
+        if !self.inherits_raw && self.hourly_ms.is_some_and(|hourly_ms| hourly_ms < self.raw_ms) {
             return Err(InvalidPolicy::HourlyShorterThanRaw);
         }
         let count = self.rules.len();
@@ -121,7 +177,7 @@ mod tests {
         };
         let raw_ms = raw * DAY_MS;
         let hourly_ms = hourly.map(|days| days * DAY_MS);
-        Policy { raw_ms, hourly_ms, rules: rules.iter().map(rule).collect(), is_approximate: false }
+        Policy { raw_ms, hourly_ms, rules: rules.iter().map(rule).collect(), ..Policy::default() }
     }
 
     #[test]
@@ -134,6 +190,16 @@ mod tests {
         assert!(!policy(30, Some(900), &[("dev", 7), ("slo", 400)]).keeps_all_of(&old), "slo loses raw samples");
         assert!(!old.keeps_all_of(&Policy::default()));
         assert!(!policy(30, None, &[]).keeps_all_of(&policy(30, Some(900), &[])));
+    }
+
+    #[test]
+    fn a_shortened_policy_keeps_what_both_have_kept() {
+        let shortened = |policy: Policy, limit_ms| policy.shortened_to(limit_ms).with_default(limit_ms);
+        let long = || policy(7, Some(900), &[("dev", 2), ("slo", 400)]);
+        assert_eq!(shortened(long(), 15 * DAY_MS), policy(7, Some(15), &[("dev", 2), ("slo", 15)]));
+        assert_eq!(shortened(long(), 1000 * DAY_MS), long());
+        assert_eq!(shortened(long(), 3_600_000), Policy { raw_ms: 3_600_000, ..Policy::default() });
+        assert_eq!(shortened(Policy::default(), 15 * DAY_MS), policy(15, None, &[]));
     }
 
     #[test]

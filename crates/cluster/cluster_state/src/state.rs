@@ -8,6 +8,7 @@ use ring::ShardMap;
 
 use crate::catalog::Catalog;
 use crate::lifecycle::Lifecycle;
+use crate::retention::Limits;
 use crate::runs::{ManifestRef, RunHistory, Runs};
 use crate::scrapers::Scrapers;
 
@@ -113,6 +114,8 @@ pub struct ClusterState {
     pub runs: Runs,
     /// The deletions and the retention policies. They belong to the catalog.
     pub lifecycle: Arc<Lifecycle>,
+    /// [`Lifecycle::limits`], which watchers without the catalog receive too.
+    pub retention_limits: Option<Limits>,
     /// The catalog may have samples before this time, in ms, that no shard holds: those of an adopted cluster, and those that a
     /// recovered shard has forgotten. `None`: there are none.
     pub adopted_before_ms: Option<i64>,
@@ -150,6 +153,8 @@ pub enum Change {
     RunHistory(Arc<RunHistory>),
     /// A deletion or a retention policy has changed.
     Lifecycle(Arc<Lifecycle>),
+    /// The limits of retention have changed.
+    RetentionLimits(Limits),
     /// [`ClusterState::adopted_before_ms`] was raised.
     Adopted(i64),
     /// The feature level was raised.
@@ -204,7 +209,11 @@ impl ClusterState {
                 }
                 Change::RemovedManifest(tenant, period) => drop(self.runs.manifests.remove(&(tenant, period))),
                 Change::RunHistory(history) => self.runs.history = history,
-                Change::Lifecycle(lifecycle) => self.lifecycle = lifecycle,
+                Change::Lifecycle(lifecycle) => {
+                    self.retention_limits = lifecycle.limits();
+                    self.lifecycle = lifecycle;
+                }
+                Change::RetentionLimits(limits) => self.retention_limits = Some(limits),
                 Change::Adopted(before_ms) => self.adopted_before_ms = Some(before_ms),
                 Change::FeatureLevel(level) => self.feature_level = level,
             }
@@ -223,7 +232,8 @@ impl ClusterState {
         changes.extend(self.adopted_before_ms.map(Change::Adopted));
         // Binaries without feature levels must not receive the first one.
         changes.extend((self.feature_level > 0).then_some(Change::FeatureLevel(self.feature_level)));
-        if catalog && self.runs.history.sequence > 0 {
+        changes.extend(self.retention_limits.map(Change::RetentionLimits));
+        if catalog && (self.runs.history.sequence > 0 || self.lifecycle.retention.is_some()) {
             changes.push(Change::RunHistory(self.runs.history.clone()));
             changes.push(Change::Lifecycle(self.lifecycle.clone()));
             changes.extend(self.runs.manifests().cloned().map(Change::Manifest));

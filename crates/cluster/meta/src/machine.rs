@@ -2,7 +2,7 @@
 
 mod catalog;
 mod claim;
-mod lifecycle;
+pub(crate) mod lifecycle;
 mod reshard;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -152,7 +152,7 @@ pub(crate) enum Refusal {
     TooManyDeletions { tenant: TenantId, most: usize },
     #[error("deletion {0:016x} has begun, and can't be taken back")]
     DeletionBegun(u64),
-    #[error("the policy has changed meanwhile: repeat the command")]
+    #[error("the retention has changed meanwhile: repeat the command")]
     PolicyChanged,
 }
 

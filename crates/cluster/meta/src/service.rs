@@ -414,7 +414,8 @@ impl Meta for MetaService {
             Some(Lifecycle::Cancel(id)) => audit(&client, &format!("cancel deletion {id:016x}")),
             Some(Lifecycle::Begin(_)) => audit(&client, "begin deletions"),
             Some(Lifecycle::SetPolicy(it)) => audit(&client, &format!("the retention policy of tenant {}", it.tenant)),
-            Some(Lifecycle::Complete(_)) | None => {}
+            Some(Lifecycle::SetRetention(_)) => audit(&client, "confirm the retention"),
+            Some(Lifecycle::Complete(_) | Lifecycle::Pause(_) | Lifecycle::Resume(_)) | None => {}
         }
         let deletions_version = leader.request_lifecycle(change, is_operator(&client)).await?;
         Ok(Response::new(lifecycle::ChangeReply { deletions_version }))

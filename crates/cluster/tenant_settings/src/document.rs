@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use cluster_state::Policies;
 use model::TenantId;
 use yaml::{Mistakes, Node, Output, Reader, Record, Value};
 
@@ -80,6 +81,14 @@ impl Document {
         });
         let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
         keys.into_iter().filter(|key| before.get(*key) != after.get(*key)).cloned().collect()
+    }
+
+    /// The retention policies. That of a tenant replaces the one of the defaults as a whole.
+    pub fn policies(&self) -> Policies {
+        let overrides = self.overrides.iter().map(|(TenantKey(tenant), layer)| (Some(tenant.clone()), layer));
+        let layers = overrides.chain([(None, &self.defaults)]);
+        // Mistakes were reported when the document was read.
+        layers.filter_map(|(tenant, layer)| Some((tenant, Arc::new(layer.settings().policy().ok()??)))).collect()
     }
 
     /// The tenants with overrides.

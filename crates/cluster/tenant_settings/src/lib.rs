@@ -5,6 +5,7 @@
 
 mod accounts;
 mod document;
+mod policy;
 mod settings;
 mod store;
 mod tenants;
@@ -14,6 +15,7 @@ mod values;
 
 pub use accounts::{Accounts, Activity};
 pub use document::{Document, InvalidSettings, Layer};
+pub use policy::{InvalidEntry, PolicyEntry, WrittenEntry};
 pub use settings::{BlockedQuery, Settings};
 pub use store::{Source, Stored, change};
 pub use tenants::Tenants;

@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use cluster_state::{FOREVER_MS, Policy};
 use yaml::{At, Node};
 
+use crate::policy::{InvalidEntry, PolicyEntry, WrittenEntry};
 use crate::values::{Bytes, SelectorKey};
 
 /// The most selectors with a limit: each new series is compared with all of them.
@@ -53,6 +55,10 @@ yaml::record! {
         pub ruler_alertmanager_client_config: AlertmanagerClient,
         /// The labels by whose values active series are reported.
         pub cost_attribution_labels: Vec<String>,
+        /// The entries of the retention policy. What is in effect is in the state of the cluster.
+        pub retention_policy: Vec<WrittenEntry>,
+        /// Mimir's name for the entry `raw`; 0: for ever.
+        pub compactor_blocks_retention_period: Option<Duration>,
     }
 }
 
@@ -77,6 +83,19 @@ yaml::record! {
 }
 
 impl Settings {
+    /// The keys that make a retention policy.
+    pub const RETENTION_KEYS: [&str; 2] = ["retention_policy", "compactor_blocks_retention_period"];
+
+    /// The policy that these keys make; `None` if they are not set.
+    pub(crate) fn policy(&self) -> Result<Option<Policy>, InvalidEntry> {
+        let mut entries: Vec<_> = self.retention_policy.iter().filter_map(|entry| entry.parsed.clone()).collect();
+        entries.extend(self.compactor_blocks_retention_period.map(|period| match period.as_millis() {
+            0 => PolicyEntry::Raw(FOREVER_MS),
+            period_ms => PolicyEntry::Raw(i64::try_from(period_ms).unwrap_or(FOREVER_MS)),
+        }));
+        (!entries.is_empty()).then(|| PolicyEntry::add_to(Policy::empty(), &entries)).transpose()
+    }
+
     /// Whether the number of series has a limit of any kind.
     pub fn limits_series(&self) -> bool {
         self.max_global_series_per_user > 0
@@ -98,6 +117,12 @@ impl Settings {
         if let Some(index) = self.ruler_alertmanager_urls().iter().position(|url| !is_alertmanager_url(url)) {
             let expected = "http(s)://[user:password@]host[:port][/path]; percent-encode / , # and ? in a password";
             at.invalid_key("ruler_alertmanager_client_config", format!("URL {} is not {expected}", index + 1));
+        }
+        let key = Self::RETENTION_KEYS[usize::from(self.compactor_blocks_retention_period.is_some())];
+        match self.policy().map(|policy| policy.unwrap_or_default().check()) {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => at.invalid_key(key, error),
+            Err(error) => at.invalid_key(key, error),
         }
         let node = at.node();
         let is_fraction =

@@ -61,7 +61,8 @@ pub async fn create(env: &Env, repository: &Repository) -> Result<Created, Backu
             for (tenant, run) in recent {
                 manifests.entry((tenant, period_of(run.range().start()))).or_default().runs.push(Arc::new(run));
             }
-            let lifecycle = Lifecycle::clone(&state.lifecycle);
+            // The state of retention follows from the configuration of a cluster.
+            let lifecycle = Lifecycle { retention: None, ..Lifecycle::clone(&state.lifecycle) };
             let settings = Settings::read(env).await?;
             let backup = Backup { cluster_id: state.cluster_id, began_ms, manifests, lifecycle, settings };
             return finish(repository, backup, &before).await;
@@ -81,11 +82,7 @@ pub(crate) fn has_lost_deletion(first: &Lifecycle, last: &Lifecycle) -> bool {
 }
 
 /// Writes the document. `before` has the files that the repository had at the start.
-async fn finish(
-    repository: &Repository,
-    backup: Backup,
-    before: &Trusted,
-) -> Result<Created, BackupError> {
+async fn finish(repository: &Repository, backup: Backup, before: &Trusted) -> Result<Created, BackupError> {
     // The lock of a process that was paused for long has expired.
     let present = repository.files().await?;
     let mut files = backup.files();
@@ -120,7 +117,11 @@ impl Copier<'_> {
                     env.spills.delete(&file.key).await?;
                     *file = moved(file, key);
                 }
-                (env.progress)(&format!("Wrote {} recent samples of {} for {tenant}.", run.sample_count(), date_of(day)));
+                (env.progress)(&format!(
+                    "Wrote {} recent samples of {} for {tenant}.",
+                    run.sample_count(),
+                    date_of(day)
+                ));
                 runs.push((tenant.clone(), run));
             }
         }
@@ -158,7 +159,8 @@ impl Copier<'_> {
         let mut periods = Periods::new();
         for ((tenant, period), manifest) in &manifests {
             let mut copies = |files: &[Arc<RunFile>]| -> Result<Vec<_>, BackupError> {
-                let mut fault = |file| faults.remove(&first_key(tenant, file)).unwrap_or(BackupError::Missing(file.key.clone()));
+                let mut fault =
+                    |file| faults.remove(&first_key(tenant, file)).unwrap_or(BackupError::Missing(file.key.clone()));
                 files.iter().map(|file| self.present.copy_of(tenant, file).ok_or_else(|| fault(file))).collect()
             };
             let mut saved = Manifest { runs: Vec::new(), aggregates: None, ..Manifest::clone(manifest) };
@@ -167,7 +169,9 @@ impl Copier<'_> {
             }
             if let Some(aggregates) = &manifest.aggregates {
                 match copies(&aggregates.files) {
-                    Ok(files) => saved.aggregates = Some(Arc::new(Aggregates { files, ..Aggregates::clone(aggregates) })),
+                    Ok(files) => {
+                        saved.aggregates = Some(Arc::new(Aggregates { files, ..Aggregates::clone(aggregates) }))
+                    }
                     Err(fault) if manifest.raw_gone_days().is_empty() => {
                         (self.env.progress)(&format!("{fault}. The backup has the raw samples of these aggregates."));
                     }
@@ -181,7 +185,10 @@ impl Copier<'_> {
 
     /// Returns the faults of the files that are missing or damaged, by their [first keys](first_key). All others are copied, so that
     /// the next attempt is short.
-    async fn copy_files(&mut self, files: Vec<(&TenantId, &RunFile)>) -> Result<BTreeMap<String, BackupError>, BackupError> {
+    async fn copy_files(
+        &mut self,
+        files: Vec<(&TenantId, &RunFile)>,
+    ) -> Result<BTreeMap<String, BackupError>, BackupError> {
         let Self { env, repository, .. } = *self;
         let all = ByteSize(files.iter().map(|(_, file)| file.size_bytes).sum()).rounded();
         if !files.is_empty() {

@@ -24,6 +24,8 @@ pub(crate) const PLANNED_JOBS: usize = 64;
 pub(crate) struct Planner {
     pub(crate) state: ClusterState,
     pub(crate) now_ms: i64,
+    /// The time by which retention judges the ages of days.
+    pub(crate) expiry_ms: i64,
     pub(crate) limits: RunLimits,
     /// A day that is not over is merged when it has more runs than this.
     pub(crate) open_day_runs: usize,
@@ -40,7 +42,7 @@ pub(crate) struct Planner {
 impl Planner {
     /// What jobs remove from the samples of a tenant, without the days that only a manifest knows.
     pub(crate) fn filter(&self, tenant: &TenantId) -> Filter {
-        Filter::new(&self.state.lifecycle, tenant, self.now_ms)
+        Filter::new(&self.state.lifecycle, tenant, self.expiry_ms)
     }
 
     /// The jobs for the runs of a period. A merge also applies the filter, and aggregates are computed last.

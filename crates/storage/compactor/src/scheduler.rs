@@ -3,6 +3,7 @@
 mod board;
 mod periods;
 mod read_back;
+mod removed;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::error::Error;
@@ -16,14 +17,14 @@ use futures::future::BoxFuture;
 use model::{BlockId, TimeRange};
 use parking_lot::Mutex;
 use proto::compaction as wire;
-use runs::{Editor, LeaderCatalog, RunsError};
+use runs::{Editor, LeaderCatalog, RemovedRecords, RunsError};
 use stdx::{Clock, CpuPool, Instant, Rng};
 use telemetry::Registry;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use transport::{ErrorKind, RpcError};
 
 use self::board::Board;
-use self::periods::IdlePeriods;
+use self::periods::{IdlePeriods, interval_of};
 use crate::job::{Input, Job, ResultsError};
 use crate::metrics::SchedulerMetrics;
 use crate::plan::Planner;
@@ -37,6 +38,8 @@ pub struct SchedulerEnv {
     pub editor: Editor,
     /// The current limits of runs.
     pub limits: Box<dyn Fn() -> RunLimits + Send + Sync>,
+    /// The time by which retention judges the ages of days, in ms.
+    pub expiry_ms: watch::Receiver<i64>,
     /// The pool that plans.
     pub cpu: CpuPool,
     /// The clock.
@@ -68,6 +71,10 @@ struct Planning {
     /// The versions of the last plan that found nothing, and when it was made.
     fruitless: Option<((u64, u64), Instant)>,
     idle: IdlePeriods,
+    /// The interval of the time of retention for which `fruitless` and `idle` hold.
+    expiry_interval: i64,
+    /// The removed data, while there are deletions that have begun.
+    removed: RemovedRecords,
 }
 
 impl Scheduler {
@@ -93,10 +100,11 @@ impl Scheduler {
             let new = || Board::new(self.settings, state.cluster_id, self.metrics.clone(), now);
             self.board.lock().get_or_insert_with(new).expire(now);
             while let Some((job, results)) = self.with_board(Board::take_finished).flatten() {
-                self.commit(&job, results).await;
+                self.commit(&job, results, &mut planning.removed).await;
             }
             // Plans must see what was just committed.
             let Some((state, now_ms)) = self.env.catalog.leading().await else { continue };
+            planning.note_expiry(self.expiry_ms(&state));
             if self.why_paused(&state).is_none() && planning.is_due(&state, &self.settings, self.env.clock.now()) {
                 let has_planned = self.plan(&state, now_ms, &mut planning).await;
                 let versions = (state.version, planning.settled_version);
@@ -136,6 +144,7 @@ impl Scheduler {
         let settled_version = planning.settled_version;
         let mut planner = Planner { settled_version, busy, damaged, ..self.planner(state, now_ms) };
         let (mut jobs, planner) = self.env.cpu.run(move || (planner.block_jobs(), planner)).await;
+        jobs.extend(self.plan_removed(&planner, &mut planning.removed).await);
         let mut has_planned = self.plan_periods(planner, &mut planning.idle, &mut jobs).await;
         for job in jobs {
             // The job could not be committed, and each attempt would leave its files behind.
@@ -156,6 +165,7 @@ impl Scheduler {
         Planner {
             state: state.clone(),
             now_ms,
+            expiry_ms: self.expiry_ms(state),
             limits: (self.env.limits)(),
             open_day_runs: self.settings.open_day_runs,
             downsamples: self.settings.downsamples,
@@ -176,7 +186,7 @@ impl Scheduler {
         Ok(())
     }
 
-    async fn commit(&self, job: &Job, results: Vec<wire::Done>) {
+    async fn commit(&self, job: &Job, results: Vec<wire::Done>, removed: &mut RemovedRecords) {
         let fail = |error: &dyn Error| {
             self.with_board(|board| board.fail(job, &stdx::error_chain(error), self.env.clock.now()));
         };
@@ -189,7 +199,7 @@ impl Scheduler {
             }
             Err(error) => return fail(&error),
         };
-        match self.env.editor.commit(&*self.env.catalog, &edit).await {
+        match self.commit_edit(job, edit.clone(), removed).await {
             Ok(()) => {
                 tracing::info!(%job, "merged into runs");
                 if let Some(change) = edit.aggregates.as_ref().filter(|change| !change.dropped_days.is_empty()) {
@@ -200,8 +210,8 @@ impl Scheduler {
                 self.metrics.merged_blocks.inc_by(blocks.count() as u64);
                 self.with_board(Board::note_completion);
             }
-            // Retention has removed an input. The others are planned again.
-            Err(RunsError::Gone(_)) => {}
+            // Retention has removed an input, or has changed. The others are planned again.
+            Err(RunsError::Gone(_) | RunsError::Held) => {}
             Err(error) => fail(&error),
         }
     }
@@ -235,6 +245,15 @@ impl WorkSource for Scheduler {
 }
 
 impl Planning {
+    /// Retention may have new work when its time has advanced, or a hold has ended.
+    fn note_expiry(&mut self, expiry_ms: i64) {
+        if self.expiry_interval != interval_of(expiry_ms) {
+            self.expiry_interval = interval_of(expiry_ms);
+            self.fruitless = None;
+            self.idle = IdlePeriods::default();
+        }
+    }
+
     /// Whether a plan may find something new: the state has changed, blocks have waited long enough, or some time has passed.
     fn is_due(&mut self, state: &ClusterState, settings: &Settings, now: Instant) -> bool {
         if self.versions.back().map_or(self.settled_version, |(_, version)| *version) != state.version {

@@ -26,13 +26,20 @@ pub struct CompactionConfig {
     pub settings: Settings,
     /// How long objects stay in the bucket after they have left the catalog, for queries that read an earlier version of it.
     pub deletion_delay: Duration,
+    /// How long what retention has removed can be brought back.
+    pub undo_period: Duration,
     /// Whether this process has the role of a compactor too. Otherwise it merges only while no compactor has a lease.
     pub is_compactor: bool,
 }
 
 impl Default for CompactionConfig {
     fn default() -> Self {
-        Self { settings: Settings::default(), deletion_delay: Duration::from_secs(3600), is_compactor: false }
+        Self {
+            settings: Settings::default(),
+            deletion_delay: Duration::from_secs(3600),
+            undo_period: Duration::from_secs(3 * 24 * 3600),
+            is_compactor: false,
+        }
     }
 }
 
@@ -42,7 +49,7 @@ pub(crate) struct CompactionService {
     scheduler: Arc<Scheduler>,
     bucket: Bucket,
     manifests: Manifests,
-    limits: watch::Receiver<Limits>,
+    limits: watch::Receiver<Option<Limits>>,
 }
 
 impl CompactionService {
@@ -52,19 +59,24 @@ impl CompactionService {
         let manifests = Manifests::new(env.bucket.clone());
         let editor = Editor::new(manifests.clone(), env.rng.fork());
         let limits = config.retention.clone();
-        let delay = config.compaction.deletion_delay;
-        let retention =
-            Retention::new(catalog.clone(), editor.clone(), limits.clone(), delay, env.clock.clone(), &env.registry);
+        let settings = retention::Settings {
+            limits: limits.clone(),
+            policies: config.retention_policies.clone(),
+            deletion_delay: config.compaction.deletion_delay,
+            undo_period: config.compaction.undo_period,
+        };
+        let retention = Retention::new(catalog.clone(), editor.clone(), settings, env.clock.clone(), &env.registry);
+        let expiry_ms = retention.expiry_ms();
         env.tasks.spawn_until_stopped("retention", retention.run());
 
         let limits = Box::new(move || {
-            let limits = *limits.borrow();
+            let limits = limits.borrow().unwrap_or_default();
             RunLimits::for_retention(limits.time, limits.size.map(|size| size.bytes()))
         });
         let cpu = env.saving.sibling("plans");
         let clock = env.clock.clone();
         let rng = env.rng.fork();
-        let scheduler_env = SchedulerEnv { catalog, editor, limits, cpu, clock, rng };
+        let scheduler_env = SchedulerEnv { catalog, editor, limits, expiry_ms, cpu, clock, rng };
         let scheduler = Arc::new(Scheduler::new(config.compaction.settings, scheduler_env, &env.registry));
         let running = scheduler.clone();
         env.tasks.spawn_until_stopped("compaction-scheduler", async move { running.run().await });
@@ -84,7 +96,7 @@ impl Compaction for CompactionService {
     }
 
     async fn storage(&self, request: Request<wire::StorageRequest>) -> Result<Response<wire::StorageReply>, Status> {
-        self.meta.leader_state().await?;
+        let state = self.meta.leader_state().await?;
         let request = request.into_inner();
         let has_key = !request.key.is_empty()
             && match self.bucket.size(&request.key).await {
@@ -92,7 +104,9 @@ impl Compaction for CompactionService {
                 Err(error) if error.kind() == bucket::ErrorKind::NotFound => false,
                 Err(error) => return Err(RpcError::new(ErrorKind::Unavailable, stdx::error_chain(&error)).into()),
             };
-        let retention_ms = self.limits.borrow().time.map(|time| i64::try_from(time.as_millis()).unwrap_or(i64::MAX));
+        // Once meta has the limit, it is the default of the policies there, and does not apply beside them.
+        let limits = self.limits.borrow().filter(|_| state.lifecycle.retention.is_none());
+        let retention_ms = limits.and_then(|limits| limits.time.map(|_| limits.time_ms()));
         Ok(Response::new(wire::StorageReply { bucket_url: self.bucket.url().to_owned(), has_key, retention_ms }))
     }
 

@@ -93,7 +93,9 @@ pub struct IngesterConfig {
     /// exemplars are dropped by mistake. The value of a shard's leader applies.
     pub max_exemplars: watch::Receiver<Option<u64>>,
     /// How long blocks are kept in the bucket. The value of the leader of meta applies.
-    pub retention: watch::Receiver<Limits>,
+    pub retention: watch::Receiver<Option<Limits>>,
+    /// The retention policies of the tenants' file. Those of the leader of meta apply.
+    pub retention_policies: watch::Receiver<cluster_state::Policies>,
     /// The settings of compaction.
     pub compaction: CompactionConfig,
     /// Nodes without a heartbeat for this long are replaced, if other nodes have room; `None`: never.

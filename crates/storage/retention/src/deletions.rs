@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use cluster_state::{ClusterState, Deletion, LifecycleChange};
 use model::TenantId;
-use runs::{Filter, LeaderCatalog, Manifests, RunsError};
+use runs::{Filter, LeaderCatalog, Manifests, RemovedRecords, RunsError};
 
 use crate::RetentionError;
 
@@ -71,34 +71,45 @@ pub async fn progress(
     Ok(Progress { stage, files: sizes.len() as u64, size_bytes: sizes.iter().sum() })
 }
 
+/// Begins the deletions that have waited long enough.
+pub(crate) async fn begin_due(
+    catalog: &dyn LeaderCatalog,
+    state: &ClusterState,
+    now_ms: i64,
+) -> Result<(), RetentionError> {
+    let deletions = state.lifecycle.deletions.iter();
+    let due: Vec<u64> = deletions.filter(|it| !it.has_begun && it.due_ms <= now_ms).map(|it| it.id).collect();
+    if due.is_empty() {
+        return Ok(());
+    }
+    catalog.change_lifecycle(LifecycleChange::Begin(due)).await.map_err(RetentionError::Deletion)
+}
+
 /// Since when the catalog has been without the samples of each deletion, in ms, as far as this leader has seen.
 #[derive(Debug, Default)]
 pub(crate) struct Purging(BTreeMap<u64, i64>);
 
 impl Purging {
-    /// Begins and completes deletions. `is_purged` says whether all files are deleted that have left a tenant's catalog up to a time.
+    /// Completes deletions. `is_purged` says whether all files are deleted that have left a tenant's catalog up to a time.
     pub(crate) async fn advance(
         &mut self,
         catalog: &dyn LeaderCatalog,
         manifests: &Manifests,
         earlier: &ClusterState,
-        now_ms: i64,
+        removed: &RemovedRecords,
         is_purged: impl Fn(&TenantId, i64) -> bool,
     ) -> Result<(), RetentionError> {
         let deletions = &earlier.lifecycle.deletions;
         self.0.retain(|id, _| deletions.iter().any(|deletion| deletion.id == *id));
-        let due: Vec<u64> =
-            deletions.iter().filter(|it| !it.has_begun && it.due_ms <= now_ms).map(|it| it.id).collect();
-        if !due.is_empty() {
-            catalog.change_lifecycle(LifecycleChange::Begin(due)).await.map_err(RetentionError::Deletion)?;
-        }
         let mut damage = None;
         for deletion in deletions.iter().filter(|deletion| deletion.has_begun) {
             // A shard drops samples after their block is in the catalog, so the state is read second.
             let shipped_before_ms = catalog.oldest_in_shards_ms(earlier, &deletion.tenant);
             let Some((state, now_ms)) = catalog.leading().await else { break };
+            // Compaction also writes the files again that could be brought back.
+            let is_in_undo = removed.of_tenant(&deletion.tenant).iter().any(|record| record.removed.may_have(deletion));
             match progress(deletion, &state, manifests, shipped_before_ms).await {
-                Ok(Progress { stage: Stage::Purging, .. }) => {}
+                Ok(Progress { stage: Stage::Purging, .. }) if !is_in_undo => {}
                 // Other deletions are not affected.
                 result @ (Ok(_) | Err(RunsError::Damaged { .. })) => {
                     self.0.remove(&deletion.id);

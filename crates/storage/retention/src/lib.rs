@@ -1,19 +1,27 @@
-//! Removes the blocks and runs that are beyond the configured age or size, and deletes what has left the catalog.
+//! Removes what is beyond the retention, keeps it for an undo, and deletes what has left the catalog.
 //!
-//! The leader of meta runs [`Retention`]. Blocks and runs first leave the catalog, here or by compaction, so that new queries don't read
-//! them. Their files are deleted after a delay, when no query reads them any more. In between, a record in the bucket names them, so
-//! that the next leader goes on: docs/operate/buckets.md. It also begins and completes the deletions of series, which compaction applies.
+//! The leader of meta runs [`Retention`]. It stores in meta what flags and files configure, and decides whether retention is on hold.
+//! The [`Planner`] says what is due, to the leader and to previews alike. Whole blocks and runs leave the catalog here, and
+//! compaction removes parts of them. Their files are deleted when the undo has ended and no query reads them any more. In between, a
+//! record in the bucket names them, so that the next leader goes on. It also begins and completes the deletions of series, which
+//! compaction applies. `docs/operate/deleting.md` describes all this.
 
+mod configure;
 mod deletions;
-mod limits;
 mod metrics;
+mod pause;
+mod plan;
 mod records;
 mod replaced;
 mod retention;
 mod sweep;
+mod time;
 
+pub use cluster_state::Limits;
 pub use deletions::{Progress, Stage, progress};
-pub use limits::Limits;
-pub use records::{confirm, is_adopting, removed_blocks, withdraw_confirmation};
+pub use pause::while_paused;
+pub use plan::{Loss, LossKind, Planner, TenantPlan};
+pub use records::{confirm, is_adopting, is_held, removed_blocks, withdraw_confirmation};
 pub use replaced::{replaced_blocks, replaced_keys};
-pub use retention::{Retention, RetentionError};
+pub use retention::{Retention, RetentionError, Settings};
+pub use time::confirm_time;

@@ -9,6 +9,8 @@ pub(crate) struct Metrics {
     pub(crate) deleted_files: Counter,
     pub(crate) failures: Counter,
     pub(crate) unconfirmed_blocks: Gauge,
+    pub(crate) needs_confirmation: Gauge,
+    pub(crate) removed_bytes: Gauge,
     pub(crate) unknown_blocks: Gauge,
 }
 
@@ -31,10 +33,25 @@ impl Metrics {
                 "retention_unconfirmed_blocks",
                 "Blocks and runs beyond the retention that are kept until `ringwood ctl retention confirm`.",
             ),
+            needs_confirmation: gauge(
+                "retention_needs_confirmation",
+                "Whether a setting of retention, or data that are due during a hold, wait for `ringwood ctl retention confirm`.",
+            ),
+            removed_bytes: gauge(
+                "retention_removed_bytes",
+                "Size of the removed data that `ringwood ctl retention undo` can bring back.",
+            ),
             unknown_blocks: gauge(
                 "retention_unknown_blocks",
                 "Blocks in the bucket that are not in the catalog, and are never deleted.",
             ),
+        }
+    }
+
+    /// Clears what only the leader of meta reports.
+    pub(crate) fn clear(&self) {
+        for gauge in [&self.unconfirmed_blocks, &self.needs_confirmation, &self.removed_bytes, &self.unknown_blocks] {
+            gauge.set(0);
         }
     }
 }

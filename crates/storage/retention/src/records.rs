@@ -1,7 +1,9 @@
-//! Records in the bucket about blocks that were removed from the catalog, and whose files still exist.
+//! Records in the bucket about confirmations, the time, and blocks that were removed below feature level 6.
 //!
 //! ```text
-//! retention/<cluster>/confirmed                                    blocks may be deleted
+//! retention/<cluster>/held                                         nothing is removed until a recovery is confirmed
+//! retention/<cluster>/time/<believed>_<waited>_<written>           the last credible time, in ms
+//! retention/<cluster>/confirmed                                    the limits apply; read until feature level 6 is reached
 //! retention/<cluster>/adopted                                      adopted blocks need a confirmation of their own
 //! retention/<cluster>/removed/<time in ms>/<tenant>/<ULID>         a removed block
 //! retention/<cluster>/removed/<time in ms>/<tenant>/<ULID>/<ULID>  the same, and the pack that has it
@@ -15,20 +17,36 @@ use bucket::{BlockKeys, Bucket, BucketError, ErrorKind, RETENTION_FOLDER};
 use bytes::Bytes;
 use cluster_state::Block;
 use model::{BlockId, TenantId};
+use runs::RunKeys;
 
 const CONFIRMED: &str = "confirmed";
 const ADOPTED: &str = "adopted";
 const REMOVED: &str = "removed";
+const TIME: &str = "time";
 
 /// The records of a cluster.
 #[derive(Debug, Default)]
 pub(crate) struct Records {
-    /// Whether blocks may be deleted.
+    /// Whether a recovery waits for its confirmation.
+    pub(crate) is_held: bool,
+    pub(crate) times: Vec<NotedTime>,
+    /// Whether the limits of the leader apply, below feature level 6.
     pub(crate) is_confirmed: bool,
     /// Whether the cluster adopts blocks, or has adopted some since the last confirmation.
     pub(crate) is_adopting: bool,
     /// The removed blocks.
     pub(crate) removed: BTreeMap<BlockId, Removed>,
+}
+
+/// A time that the leader or an operator has believed.
+#[derive(Debug)]
+pub(crate) struct NotedTime {
+    pub(crate) key: String,
+    pub(crate) believed_ms: i64,
+    /// How long the cluster has run since its clock has jumped away from that time.
+    pub(crate) waited_ms: u64,
+    /// When it was written, by the clock of the store.
+    pub(crate) modified_ms: i64,
 }
 
 /// A removed block.
@@ -54,6 +72,15 @@ impl Records {
                 records.is_confirmed = true;
             } else if name == ADOPTED {
                 records.is_adopting = true;
+            } else if object.key == RunKeys(cluster_id).hold() {
+                records.is_held = true;
+            } else if let Some((believed_ms, waited_ms)) = parse_time(name) {
+                records.times.push(NotedTime {
+                    key: object.key,
+                    believed_ms,
+                    waited_ms,
+                    modified_ms: object.modified_ms,
+                });
             } else if let Some((id, parsed)) = parse(name) {
                 let at_ms = parsed.at_ms;
                 let removed = records.removed.entry(id).or_insert(parsed);
@@ -78,13 +105,31 @@ pub(crate) async fn record(
     create(bucket, &format!("{}/{REMOVED}/{at_ms:020}/{}/{id}{pack}", folder(cluster_id), block.tenant)).await
 }
 
-/// Allows the cluster with this id to delete blocks.
+/// Writes a [`NotedTime`], and returns its key.
+pub(crate) async fn note_time(
+    bucket: &Bucket,
+    cluster_id: u128,
+    believed_ms: i64,
+    waited_ms: u64,
+    now_ms: i64,
+) -> Result<String, BucketError> {
+    let key = format!("{}/{TIME}/{believed_ms}_{waited_ms}_{now_ms}", folder(cluster_id));
+    create(bucket, &key).await.map(|()| key)
+}
+
+fn parse_time(name: &str) -> Option<(i64, u64)> {
+    let mut parts = name.strip_prefix(TIME)?.strip_prefix('/')?.split('_');
+    Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?))
+}
+
+/// Ends the hold after a recovery. Below feature level 6 it also lets the limits apply.
 ///
 /// # Errors
 /// If the store can't be asked, or refuses.
 pub async fn confirm(bucket: &Bucket, cluster_id: u128) -> Result<(), BucketError> {
     confirm_own(bucket, cluster_id).await?;
-    bucket.delete(&format!("{}/{ADOPTED}", folder(cluster_id))).await
+    bucket.delete(&format!("{}/{ADOPTED}", folder(cluster_id))).await?;
+    bucket.delete(&RunKeys(cluster_id).hold()).await
 }
 
 /// Allows the cluster to delete blocks, unless it adopts some: that may have begun since the records were read.
@@ -92,11 +137,13 @@ pub(crate) async fn confirm_own(bucket: &Bucket, cluster_id: u128) -> Result<(),
     create(bucket, &format!("{}/{CONFIRMED}", folder(cluster_id))).await
 }
 
-/// Withdraws the confirmation of a cluster that is about to adopt blocks: it was given without knowing them.
+/// Holds all removals of a cluster that is about to be recovered or to adopt history, until [`confirm`]: its retention was chosen
+/// without knowing these data.
 ///
 /// # Errors
 /// If the store can't be asked, or refuses.
 pub async fn withdraw_confirmation(bucket: &Bucket, cluster_id: u128) -> Result<(), BucketError> {
+    create(bucket, &RunKeys(cluster_id).hold()).await?;
     create(bucket, &format!("{}/{ADOPTED}", folder(cluster_id))).await?;
     // Earlier versions read only this record.
     bucket.delete(&format!("{}/{CONFIRMED}", folder(cluster_id))).await
@@ -110,7 +157,15 @@ pub async fn is_adopting(bucket: &Bucket, cluster_id: u128) -> Result<bool, Buck
     Ok(Records::read(bucket, cluster_id).await?.is_adopting)
 }
 
-/// The blocks that some cluster has removed from its catalog, and whose files will be deleted.
+/// Whether a recovery of a cluster waits for its confirmation.
+///
+/// # Errors
+/// If the store can't be asked.
+pub async fn is_held(bucket: &Bucket, cluster_id: u128) -> Result<bool, BucketError> {
+    Ok(Records::read(bucket, cluster_id).await?.is_held)
+}
+
+/// The blocks that some cluster has removed from its catalog below feature level 6, and whose files will be deleted.
 ///
 /// # Errors
 /// If the store can't be asked.

@@ -7,48 +7,94 @@ use bucket::{BlockKeys, Bucket, delete_block};
 use cluster_state::{ClusterState, ManifestRef};
 use futures::future::try_join_all;
 use model::{BlockId, TenantId, TimeRange};
-use runs::{Manifests, Removal, RunKeys, RunsError, copies_of};
+use runs::{Manifests, Removal, RemovedRecords, RunKeys, RunsError, copies_of};
 
 use crate::retention::REQUESTS;
 use crate::sweep::is_abandoned;
+use crate::time::TOLERANCE_MS;
 
-/// The removals of a cluster, with their times in ms, by their keys.
+/// The removals of a cluster, and the records that keep some of their files.
 #[derive(Debug, Default)]
-pub(crate) struct Removals(BTreeMap<String, (i64, Removal)>);
+pub(crate) struct Removals {
+    /// With their times in ms, by their keys.
+    all: BTreeMap<String, (i64, Removal)>,
+    /// What can be brought back.
+    pub(crate) removed: RemovedRecords,
+}
 
 impl Removals {
-    /// Reads the removals that are not known yet, and forgets those that are gone.
-    pub(crate) async fn update(&mut self, bucket: &Bucket, cluster_id: u128) -> Result<(), RunsError> {
+    /// Reads the removals and records that are not known yet, and forgets those that are gone.
+    pub(crate) async fn update(&mut self, bucket: &Bucket, state: &ClusterState) -> Result<(), RunsError> {
+        let had_records = !self.removed.is_empty();
+        // A record is written before the removal of its files, so no removal is known without it.
+        self.update_removals(bucket, state.cluster_id).await?;
+        self.removed.update(bucket, state).await?;
+        // An undo writes a removal before it deletes a record, so no files are forgotten in between.
+        if had_records || !self.removed.is_empty() {
+            self.update_removals(bucket, state.cluster_id).await?;
+        }
+        Ok(())
+    }
+
+    async fn read(bucket: &Bucket, cluster_id: u128) -> Result<Self, RunsError> {
+        let mut removals = Self::default();
+        removals.removed.update_of(bucket, [cluster_id].into()).await?;
+        removals.update_removals(bucket, cluster_id).await?;
+        Ok(removals)
+    }
+
+    async fn update_removals(&mut self, bucket: &Bucket, cluster_id: u128) -> Result<(), RunsError> {
         let listed: BTreeMap<String, i64> = Removal::list(bucket, cluster_id).await?.into_iter().collect();
-        self.0.retain(|key, _| listed.contains_key(key));
-        let new: Vec<(String, i64)> = listed.into_iter().filter(|(key, _)| !self.0.contains_key(key)).collect();
+        self.all.retain(|key, _| listed.contains_key(key));
+        let new: Vec<(String, i64)> = listed.into_iter().filter(|(key, _)| !self.all.contains_key(key)).collect();
         for some in new.chunks(REQUESTS) {
-            self.0.extend(try_join_all(some.iter().cloned().map(|(key, at_ms)| read(bucket, key, at_ms))).await?);
+            self.all.extend(try_join_all(some.iter().cloned().map(|(key, at_ms)| read(bucket, key, at_ms))).await?);
         }
         Ok(())
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.all.is_empty() && self.removed.is_empty()
+    }
+
+    /// Lets the removals that a wrong clock has dated in the future count from now.
+    pub(crate) fn correct_times(&mut self, now_ms: i64) {
+        let latest_ms = now_ms.saturating_add_unsigned(TOLERANCE_MS);
+        for (at_ms, _) in self.all.values_mut().filter(|(at_ms, _)| *at_ms > latest_ms) {
+            *at_ms = now_ms;
+        }
+    }
+
+    /// The keys of the files that can be brought back.
+    fn kept_keys(&self) -> impl Iterator<Item = &str> {
+        self.removed.iter().flat_map(|record| record.removed.files()).map(|(key, _)| key)
+    }
+
+    /// The keys of all manifests and files of runs that they name, and of the blocks that can be brought back.
+    fn keys(&self) -> impl Iterator<Item = String> {
+        let replaced = self.all.values().flat_map(|(_, removal)| removal.keys.iter().cloned());
+        replaced.chain(self.kept_keys().map(str::to_owned))
     }
 
     /// Whether objects of a tenant that were removed up to a time may still exist.
     pub(crate) fn has_any(&self, tenant: &TenantId, up_to_ms: i64) -> bool {
-        self.0.values().any(|(at_ms, removal)| *at_ms <= up_to_ms && removal.tenant == *tenant)
+        self.all.values().any(|(at_ms, removal)| *at_ms <= up_to_ms && removal.tenant == *tenant)
     }
 
     /// All blocks that they name.
     pub(crate) fn blocks(&self) -> impl Iterator<Item = BlockId> {
-        self.0.values().flat_map(|(_, removal)| &removal.blocks).map(|(id, _)| *id)
+        let kept = self.removed.iter().flat_map(|record| record.removed.blocks.keys().copied());
+        self.all.values().flat_map(|(_, removal)| &removal.blocks).map(|(id, _)| *id).chain(kept)
     }
 
-    /// The packs of the blocks that were removed after a time.
+    /// The packs of the blocks that were removed after a time, or can be brought back.
     pub(crate) fn packs_after(&self, due_ms: i64) -> impl Iterator<Item = BlockId> {
-        self.after(due_ms).flat_map(|removal| &removal.blocks).filter_map(|(_, key)| BlockKeys::pack_of(key))
+        let recent = self.after(due_ms).flat_map(|removal| &removal.blocks).map(|(_, key)| key.as_str());
+        recent.chain(self.kept_keys()).filter_map(BlockKeys::pack_of)
     }
 
     fn after(&self, time_ms: i64) -> impl Iterator<Item = &Removal> {
-        self.0.values().filter(move |(at_ms, _)| *at_ms > time_ms).map(|(_, removal)| removal)
+        self.all.values().filter(move |(at_ms, _)| *at_ms > time_ms).map(|(_, removal)| removal)
     }
 
     /// Deletes what the removals up to a time name, unless the catalog has it, and then the removals. `state` must be saved in the
@@ -64,8 +110,9 @@ impl Removals {
         let keys_of = |removal: &Removal| {
             removal.blocks.iter().map(|(_, key)| key).chain(&removal.keys).cloned().collect::<Vec<_>>()
         };
-        let recent: BTreeSet<String> = self.after(due_ms).flat_map(keys_of).collect();
-        let due = self.0.iter().filter(|(_, (at_ms, _))| *at_ms <= due_ms);
+        let kept = self.kept_keys().map(str::to_owned);
+        let recent: BTreeSet<String> = self.after(due_ms).flat_map(keys_of).chain(kept).collect();
+        let due = self.all.iter().filter(|(_, (at_ms, _))| *at_ms <= due_ms);
         let due: Vec<(String, Removal)> = due.map(|(key, (_, removal))| (key.clone(), removal.clone())).collect();
         let bucket = manifests.bucket();
         let mut deleted = 0;
@@ -102,8 +149,8 @@ impl Removals {
             deleted += folders.len() as u64;
             if !waits {
                 bucket.delete(&record).await?;
-                self.0.remove(&record);
-            } else if let Some((_, kept)) = self.0.get_mut(&record) {
+                self.all.remove(&record);
+            } else if let Some((_, kept)) = self.all.get_mut(&record) {
                 // The next check does not repeat these requests.
                 kept.keys.clear();
                 kept.blocks.retain(|(_, key)| BlockKeys::pack_of(key).is_some_and(|pack| needed_packs.contains(&pack)));
@@ -128,7 +175,7 @@ impl Removals {
                 Err(RunsError::Damaged { .. }) => BTreeSet::new(),
                 known => known?,
             };
-            known.extend(self.0.values().flat_map(|(_, removal)| removal.keys.iter().cloned()));
+            known.extend(self.keys());
             let mut files =
                 manifests.bucket().list(&format!("{}/{tenant}", RunKeys(state.cluster_id).folder())).await?;
             files.retain(|file| RunKeys::parse_file(&file.key).is_some() && !known.contains(&file.key));
@@ -146,7 +193,7 @@ impl Removals {
         now_ms: i64,
     ) -> Result<u64, RunsError> {
         let mut needed = listed_keys(manifests, state.runs.manifests().collect()).await?;
-        needed.extend(self.0.values().flat_map(|(_, removal)| removal.keys.iter().cloned()));
+        needed.extend(self.keys());
         let mut objects = manifests.bucket().list(&RunKeys(state.cluster_id).folder()).await?;
         let keys = RunKeys(state.cluster_id);
         // After a manifest was lost, the files that nothing names may be the only copy.
@@ -186,14 +233,12 @@ async fn listed_keys(
     Ok(keys)
 }
 
-/// The blocks that compaction has replaced in a cluster, or is about to, and whose files will be deleted.
+/// The blocks that compaction or retention has taken out of the catalog of a cluster, or is about to, and whose files still exist.
 ///
 /// # Errors
 /// If the store can't be asked.
 pub async fn replaced_blocks(bucket: &Bucket, cluster_id: u128) -> Result<BTreeSet<BlockId>, RunsError> {
-    let mut removals = Removals::default();
-    removals.update(bucket, cluster_id).await?;
-    Ok(removals.blocks().collect())
+    Ok(Removals::read(bucket, cluster_id).await?.blocks().collect())
 }
 
 /// The same for the keys of manifests and of files of runs.
@@ -201,9 +246,7 @@ pub async fn replaced_blocks(bucket: &Bucket, cluster_id: u128) -> Result<BTreeS
 /// # Errors
 /// If the store can't be asked.
 pub async fn replaced_keys(bucket: &Bucket, cluster_id: u128) -> Result<BTreeSet<String>, RunsError> {
-    let mut removals = Removals::default();
-    removals.update(bucket, cluster_id).await?;
-    Ok(removals.0.into_values().flat_map(|(_, removal)| removal.keys).collect())
+    Ok(Removals::read(bucket, cluster_id).await?.keys().collect())
 }
 
 /// The time up to which removals are due.

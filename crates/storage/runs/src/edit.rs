@@ -1,5 +1,7 @@
 //! Changes the runs of a tenant.
 
+mod removed;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -30,6 +32,10 @@ pub struct Edit {
     pub adopted: Vec<Arc<Run>>,
     /// The change of the aggregates of a period.
     pub aggregates: Option<AggregatesChange>,
+    /// Whether retention makes it. It is then refused during a hold, and the removed runs can be brought back.
+    pub is_by_retention: bool,
+    /// Whether retention removes something of the former aggregates. They can then be brought back too.
+    pub expires_aggregates: bool,
     /// The day of an import, and the keys by which it is recognized. The edit is refused if one of these is known for that day.
     pub imported: Option<(i64, Vec<u128>)>,
     /// The [versions](Manifest::version_of) that some days must have, because their samples were compared with those of the edit.
@@ -194,6 +200,9 @@ impl Editor {
             let expected_key = current.map(|current| current.key.clone());
             removal.keys.extend(expected_key.iter().flat_map(|key| copies_of(key)));
             changes.push(ManifestChange { tenant: tenant.clone(), period, expected_key, new });
+        }
+        if edit.is_by_retention {
+            self.record_edit(state, now_ms, edit).await?;
         }
         bucket.create(&keys.removal(now_ms, new_id()), removal.encode()).await?;
         Ok(Replacement { merged_blocks: edit.merged_blocks.clone(), manifests: changes, adopted: None })

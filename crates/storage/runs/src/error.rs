@@ -69,6 +69,9 @@ pub enum RunsError {
     /// An edit imports samples into a day without raw floats, and they were not compared with its aggregates.
     #[error("the raw samples of that day are gone, and it takes others only from feature level 6 on")]
     RawGone,
+    /// Retention may not remove anything at present.
+    #[error("retention is on hold")]
+    Held,
     /// Meta has lost changes that the bucket has, for example because it was recovered from a replica that lagged.
     #[error(
         "the bucket has version {saved} of the catalog of runs, and meta only version {known}: run `ringwood ctl catalog rebuild`"
@@ -95,7 +98,7 @@ impl Classified for RunsError {
             Self::Damaged { .. } => ErrorClass::Corrupt,
             Self::Gone(_) | Self::Imported | Self::RawGone => ErrorClass::Input,
             Self::Outdated { .. } => ErrorClass::Setup,
-            Self::NotLeader => ErrorClass::Unavailable,
+            Self::NotLeader | Self::Held => ErrorClass::Unavailable,
         }
     }
 }

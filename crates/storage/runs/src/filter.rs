@@ -40,14 +40,28 @@ pub struct DayFilter {
 }
 
 impl Filter {
+    /// The time at which no period has ended.
+    pub const HELD_MS: i64 = i64::MIN;
+
     /// The filter of a tenant, without the days that only a manifest knows.
     pub fn new(lifecycle: &Lifecycle, tenant: &TenantId, now_ms: i64) -> Self {
         Self {
             deletions: lifecycle.deletions_of(tenant).filter(|deletion| deletion.has_begun).cloned().collect(),
-            policy: lifecycle.policy_of(tenant).cloned(),
+            policy: lifecycle.retention_of(tenant),
             now_ms,
             raw_gone_days: BTreeSet::new(),
         }
+    }
+
+    /// The same without the deletions: what retention removes.
+    #[must_use]
+    pub fn of_retention(&self) -> Self {
+        Self { policy: self.policy.clone(), now_ms: self.now_ms, ..Self::default() }
+    }
+
+    /// Whether the floats of a day are to be kept only as aggregates.
+    pub fn ends_raw(&self, day: i64) -> bool {
+        self.policy.as_ref().is_some_and(|policy| policy.drops_raw(day, self.now_ms))
     }
 
     /// What it removes from a day.
@@ -121,6 +135,11 @@ impl DayFilter {
         let (rules, others) = self.expiry.as_ref()?;
         let rules: String = rules.iter().map(|(selector, has_ended)| format!("{selector} {has_ended}\n")).collect();
         Some(xxh3_64(format!("{rules}{others}").as_bytes()))
+    }
+
+    /// Whether the period of some series has ended.
+    pub fn has_expiry(&self) -> bool {
+        self.expiry.is_some()
     }
 
     /// Whether the periods of all series have ended.

@@ -7,11 +7,13 @@
 //! runs/<cluster>/<tenant>/repair                        the mark of an unfinished repair
 //! catalog/<cluster>/versions/<sequence number>          a saved catalog
 //! catalog/<cluster>/removals/<time in ms>-<ULID>        a removal
+//! catalog/<cluster>/removed/<time in ms>-<ULID>         removed data that can be brought back
+//! retention/<cluster>/held                              the hold after a recovery
 //! ```
 //!
 //! No key of a file or a document is used twice, so an object that is being deleted is never needed again.
 
-use bucket::{CATALOG_FOLDER, RUNS_FOLDER};
+use bucket::{CATALOG_FOLDER, RETENTION_FOLDER, RUNS_FOLDER};
 use model::{BlockId, TenantId};
 
 /// The keys of the cluster with this id.
@@ -85,6 +87,24 @@ impl RunKeys {
 
     pub(crate) fn removal(self, at_ms: i64, id: BlockId) -> String {
         format!("{}/{at_ms:020}-{id}", self.removals())
+    }
+
+    /// The key of the object that exists from a recovery until its confirmation.
+    pub fn hold(self) -> String {
+        format!("{RETENTION_FOLDER}/{:032x}/held", self.0)
+    }
+
+    pub(crate) fn removed_folder(self) -> String {
+        format!("{CATALOG_FOLDER}/{:032x}/removed", self.0)
+    }
+
+    pub(crate) fn removed(self, at_ms: i64, id: BlockId) -> String {
+        format!("{}/{at_ms:020}-{id}", self.removed_folder())
+    }
+
+    /// The time of a record of removed data, in ms; `None` for other keys.
+    pub(crate) fn parse_removed(key: &str) -> Option<i64> {
+        key.rsplit_once("/removed/")?.1.split_once('-')?.0.parse().ok()
     }
 
     /// The time of a removal, in ms; `None` for other keys.

@@ -4,6 +4,7 @@
 //! lists the runs of 32 days, and meta keeps only the reference to it. An [`Edit`] writes new manifests and a [`Removal`], and then
 //! has meta replace the references. A [`SavedCatalog`] is the copy of these references from which a new cluster can start.
 //! A manifest may also list hourly [`Aggregates`], and a [`Filter`] says what deletions and policies remove from both.
+//! What retention removes stays in the bucket for a while, as a [`Removed`].
 //! `docs/formats/runs.md` describes the formats.
 
 mod aggregates;
@@ -17,6 +18,7 @@ mod keys;
 mod manifest;
 mod manifests;
 mod removal;
+mod removed;
 mod saved;
 #[cfg(test)]
 mod tests;
@@ -33,4 +35,5 @@ pub use keys::RunKeys;
 pub use manifest::{Manifest, Run, RunFile};
 pub use manifests::Manifests;
 pub use removal::Removal;
+pub use removed::{Removed, RemovedRecord, RemovedRecords};
 pub use saved::SavedCatalog;

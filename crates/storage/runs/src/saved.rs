@@ -37,7 +37,9 @@ impl SavedCatalog {
             return Ok(());
         }
         let manifests = state.runs.manifests().map(|manifest| ManifestRef::clone(manifest)).collect();
-        let catalog = Self { manifests, history, lifecycle: Lifecycle::clone(&state.lifecycle) };
+        // The state of retention follows from the configuration, and changes without the sequence number.
+        let lifecycle = Lifecycle { retention: None, ..Lifecycle::clone(&state.lifecycle) };
+        let catalog = Self { manifests, history, lifecycle };
         let key = keys.version(sequence);
         let mut is_complete = saved.contains(&sequence);
         for copy in copies_of(&key).iter().filter(|_| saved.contains(&sequence)) {

@@ -80,6 +80,8 @@ fn golden_documents_stay_readable_and_damage_is_detected() {
     let blocks = vec![(BlockId(1), "blocks/a".to_owned())];
     let removal = Removal { tenant: TenantId::default(), blocks, keys: vec!["runs/m".to_owned()] };
     assert_eq!(golden("level-5.removal", &removal.encode(), Removal::decode), removal);
+    let removed = crate::Removed { manifest: manifest(), raw_content: Some(3), ..Default::default() };
+    assert_eq!(golden("level-6.removed", &removed.encode(), crate::Removed::decode), removed);
 }
 
 #[test]

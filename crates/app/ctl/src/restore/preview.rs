@@ -8,7 +8,6 @@ use stdx::ByteSize;
 use tenant_settings::Document;
 
 use crate::Table;
-use crate::policy::entries_of;
 
 pub(super) fn text_of(plan: &Plan, options: &PlanOptions) -> String {
     let mut lines = vec![table_of(plan).unwrap_or_else(|| "No samples are added.".to_owned())];
@@ -26,7 +25,7 @@ pub(super) fn text_of(plan: &Plan, options: &PlanOptions) -> String {
     }
     for (tenant, policy, outcome) in &plan.policies {
         let whose = tenant.as_ref().map_or("all other tenants", TenantId::as_str);
-        let entries = entries_of(policy).join(", ");
+        let entries = policy.entries().join(", ");
         lines.push(format!("The retention policy of {whose} ({entries}) {}.", policy_outcome(*outcome).1));
     }
     if options.skips_settings {
@@ -41,7 +40,9 @@ pub(super) fn text_of(plan: &Plan, options: &PlanOptions) -> String {
         lines.extend(names_of(&plan.overruled_settings).map(|name| format!("  {name}")));
     }
     if !options.tenants.is_empty() {
-        lines.push("The default policy, the settings of tenants and short links are left out, because of --tenant.".to_owned());
+        lines.push(
+            "The default policy, the settings of tenants and short links are left out, because of --tenant.".to_owned(),
+        );
     }
     lines.join("\n")
 }
@@ -67,9 +68,11 @@ pub(super) fn json_of(plan: &Plan) -> Value {
     let policies = plan.policies.iter().map(|(tenant, _, outcome)| {
         json!({"tenant": tenant.as_ref().map(TenantId::as_str), "outcome": policy_outcome(*outcome).0})
     });
-    let settings = plan.settings.values.iter().map(|(key, value)| {
-        json!({"kind": label_of(key.space), "description": name_of(key, value)})
-    });
+    let settings = plan
+        .settings
+        .values
+        .iter()
+        .map(|(key, value)| json!({"kind": label_of(key.space), "description": name_of(key, value)}));
     json!({
         "tenants": tenants.collect::<Value>(),
         "policies": policies.collect::<Value>(),
@@ -93,7 +96,16 @@ fn table_of(plan: &Plan) -> Option<String> {
         let files = plan.files().count().to_string();
         let size = ByteSize(bytes_of(plan)).rounded();
         let metrics = plan.metrics.iter().map(String::as_str).collect::<Vec<_>>().join(" ");
-        table.row(vec![tenant.to_string(), days.len().to_string(), from, to, plan.samples.to_string(), files, size, metrics]);
+        table.row(vec![
+            tenant.to_string(),
+            days.len().to_string(),
+            from,
+            to,
+            plan.samples.to_string(),
+            files,
+            size,
+            metrics,
+        ]);
     }
     Some(table.to_text().trim_end().to_owned())
 }
@@ -142,12 +154,15 @@ fn name_of(key: &Key, value: &[u8]) -> String {
             let scopes = [None].into_iter().chain(document.tenants().map(Some));
             let layers = scopes.filter_map(|tenant| {
                 let names: Vec<_> = document.layer(tenant)?.entries().map(|(name, _)| name).collect();
-                (!names.is_empty()).then(|| format!("{} for {}", names.join(", "), tenant.map_or("all tenants", TenantId::as_str)))
+                (!names.is_empty())
+                    .then(|| format!("{} for {}", names.join(", "), tenant.map_or("all tenants", TenantId::as_str)))
             });
             format!("limits and other settings from {}: {}", key.name, layers.collect::<Vec<_>>().join("; "))
         }
         Space::RuleGroups => match serde_json::from_slice::<Value>(value) {
-            Ok(group) => format!("rule group {} in namespace {} of tenant {}", group["name"], group["namespace"], key.tenant),
+            Ok(group) => {
+                format!("rule group {} in namespace {} of tenant {}", group["name"], group["namespace"], key.tenant)
+            }
             Err(_) => key.to_string(),
         },
         _ => key.to_string(),

@@ -103,7 +103,7 @@ impl StatusBackend for ProcessBackend {
     fn flags(&self) -> BTreeMap<String, String> {
         let block_duration =
             self.client.state().params.map(|it| Duration::from_millis(it.block_window_ms.unsigned_abs()));
-        let mut flags = self.flags.effective(self.settings.retention(), block_duration);
+        let mut flags = self.flags.effective(self.retention(), block_duration);
         crate::agreement::show(&self.agreed_settings.borrow(), &self.flags, &mut flags);
         flags
     }
@@ -125,7 +125,7 @@ impl StatusBackend for ProcessBackend {
             corruption_count: 0,
             task_count: metrics.num_alive_tasks() as u64,
             thread_count: metrics.num_workers() as u64,
-            storage_retention: ShownRetention::of(self.settings.retention()).to_string(),
+            storage_retention: ShownRetention::of(self.retention()).to_string(),
         }
     }
 
@@ -148,6 +148,13 @@ impl StatusBackend for ProcessBackend {
             Ok(status.to_json().to_string())
         }
         .boxed()
+    }
+}
+
+impl ProcessBackend {
+    /// The limits that are in effect. Below feature level 6 meta does not have them, and those of this process stand in.
+    fn retention(&self) -> retention::Limits {
+        self.client.state().retention_limits.unwrap_or_else(|| self.settings.retention())
     }
 }
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
+use ingester::CompactionConfig;
 use shared_flags::duration;
 
 /// The flags for compaction. They are set on ingesters, and those of the leader of meta apply.
@@ -30,12 +31,21 @@ pub(crate) struct CompactionFlags {
     )]
     pub(crate) wait_for_shards: Duration,
     /// How long files stay in the bucket after compaction or retention has taken them out of the catalog. Queries that take longer
-    /// may fail. Set on ingesters.
-    #[arg(
-        long = "compaction.deletion-delay",
-        env = "RINGWOOD_COMPACTION_DELETION_DELAY",
-        default_value = "1h",
-        value_parser = duration
-    )]
-    pub(crate) deletion_delay: Duration,
+    /// may fail. Set on ingesters. Default: 1h, and --compaction.undo-period for what retention removes.
+    #[arg(long = "compaction.deletion-delay", env = "RINGWOOD_COMPACTION_DELETION_DELAY", value_parser = duration)]
+    deletion_delay: Option<Duration>,
+    /// How long `ringwood ctl retention undo` can bring back what retention has removed. Set on ingesters. Default:
+    /// --compaction.deletion-delay if that is set, otherwise 3d.
+    #[arg(long = "compaction.undo-period", env = "RINGWOOD_COMPACTION_UNDO_PERIOD", value_parser = duration)]
+    undo_period: Option<Duration>,
+}
+
+impl CompactionFlags {
+    pub(crate) fn deletion_delay(&self) -> Duration {
+        self.deletion_delay.unwrap_or(CompactionConfig::default().deletion_delay)
+    }
+
+    pub(crate) fn undo_period(&self) -> Duration {
+        self.undo_period.or(self.deletion_delay).unwrap_or(CompactionConfig::default().undo_period)
+    }
 }

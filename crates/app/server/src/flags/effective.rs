@@ -38,7 +38,7 @@ impl fmt::Display for ShownRetention {
 }
 
 impl ServerFlags {
-    /// The flags of Ringwood and of Prometheus by name. `retention` includes the configuration file, and `block_duration` is that of the
+    /// The flags of Ringwood and of Prometheus by name. `retention` is the one in effect, and `block_duration` is that of the
     /// cluster once it is formed.
     pub(crate) fn effective(&self, retention: Limits, block_duration: Option<Duration>) -> BTreeMap<String, String> {
         let ShownRetention { time, size } = ShownRetention::of(retention);
@@ -49,6 +49,8 @@ impl ServerFlags {
             ("storage.tsdb.retention.size", size.unwrap_or_else(|| "0B".to_owned())),
             ("storage.tsdb.min-block-duration", span(block)),
             ("storage.tsdb.max-block-duration", span(longest_block)),
+            ("compaction.deletion-delay", span(self.compaction.deletion_delay())),
+            ("compaction.undo-period", span(self.compaction.undo_period())),
             ("storage.agent.path", self.storage.path.display().to_string()),
             ("web.read-timeout", span(self.query.timeout)),
             ("web.route-prefix", format!("/{}", self.web.route_prefix.trim_matches('/'))),

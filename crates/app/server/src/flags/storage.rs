@@ -30,11 +30,11 @@ pub(crate) struct StorageFlags {
         value_parser = duration
     )]
     pub(crate) local_retention: Duration,
-    /// How long blocks are kept in the bucket, as in Prometheus. Older ones are deleted. The value of all ingesters should be the same.
+    /// How long samples are kept where no retention policy names a period, as in Prometheus. Set the same on all ingesters.
     /// Default: for ever.
     #[arg(long = "storage.tsdb.retention.time", env = "RINGWOOD_STORAGE_TSDB_RETENTION_TIME", value_parser = duration)]
     pub(crate) retention_time: Option<Duration>,
-    /// Maximum size of the blocks of a tenant in the bucket. The oldest ones are deleted. Default: no limit.
+    /// Maximum size of the blocks of a tenant in the bucket. The oldest ones are removed. Set the same on all ingesters. Default: no limit.
     #[arg(long = "storage.tsdb.retention.size", env = "RINGWOOD_STORAGE_TSDB_RETENTION_SIZE")]
     pub(crate) retention_size: Option<ByteSize>,
     /// Maximum memory for recent samples. Above it, new series are refused.

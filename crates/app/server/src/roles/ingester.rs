@@ -53,6 +53,9 @@ impl IngesterRole {
     pub(super) async fn start(process: &Process) -> Result<Self> {
         let scaling = Scaling::of(process)?.map(Arc::new);
         let tenants_file = process.flags.tenants_file.as_deref().map(TenantsFile::read).transpose()?;
+        if let Some(file) = &tenants_file {
+            file.offer_policies(&process.retention_policies);
+        }
         let decision = prometheus_import::decide(process, &process.flags.storage.path.join("node"))?;
         let directory = watch::Sender::new(Location::compare(process)?);
         let ingester = Arc::new(join_cluster(process, scaling.as_deref(), directory.clone()).await?);
@@ -127,6 +130,7 @@ async fn join_cluster(
         scrub_every: SCRUB_EVERY,
         max_exemplars: process.max_exemplars.subscribe(),
         retention: process.retention.subscribe(),
+        retention_policies: process.retention_policies.subscribe(),
         compaction: CompactionConfig {
             settings: compactor::Settings {
                 is_enabled: flags.compaction.is_enabled,
@@ -134,7 +138,8 @@ async fn join_cluster(
                 wait_for_shards: flags.compaction.wait_for_shards,
                 ..compactor::Settings::default()
             },
-            deletion_delay: flags.compaction.deletion_delay,
+            deletion_delay: flags.compaction.deletion_delay(),
+            undo_period: flags.compaction.undo_period(),
             is_compactor: flags.has(Role::Compactor),
         },
         replace_after: Some(flags.shards.replace_after).filter(|after| !after.is_zero()),

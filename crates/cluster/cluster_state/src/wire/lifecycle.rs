@@ -7,8 +7,9 @@ use proto::lifecycle::change::Change;
 use proto::select::matcher::Op;
 use proto::{lifecycle as wire, select};
 
+use super::retention::{pause_kind_from_proto, pause_to_proto, retention_from_proto, retention_to_proto};
 use super::{WireError, tenant_from_proto};
-use crate::{Deletion, Lifecycle, LifecycleChange, Policy, PolicyRule};
+use crate::{Deletion, Lifecycle, LifecycleChange, Pause, Policies, Policy, PolicyRule};
 
 pub fn matcher_to_proto(matcher: &Matcher) -> select::Matcher {
     let op = match matcher.op() {
@@ -73,8 +74,8 @@ pub fn deletion_from_proto(message: &wire::Deletion) -> Result<Deletion, WireErr
 
 pub fn policy_to_proto(policy: &Policy) -> wire::Policy {
     let rule = |it: &PolicyRule| wire::Rule { selector: Some(selector_to_proto(&it.selector)), keep_ms: it.keep_ms };
-    let Policy { raw_ms, hourly_ms, is_approximate, .. } = *policy;
-    wire::Policy { raw_ms, hourly_ms, rules: policy.rules.iter().map(rule).collect(), is_approximate }
+    let Policy { raw_ms, inherits_raw, hourly_ms, is_approximate, .. } = *policy;
+    wire::Policy { raw_ms, inherits_raw, hourly_ms, rules: policy.rules.iter().map(rule).collect(), is_approximate }
 }
 
 pub fn policy_from_proto(message: &wire::Policy) -> Result<Policy, WireError> {
@@ -82,8 +83,14 @@ pub fn policy_from_proto(message: &wire::Policy) -> Result<Policy, WireError> {
         let selector = selector_from_proto(&rule.selector.clone().unwrap_or_default())?;
         Ok(PolicyRule { selector, keep_ms: rule.keep_ms })
     };
-    let wire::Policy { raw_ms, hourly_ms, is_approximate, .. } = *message;
-    Ok(Policy { raw_ms, hourly_ms, rules: message.rules.iter().map(rule).collect::<Result<_, _>>()?, is_approximate })
+    let wire::Policy { raw_ms, inherits_raw, hourly_ms, is_approximate, .. } = *message;
+    Ok(Policy {
+        raw_ms,
+        inherits_raw,
+        hourly_ms,
+        rules: message.rules.iter().map(rule).collect::<Result<_, _>>()?,
+        is_approximate,
+    })
 }
 
 fn owner_to_proto(tenant: Option<&TenantId>) -> String {
@@ -94,28 +101,38 @@ fn owner_from_proto(name: &str) -> Result<Option<TenantId>, WireError> {
     (!name.is_empty()).then(|| tenant_from_proto(name)).transpose()
 }
 
-pub fn lifecycle_to_proto(lifecycle: &Lifecycle) -> wire::Lifecycle {
-    let policies = lifecycle.policies.iter().map(|(tenant, policy)| wire::TenantPolicy {
+pub(super) fn policies_to_proto(policies: &Policies) -> Vec<wire::TenantPolicy> {
+    let policies = policies.iter().map(|(tenant, policy)| wire::TenantPolicy {
         tenant: owner_to_proto(tenant.as_ref()),
         policy: Some(policy_to_proto(policy)),
     });
+    policies.collect()
+}
+
+pub(super) fn policies_from_proto(messages: &[wire::TenantPolicy]) -> Result<Policies, WireError> {
+    let policy = |it: &wire::TenantPolicy| {
+        let policy = it.policy.as_ref().ok_or(WireError::Incomplete("a policy is missing"))?;
+        Ok((owner_from_proto(&it.tenant)?, Arc::new(policy_from_proto(policy)?)))
+    };
+    messages.iter().map(policy).collect()
+}
+
+pub fn lifecycle_to_proto(lifecycle: &Lifecycle) -> wire::Lifecycle {
     wire::Lifecycle {
         deletions: lifecycle.deletions.iter().map(|deletion| deletion_to_proto(deletion)).collect(),
-        policies: policies.collect(),
+        policies: policies_to_proto(&lifecycle.policies),
+        retention: lifecycle.retention.as_ref().map(retention_to_proto),
         deletions_version: lifecycle.deletions_version,
         last_completed: lifecycle.last_completed,
     }
 }
 
 pub fn lifecycle_from_proto(message: &wire::Lifecycle) -> Result<Lifecycle, WireError> {
-    let policy = |it: &wire::TenantPolicy| {
-        let policy = it.policy.as_ref().ok_or(WireError::Incomplete("a policy is missing"))?;
-        Ok((owner_from_proto(&it.tenant)?, Arc::new(policy_from_proto(policy)?)))
-    };
     let deletions = message.deletions.iter().map(|deletion| deletion_from_proto(deletion).map(Arc::new));
     Ok(Lifecycle {
         deletions: deletions.collect::<Result<_, _>>()?,
-        policies: message.policies.iter().map(policy).collect::<Result<_, _>>()?,
+        policies: policies_from_proto(&message.policies)?,
+        retention: message.retention.as_ref().map(retention_from_proto).transpose()?,
         deletions_version: message.deletions_version,
         last_completed: message.last_completed,
     })
@@ -132,6 +149,12 @@ pub fn lifecycle_change_to_proto(change: &LifecycleChange) -> wire::Change {
             expected: expected.as_ref().map(policy_to_proto),
             new: new.as_ref().map(policy_to_proto),
         }),
+        LifecycleChange::SetRetention { new, policies } => Change::SetRetention(wire::SetRetention {
+            new: Some(retention_to_proto(new)),
+            policies: policies_to_proto(policies),
+        }),
+        LifecycleChange::Pause(id, kind) => Change::Pause(pause_to_proto(*id, Pause { kind: *kind, renewals: 0 })),
+        LifecycleChange::Resume(id) => Change::Resume(*id),
     };
     wire::Change { change: Some(change) }
 }
@@ -147,5 +170,11 @@ pub fn lifecycle_change_from_proto(message: &wire::Change) -> Result<LifecycleCh
             expected: set.expected.as_ref().map(policy_from_proto).transpose()?,
             new: set.new.as_ref().map(policy_from_proto).transpose()?,
         },
+        Change::SetRetention(set) => LifecycleChange::SetRetention {
+            new: retention_from_proto(set.new.as_ref().ok_or(WireError::Incomplete("a retention is missing"))?)?,
+            policies: policies_from_proto(&set.policies)?,
+        },
+        Change::Pause(pause) => LifecycleChange::Pause(pause.id, pause_kind_from_proto(pause.kind())),
+        Change::Resume(id) => LifecycleChange::Resume(*id),
     })
 }

@@ -2,8 +2,12 @@
 
 use std::sync::Arc;
 
-use cluster_state::{Change, Deletion, LIFECYCLE, Lifecycle, LifecycleChange, RunHistory, how_to_raise, wire};
+use cluster_state::{
+    Change, Deletion, Hold, LIFECYCLE, Lifecycle, LifecycleChange, PROTECTED_HISTORY, Pause, PauseKind, Policies,
+    RetentionState, RunHistory, how_to_raise, wire,
+};
 use prost::Message;
+use proto::lifecycle::change::Change as Wire;
 
 use super::{Decision, MetaMachine};
 use crate::refusal::Refusal;
@@ -11,24 +15,47 @@ use crate::refusal::Refusal;
 /// The largest change. Each querier receives all deletions and policies whenever one of them changes.
 const LIMIT_BYTES: usize = 64 << 10;
 
+/// The same for the state of retention, which has the policies of all tenants of a file.
+const RETENTION_LIMIT_BYTES: usize = 1 << 20;
+
+/// The feature level that a change needs.
+pub(crate) fn needed_level(message: &proto::lifecycle::Change) -> u32 {
+    match &message.change {
+        Some(Wire::SetRetention(_) | Wire::Pause(_) | Wire::Resume(_)) => PROTECTED_HISTORY,
+        Some(Wire::SetPolicy(set)) if set.new.as_ref().is_some_and(|new| new.inherits_raw) => PROTECTED_HISTORY,
+        _ => LIFECYCLE,
+    }
+}
+
 impl MetaMachine {
     pub(super) fn change_lifecycle(&self, message: &proto::lifecycle::Change) -> Decision {
-        if self.state.feature_level < LIFECYCLE {
-            return Err(Refusal::FeatureLevel { advice: how_to_raise(&self.state, LIFECYCLE) });
+        let level = needed_level(message);
+        if self.state.feature_level < level {
+            return Err(Refusal::FeatureLevel { advice: how_to_raise(&self.state, level) });
         }
-        if message.encoded_len() > LIMIT_BYTES {
-            return Err(Refusal::SelectorsTooLarge { limit_bytes: LIMIT_BYTES });
+        let is_of_retention = matches!(message.change, Some(Wire::SetRetention(_)));
+        let limit_bytes = if is_of_retention { RETENTION_LIMIT_BYTES } else { LIMIT_BYTES };
+        if message.encoded_len() > limit_bytes {
+            return Err(Refusal::SelectorsTooLarge { limit_bytes });
         }
         let change = wire::lifecycle_change_from_proto(message)?;
-        let mut lifecycle = Lifecycle::clone(&self.state.lifecycle);
+        let before = &*self.state.lifecycle;
+        let mut lifecycle = before.clone();
         apply(&mut lifecycle, change, self.state.version + 1)?;
-        if lifecycle == *self.state.lifecycle {
+        if lifecycle == *before {
             return Ok((Vec::new(), None));
         }
-        // The sequence number makes the leader save the change in the bucket.
-        let history =
-            RunHistory { sequence: self.state.runs.history.sequence + 1, ..(*self.state.runs.history).clone() };
-        Ok((vec![Change::Lifecycle(Arc::new(lifecycle)), Change::RunHistory(Arc::new(history))], None))
+        let limits = lifecycle.limits().filter(|limits| before.limits() != Some(*limits));
+        let is_saved = lifecycle.deletions != before.deletions || lifecycle.policies != before.policies;
+        let mut changes = vec![Change::Lifecycle(Arc::new(lifecycle))];
+        changes.extend(limits.map(Change::RetentionLimits));
+        if is_saved {
+            // The sequence number makes the leader save the change in the bucket.
+            let history =
+                RunHistory { sequence: self.state.runs.history.sequence + 1, ..(*self.state.runs.history).clone() };
+            changes.push(Change::RunHistory(Arc::new(history)));
+        }
+        Ok((changes, None))
     }
 }
 
@@ -67,11 +94,46 @@ fn apply(lifecycle: &mut Lifecycle, change: LifecycleChange, version: u64) -> Re
             if ![expected.as_ref(), new.as_ref()].contains(&current.as_deref()) {
                 return Err(Refusal::PolicyChanged);
             }
+            if let Some(retention) = lifecycle.retention.as_mut().filter(|_| current.as_deref() != new.as_ref()) {
+                retention.revision += 1;
+                retention.before_upgrade.remove(&tenant);
+            }
             if let Some(policy) = new {
                 policy.check()?;
                 lifecycle.policies.insert(tenant, Arc::new(policy));
             }
         }
+        LifecycleChange::SetRetention { new, policies } => set_retention(lifecycle, new, policies)?,
+        LifecycleChange::Pause(id, kind) => {
+            pause(lifecycle.retention.as_mut().ok_or(Refusal::PolicyChanged)?, id, kind)
+        }
+        LifecycleChange::Resume(id) => {
+            if let Some(retention) = &mut lifecycle.retention {
+                retention.pauses.remove(&id);
+            }
+        }
     }
     Ok(())
+}
+
+fn set_retention(lifecycle: &mut Lifecycle, new: RetentionState, policies: Policies) -> Result<(), Refusal> {
+    let current = lifecycle.retention.take().unwrap_or_default();
+    let new = RetentionState { pauses: current.pauses.clone(), ..new };
+    // A request whose answer was lost is repeated.
+    if new.revision != current.revision + 1 && new != current {
+        return Err(Refusal::PolicyChanged);
+    }
+    lifecycle.retention = Some(new);
+    lifecycle.policies.extend(policies);
+    Ok(())
+}
+
+fn pause(retention: &mut RetentionState, id: u64, kind: PauseKind) {
+    if let Some(pause) = retention.pauses.get_mut(&id) {
+        pause.renewals += 1;
+        return;
+    }
+    retention.revision += 1;
+    retention.pauses.insert(id, Pause { kind, renewals: 0 });
+    retention.holds.extend((kind == PauseKind::Undo).then_some(Hold::Undo));
 }

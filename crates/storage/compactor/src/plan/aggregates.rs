@@ -12,7 +12,7 @@ use crate::job::{Input, Job, Kind};
 
 impl Planner {
     /// The edit that gives up aggregates that have expired, are not wanted, or are damaged. Those stay that are all that is left of a day.
-    pub(super) fn aggregates_edit(&self, period: &Period<'_>, new_id: impl FnOnce() -> BlockId) -> Option<Edit> {
+    pub(crate) fn aggregates_edit(&self, period: &Period<'_>, new_id: impl FnOnce() -> BlockId) -> Option<Edit> {
         let Period { reference, manifest, filter, .. } = period;
         let former = manifest.aggregates.as_ref().filter(|it| !self.busy.contains(&it.id))?;
         let gone = former.raw_gone_days();

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use cluster_state::{Block, NO_SHARD, day_of};
 use model::{BlockId, TenantId, Timestamp};
+use runs::Filter;
 
 use super::{PLANNED_JOBS, Planner, Totals};
 use crate::RunLimits;
@@ -39,7 +40,8 @@ impl Planner {
                     jobs.extend((!inputs.is_empty()).then(|| Job {
                         tenant: tenant.clone(),
                         inputs,
-                        filter: self.filter(tenant),
+                        // Retention removes samples from runs, where that can be undone.
+                        filter: Filter { policy: None, ..self.filter(tenant) },
                         kind: Kind::Merge,
                     }));
                 }

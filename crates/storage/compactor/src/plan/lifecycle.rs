@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cluster_state::ManifestRef;
 use model::BlockId;
-use runs::{Edit, Filter, Manifest, Run};
+use runs::{Filter, Manifest, Removed, Run};
 
 use super::Planner;
 use crate::job::{Input, Job, Kind};
@@ -25,7 +25,7 @@ impl Planner {
         let tenant = &reference.tenant;
         self.downsamples
             || reference.aggregated.is_some()
-            || lifecycle.policy_of(tenant).is_some()
+            || lifecycle.retention_of(tenant).is_some()
             || lifecycle.deletions_of(tenant).any(|it| it.has_begun && it.range.overlaps(reference.range))
     }
 
@@ -36,23 +36,12 @@ impl Planner {
             || self.state.blocks.overlapping(&reference.tenant, reference.range).next().is_some()
     }
 
-    /// The change of a period that needs no job: it removes whole days, or aggregates that are of no use.
-    pub(crate) fn direct_edit(&self, period: &Period<'_>, new_id: impl FnOnce() -> BlockId) -> Option<Edit> {
-        let Period { reference, manifest, filter, .. } = period;
-        let expired = manifest.runs.iter().filter(|run| filter.of_day(run.day()).removes_all());
-        let edit = Edit { tenant: reference.tenant.clone(), removed: expired.cloned().collect(), ..Edit::default() };
-        if !edit.removed.is_empty() {
-            return Some(edit);
-        }
-        self.aggregates_edit(period, new_id)
-    }
-
     /// Whether the policy has ended the raw floats of a day.
     pub(super) fn ends_raw(&self, period: &Period<'_>, day: i64) -> bool {
-        period.filter.policy.as_ref().is_some_and(|policy| policy.drops_raw(day, period.filter.now_ms))
+        period.filter.ends_raw(day)
     }
 
-    /// The jobs that write the files of runs again without what the filter removes.
+    /// The jobs that write the files of runs again without what the filter removes. Retention removes whole days without a job.
     pub(crate) fn rewrite_jobs(&self, Period { reference, manifest, filter, .. }: &Period<'_>) -> Vec<Job> {
         let job = |run: &Arc<Run>| {
             let files = filter.affected_files(run)?;
@@ -61,7 +50,29 @@ impl Planner {
             let kind = Kind::Rewrite { whole: run.clone(), files };
             Some(Job { tenant: reference.tenant.clone(), inputs, filter: filter.clone(), kind })
         };
-        manifest.runs.iter().rev().filter(|run| self.is_free(run.id)).filter_map(job).collect()
+        let stays = |run: &Run| !filter.of_day(run.day()).removes_all();
+        manifest.runs.iter().rev().filter(|run| self.is_free(run.id) && stays(run)).filter_map(job).collect()
+    }
+
+    /// The jobs that write removed data again without the samples of the deletions that have begun.
+    pub(crate) fn removed_jobs(&self, removed: &Removed) -> Vec<Job> {
+        let tenant = &removed.tenant;
+        let filter = Filter { policy: None, ..self.filter(tenant) };
+        if !filter.deletions.iter().any(|deletion| removed.may_have(deletion)) {
+            return Vec::new();
+        }
+        let Some(reference) = &removed.reference() else {
+            let blocks = removed.blocks.iter().filter(|(id, _)| self.is_free(**id));
+            let inputs = blocks.map(|(id, block)| vec![Input::Block(*id, block.clone())]);
+            return inputs
+                .map(|inputs| Job { tenant: tenant.clone(), inputs, filter: filter.clone(), kind: Kind::Merge })
+                .collect();
+        };
+        let period = Period { reference, manifest: &removed.manifest, filter, shipped_before_ms: None };
+        match removed.manifest.aggregates {
+            Some(_) => self.aggregates_job(&period).into_iter().collect(),
+            None => self.rewrite_jobs(&period),
+        }
     }
 
     pub(super) fn is_free(&self, id: BlockId) -> bool {

@@ -21,13 +21,18 @@ pub(super) struct IdlePeriods {
     interval: i64,
 }
 
+/// The interval of [`IDLE_MS`] that has a time.
+pub(super) fn interval_of(time_ms: i64) -> i64 {
+    time_ms / IDLE_MS
+}
+
 impl Scheduler {
     /// Adds the jobs for runs, newest first, and makes the edits that need none. Returns whether it has made one.
     pub(super) async fn plan_periods(&self, mut planner: Planner, idle: &mut IdlePeriods, jobs: &mut Vec<Job>) -> bool {
         let state = planner.state.clone();
         let limit = jobs.len() + PLANNED_JOBS;
         let mut has_edited = false;
-        let interval = planner.now_ms / IDLE_MS;
+        let interval = interval_of(planner.now_ms);
         if idle.lifecycle != *state.lifecycle || idle.interval != interval {
             *idle = IdlePeriods { keys: BTreeSet::new(), lifecycle: Lifecycle::clone(&state.lifecycle), interval };
         }
@@ -38,7 +43,7 @@ impl Scheduler {
         for reference in references {
             match self.plan_period(&mut planner, reference, idle).await {
                 Ok(Some(planned)) => jobs.extend(planned),
-                Ok(None) | Err(RunsError::Gone(_)) => has_edited = true,
+                Ok(None) | Err(RunsError::Gone(_) | RunsError::Held) => has_edited = true,
                 Err(error) => {
                     let message =
                         format!("plan the runs of tenant {}: {}", reference.tenant, stdx::error_chain(&error));
@@ -77,9 +82,10 @@ impl Scheduler {
         let manifest = self.env.editor.manifests().load(reference).await?;
         let tenant = &reference.tenant;
         let period = self.period(planner, reference, &manifest);
-        if let Some(edit) = planner.direct_edit(&period, || self.new_id()) {
+        if let Some(mut edit) = planner.aggregates_edit(&period, || self.new_id()) {
+            edit.note_retention(&period.filter);
             self.env.editor.commit(&*self.env.catalog, &edit).await?;
-            tracing::info!(%tenant, runs = edit.removed.len(), "removed what the retention policy does not keep");
+            tracing::info!(%tenant, "removed aggregates that are damaged, or that the retention policy does not keep");
             return Ok(None);
         }
         let jobs = planner.period_jobs(&period);

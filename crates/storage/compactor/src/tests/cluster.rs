@@ -31,6 +31,7 @@ pub(super) const CLUSTER: u128 = 7;
 pub(super) const SHARDS: u32 = 3;
 pub(super) const HOUR_MS: i64 = 3_600_000;
 pub(super) const DELAY: Duration = Duration::from_secs(3600);
+pub(super) const UNDO_PERIOD: Duration = Duration::from_secs(6 * 3600);
 
 /// The samples of series, with their start timestamps.
 pub(super) type Contents = BTreeMap<Labels, BTreeMap<i64, (Value, i64)>>;
@@ -86,7 +87,7 @@ pub(super) struct Cluster {
     pub(super) bucket: Bucket,
     pub(super) meta: Arc<Meta>,
     pub(super) scheduler: Arc<Scheduler>,
-    pub(super) limits: watch::Sender<Limits>,
+    pub(super) limits: watch::Sender<Option<Limits>>,
     pub(super) clock: Clock,
     pub(super) rng: Rng,
     pub(super) tasks: Tasks,
@@ -113,18 +114,26 @@ impl Cluster {
         meta.apply(Command::Bootstrap(bootstrap)).unwrap();
 
         let editor = Editor::new(Manifests::new(bucket.clone()), rng.fork());
-        let limits = watch::Sender::<Limits>::default();
-        let retention =
-            Retention::new(meta.clone(), editor.clone(), limits.subscribe(), DELAY, clock.clone(), &registry);
+        let limits = watch::Sender::new(Some(Limits::default()));
+        let policies = watch::Sender::default().subscribe();
+        let periods = retention::Settings {
+            limits: limits.subscribe(),
+            policies,
+            deletion_delay: DELAY,
+            undo_period: UNDO_PERIOD,
+        };
+        let retention = Retention::new(meta.clone(), editor.clone(), periods, clock.clone(), &registry);
+        let expiry_ms = retention.expiry_ms();
         tasks.spawn_until_stopped("retention", retention.run());
         let current = limits.subscribe();
         let env = SchedulerEnv {
             catalog: meta.clone(),
             editor,
             limits: Box::new(move || {
-                let limits = *current.borrow();
+                let limits = current.borrow().unwrap_or_default();
                 RunLimits::for_retention(limits.time, limits.size.map(stdx::ByteSize::bytes))
             }),
+            expiry_ms,
             cpu: CpuPool::inline(),
             clock: clock.clone(),
             rng: rng.fork(),

@@ -12,7 +12,7 @@ use super::cluster::{CLUSTER, Cluster, Contents, DELAY, HOUR_MS};
 use super::{MINUTE, has_one_run_per_day, regular_contents, ship_window, tenant};
 use crate::{Settings, Sorter};
 
-fn selector(name: &str, value: &str) -> Selector {
+pub(super) fn selector(name: &str, value: &str) -> Selector {
     Selector([Matcher::equal(name, value)].into())
 }
 

@@ -1,19 +1,22 @@
 //! Tests with a bucket in memory.
 
 use block::{BlockMeta, BlockOrigin, BlockSummary};
-use bucket::{BucketConfig, Uploaded, upload_block, upload_pack};
+use bucket::{BlockKeys, BucketConfig, Uploaded, upload_block, upload_pack};
 use bytes::Bytes;
-use cluster_state::{Change, Replacement};
+use cluster_state::{Block, Change, DAY_MS, Hold, PROTECTED_HISTORY, Policy, Replacement, RetentionState};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use model::{ShardId, TenantId, TimeRange, Timestamp};
+use model::{BlockId, ShardId, TenantId, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use runs::Catalog;
 use runs::Manifests;
-use stdx::Rng;
+use stdx::{ByteSize, Rng};
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::*;
+use crate::records;
+
+mod holds;
 
 const HOUR_MS: i64 = 3_600_000;
 const CLUSTER: u128 = 7;
@@ -40,29 +43,40 @@ impl LeaderCatalog for State {
         async { Ok(()) }.boxed()
     }
 
-    fn change_lifecycle(&self, _: cluster_state::LifecycleChange) -> BoxFuture<'_, Result<(), RpcError>> {
-        unreachable!("the tests with deletions are those of the compactor")
+    fn change_lifecycle(&self, change: LifecycleChange) -> BoxFuture<'_, Result<(), RpcError>> {
+        let LifecycleChange::SetRetention { new, policies } = change else {
+            unreachable!("the tests with deletions are those of the compactor")
+        };
+        let mut state = self.0.lock();
+        let lifecycle = Arc::make_mut(&mut state.lifecycle);
+        lifecycle.retention = Some(new);
+        lifecycle.policies.extend(policies);
+        async { Ok(()) }.boxed()
     }
 
     fn oldest_in_shards_ms(&self, _: &ClusterState, _: &TenantId) -> Option<i64> {
-        None
+        Some(i64::MAX)
     }
 }
 
 struct Fixture {
     bucket: Bucket,
     catalog: Arc<State>,
-    limits: watch::Sender<Limits>,
+    limits: watch::Sender<Option<Limits>>,
+    policies: watch::Sender<Policies>,
     retention: Retention,
 }
 
 impl Fixture {
     /// A cluster with one block for each of the first hours.
     async fn new(hours: i64) -> Self {
+        Self::in_bucket("memory://", hours).await
+    }
+
+    async fn in_bucket(url: &str, hours: i64) -> Self {
         let clock = Clock::system();
         let registry = Registry::new();
-        let bucket =
-            Bucket::open(BucketConfig::new("memory://"), clock.clone(), &Rng::from_seed(1), &registry).unwrap();
+        let bucket = Bucket::open(BucketConfig::new(url), clock.clone(), &Rng::from_seed(1), &registry).unwrap();
         let catalog = Arc::new(State::default());
         for hour in 0..hours {
             let (id, block) = upload(&bucket, hour).await;
@@ -70,21 +84,33 @@ impl Fixture {
             state.cluster_id = CLUSTER;
             state.apply(1, [Change::Block(id, Arc::new(block))]);
         }
-        let limits = watch::Sender::<Limits>::default();
-        let retention = Retention::new(
-            catalog.clone(),
-            Editor::new(Manifests::new(bucket.clone()), Rng::from_seed(1)),
-            limits.subscribe(),
-            Duration::from_secs(3600),
-            clock,
-            &registry,
-        );
-        Self { bucket, catalog, limits, retention }
+        let limits = watch::Sender::new(Some(Limits::default()));
+        let policies = watch::Sender::default();
+        let settings = Settings {
+            limits: limits.subscribe(),
+            policies: policies.subscribe(),
+            deletion_delay: Duration::from_secs(3600),
+            undo_period: Duration::from_secs(72 * 3600),
+        };
+        let editor = Editor::new(Manifests::new(bucket.clone()), Rng::from_seed(1));
+        let retention = Retention::new(catalog.clone(), editor, settings, clock, &registry);
+        Self { bucket, catalog, limits, policies, retention }
     }
 
+    /// Checks at a time that an operator has confirmed.
     async fn check(&mut self, now_ms: i64) {
-        let state = self.catalog.0.lock().clone();
-        self.retention.check(&state, now_ms).await.unwrap();
+        crate::confirm_time(&self.bucket, CLUSTER, now_ms).await.unwrap();
+        self.check_unconfirmed(now_ms).await;
+    }
+
+    async fn check_unconfirmed(&mut self, now_ms: i64) {
+        loop {
+            let state = self.catalog.0.lock().clone();
+            self.retention.check(&state, now_ms).await.unwrap();
+            if self.retention.term.checked.is_some() {
+                return;
+            }
+        }
     }
 
     /// How many blocks are in the catalog, and how many have files.
@@ -143,7 +169,7 @@ async fn files_are_deleted_an_hour_after_their_block_was_removed() {
     fixture.check(100 * HOUR_MS).await;
     assert_eq!(fixture.blocks().await, (4, 4), "nothing is deleted without limits");
 
-    fixture.limits.send_replace(hours(3));
+    fixture.limits.send_replace(Some(hours(3)));
     fixture.check(5 * HOUR_MS).await;
     assert_eq!(fixture.blocks().await, (4, 4), "existing blocks are kept until that is confirmed");
     assert_eq!(fixture.retention.metrics.unconfirmed_blocks.get(), 2);
@@ -154,8 +180,8 @@ async fn files_are_deleted_an_hour_after_their_block_was_removed() {
     assert_eq!(crate::removed_blocks(&fixture.bucket).await.unwrap().len(), 2);
 
     // Another leader goes on, even without limits.
-    fixture.limits.send_replace(Limits::default());
-    fixture.retention.has_removed = true;
+    fixture.limits.send_replace(Some(Limits::default()));
+    fixture.retention.term = Term::default();
     fixture.check(6 * HOUR_MS - 1).await;
     assert_eq!(fixture.blocks().await, (2, 4));
     fixture.check(6 * HOUR_MS).await;
@@ -166,7 +192,7 @@ async fn files_are_deleted_an_hour_after_their_block_was_removed() {
 #[tokio::test]
 async fn a_cluster_without_old_blocks_needs_no_confirmation() {
     let mut fixture = Fixture::new(2).await;
-    fixture.limits.send_replace(hours(3));
+    fixture.limits.send_replace(Some(hours(3)));
     fixture.check(2 * HOUR_MS).await;
     fixture.check(4 * HOUR_MS).await;
     assert_eq!(fixture.blocks().await, (1, 2));
@@ -195,10 +221,10 @@ async fn files_of_interrupted_uploads_are_deleted() {
     }
     let objects = |bucket: Bucket| async move { bucket.list(BlockKeys::FOLDER).await.unwrap() };
     let written_ms = objects(fixture.bucket.clone()).await.iter().map(|object| object.modified_ms).max().unwrap();
-    fixture.limits.send_replace(Limits { time: None, size: Some(ByteSize::gib(1)) });
+    fixture.limits.send_replace(Some(Limits { time: None, size: Some(ByteSize::gib(1)) }));
     fixture.check(written_ms + HOUR_MS).await;
     assert_eq!(objects(fixture.bucket.clone()).await.len(), 6, "uploads may be under way");
-    fixture.retention.swept = None;
+    fixture.retention.term.swept = None;
     fixture.check(written_ms + 25 * HOUR_MS).await;
     let left: Vec<String> = objects(fixture.bucket.clone()).await.into_iter().map(|object| object.key).collect();
     assert!(left.len() == 4 && !left.contains(&second_file) && !left.contains(&without_meta), "{left:?}");
@@ -214,7 +240,7 @@ async fn a_pack_is_deleted_an_hour_after_its_last_block_was_removed() {
     assert_eq!((&again, packed[1].offset_bytes), (&packed, 6), "the first upload is the pack");
     fixture.catalog.0.lock().apply(2, packed.into_iter().map(entry).map(|(id, block)| Change::Block(id, block.into())));
     crate::confirm(&fixture.bucket, CLUSTER).await.unwrap();
-    fixture.limits.send_replace(hours(3));
+    fixture.limits.send_replace(Some(hours(3)));
     for (hour, blocks, records) in [(5, (1, 3), 2), (7, (1, 2), 1), (10, (0, 2), 2), (10, (0, 2), 2), (11, (0, 0), 0)] {
         fixture.check(hour * HOUR_MS).await;
         assert_eq!(fixture.blocks().await, blocks, "hour {hour}");
@@ -226,7 +252,7 @@ async fn a_pack_is_deleted_an_hour_after_its_last_block_was_removed() {
 async fn adopted_blocks_need_a_confirmation_of_their_own() {
     let mut fixture = Fixture::new(0).await;
     fixture.catalog.0.lock().cluster_id = CLUSTER;
-    fixture.limits.send_replace(hours(3));
+    fixture.limits.send_replace(Some(hours(3)));
     // The new cluster has no blocks, so that it confirms its limits by itself: before the adoption, and again while that runs.
     fixture.check(5 * HOUR_MS).await;
     crate::withdraw_confirmation(&fixture.bucket, CLUSTER).await.unwrap();

@@ -5,10 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use cluster_state::Policies;
 use ingester::Ingester;
 use stdx::error_chain;
 use telemetry::Gauge;
 use tenant_settings::{Document, Source};
+use tokio::sync::watch;
 
 use crate::process::Process;
 
@@ -42,17 +44,26 @@ impl TenantsFile {
         Ok(true)
     }
 
+    /// Passes the policies on to retention, which decides when they take effect.
+    pub(super) fn offer_policies(&self, policies: &watch::Sender<Policies>) {
+        policies.send_replace(self.document.policies());
+    }
+
     pub(super) fn follow(mut self, process: &Process, ingester: Arc<Ingester>) {
         let help = "Whether --tenants.file was valid when it was last read.";
         let is_valid: Gauge = process.registry.register("tenants_file_valid", help, Gauge::default());
         let state = process.shared_state(ingester.client());
         let clock = process.clock.clone();
+        let policies = process.retention_policies.clone();
         process.tasks.spawn_until_stopped("tenants-file", async move {
             let mut is_stored = false;
             let mut logged = None;
             loop {
                 let read = self.read_again();
                 is_valid.set(read.is_ok().into());
+                if matches!(read, Ok(true)) {
+                    self.offer_policies(&policies);
+                }
                 is_stored &= !matches!(read, Ok(true)) && ingester.leads_meta();
                 let mut failure = read.err().map(|error| error_chain(error.as_ref()));
                 if !is_stored && ingester.leads_meta() {

@@ -1,0 +1,99 @@
+//! Takes whole blocks, runs and aggregates out of the catalog.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use cluster_state::{Block, ClusterState, Limits};
+use futures::future::try_join_all;
+use model::{BlockId, TenantId};
+use runs::{AggregatesChange, Edit, RunsError};
+
+use super::{REQUESTS, Retention, RetentionError, has_retention};
+use crate::{TenantPlan, records};
+
+/// How many blocks are removed from the catalog in one change.
+const BLOCKS_PER_CHANGE: usize = 1000;
+
+impl Retention {
+    /// Carries out the plans of all tenants, as far as they need no job.
+    pub(super) async fn remove_due(
+        &mut self,
+        state: &ClusterState,
+        limits: Limits,
+        now_ms: i64,
+    ) -> Result<(), RetentionError> {
+        if !has_retention(state, limits) {
+            return Ok(());
+        }
+        for tenant in self.planner(state, limits, now_ms).tenants() {
+            let plan = self.planner(state, limits, now_ms).plan_whole_files(&tenant).await?;
+            match self.carry_out(state, &tenant, plan, now_ms).await {
+                // Something has changed since the plan. The next check sees the result.
+                Err(RetentionError::Runs(RunsError::Gone(_))) => {}
+                Err(RetentionError::Runs(RunsError::Held)) => break,
+                result => result?,
+            }
+        }
+        Ok(())
+    }
+
+    async fn carry_out(
+        &mut self,
+        state: &ClusterState,
+        tenant: &TenantId,
+        plan: TenantPlan,
+        now_ms: i64,
+    ) -> Result<(), RetentionError> {
+        for error in &plan.damaged {
+            tracing::warn!(%error, "retention skips a manifest");
+        }
+        for record in &plan.given_up {
+            self.editor.release(state.cluster_id, record, record.at_ms).await?;
+        }
+        for part in plan.blocks.chunks(BLOCKS_PER_CHANGE) {
+            self.remove_blocks(state, part, now_ms).await?;
+        }
+        let edit = Edit { tenant: tenant.clone(), is_by_retention: true, ..Edit::default() };
+        if !plan.runs.is_empty() {
+            self.commit(Edit { removed: plan.runs, ..edit.clone() }).await?;
+        }
+        for (period, expected) in plan.aggregates {
+            let change =
+                AggregatesChange { period, expected: Some(expected), new: None, dropped_days: BTreeSet::new() };
+            self.commit(Edit { aggregates: Some(change), expires_aggregates: true, ..edit.clone() }).await?;
+        }
+        Ok(())
+    }
+
+    async fn commit(&mut self, edit: Edit) -> Result<(), RetentionError> {
+        self.term.saved_sequence = None;
+        self.editor.commit(&*self.catalog, &edit).await?;
+        self.metrics.removed_blocks.inc_by(edit.removed.len() as u64);
+        tracing::info!(tenant = %edit.tenant, runs = edit.removed.len(), "removed runs beyond the retention; their files are deleted later");
+        Ok(())
+    }
+
+    async fn remove_blocks(
+        &mut self,
+        state: &ClusterState,
+        blocks: &[(BlockId, Arc<Block>)],
+        now_ms: i64,
+    ) -> Result<(), RetentionError> {
+        self.term.is_clean = false;
+        let (newest, _) = self.catalog.leading().await.ok_or(RunsError::NotLeader)?;
+        // The records come first: without them, the files would stay if this process ended now.
+        self.editor.record_blocks(&newest, now_ms, blocks).await?;
+        if newest.lifecycle.retention.is_none() {
+            for some in blocks.chunks(REQUESTS) {
+                let record =
+                    some.iter().map(|(id, block)| records::record(&self.bucket, state.cluster_id, now_ms, *id, block));
+                try_join_all(record.collect::<Vec<_>>()).await?;
+            }
+        }
+        let ids = blocks.iter().map(|(id, _)| *id).collect();
+        self.catalog.remove(ids).await.map_err(RetentionError::Catalog)?;
+        self.metrics.removed_blocks.inc_by(blocks.len() as u64);
+        tracing::info!(blocks = blocks.len(), "removed blocks beyond the retention; their files are deleted later");
+        Ok(())
+    }
+}

@@ -1,0 +1,169 @@
+//! Confirmations, holds and the undo, from feature level 6 on.
+
+use super::*;
+use crate::{LossKind, Planner};
+
+impl Fixture {
+    fn upgrade(&self) {
+        self.catalog.0.lock().feature_level = PROTECTED_HISTORY;
+    }
+
+    fn stored(&self) -> RetentionState {
+        self.catalog.0.lock().lifecycle.retention.clone().unwrap()
+    }
+
+    async fn confirm(&mut self, now_ms: i64) {
+        let change = LifecycleChange::SetRetention { new: self.stored().confirmed(), policies: Policies::new() };
+        self.catalog.change_lifecycle(change).await.unwrap();
+        self.check(now_ms).await;
+    }
+
+    /// Checks until the files of what has ended are deleted.
+    async fn settle(&mut self, now_ms: i64) -> (usize, usize) {
+        for _ in 0..3 {
+            self.check(now_ms).await;
+        }
+        self.blocks().await
+    }
+
+    /// Four blocks, of which a limit of three hours has removed two at five o'clock.
+    async fn with_removed() -> Self {
+        let mut fixture = Self::new(4).await;
+        fixture.upgrade();
+        fixture.limits.send_replace(Some(hours(3)));
+        fixture.check(2 * HOUR_MS).await;
+        fixture.check(5 * HOUR_MS).await;
+        fixture.limits.send_replace(Some(hours(10_000)));
+        assert_eq!(fixture.settle(7 * HOUR_MS).await, (2, 4));
+        fixture
+    }
+}
+
+fn raw(days: i64) -> Arc<Policy> {
+    Arc::new(Policy { raw_ms: days * DAY_MS, ..Policy::default() })
+}
+
+#[tokio::test]
+async fn only_the_settings_wait_that_would_remove_existing_samples() {
+    let mut fixture = Fixture::new(4).await;
+    fixture.upgrade();
+    fixture.limits.send_replace(Some(hours(24 * 30)));
+    let other = TenantId::new("other");
+    fixture.policies.send_replace([(None, raw(2)), (other.clone(), raw(1))].into());
+    assert_eq!(fixture.settle(10 * DAY_MS).await, (4, 4));
+    assert_eq!(fixture.stored().configured, Configured { limits: hours(24 * 30), policies: [(other, raw(1))].into() });
+    let metrics = fixture.retention.metrics.clone();
+    assert_eq!((metrics.needs_confirmation.get(), metrics.unconfirmed_blocks.get()), (1, 4));
+
+    fixture.confirm(10 * DAY_MS).await;
+    assert_eq!((fixture.blocks().await, metrics.needs_confirmation.get()), ((0, 4), 0));
+}
+
+#[tokio::test]
+async fn a_policy_outlasts_the_limit_unless_it_is_from_before_the_upgrade() {
+    for is_from_before in [false, true] {
+        let mut fixture = Fixture::new(4).await;
+        let set_policy =
+            |fixture: &Fixture| Arc::make_mut(&mut fixture.catalog.0.lock().lifecycle).policies.insert(None, raw(30));
+        fixture.limits.send_replace(Some(hours(24 * 15)));
+        if is_from_before {
+            set_policy(&fixture);
+        }
+        fixture.check(DAY_MS).await;
+        fixture.upgrade();
+        assert_eq!(fixture.settle(14 * DAY_MS).await, (4, 4));
+        if !is_from_before {
+            set_policy(&fixture);
+        }
+        assert_eq!(fixture.settle(17 * DAY_MS).await.0, if is_from_before { 0 } else { 4 });
+        assert_eq!(fixture.stored().before_upgrade.get(&None), is_from_before.then(|| raw(30)).as_ref());
+    }
+}
+
+#[tokio::test]
+async fn a_limit_that_was_never_confirmed_still_waits_after_the_upgrade() {
+    let mut fixture = Fixture::new(4).await;
+    fixture.limits.send_replace(Some(hours(3)));
+    fixture.check(5 * HOUR_MS).await;
+    fixture.upgrade();
+    assert_eq!(fixture.settle(5 * HOUR_MS).await, (4, 4));
+    assert!(fixture.stored().waiting.is_some());
+}
+
+#[tokio::test]
+async fn removed_blocks_stay_for_the_undo_period_and_a_wrong_clock_does_not_end_it() {
+    let mut fixture = Fixture::with_removed().await;
+    for is_restarted in [false, true] {
+        if is_restarted {
+            fixture.retention.term = Term::default();
+        }
+        for _ in 0..3 {
+            fixture.check_unconfirmed(500 * DAY_MS).await;
+        }
+        assert_eq!((fixture.blocks().await, fixture.stored().holds), ((2, 4), [Hold::Clock].into()));
+        fixture.check_unconfirmed(7 * HOUR_MS).await;
+        assert!(fixture.stored().holds.is_empty(), "the clock is right again");
+    }
+    assert_eq!(fixture.settle(76 * HOUR_MS).await, (2, 4));
+    assert_eq!(fixture.settle(77 * HOUR_MS).await, (2, 2));
+}
+
+#[tokio::test]
+async fn a_downtime_is_believed_if_the_store_agrees_or_after_an_hour_for_each_day() {
+    let folder = tempfile::tempdir().unwrap();
+    let now_ms = Clock::system().wall_ms();
+    let url = |name: &str| format!("file://{}/{name}", folder.path().display());
+    for (url, waited_hours, left) in [("memory://".to_owned(), 0, 0), (url("a"), 1, 1), (url("b"), 3, 0)] {
+        let mut fixture = Fixture::in_bucket(&url, 1).await;
+        fixture.upgrade();
+        fixture.limits.send_replace(Some(hours(3)));
+        crate::confirm(&fixture.bucket, CLUSTER).await.unwrap();
+        records::note_time(&fixture.bucket, CLUSTER, now_ms - 3 * DAY_MS, waited_hours * 3_600_000, 0).await.unwrap();
+        fixture.check_unconfirmed(now_ms).await;
+        assert_eq!(fixture.blocks().await, (left, 1), "{url}");
+    }
+}
+
+#[tokio::test]
+async fn removed_data_give_way_to_a_lowered_size_only_after_a_confirmation() {
+    let mut fixture = Fixture::with_removed().await;
+    // Each block has six bytes.
+    fixture.limits.send_replace(Some(Limits { size: Some(ByteSize(20)), ..hours(10_000) }));
+    assert_eq!(fixture.settle(7 * HOUR_MS).await, (2, 4));
+    let state = fixture.catalog.0.lock().clone();
+    let lifecycle = Lifecycle { retention: Some(fixture.stored().confirmed()), ..Lifecycle::default() };
+    let planner =
+        Planner { lifecycle: &lifecycle, ..fixture.retention.planner(&state, Limits::default(), 7 * HOUR_MS) };
+    assert_eq!(Vec::from_iter(planner.plan(&TenantId::default()).await.unwrap().losses.into_keys()), [LossKind::Undo]);
+
+    fixture.confirm(7 * HOUR_MS).await;
+    assert_eq!(fixture.settle(7 * HOUR_MS).await, (2, 2));
+}
+
+#[tokio::test]
+async fn removed_data_give_way_to_a_full_disk() {
+    let mut fixture = Fixture::with_removed().await;
+    let state = fixture.catalog.0.lock().clone();
+    for (lacking_bytes, files) in [(0, 4), (1, 2)] {
+        fixture.retention.give_way(&state, lacking_bytes, 7 * HOUR_MS).await.unwrap();
+        assert_eq!(fixture.settle(7 * HOUR_MS).await, (2, files));
+    }
+}
+
+#[tokio::test]
+async fn the_oldest_blocks_of_a_tenant_are_beyond_its_size() {
+    let mut fixture = Fixture::new(0).await;
+    fixture.catalog.0.lock().cluster_id = CLUSTER;
+    fixture.upgrade();
+    fixture.limits.send_replace(Some(Limits { time: None, size: Some(ByteSize(15)) }));
+    fixture.check(HOUR_MS).await;
+    for (tenant, hour) in [("a", 0), ("a", 1), ("a", 2), ("b", 0), ("b", 1)] {
+        let (meta, parts) = block(tenant, hour);
+        let (id, block) =
+            entry(upload_block(&fixture.bucket, meta.id, &meta.origin, meta.summary, &parts).await.unwrap());
+        fixture.catalog.0.lock().apply(1, [Change::Block(id, Arc::new(block))]);
+    }
+    assert_eq!(fixture.settle(5 * HOUR_MS).await, (4, 5));
+    assert!(fixture.catalog.0.lock().blocks.values().all(|block| block.tenant.as_str() == "b" || block.cut > 0));
+    assert_eq!(fixture.settle(6 * HOUR_MS).await, (4, 4), "the undo has no room");
+}
