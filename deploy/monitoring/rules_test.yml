@@ -356,6 +356,23 @@ tests:
             exp_annotations:
               summary: "Blocks that are merged or beyond the retention cannot be deleted: the bucket grows."
               runbook: docs/runbooks/RingwoodDeletionFailing.md
+  - name: a retention that waits for a confirmation is one alert, whichever node leads meta
+    interval: 1m
+    input_series:
+      - series: ringwood_retention_needs_confirmation{job="ringwood", instance="a"}
+        values: 1x9 0x20
+      - series: ringwood_retention_needs_confirmation{job="ringwood", instance="b"}
+        values: 0x9 1x9 0x10
+    alert_rule_test:
+      - {eval_time: 14m, alertname: RingwoodRetentionNeedsConfirmation}
+      - eval_time: 16m
+        alertname: RingwoodRetentionNeedsConfirmation
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: "Retention waits for `ringwood ctl retention confirm`: the bucket grows."
+              runbook: docs/runbooks/RingwoodRetentionNeedsConfirmation.md
+      - {eval_time: 21m, alertname: RingwoodRetentionNeedsConfirmation}
   - name: an hourly attempt at a damaged input and a short outage of the bucket are not
     interval: 1m
     input_series:

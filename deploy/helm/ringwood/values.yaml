@@ -142,7 +142,7 @@ downsampling:
 tenants:
   # Those of all tenants, such as {max_global_series_per_user: 1000000}.
   defaults: {}
-  # Those of single tenants, such as {team-a: {ingestion_rate: 50000}}.
+  # Those of single tenants, such as {team-a: {ingestion_rate: 50000, retention_policy: ['raw: 30d', '1h: 3y']}}.
   overrides: {}
 
 serviceAccount:

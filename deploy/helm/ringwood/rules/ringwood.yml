@@ -110,6 +110,13 @@ groups:
         annotations:
           summary: "Blocks that are merged or beyond the retention cannot be deleted: the bucket grows."
           runbook: docs/runbooks/RingwoodDeletionFailing.md
+      - alert: RingwoodRetentionNeedsConfirmation
+        expr: max(ringwood_retention_needs_confirmation{job="ringwood"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Retention waits for `ringwood ctl retention confirm`: the bucket grows."
+          runbook: docs/runbooks/RingwoodRetentionNeedsConfirmation.md
       - alert: RingwoodDiskFilling
         expr: |
           ringwood_ingester_disk_bytes{job="ringwood"} / (ringwood_ingester_disk_limit_bytes{job="ringwood"} > 0) > 0.9
