@@ -120,6 +120,13 @@ fn a_canceled_deletion_stays_away_and_the_backup_of_a_new_cluster_hides_no_other
     new.order(&["deletions", "cancel", restored["plan"]["tenants"][0]["deletions"][0].as_str().unwrap()]);
     assert_eq!(new.order(&restore)["restored"], false);
     assert_eq!(new.count("a", "orders"), 24);
+
+    let noon = days_ago(5) / 1000 + 12 * 3600;
+    new.order(&["delete-series", "orders", "--tenant=a", &format!("--start={noon}"), "--yes"]);
+    new.complete_deletions();
+    assert!(new.refused(&restore).contains("--again"));
+    new.order(&[&restore[..], &["--again"]].concat());
+    assert_eq!(new.count("a", "orders"), 24);
 }
 
 #[test]

@@ -61,7 +61,7 @@ pub(super) fn json_of(plan: &Plan) -> Value {
             "bytes": bytes_of(plan),
             "repairs": plan.damage.iter().filter_map(repair_of).collect::<Vec<_>>(),
             "deletions": deletions(|outcome| outcome == DeletionOutcome::Added),
-            "appliedDeletions": deletions(|outcome| outcome != DeletionOutcome::Added),
+            "appliedDeletions": deletions(|outcome| matches!(outcome, DeletionOutcome::Present | DeletionOutcome::LeftOut)),
             "expiredDays": plan.shortfalls.expired_days.union(&plan.shortfalls.downsampled_days).count(),
         })
     });
@@ -127,6 +127,7 @@ fn deletion_outcome(outcome: DeletionOutcome) -> &'static str {
     match outcome {
         DeletionOutcome::Added => "is added with the samples that it hides",
         DeletionOutcome::Present => "is not completed yet, and still hides its samples",
+        DeletionOutcome::Dropped => "is not added, because the cluster has such samples. Those of the backup come back",
         DeletionOutcome::LeftOut => "was under way during the backup, so its samples are left out",
     }
 }

@@ -9,7 +9,7 @@ use cluster_state::{ClusterState, Deletion, Lifecycle};
 use futures::TryStreamExt;
 use model::TenantId;
 use runs::Filter;
-use series::{Budget, Consistency, Hints, QueryError, Select};
+use series::{Budget, Consistency, Hints, Hour, QueryError, Samples, Select};
 
 use super::Pass;
 use crate::{Backup, Env};
@@ -21,8 +21,10 @@ pub enum DeletionOutcome {
     Added,
     /// The cluster has it. Its samples are left out.
     Present,
-    /// It is not added, and its samples are left out.
+    /// It had begun. It is not added, and its samples are left out.
     LeftOut,
+    /// It had not begun, and the cluster has samples that it matches. It is not added, and its samples are restored as all others.
+    Dropped,
 }
 
 pub(super) async fn compare(
@@ -42,23 +44,32 @@ pub(super) async fn compare(
             Some(_) => DeletionOutcome::Present,
             // Samples in a file that can't be read may be own ones. The comparison of the samples reports that file.
             None if is_needed && matches!(has_samples(env, deletion).await, Ok(false)) => DeletionOutcome::Added,
-            None => DeletionOutcome::LeftOut,
+            None if deletion.has_begun => DeletionOutcome::LeftOut,
+            None => DeletionOutcome::Dropped,
         };
         outcomes.push((deletion.clone(), outcome));
     }
     outcomes
 }
 
-/// Whether a query returns series that a deletion would apply to.
+/// Whether a query returns samples that a deletion would apply to.
 async fn has_samples(env: &Env, deletion: &Deletion) -> Result<bool, QueryError> {
     let storage = env.querier.storage(&deletion.tenant, Consistency::Strong);
+    let mut hours = Vec::new();
+    let mut histograms = Samples::new();
     for selector in &deletion.selectors {
-        let hints = Hints { labels_only: true, limit: 1, ..Hints::default() };
+        let hints = Hints { hourly: true, ..Hints::default() };
         let select = Select { matchers: selector.0.clone(), range: deletion.range, hints };
         let mut batches = storage.select(select, &Budget::unlimited()).await?;
         while let Some(batch) = batches.try_next().await? {
-            if !batch.is_empty() {
-                return Ok(true);
+            for series in batch {
+                // A series is also selected if the range is a gap between its samples.
+                series.read_hours(Hour::around(deletion.range), &mut hours, &mut histograms)?;
+                if hours.iter().any(|hour| hour.range().overlaps(deletion.range))
+                    || histograms.iter().any(|sample| deletion.range.contains(sample.timestamp))
+                {
+                    return Ok(true);
+                }
             }
         }
     }
@@ -73,7 +84,11 @@ pub(crate) fn with_those_left_out(
 ) -> Lifecycle {
     let mut lifecycle = lifecycle.clone();
     lifecycle.deletions.retain(|deletion| outcomes.iter().all(|(other, _)| other.id != deletion.id));
-    let is_left_out = |outcome| outcome != DeletionOutcome::Added || matches!(pass, Pass::ReadBack(_));
+    let is_left_out = |outcome| match outcome {
+        DeletionOutcome::Added => matches!(pass, Pass::ReadBack(_)),
+        DeletionOutcome::Present | DeletionOutcome::LeftOut => true,
+        DeletionOutcome::Dropped => false,
+    };
     lifecycle.deletions.extend(outcomes.iter().filter(|(_, it)| is_left_out(*it)).map(|(deletion, _)| deletion.clone()));
     lifecycle
 }
