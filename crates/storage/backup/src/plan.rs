@@ -5,6 +5,7 @@
 
 mod damage;
 mod deletions;
+mod limits;
 mod period;
 pub(crate) mod policies;
 
@@ -138,7 +139,7 @@ impl Plan {
         let mut lifecycle = Lifecycle::clone(&state.lifecycle);
         let set = policies.iter().filter(|(.., outcome)| *outcome == PolicyOutcome::Set);
         lifecycle.policies.extend(set.map(|(tenant, policy, _)| (tenant.clone(), policy.clone())));
-        let flag_retention_ms = compactor::storage(&env.client, "").await?.retention_ms;
+        let flag_ms = compactor::storage(&env.client, "").await?.retention_ms;
 
         let is_repeated = options.is_repeated || matches!(pass, Pass::ReadBack(_));
         let is_own = backup.cluster_id == state.cluster_id;
@@ -148,10 +149,12 @@ impl Plan {
             let lifecycle = deletions::with_those_left_out(&lifecycle, &deletions, pass);
             let mut plan = TenantPlan { deletions, lifecycle, ..TenantPlan::default() };
             let recent = extents.get(tenant).map_or(&[][..], Vec::as_slice);
-            let mut planner = Planner { env, repository, tenant, recent, flag_retention_ms, is_repeated, is_own, plan: &mut plan };
+            let age_limit_ms = limits::age_limit_ms(&plan.lifecycle, tenant, flag_ms);
+            let mut planner = Planner { env, repository, tenant, recent, age_limit_ms, is_repeated, is_own, plan: &mut plan };
             for ((_, period), saved) in backup.periods_of(tenant) {
                 planner.add_period(*period, saved).await?;
             }
+            limits::note_removals(env, &state, backup, tenant, flag_ms, &mut plan).await?;
             if !plan.has_work() {
                 plan.deletions.retain(|(_, outcome)| *outcome != DeletionOutcome::Added);
             }
@@ -183,6 +186,12 @@ impl TenantPlan {
         let of_runs = self.days.values().flat_map(|day| &day.runs).flat_map(|run| &run.files);
         let copies = self.damage.iter().filter_map(Damage::copy);
         of_runs.chain(self.aggregates.values().flat_map(|aggregates| &aggregates.files)).chain(copies)
+    }
+
+    /// The size of the files that are added as they are. That of other samples is known only once they are written.
+    fn added_bytes(&self) -> u64 {
+        let runs = self.days.values().filter(|day| day.addition == Addition::Files).flat_map(|day| &day.runs);
+        runs.map(|run| run.size_bytes()).chain(self.aggregates.values().map(|it| it.size_bytes())).sum()
     }
 
     /// The days that get runs or aggregates.

@@ -26,8 +26,8 @@ pub(super) struct Planner<'a> {
     pub(super) tenant: &'a TenantId,
     /// The times of its samples that are in no run.
     pub(super) recent: &'a [TimeRange],
-    /// The retention of the flags, where it applies beside all policies.
-    pub(super) flag_retention_ms: Option<i64>,
+    /// The age at which its files are removed, whatever its policy says.
+    pub(super) age_limit_ms: Option<i64>,
     pub(super) is_repeated: bool,
     /// Whether the backup is of this cluster.
     pub(super) is_own: bool,
@@ -84,7 +84,7 @@ impl Planner<'_> {
     ) -> Result<(), BackupError> {
         let filter = self.filter();
         let count = runs.len();
-        runs.retain(|run| !filter.of_day(day).removes_all() && !self.is_beyond_flag(run.range()));
+        runs.retain(|run| !filter.of_day(day).removes_all() && !self.is_too_old(run.range()));
         self.plan.shortfalls.expired_days.extend((runs.len() < count).then_some(day));
         if runs.is_empty() {
             return Ok(());
@@ -134,8 +134,8 @@ impl Planner<'_> {
         let mut taken = saved.clone();
         // The cluster can compute the others itself.
         taken.days.retain(|_, it| it.raw_is_gone);
-        let is_beyond_flag = saved.range().is_some_and(|range| self.is_beyond_flag(range));
-        let expired = taken.days.extract_if(.., |day, _| is_beyond_flag || filter.of_day(*day).removes_all());
+        let is_too_old = saved.range().is_some_and(|range| self.is_too_old(range));
+        let expired = taken.days.extract_if(.., |day, _| is_too_old || filter.of_day(*day).removes_all());
         self.plan.shortfalls.expired_days.extend(expired.map(|(day, _)| day));
         if taken.days.is_empty() {
             return Ok(());
@@ -253,9 +253,9 @@ impl Planner<'_> {
         Filter { deletions, ..Filter::new(lifecycle, self.tenant, self.env.clock.wall_ms()) }
     }
 
-    fn is_beyond_flag(&self, range: TimeRange) -> bool {
+    fn is_too_old(&self, range: TimeRange) -> bool {
         let age_ms = self.env.clock.wall_ms().saturating_sub(range.end().as_ms());
-        self.flag_retention_ms.is_some_and(|limit_ms| age_ms >= limit_ms)
+        self.age_limit_ms.is_some_and(|limit_ms| age_ms >= limit_ms)
     }
 }
 

@@ -86,9 +86,12 @@ pub(crate) fn compare(
             Some(tenant) => tenant == other,
             None => [&backup.lifecycle, present].iter().all(|it| !it.policies.contains_key(&Some(other.clone()))),
         };
+        let mut after = present.clone();
+        after.policies.insert(tenant.clone(), policy.clone());
         let would_remove = |(other, days): (&TenantId, &OwnDays)| {
-            let is_longer = present.policy_of(other).is_some_and(|current| policy.keeps_all_of(current));
-            applies_to(other) && !is_longer && days.are_affected(policy, now_ms)
+            let Some(new) = after.retention_of(other).filter(|_| applies_to(other)) else { return false };
+            let is_longer = present.retention_of(other).is_some_and(|current| new.keeps_all_of(&current));
+            !is_longer && days.are_affected(&new, now_ms)
         };
         let outcome = match present.policies.get(tenant) {
             Some(current) if current == policy => continue,
