@@ -183,11 +183,20 @@ impl Import {
             tracing::info!(days, samples, beyond_retention, "a part of the history of Prometheus is stored");
             return self.show(report_failures(&self.folder, &failures));
         }
-        tracing::info!(days, samples, beyond_retention, "the history of Prometheus is imported");
-        self.show(
-            "The history of Prometheus is imported. Its files are unchanged, and Ringwood does not need them."
-                .to_owned(),
-        );
+        if beyond_retention > 0 {
+            let text = format!(
+                "The retention has left out {beyond_retention} days of the history of Prometheus; the others are imported. To get \
+                 these days, raise it and run `ringwood tool import`."
+            );
+            tracing::warn!(days, samples, "{text}");
+            self.show(text);
+        } else {
+            tracing::info!(days, samples, "the history of Prometheus is imported");
+            self.show(
+                "The history of Prometheus is imported. Its files are unchanged, and Ringwood does not need them."
+                    .to_owned(),
+            );
+        }
         self.context.clock.sleep(SUCCESS_SHOWN).await;
         *self.notice.0.lock() = None;
     }
@@ -236,6 +245,9 @@ impl Import {
                 tracing::info!("import of Prometheus: {day}");
             }
             Event::Note(note) => tracing::info!("import of Prometheus: {note}"),
+            // Prometheus keeps a block until all of it is past the retention, so most servers have such days. Each is logged above,
+            // and the final notice counts them.
+            Event::Expired(_) => {}
             Event::Failure(failure) => {
                 tracing::error!("import of Prometheus: {failure}");
                 if !resumed.failures.contains(&failure) {

@@ -104,7 +104,10 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
         println!("{known} samples were stored already");
     }
     println!("{samples} samples in {blocks} blocks; {skipped} alerting rules were skipped");
-    let reasons = reasons_of(&comparison);
+    let mut reasons = reasons_of(&comparison);
+    if blocks > 0 {
+        reasons.extend(destination.store.target.exceeded_size(&options.tenant).await?);
+    }
     reasons.iter().for_each(|reason| eprintln!("Error: {reason}."));
     Ok(if reasons.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

@@ -191,13 +191,15 @@ impl<'a> Importer<'a> {
         let expired = std::mem::take(&mut work.expired);
         let (Some(first), Some(last)) = (expired.first(), expired.last()) else { return };
         let range = range_of(*first..=*last);
-        self.fail(format!(
+        let failure = format!(
             "tenant {}: the samples from {} are left out, because the retention would remove them at once. Raise it, or set \
              --start={}",
             work.tenant,
             range_text(range),
             format_rfc3339(range.end().as_ms(), Decimals::Shortest)
-        ));
+        );
+        self.summary.failures.push(failure.clone());
+        (self.observe)(Event::Expired(failure));
     }
 
     async fn read(
@@ -281,7 +283,7 @@ impl<'a> Importer<'a> {
         stored: Stored,
     ) -> Result<(), ImportError> {
         let left_out = stored.comparison.total() - stored.comparison.present;
-        self.account(target, &day_text(tenant, day), &stored).await?;
+        self.account(target, tenant, &day_text(tenant, day), &stored).await?;
         let outcome = match (stored.added.samples, left_out) {
             (0, 0) => DayOutcome::AlreadyImported,
             (stored, 0) => DayOutcome::Stored(stored),
@@ -292,7 +294,13 @@ impl<'a> Importer<'a> {
     }
 
     /// Counts the samples of a day or a period with this name, and reports those that are left out or have come back.
-    async fn account(&mut self, target: &Target, name: &str, stored: &Stored) -> Result<(), ImportError> {
+    async fn account(
+        &mut self,
+        target: &Target,
+        tenant: &TenantId,
+        name: &str,
+        stored: &Stored,
+    ) -> Result<(), ImportError> {
         let Stored { comparison, added, is_revived } = stored;
         self.summary.stored += added.samples;
         self.summary.stored_before += comparison.present - added.samples;
@@ -303,6 +311,12 @@ impl<'a> Importer<'a> {
             (self.observe)(Event::Note(note));
         } else if added.samples > 0 {
             self.warn_of_deletions(target).await?;
+        }
+        if added.samples > 0
+            && let Some(failure) = target.exceeded_size(tenant).await?
+            && !self.summary.failures.contains(&failure)
+        {
+            self.fail(failure);
         }
         reasons_of(comparison).into_iter().for_each(|reason| self.fail(format!("{name}: {reason}")));
         Ok(())

@@ -22,6 +22,8 @@ pub enum Event {
     Note(String),
     /// Samples of the source are lost, or can't be stored.
     Failure(String),
+    /// A failure of its own kind: whole days are older than the retention.
+    Expired(String),
 }
 
 /// How far an import is.
@@ -112,7 +114,7 @@ pub struct Summary {
     pub replicated: u64,
     /// The samples that a query does not return. The failures have the reasons.
     pub left_out: u64,
-    /// The texts of all [`Event::Failure`]s.
+    /// The texts of all [`Event::Failure`]s and [`Event::Expired`].
     pub failures: Vec<String>,
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cluster_state::{ClusterState, day_range, period_of};
 use compactor::Destination;
-use model::TenantId;
+use model::{TenantId, TimeRange};
 use querier::Querier;
 use read_back::ReadBack;
 use runs::Manifest;
@@ -57,6 +57,25 @@ impl Target {
     /// If meta does not answer.
     pub async fn has_deleted(&self) -> Result<bool, ImportError> {
         Ok(self.destination.state().await.map_err(failed("ask the cluster"))?.lifecycle.last_completed != 0)
+    }
+
+    /// The text of a failure if a tenant has more than the retention by size keeps.
+    ///
+    /// # Errors
+    /// If meta does not answer.
+    pub async fn exceeded_size(&self, tenant: &TenantId) -> Result<Option<String>, ImportError> {
+        let state = self.destination.state().await.map_err(failed("ask the cluster"))?;
+        let blocks = state.blocks.overlapping(tenant, TimeRange::ALL).map(|(_, block)| block.size_bytes);
+        let runs = state.runs.overlapping(tenant, TimeRange::ALL).map(|manifest| manifest.size_bytes);
+        let size_bytes: u64 = blocks.chain(runs).sum();
+        let limit = state.lifecycle.limits().and_then(|limits| limits.size);
+        Ok(limit.filter(|limit| size_bytes > limit.bytes()).map(|limit| {
+            format!(
+                "tenant {tenant}: its samples exceed the retention by size of {}, which removes the oldest at once. Raise that \
+                 limit, and run the command again",
+                limit.rounded()
+            )
+        }))
     }
 
     pub(crate) async fn day(&self, tenant: &TenantId, day: i64) -> Result<DayState, ImportError> {

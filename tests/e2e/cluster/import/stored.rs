@@ -75,6 +75,18 @@ fn history_is_corrected_after_a_deletion() {
 }
 
 #[test]
+fn samples_above_the_retention_by_size_are_no_success() {
+    let ringwood = Ringwood::start(&["--storage.tsdb.retention.size=100B"]);
+    ringwood.write("history", (now() / DAY - 3) * DAY, &[("energy", 1)]);
+    // A new cluster stores its retention a moment after its start.
+    wait_until("the limit is in effect", TIMEOUT, || {
+        let output = ringwood.command(&["history", &format!("--label=attempt={}", now())]).output().unwrap();
+        (!output.status.success() && String::from_utf8(output.stderr).unwrap().contains("retention by size"))
+            .then_some(())
+    });
+}
+
+#[test]
 fn a_day_that_no_query_can_read_is_not_imported_already() {
     let ringwood = Ringwood::start(&["--compaction.enabled=false"]);
     let day = (now() / DAY - 3) * DAY;

@@ -38,7 +38,7 @@ impl Printer {
             Event::Progress(progress) => eprint!("{progress}{}", if self.is_terminal { "" } else { "\n" }),
             Event::Day(day) => println!("{day}"),
             Event::Note(note) => println!("Note: {note}."),
-            Event::Failure(failure) => eprintln!("Error: {failure}."),
+            Event::Failure(failure) | Event::Expired(failure) => eprintln!("Error: {failure}."),
         }
     }
 

@@ -93,7 +93,7 @@ impl Importer<'_> {
         if units.replicas.values().flatten().any(|unit| unit.has_raw_replica) {
             self.summary.replicated += std::mem::take(&mut stored.comparison.conflicting).samples;
         }
-        self.account(target, &units.name(), &stored).await?;
+        self.account(target, &units.tenant, &units.name(), &stored).await?;
         self.summary.aggregated += stored.added.samples;
         if stored.added.samples > 0 {
             self.summary.days += units.days.len();
