@@ -249,7 +249,7 @@ impl<'a> Importer<'a> {
         target: &Target,
         scratch: &Scratch,
     ) -> Result<(), ImportError> {
-        let sorted = replicas.finish_day(day).await?;
+        let sorted = replicas.finish_day(day, target, &work.tenant).await?;
         let samples: u64 = sorted.files.iter().map(|file| file.sample_count).sum();
         self.summary.repeated += sorted.repeated;
         self.summary.replicated += sorted.replicated;

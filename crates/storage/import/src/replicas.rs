@@ -7,20 +7,22 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use cluster_state::day_range;
 use compactor::{Sorted, Sorter};
-use model::{Labels, TimeRange};
+use model::{Labels, TenantId, TimeRange};
 use read_back::SortedSeries;
 use runs::RunFile;
 use series::{QueryError, Samples, Series};
 use stdx::CpuPool;
 
 use self::merge::merge;
-use crate::ImportError;
 use crate::error::failed;
 use crate::scratch::Scratch;
+use crate::{ImportError, Target};
 
 /// The series that are merged in one piece of work of the pool.
 const BATCH_SERIES: usize = 128;
+const READ_STORED: &str = "read what the cluster has of a day";
 
 /// A sorter for each replica of a tenant. A source without replicas has one, whose labels are empty.
 pub(crate) struct Replicas<'a> {
@@ -71,7 +73,12 @@ impl<'a> Replicas<'a> {
     }
 
     /// Takes the samples of a day from all sorters.
-    pub(crate) async fn finish_day(&mut self, day: i64) -> Result<SortedDay, ImportError> {
+    pub(crate) async fn finish_day(
+        &mut self,
+        day: i64,
+        target: &Target,
+        tenant: &TenantId,
+    ) -> Result<SortedDay, ImportError> {
         let mut all = Vec::new();
         for sorter in self.sorters.values_mut().filter(|sorter| sorter.days().contains(&day)) {
             all.push(self.scratch.finish_day(sorter, day).await?);
@@ -82,7 +89,9 @@ impl<'a> Replicas<'a> {
         if let [only] = &all[..] {
             return Ok(SortedDay { files: only.files.clone(), repeated, replicated: 0 });
         }
-        let merged = self.merge_day(&all, day).await?;
+        let stored =
+            target.read_back(tenant, &self.cpu).await?.series(day_range(day)).await.map_err(failed(READ_STORED))?;
+        let merged = self.merge_day(&all, stored, day).await?;
         for sorted in &all {
             self.scratch.remove(&sorted.files).await?;
         }
@@ -90,7 +99,7 @@ impl<'a> Replicas<'a> {
         Ok(SortedDay { files: merged.files, repeated, replicated })
     }
 
-    async fn merge_day(&self, all: &[Sorted], day: i64) -> Result<Sorted, ImportError> {
+    async fn merge_day(&self, all: &[Sorted], mut stored: SortedSeries, day: i64) -> Result<Sorted, ImportError> {
         let action = self.scratch.action();
         let mut inputs = Vec::new();
         for sorted in all {
@@ -102,7 +111,16 @@ impl<'a> Replicas<'a> {
             if batch.is_empty() {
                 return self.scratch.finish_day(&mut sorter, day).await;
             }
-            let add = move || batch.iter().try_for_each(|copies| copies.add_to(&mut sorter)).map(|()| sorter);
+            let mut pairs = Vec::new();
+            for copies in batch {
+                pairs.push((stored.seek(&copies.labels).await.map_err(failed(READ_STORED))?, copies));
+            }
+            let add = move || {
+                for (stored, copies) in pairs {
+                    copies.add_to(stored.as_ref(), &mut sorter)?;
+                }
+                Ok::<_, QueryError>(sorter)
+            };
             sorter = self.cpu.run(add).await.map_err(failed(&action))?;
             if sorter.is_full() {
                 self.scratch.spill(&mut sorter).await?;
@@ -112,12 +130,16 @@ impl<'a> Replicas<'a> {
 }
 
 impl Copies {
-    fn add_to(&self, sorter: &mut Sorter) -> Result<(), QueryError> {
+    fn add_to(&self, stored: Option<&Series>, sorter: &mut Sorter) -> Result<(), QueryError> {
         let mut replicas = vec![Samples::new(); self.replicas.len()];
         for (series, samples) in self.replicas.iter().zip(&mut replicas) {
             series.read_stored(TimeRange::ALL, samples)?;
         }
-        sorter.add(&self.labels, &merge(replicas));
+        let mut known = Samples::new();
+        if let Some(stored) = stored {
+            stored.read_stored(TimeRange::ALL, &mut known)?;
+        }
+        sorter.add(&self.labels, &merge(replicas, &known));
         Ok(())
     }
 }

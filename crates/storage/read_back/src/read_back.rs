@@ -106,6 +106,14 @@ impl ReadBack {
         Ok(())
     }
 
+    /// All series that a query returns of a range.
+    ///
+    /// # Errors
+    /// [`ReadBackError::Query`] if they can't be selected.
+    pub async fn series(&self, range: TimeRange) -> Result<SortedSeries, ReadBackError> {
+        self.select(any_metric(), range).await.map(SortedSeries::new)
+    }
+
     /// Selects raw samples, and the aggregates of days that have lost theirs.
     async fn select(&self, matcher: Matcher, range: TimeRange) -> Result<SeriesStream, ReadBackError> {
         let hints = Hints { allows_aggregates: true, ..Hints::default() };

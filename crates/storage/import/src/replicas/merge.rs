@@ -1,7 +1,8 @@
 //! Chooses between the replicas of one series, for each time.
 //!
 //! Replicas that scrape by themselves have different timestamps, so that all of them together would multiply `count_over_time`.
-//! The replica with the most values is taken whole, and the others fill its gaps.
+//! The replica with the most values is taken whole, and the others fill its gaps. What a cluster has of them comes first, so that
+//! an import of a source that has grown does not add another replica to it.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -26,15 +27,21 @@ struct Replica {
     markers: Vec<Point>,
 }
 
-/// The samples of a series that has these replicas. Of equally complete ones the first is preferred.
-pub(super) fn merge(mut replicas: Vec<Samples>) -> Samples {
+/// The samples of a series that has these replicas. Of equally complete ones the first is preferred. The cluster has `stored`.
+pub(super) fn merge(mut replicas: Vec<Samples>, stored: &Samples) -> Samples {
     if replicas.len() == 1 {
         return replicas.remove(0);
     }
     let mut replicas: Vec<Replica> = replicas.iter().enumerate().map(Replica::new).collect();
     replicas.sort_by_key(|replica| Reverse(replica.values.len()));
-    let mut kept = Vec::<Point>::new();
-    for replica in &replicas {
+    let is_stored = |point: &&Point| {
+        [&stored.float_times, &stored.histogram_times].iter().any(|times| times.binary_search(&point.time_ms()).is_ok())
+    };
+    let mut kept: Vec<Point> = replicas.iter().flat_map(|replica| &replica.values).filter(is_stored).cloned().collect();
+    kept.sort_by_key(Point::time_ms);
+    kept.dedup_by_key(|point| point.time_ms());
+    // A value that is added beyond an end can leave a gap, which the second round fills.
+    for replica in replicas.iter().chain(&replicas) {
         let places = 0..replica.values.len();
         let filling = places.filter(|at| !replica.is_covered(*at, &kept)).map(|at| replica.values[at].clone());
         kept.extend(filling.collect::<Vec<_>>());

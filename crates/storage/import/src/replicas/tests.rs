@@ -3,20 +3,33 @@ use series::Samples;
 
 use super::merge::merge;
 
-/// Merges replicas that are written as their seconds. `x` follows a staleness marker.
+/// Samples that are written as their seconds. `x` follows a staleness marker.
+fn parse(text: &str) -> Samples {
+    let sample = |word: &str| match word.strip_suffix('x') {
+        Some(second) => (second.parse::<i64>().unwrap() * 1000, STALE_NAN),
+        None => (word.parse::<i64>().unwrap() * 1000, 1.0),
+    };
+    let (float_times, floats) = text.split_whitespace().map(sample).unzip();
+    Samples { float_times, floats, ..Samples::new() }
+}
+
+fn merged(replicas: &[&str], stored: &str) -> String {
+    let merged = merge(replicas.iter().copied().map(parse).collect(), &parse(stored));
+    let word = |(time, value): (&i64, &f64)| format!("{}{}", time / 1000, if is_stale(*value) { "x" } else { "" });
+    merged.float_times.iter().zip(&merged.floats).map(word).collect::<Vec<_>>().join(" ")
+}
+
+/// The result is the same for an empty cluster, and for one that has it.
 #[track_caller]
 fn check(replicas: &[&str], expected: &str) {
-    let parse = |text: &&str| {
-        let sample = |word: &str| match word.strip_suffix('x') {
-            Some(second) => (second.parse::<i64>().unwrap() * 1000, STALE_NAN),
-            None => (word.parse::<i64>().unwrap() * 1000, 1.0),
-        };
-        let (float_times, floats) = text.split_whitespace().map(sample).unzip();
-        Samples { float_times, floats, ..Samples::new() }
-    };
-    let merged = merge(replicas.iter().map(parse).collect());
-    let word = |(time, value): (&i64, &f64)| format!("{}{}", time / 1000, if is_stale(*value) { "x" } else { "" });
-    assert_eq!(merged.float_times.iter().zip(&merged.floats).map(word).collect::<Vec<_>>().join(" "), expected);
+    assert_eq!([merged(replicas, ""), merged(replicas, expected)], [expected; 2]);
+}
+
+#[test]
+fn the_replica_that_the_cluster_has_is_continued() {
+    let replicas = ["0 60 120 180", "7 67 127 187 247"];
+    assert_eq!(merged(&replicas, "0 60 120"), "0 60 120 187 247");
+    assert_eq!(merged(&replicas, "0 60 127 187"), "0 60 127 187 247");
 }
 
 #[test]
@@ -32,7 +45,7 @@ fn complete_replicas_count_once() {
 fn gaps_are_filled() {
     check(&["0 60 240 300 360 420", "7 67 127 187 247"], "0 60 127 187 240 300 360 420");
     check(&["0 60 180 240 300", "30 90 150 210"], "0 60 150 180 240 300");
-    check(&["120 180 240 300", "7 67 127", "315 375 435"], "7 120 180 240 300 375 435");
+    check(&["120 180 240 300", "7 67 127", "315 375 435"], "7 67 120 180 240 300 375 435");
     check(&["0 60 120", "30000"], "0 60 120 30000");
 }
 
