@@ -96,7 +96,8 @@ impl Saved {
         let identity = Identity::of(rule);
         let essence = essence(alerts);
         let hash = order.configured.key_of(rule, identity);
-        let is_due = tick_ms >= self.due_ms && alerts.active().next().is_some();
+        let was_ahead = self.due_ms > tick_ms + LONGEST_PAUSE.as_millis() as i64 + rules::WRONG_CLOCK_MS;
+        let is_due = (tick_ms >= self.due_ms || was_ahead) && alerts.active().next().is_some();
         if !is_due && essence == self.essence && self.place.is_some_and(|place| place.hash == hash) {
             return Ok(());
         }
@@ -106,7 +107,9 @@ impl Saved {
             tick_ms,
             due_ms: tick_ms + pause(bytes).as_millis() as i64,
         });
-        let writer = Writer { shared, tick_ms, keep_for: shared.outage_tolerance + longest + order.group.interval };
+        let interval = order.group.interval;
+        let keep_for = shared.outage_tolerance + longest + interval;
+        let writer = Writer { shared, tick_ms, interval_ms: interval.as_millis() as i64, keep_for };
         let (former, current) = match self.place {
             Some(place) if place.hash == hash => (None, place.version),
             former => (former, Version::Absent),
@@ -140,11 +143,12 @@ async fn delete(Place { hash, version }: Place, shared: &Shared) -> Result<(), S
 struct Writer<'a> {
     shared: &'a Shared,
     tick_ms: i64,
+    interval_ms: i64,
     keep_for: Duration,
 }
 
 impl Writer<'_> {
-    /// Returns the new version; `None` if another ruler has saved a later tick.
+    /// Returns the new version; `None` if another ruler has saved a later tick, unless its clock was wrong.
     async fn write(
         &self,
         hash: u128,
@@ -161,7 +165,8 @@ impl Writer<'_> {
         // Two rulers evaluate a group during its hand-over.
         let current = state.get(&key).await?;
         let other_tick_ms = current.as_ref().and_then(|entry| decode(&entry.value)).map(|(times, ..)| times.tick_ms);
-        if other_tick_ms > Some(self.tick_ms) {
+        let latest_ms = self.tick_ms + self.interval_ms + rules::WRONG_CLOCK_MS;
+        if other_tick_ms.is_some_and(|other_ms| self.tick_ms < other_ms && other_ms <= latest_ms) {
             return Ok(None);
         }
         match state.swap_expiring(&key, current.map_or(Version::Absent, |it| it.version), value, self.keep_for).await {

@@ -26,6 +26,8 @@ pub const ALERTNAME: &str = "alertname";
 const ALERTSTATE: &str = "alertstate";
 /// How long resolved alerts are sent again, in case that an Alertmanager has lost them.
 pub const RESOLVED_RETENTION_MS: i64 = 15 * 60 * 1000;
+/// A time of an alert that is further ahead of an evaluation than this, in ms, is from a wrong clock.
+pub const WRONG_CLOCK_MS: i64 = 10 * 60 * 1000;
 
 /// The state of an alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -134,6 +136,7 @@ impl Alerts {
         let mut active = 0;
         let mut series = Vec::new();
         self.alerts.retain(|labels, alert| {
+            alert.rewind(settings.hold, now_ms);
             let is_kept = if present.contains(labels) {
                 alert.keep_firing_since_ms = None;
                 alert.is_assumed = false;
@@ -204,6 +207,27 @@ impl Alert {
             valid_until_ms: 0,
             is_assumed: false,
             no_data_since_ms: None,
+        }
+    }
+
+    /// Brings times back that a wrong clock has put into the future. Until then, the alert would neither fire nor be sent.
+    fn rewind(&mut self, hold: Duration, now_ms: i64) {
+        let is_ahead = |time_ms: &mut i64| *time_ms > now_ms.saturating_add(WRONG_CLOCK_MS);
+        if is_ahead(&mut self.active_at_ms) {
+            let held_ms = if self.state == AlertState::Pending { 0 } else { milliseconds(hold) };
+            self.active_at_ms = now_ms.saturating_sub(held_ms);
+        }
+        self.last_sent_ms.take_if(is_ahead);
+        let times = [
+            &mut self.fired_at_ms,
+            &mut self.resolved_at_ms,
+            &mut self.keep_firing_since_ms,
+            &mut self.no_data_since_ms,
+        ];
+        for time_ms in times.into_iter().flatten() {
+            if is_ahead(time_ms) {
+                *time_ms = now_ms;
+            }
         }
     }
 

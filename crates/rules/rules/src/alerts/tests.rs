@@ -194,3 +194,17 @@ fn pending_alerts_are_corrected_by_earlier_evaluations() {
     present.alerts.correct(&late.alerts, 10 * MINUTE_MS);
     assert_eq!(present.states(), [AlertState::Firing]);
 }
+
+#[test]
+fn alerts_from_a_clock_that_was_ahead_fire_and_are_sent() {
+    let mut fixture = Fixture::new("for: 2m");
+    let both = [("a", 3.0), ("b", 3.0)];
+    fixture.evaluate(9_000, &both[..1]).unwrap();
+    fixture.evaluate(9_002, &both).unwrap();
+    assert_eq!(fixture.due(9_002), [(AlertState::Firing, None)]);
+    fixture.evaluate(10, &both).unwrap();
+    assert_eq!(fixture.states(), [AlertState::Firing, AlertState::Pending]);
+    assert_eq!(fixture.due(10), [(AlertState::Firing, None)]);
+    fixture.evaluate(12, &both).unwrap();
+    assert_eq!(fixture.states(), [AlertState::Firing; 2]);
+}
