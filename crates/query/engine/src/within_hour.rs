@@ -3,8 +3,10 @@
 //! An aggregate has the times of its first and last sample, so it shows exactly when a series began or ended in that hour. The samples
 //! in between are taken to be evenly spaced.
 
+use std::hash::BuildHasher;
 use std::ops::Range;
 
+use foldhash::quality::FixedState;
 use series::{Edge, Hour, HourFields};
 
 /// The samples of an aggregate that has at least one.
@@ -19,8 +21,16 @@ pub(crate) struct Estimate<'a> {
 pub(crate) enum Shape {
     /// They lie on a straight line, so that each part of the hour has its share of a change.
     Straight,
-    /// That line is shifted to have the hour's sum, and is cut off at its extremes. Whole numbers, such as states, stay whole.
+    /// That line is shifted to have the hour's sum, and is cut off at its extremes. Whole numbers stay whole, and a state that
+    /// changes and returns is a [`Pulse`].
     Fitted,
+}
+
+/// The consecutive samples at which a state, such as 0 or 1, differs from the one at both edges of its hour.
+#[derive(Clone, Debug)]
+struct Pulse {
+    samples: Range<u32>,
+    value: f64,
 }
 
 impl Shape {
@@ -90,7 +100,7 @@ impl<'a> Estimate<'a> {
     }
 
     fn sample(self, index: u32) -> Edge {
-        let Hour { first, last, min, max, count, .. } = *self.hour;
+        let Hour { first, last, count, .. } = *self.hour;
         if index == 0 {
             return first;
         }
@@ -99,14 +109,34 @@ impl<'a> Estimate<'a> {
         }
         // Rounding up keeps the time of a sample consistent with `count_until`.
         let elapsed_ms = (last.time_ms.abs_diff(first.time_ms) * u64::from(index)).div_ceil(u64::from(count - 1));
-        let value = self.level(self.share(index));
-        let is_whole =
-            self.shape == Shape::Fitted && [first.value, last.value, min, max].iter().all(|it| it.fract() == 0.0);
-        Edge {
-            value: if is_whole { value.round() } else { value },
-            time_ms: first.time_ms.saturating_add_unsigned(elapsed_ms),
-            start_ms: first.start_ms,
+        let value = match self.pulse() {
+            Some(pulse) if pulse.samples.contains(&index) => pulse.value,
+            Some(_) => first.value,
+            None if self.is_whole() => self.level(self.share(index)).round(),
+            None => self.level(self.share(index)),
+        };
+        Edge { value, time_ms: first.time_ms.saturating_add_unsigned(elapsed_ms), start_ms: first.start_ms }
+    }
+
+    fn is_whole(self) -> bool {
+        let Hour { first, last, min, max, .. } = *self.hour;
+        self.shape == Shape::Fitted && [first.value, last.value, min, max].iter().all(|value| value.fract() == 0.0)
+    }
+
+    /// The sum gives the length of a pulse, but nothing gives its time.
+    fn pulse(self) -> Option<Pulse> {
+        let Hour { start_ms, first, last, min, max, sum, count, .. } = *self.hour;
+        if first.value != last.value || max - min != 1.0 || !self.is_whole() {
+            return None;
         }
+        let inner_count = count.checked_sub(2)?;
+        let length = ((sum - first.value * f64::from(count)).abs().round() as u32).min(inner_count);
+        let gap_ms = (last.time_ms - first.time_ms) / i64::from(count - 1);
+        // A new series, such as the phase of a pod, changes soon. Other pulses are scattered, so that sums of series even out.
+        let is_new = first.time_ms - start_ms > 2 * gap_ms;
+        let scattered = FixedState::default().hash_one((first.time_ms, length)) % u64::from(inner_count - length + 1);
+        let start = if is_new { 1 } else { 1 + scattered as u32 };
+        Some(Pulse { samples: start..start + length, value: if first.value == min { max } else { min } })
     }
 
     /// The value after a share of the time between the first and the last sample, in an hour with further samples.
@@ -135,6 +165,10 @@ impl<'a> Estimate<'a> {
 
     fn sum(self, samples: Range<u32>) -> f64 {
         let Hour { first, last, count, .. } = *self.hour;
+        if let Some(pulse) = self.pulse() {
+            let shared = samples.end.min(pulse.samples.end).saturating_sub(samples.start.max(pulse.samples.start));
+            return first.value * f64::from(samples.end - samples.start - shared) + pulse.value * f64::from(shared);
+        }
         let inner = samples.start.max(1)..samples.end.min(count - 1);
         let mut sum = 0.0;
         if samples.start == 0 {
@@ -184,6 +218,20 @@ mod tests {
             let newest = |at: usize| estimate.newest(1000 * at as i64 + 999).map(|sample| sample.value);
             assert_eq!(newest(0), None);
             assert_eq!(Vec::from_iter((1..=values.len()).filter_map(newest)), values);
+        }
+    }
+
+    #[test]
+    fn a_state_that_changes_and_returns_keeps_its_duration() {
+        for values in [[0.0, 0.0, 1.0, 1.0, 0.0, 0.0, 0.0, 0.0], [1.0, 1.0, 1.0, 1.0, 0.0, 1.0, 1.0, 1.0]] {
+            let hour = hour(&values);
+            let estimate = Estimate::new(&hour, Shape::Fitted);
+            let estimated = (1..=8).filter_map(|at| estimate.newest(1000 * at)).map(|sample| sample.value);
+            assert_eq!(estimated.sum::<f64>(), hour.sum);
+            assert_eq!(
+                [(0, 4000), (4000, 8000)].map(|(from, to)| estimate.part(from, to).unwrap().sum).iter().sum::<f64>(),
+                hour.sum
+            );
         }
     }
 
