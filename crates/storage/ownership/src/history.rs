@@ -92,7 +92,7 @@ impl fmt::Display for History {
         }
         match self.ran_ms {
             Some(ran_ms) => write!(f, ", last ran at {}", time(ran_ms)),
-            None => write!(f, ", of an earlier release that does not record when it runs"),
+            None => write!(f, ", with no record of its last run, so it may still be running an earlier release"),
         }
     }
 }

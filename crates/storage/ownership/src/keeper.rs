@@ -70,6 +70,7 @@ struct Term {
     /// The catalog when the current incarnation began; `None`: this leader has begun none.
     catalog: Option<CatalogMark>,
     has_failed: bool,
+    has_heartbeat_failed: bool,
 }
 
 /// Changes with the catalog.
@@ -207,9 +208,13 @@ impl Keeper {
             Err(NotOwner::OtherBucket) if self.lacks_only_records(&state, &records).await? => term.catalog = None,
             checked => checked?,
         }
+        self.check_directory(state.cluster_id).await?;
         if needs_incarnation(term, &state) {
             if term.catalog.is_none() {
-                self.check_start(&state).await?;
+                match SavedCatalog::check_current(&self.bucket, &state).await {
+                    Err(RunsError::Outdated { .. }) => return Err(NotOwner::Outdated.into()),
+                    checked => checked?,
+                };
                 // A copy of the state may have the same successor, so only the one after it tells them apart.
                 if claim.next.is_some() {
                     self.advance(&records).await?;
@@ -218,16 +223,12 @@ impl Keeper {
             term.catalog = Some(self.advance(&records).await?);
         }
         if self.has_passed(term.heartbeat, HEARTBEAT_INTERVAL) {
-            match records.write_heartbeat(&self.bucket, &self.rng).await {
-                // A store that protects its objects overwrites none. A new incarnation shows as well that the owner runs.
-                Err(error) if error.kind() == ErrorKind::Rejected && term.catalog.is_some() => {
-                    term.catalog = Some(self.advance(&records).await?);
-                }
-                Err(error) if error.kind() == ErrorKind::Rejected => {
-                    tracing::debug!(%error, "the heartbeat is refused, and the feature level has no incarnations");
-                }
-                written => written?,
+            // The ownership does not depend on it: on a full disk, the owner has to delete first.
+            let written = records.write_heartbeat(&self.bucket, &self.rng).await;
+            if let Some(error) = written.as_ref().err().filter(|_| !term.has_heartbeat_failed) {
+                tracing::warn!(%error, "can't write the heartbeat; a recovery can't see that this cluster runs");
             }
+            term.has_heartbeat_failed = written.is_err();
             term.heartbeat = Some(self.clock.now());
         }
         Ok(())
@@ -250,19 +251,15 @@ impl Keeper {
         Ok(true)
     }
 
-    /// The checks before the first incarnation of a leader, for the copies that the records do not show to be outdated.
-    async fn check_start(&self, state: &ClusterState) -> Result<(), OwnershipError> {
-        match SavedCatalog::check_current(&self.bucket, state).await {
-            Err(RunsError::Outdated { .. }) => return Err(NotOwner::Outdated.into()),
-            checked => checked?,
-        };
+    /// Finds the copies that the records do not show to be outdated.
+    async fn check_directory(&self, cluster_id: u128) -> Result<(), OwnershipError> {
         let directory = *self.directory.borrow();
         match directory {
             Directory::Original => Ok(()),
             Directory::Copy => Err(NotOwner::Copy.into()),
             Directory::Unknown => {
                 tracing::info!("the data directory may be a clone; watching the bucket for another owner");
-                let is_running = || is_running(&self.bucket, state.cluster_id, &self.clock);
+                let is_running = || is_running(&self.bucket, cluster_id, &self.clock);
                 // The first change may be the last request of the former leader.
                 let is_copy = is_running().await? && is_running().await?;
                 self.meta.confirm().await?;

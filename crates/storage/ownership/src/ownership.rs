@@ -30,7 +30,7 @@ pub enum NotOwner {
     /// The data directory is a copy of one that may still be in use.
     #[error(
         "the data directory is a copy, and the original owns the data in the bucket, so this one only reads: if the original is \
-         gone for good, run `ringwood ctl catalog rebuild`"
+         gone for good, run `ringwood ctl catalog rebuild` (during an upgrade, after `ringwood ctl finalize`)"
     )]
     Copy,
     /// The cluster with this id has adopted the data.

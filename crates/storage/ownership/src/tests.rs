@@ -281,3 +281,18 @@ async fn keys_match_the_documented_layout() {
         [incarnation, adoption]
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_clone_is_recognized_below_the_feature_level_of_incarnations() {
+    let bucket = bucket();
+    let stored = Stored::new(1);
+    stored.0.lock().0.feature_level = PROTECTED_HISTORY - 1;
+    let original = Process::start(&stored, &bucket, Directory::Unknown, 1);
+    assert_eq!(original.settled().await, Ownership::Owner);
+    let cloned = stored.copy();
+    let clone = Process::start(&cloned, &bucket, Directory::Unknown, 2);
+    assert_eq!(clone.settled().await, Ownership::ReadOnly(NotOwner::Copy));
+    cloned.0.lock().0.feature_level = PROTECTED_HISTORY;
+    assert_eq!(clone.settled().await, Ownership::ReadOnly(NotOwner::Copy));
+    assert_eq!(original.keeper.ownership(), Ownership::Owner);
+}

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use cluster_state::Client;
+use cluster_state::{Client, PROTECTED_HISTORY};
 use ownership::{Directory, Guard};
 use serde::{Deserialize, Serialize};
 use stdx::{Disk, RealDisk};
@@ -18,7 +18,7 @@ const FILE: &str = "node/location.json";
 /// Changes with each start of the kernel.
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 /// The pause between two checks whether the cluster owns its data.
-const INTERVAL: Duration = Duration::from_secs(5);
+const INTERVAL: Duration = Duration::from_secs(2);
 
 /// Where an ingester runs.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
@@ -36,8 +36,13 @@ impl Location {
     pub(super) fn compare(process: &Process) -> Result<Directory> {
         let file = file_of(process);
         let json = match std::fs::read(&file) {
-            // The directory is new, or of an earlier release.
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Directory::Original),
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                // The directory is new, or of an earlier release. A single process has no other node that could confirm it.
+                let has_run = file.with_file_name("identity.json").try_exists()?;
+                let may_be_clone =
+                    has_run && process.flags.is_single_process() && process.flags.storage.bucket_url.is_some();
+                return Ok(if may_be_clone { Directory::Unknown } else { Directory::Original });
+            }
             read => read.with_context(|| format!("read {}", file.display()))?,
         };
         let Ok(former) = serde_json::from_slice::<Self>(&json) else {
@@ -56,11 +61,13 @@ impl Location {
         let json = serde_json::to_vec(&Self::of(process)?)?;
         let file = file_of(process);
         let guard = Guard::new(client, &process.bucket, &process.clock);
+        let client = client.clone();
         let clock = process.clock.clone();
         let pool = process.pools.applying.clone();
         process.tasks.spawn_until_stopped("location", async move {
             let confirmed = async {
-                while guard.confirm().await.is_err() {
+                // Below that level, the guard does not ask the leader of meta.
+                while client.state().feature_level < PROTECTED_HISTORY || guard.confirm().await.is_err() {
                     clock.sleep(INTERVAL).await;
                 }
             };
