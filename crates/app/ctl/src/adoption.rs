@@ -5,7 +5,7 @@ use std::num::ParseIntError;
 use std::sync::Arc;
 
 use anyhow::{Context, Result, bail};
-use bucket::Bucket;
+use bucket::{Bucket, Listed};
 use bytes::Bytes;
 use cluster_state::ClusterState;
 use ownership::{History, Records, is_running};
@@ -49,6 +49,13 @@ impl Adoption {
         let lost_id = history.cluster_id;
         let records = Records::read(bucket, lost_id).await?;
         let is_repeated = records.adopters.contains(&state.cluster_id);
+        let is_unseen = records.ran_ms.is_none() && named.is_none() && !is_repeated;
+        if is_unseen && have_overlapped(&bucket.list("").await?, lost_id, state.cluster_id) {
+            bail!(
+                "cluster {lost_id:032x} has written to the bucket beside this one, and may still be running: if it is stopped for \
+                 good, name it with --cluster"
+            );
+        }
         let mut stopped = BTreeMap::new();
         for adopter in records.adopters.iter().copied().filter(|_| !is_repeated) {
             if histories.iter().any(|other| other.cluster_id == adopter) {
@@ -101,10 +108,14 @@ impl Adoption {
     pub(crate) async fn missing_settings(&self, cluster: &Cluster) -> Result<BTreeMap<Key, Bytes>> {
         let lost_id = self.history.cluster_id;
         let has_own = self.stopped.get(&lost_id).is_some_and(Records::has_incarnation);
-        let folder = if has_own { SettingsFolder::Of(lost_id) } else { SettingsFolder::Common };
+        let what = "read the settings of the lost cluster";
+        let mut saved = SettingsFolder::Of(lost_id).read(&self.bucket).await.context(what)?;
+        if saved.is_empty() && !has_own {
+            saved = SettingsFolder::Common.read(&self.bucket).await.context(what)?;
+        }
         let state = shared_state(cluster, &self.bucket);
         let mut missing = BTreeMap::new();
-        for (key, value) in folder.read(&self.bucket).await.context("read the settings of the lost cluster")? {
+        for (key, value) in saved {
             if state.get(&key).await.with_context(|| format!("read {key}"))?.is_none() {
                 missing.insert(key, value);
             }
@@ -125,6 +136,15 @@ pub(crate) async fn add_settings(cluster: &Cluster, bucket: &Bucket, settings: B
 fn shared_state(cluster: &Cluster, bucket: &Bucket) -> SharedState {
     SharedState::new(Arc::new(cluster.client.clone()), bucket, CpuPool::inline(), cluster.clock.clone())
         .with_limit(ORDER_LIMIT)
+}
+
+/// Whether the other cluster has written an object after the own one began to, by the clock of the store.
+fn have_overlapped(objects: &[Listed], other_id: u128, own_id: u128) -> bool {
+    let times_of = |cluster_id: u128| {
+        let folder = format!("/{cluster_id:032x}/");
+        objects.iter().filter(move |object| object.key.contains(&folder)).map(|object| object.modified_ms)
+    };
+    times_of(own_id).min().is_some_and(|began_ms| times_of(other_id).any(|written_ms| written_ms > began_ms))
 }
 
 /// `None` if the cluster of `state` has adopted the history already.
@@ -163,6 +183,13 @@ mod tests {
         state.runs.history =
             Arc::new(RunHistory { adopted_clusters: adopted.iter().copied().collect(), ..RunHistory::default() });
         choose(&histories, named, &state).map(|it| it.map(|it| it.cluster_id)).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn a_cluster_that_has_written_beside_this_one_is_no_predecessor() {
+        let object = |id: u128, modified_ms| Listed { key: format!("runs/{id:032x}/a"), size_bytes: 1, modified_ms };
+        assert!(!have_overlapped(&[object(1, 10), object(9, 20), object(2, 30)], 1, 9));
+        assert!(have_overlapped(&[object(1, 10), object(9, 20), object(1, 30), object(9, 40)], 1, 9));
     }
 
     #[test]

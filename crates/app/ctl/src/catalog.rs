@@ -15,7 +15,7 @@ use crate::cluster::{Cluster, ORDER_LIMIT, failed};
 use crate::flags::{BucketPlace, BucketSettings};
 use crate::hand_over::HandOver;
 use crate::output::{CommandOutput, Consent, Output, REPEAT, confirm, with_advice};
-use crate::saved_lifecycle::LifecyclePlan;
+use crate::saved_lifecycle::{LifecyclePlan, warning_of_deleted};
 use crate::saved_runs::{FoundRuns, Objects, restore};
 
 /// How many blocks are sent to meta in one request, so that an entry of its log stays below a megabyte.
@@ -192,6 +192,9 @@ pub(crate) async fn rebuild(
     let mut output = output_of(&difference, &unread, dry_run, state.blocks.len() + runs.keys().len());
     add_runs(&mut output, &runs, later.is_some());
     let mut notes = lifecycle.map(|plan| plan.notes).unwrap_or_default();
+    if !difference.unknown.is_empty() || !runs.unlisted_keys().is_empty() {
+        notes.extend(warning_of_deleted(&state.lifecycle));
+    }
     let will = if dry_run { "would be" } else { "is" };
     notes.extend(
         hand_over.as_ref().map(|_| format!("this state of the cluster {will} the owner of its data in the bucket")),

@@ -70,7 +70,7 @@ pub(crate) async fn bucket(
     runs.add_unlisted(&store, &objects, |cluster_id, key| lineage.contains(&cluster_id) && !known.contains(key))
         .await?;
     unread.extend(runs.missing.iter().map(|key| format!("{key}: it is missing")).chain(runs.unread.iter().cloned()));
-    let ends = blocks.iter().map(|block| end_of(block).max(block.meta.cut_end_ms()));
+    let ends = blocks.iter().map(end_of);
     let before_ms = ends.chain(runs.range().map(|range| range.end().as_ms())).max();
     let kept = kept(&blocks, *lost_id, &saved);
     let count = blocks.len() + runs.keys().len();

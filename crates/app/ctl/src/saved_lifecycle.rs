@@ -51,6 +51,8 @@ impl LifecyclePlan {
     pub(crate) fn of_adopted(state: &ClusterState, adopted: &Lifecycle) -> Self {
         let mut plan = Self::default();
         let own = &state.lifecycle;
+        plan.notes.extend(own.deletions.iter().map(|it| format!("{} applies to the adopted samples too", name(it))));
+        plan.notes.extend(warning_of_deleted(own));
         for (tenant, policy) in &adopted.policies {
             match own.policies.get(tenant) {
                 None => plan.set_policy(tenant, None, Some(policy)),
@@ -104,6 +106,13 @@ impl LifecyclePlan {
         self.notes.push(format!("{} {outcome}", name(&deletion)));
         self.changes.push(LifecycleChange::Delete(deletion));
     }
+}
+
+/// The warning for a cluster that takes in objects which its completed deletions have not reached.
+pub(crate) fn warning_of_deleted(lifecycle: &Lifecycle) -> Option<String> {
+    let warning = "warning: this cluster has deleted series for good. If the added objects have samples of them, these are \
+                   visible again: repeat those deletions";
+    (lifecycle.last_completed != 0).then(|| warning.to_owned())
 }
 
 fn subject(tenant: &Option<TenantId>) -> String {

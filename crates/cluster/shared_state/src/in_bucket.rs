@@ -3,7 +3,7 @@
 //! Objects are never overwritten, so a change creates the next version, and then deletes the older ones. Schedules have no
 //! versions: their name is a hash of their content.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bucket::{Bucket, BucketError, ErrorKind, OWNERS_FOLDER};
 use bytes::Bytes;
@@ -38,9 +38,10 @@ pub enum SettingsFolder {
 impl SettingsFolder {
     /// The settings that a new cluster begins with: those of its predecessor. `None` if several clusters have used the bucket.
     pub(crate) async fn inherited(bucket: &Bucket, cluster: u128) -> Result<Option<Self>, BucketError> {
-        let owners = bucket.folders(OWNERS_FOLDER).await?;
+        // A copy of a bucket may lack the records of owners.
+        let owners = [bucket.folders(OWNERS_FOLDER).await?, bucket.folders(SETTINGS_FOLDER).await?].concat();
         let others = owners.iter().filter_map(|name| u128::from_str_radix(name, 16).ok()).filter(|id| *id != cluster);
-        Ok(match others.collect::<Vec<_>>()[..] {
+        Ok(match Vec::from_iter(others.collect::<BTreeSet<_>>())[..] {
             [] => Some(Self::Common),
             [other] => {
                 let own = bucket.list(Self::Of(other).prefix().trim_end_matches('/')).await?;

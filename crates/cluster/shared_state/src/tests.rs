@@ -249,7 +249,6 @@ async fn a_new_cluster_takes_over_settings_only_from_its_one_predecessor() {
                 .unwrap();
         bucket.create("silence-schedules/a/ff", "common".into()).await.unwrap();
         for id in predecessors {
-            bucket.create(&format!("owners/{id:032x}/heartbeat"), Bytes::new()).await.unwrap();
             bucket.create(&format!("settings/{id:032x}/silence-schedules/a/ff"), id.to_string().into()).await.unwrap();
         }
         let world = World::with_bucket(MemoryMeta::new, bucket);
