@@ -90,8 +90,10 @@ impl<'a> Paired<'a> {
 
 /// The hash of the series that share an election with this one.
 fn target_of(labels: &Labels, cluster: &str, feature_level: u32) -> u128 {
-    // Other series, such as the results of rules, may come from several pairs that divide the targets of a cluster.
-    let is_of_target = labels.get("job").is_some() && labels.get("instance").is_some();
+    // Other series may come from several pairs that divide the targets of a cluster. The results of rules show nothing about the
+    // scrapes of their target.
+    let is_of_rule = labels.metric().contains(':') || labels.metric().starts_with("ALERTS");
+    let is_of_target = labels.get("job").is_some() && labels.get("instance").is_some() && !is_of_rule;
     if is_of_target || feature_level < COVERED_TIMES {
         xxh3_128(labels.only(&[cluster, "job", "instance"]).canonical_bytes())
     } else {

@@ -52,6 +52,15 @@ pub struct WriteOptions<'a> {
     pub rate: f64,
 }
 
+/// A number of samples for the rate limit.
+#[derive(Clone, Copy)]
+enum Counted {
+    /// They are refused while the tenant is above its rate.
+    Refusable(usize),
+    /// They are stored in any case.
+    Admitted(usize),
+}
+
 impl Writer {
     /// A writer for the cluster that the client follows.
     pub fn new(distributor: Distributor, client: Client, clock: Clock, registry: &Registry) -> Self {
@@ -100,9 +109,8 @@ impl Writer {
             return Ok(rejections);
         }
         let sent = series.sample_count();
-        let Kept { elected, others } = self.elect(tenant, series, options.pairs, state.feature_level).await?;
+        let Kept { elected, others } = self.admit(tenant, series, options, state.feature_level).await?;
         let kept = elected.sample_count() + others.sample_count();
-        self.check_rate(tenant, kept, options.rate).await?;
         // A replica fills the gaps of the other one, whose later samples may be stored already.
         let gaps_ms = if state.feature_level >= COVERED_TIMES { BACKLOG_MS.unsigned_abs() } else { 0 };
         let window_of_pairs = options.out_of_order_window.max(Duration::from_millis(gaps_ms));
@@ -117,33 +125,43 @@ impl Writer {
         Ok(rejections)
     }
 
-    /// Leaves out the samples of HA pairs whose replica is not elected for their time.
-    async fn elect(
+    /// Applies the rate limit, and leaves out the samples of HA pairs whose replica is not elected for their time.
+    async fn admit(
         &self,
         tenant: &TenantId,
         series: PushedBatch,
-        names: PairLabels<'_>,
+        options: WriteOptions<'_>,
         feature_level: u32,
     ) -> Result<Kept, WriteError> {
-        if let Some(paired) = Paired::find(&series, names, feature_level) {
+        if let Some(paired) = Paired::find(&series, options.pairs, feature_level) {
+            // A claim covers its times for the other replica, so the request must not be refused after it.
+            self.check_rate(tenant, Counted::Refusable(0), options.rate).await?;
             let answers = self.append(tenant, paired.claims()).await?;
-            return Ok(paired.keep_elected(&answers));
+            let kept = paired.keep_elected(&answers);
+            let count = kept.elected.sample_count() + kept.others.sample_count();
+            self.check_rate(tenant, Counted::Admitted(count), options.rate).await?;
+            return Ok(kept);
+        }
+        if series.sample_count() > 0 {
+            self.check_rate(tenant, Counted::Refusable(series.sample_count()), options.rate).await?;
         }
         Ok(Kept { elected: PushedBatch::default(), others: series })
     }
 
     /// Counts samples at the leader of the tenant's home shard. Without its answer they pass.
-    async fn check_rate(&self, tenant: &TenantId, samples: usize, rate: f64) -> Result<(), WriteError> {
-        let map = self.client.state().shard_map.clone().filter(|_| rate > 0.0 && samples > 0);
+    async fn check_rate(&self, tenant: &TenantId, counted: Counted, rate: f64) -> Result<(), WriteError> {
+        let (Counted::Refusable(samples) | Counted::Admitted(samples)) = counted;
+        let are_stored = matches!(counted, Counted::Admitted(_));
+        let map = self.client.state().shard_map.clone().filter(|_| rate > 0.0);
         let Some(shard) = map.map(|map| map.home_shard_of(tenant)) else { return Ok(()) };
         let request =
-            || RateRequest { shard: shard.0, tenant: tenant.to_string(), samples: samples as u64, are_stored: false };
+            || RateRequest { shard: shard.0, tenant: tenant.to_string(), samples: samples as u64, are_stored };
         match self
             .client
             .ask_quotas(shard, RATE_LIMIT, |mut leader| async move { leader.take_rate(request()).await })
             .await
         {
-            Ok(reply) if reply.wait_ms > 0 => {
+            Ok(reply) if reply.wait_ms > 0 && !are_stored => {
                 let why = format!(
                     "the tenant's limit ingestion_rate is {rate} samples per second: send the request again later"
                 );
