@@ -11,8 +11,9 @@ use proto::head;
 pub(crate) use total::total_after;
 
 const NS_PER_MS: i64 = 1_000_000;
-/// The most ranges of a series. A stream without pauses needs one.
-const MAX_RANGES: usize = 128;
+/// The most ranges of a stream, and of a series. A stream without pauses needs one.
+const MAX_RANGES_OF_STREAM: usize = 128;
+const MAX_RANGES: usize = 4096;
 /// How long before the newest range another one may end, and for how long after its last delta a total is kept, in ms. Senders repeat
 /// a request for a few minutes.
 const KEPT_MS: i64 = 3_600_000;
@@ -20,7 +21,7 @@ const KEPT_MS: i64 = 3_600_000;
 /// Which deltas are part of the total of a series.
 #[derive(Clone, Debug)]
 pub(crate) struct CountedDeltas {
-    /// Ascending by their ends. Those of one stream neither overlap nor touch.
+    /// Ascending by their ends.
     ranges: Vec<DeltaRange>,
     /// It is unknown whether other deltas are counted that end at or before this time.
     forgotten_until_ns: i64,
@@ -33,7 +34,10 @@ pub(crate) struct CountedDeltas {
 pub(crate) enum Verdict {
     New,
     Counted,
+    /// It is unknown, unless the series has a sample at its time.
     Forgotten,
+    /// It is unknown, and a sample at its time may be that of another stream.
+    ForgottenAmongStreams,
 }
 
 impl CountedDeltas {
@@ -44,31 +48,36 @@ impl CountedDeltas {
     }
 
     pub(crate) fn verdict(&self, delta: DeltaRange) -> Verdict {
-        let has = |range: &DeltaRange| {
-            range.stream == delta.stream && range.start_ns < delta.end_ns && delta.end_ns <= range.end_ns
-        };
-        if self.ranges.iter().rev().any(has) {
+        let delta = not_empty(delta);
+        let own = || self.ranges.iter().filter(|range| range.stream == delta.stream);
+        // The ranges of two senders with the same stream overlap. A delta that continues one of them is not part of the other.
+        let is_next = own().any(|range| range.end_ns == delta.start_ns);
+        if !is_next && own().any(|range| range.start_ns <= delta.start_ns && delta.end_ns <= range.end_ns) {
             Verdict::Counted
-        } else if delta.end_ns <= self.forgotten_until_ns {
+        } else if delta.end_ns > self.forgotten_until_ns {
+            Verdict::New
+        } else if own().count() == self.ranges.len() {
             Verdict::Forgotten
         } else {
-            Verdict::New
+            Verdict::ForgottenAmongStreams
         }
     }
 
-    pub(crate) fn add(&mut self, mut delta: DeltaRange, wall_ms: i64) {
-        delta.start_ns = delta.start_ns.min(delta.end_ns.saturating_sub(1));
+    pub(crate) fn add(&mut self, delta: DeltaRange, wall_ms: i64) {
+        let delta = not_empty(delta);
+        let is_own = |range: &DeltaRange| range.stream == delta.stream;
         let mut joined = delta;
-        self.ranges.retain(|range| {
-            let touches =
-                range.stream == delta.stream && range.start_ns <= delta.end_ns && delta.start_ns <= range.end_ns;
-            if touches {
-                joined.start_ns = joined.start_ns.min(range.start_ns);
-                joined.end_ns = joined.end_ns.max(range.end_ns);
-            }
-            !touches
-        });
+        if let Some(at) = self.ranges.iter().position(|range| is_own(range) && range.end_ns == delta.start_ns) {
+            joined.start_ns = self.ranges.remove(at).start_ns;
+        }
+        if let Some(at) = self.ranges.iter().position(|range| is_own(range) && range.start_ns == delta.end_ns) {
+            joined.end_ns = self.ranges.remove(at).end_ns;
+        }
         self.ranges.insert(self.ranges.partition_point(|range| range.end_ns <= joined.end_ns), joined);
+        let has_many = self.ranges.iter().filter(|range| is_own(range)).count() > MAX_RANGES_OF_STREAM;
+        if let Some(at) = self.ranges.iter().position(is_own).filter(|_| has_many) {
+            self.forgotten_until_ns = self.forgotten_until_ns.max(self.ranges.remove(at).end_ns);
+        }
         let oldest_ns = self.ranges[self.ranges.len() - 1].end_ns.saturating_sub(KEPT_MS * NS_PER_MS);
         let old = self.ranges.partition_point(|range| range.end_ns < oldest_ns);
         let excess = self.ranges.len().saturating_sub(MAX_RANGES);
@@ -96,4 +105,9 @@ impl CountedDeltas {
         let head::CountedDeltas { ranges, forgotten_until_ns, received_ms, .. } = saved;
         Self { ranges, forgotten_until_ns, received_ms }
     }
+}
+
+/// A delta without a start covers only its end.
+fn not_empty(delta: DeltaRange) -> DeltaRange {
+    DeltaRange { start_ns: delta.start_ns.min(delta.end_ns.saturating_sub(1)), ..delta }
 }

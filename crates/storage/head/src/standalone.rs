@@ -90,6 +90,8 @@ pub(crate) enum Appended {
     TooOld,
     /// A delta is so old that it is unknown whether the total has it.
     ForgottenDelta,
+    /// The same in a series that has other streams, too.
+    ForgottenAmongStreams,
     /// The sum of a delta and the total is no valid histogram.
     InvalidTotal,
 }
@@ -151,7 +153,7 @@ impl Appended {
             Self::Known => {}
             Self::OutOfOrder => answer.out_of_order += 1,
             Self::DuplicateTimestamp => answer.duplicate_timestamp += 1,
-            Self::TooOld | Self::ForgottenDelta => answer.too_old += 1,
+            Self::TooOld | Self::ForgottenDelta | Self::ForgottenAmongStreams => answer.too_old += 1,
             Self::InvalidTotal => answer.refused_series += 1,
         }
     }
@@ -164,7 +166,7 @@ impl Appended {
             Self::DuplicateTimestamp => Some("duplicate sample for timestamp"),
             Self::TooOld if rules.takes_out_of_order() => Some("too old sample"),
             Self::TooOld => Some("out of bounds"),
-            Self::ForgottenDelta => Some("too old delta"),
+            Self::ForgottenDelta | Self::ForgottenAmongStreams => Some("too old delta"),
             Self::InvalidTotal => Some("the buckets of the delta can't be added to the total"),
         }
     }

@@ -62,6 +62,18 @@ fn a_repeated_delta_counts_once_and_an_overtaken_one_counts_late() {
 }
 
 #[test]
+fn many_streams_and_two_senders_of_one_stream_share_a_total() {
+    let mut head = Head::new(HeadLimits::default());
+    let many = [10, 10, 20].into_iter().flat_map(|time| (0..200).map(move |stream| (stream, time)));
+    // The second sender is two milliseconds behind the first one, and overtakes it.
+    let overlapping = [32, 30, 42, 40, 40, 32].map(|time| (500, time));
+    for (stream, time) in many.chain(overlapping) {
+        assert_eq!(send(&mut head, stream, time, Value::Float(1.0)).rejected, []);
+    }
+    assert_eq!(read(&head).floats.pop(), Some(404.0));
+}
+
+#[test]
 fn the_total_continues_in_a_snapshot_and_in_the_next_owner_of_its_slot() {
     let mut old = Head::new(HeadLimits::default());
     [10, 30].into_iter().for_each(|time| drop(add(&mut old, time, 1.0)));

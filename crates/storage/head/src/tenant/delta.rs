@@ -26,6 +26,7 @@ impl TenantHead {
         match self.deltas.get(&at).cloned().unwrap_or_else(first).verdict(range) {
             Verdict::Counted => return Appended::Known,
             Verdict::Forgotten => return Appended::ForgottenDelta,
+            Verdict::ForgottenAmongStreams => return Appended::ForgottenAmongStreams,
             Verdict::New => {}
         }
         let Some(total) = total_after(last.as_ref(), delta) else { return Appended::InvalidTotal };

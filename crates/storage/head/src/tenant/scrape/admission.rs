@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use model::Labels;
-use record::{LayoutDefinition, REPORT_SERIES, RecordResult, WAITS_FOR_ROOM};
+use record::{LayoutDefinition, REPORT_SERIES, RecordResult, ScrapeKind, WAITS_FOR_ROOM};
 
 use super::Scrape;
 use crate::bits::Bits;
@@ -111,7 +111,8 @@ impl Scrape<'_, '_, '_> {
     }
 
     fn admit(&mut self, labels: &Labels, answer: &mut RecordResult) -> Result<(), Arc<str>> {
-        let candidate = Candidate { labels: labels.borrowed(), is_scraped: true };
+        // Like a pushed sample, a reservation is not sent again after a refusal.
+        let candidate = Candidate { labels: labels.borrowed(), is_scraped: self.row.kind != ScrapeKind::Reservation };
         self.tenant.quota.admit(candidate, &self.row.limits, answer)
     }
 }
