@@ -88,6 +88,11 @@ impl Day<'_> {
         if before.missing.samples > 0 && self.add_missing(files, &before).await? {
             state = self.target.day(self.tenant, self.day).await?;
             comparison = self.target.read_back(self.tenant, self.cpu).await?.compare(&expected).await?;
+            // An aggregate that begins or ends with an added sample seems to include the samples that it covers.
+            let covered =
+                before.conflicting.samples.saturating_sub(comparison.conflicting.samples).min(comparison.present);
+            comparison.present -= covered;
+            comparison.conflicting += Tally { samples: covered, ..before.conflicting.clone() };
         }
         if comparison.present == comparison.total()
             && let Some(receipt) = state.receipt(key)

@@ -137,7 +137,7 @@ impl Copies {
         }
         let mut known = Samples::new();
         if let Some(stored) = stored {
-            stored.read_stored(TimeRange::ALL, &mut known)?;
+            stored.read_with_edges(TimeRange::ALL, &mut known)?;
         }
         sorter.add(&self.labels, &merge(replicas, &known));
         Ok(())

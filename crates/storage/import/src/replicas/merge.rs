@@ -40,6 +40,13 @@ pub(super) fn merge(mut replicas: Vec<Samples>, stored: &Samples) -> Samples {
     let mut kept: Vec<Point> = replicas.iter().flat_map(|replica| &replica.values).filter(is_stored).cloned().collect();
     kept.sort_by_key(Point::time_ms);
     kept.dedup_by_key(|point| point.time_ms());
+    // An aggregate tells only its first and its last sample. Those between them are of the same replica.
+    let inner =
+        replicas.iter().flat_map(|replica| replica.values.iter().filter(|point| replica.encloses(point, &kept)));
+    let inner: Vec<Point> = inner.cloned().collect();
+    kept.extend(inner);
+    kept.sort_by_key(Point::time_ms);
+    kept.dedup_by_key(|point| point.time_ms());
     // A value that is added beyond an end can leave a gap, which the second round fills.
     for replica in replicas.iter().chain(&replicas) {
         let places = 0..replica.values.len();
@@ -82,6 +89,12 @@ impl Replica {
 
     fn has_value_at(&self, time_ms: i64) -> bool {
         self.values.binary_search_by_key(&time_ms, Point::time_ms).is_ok()
+    }
+
+    /// Whether this replica has the kept values on both sides of a point that is not kept.
+    fn encloses(&self, point: &Point, kept: &[Point]) -> bool {
+        let Err(next @ 1..) = kept.binary_search_by_key(&point.time_ms(), Point::time_ms) else { return false };
+        kept.get(next - 1..=next).is_some_and(|sides| sides.iter().all(|side| self.has_value_at(side.time_ms())))
     }
 
     /// Whether the kept values of other replicas stand for the value at a place of this one.

@@ -30,6 +30,7 @@ fn the_replica_that_the_cluster_has_is_continued() {
     let replicas = ["0 60 120 180", "7 67 127 187 247"];
     assert_eq!(merged(&replicas, "0 60 120"), "0 60 120 187 247");
     assert_eq!(merged(&replicas, "0 60 127 187"), "0 60 127 187 247");
+    assert_eq!(merged(&replicas, "0 180"), "0 60 120 180 247");
 }
 
 #[test]
