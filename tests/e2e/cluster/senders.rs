@@ -96,8 +96,14 @@ fn a_batch_job_is_told_that_a_limit_refuses_its_series_and_takes_no_room() {
     let put =
         |job: &str, page: &str| request(port, "PUT", &format!("/metrics/job/{job}"), &[], page.as_bytes()).unwrap();
     let page = |count: u32| (0..count).map(|part| format!("size{{part=\"{part}\"}} 1\n")).collect::<String>();
-    let long = format!("long{{text=\"{}\"}} 1\n", "x".repeat(31));
-    wait_until("the limits apply", TIMEOUT, || put("a", &long).1.contains("max_label_value_length").then_some(()));
+    // A series that is admitted before the limits are loaded stays, so each attempt has a new one, of another tenant.
+    let mut attempt = 0;
+    wait_until("the limits apply", TIMEOUT, || {
+        attempt += 1;
+        let long = format!("long{{text=\"{attempt:031}\"}} 1\n");
+        let (_, why) = request(port, "PUT", "/metrics/job/a", &[("X-Scope-OrgID", "other")], long.as_bytes())?;
+        why.contains("max_label_value_length").then_some(())
+    });
 
     assert_eq!(put("a", &page(5)), (200, String::new()));
     let (status, why) = put("a", &page(50));
