@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cluster_state::{PROTECTED_HISTORY, day_range};
-use model::BlockId;
+use cluster_state::{PROTECTED_HISTORY, day_range, period_of};
+use model::{BlockId, Timestamp};
 use runs::{AggregatedDay, Aggregates, AggregatesChange, Edit, Filter, Run};
 
 use super::{INPUT_MEMORY_BYTES, Period, Planner, memory_bytes};
@@ -36,6 +36,10 @@ impl Planner {
     /// The job that adds days or later floats to the aggregates of a period, or removes from them what must not stay.
     pub(super) fn aggregates_job(&self, period: &Period<'_>) -> Option<Job> {
         let Period { reference, manifest, filter, .. } = period;
+        // Hours are numbered from the start of their period, and the first period starts before the lowest timestamp.
+        if reference.period() == period_of(Timestamp::MIN) {
+            return None;
+        }
         let former = manifest.aggregates.clone();
         // One job then covers all days that have changed.
         let awaits_rewrite = |run: &Arc<Run>| !self.damaged.contains(&run.id) && filter.affected_files(run).is_some();
