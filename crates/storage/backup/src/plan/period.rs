@@ -93,7 +93,8 @@ impl Planner<'_> {
         let ends_raw = has_floats && filter.policy.as_ref().is_some_and(|it| it.drops_raw(day, filter.now_ms));
         self.plan.shortfalls.downsampled_days.extend(ends_raw.then_some(day));
         let is_aggregated = current.raw_gone_days().contains(&day);
-        let replaces_aggregates = is_aggregated && has_floats && !ends_raw && self.has_all_of_aggregates(day, &runs, current).await?;
+        let replaces_aggregates =
+            is_aggregated && has_floats && !ends_raw && self.has_all_of_aggregates(day, &runs, current).await?;
 
         let is_empty = !is_aggregated
             && current.runs.iter().all(|run| run.day() != day)
@@ -115,7 +116,11 @@ impl Planner<'_> {
             return Ok(());
         }
         let is_known = |key: &u128| current.imports.contains(&(day, *key));
-        if !self.is_repeated && !is_repair && runs.iter().any(|run| is_known(&key_of(&run.files))) && !replaces_aggregates {
+        if !self.is_repeated
+            && !is_repair
+            && runs.iter().any(|run| is_known(&key_of(&run.files)))
+            && !replaces_aggregates
+        {
             let is_wanted = self.lacks_visible_samples(&expected, storage).await?;
             self.plan.shortfalls.withheld_days.extend(is_wanted.then_some(day));
             return Ok(());
@@ -134,7 +139,7 @@ impl Planner<'_> {
         let mut taken = saved.clone();
         // The cluster can compute the others itself.
         taken.days.retain(|_, it| it.raw_is_gone);
-        let is_too_old = saved.range().is_some_and(|range| self.is_too_old(range));
+        let is_too_old = taken.range().is_some_and(|range| self.is_too_old(range));
         let expired = taken.days.extract_if(.., |day, _| is_too_old || filter.of_day(*day).removes_all());
         self.plan.shortfalls.expired_days.extend(expired.map(|(day, _)| day));
         if taken.days.is_empty() {
@@ -142,7 +147,14 @@ impl Planner<'_> {
         }
         let content = Content::Aggregates(taken.days.keys().copied().map(day_range).collect());
         let expected = Expected { bucket: &self.repository.bucket, files: &taken.files, content };
-        let storage = View::of_cluster(self.env, self.repository, self.tenant, current, &self.plan.damage, Floats::RawOrAggregated);
+        let storage = View::of_cluster(
+            self.env,
+            self.repository,
+            self.tenant,
+            current,
+            &self.plan.damage,
+            Floats::RawOrAggregated,
+        );
         let Some(found) = self.compare(&expected, storage.clone()).await? else { return Ok(()) };
         self.note(&found.comparison, taken.days.keys().copied());
         if found.comparison.missing.samples == 0 || !self.lacks_visible_samples(&expected, storage).await? {
@@ -160,7 +172,12 @@ impl Planner<'_> {
     }
 
     /// Whether the raw samples of a day can take the place of the cluster's aggregates without a loss.
-    async fn has_all_of_aggregates(&mut self, day: i64, runs: &[Arc<Run>], current: &Manifest) -> Result<bool, BackupError> {
+    async fn has_all_of_aggregates(
+        &mut self,
+        day: i64,
+        runs: &[Arc<Run>],
+        current: &Manifest,
+    ) -> Result<bool, BackupError> {
         let aggregates = current.aggregates.iter().flat_map(|it| &it.files);
         let backup = Arc::new(View::of_files(&self.repository.bucket, files_of(runs)));
         let read_back = self.read_back(backup);
@@ -194,7 +211,11 @@ impl Planner<'_> {
     }
 
     /// Returns `None`, and notes the fault, if a file of the backup is missing or damaged.
-    async fn compare(&mut self, expected: &Expected<'_>, storage: Arc<dyn Queryable>) -> Result<Option<Found>, BackupError> {
+    async fn compare(
+        &mut self,
+        expected: &Expected<'_>,
+        storage: Arc<dyn Queryable>,
+    ) -> Result<Option<Found>, BackupError> {
         let error = match Found::read(&self.read_back(storage), expected).await {
             Err(error @ ReadBackError::Expected(_)) => error,
             found => return Ok(Some(found?)),
@@ -209,7 +230,11 @@ impl Planner<'_> {
     }
 
     /// For files with missing samples: whether some of these are not those of a deletion that is added.
-    async fn lacks_visible_samples(&self, expected: &Expected<'_>, storage: Arc<dyn Queryable>) -> Result<bool, BackupError> {
+    async fn lacks_visible_samples(
+        &self,
+        expected: &Expected<'_>,
+        storage: Arc<dyn Queryable>,
+    ) -> Result<bool, BackupError> {
         let TenantPlan { deletions, lifecycle, .. } = &*self.plan;
         if deletions.iter().all(|(_, outcome)| *outcome != DeletionOutcome::Added) {
             return Ok(true);
@@ -230,7 +255,8 @@ impl Planner<'_> {
         shortfalls.deletions.extend(comparison.deletions.iter().filter(is_of_cluster));
         shortfalls.conflicting += comparison.conflicting.clone();
         let has_ended = |day: &i64| {
-            let periods = filter.policy.iter().flat_map(|it| it.rules.iter().map(|rule| rule.keep_ms).chain([it.default_ms()]));
+            let periods =
+                filter.policy.iter().flat_map(|it| it.rules.iter().map(|rule| rule.keep_ms).chain([it.default_ms()]));
             comparison.expired.samples > 0 && periods.min().is_some_and(|it| Policy::has_ended(it, *day, filter.now_ms))
         };
         shortfalls.expired_days.extend(days.into_iter().filter(has_ended));
