@@ -40,7 +40,11 @@ impl Ringwood {
 
 #[test]
 fn history_is_corrected_after_a_deletion() {
-    let ringwood = Ringwood::start(&["--web.enable-admin-api", "--compaction.deletion-delay=1s"]);
+    let ringwood = Ringwood::start(&[
+        "--web.enable-admin-api",
+        "--compaction.deletion-delay=1s",
+        "--compaction.wait-for-shards=1s",
+    ]);
     let day = (now() / DAY - 3) * DAY;
     let expect =
         |metric: &str, sum: &str| ringwood.expect("anonymous", &format!("sum_over_time({metric}[9d])"), day + DAY, sum);
@@ -80,10 +84,10 @@ fn samples_above_the_retention_by_size_are_no_success() {
     ringwood.write("history", (now() / DAY - 3) * DAY, &[("energy", 1)]);
     // A new cluster stores its retention a moment after its start.
     wait_until("the limit is in effect", TIMEOUT, || {
-        let output = ringwood.command(&["history", &format!("--label=attempt={}", now())]).output().unwrap();
-        (!output.status.success() && String::from_utf8(output.stderr).unwrap().contains("retention by size"))
-            .then_some(())
+        let log = fs::read_to_string(ringwood.folder.path().join("log")).unwrap();
+        log.contains("the configured retention is in effect").then_some(())
     });
+    assert!(ringwood.import(&["history"], 1).contains("exceed the retention by size"));
 }
 
 #[test]
