@@ -78,7 +78,7 @@ async fn execute(ctl: Ctl) -> Result<CommandOutput> {
         CtlCommand::MoveSlot { slot, shard } => {
             slots::move_slot(&Cluster::connect(&place).await?, Slot(slot), ShardId(shard), output).await
         }
-        CtlCommand::Finalize => orders::finalize(&Cluster::connect(&place).await?).await,
+        CtlCommand::Finalize => orders::finalize(&Cluster::with_catalog(&place).await?).await,
         CtlCommand::RemoveRing { ring } => orders::remove_ring(&Cluster::connect(&place).await?, &ring).await,
         CtlCommand::Verify { what, settings } => verify::verify(&what, &settings, &place).await,
         CtlCommand::Catalog { command: CatalogCommand::Rebuild { bucket, consent } } => {

@@ -30,6 +30,8 @@ impl HandOver {
         let state = cluster.state().await?;
         let guard = cluster.guard(bucket);
         let reason = match guard.confirm().await {
+            // Below that level, only the status shows that the leader of meta has found its directory to be a copy.
+            Ok(()) if state.feature_level < PROTECTED_HISTORY && is_reported_as_copy(cluster).await? => NotOwner::Copy,
             Ok(()) => return Ok(None),
             Err(OwnershipError::NotOwner(reason)) => reason,
             Err(error) => return Err(error.into()),
@@ -39,7 +41,10 @@ impl HandOver {
             bail!("{}. If that cluster is lost, adopt its history in a new one", NotOwner::Adopted(*adopter));
         }
         if state.feature_level < PROTECTED_HISTORY {
-            bail!("a later state of this cluster owns its data: {}", how_to_raise(&state, PROTECTED_HISTORY));
+            bail!(
+                "another state of this cluster owns its data, and has to hand them over: {}",
+                how_to_raise(&state, PROTECTED_HISTORY)
+            );
         }
         check_same_bucket(cluster, bucket).await?;
         progress(output, &watching(state.cluster_id));
@@ -86,6 +91,10 @@ impl HandOver {
 /// The line before a watch.
 pub(crate) fn watching(cluster_id: u128) -> String {
     format!("watching the bucket for {} seconds, to see whether cluster {cluster_id:032x} runs", WATCH_LIMIT.as_secs())
+}
+
+async fn is_reported_as_copy(cluster: &Cluster) -> Result<bool> {
+    Ok(cluster.status().await?.history_warnings.contains(&NotOwner::Copy.to_string()))
 }
 
 /// Checks that the leader of meta finds an object that is written to `bucket`.
