@@ -42,7 +42,12 @@ impl History {
             found.entry(block.meta.origin.cluster_id).or_default().add(Some(summary.range), summary.size_bytes);
         }
         let folders = bucket.folders(RUNS_FOLDER).await?;
-        let with_runs: Vec<u128> = folders.iter().filter_map(|name| u128::from_str_radix(name, 16).ok()).collect();
+        let with_catalog = SavedCatalog::clusters(bucket).await?;
+        let records = Records::read_all(bucket).await?;
+        let mut with_runs: BTreeSet<u128> =
+            folders.iter().filter_map(|name| u128::from_str_radix(name, 16).ok()).collect();
+        // A store may not list folders.
+        with_runs.extend(with_catalog.iter().chain(records.keys()));
         for cluster_id in with_runs {
             if is_other(&cluster_id) {
                 let objects = bucket.list(&RunKeys(cluster_id).folder()).await?;
@@ -50,7 +55,7 @@ impl History {
                 found.entry(cluster_id).or_default().add(None, files.map(|file| file.size_bytes).sum());
             }
         }
-        for cluster_id in SavedCatalog::clusters(bucket).await? {
+        for cluster_id in with_catalog {
             let catalog = match SavedCatalog::newest(bucket, cluster_id).await {
                 // Its files are found without it.
                 Err(RunsError::Damaged { .. }) => None,
@@ -62,7 +67,6 @@ impl History {
             history.lineage = catalog.history.adopted_clusters;
         }
         found.retain(|cluster_id, _| is_other(cluster_id));
-        let records = Records::read_all(bucket).await?;
         let adopted: BTreeSet<u128> = found.values().flat_map(|history| &history.lineage).copied().collect();
         let adopters = found.iter().filter(|(cluster_id, _)| !adopted.contains(cluster_id));
         let histories = adopters.map(|(cluster_id, own)| {
