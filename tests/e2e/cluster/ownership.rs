@@ -7,9 +7,8 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::backup::{ctl, order};
-use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
+use crate::cluster::{TIMEOUT, wait_until};
 use crate::export::{answer, floats, write};
-use crate::fleet::Fleet;
 use crate::http::{get, get_json};
 use crate::running::Running;
 
@@ -113,14 +112,14 @@ fn recovery_takes_only_the_named_cluster_and_none_that_runs() {
 
 #[test]
 fn a_process_with_another_bucket_and_another_retention_is_reported() {
-    let fleet = Fleet::start(1);
-    let mut cluster = Cluster::start(&fleet, Options::default());
-    let folder = cluster.path("other");
-    fs::create_dir_all(&folder).unwrap();
-    let peers = format!("--cluster.peers={}", cluster.peers());
-    let (_querier, port) = Running::single(&folder, &["--role=querier", &peers, "--storage.tsdb.retention.time=2d"]);
+    let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let address = format!("127.0.0.1:{}", processes::free_ports(1)[0]);
+    let peers = format!("--cluster.peers={address}");
+    let listen = format!("--grpc.listen-address={address}");
+    let _ingester = Running::single(folders[0].path(), &[&peers, &listen, "--cluster.bootstrap-expect=1"]);
+    let (_querier, port) =
+        Running::single(folders[1].path(), &["--role=querier", &peers, "--storage.tsdb.retention.time=2d"]);
     wait_for_warning(port, "has another bucket");
     wait_for_warning(port, "has retention 2d, but the leader of meta has 100y");
-    assert_eq!(status(port)["historyWarnings"].as_array().unwrap().len(), 2, "the others agree");
-    cluster.kill_all();
+    assert_eq!(status(port)["historyWarnings"].as_array().unwrap().len(), 2, "the ingester is not reported");
 }

@@ -251,8 +251,10 @@ async fn a_new_cluster_takes_over_settings_only_from_its_one_predecessor() {
         for id in predecessors {
             bucket.create(&format!("settings/{id:032x}/silence-schedules/a/ff"), id.to_string().into()).await.unwrap();
         }
-        let world = World::with_bucket(MemoryMeta::new, bucket);
-        world.wait().await;
-        assert_eq!(world.value(&key).await, expected.map(Bytes::from), "{predecessors:?}");
+        let inherited = match crate::SettingsFolder::inherited(&bucket, 1).await.unwrap() {
+            Some(folder) => folder.read(&bucket).await.unwrap().remove(&key),
+            None => None,
+        };
+        assert_eq!(inherited, expected.map(Bytes::from), "{predecessors:?}");
     }
 }
