@@ -5,6 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use crate::backup::order;
 use crate::cluster::{TIMEOUT, wait_until};
+use crate::compaction::files_with;
 use crate::export::{DAY_MS, FLAGS, answer, days_ago, floats, start_single, write};
 use crate::http::{get, get_with};
 
@@ -51,6 +52,20 @@ fn a_policy_of_a_file_waits_for_a_confirmation_and_all_that_it_removes_comes_bac
         &["catalog", "rebuild", &format!("--bucket.url=file://{}", folder.join("data/bucket").display())],
     );
     assert!(samples().is_empty());
+
+    // Nothing comes back from damaged files.
+    let files = ["rwb", "rwa"].map(|ending| files_with(ending, &folder.join("data/bucket/runs"))).concat();
+    let invert = || {
+        for file in &files {
+            let mut bytes = fs::read(file).unwrap();
+            bytes[20] = !bytes[20];
+            fs::write(file, bytes).unwrap();
+        }
+    };
+    invert();
+    let (is_good, output) = crate::backup::ctl(folder, port, &["retention", "undo"]);
+    assert!(!is_good && output["faults"][0].as_str().unwrap().contains("is damaged"), "{output}");
+    invert();
 
     ctl(&["undo"]);
     wait_for_metric("ringwood_retention_needs_confirmation 1");

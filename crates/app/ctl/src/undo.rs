@@ -146,8 +146,8 @@ impl Undo<'_> {
         let mut periods: BTreeMap<(TenantId, Option<i64>), Vec<Arc<RemovedRecord>>> = BTreeMap::new();
         for record in choice.records(&bucket, &state).await? {
             let removed = &record.removed;
-            match missing_file(&bucket, removed).await? {
-                Some(key) => self.faults.push(format!("{key} is missing, so what was removed with it stays removed")),
+            match damage_of(&bucket, removed).await? {
+                Some(damage) => self.faults.push(format!("{damage}, so what was removed with it stays removed")),
                 None => {
                     let period = removed.reference().map(|reference| reference.period());
                     periods.entry((removed.tenant.clone(), period)).or_default().push(record);
@@ -239,13 +239,23 @@ impl Undo<'_> {
     }
 }
 
-/// The key of a file that the bucket lacks.
-async fn missing_file(bucket: &Bucket, removed: &Removed) -> Result<Option<String>> {
-    for (key, size_bytes) in removed.files() {
-        match bucket.size(key).await {
-            Ok(found) if found >= size_bytes => {}
-            Err(error) if error.kind() != ErrorKind::NotFound => return Err(error.into()),
-            _ => return Ok(Some(key.to_owned())),
+/// Reads all files of removed data, and returns what is wrong with one of them, for a person. Nothing else has read them since their
+/// removal, and a damaged one would take the place of intact aggregates.
+async fn damage_of(bucket: &Bucket, removed: &Removed) -> Result<Option<String>> {
+    for file in removed.manifest.files() {
+        let key = &file.key;
+        let size_bytes = match bucket.size(key).await {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Some(format!("{key} is missing"))),
+            size_bytes => size_bytes?,
+        };
+        if size_bytes != file.size_bytes || bucket::hash_of(bucket, key, size_bytes).await? != file.hash {
+            return Ok(Some(format!("{key} is damaged")));
+        }
+    }
+    for block in removed.blocks.values() {
+        let place = block.offset_bytes..block.offset_bytes + block.size_bytes;
+        if let Some(fault) = bucket::check_file(bucket, &block.key, place, |_| None).await?.first() {
+            return Ok(Some(format!("{}: {}", block.key, fault.what)));
         }
     }
     Ok(None)
