@@ -62,9 +62,13 @@ impl Current {
                 return Ok(Self { state, leader_limits: Limits::default() });
             }
             if state.feature_level < PROTECTED_HISTORY {
-                let storage = compactor::storage(&cluster.client, "").await;
-                let limit_ms =
-                    storage.map_err(|error| failed("ask for the retention of the ingesters", &error))?.retention_ms;
+                let limit_ms = match compactor::storage(&cluster.client, "").await {
+                    // Releases below feature level 5 do not tell it.
+                    Err(error) if error.is_unimplemented() => None,
+                    reply => {
+                        reply.map_err(|error| failed("ask for the retention of the ingesters", &error))?.retention_ms
+                    }
+                };
                 let time = limit_ms.map(|limit_ms| Duration::from_millis(limit_ms.unsigned_abs()));
                 return Ok(Self { state, leader_limits: Limits { time, size: None } });
             }
