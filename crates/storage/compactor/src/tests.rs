@@ -113,7 +113,8 @@ async fn answers_stay_the_same_while_conflicting_and_late_samples_are_merged() {
         let state = cluster.meta.state();
         let manifests = Manifests::new(cluster.bucket.clone());
         let mut needed = BTreeSet::from_iter(cluster.keys(&format!("catalog/{CLUSTER:032x}/versions")).await);
-        assert_eq!(needed.len(), 2);
+        needed.extend(cluster.keys(&format!("retention/{CLUSTER:032x}/time")).await);
+        assert_eq!(needed.len(), 3, "two copies of the catalog, and the noted time");
         for reference in state.runs.manifests() {
             needed.extend(copies_of(&reference.key));
             needed.extend(manifests.load(reference).await.unwrap().files().map(|file| file.key.clone()));

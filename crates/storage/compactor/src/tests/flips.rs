@@ -32,7 +32,7 @@ async fn a_flipped_bit_of_a_run_is_found_and_one_of_a_document_changes_no_answer
     let rng = Rng::from_seed(1);
     let reference = state.runs.manifests().next().unwrap();
     let saved = SavedCatalog::newest(bucket, CLUSTER).await;
-    let keys = cluster.keys("").await;
+    let keys = [cluster.keys("runs").await, cluster.keys("catalog").await, cluster.keys("blocks").await].concat();
     let saved = saved.unwrap().unwrap();
     assert_eq!(keys.len(), 5, "a file, and two copies of the manifest and of the catalog: {keys:?}");
     for key in keys {
