@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use cluster_state::{Configured, FOREVER_MS, Lifecycle, Limits, Policies, RetentionState};
+use cluster_state::{Configured, DAY_MS, FOREVER_MS, Lifecycle, Limits, PERIOD_DAYS, Policies, Policy, RetentionState};
 use model::TenantId;
 use runs::{LeaderCatalog, RunsError};
 
-use crate::Planner;
+use crate::{LossKind, Planner};
 
 /// What takes effect or waits as a whole.
 enum Setting {
@@ -34,6 +34,28 @@ pub(crate) fn upgraded(lifecycle: &Lifecycle, limits: Limits) -> (RetentionState
         shortened.insert(tenant.clone(), Arc::new(policy.shortened_to(limits.time_ms())));
     }
     (state, shortened)
+}
+
+/// The limit has removed the aggregates of a period together, when the newest day was old enough, and a policy removes them day by day.
+/// So a shortened policy that would remove existing aggregates keeps aggregates for one period longer than the limit.
+pub(crate) async fn spare_aggregates(planner: Planner<'_>, shortened: &mut Policies) -> Result<(), RunsError> {
+    let Some(state) = planner.lifecycle.retention.as_ref().filter(|_| !shortened.is_empty()) else { return Ok(()) };
+    let longest_ms = state.configured.limits.time_ms().saturating_add(PERIOD_DAYS * DAY_MS);
+    for tenant in planner.tenants() {
+        let owner = Some(tenant.clone());
+        let owner = if planner.lifecycle.policies.contains_key(&owner) { owner } else { None };
+        let (Some(before), Some(after)) = (state.before_upgrade.get(&owner), shortened.get_mut(&owner)) else {
+            continue;
+        };
+        let losses = planner.plan(&tenant).await?.losses;
+        let loses_aggregates =
+            [LossKind::Aggregates, LossKind::SeriesOfAggregates].iter().any(|kind| losses.contains_key(kind));
+        if loses_aggregates && after.hourly_ms.is_some() {
+            let Policy { hourly_ms, rules, .. } = before.shortened_to(longest_ms);
+            *after = Arc::new(Policy { hourly_ms, rules, ..Policy::clone(after) });
+        }
+    }
+    Ok(())
 }
 
 /// What is in effect if those settings of `wanted` are accepted that remove no existing samples. `None` if that is not known yet.

@@ -62,12 +62,15 @@ impl Retention {
         if state.feature_level < PROTECTED_HISTORY {
             return self.decide_before_upgrade(state, records, wanted, holds, now_ms).await;
         }
-        let (current, policies) = match &state.lifecycle.retention {
+        let (current, mut policies) = match &state.lifecycle.retention {
             Some(current) => (current.clone(), Policies::new()),
             None if records.is_confirmed => configure::upgraded(&state.lifecycle, wanted.limits),
             None => Default::default(),
         };
         let mut lifecycle = Lifecycle { retention: Some(current.clone()), ..Lifecycle::clone(&state.lifecycle) };
+        lifecycle.policies.extend(policies.clone());
+        let planner = Planner { lifecycle: &lifecycle, ..self.planner(state, Limits::default(), now_ms) };
+        configure::spare_aggregates(planner, &mut policies).await?;
         lifecycle.policies.extend(policies.clone());
         let planner = Planner { lifecycle: &lifecycle, ..self.planner(state, Limits::default(), now_ms) };
         let Some(configured) = configure::accepted(planner, &*self.catalog, wanted).await? else {
