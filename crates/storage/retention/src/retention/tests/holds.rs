@@ -167,3 +167,38 @@ async fn the_oldest_blocks_of_a_tenant_are_beyond_its_size() {
     assert!(fixture.catalog.0.lock().blocks.values().all(|block| block.tenant.as_str() == "b" || block.cut > 0));
     assert_eq!(fixture.settle(6 * HOUR_MS).await, (4, 4), "the undo has no room");
 }
+
+#[tokio::test]
+async fn an_upgrade_keeps_the_aggregates_that_the_limit_has_kept() {
+    for (first_day, hourly_days) in [(0, 47), (20, 15)] {
+        let mut fixture = Fixture::new(1).await;
+        let file = runs::RunFile {
+            key: "runs/aggregates".to_owned(),
+            range: cluster_state::day_range(25),
+            size_bytes: 1,
+            hash: 0,
+            series_count: 1,
+            sample_count: 1,
+            first_metric: String::new(),
+            last_metric: String::new(),
+        };
+        let day = runs::AggregatedDay { raw_is_gone: true, ..Default::default() };
+        let days = [(first_day, day.clone()), (25, day)].into();
+        let files = vec![Arc::new(file)];
+        let aggregates = runs::Aggregates { id: BlockId(1), files, days, histogram_metrics: Default::default() };
+        let manifest = runs::Manifest { aggregates: Some(Arc::new(aggregates)), ..Default::default() };
+        fixture.bucket.create("runs/manifest", manifest.encode()).await.unwrap();
+        let mut reference = runs::Removed { manifest, ..Default::default() }.reference().unwrap();
+        reference.key = "runs/manifest".to_owned();
+        let policy = Policy { raw_ms: 2 * DAY_MS, hourly_ms: Some(1000 * DAY_MS), ..Policy::default() };
+        let lifecycle = Lifecycle { policies: [(None, Arc::new(policy))].into(), ..Lifecycle::default() };
+        let changes = [Change::Manifest(Arc::new(reference)), Change::Lifecycle(Arc::new(lifecycle))];
+        fixture.catalog.0.lock().apply(2, changes);
+        crate::confirm(&fixture.bucket, CLUSTER).await.unwrap();
+        fixture.limits.send_replace(Some(hours(24 * 15)));
+        fixture.upgrade();
+        fixture.check(30 * DAY_MS).await;
+        let stored = fixture.catalog.0.lock().lifecycle.policies[&None].clone();
+        assert_eq!((stored.raw_ms, stored.hourly_ms), (2 * DAY_MS, Some(hourly_days * DAY_MS)));
+    }
+}
