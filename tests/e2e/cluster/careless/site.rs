@@ -23,6 +23,8 @@ pub(super) struct Site {
     binary: PathBuf,
     faketime: PathBuf,
     local_retention: &'static str,
+    /// Keeps the undo although the deletion delay is short. Earlier releases have no such flag.
+    undo_flag: Option<&'static str>,
     /// How far the clock of processes that start is ahead.
     pub(super) clock_offset_s: Cell<i64>,
 }
@@ -45,7 +47,10 @@ impl Site {
     pub(super) fn new(binary: PathBuf, faketime: PathBuf, local_retention: &'static str) -> Self {
         let folder = tempfile::Builder::new().prefix("careless-").tempdir().unwrap();
         std::fs::write(folder.path().join("prometheus.yml"), "scrape_configs: []\n").unwrap();
-        Self { folder, binary, faketime, local_retention, clock_offset_s: Cell::new(0) }
+        let help = Command::new(&binary).arg("--help").output().unwrap().stdout;
+        let has_undo = String::from_utf8_lossy(&help).contains("--compaction.undo-period");
+        let undo_flag = has_undo.then_some("--compaction.undo-period=3d");
+        Self { folder, binary, faketime, local_retention, undo_flag, clock_offset_s: Cell::new(0) }
     }
 
     pub(super) fn path(&self, name: &str) -> PathBuf {
@@ -82,6 +87,7 @@ impl Site {
             .arg(format!("--storage.path={name}"))
             .arg(format!("--web.listen-address=127.0.0.1:{port}"))
             .arg(self.bucket_flag())
+            .args(self.undo_flag)
             .args(flags)
             .stdout(Stdio::null())
             .stderr(self.append_to(&log))
