@@ -47,7 +47,7 @@ enum Kind {
     Table,
     /// The manifest of RocksDB, which lists its current files.
     Versions,
-    /// Logs and options of RocksDB, which are only informative.
+    /// Logs and options of RocksDB, which are only informative, and the location, of which no single field makes a copy.
     Note,
     /// The list of a snapshot's files.
     Manifest,
@@ -80,6 +80,7 @@ impl Kind {
             (_, "tmp") => Self::Stray,
             _ if check.notes.iter().any(|note| note.contains(text)) => Self::Stray,
             ("identity.json", _) => Self::Identity,
+            ("location.json", _) => Self::Note,
             ("SYNCED", _) => Self::Mark,
             (_, "log") if of_log => Self::WriteAheadLog,
             (_, "sst") if of_log => Self::Table,
@@ -188,10 +189,11 @@ impl Remains {
         let whole_bucket = runtime.block_on(check_bucket(&bucket, |_| {})).unwrap();
         assert_eq!(whole_bucket.faults, []);
         let mut files: BTreeMap<Kind, Vec<PathBuf>> = BTreeMap::new();
-        // An incomplete upload is not a block.
+        // An incomplete upload is not a block, and the heartbeat of the owner is random.
         let is_named = |path: &PathBuf| {
             let key = path.strip_prefix(&objects).unwrap().to_str().unwrap();
-            !key.contains('#') && whole_bucket.unnamed.iter().all(|object| object.key != key)
+            let is_unnamed = whole_bucket.unnamed.iter().any(|object| object.key == key);
+            !key.contains('#') && !key.starts_with(bucket::OWNERS_FOLDER) && !is_unnamed
         };
         let named = files_below(&objects).into_iter().filter(is_named);
         let all = files_below(&node.join("node")).into_iter().chain(named);
