@@ -130,6 +130,8 @@ fn no_route_shows_the_data_of_other_tenants() {
             .any(|sign| body.contains(sign))
     };
     let key = fill(store, shows_owners);
+    // This comes first, because the pushes below give the stranger series of its own.
+    assert!(ask(store, "stranger", "GET", "/api/v1/status/tsdb").1.contains(r#""numSeries":0,"#));
     let mut filled = BTreeSet::new();
     for Endpoint { path: route, scope, .. } in subjects().into_iter().flat_map(|subject| subject.endpoints) {
         let parameters = [("{scraper}", &*key), ("{name}", "job"), ("{id}", "0"), ("{*group}", "job/own")];
@@ -156,7 +158,6 @@ fn no_route_shows_the_data_of_other_tenants() {
         }
     }
     assert_eq!(FILLED.iter().filter(|route| !filled.contains(**route)).collect::<Vec<_>>(), Vec::<&&str>::new());
-    assert!(ask(store, "stranger", "GET", "/api/v1/status/tsdb").1.contains(r#""numSeries":0,"#));
     for route in
         ["/api/v1/status/cluster", "/api/v1/status/config", "/api/v1/status/flags", "/api/v1/scrape_pools", "/metrics"]
     {
