@@ -13,7 +13,8 @@ fn packages_run_in_an_empty_root() {
     for arguments in
         [["pack".as_ref(), binary.as_os_str(), out.as_os_str()].as_slice(), &["try".as_ref(), out.as_os_str()]]
     {
-        let ran = Command::new(&script).args(arguments).output().unwrap();
+        // The default level takes minutes for a binary of the tests.
+        let ran = Command::new(&script).args(arguments).env("DPKG_DEB_COMPRESSOR_LEVEL", "0").output().unwrap();
         let said = [ran.stdout, ran.stderr].concat();
         assert!(ran.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&said));
     }
