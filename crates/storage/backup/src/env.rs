@@ -81,7 +81,13 @@ impl Env {
     /// The run of the files that a sorter has written, if there are any.
     pub(crate) fn new_run(&self, files: Vec<Arc<RunFile>>) -> Option<Run> {
         let content = files.iter().map(|file| file.hash).fold(0, u128::wrapping_add);
-        (!files.is_empty()).then(|| Run { id: self.new_id(), files, content, backfilled: None, applied: BTreeSet::new() })
+        (!files.is_empty()).then(|| Run {
+            id: self.new_id(),
+            files,
+            content,
+            backfilled: None,
+            applied: BTreeSet::new(),
+        })
     }
 
     pub(crate) fn new_id(&self) -> BlockId {

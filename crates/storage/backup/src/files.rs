@@ -69,7 +69,8 @@ impl Repository {
 
     /// The keys of the marks of all files but the needed ones.
     pub(crate) async fn needless_marks(&self, needed: &BTreeSet<String>) -> Result<Vec<String>, BackupError> {
-        let file_of = |mark: &str| Some(format!("{FILES_FOLDER}{}", mark.strip_prefix(MARKS_FOLDER)?.rsplit_once('@')?.0));
+        let file_of =
+            |mark: &str| Some(format!("{FILES_FOLDER}{}", mark.strip_prefix(MARKS_FOLDER)?.rsplit_once('@')?.0));
         let marks = self.bucket.list(MARKS_FOLDER).await?.into_iter().map(|object| object.key);
         Ok(marks.filter(|mark| file_of(mark).is_some_and(|file| is_file(&file) && !needed.contains(&file))).collect())
     }
@@ -90,7 +91,9 @@ impl Repository {
             let key = keys.next().expect("the last name ends the loop");
             let mut uploaded = upload(&key).await;
             // A replacement also repairs the earlier backups that list this key.
-            if uploaded.as_ref().is_err_and(|error| error.kind() == ErrorKind::Corrupt) && self.try_to_delete(&key).await {
+            if uploaded.as_ref().is_err_and(|error| error.kind() == ErrorKind::Corrupt)
+                && self.try_to_delete(&key).await
+            {
                 uploaded = upload(&key).await;
             }
             match uploaded {

@@ -80,7 +80,9 @@ impl Repository {
             }
         }
         let released: BTreeSet<&str> = locks.iter().filter(|lock| lock.key.ends_with(RELEASED)).map(name_of).collect();
-        Ok(current.into_iter().any(|lock| !lock.key.starts_with(&purpose.prefix()) && !released.contains(name_of(lock))))
+        Ok(current
+            .into_iter()
+            .any(|lock| !lock.key.starts_with(&purpose.prefix()) && !released.contains(name_of(lock))))
     }
 }
 
@@ -108,7 +110,8 @@ impl Lock<'_> {
     }
 
     async fn delete_up_to(&mut self, last: u64) {
-        while self.deleted < last && self.repository.try_to_delete(&format!("{}.{}", self.name, self.deleted + 1)).await {
+        while self.deleted < last && self.repository.try_to_delete(&format!("{}.{}", self.name, self.deleted + 1)).await
+        {
             self.deleted += 1;
         }
     }

@@ -150,7 +150,8 @@ impl Plan {
             let mut plan = TenantPlan { deletions, lifecycle, ..TenantPlan::default() };
             let recent = extents.get(tenant).map_or(&[][..], Vec::as_slice);
             let age_limit_ms = limits::age_limit_ms(&plan.lifecycle, tenant, flag_ms);
-            let mut planner = Planner { env, repository, tenant, recent, age_limit_ms, is_repeated, is_own, plan: &mut plan };
+            let mut planner =
+                Planner { env, repository, tenant, recent, age_limit_ms, is_repeated, is_own, plan: &mut plan };
             for ((_, period), saved) in backup.periods_of(tenant) {
                 planner.add_period(*period, saved).await?;
             }

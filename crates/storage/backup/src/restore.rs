@@ -20,8 +20,8 @@ use crate::plan::{Pass, files_of};
 use crate::recent::date_of;
 use crate::view::{Floats, View};
 use crate::{
-    Addition, Backup, BackupError, Damage, DayPlan, DeletionOutcome, Env, Plan, PlanOptions, PolicyOutcome, Remedy, Repository,
-    Shortfalls, TenantPlan,
+    Addition, Backup, BackupError, Damage, DayPlan, DeletionOutcome, Env, Plan, PlanOptions, PolicyOutcome, Remedy,
+    Repository, Shortfalls, TenantPlan,
 };
 
 /// How often a day is offered to meta. Compaction changes the same manifests.
@@ -119,7 +119,11 @@ impl Restore<'_> {
     }
 
     fn added_deletions(&self) -> impl Iterator<Item = &Arc<Deletion>> {
-        self.plan.deletions.iter().filter(|(_, outcome)| *outcome == DeletionOutcome::Added).map(|(deletion, _)| deletion)
+        self.plan
+            .deletions
+            .iter()
+            .filter(|(_, outcome)| *outcome == DeletionOutcome::Added)
+            .map(|(deletion, _)| deletion)
     }
 
     /// Adds the deletions that the cluster does not have. They wait as new ones do: one that had begun would find no samples, and be
@@ -152,7 +156,8 @@ impl Restore<'_> {
         let id = self.env.new_id();
         if let Some(run) = current.runs.iter().find(|run| run.files.contains(lost)) {
             let added = replaced(&run.files).map(|files| Arc::new(Run { id, files, ..Run::clone(run) }));
-            self.commit(Edit { removed: vec![run.clone()], added: added.into_iter().collect(), ..Edit::default() }).await?;
+            self.commit(Edit { removed: vec![run.clone()], added: added.into_iter().collect(), ..Edit::default() })
+                .await?;
         } else if let Some(former) = current.aggregates.as_ref().filter(|it| it.files.contains(lost)) {
             // The raw samples may have been given up since the plan was made.
             if copy.is_none() && !current.raw_gone_days().is_empty() {
@@ -248,7 +253,9 @@ impl Restore<'_> {
             match committed {
                 // The answer to an earlier attempt was lost, or another process restores the same backup.
                 Ok(()) | Err(DestinationError::Runs(RunsError::Imported)) => return Ok(()),
-                Err(DestinationError::Runs(RunsError::Meta(_) | RunsError::NotLeader)) if attempt < ATTEMPTS && is_recognized => {
+                Err(DestinationError::Runs(RunsError::Meta(_) | RunsError::NotLeader))
+                    if attempt < ATTEMPTS && is_recognized =>
+                {
                     attempt += 1;
                 }
                 Err(error) => return Err(error.into()),
@@ -269,5 +276,10 @@ impl Restore<'_> {
 }
 
 fn change_of(period: i64, current: &Manifest, new: Option<Aggregates>) -> AggregatesChange {
-    AggregatesChange { period, expected: current.aggregates.clone(), new: new.map(Arc::new), dropped_days: BTreeSet::new() }
+    AggregatesChange {
+        period,
+        expected: current.aggregates.clone(),
+        new: new.map(Arc::new),
+        dropped_days: BTreeSet::new(),
+    }
 }

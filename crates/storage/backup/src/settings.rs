@@ -69,7 +69,9 @@ impl Settings {
     /// The values in whose place a cluster has others. Those of batch jobs are left out, because each push changes them.
     pub(crate) fn differing_in(&self, present: &Self) -> Self {
         let mut values = self.values.clone();
-        values.retain(|key, value| key.space != Space::BatchJobs && present.values.get(key).is_some_and(|it| it != value));
+        values.retain(|key, value| {
+            key.space != Space::BatchJobs && present.values.get(key).is_some_and(|it| it != value)
+        });
         Self { values, links: BTreeMap::new() }
     }
 

@@ -68,7 +68,11 @@ impl Shortfalls {
                 "the restore leaves out samples",
                 "They were restored before, and deleted or removed since. --again brings them back",
             ),
-            (&self.missing_days, "a query does not return all samples", "Restore again once the other errors, if any, are repaired"),
+            (
+                &self.missing_days,
+                "a query does not return all samples",
+                "Restore again once the other errors, if any, are repaired",
+            ),
         ];
         for (days, what, advice) in by_days {
             messages.extend(text_of(days).map(|days| format!("{what} of {days}. {advice}")));
@@ -91,7 +95,9 @@ impl Shortfalls {
                  delete it and run `ringwood ctl catalog rebuild`; then restore again"
             )
         }));
-        messages.extend(self.backup_files.iter().map(|fault| format!("{fault}, so its day or its aggregates are left out")));
+        messages.extend(
+            self.backup_files.iter().map(|fault| format!("{fault}, so its day or its aggregates are left out")),
+        );
         messages.extend(self.refusals.iter().cloned());
         messages
     }

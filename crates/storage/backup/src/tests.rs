@@ -213,7 +213,8 @@ async fn a_damaged_file_is_replaced_or_gets_another_name() {
     let second_key = file.key.replace(".rwb", "-2.rwb");
     for (repository, expected) in [(repository(), &file.key), (protected(&repository()), &second_key)] {
         repository.bucket.create(&file.key, "gold".into()).await.unwrap();
-        let trusted_key = async || repository.trusted().await.unwrap().copy_of(&tenant(), &file).map(|it| it.key.clone());
+        let trusted_key =
+            async || repository.trusted().await.unwrap().copy_of(&tenant(), &file).map(|it| it.key.clone());
         assert_eq!(trusted_key().await.as_ref(), Some(&file.key));
         repository.mark_damaged(std::slice::from_ref(&file.key)).await.unwrap();
         assert_eq!(trusted_key().await, None);

@@ -50,11 +50,14 @@ impl View {
         }
         let part = |file: &Arc<RunFile>, aggregated_days| {
             Some(match damage_of(file) {
-                Some(damage) => Part { bucket: repository.bucket.clone(), file: damage.copy()?.clone(), aggregated_days },
+                Some(damage) => {
+                    Part { bucket: repository.bucket.clone(), file: damage.copy()?.clone(), aggregated_days }
+                }
                 None => Part { bucket: env.bucket.clone(), file: file.clone(), aggregated_days },
             })
         };
-        let mut parts: Vec<_> = manifest.runs.iter().flat_map(|run| &run.files).filter_map(|it| part(it, None)).collect();
+        let mut parts: Vec<_> =
+            manifest.runs.iter().flat_map(|run| &run.files).filter_map(|it| part(it, None)).collect();
         if let Some(aggregates) = manifest.aggregates.as_ref().filter(|_| floats == Floats::RawOrAggregated) {
             let days: Vec<_> = manifest.raw_gone_days().into_iter().map(day_range).collect();
             parts.extend(aggregates.files.iter().filter_map(|file| part(file, Some(days.clone()))));
@@ -90,15 +93,19 @@ impl SeriesSource for View {
 impl Part {
     /// What it has in a range.
     fn content_in(&self, range: TimeRange) -> Option<Content> {
-        let Some(days) = &self.aggregated_days else { return self.file.range.overlaps(range).then_some(Content::Samples) };
+        let Some(days) = &self.aggregated_days else {
+            return self.file.range.overlaps(range).then_some(Content::Samples);
+        };
         let days: Arc<[_]> = days.iter().copied().filter(|day| day.overlaps(range)).collect();
         (!days.is_empty()).then_some(Content::Aggregates(days))
     }
 }
 
 fn stream_of(series: SortedSeries) -> SeriesStream {
-    let batches = stream::try_unfold(series, |mut all| async move {
-        Ok(all.next_series().await?.map(|series| (vec![series], all)))
-    });
+    let batches =
+        stream::try_unfold(
+            series,
+            |mut all| async move { Ok(all.next_series().await?.map(|series| (vec![series], all))) },
+        );
     batches.boxed()
 }

@@ -299,7 +299,11 @@ mod tests {
             let attempt = async |_, _| {
                 let cause = io::Error::other(rustls::Error::from(rustls::CertificateError::Expired));
                 let source = HttpError::new(HttpErrorKind::Connect, cause).into();
-                if clock.now() < end { Err(object_store::Error::Generic { store: "S3", source }.into()) } else { Ok(()) }
+                if clock.now() < end {
+                    Err(object_store::Error::Generic { store: "S3", source }.into())
+                } else {
+                    Ok(())
+                }
             };
             bucket.run(Operation::Read, "k", bucket.timeouts(), attempt).await.map_err(|error| error.class())
         };

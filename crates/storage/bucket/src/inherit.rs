@@ -78,8 +78,12 @@ pub(crate) fn aws(sources: &Sources<'_>) -> Vec<&'static str> {
 
 /// The variables that contradict the settings of a bucket of Google Cloud Storage.
 pub(crate) fn google(sources: &Sources<'_>) -> Vec<&'static str> {
-    const LOGINS: [&str; 4] =
-        ["google_service_account", "google_service_account_key", "google_application_credentials", "google_bearer_token"];
+    const LOGINS: [&str; 4] = [
+        "google_service_account",
+        "google_service_account_key",
+        "google_application_credentials",
+        "google_bearer_token",
+    ];
     let mut contradicted = Vec::from_iter(first(&sources.settings, &["google_base_url"]).and_then(plain_http));
     if sources.sets(&LOGINS) {
         contradicted.extend(LOGINS);

@@ -162,7 +162,8 @@ fn builder_for<B: Builder>(config: &BucketConfig, variables: Vec<(String, String
     let Some(folder) = config.settings.get(key_files::SETTING) else { return Ok(builder.with_logins(&logins)?) };
     let config = config.clone();
     let create = move |files: &Files| {
-        let invalid = |failure: Failure| object_store::Error::Generic { store: key_files::SETTING, source: failure.into() };
+        let invalid =
+            |failure: Failure| object_store::Error::Generic { store: key_files::SETTING, source: failure.into() };
         configured::<B>(&config, &variables, files).map_err(invalid)?.with_logins(&logins)
     };
     Ok(builder.with_key_files(folder, create))
@@ -198,7 +199,8 @@ fn configured<B: Builder>(config: &BucketConfig, variables: &[(String, String)],
         settings.append(&mut logins);
         let sources = Sources { bucket, settings, variables: by_name(&inherited) };
         let contradicted = B::contradicted(&sources);
-        inherited.retain(|(key, _)| !contradicted.contains(&key.as_ref()) && !sources.settings.contains_key(key.as_ref()));
+        inherited
+            .retain(|(key, _)| !contradicted.contains(&key.as_ref()) && !sources.settings.contains_key(key.as_ref()));
         own.retain(|(_, value)| !value.is_empty());
     }
 

@@ -36,11 +36,14 @@ pub(super) async fn compare(
     let mut outcomes = Vec::new();
     for deletion in backup.lifecycle.deletions_of(tenant) {
         let filter = Filter { deletions: vec![deletion.clone()], ..Filter::default() };
-        let is_in_aggregates = backup.periods_of(tenant).any(|(_, saved)| !filter.affected_aggregates(saved).is_empty());
+        let is_in_aggregates =
+            backup.periods_of(tenant).any(|(_, saved)| !filter.affected_aggregates(saved).is_empty());
         let is_needed = !deletion.has_begun || is_in_aggregates;
         let outcome = match state.lifecycle.deletions.iter().find(|other| other.id == deletion.id) {
             // An interrupted restore has added it.
-            Some(other) if !other.has_begun && is_needed && backup.cluster_id != state.cluster_id => DeletionOutcome::Added,
+            Some(other) if !other.has_begun && is_needed && backup.cluster_id != state.cluster_id => {
+                DeletionOutcome::Added
+            }
             Some(_) => DeletionOutcome::Present,
             // Samples in a file that can't be read may be own ones. The comparison of the samples reports that file.
             None if is_needed && matches!(has_samples(env, deletion).await, Ok(false)) => DeletionOutcome::Added,
@@ -89,6 +92,8 @@ pub(crate) fn with_those_left_out(
         DeletionOutcome::Present | DeletionOutcome::LeftOut => true,
         DeletionOutcome::Dropped => false,
     };
-    lifecycle.deletions.extend(outcomes.iter().filter(|(_, it)| is_left_out(*it)).map(|(deletion, _)| deletion.clone()));
+    lifecycle
+        .deletions
+        .extend(outcomes.iter().filter(|(_, it)| is_left_out(*it)).map(|(deletion, _)| deletion.clone()));
     lifecycle
 }
