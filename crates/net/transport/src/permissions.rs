@@ -115,7 +115,21 @@ mod tests {
         let allowed: Vec<_> = allowed.map(|(method, _)| method.rsplit('/').next().unwrap_or_default()).collect();
         assert_eq!(
             allowed,
-            ["Lease", "Leave", "Watch", "Status", "Get", "List", "Swap", "Status", "Append", "TakeRate", "Read"]
+            [
+                "Lease",
+                "Leave",
+                "Watch",
+                "Status",
+                "Report",
+                "Get",
+                "List",
+                "Swap",
+                "Status",
+                "Conflicts",
+                "Append",
+                "TakeRate",
+                "Read"
+            ]
         );
         assert!(check("/ringwood.raft.v1.Raft/Append", Some(&Peer::Unknown)).is_ok(), "without a certificate");
         assert!(check("/ringwood.new.v1.New/Method", Some(&peer)).is_err());
