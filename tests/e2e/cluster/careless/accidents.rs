@@ -129,8 +129,9 @@ impl Operator {
         self.production.kill();
         self.site.note("lose the disk");
         self.site.remove("production");
-        // The copy is of a cluster that is about to be adopted.
+        // These are of the cluster that is about to be adopted.
         self.site.remove("copy");
+        self.site.remove("backups");
         self.production = self.site.start("production");
         if self.is_chosen(2) {
             self.import();
