@@ -86,7 +86,7 @@ impl Operator {
         self.production = self.site.start("production");
         self.rebuild_catalog(&self.production);
         if ending != "manifest" {
-            self.site.must(&self.production, &["ctl", "restore", "backups", "--skip-policies", "--yes"]);
+            self.restore_without_deletions();
         }
     }
 

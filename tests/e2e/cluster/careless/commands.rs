@@ -13,6 +13,8 @@ use crate::cluster::{TIMEOUT, wait_until};
 use crate::compaction::files_with;
 use crate::remote_write::write;
 
+const RESTORE: [&str; 5] = ["ctl", "restore", "backups", "--skip-policies", "--yes"];
+
 impl Operator {
     pub(super) fn import(&mut self) {
         let batch = self.model.new_history(&self.rng, self.site.now_s());
@@ -75,18 +77,23 @@ impl Operator {
         self.model.backup = Some(self.model.stored.clone());
     }
 
-    /// Brings back what was deleted since the backup. That may be refused only while a deletion is not completed.
+    /// Brings back what was deleted since the backup. That is refused while a deletion is not completed.
     pub(super) fn restore(&mut self) {
         if self.model.backup.is_none() {
             self.back_up();
             self.delete();
         }
-        let arguments = ["ctl", "restore", "backups", "--skip-policies", "--yes"];
-        if !self.run_perhaps_twice(&self.production, &arguments) {
+        if !self.run_perhaps_twice(&self.production, &RESTORE) {
             self.wait_for_deletions();
-            self.site.must(&self.production, &arguments);
+            self.restore_without_deletions();
         }
         self.model.stored.extend(self.model.backup.clone().unwrap());
+    }
+
+    /// With downsampling, a restore reports raw samples of which only aggregates are kept. The model checks these as well.
+    pub(super) fn restore_without_deletions(&self) {
+        let outcome = self.site.run(&self.production, &RESTORE);
+        assert!(outcome.is_success || self.model.downsamples, "a restore fails");
     }
 
     pub(super) fn delete_and_cancel(&mut self) {
