@@ -116,7 +116,8 @@ pub(crate) async fn change(
     progress(output, &format!("The policy of {whose} will be:\n  {}", shown.collect::<Vec<_>>().join("\n  ")));
 
     let keeps_all = after.keeps_all_of(&before);
-    let (mut losses, mut unmatched) = (Vec::new(), Vec::new());
+    let mut losses = Vec::new();
+    let mut unmatched = Vec::new();
     if !keeps_all || after.rules.iter().any(|rule| before.rules.iter().all(|known| known.selector != rule.selector)) {
         let preview = Preview::new(cluster, &current, &changed, cluster.bucket(&bucket).await?).await?;
         let tenants = preview.tenants_of(&tenant);

@@ -54,7 +54,8 @@ impl PolicyEntry {
     /// Why it is none.
     pub fn parse(text: &str) -> Result<Self, InvalidEntry> {
         let (key, value) = text.rsplit_once(':').ok_or(InvalidEntry::Syntax)?;
-        let (key, value) = (key.trim(), value.trim());
+        let key = key.trim();
+        let value = value.trim();
         let period = || match value {
             "forever" => Ok(FOREVER_MS),
             _ => model::parse_duration(value).map_err(|_| InvalidEntry::Period(value.to_owned())),
