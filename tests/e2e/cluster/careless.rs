@@ -53,6 +53,8 @@ const STEPS: [Step; 18] = [
 /// The operator of a single process, whose bucket is elsewhere.
 struct Operator {
     rng: Rng,
+    /// Whether some commands are killed at a random moment.
+    interrupts: bool,
     production: Node,
     model: Model,
     site: Site,
@@ -65,7 +67,7 @@ impl Operator {
         let local_retention = if rng.below(2) == 0 { "1s" } else { "6h" };
         let site = Site::new(binary, faketime, local_retention);
         let production = site.start("production");
-        let mut operator = Self { rng, production, model: Model::default(), site };
+        let mut operator = Self { rng, interrupts: false, production, model: Model::default(), site };
         operator.import();
         operator
     }
@@ -106,29 +108,25 @@ fn step(name: &str) -> &'static Step {
     STEPS.iter().find(|step| step.name == name).unwrap_or_else(|| panic!("there is no step {name:?}"))
 }
 
-/// Takes these steps in an order that the seed decides.
-fn take_shuffled(seed: u64, names: &[&str]) {
+/// Takes these steps, and interrupts no command. Steps that wait for a deletion must come before those that kill the process: the
+/// files of an interrupted job delay its completion by a day.
+fn take_in_order(seed: u64, names: &[&str]) {
     let Some(faketime) = faketime() else {
         return testkit::skip("a careless operator", "libfaketime is not installed");
     };
     let mut operator = Operator::start(seed, binary(), faketime);
-    let mut steps: Vec<&Step> = names.iter().map(|name| step(name)).collect();
-    while !steps.is_empty() {
-        let next = steps.swap_remove(operator.rng.below(steps.len() as u64) as usize);
-        operator.take(next);
-    }
+    names.iter().for_each(|name| operator.take(step(name)));
 }
 
 #[test]
 fn mistakes_with_retention_and_deletions_destroy_no_history() {
-    let names =
-        ["import", "backup", "correction", "restore", "downsampling", "short-policy", "short-flag", "wrong-clock"];
-    take_shuffled(1, &names);
+    let names = ["import", "correction", "restore", "short-policy", "downsampling", "short-flag", "wrong-clock"];
+    take_in_order(1, &names);
 }
 
 #[test]
 fn mistakes_with_copies_and_lost_files_destroy_no_history() {
-    take_shuffled(2, &["import", "push", "deletion", "damage", "old-copy", "lost-disk", "midnight"]);
+    take_in_order(2, &["import", "deletion", "damage", "push", "old-copy", "midnight", "lost-disk"]);
 }
 
 #[test]
@@ -151,6 +149,7 @@ fn random_mistakes_destroy_no_history() {
             let seed = first_seed + run;
             let outcome = catch_unwind(AssertUnwindSafe(|| {
                 let mut operator = Operator::start(seed, binary.clone(), faketime.clone());
+                operator.interrupts = true;
                 (0..left.min(STEPS_PER_RUN)).for_each(|_| operator.take(operator.choose(&steps)));
             }));
             eprintln!("seed {seed}: {}", if outcome.is_ok() { "passed" } else { "FAILED" });

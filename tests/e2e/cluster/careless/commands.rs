@@ -38,7 +38,7 @@ impl Operator {
 
     /// Runs a command, which may first be killed at a random moment. Returns whether it reports a success.
     fn run_perhaps_twice(&self, node: &Node, arguments: &[&str]) -> bool {
-        if self.is_chosen(4) {
+        if self.interrupts && self.is_chosen(4) {
             self.site.interrupt(node, arguments, self.rng.duration(Duration::ZERO, Duration::from_millis(400)));
         }
         self.site.run(node, arguments).is_success
