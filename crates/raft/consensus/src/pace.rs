@@ -29,7 +29,7 @@ const STEPS_WITHOUT_LEADER: u32 = 25;
 impl Groups {
     /// Drives the timers of all groups of this node. Never returns.
     ///
-    /// By default each group checks its timers 25 times a second. Here all leaders send their heartbeats at once, so that they
+    /// By default each group has timers of its own. Here all leaders send their heartbeats at once, so that they
     /// share one message per node, and send few where coalesced heartbeats are answered. The timers of followers that have
     /// contact to their leader are off. A group without a leader uses its own timers.
     pub async fn pace(&self, heartbeat: Duration) {
@@ -112,9 +112,21 @@ impl RaftGroup {
         let role = self.role();
         let leads = role == RaftRole::Leader;
         let sleeps = leads || (in_contact && matches!(role, RaftRole::Follower | RaftRole::Learner));
-        self.raft().runtime_config().tick(!sleeps);
+        self.set_own_timers(!sleeps);
         if leads && (self.pace().step_as_leader() || !self.is_followed_by_all(length * STEPS_TO_ANSWER)) {
             self.send_heartbeat().await;
+        }
+    }
+
+    /// Turns openraft's timers for heartbeats and elections on or off. Each call of a setter wakes the task of the group.
+    fn set_own_timers(&self, are_on: bool) {
+        let config = self.raft().runtime_config();
+        if config.is_tick_enabled() != are_on {
+            config.tick(are_on);
+        }
+        let may_campaign = are_on && self.promised().is_none();
+        if config.is_elect_enabled() != may_campaign {
+            config.elect(may_campaign);
         }
     }
 

@@ -40,7 +40,6 @@ impl RaftGroup {
         let last = self.raft().with_raft_state(|state| state.log_ids.last().copied()).await;
         if last.is_ok_and(|last| last >= Some(promised)) {
             *self.rejoin_guard().0.lock() = None;
-            self.raft().runtime_config().elect(true);
         }
     }
 

@@ -5,7 +5,7 @@ use futures::stream::{BoxStream, StreamExt};
 use futures::{FutureExt, stream};
 use openraft::errors::{Fatal, RaftError};
 use proto::raft::{self, append_reply, call::Call as Ask, reply::Reply as Told, snapshot_reply};
-use raftlog::{TypeConfig, WireError, vote_to_proto};
+use raftlog::{TypeConfig, Vote, WireError, vote_to_proto};
 
 use crate::RaftGroup;
 use crate::receive::Receiving;
@@ -15,8 +15,11 @@ impl RaftGroup {
     pub(crate) fn call(&self, ask: Ask) -> BoxFuture<'_, Told> {
         let answer = async move {
             let reply = match ask {
-                Ask::Vote(request) => {
-                    let request = wire::vote_request_from_proto(&request)?;
+                Ask::Vote(message) => {
+                    let mut request = wire::vote_request_from_proto(&message)?;
+                    if message.leadership_transfer {
+                        request.leadership_transfer_from = self.leader_before(request.vote).await?;
+                    }
                     let reply = match self.withheld_vote(&request).await? {
                         Some(withheld) => withheld,
                         None => self.raft().vote(request).await?,
@@ -32,9 +35,8 @@ impl RaftGroup {
                     Told::Vote(wire::vote_reply_to_proto(&reply))
                 }
                 Ask::Heartbeat(request) => {
-                    let prev = request.prev;
                     let reply = self.raft().append_entries(wire::append_from_proto(request)?).await?;
-                    let reply = wire::append_reply_to_proto(reply, prev);
+                    let reply = wire::heartbeat_reply_to_proto(reply);
                     self.pace().answer(&reply);
                     Told::Append(reply)
                 }
@@ -57,6 +59,13 @@ impl RaftGroup {
         answer.map(|reply| reply.unwrap_or_else(|Refusal(why)| Told::Refused(why))).boxed()
     }
 
+    /// The vote of the leader that has asked a candidate to campaign, if this replica still follows it. A message does not name that
+    /// leader: a term has only one, and the candidate has begun the next term.
+    async fn leader_before(&self, candidate: Vote) -> Result<Option<Vote>, Fatal<TypeConfig>> {
+        let own = self.raft().with_raft_state(|state| *state.vote_ref()).await?;
+        Ok((own.committed && own.leader_id.term + 1 == candidate.leader_id.term).then_some(own))
+    }
+
     pub(crate) fn append(
         &self,
         requests: BoxStream<'static, raft::AppendRequest>,
@@ -68,7 +77,7 @@ impl RaftGroup {
             futures::future::ready(request.ok())
         });
         let replies = self.raft().stream_append(requests).map(|reply| match reply {
-            Ok(reply) => wire::stream_reply_to_proto(reply),
+            Ok(reply) => wire::append_reply_to_proto(reply),
             Err(fatal) => raft::AppendReply { result: Some(append_reply::Result::Refused(fatal.to_string())) },
         });
         let pace = self.pace().clone();
@@ -91,7 +100,7 @@ impl RaftGroup {
 /// The state of a snapshot transfer.
 enum Step {
     Offered(RaftGroup, raft::SnapshotOffer, BoxStream<'static, raft::SnapshotFrame>),
-    Receiving(RaftGroup, raftlog::Vote, Box<Receiving>, BoxStream<'static, raft::SnapshotFrame>),
+    Receiving(RaftGroup, Vote, Box<Receiving>, BoxStream<'static, raft::SnapshotFrame>),
     Done,
 }
 
@@ -128,7 +137,7 @@ async fn begin(
 /// Receives the files and installs the snapshot. Returns this node's vote.
 async fn receive(
     group: &RaftGroup,
-    vote: raftlog::Vote,
+    vote: Vote,
     mut receiving: Receiving,
     mut frames: BoxStream<'static, raft::SnapshotFrame>,
 ) -> Result<raft::Vote, Refusal> {

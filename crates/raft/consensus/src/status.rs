@@ -78,10 +78,11 @@ impl GroupStatus {
         self.entries_on(node) >= self.committed_count.saturating_sub(CAUGHT_UP_ENTRIES).max(self.purged_count)
     }
 
-    /// The voters other than `own` that leadership can be transferred to, the one with the longest log first.
+    /// The voters other than `own` that leadership can be transferred to: reachable ones first, and of these the one with the
+    /// longest log.
     pub fn transfer_targets(&self, own: NodeId) -> Vec<NodeId> {
         let mut targets: Vec<NodeId> = self.voters.iter().copied().filter(|node| *node != own).collect();
-        targets.sort_by_key(|node| std::cmp::Reverse(self.entries_on(*node)));
+        targets.sort_by_key(|node| std::cmp::Reverse((self.is_reachable(*node), self.entries_on(*node))));
         targets
     }
 }
@@ -115,7 +116,7 @@ pub(crate) fn status_of(metrics: &RaftMetrics<TypeConfig>) -> GroupStatus {
         snapshot_count: count_of(metrics.snapshot),
         purged_count: count_of(metrics.purged),
         voters: membership.voter_ids().map(NodeId).collect(),
-        learners: membership.learner_ids().map(NodeId).collect(),
+        learners: membership.non_write_voter_ids().map(NodeId).collect(),
         replicated_count: replication.map(|(node, matched)| (NodeId(*node), count_of(*matched))).collect(),
         answered_age: answered.filter_map(|(node, at)| Some((NodeId(*node), at.as_ref()?.elapsed()))).collect(),
         quorum_age: metrics.last_quorum_acked.map(|at| at.elapsed()),

@@ -1,13 +1,12 @@
 //! openraft's messages ↔ ours.
 
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, StreamAppendResult, TransferLeaderRequest,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use proto::raft;
 use raftlog::{
-    TypeConfig, Vote, WireError, entry_from_proto, entry_to_proto, log_id_from_proto, log_id_to_proto, vote_from_proto,
-    vote_to_proto,
+    LogId, TypeConfig, Vote, WireError, entry_from_proto, entry_to_proto, log_id_from_proto, log_id_to_proto,
+    vote_from_proto, vote_to_proto,
 };
 
 use raft::append_reply::{Matched, Result as Outcome};
@@ -35,56 +34,45 @@ pub(crate) fn append_from_proto(message: raft::AppendRequest) -> Result<AppendEn
     })
 }
 
-/// The reply to a single append.
-pub(crate) fn append_reply_to_proto(
-    reply: AppendEntriesResponse<TypeConfig>,
-    prev: Option<raft::LogId>,
-) -> raft::AppendReply {
+/// The reply to an append. Without the hint of a conflict, the leader finds the matching entry by a binary search.
+pub(crate) fn append_reply_to_proto(reply: AppendResult<TypeConfig>) -> raft::AppendReply {
     let outcome = match reply {
-        AppendEntriesResponse::Success => Outcome::Matched(Matched { log_id: None, all: true }),
-        AppendEntriesResponse::PartialSuccess(upto) => {
-            Outcome::Matched(Matched { log_id: upto.as_ref().map(log_id_to_proto), all: false })
-        }
-        AppendEntriesResponse::Conflict => Outcome::Conflict(prev.unwrap_or_default()),
-        AppendEntriesResponse::HigherVote(vote) => Outcome::HigherVote(vote_to_proto(&vote)),
+        Ok(upto) => Outcome::Matched(Matched { log_id: upto.as_ref().map(log_id_to_proto), all: false }),
+        Err(AppendError::Conflict { log_id, hint: _ }) => Outcome::Conflict(log_id_to_proto(&log_id)),
+        Err(AppendError::HigherVote(vote)) => Outcome::HigherVote(vote_to_proto(&vote)),
     };
     raft::AppendReply { result: Some(outcome) }
 }
 
-/// The reply to a single append; `Err` says why the follower can't take part.
-pub(crate) fn append_reply_from_proto(
-    message: raft::AppendReply,
-) -> Result<AppendEntriesResponse<TypeConfig>, WireError> {
+/// The reply to an append; the outer `Err` says why the follower can't take part.
+pub(crate) fn append_reply_from_proto(message: raft::AppendReply) -> Result<AppendResult<TypeConfig>, WireError> {
     match message.result {
-        Some(Outcome::Matched(Matched { all: true, .. })) => Ok(AppendEntriesResponse::Success),
-        Some(Outcome::Matched(matched)) => {
-            Ok(AppendEntriesResponse::PartialSuccess(matched.log_id.as_ref().map(log_id_from_proto)))
+        Some(Outcome::Matched(matched)) => Ok(Ok(matched.log_id.as_ref().map(log_id_from_proto))),
+        Some(Outcome::Conflict(log_id)) => {
+            Ok(Err(AppendError::Conflict { log_id: log_id_from_proto(&log_id), hint: None }))
         }
-        Some(Outcome::Conflict(_)) => Ok(AppendEntriesResponse::Conflict),
-        Some(Outcome::HigherVote(vote)) => Ok(AppendEntriesResponse::HigherVote(vote_from_proto(&vote))),
+        Some(Outcome::HigherVote(vote)) => Ok(Err(AppendError::HigherVote(vote_from_proto(&vote)))),
         Some(Outcome::Refused(why)) => Err(WireError(why)),
         None => Err(WireError("an append reply is empty".to_owned())),
     }
 }
 
-/// The reply to one append of a stream.
-pub(crate) fn stream_reply_to_proto(reply: StreamAppendResult<TypeConfig>) -> raft::AppendReply {
-    let outcome = match reply {
-        Ok(upto) => Outcome::Matched(Matched { log_id: upto.as_ref().map(log_id_to_proto), all: false }),
-        Err(StreamAppendError::Conflict(log_id)) => Outcome::Conflict(log_id_to_proto(&log_id)),
-        Err(StreamAppendError::HigherVote(vote)) => Outcome::HigherVote(vote_to_proto(&vote)),
-    };
-    raft::AppendReply { result: Some(outcome) }
+/// The reply to a heartbeat, which does not repeat the matching entry.
+pub(crate) fn heartbeat_reply_to_proto(reply: AppendResult<TypeConfig>) -> raft::AppendReply {
+    match reply {
+        Ok(_) => raft::AppendReply { result: Some(Outcome::Matched(Matched { log_id: None, all: true })) },
+        Err(_) => append_reply_to_proto(reply),
+    }
 }
 
-/// The reply to one append of a stream; the outer `Err` says why the follower can't take part.
-pub(crate) fn stream_reply_from_proto(message: raft::AppendReply) -> Result<StreamAppendResult<TypeConfig>, WireError> {
+/// The reply to a heartbeat that has named the entry `last`.
+pub(crate) fn heartbeat_reply_from_proto(
+    message: raft::AppendReply,
+    last: Option<LogId>,
+) -> Result<AppendResult<TypeConfig>, WireError> {
     match message.result {
-        Some(Outcome::Matched(matched)) => Ok(Ok(matched.log_id.as_ref().map(log_id_from_proto))),
-        Some(Outcome::Conflict(log_id)) => Ok(Err(StreamAppendError::Conflict(log_id_from_proto(&log_id)))),
-        Some(Outcome::HigherVote(vote)) => Ok(Err(StreamAppendError::HigherVote(vote_from_proto(&vote)))),
-        Some(Outcome::Refused(why)) => Err(WireError(why)),
-        None => Err(WireError("an append reply is empty".to_owned())),
+        Some(Outcome::Matched(Matched { all: true, .. })) => Ok(Ok(last)),
+        _ => append_reply_from_proto(message),
     }
 }
 
@@ -92,15 +80,13 @@ pub(crate) fn vote_request_to_proto(request: &VoteRequest<TypeConfig>) -> raft::
     raft::VoteRequest {
         vote: Some(vote_to_proto(&request.vote)),
         last: request.last_log_id.as_ref().map(log_id_to_proto),
-        leadership_transfer: request.leadership_transfer,
+        leadership_transfer: request.leadership_transfer_from.is_some(),
     }
 }
 
 pub(crate) fn vote_request_from_proto(message: &raft::VoteRequest) -> Result<VoteRequest<TypeConfig>, WireError> {
     let last = message.last.as_ref().map(log_id_from_proto);
-    let mut request = VoteRequest::new(vote(message.vote.as_ref())?, last);
-    request.leadership_transfer = message.leadership_transfer;
-    Ok(request)
+    Ok(VoteRequest::new(vote(message.vote.as_ref())?, last))
 }
 
 pub(crate) fn vote_reply_to_proto(reply: &VoteResponse<TypeConfig>) -> raft::VoteReply {

@@ -42,7 +42,7 @@ pub fn membership_to_proto(membership: &Membership) -> raft::Membership {
     let config = |voters: &BTreeSet<u64>| raft::membership::Config { voters: voters.iter().copied().collect() };
     raft::Membership {
         configs: membership.get_joint_config().iter().map(config).collect(),
-        learners: membership.learner_ids().collect(),
+        learners: membership.non_write_voter_ids().collect(),
     }
 }
 

@@ -14,8 +14,8 @@ use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError};
 use openraft::network::{RPCOption, RaftNetworkV2, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    VoteResponse,
 };
 use proto::raft::{self, call::Call as Ask, reply::Reply as Told};
 use raftlog::{TypeConfig, Vote, WireError};
@@ -76,9 +76,9 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
+    ) -> Result<AppendResult<TypeConfig>, RpcError> {
         match self.call(Ask::Heartbeat(wire::append_to_proto(&request)), &option).await? {
-            Told::Append(reply) => wire::append_reply_from_proto(reply).map_err(malformed),
+            Told::Append(reply) => wire::heartbeat_reply_from_proto(reply, request.last_log_id()).map_err(malformed),
             _ => Err(malformed(WireError("the reply to a heartbeat has another type".to_owned()))),
         }
     }
@@ -87,7 +87,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         &'s mut self,
         requests: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RpcError>>, RpcError>>
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<TypeConfig>, RpcError>>, RpcError>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
@@ -168,7 +168,7 @@ async fn open_append_stream(
     clock: Clock,
     limit: Duration,
     requests: impl Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
-) -> Result<impl Stream<Item = Result<StreamAppendResult<TypeConfig>, RpcError>> + Send + 'static, RpcError> {
+) -> Result<impl Stream<Item = Result<AppendResult<TypeConfig>, RpcError>> + Send + 'static, RpcError> {
     // openraft may end the stream without any request.
     let mut requests = requests.fuse();
     let first = requests.next().await;
@@ -196,7 +196,7 @@ async fn open_append_stream(
         answers.poll_next_unpin(context)
     })
     .map(|answer| {
-        answer.map_err(unreachable).and_then(|reply| wire::stream_reply_from_proto(reply).map_err(malformed))
+        answer.map_err(unreachable).and_then(|reply| wire::append_reply_from_proto(reply).map_err(malformed))
     }))
 }
 
