@@ -309,7 +309,7 @@ impl AnnotationKind {
                 format!("conflicting counter resets during histogram {}", operation.as_str())
             }
             Self::OverlappingEstimates => {
-                "a match group has several series in the same hourly aggregates, and only one of them was used"
+                "several series that must be unique overlap in their hourly aggregates, and only one of them was used"
                     .to_owned()
             }
             Self::IneffectiveSort => {

@@ -59,13 +59,14 @@ impl Join {
         if self.op.is_set() {
             return Ok(set::combine(self, left, right, context));
         }
-        let result = matching::combine(self, &left, &right, context, &mut record.last_annotations);
-        let may_overlap = context.is_approximate && matches!(result, Err(QueryError::Execution(_)));
-        if may_overlap && overlaps::remove(&self.matching, &mut left, &mut right, context.grid) {
-            record.annotations.add(self.span, AnnotationKind::OverlappingEstimates, "");
-            return matching::combine(self, &left, &right, context, &mut record.last_annotations);
+        let exact = JoinContext { is_approximate: false, ..context };
+        let result = matching::combine(self, &left, &right, exact, &mut record.last_annotations);
+        if !context.is_approximate || !matches!(result, Err(QueryError::Execution(_))) {
+            return result;
         }
-        result
+        overlaps::remove(&self.matching, &mut left, &mut right, context.grid);
+        record.annotations.add(self.span, AnnotationKind::OverlappingEstimates, "");
+        matching::combine(self, &left, &right, context, &mut record.last_annotations)
     }
 
     /// Whether the results lose the metric name.

@@ -113,6 +113,18 @@ impl<'a> Row<'a> {
     }
 }
 
+impl RowMut<'_> {
+    /// Removes the values of the steps that `keeps` refuses. It is called once for each value.
+    pub(crate) fn retain_steps(self, mut keeps: impl FnMut(usize) -> bool) {
+        for (at, value) in self.floats.iter_mut().enumerate() {
+            if is_present(*value) && !keeps(self.first + at) {
+                *value = ABSENT;
+            }
+        }
+        self.histograms.retain(|(step, _)| keeps(*step as usize));
+    }
+}
+
 impl Table {
     pub(crate) fn new() -> Self {
         Self::default()

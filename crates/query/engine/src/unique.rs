@@ -1,5 +1,6 @@
 //! Detection of duplicate series: two series with the same labels at the same step.
 
+use std::collections::HashMap;
 use std::hash::{BuildHasher, Hasher};
 
 use foldhash::fast::FixedState;
@@ -97,13 +98,6 @@ impl Unique {
 
 impl Seen {
     fn new(row: Row<'_>) -> Self {
-        let mut hasher = FixedState::default().build_hasher();
-        for (name, value) in row.id.iter() {
-            hasher.write(name.as_bytes());
-            hasher.write_u8(0xff);
-            hasher.write(value.as_bytes());
-            hasher.write_u8(0xfe);
-        }
         let first = row.first_step();
         let last = row.last_step();
         let has_holes = row.present_steps().count() < last + 1 - first;
@@ -112,7 +106,7 @@ impl Seen {
             row.present_steps().for_each(|step| words[step / 64] |= 1 << (step % 64));
             words.into_boxed_slice()
         });
-        Self { hash: hasher.finish(), first: first as u32, last: last as u32, present }
+        Self { hash: hash_of(row.id), first: first as u32, last: last as u32, present }
     }
 
     fn overlaps(&self, other: &Self) -> bool {
@@ -124,6 +118,53 @@ impl Seen {
     fn has(&self, step: u32) -> bool {
         self.present.as_ref().is_none_or(|words| words[step as usize / 64] & (1 << (step % 64)) != 0)
     }
+}
+
+/// Keeps the first of several series with the same labels at a step, where [`Unique`] would fail.
+///
+/// An hourly aggregate does not show a gap, so a series that another one replaces for some minutes seems to exist beside it.
+#[derive(Debug)]
+pub(crate) struct FirstOfDuplicates {
+    /// For the hash of each set of labels, a bit for each step that has a value.
+    taken: HashMap<u64, Box<[u64]>, FixedState>,
+    words: usize,
+}
+
+impl FirstOfDuplicates {
+    pub(crate) fn new(steps: usize) -> Self {
+        Self { taken: HashMap::default(), words: steps.div_ceil(64) }
+    }
+
+    /// Removes the values whose labels and step an earlier series has had. Returns whether there were any.
+    pub(crate) fn keep(&mut self, table: &mut Table) -> bool {
+        let mut has_removed = false;
+        table.change(|row| {
+            let taken = self.taken.entry(hash_of(row.id)).or_insert_with(|| vec![0; self.words].into());
+            row.retain_steps(|step| {
+                let bit = 1 << (step % 64);
+                let is_taken = taken[step / 64] & bit != 0;
+                taken[step / 64] |= bit;
+                has_removed |= is_taken;
+                !is_taken
+            });
+        });
+        has_removed
+    }
+
+    pub(crate) fn size_bytes(&self) -> usize {
+        self.taken.capacity() * size_of::<(u64, Box<[u64]>)>() + self.taken.len() * self.words * size_of::<u64>()
+    }
+}
+
+fn hash_of(id: &Identity) -> u64 {
+    let mut hasher = FixedState::default().build_hasher();
+    for (name, value) in id.iter() {
+        hasher.write(name.as_bytes());
+        hasher.write_u8(0xff);
+        hasher.write(value.as_bytes());
+        hasher.write_u8(0xfe);
+    }
+    hasher.finish()
 }
 
 /// The error for two series with the same labels at the same step.

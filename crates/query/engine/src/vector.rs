@@ -141,6 +141,11 @@ impl RowOp {
         }
     }
 
+    /// Whether it sets a label.
+    pub(crate) fn sets_label(&self) -> bool {
+        matches!(self, Self::LabelReplace(_) | Self::LabelJoin(_))
+    }
+
     /// Whether two series may get the same labels, which is an error if both have a value at a step.
     pub(crate) fn may_merge_series(&self, naming: Naming) -> bool {
         match self {

@@ -287,9 +287,15 @@ async fn estimates_keep_the_series_of_the_window_when_pods_come_and_go() {
 }
 
 #[tokio::test]
-async fn a_join_does_not_fail_on_a_gap_within_an_hour() {
+async fn joins_and_label_functions_do_not_fail_on_a_gap_within_an_hour() {
     let storage = churn();
-    for text in ["sum(load * on (node) group_left (name) leader)", "sum(leader * on (node) load)"] {
+    for text in [
+        "sum(load * on (node) group_left (name) leader)",
+        "sum(leader * on (node) load)",
+        "leader * on (node) group_left (name) load",
+        r#"label_replace(leader, "name", "", "", "")"#,
+        r#"sum(label_join(leader, "name", "", "node") * 2)"#,
+    ] {
         let request = QueryRequest::range(text, 25 * 60_000, 20 * HOUR_MS, HOUR_MS);
         let (raw, _) = run(&storage, Resolution::Raw, request.clone()).await;
         let (estimated, _) = run(&storage, Resolution::Auto, request).await;

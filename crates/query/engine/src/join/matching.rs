@@ -45,6 +45,7 @@ pub(super) fn combine(
         grid: context.grid,
         naming: context.naming,
         is_swapped,
+        is_approximate: context.is_approximate,
         groups: Groups::new(many, one, &labels, fill.is_some()),
         labels,
         annotations,
@@ -73,11 +74,7 @@ pub(super) fn combine(
 /// # Errors
 /// If two results have the same labels at a step before `end`.
 fn check_before(end: usize, mut result: Table) -> Result<(), QueryError> {
-    result.change(|row| {
-        let floats = row.floats.iter_mut().enumerate();
-        floats.filter(|(at, _)| row.first + at >= end).for_each(|(_, value)| *value = ABSENT);
-        row.histograms.retain(|(step, _)| (*step as usize) < end);
-    });
+    result.change(|row| row.retain_steps(|step| step < end));
     let mut unique = Unique::default();
     unique.see_changed(&result);
     unique.check()
@@ -90,6 +87,8 @@ struct Matcher<'a> {
     grid: Grid,
     naming: Naming,
     is_swapped: bool,
+    /// Whether a second result with the same labels is left out instead of being an error.
+    is_approximate: bool,
     labels: MatchLabels,
     groups: Groups,
     annotations: &'a mut LastAnnotations,
@@ -310,6 +309,9 @@ impl Matcher<'_> {
                 None => had_match,
                 Some(own_steps) => std::mem::replace(&mut own_steps[step], true),
             };
+            if is_taken && self.is_approximate {
+                continue;
+            }
             if is_taken {
                 self.has_conflict = true;
                 self.end = step;

@@ -7,23 +7,23 @@ use promql::ast::{Cardinality, VectorMatching};
 
 use super::match_labels::{GroupNumbers, MatchLabels};
 use crate::grid::Grid;
-use crate::table::{ABSENT, Table};
+use crate::table::Table;
 
-/// Leaves one series of each match group at each step, on the sides that must be unique. Returns whether it has removed a value.
-pub(super) fn remove(matching: &VectorMatching, left: &mut Table, right: &mut Table, grid: Grid) -> bool {
+/// Leaves one series of each match group at each step, on the sides that must be unique. The other side is sorted, because the first of
+/// its series wins where several give the same result.
+pub(super) fn remove(matching: &VectorMatching, left: &mut Table, right: &mut Table, grid: Grid) {
     let labels = MatchLabels::new(matching);
-    let mut has_removed = false;
-    if matching.cardinality != Cardinality::ManyToOne {
-        has_removed |= remove_from(left, &labels, grid);
+    for (table, as_many) in [(left, Cardinality::ManyToOne), (right, Cardinality::OneToMany)] {
+        if matching.cardinality == as_many {
+            table.sort_by(|a, b| a.id.iter().cmp(b.id.iter()));
+        } else {
+            remove_from(table, &labels, grid);
+        }
     }
-    if matching.cardinality != Cardinality::OneToMany {
-        has_removed |= remove_from(right, &labels, grid);
-    }
-    has_removed
 }
 
 /// The series with the lowest labels stays. That choice depends on no other step, so the slices of a query agree on it.
-fn remove_from(table: &mut Table, labels: &MatchLabels, grid: Grid) -> bool {
+fn remove_from(table: &mut Table, labels: &MatchLabels, grid: Grid) {
     let mut numbers = GroupNumbers::default();
     let mut groups: Vec<Vec<usize>> = Vec::new();
     for (at, row) in table.rows().enumerate() {
@@ -41,16 +41,9 @@ fn remove_from(table: &mut Table, labels: &MatchLabels, grid: Grid) -> bool {
             removed_steps[at].sort_unstable();
         }
     }
-    let has_removed = removed_steps.iter().any(|steps| !steps.is_empty());
     let mut removed_steps = removed_steps.into_iter();
     table.change(|row| {
         let removed = removed_steps.next().unwrap_or_default();
-        for at in removed.iter().filter_map(|step| step.checked_sub(row.first)) {
-            if let Some(value) = row.floats.get_mut(at) {
-                *value = ABSENT;
-            }
-        }
-        row.histograms.retain(|(step, _)| removed.binary_search(&(*step as usize)).is_err());
+        row.retain_steps(|step| removed.binary_search(&step).is_err());
     });
-    has_removed
 }

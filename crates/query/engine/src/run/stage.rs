@@ -5,10 +5,12 @@ mod partial;
 use std::sync::Arc;
 
 use model::{CounterReset, Histogram};
+use promql::Span;
 use series::{Budget, Charge, Hour, HourFields, QueryError, Samples};
 
 use super::outputs::Outputs;
 use crate::aggregate::Parameter;
+use crate::annotation::AnnotationKind;
 use crate::buckets::BucketsSink;
 use crate::grid::Grid;
 use crate::identity::{Identity, Naming};
@@ -22,7 +24,7 @@ use crate::scalar::{Scalar, StageId};
 use crate::sink::{Absent, Collect, Output, Sink, Sort, ToScalar};
 use crate::table::{Row, Table};
 use crate::tally::Tally;
-use crate::unique::Unique;
+use crate::unique::{FirstOfDuplicates, Unique};
 use crate::vector::VectorContext;
 use crate::watch::Watch;
 
@@ -63,6 +65,8 @@ pub(super) struct Accumulator {
     sink_record: Record,
     records: Vec<Record>,
     uniques: Vec<Unique>,
+    /// Takes the place of the checks of `uniques` where labels of estimated samples are changed.
+    duplicates: Option<FirstOfDuplicates>,
     charge: Charge,
     max_samples: u64,
 }
@@ -314,10 +318,13 @@ impl ReadyStage {
                 record.annotations.add(span, annotation.clone(), "");
             }
         }
+        let changes_labels =
+            matches!(stage.source, Source::Join { .. }) || stage.operations.iter().any(|it| it.op.sets_label());
+        let duplicates = (self.plan.is_approximate && changes_labels).then(|| FirstOfDuplicates::new(steps));
         let charge = budget.charge(0, String::new)?;
         let plan = self.plan.clone();
         let stage = self.id;
-        Ok(Accumulator { plan, stage, sink, sink_record, records, uniques, charge, max_samples })
+        Ok(Accumulator { plan, stage, sink, sink_record, records, uniques, duplicates, charge, max_samples })
     }
 }
 
@@ -326,7 +333,7 @@ impl Accumulator {
     ///
     /// # Errors
     /// If there are too many series, or they make the query fail.
-    pub(super) fn fold(&mut self, piece: Piece) -> Result<(), QueryError> {
+    pub(super) fn fold(&mut self, mut piece: Piece) -> Result<(), QueryError> {
         for (own, other) in self.records.iter_mut().zip(piece.records) {
             own.absorb(other);
             own.check(self.max_samples)?;
@@ -334,8 +341,13 @@ impl Accumulator {
         for (own, other) in self.uniques.iter_mut().zip(piece.uniques) {
             own.absorb(other);
         }
+        if self.duplicates.as_mut().is_some_and(|duplicates| duplicates.keep(&mut piece.table)) {
+            self.sink_record.annotations.add(Span::default(), AnnotationKind::OverlappingEstimates, "");
+        }
         self.sink.fold(piece.table, &mut self.sink_record)?;
-        let bytes = self.sink.size_bytes() + self.uniques.iter().map(Unique::size_bytes).sum::<usize>();
+        let bytes = self.sink.size_bytes()
+            + self.uniques.iter().map(Unique::size_bytes).sum::<usize>()
+            + self.duplicates.as_ref().map_or(0, FirstOfDuplicates::size_bytes);
         self.charge.resize(bytes as u64, || subject(&self.plan, &self.plan.stages[self.stage]))
     }
 
@@ -345,7 +357,7 @@ impl Accumulator {
     /// If two series have the same labels, or the series make the query fail otherwise.
     pub(super) fn finish(mut self) -> Result<Done, QueryError> {
         let stage = &self.plan.stages[self.stage];
-        let mut uniques = self.uniques.into_iter();
+        let mut uniques = self.uniques.into_iter().filter(|_| self.duplicates.is_none());
         if let Some(unique) = uniques.next().filter(|_| may_merge_series(stage, self.plan.naming)) {
             unique.check()?;
         }
