@@ -44,7 +44,8 @@ impl Shortfalls {
 
     /// Each reason, with what a person can do about it.
     pub fn messages(&self) -> Vec<String> {
-        const LONGER: &str = "Set a longer retention, or use --skip-policies, and restore again";
+        const LONGER: &str =
+            "If you need them, set a longer retention with `ringwood ctl retention set`, and restore again";
         let mut messages = Vec::new();
         if !self.deletions.is_empty() {
             let advice = advice_on_deletions(&self.deletions);

@@ -103,6 +103,19 @@ pub async fn storage(client: &Client, key: &str) -> Result<wire::StorageReply, R
     client.ask_leader(REQUEST_LIMIT, ask).await
 }
 
+/// The same, once meta has the retention that the leader is configured with. If the leader does not store it in time, the former one is
+/// still in effect.
+async fn configured_storage(client: &Client, clock: &Clock, key: &str) -> Result<wire::StorageReply, RpcError> {
+    let until = clock.now() + REQUEST_LIMIT;
+    loop {
+        let reply = storage(client, key).await?;
+        if !reply.is_reconfiguring || clock.now() >= until {
+            return Ok(reply);
+        }
+        clock.sleep(LONGEST_PAUSE / 4).await;
+    }
+}
+
 impl Destination {
     /// Checks that the cluster accepts runs, and that it finds an object that is written to `bucket`.
     ///
@@ -116,9 +129,9 @@ impl Destination {
         let keys = RunKeys(state.cluster_id);
         let probe = format!("{}/probe-{:032x}", keys.folder(), rng.u128());
         bucket.create(&probe, bytes::Bytes::new()).await?;
-        let reply = storage(&client, &probe).await;
+        let reply = configured_storage(&client, &clock, &probe).await;
         bucket.delete(&probe).await?;
-        let wire::StorageReply { bucket_url, has_key, retention_ms } = reply?;
+        let wire::StorageReply { bucket_url, has_key, retention_ms, .. } = reply?;
         if !has_key {
             return Err(DestinationError::OtherBucket { own: bucket.url().to_owned(), theirs: bucket_url });
         }
@@ -207,8 +220,9 @@ impl Destination {
     /// Makes an edit whose files are in the bucket.
     ///
     /// # Errors
-    /// As [`Editor::commit`].
+    /// As [`Editor::check_not_abandoned`] and [`Editor::commit`].
     pub async fn commit(&self, edit: &Edit) -> Result<(), RunsError> {
+        self.editor.check_not_abandoned(edit).await?;
         let mut backoff = Backoff::new(SHORTEST_PAUSE, LONGEST_PAUSE, self.rng.fork());
         for _ in 1..CONFLICTS {
             match self.editor.commit(&self.catalog, edit).await {

@@ -210,8 +210,8 @@ impl Scheduler {
                 self.metrics.merged_blocks.inc_by(blocks.count() as u64);
                 self.with_board(Board::note_completion);
             }
-            // Retention has removed an input, or has changed. The others are planned again.
-            Err(RunsError::Gone(_) | RunsError::Held) => {}
+            // Retention or a deletion has intervened. The remaining inputs are planned again.
+            Err(RunsError::Gone(_) | RunsError::Held | RunsError::Abandoned) => {}
             Err(error) => fail(&error),
         }
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bucket::Bucket;
-use cluster_state::Client;
+use cluster_state::{Client, ClusterState, Configured, Policies};
 use compactor::{Merger, RunLimits, Scheduler, SchedulerEnv, Settings, ThroughMeta, WorkSource, Worker};
 use meta::MetaService;
 use model::{NodeId, TenantId};
@@ -50,6 +50,7 @@ pub(crate) struct CompactionService {
     bucket: Bucket,
     manifests: Manifests,
     limits: watch::Receiver<Option<Limits>>,
+    policies: watch::Receiver<Policies>,
 }
 
 impl CompactionService {
@@ -80,7 +81,21 @@ impl CompactionService {
         let scheduler = Arc::new(Scheduler::new(config.compaction.settings, scheduler_env, &env.registry));
         let running = scheduler.clone();
         env.tasks.spawn_until_stopped("compaction-scheduler", async move { running.run().await });
-        Self { meta, scheduler, bucket: env.bucket.clone(), manifests, limits: config.retention.clone() }
+        Self {
+            meta,
+            scheduler,
+            bucket: env.bucket.clone(),
+            manifests,
+            limits: config.retention.clone(),
+            policies: config.retention_policies.clone(),
+        }
+    }
+
+    /// Whether meta still has the retention from before a start or a reload of this node.
+    fn is_reconfiguring(&self, state: &ClusterState) -> bool {
+        let Some(stored) = &state.lifecycle.retention else { return false };
+        let own = self.limits.borrow().map(|limits| Configured { limits, policies: self.policies.borrow().clone() });
+        own.as_ref() != Some(stored.waiting.as_ref().unwrap_or(&stored.configured))
     }
 }
 
@@ -107,7 +122,12 @@ impl Compaction for CompactionService {
         // Once meta has the limit, it is the default of the policies there, and does not apply beside them.
         let limits = self.limits.borrow().filter(|_| state.lifecycle.retention.is_none());
         let retention_ms = limits.and_then(|limits| limits.time.map(|_| limits.time_ms()));
-        Ok(Response::new(wire::StorageReply { bucket_url: self.bucket.url().to_owned(), has_key, retention_ms }))
+        Ok(Response::new(wire::StorageReply {
+            bucket_url: self.bucket.url().to_owned(),
+            has_key,
+            retention_ms,
+            is_reconfiguring: self.is_reconfiguring(&state),
+        }))
     }
 
     async fn conflicts(

@@ -1,11 +1,9 @@
-//! Begins deletions when they are due, and completes them when no shard and no object has their samples.
+//! Begins deletions when they are due, and tells how far they are.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cluster_state::{ClusterState, Deletion, LifecycleChange};
-use model::TenantId;
-use runs::{Filter, LeaderCatalog, Manifests, RemovedRecords, RunsError};
+use runs::{Filter, LeaderCatalog, Manifests, RunsError};
 
 use crate::RetentionError;
 
@@ -83,47 +81,4 @@ pub(crate) async fn begin_due(
         return Ok(());
     }
     catalog.change_lifecycle(LifecycleChange::Begin(due)).await.map_err(RetentionError::Deletion)
-}
-
-/// Since when the catalog has been without the samples of each deletion, in ms, as far as this leader has seen.
-#[derive(Debug, Default)]
-pub(crate) struct Purging(BTreeMap<u64, i64>);
-
-impl Purging {
-    /// Completes deletions. `is_purged` says whether all files are deleted that have left a tenant's catalog up to a time.
-    pub(crate) async fn advance(
-        &mut self,
-        catalog: &dyn LeaderCatalog,
-        manifests: &Manifests,
-        earlier: &ClusterState,
-        removed: &RemovedRecords,
-        is_purged: impl Fn(&TenantId, i64) -> bool,
-    ) -> Result<(), RetentionError> {
-        let deletions = &earlier.lifecycle.deletions;
-        self.0.retain(|id, _| deletions.iter().any(|deletion| deletion.id == *id));
-        let mut damage = None;
-        for deletion in deletions.iter().filter(|deletion| deletion.has_begun) {
-            // A shard drops samples after their block is in the catalog, so the state is read second.
-            let shipped_before_ms = catalog.oldest_in_shards_ms(earlier, &deletion.tenant);
-            let Some((state, now_ms)) = catalog.leading().await else { break };
-            // Compaction also writes the files again that could be brought back.
-            let is_in_undo = removed.of_tenant(&deletion.tenant).iter().any(|record| record.removed.may_have(deletion));
-            match progress(deletion, &state, manifests, shipped_before_ms).await {
-                Ok(Progress { stage: Stage::Purging, .. }) if !is_in_undo => {}
-                // Other deletions are not affected.
-                result @ (Ok(_) | Err(RunsError::Damaged { .. })) => {
-                    self.0.remove(&deletion.id);
-                    damage = result.err().or(damage);
-                    continue;
-                }
-                Err(error) => return Err(error.into()),
-            }
-            if is_purged(&deletion.tenant, *self.0.entry(deletion.id).or_insert(now_ms)) {
-                let change = LifecycleChange::Complete(deletion.id);
-                catalog.change_lifecycle(change).await.map_err(RetentionError::Deletion)?;
-                tracing::info!(tenant = %deletion.tenant, id = format!("{:016x}", deletion.id), "completed a deletion");
-            }
-        }
-        damage.map_or(Ok(()), |error| Err(error.into()))
-    }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use bucket::{BlockKeys, Bucket, delete_block};
+use bucket::{BlockKeys, Bucket, Listed, delete_block};
 use cluster_state::{ClusterState, ManifestRef};
 use futures::future::try_join_all;
 use model::{BlockId, TenantId, TimeRange};
@@ -159,29 +159,21 @@ impl Removals {
         damage.map_or(Ok(deleted), Err)
     }
 
-    /// For each tenant with a deletion that has begun, when its oldest file was written that neither the catalog nor a removal has,
-    /// in ms. Such a file may have deleted samples, and a repair of the catalog would list it.
-    pub(crate) async fn oldest_unlisted(
+    /// The files of a tenant that neither the catalog nor a removal has. `None` while they may be the only copy of their samples.
+    pub(crate) async fn unlisted_files(
         &self,
         manifests: &Manifests,
         state: &ClusterState,
-    ) -> Result<BTreeMap<TenantId, i64>, RunsError> {
-        let begun = state.lifecycle.deletions.iter().filter(|deletion| deletion.has_begun);
-        let mut oldest = BTreeMap::new();
-        for tenant in begun.map(|deletion| &deletion.tenant).collect::<BTreeSet<_>>() {
-            let mut known = match listed_keys(manifests, state.runs.overlapping(tenant, TimeRange::ALL).collect()).await
-            {
-                // Other tenants are not affected.
-                Err(RunsError::Damaged { .. }) => BTreeSet::new(),
-                known => known?,
-            };
-            known.extend(self.keys());
-            let mut files =
-                manifests.bucket().list(&format!("{}/{tenant}", RunKeys(state.cluster_id).folder())).await?;
-            files.retain(|file| RunKeys::parse_file(&file.key).is_some() && !known.contains(&file.key));
-            oldest.extend(files.iter().map(|file| file.modified_ms).min().map(|at_ms| (tenant.clone(), at_ms)));
-        }
-        Ok(oldest)
+        tenant: &TenantId,
+    ) -> Result<Option<Vec<Listed>>, RunsError> {
+        let keys = RunKeys(state.cluster_id);
+        let mut known = listed_keys(manifests, state.runs.overlapping(tenant, TimeRange::ALL).collect()).await?;
+        known.extend(self.keys());
+        let mut objects = manifests.bucket().list(&format!("{}/{tenant}", keys.folder())).await?;
+        let mark = keys.repair_mark(tenant);
+        let is_in_repair = objects.iter().any(|object| object.key == mark);
+        objects.retain(|object| RunKeys::parse_file(&object.key).is_some() && !known.contains(&object.key));
+        Ok((!is_in_repair || objects.is_empty()).then_some(objects))
     }
 
     /// Deletes the files and manifests of jobs that were never committed, and returns their number. `state` must be saved in the

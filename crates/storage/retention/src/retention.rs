@@ -2,23 +2,27 @@
 
 mod deciding;
 mod deleting;
+mod purging;
 mod removing;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bucket::{Bucket, BucketError};
 use cluster_state::{ClusterState, Configured, FOREVER_MS, Lifecycle, LifecycleChange, Limits, Policies};
 use runs::{Editor, Filter, LeaderCatalog, RunsError, SavedCatalog};
+use series::QueryError;
 use stdx::{Classified, Clock, ErrorClass, Instant};
 use telemetry::Registry;
 use tokio::sync::watch;
 use transport::RpcError;
 
 use self::deciding::Decision;
-use crate::deletions::{Purging, begin_due};
+use self::purging::Purge;
+use crate::deletions::begin_due;
 use crate::metrics::Metrics;
 use crate::pause::Renewals;
 use crate::records::Records;
@@ -54,6 +58,9 @@ pub enum RetentionError {
     /// The free space of the bucket's disk is not known.
     #[error("measure the disk of the bucket: {0}")]
     Disk(#[source] std::io::Error),
+    /// A file that no manifest lists could not be read.
+    #[error("look for deleted samples in the file of an interrupted job: {0}")]
+    Unlisted(#[source] QueryError),
     /// Runs could not be read or changed.
     #[error(transparent)]
     Runs(#[from] RunsError),
@@ -65,6 +72,7 @@ impl Classified for RetentionError {
             Self::Bucket(error) => error.class(),
             Self::Catalog(error) | Self::Deletion(error) | Self::Store(error) => error.class(),
             Self::Disk(_) => ErrorClass::Setup,
+            Self::Unlisted(error) => error.class(),
             Self::Runs(error) => error.class(),
         }
     }
@@ -107,7 +115,8 @@ struct Term {
     is_clean: bool,
     /// The sequence number of the catalog of runs that was saved last.
     saved_sequence: Option<u64>,
-    purging: Purging,
+    /// By the ids of their deletions.
+    purges: BTreeMap<u64, Purge>,
     renewals: Renewals,
     time: TimeCheck,
     warned: Option<(deciding::Waiting, Instant)>,
@@ -281,7 +290,7 @@ impl Retention {
         if sweeps && is_credible && self.term.saved_sequence == Some(sequence) {
             self.sweep(state, &records, may_remove && has_retention, now_ms).await?;
         }
-        self.complete_deletions(state, &records, now_ms).await?;
+        self.complete_deletions(state, &records).await?;
         deleted.and(freed).and(ended).and(noted.map_err(RetentionError::from))
     }
 }

@@ -1,5 +1,6 @@
 //! Changes the runs of a tenant.
 
+mod abandoned;
 mod removed;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -118,13 +119,24 @@ impl Edit {
 
     /// The keys of the files that it takes out of the catalog.
     fn removed_keys(&self) -> impl Iterator<Item = String> {
-        let change = self.aggregates.as_ref();
-        let new = change.and_then(|it| it.new.as_ref()).into_iter().flat_map(|new| &new.files);
-        let kept: BTreeSet<_> = self.added.iter().flat_map(|run| &run.files).chain(new).map(|file| &file.key).collect();
-        let former = change.and_then(|it| it.expected.as_ref()).into_iter().flat_map(|former| &former.files);
-        let files = self.removed.iter().flat_map(|run| &run.files).chain(former);
-        files.filter(move |file| !self.keeps_files && !kept.contains(&file.key)).map(|file| file.key.clone())
+        let kept: BTreeSet<&str> = self.keys_after().collect();
+        self.keys_before().filter(move |key| !self.keeps_files && !kept.contains(key)).map(str::to_owned)
     }
+
+    /// The keys of the files of what it replaces.
+    fn keys_before(&self) -> impl Iterator<Item = &str> {
+        keys_of(&self.removed, self.aggregates.as_ref().and_then(|change| change.expected.as_deref()))
+    }
+
+    /// The keys of the files of what it adds.
+    fn keys_after(&self) -> impl Iterator<Item = &str> {
+        keys_of(&self.added, self.aggregates.as_ref().and_then(|change| change.new.as_deref()))
+    }
+}
+
+fn keys_of<'a>(runs: &'a [Arc<Run>], aggregates: Option<&'a Aggregates>) -> impl Iterator<Item = &'a str> {
+    let of_aggregates = aggregates.into_iter().flat_map(|aggregates| &aggregates.files);
+    runs.iter().flat_map(|run| &run.files).chain(of_aggregates).map(|file| file.key.as_str())
 }
 
 /// Writes what edits need into the bucket.

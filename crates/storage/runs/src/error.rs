@@ -69,6 +69,9 @@ pub enum RunsError {
     /// An edit imports samples into a day without raw floats, and they were not compared with its aggregates.
     #[error("the raw samples of that day are gone, and it takes others only from feature level 6 on")]
     RawGone,
+    /// The new files of an edit are being deleted.
+    #[error("a deletion of series has discarded the new files before they were added to the catalog: try again")]
+    Abandoned,
     /// Retention may not remove anything at present.
     #[error("retention is on hold")]
     Held,
@@ -98,7 +101,7 @@ impl Classified for RunsError {
             Self::Damaged { .. } => ErrorClass::Corrupt,
             Self::Gone(_) | Self::Imported | Self::RawGone => ErrorClass::Input,
             Self::Outdated { .. } => ErrorClass::Setup,
-            Self::NotLeader | Self::Held => ErrorClass::Unavailable,
+            Self::NotLeader | Self::Held | Self::Abandoned => ErrorClass::Unavailable,
         }
     }
 }

@@ -3,6 +3,7 @@
 //! ```text
 //! runs/<cluster>/<tenant>/<ULID of a task>/<hash>.rwb   a file of a run
 //! runs/<cluster>/<tenant>/<ULID of a task>/<hash>.rwa   a file of aggregates
+//! runs/<cluster>/<tenant>/<ULID of a task>/abandoned    the mark of files that must not enter the catalog
 //! runs/<cluster>/<tenant>/<ULID>.manifest               a manifest
 //! runs/<cluster>/<tenant>/repair                        the mark of an unfinished repair
 //! catalog/<cluster>/versions/<sequence number>          a saved catalog
@@ -39,6 +40,11 @@ impl RunKeys {
     /// The same for a file of aggregates. It has another ending, so that no repair takes it for raw samples.
     pub fn aggregates_file(task: &str, hash: u128) -> String {
         format!("{task}/{hash:032x}.rwa")
+    }
+
+    /// The key of an empty object that exists once the task that has written this file is abandoned.
+    pub(crate) fn abandoned_mark(file: &str) -> String {
+        format!("{}/abandoned", file.rsplit_once('/').map_or(file, |(task, _)| task))
     }
 
     /// Whether a key is that of a file of aggregates.

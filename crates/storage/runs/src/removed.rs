@@ -52,6 +52,12 @@ impl Removed {
         self.manifest.files().map(|file| (file.key.as_str(), file.size_bytes)).chain(blocks)
     }
 
+    /// The ids of its runs, aggregates and blocks.
+    pub fn ids(&self) -> impl Iterator<Item = BlockId> {
+        let runs = self.manifest.runs.iter().map(|run| run.id);
+        runs.chain(self.manifest.aggregates.as_ref().map(|it| it.id)).chain(self.blocks.keys().copied())
+    }
+
     /// The size of its files.
     pub fn size_bytes(&self) -> u64 {
         self.files().map(|(_, size_bytes)| size_bytes).sum()

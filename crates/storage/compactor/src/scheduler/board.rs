@@ -171,6 +171,13 @@ impl Board {
         self.damaged.insert(id, (now, what));
     }
 
+    /// Stops reporting the damage of inputs that are gone.
+    pub(super) fn forget_damage(&mut self, ids: impl Iterator<Item = BlockId>) {
+        for id in ids {
+            self.damaged.remove(&id);
+        }
+    }
+
     /// Takes tasks from workers whose leases have ended, and ends the pauses of inputs.
     pub(super) fn expire(&mut self, now: Instant) {
         let lease = self.settings.lease;

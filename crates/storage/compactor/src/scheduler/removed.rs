@@ -18,12 +18,34 @@ impl Scheduler {
     pub(super) async fn plan_removed(&self, planner: &Planner, removed: &mut RemovedRecords) -> Vec<Job> {
         if !has_begun_deletions(&planner.state) {
             *removed = RemovedRecords::default();
-        } else if let Err(error) = removed.update(self.env.editor.manifests().bucket(), &planner.state).await {
+        } else if let Err(error) = self.update_removed(planner, removed).await {
             let message = format!("apply deletions to removed data: {}", stdx::error_chain(&error));
             self.with_board(|board| board.note_failure(message, self.env.clock.now()));
             return Vec::new();
         }
         removed.iter().flat_map(|record| planner.removed_jobs(&record.removed)).take(PLANNED_JOBS).collect()
+    }
+
+    /// Reads the records, and gives up those with a file that a job has found damaged. An undo would leave them out, and the deletion
+    /// would not be completed as long as they exist.
+    async fn update_removed(&self, planner: &Planner, removed: &mut RemovedRecords) -> Result<(), RunsError> {
+        let editor = &self.env.editor;
+        removed.update(editor.manifests().bucket(), &planner.state).await?;
+        let damaged = removed.iter().filter(|record| record.removed.ids().any(|id| planner.damaged.contains(&id)));
+        let damaged: Vec<_> = damaged.cloned().collect();
+        for record in &damaged {
+            editor.release(planner.state.cluster_id, record, planner.now_ms).await?;
+            self.with_board(|board| board.forget_damage(record.removed.ids()));
+            tracing::warn!(
+                tenant = %record.removed.tenant,
+                record = record.key,
+                "a deletion of series can't rewrite removed data with a damaged file, so their undo ends"
+            );
+        }
+        if !damaged.is_empty() {
+            removed.update(editor.manifests().bucket(), &planner.state).await?;
+        }
+        Ok(())
     }
 
     /// Makes the edit of a job: in the catalog, or in the records of removed data that have its inputs.
@@ -42,6 +64,7 @@ impl Scheduler {
         if edit.is_by_retention && is_outdated() {
             return Err(RunsError::Held);
         }
+        editor.check_not_abandoned(&edit).await?;
         let mut result = editor.commit(&*self.env.catalog, &edit).await;
         // The catalog has no run with the id of a removed one.
         if matches!(result, Err(RunsError::Gone(_))) && job.filter.policy.is_none() && !removed.is_empty() {

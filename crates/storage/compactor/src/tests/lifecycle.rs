@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cluster_state::{DAY_MS, Deletion, FOREVER_MS, LifecycleChange, Policy, PolicyRule, day_of};
 use model::{BlockId, Labels, Matcher, Selector, ShardId, TimeRange, Timestamp, Value};
-use runs::{LeaderCatalog, Manifest, Manifests, RunKeys};
+use runs::{Edit, Editor, LeaderCatalog, Manifest, Manifests, Run, RunFile, RunKeys};
 use series::Samples;
 use stdx::{CpuPool, RealDisk};
 
@@ -62,23 +62,37 @@ async fn a_deletion_waits_a_day_rewrites_only_its_files_and_leaves_no_object_wit
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_deletion_waits_for_the_files_of_interrupted_jobs() {
-    let cluster = Cluster::start(4, Settings::default());
-    let unlisted = RunKeys::file(&RunKeys(CLUSTER).task(&tenant(), BlockId(1)), 1);
-    cluster.bucket.create(&unlisted, bytes::Bytes::new()).await.unwrap();
-    // The bucket dates the file by the real clock, so the deletion begins well after that.
+async fn a_deletion_removes_those_files_of_interrupted_jobs_that_may_have_its_samples() {
+    let mut cluster = Cluster::start(4, Settings::default());
+    let _worker = cluster.start_worker(cluster.bucket.clone(), false);
+    for days in [3, 10] {
+        let end_ms = cluster.days_ago(days) + 2 * HOUR_MS;
+        ship_window(&mut cluster, 200, end_ms).await;
+    }
+    cluster.wait_until(has_one_run_per_day).await;
+    let editor = Editor::new(Manifests::new(cluster.bucket.clone()), stdx::Rng::from_seed(1));
+    let mut copies = Vec::new();
+    for manifest in editor.manifests().overlapping(&cluster.meta.state(), &tenant(), TimeRange::ALL).await.unwrap() {
+        for run in &manifest.runs {
+            let file = &run.files[0];
+            let key = RunKeys::file(&RunKeys(CLUSTER).task(&tenant(), BlockId(run.day() as u128)), file.hash);
+            cluster.bucket.create(&key, cluster.bucket.read(&file.key, u64::MAX).await.unwrap()).await.unwrap();
+            copies.push(Arc::new(Run::of_file(RunFile { key, ..RunFile::clone(file) })));
+        }
+    }
+    assert_eq!(copies.len(), 2);
+
     let range = TimeRange::new(Timestamp::MIN, Timestamp(cluster.days_ago(5)));
     let request = Deletion::request(1, tenant(), vec![selector("__name__", "m007")], range);
-    let deletion = Deletion { requested_ms: 1, due_ms: cluster.meta.now_ms() + HOUR_MS, ..request };
-    cluster.meta.change_lifecycle(LifecycleChange::Delete(deletion)).await.unwrap();
-    cluster.wait_until(|state| state.lifecycle.deletions.iter().any(|deletion| deletion.has_begun)).await;
-    cluster.clock.sleep(2 * DELAY).await;
-    assert_eq!(cluster.meta.state().lifecycle.last_completed, 0);
-
-    // Nothing else holds it up: the next check completes it.
-    cluster.bucket.delete(&unlisted).await.unwrap();
-    cluster.clock.sleep(10 * MINUTE).await;
+    cluster.meta.change_lifecycle(LifecycleChange::Delete(Deletion { requested_ms: 1, ..request })).await.unwrap();
+    cluster.clock.sleep(3 * DELAY).await;
     assert_eq!(cluster.meta.state().lifecycle.last_completed, 1);
+    for copy in copies {
+        let is_kept = !copy.range().overlaps(range);
+        assert_eq!(cluster.keys("runs").await.contains(&copy.files[0].key), is_kept);
+        let late = Edit { tenant: tenant(), added: vec![copy], ..Edit::default() };
+        assert_eq!(editor.check_not_abandoned(&late).await.is_ok(), is_kept);
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -93,3 +93,22 @@ async fn jobs_remove_nothing_after_a_recovery_or_during_a_restore() {
     cluster.clock.sleep(10 * MINUTE).await;
     assert_recoverable(&cluster).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_damaged_removed_file_does_not_hold_up_a_deletion() {
+    let (cluster, _worker) = with_history().await;
+    set_policy(&cluster, Policy { raw_ms: 7 * DAY_MS, ..Policy::default() }).await;
+    let records = async || RemovedRecords::read(&cluster.bucket, &cluster.meta.state()).await.unwrap();
+    let before = RemovedRecords::oldest_first(records().await.iter());
+    assert_eq!(before.len(), 2);
+    cluster.bucket.delete(before[0].removed.files().next().unwrap().0).await.unwrap();
+
+    let range = TimeRange::new(Timestamp::MIN, Timestamp(cluster.days_ago(0)));
+    let request = Deletion::request(9, tenant(), vec![selector("__name__", "m001")], range);
+    cluster.meta.change_lifecycle(LifecycleChange::Delete(Deletion { requested_ms: 1, ..request })).await.unwrap();
+    cluster.clock.sleep(3 * DELAY).await;
+    assert_eq!(cluster.meta.state().lifecycle.last_completed, 9);
+    let left: Vec<_> = records().await.iter().map(|record| record.removed.range()).collect();
+    assert_eq!(left, [before[1].removed.range()]);
+    assert_eq!(cluster.status().damaged, [""; 0]);
+}

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use bucket::{BlockKeys, BucketError, delete_block};
 use cluster_state::{ClusterState, PauseKind};
 use futures::future::try_join_all;
-use model::{BlockId, TenantId};
+use model::BlockId;
 use runs::RemovedRecords;
 use stdx::ByteSize;
 
@@ -73,26 +73,6 @@ impl Retention {
             self.term.checked = None;
         }
         Ok(())
-    }
-
-    pub(super) async fn complete_deletions(
-        &mut self,
-        state: &ClusterState,
-        records: &Records,
-        now_ms: i64,
-    ) -> Result<(), RetentionError> {
-        // Queries that read an earlier catalog end within the delay.
-        let due_ms = due_ms(now_ms, self.settings.deletion_delay);
-        let manifests = self.editor.manifests();
-        let unlisted = self.removals.oldest_unlisted(manifests, state).await?;
-        let is_purged = |tenant: &TenantId, up_to_ms: i64| {
-            let mut removed = records.removed.values();
-            up_to_ms <= due_ms
-                && !self.removals.has_any(tenant, up_to_ms)
-                && unlisted.get(tenant).is_none_or(|at_ms| *at_ms > up_to_ms)
-                && !removed.any(|it| it.at_ms <= up_to_ms && it.tenant == *tenant)
-        };
-        self.term.purging.advance(&*self.catalog, manifests, state, &self.removals.removed, is_purged).await
     }
 
     /// Deletes the files of blocks and runs that were removed long enough ago.
