@@ -29,7 +29,7 @@ struct Step {
     take: fn(&mut Operator),
 }
 
-const STEPS: [Step; 18] = [
+const STEPS: [Step; 22] = [
     Step { name: "import", weight: 8, take: Operator::import },
     Step { name: "repeated-import", weight: 3, take: Operator::import_again },
     Step { name: "push", weight: 3, take: Operator::push },
@@ -39,12 +39,16 @@ const STEPS: [Step; 18] = [
     Step { name: "deletion", weight: 2, take: Operator::delete },
     Step { name: "correction", weight: 2, take: Operator::correct },
     Step { name: "downsampling", weight: 2, take: Operator::toggle_downsampling },
+    Step { name: "export", weight: 2, take: Operator::export },
+    Step { name: "verification", weight: 2, take: Operator::verify },
+    Step { name: "resharding", weight: 1, take: Operator::reshard },
     Step { name: "restart", weight: 4, take: Operator::restart },
     Step { name: "short-policy", weight: 2, take: Operator::set_short_policy },
     Step { name: "short-flag", weight: 2, take: Operator::start_with_short_retention },
     Step { name: "wrong-clock", weight: 2, take: Operator::start_with_wrong_clock },
     Step { name: "midnight", weight: 1, take: Operator::pass_midnight },
     Step { name: "damage", weight: 3, take: Operator::lose_files },
+    Step { name: "damage-after-downsampling", weight: 1, take: Operator::lose_files_after_downsampling },
     Step { name: "old-copy", weight: 3, take: Operator::use_old_copy },
     Step { name: "lost-disk", weight: 1, take: Operator::lose_disk },
     Step { name: "second-cluster", weight: 1, take: Operator::recover_second_cluster },
@@ -108,8 +112,7 @@ fn step(name: &str) -> &'static Step {
     STEPS.iter().find(|step| step.name == name).unwrap_or_else(|| panic!("there is no step {name:?}"))
 }
 
-/// Takes these steps, and interrupts no command. Steps that wait for a deletion must come before those that kill the process: the
-/// files of an interrupted job delay its completion by a day.
+/// Takes these steps, and interrupts no command.
 fn take_in_order(seed: u64, names: &[&str]) {
     let Some(faketime) = faketime() else {
         return testkit::skip("a careless operator", "libfaketime is not installed");
@@ -120,13 +123,14 @@ fn take_in_order(seed: u64, names: &[&str]) {
 
 #[test]
 fn mistakes_with_retention_and_deletions_destroy_no_history() {
-    let names = ["import", "correction", "restore", "short-policy", "downsampling", "short-flag", "wrong-clock"];
+    let names =
+        ["import", "export", "correction", "restore", "short-policy", "downsampling", "short-flag", "wrong-clock"];
     take_in_order(1, &names);
 }
 
 #[test]
 fn mistakes_with_copies_and_lost_files_destroy_no_history() {
-    take_in_order(2, &["import", "deletion", "damage", "push", "old-copy", "midnight", "lost-disk"]);
+    take_in_order(2, &["import", "deletion", "damage", "verification", "push", "old-copy", "midnight", "lost-disk"]);
 }
 
 #[test]

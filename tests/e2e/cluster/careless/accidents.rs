@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::Operator;
-use super::model::{DAY_S, Model};
+use super::model::{DAY_S, Model, has_only_aggregates};
 use super::site::{Node, pass};
 use crate::cluster::{TIMEOUT, wait_until};
 use crate::compaction::files_with;
@@ -88,6 +88,23 @@ impl Operator {
         if ending != "manifest" {
             self.restore_without_deletions();
         }
+    }
+
+    /// The same when aggregates are the only copy of some days in the catalog.
+    pub(super) fn lose_files_after_downsampling(&mut self) {
+        let batch = self.model.new_history_from(&self.rng, self.site.now_s() / DAY_S - 40);
+        assert!(self.try_import(&self.production, &batch), "a new batch is not imported");
+        self.model.stored.insert(batch.id, batch.clone());
+        if !self.model.downsamples {
+            self.toggle_downsampling();
+        }
+        wait_until("the raw samples are dropped", TIMEOUT, || {
+            self.confirm(&self.production);
+            pass(Duration::from_secs(2));
+            has_only_aggregates(&self.production, &batch).then_some(())
+        });
+        pass(TIME_FOR_HARM);
+        self.lose_files();
     }
 
     fn rebuild_catalog(&self, node: &Node) {

@@ -72,6 +72,29 @@ impl Operator {
         files_with("json", &self.site.path("bucket/blocks")).into_iter().collect()
     }
 
+    /// An export has the first sample of each hour also of days that have only aggregates, so it has all of an imported batch.
+    pub(super) fn export(&mut self) {
+        let Some(batch) = self.model.any_imported(&self.rng) else { return };
+        let selector = format!("--match={}", batch.selector());
+        let text = self.site.must(&self.production, &["tool", "export", "-", &selector, &batch.tenant_flag()]);
+        let samples = |text: &str| -> Vec<Vec<f64>> {
+            let lines = text.lines().filter(|line| !line.starts_with('#'));
+            lines.map(|line| line.split(' ').skip(1).map(|number| number.parse().unwrap()).collect()).collect()
+        };
+        assert_eq!(samples(&text), samples(&batch.openmetrics()), "an export differs");
+    }
+
+    /// Each earlier step has repaired the damage that it has done.
+    pub(super) fn verify(&mut self) {
+        let url = format!("file://{}", self.site.path("bucket").display());
+        self.site.must(&self.production, &["ctl", "verify", &url]);
+    }
+
+    pub(super) fn reshard(&mut self) {
+        let count = (1 + self.rng.below(3)).to_string();
+        assert!(self.run_perhaps_twice(&self.production, &["ctl", "reshard", &count]), "resharding fails");
+    }
+
     pub(super) fn back_up(&mut self) {
         assert!(self.run_perhaps_twice(&self.production, &["ctl", "backup", "backups"]), "a backup fails");
         self.model.backup = Some(self.model.stored.clone());
@@ -93,7 +116,9 @@ impl Operator {
     /// With downsampling, a restore reports raw samples of which only aggregates are kept. The model checks these as well.
     pub(super) fn restore_without_deletions(&self) {
         let outcome = self.site.run(&self.production, &RESTORE);
-        assert!(outcome.is_success || self.model.downsamples, "a restore fails");
+        let mut errors = outcome.stdout.lines().filter(|line| line.starts_with("error:")).peekable();
+        let has_aggregates = errors.peek().is_some() && errors.all(|line| line.contains("only hourly aggregates"));
+        assert!(outcome.is_success || has_aggregates, "a restore fails");
     }
 
     pub(super) fn delete_and_cancel(&mut self) {

@@ -77,7 +77,12 @@ impl Model {
 
     /// A new batch with a sample in each hour of up to four days, which are between 3 and 50 days old.
     pub(super) fn new_history(&mut self, rng: &Rng, now_s: i64) -> Batch {
-        let start_s = (now_s / DAY_S - 7 - rng.below(44) as i64) * DAY_S + HOUR_S / 2;
+        self.new_history_from(rng, now_s / DAY_S - 7 - rng.below(44) as i64)
+    }
+
+    /// The same from a given day on.
+    pub(super) fn new_history_from(&mut self, rng: &Rng, day: i64) -> Batch {
+        let start_s = day * DAY_S + HOUR_S / 2;
         let hours = 24 * (1 + rng.below(4) as i64);
         Batch {
             id: self.new_id(),
@@ -117,6 +122,13 @@ impl Model {
             Some(format!("batch {id} of {tenant} has {:?} instead of {:?}", found.get(id), expected.get(id)))
         })
     }
+}
+
+/// Whether a query that needs the raw samples of a batch is refused, because these are gone.
+pub(super) fn has_only_aggregates(node: &Node, batch: &Batch) -> bool {
+    let path = format!("/api/v1/query?query=orders%7Bbatch=%22{}%22%7D%5B1h%5D&time={}", batch.id, batch.times_s[1]);
+    let answer = get_with(SocketAddr::from(([127, 0, 0, 1], node.port)), &path, &[("X-Scope-OrgID", batch.tenant)]);
+    answer.is_some_and(|(_, body)| body.contains("needs raw samples"))
 }
 
 fn read(node: &Node, tenant: &str) -> anyhow::Result<BTreeMap<u32, Totals>> {
