@@ -166,7 +166,13 @@ impl Operator {
     }
 
     pub(super) fn wait_for_deletions(&self) {
-        let is_done = || self.site.ask(&self.production, &["ctl", "deletions", "list"])["deletions"] == json!([]);
+        let list = || self.site.ask(&self.production, &["ctl", "deletions", "list"])["deletions"].take();
+        // A deletion that is adopted with a history can be canceled for another day.
+        for pending in list().as_array().unwrap().iter().filter(|deletion| deletion["state"] == "pending") {
+            let tenant = format!("--tenant={}", pending["tenant"].as_str().unwrap());
+            self.site.must(&self.production, &["ctl", "deletions", "clean", &tenant, "--yes"]);
+        }
+        let is_done = || list() == json!([]);
         wait_until("the deletions are completed", TIMEOUT, || {
             super::site::pass(Duration::from_secs(1));
             is_done().then_some(())
