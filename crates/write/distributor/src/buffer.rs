@@ -38,8 +38,10 @@ struct State {
 /// The queued records of one shard.
 #[derive(Debug, Default)]
 struct Queue {
-    /// Sorted by age, the oldest in front.
-    records: VecDeque<Waiting>,
+    /// Those of each tenant that has some, the oldest in front.
+    records: BTreeMap<String, VecDeque<Waiting>>,
+    /// The tenant whose turn was the last.
+    last_tenant: String,
     bytes: usize,
     /// The earliest time at which a record was due since the queue was empty.
     due: Option<Instant>,
@@ -103,7 +105,7 @@ impl Buffer {
         self.metrics.count_in(&waiting);
         let is_new = !state.shards.contains_key(&shard);
         let queue = state.shards.entry(shard).or_default();
-        queue.insert(queue.records.len(), waiting, &self.config);
+        queue.insert(VecDeque::len, waiting, &self.config);
         is_new
     }
 
@@ -158,8 +160,8 @@ impl Buffer {
         }
         let is_new = !state.shards.contains_key(&shard);
         let queue = state.shards.entry(shard).or_default();
-        let place = queue.records.partition_point(|other| other.since <= waiting.since);
-        queue.insert(place, waiting, &self.config);
+        let since = waiting.since;
+        queue.insert(|records| records.partition_point(|other| other.since <= since), waiting, &self.config);
         is_new
     }
 
@@ -174,7 +176,7 @@ impl Buffer {
     pub(crate) fn give_back(&self, shard: ShardId, records: Vec<Waiting>) {
         let mut state = self.state.lock();
         let queue = state.shards.entry(shard).or_default();
-        records.into_iter().rev().for_each(|waiting| queue.insert(0, waiting, &self.config));
+        records.into_iter().rev().for_each(|waiting| queue.insert(|_| 0, waiting, &self.config));
     }
 
     /// Waits until every record has its answer.
@@ -207,29 +209,34 @@ impl State {
 
     /// Removes the oldest record that is not in flight.
     fn remove_oldest(&mut self) -> Option<Waiting> {
-        // This scans a few hundred shards at most, and only when the buffer is full.
-        let oldest = self.shards.values_mut().filter(|shard| shard.oldest().is_some());
-        let shard = oldest.min_by_key(|shard| shard.oldest())?;
-        let waiting = shard.records.pop_front()?;
-        shard.bytes -= waiting.bytes;
+        // This scans the tenants of all shards, but only when the buffer is full.
+        let all = self.shards.iter().flat_map(|(shard, queue)| queue.records.values().map(move |it| (*shard, &it[0])));
+        let (shard, oldest) = all.min_by_key(|(_, waiting)| waiting.since)?;
+        let tenant = oldest.record.tenant.clone();
+        let queue = self.shards.get_mut(&shard)?;
+        let records = queue.records.get_mut(&tenant)?;
+        let waiting = records.pop_front()?;
+        if records.is_empty() {
+            queue.records.remove(&tenant);
+        }
+        queue.bytes -= waiting.bytes;
         self.remove_size(&waiting);
         Some(waiting)
     }
 }
 
 impl Queue {
-    fn oldest(&self) -> Option<Instant> {
-        self.records.front().map(|waiting| waiting.since)
-    }
-
     /// Adds a record, and wakes the sender if the next batch is due earlier now.
-    fn insert(&mut self, place: usize, waiting: Waiting, config: &Config) {
+    fn insert(&mut self, place: impl FnOnce(&VecDeque<Waiting>) -> usize, waiting: Waiting, config: &Config) {
         self.bytes += waiting.bytes;
         let is_earlier = self.due.is_none_or(|due| waiting.due < due);
         if is_earlier {
             self.due = Some(waiting.due);
         }
-        self.records.insert(place, waiting);
+        match self.records.get_mut(&waiting.record.tenant) {
+            Some(records) => records.insert(place(records), waiting),
+            None => drop(self.records.insert(waiting.record.tenant.clone(), VecDeque::from([waiting]))),
+        }
         if is_earlier || self.bytes >= config.batch.bytes() as usize {
             self.changed.notify_waiters();
         }
@@ -245,28 +252,44 @@ impl Queue {
         if self.bytes < config.batch.bytes() as usize && now < due {
             return NextBatch::At(due);
         }
-        let mut batch = Batch::default();
-        let mut repairable = Repairable::default();
-        while let Some(next) = self.records.front() {
-            if !batch.records.is_empty() && batch.bytes + next.bytes > config.batch.bytes() as usize {
-                break;
-            }
-            if let Some(scrape) = next.scrape() {
-                if repairable.could_be_overtaken_by(scrape) {
-                    break;
-                }
-                if next.repair.is_some() {
-                    repairable.add(scrape);
-                }
-            }
-            self.bytes -= next.bytes;
-            batch.records.reserve(self.records.len().min(64));
-            batch.push(self.records.pop_front().expect("the queue has a front"));
-        }
+        let batch = self.take_batch(config.batch.bytes() as usize);
         self.in_flight_since = batch.records.iter().map(|waiting| waiting.due.min(now)).min();
         if self.records.is_empty() {
             self.due = None;
         }
         NextBatch::Ready(batch)
+    }
+
+    /// Fills a batch from the tenants in turn, so that the backlog of one does not delay the others.
+    fn take_batch(&mut self, limit_bytes: usize) -> Batch {
+        let mut batch = Batch::default();
+        let mut repairable = Repairable::default();
+        let mut turns: Vec<_> = self.records.iter_mut().collect();
+        let served = turns.partition_point(|(tenant, _)| **tenant <= self.last_tenant);
+        turns.rotate_left(served);
+        'filling: for (tenant, records) in turns {
+            let before = batch.records.len();
+            while let Some(next) = records.front() {
+                if !batch.records.is_empty() && batch.bytes + next.bytes > limit_bytes {
+                    break 'filling;
+                }
+                if let Some(scrape) = next.scrape() {
+                    if repairable.could_be_overtaken_by(scrape) {
+                        break;
+                    }
+                    if next.repair.is_some() {
+                        repairable.add(scrape);
+                    }
+                }
+                if batch.records.len() == before {
+                    self.last_tenant.clone_from(tenant);
+                    batch.records.reserve(records.len().min(64));
+                }
+                self.bytes -= next.bytes;
+                batch.push(records.pop_front().expect("the queue has a front"));
+            }
+        }
+        self.records.retain(|_, records| !records.is_empty());
+        batch
     }
 }
