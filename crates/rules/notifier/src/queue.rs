@@ -2,12 +2,19 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use stdx::Instant;
 use telemetry::Gauge;
 use tokio::sync::Notify;
 
 use crate::alert::Alert;
+
+/// For how long an alert may wait in excess of the capacity. One evaluation can have more alerts than that.
+const BURST_TIME: Duration = Duration::from_secs(60);
+/// How many times the capacity may wait for that long.
+const BURST_FACTOR: usize = 20;
 
 /// A queue with one reader, which takes alerts in batches.
 #[derive(Debug)]
@@ -20,7 +27,7 @@ pub(crate) struct Queue {
 
 #[derive(Debug, Default)]
 struct State {
-    waiting: VecDeque<Arc<Alert>>,
+    waiting: VecDeque<(Instant, Arc<Alert>)>,
     /// The size of the last batch, until the reader waits for the next one.
     in_flight: usize,
     is_closed: bool,
@@ -32,13 +39,14 @@ impl Queue {
         Self { state: Mutex::default(), changed: Notify::new(), length }
     }
 
-    /// Adds alerts. Returns how many of the oldest were dropped so that at most `capacity` wait.
-    pub(crate) fn push(&self, alerts: &[Arc<Alert>], capacity: usize) -> usize {
+    /// Adds alerts. Returns how many of the oldest were dropped so that at most `capacity` wait, apart from a burst.
+    pub(crate) fn push(&self, alerts: &[Arc<Alert>], capacity: usize, now: Instant) -> usize {
         let mut state = self.state.lock();
-        let excess = (state.waiting.len() + alerts.len()).saturating_sub(capacity);
-        let from_queue = excess.min(state.waiting.len());
-        state.waiting.drain(..from_queue);
-        state.waiting.extend(alerts[excess - from_queue..].iter().cloned());
+        state.waiting.extend(alerts.iter().map(|alert| (now, alert.clone())));
+        let old = state.waiting.partition_point(|(since, _)| now - *since >= BURST_TIME);
+        let above = |limit: usize| state.waiting.len().saturating_sub(limit);
+        let excess = above(capacity).min(old).max(above(capacity.saturating_mul(BURST_FACTOR)));
+        state.waiting.drain(..excess);
         self.length.inc_by(alerts.len() as i64 - excess as i64);
         self.changed.notify_one();
         excess
@@ -67,7 +75,7 @@ impl Queue {
         let count = max.min(state.waiting.len());
         state.in_flight = count;
         self.length.dec_by(count as i64);
-        state.waiting.drain(..count).collect()
+        state.waiting.drain(..count).map(|(_, alert)| alert).collect()
     }
 
     /// Decides whether the queue ends once it is empty.
@@ -115,15 +123,17 @@ mod tests {
     async fn a_full_queue_drops_the_oldest_alerts() {
         let length = Gauge::default();
         let queue = Queue::new(length.clone());
-        assert_eq!(queue.push(&alerts(0..3), 4), 0);
-        assert_eq!(queue.push(&alerts(3..6), 4), 2);
+        let start = stdx::Clock::system().now();
+        assert_eq!(queue.push(&alerts(0..3), 4, start), 0);
+        assert_eq!(queue.push(&alerts(3..6), 4, start + BURST_TIME), 2);
         assert_eq!(length.get(), 4);
         assert_eq!(queue.take(3), alerts(2..5));
         assert_eq!(length.get(), 1);
-        assert_eq!(queue.push(&alerts(6..20), 4), 11, "more than fit at once");
+        assert_eq!(queue.push(&alerts(6..20), 4, start + 2 * BURST_TIME), 1, "a burst stays");
+        assert_eq!(queue.push(&[], 4, start + 3 * BURST_TIME), 10, "but not for long");
         assert!(queue.has_more().await);
         assert_eq!((queue.take(9), length.get()), (alerts(16..20), 0));
-        assert_eq!(queue.push(&alerts([20]), 0), 1);
+        assert_eq!(queue.push(&alerts([20]), 0, start), 1);
         queue.set_closed(true);
         assert!(!queue.has_more().await && queue.has_ended());
     }
@@ -132,10 +142,10 @@ mod tests {
     async fn alerts_are_abandoned_once() {
         let length = Gauge::default();
         let queue = Queue::new(length.clone());
-        queue.push(&alerts(0..5), 9);
+        queue.push(&alerts(0..5), 9, stdx::Clock::system().now());
         queue.take(2);
         assert_eq!((queue.abandon(), queue.abandon(), length.get()), (5, 0, 0));
-        queue.push(&alerts(0..5), 9);
+        queue.push(&alerts(0..5), 9, stdx::Clock::system().now());
         queue.take(5);
         queue.set_closed(true);
         assert!(!queue.has_more().await, "the batch was delivered");

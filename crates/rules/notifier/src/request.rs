@@ -104,7 +104,11 @@ impl Endpoint {
         self.ask(Method::GET, path, Bytes::new()).await
     }
 
-    async fn ask(&self, method: Method, path: &str, body: Bytes) -> Result<Answer, RequestError> {
+    /// The same with another method, and a body of JSON.
+    ///
+    /// # Errors
+    /// If there is no answer.
+    pub async fn ask(&self, method: Method, path: &str, body: Bytes) -> Result<Answer, RequestError> {
         let root = self.url.strip_suffix("alerts").ok_or(RequestError::UnknownRoot)?;
         let uri = parse_url(&format!("{root}{path}"))?;
         let headers = HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static("application/json"))]);

@@ -84,9 +84,9 @@ impl Sender {
         self.queue.has_ended()
     }
 
-    /// Queues alerts. If more than `capacity` wait, the oldest are dropped.
+    /// Queues alerts. If more than `capacity` wait for long, the oldest are dropped.
     pub(crate) fn push(&self, alerts: &[Arc<Alert>], capacity: usize) {
-        let dropped = self.queue.push(alerts, capacity);
+        let dropped = self.queue.push(alerts, capacity, self.clock.now());
         self.metrics.dropped.inc_by(dropped as u64);
         if let Some(alerts) = self.overflows.count(dropped, &self.clock) {
             tracing::warn!(alertmanager = self.url, alerts, "queue is full, dropped the oldest alerts");

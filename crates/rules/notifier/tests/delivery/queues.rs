@@ -73,10 +73,10 @@ async fn a_full_queue_drops_the_oldest_alerts() {
     notifier.send(alerts([0]));
     until("the first request", async || alertmanagers.sizes("slow").len() == 1).await;
     notifier.send(alerts(1..9));
-    notifier.send(alerts(9..16));
+    notifier.send(alerts(9..206));
     assert_eq!(simulation.metric("dropped_total", "slow"), Some(5.0));
-    until("delivery", async || simulation.metric("sent_total", "slow") == Some(11.0)).await;
-    assert_eq!(alertmanagers.received("slow")[1].names, (6..16).map(|name| name.to_string()).collect::<Vec<_>>());
+    until("delivery", async || simulation.metric("sent_total", "slow") == Some(201.0)).await;
+    assert_eq!(alertmanagers.received("slow")[1].names, (6..206).map(|name| name.to_string()).collect::<Vec<_>>());
     assert_eq!(simulation.metric("errors_total", "slow"), Some(0.0));
 }
 
