@@ -70,7 +70,7 @@ pub(crate) fn decode<T: DeserializeOwned>(path: &str, answer: Answer) -> Result<
     serde_json::from_slice(&body_of(path, answer)?).map_err(|error| ApiError::Json(path.to_owned(), error))
 }
 
-fn body_of(path: &str, Answer { status, body }: Answer) -> Result<Bytes, ApiError> {
+pub(crate) fn body_of(path: &str, Answer { status, body }: Answer) -> Result<Bytes, ApiError> {
     match status {
         200 => Ok(body),
         _ => Err(ApiError::Status(path.to_owned(), status, String::from_utf8_lossy(&body).trim().to_owned())),

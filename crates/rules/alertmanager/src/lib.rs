@@ -3,6 +3,7 @@
 
 mod client;
 mod delivery;
+mod prolong;
 mod renew;
 mod route;
 mod schedule;
@@ -10,6 +11,7 @@ mod schedules;
 
 pub use client::ApiError;
 pub use delivery::deliveries;
+pub use prolong::prolong_alerts;
 pub use renew::renew_silences;
 pub use schedule::{InvalidSchedule, Schedule};
 pub use schedules::{ScheduleError, Schedules};

@@ -135,7 +135,9 @@ impl Schedules {
         let due: Vec<_> = schedule.windows(now).take_while(|window| window.start <= now + LEAD).collect();
         for window in due {
             let mark = format!("{}{}]", mark_of(id), window.start);
-            if !silences.iter().any(|silence| comment_of(silence).contains(&mark) && schedule.covers(silence)) {
+            let is_for_window = |silence: &&Value| comment_of(silence).contains(&mark) && schedule.covers(silence);
+            let mut found: Vec<Value> = silences.iter().filter(is_for_window).cloned().collect();
+            if found.is_empty() {
                 let silence = json!({
                     "matchers": spec.matchers,
                     "startsAt": window.start.to_string(),
@@ -144,9 +146,26 @@ impl Schedules {
                     "comment": format!("{} {mark}", spec.comment),
                 });
                 put_silence(&self.notifier, &silence).await?;
+                found = list(&self.notifier, "silences").await?.iter().filter(is_for_window).cloned().collect();
             }
+            self.end_duplicates(found).await;
         }
         Ok(())
+    }
+
+    /// Alertmanager can't create a silence only if it is missing. So all who see several equal ones keep that with the lowest id.
+    async fn end_duplicates(&self, mut silences: Vec<Value>) {
+        silences.retain(|silence| !has_expired(silence));
+        silences.sort_by(|a, b| a["id"].as_str().cmp(&b["id"].as_str()));
+        let Some((kept, others)) = silences.split_first() else { return };
+        let is_equal = |other: &Value| ["matchers", "endsAt", "createdBy"].iter().all(|key| other[key] == kept[key]);
+        for duplicate in others {
+            if is_equal(duplicate)
+                && let Err(error) = end_silence(&self.notifier, duplicate).await
+            {
+                tracing::warn!(%error, "can't end a duplicate of a scheduled silence; the next check tries again");
+            }
+        }
     }
 
     async fn load(&self) -> Result<Vec<(String, Result<Schedule, InvalidSchedule>)>, StateError> {
