@@ -1,6 +1,6 @@
 //! Checks requests: their rate, their names and passwords.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::pin::Pin;
 use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll};
@@ -15,8 +15,8 @@ use tower::{Layer, Service};
 use crate::file::WebSecurity;
 use crate::password::COST;
 
-/// How many results of comparisons with hashes are kept. Each comparison takes tens of milliseconds.
-const KEPT: usize = 100;
+/// How many wrong passwords are remembered. Each comparison takes tens of milliseconds.
+const KEPT_FAILURES: usize = 100;
 /// The hash that the password of an unknown user is compared with, so that the time of the answer does not tell whether a user
 /// exists.
 static NO_ONE: LazyLock<String> = LazyLock::new(|| bcrypt::hash("", COST).unwrap_or_default());
@@ -37,10 +37,26 @@ pub struct Authenticated<S> {
     layer: Authenticate,
 }
 
+/// A password of a user, and the hash that it is compared with.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct Attempt {
+    user: String,
+    password: String,
+    hash: String,
+}
+
+/// Attempts are looked up as a whole: comparing two passwords would take a time that depends on them.
+#[derive(Default)]
+struct Accepted {
+    all: HashSet<Attempt>,
+    by_user: HashMap<String, Attempt>,
+}
+
 #[derive(Default)]
 struct Passwords {
-    /// Whether the password of a user matched a hash.
-    results: Mutex<HashMap<(String, String, String), bool>>,
+    /// The last successful attempt of each user. Wrong passwords can't displace these.
+    accepted: Mutex<Accepted>,
+    refused: Mutex<HashSet<Attempt>>,
     /// Only one comparison runs at a time: strangers could otherwise occupy all processors.
     comparing: tokio::sync::Mutex<()>,
 }
@@ -82,28 +98,43 @@ impl Authenticate {
         let Some((user, password)) = credentials(request) else { return (headers, nobody) };
         let hash = config.users.get(&user).map(|hash| hash.reveal().to_owned());
         let is_known = hash.is_some();
-        let matches = self.passwords.matches(user.clone(), password, hash.unwrap_or_else(|| NO_ONE.clone())).await;
-        (headers, if matches && is_known { Ok(Some(PasswordUser(user))) } else { nobody })
+        let attempt = Attempt { user: user.clone(), password, hash: hash.unwrap_or_else(|| NO_ONE.clone()) };
+        (headers, if self.passwords.accepts(attempt, is_known).await { Ok(Some(PasswordUser(user))) } else { nobody })
     }
 }
 
 impl Passwords {
-    async fn matches(&self, user: String, password: String, hash: String) -> bool {
-        let key = (user, password, hash);
-        if let Some(result) = self.results.lock().get(&key) {
-            return *result;
+    async fn accepts(&self, attempt: Attempt, is_known_user: bool) -> bool {
+        if let Some(result) = self.remembered(&attempt) {
+            return result;
         }
         let _one = self.comparing.lock().await;
-        let password = key.1.clone();
-        let hash = key.2.clone();
-        let compared = tokio::task::spawn_blocking(move || bcrypt::verify(password, &hash).unwrap_or(false));
-        let matches = compared.await.unwrap_or(false);
-        let mut results = self.results.lock();
-        if results.len() >= KEPT {
-            results.clear();
+        // After a start, thousands of agents may wait here with the same password.
+        if let Some(result) = self.remembered(&attempt) {
+            return result;
         }
-        results.insert(key, matches);
-        matches
+        let Attempt { password, hash, .. } = attempt.clone();
+        let compared = tokio::task::spawn_blocking(move || bcrypt::verify(password, &hash).unwrap_or(false));
+        let is_accepted = compared.await.unwrap_or(false) && is_known_user;
+        if is_accepted {
+            let mut accepted = self.accepted.lock();
+            if let Some(former) = accepted.by_user.insert(attempt.user.clone(), attempt.clone()) {
+                accepted.all.remove(&former);
+            }
+            accepted.all.insert(attempt);
+        } else {
+            let mut refused = self.refused.lock();
+            if refused.len() >= KEPT_FAILURES {
+                refused.clear();
+            }
+            refused.insert(attempt);
+        }
+        is_accepted
+    }
+
+    fn remembered(&self, attempt: &Attempt) -> Option<bool> {
+        let is_accepted = self.accepted.lock().all.contains(attempt);
+        (is_accepted || self.refused.lock().contains(attempt)).then_some(is_accepted)
     }
 }
 
