@@ -24,6 +24,8 @@ use crate::view::HeadView;
 
 /// For how many intervals after a split the series that went to other parts stay active here, so that those parts can continue them.
 const SPLIT_INTERVALS: i64 = 3;
+/// Ended series stay in memory for hours. They are released at once only while a shard has fewer than this many times its share.
+const CHURN_FACTOR: u64 = 4;
 /// Fewer new series than one in this many are the usual churn.
 const NOTABLE_GROWTH: u64 = 20;
 /// How many series are looked at to find the label with the most values.
@@ -37,6 +39,8 @@ pub type IsOwn<'a> = &'a dyn Fn(Slot) -> bool;
 pub struct Census {
     head: Arc<TenantHead>,
     series: RoaringBitmap,
+    /// Those of them whose last sample is a staleness marker, unless a scrape has failed.
+    ended: RoaringBitmap,
 }
 
 /// The series of an earlier census, without their head.
@@ -47,7 +51,7 @@ impl HeadView {
     /// The series of a tenant that count for its limits. Cheap.
     pub fn counted_series(&self, tenant: &TenantId) -> Census {
         let head = self.0.tenants.get(tenant).cloned().unwrap_or_default();
-        Census { series: head.matching(&[]) - &*head.quota.released, head }
+        Census { series: head.matching(&[]) - &*head.quota.released, head, ended: RoaringBitmap::new() }
     }
 
     /// Those of them with a sample since a time, in ms, that have not moved away and are no report series. Without `is_own`, none has. Walks over all series.
@@ -60,8 +64,9 @@ impl HeadView {
         since_ms: i64,
         is_own: Option<IsOwn<'_>>,
     ) -> Result<Census, SegmentError> {
-        let Census { head, mut series } = self.counted_series(tenant);
-        series -= head.report_series();
+        let Census { head, mut series, mut ended } = self.counted_series(tenant);
+        let reports = head.report_series();
+        series -= &reports;
         let is_late = |series: u32| head.quota.late.has(series, since_ms);
         let is_recent = |series: &StandaloneSeries<'_>| series.last().is_some_and(|last| last.time >= since_ms);
         let range = TimeRange::new(Timestamp(since_ms), Timestamp::MAX);
@@ -71,7 +76,11 @@ impl HeadView {
         for target in head.targets.iter().flatten() {
             let is_here = is_own.is_none_or(|is_own| is_own(ring::slot_of_target(target.id, target.part)));
             let is_scraped = target.last_time.is_some_and(|last| last >= since_ms);
-            for (member, id) in (0u32..).zip(target.members.series.iter().copied()).filter(|(_, id)| *id != NONE) {
+            let members = (0u32..).zip(target.members.series.iter().copied()).filter(|(_, id)| *id != NONE);
+            // The series of a target that is down keep their places, since they are likely to return.
+            let mut alive = members.clone().filter(|(member, _)| is_alive(target, *member)).peekable();
+            let is_down = alive.peek().is_some() && alive.all(|(_, id)| reports.contains(id));
+            for (member, id) in members {
                 if is_here && is_scraped && is_alive(target, member) || !series.contains(id) {
                     continue;
                 }
@@ -79,10 +88,7 @@ impl HeadView {
                 let mut has_ended = || -> Result<Option<bool>, SegmentError> {
                     let timed = target.members.timed.get(&member).and_then(|at| head.standalone.get(*at));
                     if let Some(last) = timed.filter(is_recent).and_then(StandaloneSeries::last) {
-                        return Ok(Some(match last.value {
-                            Value::Float(value) => is_stale(value),
-                            Value::Histogram(histogram) => histogram.is_stale(),
-                        }));
+                        return Ok(Some(is_marker(&last.value)));
                     }
                     if !is_scraped || target.members.dormant.get(&member).is_some_and(|last| *last < since_ms) {
                         return Ok(None);
@@ -93,8 +99,12 @@ impl HeadView {
                         newest(&read, range, &mut samples).map_err(|error| SegmentError::Damaged(error.to_string()))?;
                     Ok(newest.map(|(_, is_stale)| is_stale))
                 };
+                let has_ended = if is_here { has_ended()? } else { None };
+                if has_ended == Some(true) && !is_down {
+                    ended.insert(id);
+                }
                 let is_active = is_here
-                    && match has_ended()? {
+                    && match has_ended {
                         // No other part has continued a series that was missing at the split.
                         Some(true) => true,
                         Some(false) => !head.is_split_off(target, member),
@@ -110,9 +120,11 @@ impl HeadView {
                 |is_own: IsOwn<'_>| is_own(ring::slot_of_series(tenant, &labels_of(&head.index, pushed.pairs())));
             if !((is_recent(&pushed) || is_late(pushed.id())) && is_own.is_none_or(is_here)) {
                 series.remove(pushed.id());
+            } else if series.contains(pushed.id()) && pushed.last().is_some_and(|last| is_marker(&last.value)) {
+                ended.insert(pushed.id());
             }
         }
-        Ok(Census { head, series })
+        Ok(Census { head, series, ended })
     }
 
     /// The series that count in the part `parent` of a target, and belong to `part` of `parts`.
@@ -136,6 +148,13 @@ impl HeadView {
 }
 
 /// Whether a member has a sample in the newest row.
+fn is_marker(value: &Value) -> bool {
+    match value {
+        Value::Float(value) => is_stale(*value),
+        Value::Histogram(histogram) => histogram.is_stale(),
+    }
+}
+
 fn is_alive(target: &Target, member: u32) -> bool {
     let column = target.members.columns[member as usize];
     column != NONE && target.alive.contains(column as usize) || target.alive_histograms.contains(&member)
@@ -175,7 +194,11 @@ impl Census {
 
     /// Those that pass all matchers.
     pub fn matching(&self, matchers: &[Matcher]) -> Self {
-        Self { head: self.head.clone(), series: self.head.matching(matchers) & &self.series }
+        Self {
+            ended: RoaringBitmap::new(),
+            head: self.head.clone(),
+            series: self.head.matching(matchers) & &self.series,
+        }
     }
 
     /// The values that a label has among the series, ascending, each with its number of series.
@@ -186,9 +209,15 @@ impl Census {
         values.map(move |(value, postings)| (value, count(postings))).filter(|(_, count)| *count > 0)
     }
 
-    /// The series that count but are not among these, for [`proto::quota::Collect::released`].
-    pub fn others(&self) -> Vec<u32> {
-        to_gaps(&(self.head.matching(&[]) - &*self.head.quota.released - &self.series))
+    /// The series for [`proto::quota::Collect::released`]: those that count but are not among these, and the ended ones as far as
+    /// the bound for churn allows. `share` is the shard's even share of the tenant's limit.
+    pub fn to_release(&self, share: u64) -> Vec<u32> {
+        let not_counted = self.head.matching(&[]) - &self.series;
+        let in_memory = not_counted.difference_len(&self.head.report_series());
+        let room = share.max(self.series.len()).saturating_mul(CHURN_FACTOR).saturating_sub(in_memory);
+        let mut released = not_counted - &*self.head.quota.released;
+        released.extend(self.ended.iter().take(usize::try_from(room).unwrap_or(usize::MAX)));
+        to_gaps(&released)
     }
 
     /// The series, for a later comparison.
@@ -198,7 +227,7 @@ impl Census {
 
     /// What has grown most since an earlier census; if the series have hardly grown, what is largest. `None` if there are no series.
     pub fn growth(&self, earlier: &EarlierSeries) -> Option<Growth> {
-        let added = Self { head: self.head.clone(), series: &self.series - &earlier.0 };
+        let added = Self { ended: RoaringBitmap::new(), head: self.head.clone(), series: &self.series - &earlier.0 };
         let grown = if added.count() * NOTABLE_GROWTH < self.count() { self } else { &added };
         let (metric, count) = grown.by_value(METRIC_NAME).max_by_key(|(_, count)| *count)?;
         let of_metric = self.head.index.series_with(METRIC_NAME, metric).to_set() & &grown.series;

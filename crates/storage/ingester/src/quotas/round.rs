@@ -149,7 +149,11 @@ fn collect_request(map: &ShardMap, tenant: &TenantId, settings: &Settings, round
     let selector = |(selector, _): (&tenant_settings::SelectorKey, u64)| quota::Selector {
         matchers: selector.parsed.0.iter().map(head::matcher_to_proto).collect(),
     };
+    let of_selectors = limited_selectors(settings).map(|(_, limit)| limit);
+    let largest =
+        of_selectors.fold(settings.max_global_series_per_user.max(settings.max_global_series_per_metric), u64::max);
     quota::CollectRequest {
+        share: largest.div_ceil(slots_by_shard(map, tenant).len().max(1) as u64),
         collect: Some(quota::Collect {
             tenant: tenant.to_string(),
             round,

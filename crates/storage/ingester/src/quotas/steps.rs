@@ -56,7 +56,8 @@ pub(super) fn collect(
         let own = has_moved.then(|| (slots, request.own_slots.iter().copied().collect()));
         let activity = Activity { tenant: tenant.clone(), since_ms: now_ms.saturating_sub(request.idle_ms), own };
         let (_, last_shipped) = view.last_cuts();
-        let released = replicas.reading().run(move || activity.census(&view).map(|active| active.others())).await;
+        let released =
+            replicas.reading().run(move || activity.census(&view).map(|active| active.to_release(request.share))).await;
         let released = released.map_err(|error| unavailable(error.to_string()))?;
         propose(&replica, Command::Collect(quota::Collect { released, last_shipped, ..collect })).await?;
         let (_, view) = replica.group.view().await;
