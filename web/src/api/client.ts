@@ -14,6 +14,20 @@ export class ApiError extends Error {
   }
 }
 
+/** Whether the user has agreed to stale reads. That lasts until the page is loaded again. */
+let readsStale = false;
+
+/** Lets any running replica answer from now on, and tells the page so. */
+export function allowStaleReads(): void {
+  readsStale = true;
+  dispatchEvent(new Event("stale-reads"));
+}
+
+/** Whether a query may succeed as a stale read: failures of storage have this type. */
+export function offersStaleRead(error: Error): boolean {
+  return !readsStale && error instanceof ApiError && error.kind === "internal";
+}
+
 export interface Answer<T> {
   data: T;
   warnings: string[];
@@ -79,6 +93,7 @@ async function send(url: string, init: RequestInit): Promise<Response> {
   const headers = new Headers(init.headers);
   const { tenant } = currentSettings();
   if (tenant) headers.set("X-Scope-OrgID", tenant);
+  if (readsStale) headers.set("X-Read-Consistency", "stale_ok");
   try {
     return await fetch(url, { ...init, headers });
   } catch (error) {

@@ -3,6 +3,7 @@
 import { type ComponentChildren, Fragment } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 
+import { allowStaleReads, offersStaleRead } from "../api/client.ts";
 import type { Labels } from "../api/types.ts";
 import { pageAddress } from "../state/location.ts";
 import { useSettings } from "../state/settings.ts";
@@ -127,14 +128,23 @@ export function LinkedText({ text }: { text: string }) {
   );
 }
 
-export function Failure({ error, again }: { error?: Error; again?: () => void }) {
+export function Failure({ error, again, isQuery }: { error?: Error; again?: () => void; isQuery?: boolean }) {
   if (!error) return null;
+  const readStale = () => {
+    allowStaleReads();
+    again?.();
+  };
   return (
     <div class="remark bad" role="alert">
       <Wrapped text={error.message} />
       {again && (
         <button type="button" class="plain" onClick={again}>
           Try again
+        </button>
+      )}
+      {isQuery && offersStaleRead(error) && (
+        <button type="button" class="plain" onClick={readStale}>
+          Read from any running replica
         </button>
       )}
     </div>

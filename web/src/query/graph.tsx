@@ -71,7 +71,7 @@ export function Graph(props: {
   );
   const points = useMemo(() => (state.hasExemplars ? (exemplars.answer?.data.flatMap((series) => series.exemplars) ?? []) : []), [exemplars.answer, state.hasExemplars]);
 
-  if (main.error) return <Failure error={main.error} again={main.again} />;
+  if (main.error) return <Failure error={main.error} again={main.again} isQuery />;
   if (!all || !answer) return <Loading cancel={main.cancel} />;
   return (
     <>

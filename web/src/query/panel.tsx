@@ -194,7 +194,7 @@ function Result(view: View) {
 function Table({ state, now, change }: View) {
   const time = state.end ?? now;
   const { answer, error, took, again, cancel, isLoading } = useAnswer<QueryResult>("query", { query: state.expression, time, stats: "all", reads: true });
-  if (error) return <Failure error={error} again={again} />;
+  if (error) return <Failure error={error} again={again} isQuery />;
   if (!answer) return <Loading cancel={cancel} />;
   const cost = <Cost took={took} data={answer.data} />;
   return (

@@ -13,10 +13,13 @@ interface Notice {
 
 export function Notices() {
   const problem = useReadiness();
+  const [readsStale, setReadsStale] = useState(false);
+  useEffect(() => addEventListener("stale-reads", () => setReadsStale(true), { once: true }), []);
   const notices = useAnswer<Notice[]>("notifications", {}, 15).answer?.data ?? [];
   return (
     <div aria-live="polite">
       {problem && <p class="remark bad">{problem}</p>}
+      {readsStale && <p class="remark warning">Any running replica answers, so recent samples may be missing. Reload the page to end that.</p>}
       {notices
         .filter((notice) => notice.active)
         .map((notice) => (
