@@ -127,7 +127,7 @@ services:
     build:
       context: .
       dockerfile: deploy/Dockerfile
-    command: ["tool", "certificate", "ingester", "scraper", "querier", "compactor", "operator", "--authority=/tls", "--out=/tls/process"]
+    command: ["tool", "certificate", "ingester", "scraper", "querier", "compactor", "operator", "--authority=/tls", "--out=/tls/process", "--force"]
     volumes: ["tls:/tls"]
 
   # A bucket of the store is a folder.

@@ -524,3 +524,48 @@ tests:
             exp_annotations:
               summary: "a can't read the settings of tenants; the previous ones stay active."
               runbook: docs/runbooks/RingwoodTenantsFileInvalid.md
+
+  - name: certificates, memory and owners
+    interval: 1m
+    input_series:
+      - series: ringwood_cluster_certificate_expiry_timestamp_seconds{job="ringwood", instance="a"}
+        values: 86400x20
+      - series: ringwood_cluster_tls_files_invalid{job="ringwood", instance="a"}
+        values: 1x20
+      - series: ringwood_memory_used_bytes{job="ringwood", instance="a"}
+        values: 9x20
+      - series: ringwood_memory_limit_bytes{job="ringwood", instance="a"}
+        values: 10x20
+      - series: ringwood_rule_groups_paused{job="ringwood", instance="a"}
+        values: 1x20
+      - series: ringwood_cluster_certificate_expiry_timestamp_seconds{job="ringwood", instance="without-tls"}
+        values: 0x20
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: RingwoodCertificateExpiring
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringwood, instance: a}
+            exp_annotations:
+              summary: "The cluster certificate of a, or its authority, expires within 14 days."
+              runbook: docs/runbooks/RingwoodCertificateExpiring.md
+      - eval_time: 15m
+        alertname: RingwoodTlsFilesInvalid
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringwood, instance: a}
+            exp_annotations:
+              summary: "a can't use its files for cluster TLS; the previous ones stay active."
+              runbook: docs/runbooks/RingwoodTlsFilesInvalid.md
+      - eval_time: 15m
+        alertname: RingwoodMemoryShort
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringwood, instance: a}
+            exp_annotations:
+              summary: "a uses more than 80 % of its memory."
+              runbook: docs/runbooks/RingwoodMemoryShort.md
+      - eval_time: 15m
+        alertname: RingwoodRuleGroupsPaused
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringwood, instance: a}
+            exp_annotations:
+              summary: "a does not evaluate some rule groups, because their owner was removed."
+              runbook: docs/runbooks/RingwoodRuleGroupsPaused.md

@@ -73,11 +73,15 @@ tls:
   #   and compactor, and for gateway if it is enabled.
   # - none: connections are plain text.
   provider: ringwood
+  # Certificates that are refused, such as ["ring eu-west-1", "serial 4f1c09"]. A change restarts no pod.
+  revoked: []
 
 # Access control of the HTTP API: see docs/operate/access.md. It is on if there are users.
 access:
   # The entries of the access file. The keys of `secret` are the files secrets/<key> for them.
   users: []
+  # A user with several entries gets the union of their matchers.
+  combineMatchers: false
   # The section oidc of the access file.
   oidc: {}
   # The audiences of which the tokens of service accounts need one.
@@ -490,6 +494,11 @@ grafana:
 networkPolicy:
   # Only Ringwood's pods may connect to the ports between them.
   enabled: false
+  alertmanager:
+    # Only the pods of this release may connect to its Alertmanagers, which have no access control.
+    enabled: false
+    # Further peers that may, such as an Ingress controller: entries of a NetworkPolicy's `from`.
+    from: []
 openshift:
   # OpenShift assigns user IDs.
   enabled: false

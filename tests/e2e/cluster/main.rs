@@ -32,6 +32,7 @@ mod import;
 mod journal;
 mod lifecycle;
 mod long_queries;
+mod majority;
 mod memory;
 mod metrics_page;
 mod monitoring;

@@ -40,7 +40,9 @@ fn call_for_reply(
     let mut net: Arc<dyn Net> = Arc::new(TcpNet);
     if let Some(name) = client {
         let [certificate, key] = ["", "-key"].map(|suffix| folder.join(format!("{name}{suffix}.pem")));
-        let tls = ClusterTls::load(TlsFiles { certificate, key, authority: folder.join("ca.pem") }, true).unwrap();
+        let tls =
+            ClusterTls::load(TlsFiles { revoked: None, certificate, key, authority: folder.join("ca.pem") }, true)
+                .unwrap();
         net = Arc::new(TlsNet::new(net, tls, stdx::Clock::system()));
     }
     let calling = async {

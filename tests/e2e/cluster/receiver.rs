@@ -52,7 +52,9 @@ fn receive(stream: TcpStream, received: &Mutex<Vec<Value>>) {
         }
         let mut body = vec![0; length];
         reader.read_exact(&mut body).unwrap();
-        received.lock().unwrap().push(serde_json::from_slice(&body).unwrap());
+        if !body.is_empty() {
+            received.lock().unwrap().push(serde_json::from_slice(&body).unwrap());
+        }
         // Slack answers with this text.
         if writer.write_all(b"HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 2\r\n\r\nok").is_err() {
             return;

@@ -164,7 +164,9 @@ fn alerts_go_on_without_ingesters_and_one_tells_about_it() {
     assert!(since(0, ABOUT_IT).0.is_empty());
 
     let ingesters = ["ingester-1", "ingester-2", "ingester-3"];
-    ingesters.iter().for_each(|name| cluster.kill(name));
+    ingesters[1..].iter().for_each(|name| cluster.kill(name));
+    wait_until("an alert about the lost majority", TIMEOUT, || since(0, "RingwoodShardWithoutLeader").0.pop());
+    cluster.kill(ingesters[0]);
     let first = wait_until("an alert about the outage", TIMEOUT, || since(0, ABOUT_IT).0.first().cloned());
     assert_eq!(first["labels"]["severity"], "critical");
     assert!(!first["annotations"]["description"].as_str().unwrap().is_empty());

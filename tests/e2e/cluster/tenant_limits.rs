@@ -178,3 +178,41 @@ fn limits_of_tenants_apply_to_scrapes_pushes_and_queries() {
 fn free_text() -> String {
     format!("{:030}", stdx::Rng::from_entropy().u64())
 }
+
+#[test]
+fn replaced_pods_make_room_and_the_limit_outlasts_an_invalid_file() {
+    let pages = Pages::start(1, 0);
+    pages.set(0, 70);
+    let folder = tempfile::tempdir().unwrap();
+    let write = |name: &str, text: &str| fs::write(folder.path().join(name), text).unwrap();
+    write("prometheus.yml", "");
+    write("tenants.yml", "defaults: {max_global_series_per_user: 100, max_label_value_length: 20, ha_max_clusters: 1}");
+    let flags = [
+        "--config.file=prometheus.yml",
+        "--tenants.file=tenants.yml",
+        "--web.enable-influx-receiver",
+        "--web.enable-lifecycle",
+    ];
+    let start = || {
+        let (process, port) = Running::single(folder.path(), &flags);
+        let push = || Tenant(port, "other").ask("POST", "/api/v2/write", &format!("m,long={} value=1", free_text()));
+        wait_until("the limits apply", TIMEOUT, || (push().0 == 400).then_some(()));
+        (process, port)
+    };
+    let (process, port) = start();
+    for pod in ["a", "b", "c"] {
+        let target = format!("{{targets: ['127.0.0.1:{}'], labels: {{pod: {pod}}}}}", pages.port);
+        write(
+            "prometheus.yml",
+            &format!("scrape_configs: [{{job_name: j, scrape_interval: 1s, static_configs: [{target}]}}]"),
+        );
+        assert_eq!(request(port, "POST", "/-/reload", &[], b"").unwrap().0, 200);
+        let stored = || Tenant(port, "anonymous").number(&format!("count(page_total{{pod='{pod}'}})"));
+        wait_until("all series of the new pod are stored", TIMEOUT, || stored().filter(|count| *count == 70));
+    }
+
+    drop(process);
+    write("tenants.yml", "defaults: {max_series: 1}");
+    let (_process, port) = start();
+    assert!(get(port, "/metrics").unwrap().1.contains("ringwood_tenants_file_valid 0"));
+}

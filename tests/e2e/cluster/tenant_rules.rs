@@ -73,7 +73,7 @@ fn rulers_evaluate_the_stored_groups_and_the_objects_of_tenants() {
     // The requests with which Grafana finds out whether it can edit rules.
     let features = |port| get_json(port, "/api/v1/status/buildinfo").unwrap()["data"]["features"].clone();
     assert_eq!([features(api), features(cluster.querier_port)], [json!({"ruler_config_api": "true"}), Value::Null]);
-    wait_until("the groups can be read", TIMEOUT, || (ask(api, "team-a", "GET", CONFIG, "").1 == "{}\n").then_some(()));
+    wait_until("the groups can be read", TIMEOUT, || (ask(api, "team-b", "GET", CONFIG, "").1 == "{}\n").then_some(()));
     assert_eq!(ask(api, "team-a", "GET", "/config/v1/rules/test/test", ""), (404, "group does not exist\n".into()));
     assert_eq!(ask(cluster.querier_port, "team-a", "GET", CONFIG, "").0, 404);
 
@@ -104,6 +104,7 @@ fn rulers_evaluate_the_stored_groups_and_the_objects_of_tenants() {
         wait_for_value(port, tenant, metric, value);
     }
     assert_eq!(groups(port, "team-a").0, ["of_object", "stored"]);
+    assert!(ask(api, "team-a", "GET", CONFIG, "").1.contains("record: of_object"), "Grafana would show it as deleted");
     assert_eq!(groups(api, "team-b"), (vec!["stored".to_owned()], "null".to_owned()));
     assert_eq!(groups(port, "anonymous"), (Vec::new(), "null".to_owned()));
     let alerts = || json_of(port, "team-b", "/api/v1/alerts")["data"]["alerts"].clone();
@@ -161,4 +162,54 @@ fn files_and_remote_storage_belong_to_the_tenants_that_they_name() {
     assert!(kept == ["of_file"] && warnings.contains("tenants/a/rules.yml: yaml: line "), "{warnings}");
     assert_eq!(groups(port, "b").1, "null");
     wait_for_value(port, "b", "of_file", "4");
+}
+
+#[test]
+fn a_stored_group_has_the_present_rights_of_its_owner() {
+    let folder = tempfile::tempdir().unwrap();
+    let token = "0123456789abcdef0123456789abcdef";
+    fs::write(folder.path().join("token"), token).unwrap();
+    let set_team = |name: &str, matchers: &str| {
+        let users = json!({"users": [
+            {"name": "operator", "anonymous": true, "tenants": ["*"], "rights": ["read", "write", "admin"]},
+            {"name": name, "token_files": ["token"], "tenants": ["t"], "rights": ["read", "rules"], "matchers": matchers},
+        ]});
+        fs::write(folder.path().join("access.yml"), users.to_string()).unwrap();
+    };
+    set_team("team", r#"{space="a"}"#);
+    let flags = [
+        "--access.file=access.yml",
+        "--rules.enable-config-api",
+        "--web.enable-lifecycle",
+        "--web.enable-influx-receiver",
+    ];
+    let (_process, port) = Running::single(folder.path(), &flags);
+    let change_team = |name, matchers| {
+        set_team(name, matchers);
+        assert_eq!(request(port, "POST", "/-/reload", &[], b"").unwrap().0, 200);
+    };
+    let rules =
+        json!([{"record": "all", "expr": "sum(m_n)", "labels": {"space": "a"}}, {"record": "own", "expr": "sum(m_n)"}]);
+    let group = json!({"name": "g", "interval": "1s", "rules": rules}).to_string();
+    let store = || {
+        let headers = [("Authorization", &*format!("Bearer {token}"))];
+        assert_eq!(request(port, "POST", "/config/v1/rules/n", &headers, group.as_bytes()).unwrap().0, 202);
+    };
+    assert_eq!(ask(port, "t", "POST", "/api/v2/write", "m,space=a n=1\nm,space=b n=10").0, 204);
+    store();
+    wait_for_value(port, "t", "all", "1");
+
+    change_team("team", r#"{space=~"a|b"}"#);
+    wait_for_value(port, "t", "all", "11");
+    assert_eq!(ask(port, "t", "POST", "/api/v2/write", "m,space=a n=2").0, 204);
+    wait_for_value(port, "t", "own", "2");
+    change_team("team", r#"{space="a"}"#);
+    wait_for_value(port, "t", "all", "2");
+
+    change_team("renamed", r#"{space="a"}"#);
+    wait_until("the group pauses", TIMEOUT, || groups(port, "t").1.contains("is not in the access file").then_some(()));
+    store();
+    wait_until("the group has a new owner", TIMEOUT, || {
+        (groups(port, "t") == (vec!["g".into()], "null".into())).then_some(())
+    });
 }

@@ -15,7 +15,7 @@ use crate::oidc::{Provider, session_token};
 use crate::service_accounts::{ServiceAccounts, account_of};
 use crate::users::{Subject, Users};
 use crate::verified::{TokenHash, Verified, hash_of};
-use crate::{CertificateNames, Denial, Login, Method, PasswordUser, User};
+use crate::{CertificateNames, Denial, Grant, Login, Method, PasswordUser, User};
 
 /// The access control of a process. Cheap to clone; clones share the loaded file.
 #[derive(Clone)]
@@ -29,6 +29,7 @@ struct Inner {
 
 /// One version of the file.
 struct Loaded {
+    at_ms: i64,
     users: Users,
     has_passwords: bool,
     provider: Option<Arc<Provider>>,
@@ -42,11 +43,25 @@ impl Access {
     /// Loads the file, and those that it names. No server is asked before the first token.
     ///
     /// # Errors
-    /// The mistakes in the file, after its path.
+    /// The mistakes in the file, after its path. A token file that can't be used is no error: it locks out only its user.
     pub fn load(path: &Path, clock: Clock) -> Result<Self, LoadError> {
-        let mut loaded = Loaded::read(path, &clock, None)?;
-        loaded.users.take_token_faults().map_err(|error| LoadError::Invalid(path.to_owned(), error.into()))?;
+        let loaded = Loaded::read(path, &clock, None)?;
         Ok(Self(Arc::new(Inner { path: path.to_owned(), clock, loaded: RwLock::new(Arc::new(loaded)) })))
+    }
+
+    /// Reports the token files that [`Self::load`] could not use, once.
+    ///
+    /// # Errors
+    /// If there are any.
+    pub fn check_tokens(&self) -> Result<(), LoadError> {
+        let checked = self.current().users.take_token_faults();
+        checked.map_err(|error| LoadError::RevokedTokens(self.0.path.clone(), error.into()))
+    }
+
+    /// The entries of the file, and when it was loaded, in ms.
+    pub fn grants(&self) -> (Vec<Arc<Grant>>, i64) {
+        let loaded = self.current();
+        (loaded.users.grants().to_vec(), loaded.at_ms)
     }
 
     /// Loads the files again. All later requests are decided by them.
@@ -55,10 +70,9 @@ impl Access {
     /// As [`Self::load`]. The active version stays then, unless only token files are at fault: to delete or empty one revokes
     /// its token.
     pub fn reload(&self) -> Result<(), LoadError> {
-        let mut loaded = Loaded::read(&self.0.path, &self.0.clock, self.current().provider.as_ref())?;
-        let checked = loaded.users.take_token_faults();
+        let loaded = Loaded::read(&self.0.path, &self.0.clock, self.current().provider.as_ref())?;
         *self.0.loaded.write() = Arc::new(loaded);
-        checked.map_err(|error| LoadError::RevokedTokens(self.0.path.clone(), error.into()))
+        self.check_tokens()
     }
 
     /// The user of a request. The first credentials that it has decide: a header, the cookie of a login, a client certificate.
@@ -116,7 +130,8 @@ impl Loaded {
         let provider = file.oidc.map(|settings| Provider::new(settings, folder, clock, former.map(Arc::as_ref)));
         let has_accounts = file.users.iter().any(|entry| !entry.service_accounts.is_empty());
         Ok(Self {
-            users: Users::new(&file.users, folder)?,
+            at_ms: clock.wall_ms(),
+            users: Users::new(&file.users, file.combine_matchers, folder)?,
             has_passwords: file.users.iter().any(|entry| !entry.basic_auth_users.is_empty()),
             provider: provider.transpose()?.map(Arc::new),
             service_accounts: has_accounts
@@ -156,7 +171,9 @@ impl Loaded {
     async fn of_new_bearer(&self, token: &str, hash: TokenHash) -> Result<Arc<User>, Denial> {
         let claimed = Unverified::of(token).ok_or_else(|| Denial::unauthenticated("the token is not known"))?;
         let (user, expires_ms) = match &self.provider {
-            Some(provider) if provider.issuer() == claimed.iss => self.of_oidc(provider, token, Method::Oidc).await?,
+            Some(provider) if provider.issuers().any(|issuer| *issuer == claimed.iss) => {
+                self.of_oidc(provider, token, Method::Oidc).await?
+            }
             _ => (self.of_service_account(token, &claimed.sub).await?, claimed.exp.map_or(i64::MAX, ms_of)),
         };
         self.bearers.insert(hash, user.clone(), self.clock.wall_ms(), expires_ms);
@@ -178,7 +195,10 @@ impl Loaded {
         let identity = provider.verify(token).await?;
         let subjects =
             identity.groups.into_iter().map(Subject::OidcGroup).chain([Subject::OidcUser(identity.name.clone())]);
-        Ok((self.users.find(&identity.name, method, subjects)?, identity.expires_ms))
+        match (self.users.find(&identity.name, method, subjects), identity.lack) {
+            (Err(Denial::Forbidden(why)), Some(lack)) => Err(Denial::Forbidden(format!("{why}: {lack}"))),
+            (user, _) => Ok((user?, identity.expires_ms)),
+        }
     }
 
     async fn of_service_account(&self, token: &str, subject: &str) -> Result<Arc<User>, Denial> {

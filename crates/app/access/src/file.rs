@@ -23,6 +23,7 @@ yaml::record! {
     pub(crate) struct File: "access.File", check = check_file {
         pub(crate) oidc: Option<Oidc>,
         pub(crate) kubernetes: Kubernetes,
+        pub(crate) combine_matchers: bool,
         pub(crate) users: Vec<Entry>,
     }
 }
@@ -47,6 +48,7 @@ yaml::record! {
 yaml::record! {
     pub(crate) struct Oidc: "access.OIDC", check = check_oidc {
         pub(crate) issuer: String,
+        pub(crate) other_issuers: Vec<String>,
         pub(crate) ca_file: String,
         pub(crate) audiences: Vec<String>,
         pub(crate) username_claim: String = "sub".to_owned(),
@@ -149,6 +151,7 @@ impl Oidc {
         if let Err(fault) = check_provider_url(&self.issuer) {
             at.invalid_key("issuer", fault);
         }
+        check_each(at, "other_issuers", &self.other_issuers, |name| name.is_empty().then(|| "it is empty".to_owned()));
         if self.client_id.is_empty() && self.audiences.is_empty() {
             at.invalid("client_id or audiences is required, or the tokens of all applications would be accepted");
         }

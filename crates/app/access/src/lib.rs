@@ -12,6 +12,7 @@ mod jwt;
 mod oidc;
 mod right;
 mod service_accounts;
+mod union;
 mod user;
 mod users;
 mod verified;

@@ -22,6 +22,10 @@ use crate::jwt::ms_of;
 
 /// How far the clocks of the provider and of this process may differ.
 const LEEWAY_MS: i64 = 30_000;
+/// What precedes the subject in the name of a token without the claim for names, such as that of a machine.
+const BY_SUBJECT: &str = "sub:";
+const TOO_MANY_GROUPS: &str = "the provider has left the groups out of the token, because the user has too many (Entra: over 200). Let it \
+                               send only the groups that are assigned to the application, or use roles";
 
 /// A provider, with the settings for it.
 pub(crate) struct Provider {
@@ -36,6 +40,8 @@ pub(crate) struct Provider {
 pub(crate) struct Identity {
     pub(crate) name: String,
     pub(crate) groups: Vec<String>,
+    /// Why the token may match no entry although it is meant to.
+    pub(crate) lack: Option<String>,
     pub(crate) expires_ms: i64,
     nonce: Option<String>,
 }
@@ -72,8 +78,13 @@ impl Provider {
         })
     }
 
-    pub(crate) fn issuer(&self) -> &str {
+    fn issuer(&self) -> &str {
         &self.settings.issuer
+    }
+
+    /// The names under which the provider signs tokens with its keys. Entra has another one for access tokens.
+    pub(crate) fn issuers(&self) -> impl Iterator<Item = &String> {
+        self.settings.other_issuers.iter().chain([&self.settings.issuer])
     }
 
     /// # Errors
@@ -86,7 +97,7 @@ impl Provider {
             ));
         }
         let mut validation = Validation::new(header.alg);
-        validation.set_issuer(&[self.issuer()]);
+        validation.set_issuer(&self.issuers().collect::<Vec<_>>());
         let audiences =
             self.settings.audiences.iter().chain([&self.settings.client_id]).filter(|name| !name.is_empty());
         validation.set_audience(&audiences.collect::<Vec<_>>());
@@ -115,18 +126,33 @@ impl Provider {
             return Err(Denial::unauthenticated("the token is not valid yet"));
         }
         let Oidc { username_claim, groups_claim, .. } = &self.settings;
-        let name = claim(claims, username_claim).as_str().filter(|name| !name.is_empty());
-        let name =
-            name.ok_or_else(|| Denial::Unauthenticated(format!("the token lacks the claim {username_claim}")))?;
+        let text = |name| claim(claims, name).as_str().filter(|text| !text.is_empty());
+        let lacks_name = || format!("the token lacks the claim {username_claim}");
+        let (name, mut lack) = match (text(username_claim), text("sub")) {
+            (Some(name), _) if username_claim != "sub" && name.starts_with(BY_SUBJECT) => {
+                return Err(Denial::Unauthenticated(format!(
+                    "the claim {username_claim} must not begin with {BY_SUBJECT}"
+                )));
+            }
+            (Some(name), _) => (name.to_owned(), None),
+            (None, Some(subject)) => (format!("{BY_SUBJECT}{subject}"), Some(lacks_name())),
+            (None, None) => return Err(Denial::Unauthenticated(lacks_name())),
+        };
+        if claims["_claim_names"].get(groups_claim).is_some() || claims["hasgroups"] == true {
+            lack = Some(TOO_MANY_GROUPS.to_owned());
+        }
         // Some providers let users enter any address, and some write the claim as a string.
-        if username_claim == "email" && (claims["email_verified"] == false || claims["email_verified"] == "false") {
+        if username_claim == "email"
+            && text("email").is_some()
+            && (claims["email_verified"] == false || claims["email_verified"] == "false")
+        {
             return Err(Denial::unauthenticated("the provider has not verified the e-mail address in the token"));
         }
         let groups = match claim(claims, groups_claim) {
             Value::Array(all) => all.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
             one => one.as_str().map(str::to_owned).into_iter().collect(),
         };
-        Ok(Identity { name: name.to_owned(), groups, expires_ms, nonce: claims["nonce"].as_str().map(str::to_owned) })
+        Ok(Identity { name, groups, lack, expires_ms, nonce: claims["nonce"].as_str().map(str::to_owned) })
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use model::{Matcher, TenantId};
 
+use crate::union::union_of;
 use crate::{Denial, Right};
 
 /// The sender of a request.
@@ -16,6 +17,8 @@ pub struct User {
     pub method: Method,
     /// The entries of the access file that apply, in its order. Invariant: there is one at least.
     pub(crate) grants: Vec<Arc<Grant>>,
+    /// Whether the matchers of these entries are combined.
+    pub(crate) combines: bool,
 }
 
 /// A kind of credentials.
@@ -38,7 +41,7 @@ pub enum Method {
 }
 
 /// What an entry of the access file allows.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Grant {
     /// The name of the entry.
     pub name: String,
@@ -51,7 +54,7 @@ pub struct Grant {
 }
 
 /// The tenants of a grant.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub enum Tenants {
     /// All tenants.
     All,
@@ -106,7 +109,8 @@ impl Method {
 }
 
 impl Grant {
-    fn has_tenant(&self, name: &str) -> bool {
+    /// Whether it is about a tenant.
+    pub fn has_tenant(&self, name: &str) -> bool {
         match &self.tenants {
             Tenants::All => true,
             Tenants::Some(tenants) => tenants.contains(name),
@@ -115,6 +119,15 @@ impl Grant {
 
     fn has_everything(&self) -> bool {
         matches!(self.tenants, Tenants::All) && self.matchers.is_empty()
+    }
+}
+
+impl Permit {
+    /// The names of the entries for which the request acts in a tenant, with a right. The one that has decided is the first.
+    pub fn entries(&self, tenant: &TenantId, right: Right) -> Vec<String> {
+        let applies = |grant: &&Arc<Grant>| grant.rights.contains(&right) && grant.has_tenant(tenant.as_str());
+        let others = self.user.grants.iter().filter(applies).filter(|_| self.user.combines);
+        [&self.grant].into_iter().chain(others).map(|grant| grant.name.clone()).collect()
     }
 }
 
@@ -156,6 +169,10 @@ impl User {
         let mut with_tenants = with_right.filter(|grant| names.split('|').all(|name| grant.has_tenant(name)));
         if with_tenants.clone().next().is_none() {
             return Err(self.refusal(&format!("lacks the right {right} for the tenant {names:?}")));
+        }
+        // A stored group has one entry as its owner.
+        if self.combines && reach == Reach::Series && right != Right::Rules {
+            return Ok(permit(&union_of(with_tenants), implied.clone()));
         }
         match with_tenants.find(|grant| reach == Reach::Series || grant.matchers.is_empty()) {
             Some(grant) => Ok(permit(grant, implied.clone())),
@@ -207,7 +224,8 @@ mod tests {
 
     #[track_caller]
     fn check(grants: &[Arc<Grant>], need: Need, named: Option<&str>, expected: &str) {
-        let user = Arc::new(User { name: "u".to_owned(), method: Method::Token, grants: grants.to_vec() });
+        let user =
+            Arc::new(User { name: "u".to_owned(), method: Method::Token, grants: grants.to_vec(), combines: false });
         let found = match user.permit(need, named) {
             Ok(Permit { grant, implied_tenant: Some(tenant), .. }) => format!("{} as {tenant}", grant.name),
             Ok(permit) => permit.grant.name.clone(),

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use model::TenantId;
+use parking_lot::Mutex;
 
 use crate::error::{InvalidFile, InvalidMatchers, SecretError, UnusableToken};
 use crate::file::{ALL_TENANTS, Entry, parse_hash, parse_matchers, read_secret};
@@ -35,7 +36,9 @@ pub(crate) struct Users {
     /// A lookup takes a time that depends on the hash, which says nothing about a token.
     tokens: HashMap<TokenHash, Arc<User>>,
     /// Why some token files can't be used.
-    token_faults: Vec<UnusableToken>,
+    token_faults: Mutex<Vec<UnusableToken>>,
+    /// Whether a user with several entries reads what any of them allows.
+    combines: bool,
 }
 
 impl Users {
@@ -43,8 +46,8 @@ impl Users {
     ///
     /// # Errors
     /// If their matchers are invalid.
-    pub(crate) fn new(entries: &[Entry], folder: &Path) -> Result<Self, InvalidFile> {
-        let mut users = Self::default();
+    pub(crate) fn new(entries: &[Entry], combines: bool, folder: &Path) -> Result<Self, InvalidFile> {
+        let mut users = Self { combines, ..Self::default() };
         for entry in entries {
             users.add(entry, folder).map_err(|source| InvalidFile::Matchers { user: entry.name.clone(), source })?;
         }
@@ -57,7 +60,7 @@ impl Users {
         for (at, path) in entry.token_files.iter().enumerate() {
             match read_token(folder, at, path) {
                 Ok(hash) => hashes.push(hash),
-                Err(source) => self.token_faults.push(UnusableToken { user: entry.name.clone(), source }),
+                Err(source) => self.token_faults.get_mut().push(UnusableToken { user: entry.name.clone(), source }),
             }
         }
         for hash in hashes {
@@ -65,7 +68,7 @@ impl Users {
             let known = self.tokens.get(&hash);
             let name = known.map_or(&entry.name, |user| &user.name).clone();
             let grants = known.into_iter().flat_map(|user| &user.grants).chain([&grant]).cloned().collect();
-            self.tokens.insert(hash, Arc::new(User { name, method: Method::Token, grants }));
+            self.tokens.insert(hash, Arc::new(User { name, method: Method::Token, grants, combines: self.combines }));
         }
         let subjects = (entry.basic_auth_users.iter().cloned().map(Subject::Password))
             .chain(entry.certificates.iter().cloned().map(Subject::Certificate))
@@ -79,9 +82,13 @@ impl Users {
     }
 
     /// Fails once if some token files can't be used. The users work without these tokens.
-    pub(crate) fn take_token_faults(&mut self) -> Result<(), InvalidFile> {
-        let faults = std::mem::take(&mut self.token_faults);
+    pub(crate) fn take_token_faults(&self) -> Result<(), InvalidFile> {
+        let faults = std::mem::take(&mut *self.token_faults.lock());
         if faults.is_empty() { Ok(()) } else { Err(InvalidFile::Tokens(faults)) }
+    }
+
+    pub(crate) fn grants(&self) -> &[Arc<Grant>] {
+        &self.grants
     }
 
     pub(crate) fn with_token(&self, hash: &TokenHash) -> Option<Arc<User>> {
@@ -108,7 +115,7 @@ impl Users {
             return Err(Denial::Forbidden(format!("user {name:?} is in no entry of the access file")));
         }
         let grants = positions.into_iter().map(|at| self.grants[*at].clone()).collect();
-        Ok(Arc::new(User { name: name.to_owned(), method, grants }))
+        Ok(Arc::new(User { name: name.to_owned(), method, grants, combines: self.combines }))
     }
 }
 

@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use engine::Engine;
 use frontend::Frontend;
-use model::Timestamp;
-use promql::ParseOptions;
+use model::{Matcher, Timestamp};
+use promql::{Expr, ParseError, ParseOptions};
 use series::QueryError;
 use stdx::{Clock, CpuPool};
 use usage::Usage;
@@ -64,6 +64,22 @@ impl App {
     /// The syntax that is enabled for expressions and selectors.
     pub(crate) fn syntax(&self) -> &ParseOptions {
         &self.engine.options().features.parse
+    }
+
+    /// Parses texts of a client. Large regular expressions are compiled in the pool, where they delay no other request.
+    async fn parse<T: Send + 'static>(&self, texts: Vec<String>, parse: fn(&[String], &ParseOptions) -> T) -> T {
+        let syntax = *self.syntax();
+        self.pool.run_unless(re2::is_quick_to_compile(&texts.concat()), move || parse(&texts, &syntax)).await
+    }
+
+    /// Parses an expression that is not evaluated.
+    pub(crate) async fn parse_expression(&self, text: &str) -> Result<Expr, ParseError> {
+        self.parse(vec![text.to_owned()], |texts, syntax| promql::parse(&texts[0], syntax)).await
+    }
+
+    /// Parses selectors.
+    pub(crate) async fn parse_selectors(&self, texts: Vec<String>) -> Result<Vec<Vec<Matcher>>, ParseError> {
+        self.parse(texts, |texts, syntax| promql::parse_selectors(texts.iter().map(String::as_str), syntax)).await
     }
 
     /// The default time of requests.

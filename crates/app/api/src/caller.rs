@@ -5,20 +5,22 @@ pub(crate) mod tenants;
 
 use std::sync::Arc;
 
-use access::{Permit, Tenants};
+use access::{Permit, Right, Tenants};
 use axum::extract::FromRequestParts;
+use engine::Query;
 use futures::future::BoxFuture;
 use go_compat::quote;
 use http::HeaderMap;
 use http::request::Parts;
 use model::{Matcher, TenantId};
-use series::{Budget, Consistency, QueryError, Queryable, Restricted, Trace};
+use series::{Budget, Charge, Consistency, QueryError, Queryable, Restricted, Trace};
 use sha2::{Digest, Sha256};
 use usage::Owner;
 
 use self::limits::Limits;
 use self::tenants::ManyTenants;
 use crate::app::App;
+use crate::app::gate::Turn;
 use crate::app::running::Asker;
 use crate::backend::Backend;
 use crate::error::ApiError;
@@ -116,6 +118,11 @@ impl Caller {
         self.permit.as_ref().map_or(&[], |permit| &permit.grant.matchers)
     }
 
+    /// The entries of the access file that the user acts for with a right.
+    pub(crate) fn entries(&self, right: Right) -> Vec<String> {
+        self.permit.as_ref().map_or_else(Vec::new, |permit| permit.entries(&self.tenant, right))
+    }
+
     /// Whether the user may do the same for every tenant.
     pub(crate) fn has_all_tenants(&self) -> bool {
         self.permit.as_ref().is_none_or(|permit| matches!(permit.grant.tenants, Tenants::All))
@@ -165,9 +172,33 @@ impl Caller {
         Limits::of(app, self.tenants())
     }
 
-    /// The memory for one read.
-    pub(crate) fn budget(&self, app: &App) -> Budget {
+    /// Waits in the queue of queries.
+    ///
+    /// # Errors
+    /// After the timeout of a query, or if the queue of the tenant is full.
+    pub(crate) async fn turn(&self, app: &App) -> Result<Turn, QueryError> {
+        let limit = app.engine.options().timeout;
+        let concurrency = self.limits(app).concurrency();
+        Ok(app.gate.enter(&self.tenant, concurrency, &app.clock, limit, &app.metrics).await?.0)
+    }
+
+    /// Charges the matchers of a query before it enters the queue. Those of a tenant count together, however many of its queries wait.
+    ///
+    /// # Errors
+    /// If they exceed the limit of one query, or the memory of the process.
+    pub(crate) fn charge_waiting(&self, app: &App, query: &Query) -> Result<Charge, QueryError> {
+        let of_tenant = app.engine.options().memory.of_tenant(&self.tenant);
+        query.charge_matchers(&of_tenant.limited_part(query.request().budget.limit()))
+    }
+
+    /// The memory for one read. Only a request that has its turn gets some.
+    pub(crate) fn budget(&self, app: &App, _: &Turn) -> Budget {
         self.limits(app).budget(Trace::default())
+    }
+
+    /// The same for a response that will have the warnings of storage.
+    pub(crate) fn budget_with_warnings(&self, app: &App, _: &Turn) -> Budget {
+        self.limits(app).budget(Trace::default().showing_warnings())
     }
 
     /// The storage to query.
@@ -212,7 +243,7 @@ impl Caller {
     ) -> Result<(), QueryError> {
         let asking = async move {
             keep(ask(&self.tenant).await?);
-            let mut charge = self.budget(app).charge(0, String::new)?;
+            let mut charge = self.limits(app).budget(Trace::default()).empty_charge();
             for tenant in &self.others {
                 tokio::task::coop::consume_budget().await;
                 let bytes = keep(ask(tenant).await?);
@@ -222,6 +253,12 @@ impl Caller {
         };
         app.in_time(asking).await
     }
+}
+
+/// Charges the matchers of a request. A few bytes of a regular expression can take megabytes.
+pub(crate) fn charge_matchers(budget: &Budget, selectors: &[Vec<Matcher>]) -> Result<Charge, QueryError> {
+    let size_bytes: usize = selectors.iter().flatten().map(Matcher::size_bytes).sum();
+    budget.charge(size_bytes as u64, || "the matchers of the request".to_owned())
 }
 
 /// Whether a request is that of a tenant, and not that of an operator.

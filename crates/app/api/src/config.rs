@@ -24,6 +24,8 @@ pub struct ApiConfig {
     pub max_concurrent_queries: usize,
     /// The memory limit of a query.
     pub query_memory: ByteSize,
+    /// The memory for all requests that are being received.
+    pub receiving_memory: ByteSize,
     /// How long queries are sliced and cached.
     pub frontend: FrontendConfig,
     /// Whether `/-/reload` is enabled.
@@ -67,7 +69,7 @@ pub struct ApiConfig {
 /// The connection limits and timeouts of a server.
 #[derive(Clone, Copy, Debug)]
 pub struct ServeConfig {
-    /// The maximum number of open connections. Others wait to be accepted.
+    /// The maximum number of open connections. For a further one, the one that has been idle longest is closed.
     pub max_connections: usize,
     /// The timeout for reading the head of a request, and for each further part of its body.
     pub read_timeout: Duration,
@@ -87,6 +89,7 @@ impl Default for ApiConfig {
             max_concurrent_queries: 20,
             // A matrix of thirty million values; twenty such queries at a time take ten gigabytes.
             query_memory: ByteSize::mib(512),
+            receiving_memory: ByteSize::mib(512),
             frontend: FrontendConfig::default(),
             lifecycle_is_enabled: false,
             admin_is_enabled: false,

@@ -31,6 +31,8 @@ pub(crate) enum ErrorKind {
     Timeout,
     Internal,
     Unavailable,
+    /// The process has no room for the request at present.
+    Overloaded,
     NotFound,
     /// The sender of the request is not known.
     Unauthorized,
@@ -63,7 +65,7 @@ impl ErrorKind {
             Self::Canceled => "canceled",
             Self::Timeout => "timeout",
             Self::Internal => "internal",
-            Self::Unavailable => "unavailable",
+            Self::Unavailable | Self::Overloaded => "unavailable",
             Self::NotFound => "not_found",
             Self::Unauthorized => "unauthorized",
             Self::Forbidden => "forbidden",
@@ -77,6 +79,7 @@ impl ErrorKind {
             // The code that nginx uses if the client closed the connection.
             Self::Canceled => StatusCode::from_u16(499).expect("499 has three digits"),
             Self::Timeout => StatusCode::SERVICE_UNAVAILABLE,
+            Self::Overloaded => StatusCode::SERVICE_UNAVAILABLE,
             Self::Internal | Self::Unavailable => StatusCode::INTERNAL_SERVER_ERROR,
             Self::NotFound => StatusCode::NOT_FOUND,
             Self::Unauthorized => StatusCode::UNAUTHORIZED,
@@ -89,6 +92,7 @@ impl ErrorKind {
 pub(crate) fn status_of_read(error: &QueryError) -> StatusCode {
     match error {
         QueryError::OverBucketLimit { .. } => StatusCode::UNPROCESSABLE_ENTITY,
+        QueryError::OutOfMemory { .. } => StatusCode::SERVICE_UNAVAILABLE,
         _ => StatusCode::INTERNAL_SERVER_ERROR,
     }
 }
@@ -102,6 +106,7 @@ impl From<QueryError> for ApiError {
             | QueryError::OverBudget { .. }
             | QueryError::OverBucketLimit { .. }
             | QueryError::Execution(_) => ErrorKind::Execution,
+            QueryError::OutOfMemory { .. } => ErrorKind::Overloaded,
             QueryError::TooManySeries | QueryError::TooManySamplesRead => ErrorKind::CostLimit,
             QueryError::Unavailable(_) | QueryError::Corrupt(_) => ErrorKind::Internal,
         };

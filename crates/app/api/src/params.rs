@@ -12,11 +12,11 @@ use bytes::Bytes;
 use http::{Method, header};
 use http_body_util::{BodyExt, Limited};
 use model::{Matcher, TimeRange, Timestamp};
-use promql::ParseOptions;
 
 pub(crate) use duration::parse_duration;
 pub(crate) use error::{InvalidEncoding, InvalidSelector, InvalidValue};
 
+use crate::app::App;
 use crate::backend::Scope;
 use crate::error::ApiError;
 use crate::serve::query_of;
@@ -124,10 +124,8 @@ impl Params {
     ///
     /// # Errors
     /// The first error.
-    pub(crate) fn selectors(&self, syntax: &ParseOptions) -> Result<Vec<Vec<Matcher>>, InvalidSelector> {
-        let selectors: Result<Vec<_>, _> =
-            self.all("match[]").map(|selector| promql::parse_selector(selector, syntax)).collect();
-        let selectors = selectors?;
+    pub(crate) async fn selectors(&self, app: &App) -> Result<Vec<Vec<Matcher>>, InvalidSelector> {
+        let selectors = app.parse_selectors(self.all("match[]").map(str::to_owned).collect()).await?;
         if selectors.iter().any(|matchers| matchers.iter().all(Matcher::matches_empty)) {
             return Err(InvalidSelector::MatchesEverything);
         }

@@ -6,7 +6,7 @@ pub(crate) mod silences;
 pub(crate) mod targets;
 pub(crate) mod writes;
 
-use model::Matcher;
+use model::{MatchOp, Matcher};
 
 /// Whether the labels of a series or an alert pass the matchers.
 fn passes<'a>(matchers: &[Matcher], value_of: impl Fn(&str) -> Option<&'a str>) -> bool {
@@ -19,6 +19,16 @@ fn covers<'a>(matchers: &[Matcher], value_of: impl Fn(&str) -> Option<&'a str>) 
     matchers
         .iter()
         .all(|matcher| value_of(matcher.name()).is_some_and(|value| !value.is_empty() && matcher.matches(value)))
+}
+
+/// Whether everything that passes `all` passes `matcher`, as far as that is plain to see.
+fn implies(all: &[Matcher], matcher: &Matcher) -> bool {
+    let has_passing_values = |own: &Matcher| match (own.op(), own.regex().and_then(|regex| regex.set_matches())) {
+        (MatchOp::Equal, _) => matcher.matches(own.value()),
+        (MatchOp::Regex, Some(values)) => values.iter().all(|value| matcher.matches(value)),
+        _ => false,
+    };
+    all.iter().any(|own| own == matcher || (own.name() == matcher.name() && has_passing_values(own)))
 }
 
 /// Removes from the message of a series limit what has grown most, which may be the series of others.

@@ -1,6 +1,7 @@
 //! Builds the servers of a process from its routes.
 
 mod accounting;
+mod bodies;
 mod clean_path;
 mod cors;
 mod layers;
@@ -106,7 +107,7 @@ pub fn routers(
         read_gate: Gate::new(config.max_concurrent_remote_reads),
         queries: Queries::default(),
         usage: backend.usage().unwrap_or_else(|| Usage::new(None, clock.clone(), Rng::from_entropy())),
-        receiving: Receiving::default(),
+        receiving: Receiving::new(config.receiving_memory.bytes()),
         delta_totals: receiver::DeltaTotals::default(),
         config,
         backend,

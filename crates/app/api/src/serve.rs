@@ -1,5 +1,6 @@
 //! Accepts and serves connections.
 
+mod places;
 mod stall;
 mod targets;
 
@@ -8,19 +9,28 @@ use std::sync::Arc;
 
 use access::CertificateNames;
 use axum::Router;
-use axum::middleware::map_response;
+use axum::body::Body;
+use axum::extract::Request;
+use axum::middleware::{Next, from_fn, map_response};
+use axum::response::{IntoResponse, Response};
+use futures::future::select;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt};
+use http::header::AUTHORIZATION;
+use http_body_util::BodyExt;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
 use hyper_util::service::TowerToHyperService;
 use stdx::{Clock, Tasks};
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::sync::Semaphore;
+use tokio::sync::oneshot;
 use tower::util::MapRequest;
 use tower_http::timeout::RequestBodyTimeoutLayer;
 
+use crate::caller::TENANT_HEADER;
 use crate::config::ServeConfig;
+use crate::error::{ApiError, ErrorKind};
+use places::{Place, Places};
 pub(crate) use targets::query_of;
 use targets::{Connection, LongQueries, Targets};
 
@@ -75,7 +85,8 @@ fn start(
     let end_stalled = move |response| stall::end_stalled(response, config.stall_timeout, &stall_clock, &stall_tasks);
     let router = router
         .layer(RequestBodyTimeoutLayer::new(config.read_timeout))
-        .layer(map_response(move |response| std::future::ready(end_stalled(response))));
+        .layer(map_response(move |response| std::future::ready(end_stalled(response))))
+        .layer(from_fn(occupy));
     let server = Server { router, names_of, config, clock: clock.clone(), tasks: tasks.clone() };
     tasks.spawn_until_stopped("http-server", server.take_in(connections));
 }
@@ -91,19 +102,14 @@ struct Server {
 
 impl Server {
     async fn take_in(self, mut connections: Connections) {
-        let places = Arc::new(Semaphore::new(self.config.max_connections.clamp(1, Semaphore::MAX_PERMITS)));
-        loop {
-            let place = places.clone().acquire_owned().await.expect("the semaphore is never closed");
-            let Some(connection) = connections.next().await else { return };
-            let server = self.clone();
-            self.tasks.spawn("http-connection", async move {
-                server.serve(connection).await;
-                drop(place);
-            });
+        let places = Places::new(self.config.max_connections, self.clock.clone());
+        while let Some(connection) = connections.next().await {
+            let (place, lost) = places.take().await;
+            self.tasks.spawn("http-connection", self.clone().serve(connection, place, lost));
         }
     }
 
-    async fn serve(self, connection: Box<dyn Connection>) {
+    async fn serve(self, connection: Box<dyn Connection>, place: Arc<Place>, mut lost: oneshot::Receiver<()>) {
         let mut builder = auto::Builder::new(InTasks(self.tasks.clone()));
         builder.http1().timer(TokioTimer::new()).header_read_timeout(self.config.read_timeout);
         builder.http1().max_buf_size(MAX_HEAD_BYTES as usize);
@@ -112,6 +118,7 @@ impl Server {
         let mut connection = Targets::new(connection, long.clone(), MAX_HEAD_BYTES as usize);
         let has_begun = tokio::select! {
             begun = self.clock.timeout(self.config.read_timeout, connection.has_begun()) => begun,
+            _ = &mut lost => return,
             () = self.tasks.stopped() => return,
         };
         if !matches!(has_begun, Some(Ok(true))) {
@@ -120,6 +127,7 @@ impl Server {
         let certificate = (self.names_of)(connection.inner());
         let service = MapRequest::new(self.router, move |request| {
             let mut request = long.attach(request);
+            request.extensions_mut().insert(place.clone());
             if let Some(names) = &certificate {
                 request.extensions_mut().insert(names.clone());
             }
@@ -127,9 +135,10 @@ impl Server {
         });
         let service = TowerToHyperService::new(service);
         let mut serving = std::pin::pin!(builder.serve_connection(TokioIo::new(connection), service));
+        let stopped = std::pin::pin!(self.tasks.stopped());
         let ended = tokio::select! {
             ended = serving.as_mut() => Some(ended),
-            () = self.tasks.stopped() => {
+            _ = select(lost, stopped) => {
                 serving.as_mut().graceful_shutdown();
                 self.clock.timeout(self.config.grace, serving).await
             }
@@ -139,6 +148,23 @@ impl Server {
             tracing::debug!(%error, "a connection broke");
         }
     }
+}
+
+/// Keeps the connection of a request open until its response is written.
+async fn occupy(request: Request, next: Next) -> Response {
+    let client = request.headers().get(TENANT_HEADER).or_else(|| request.headers().get(AUTHORIZATION));
+    let busy = request.extensions().get::<Arc<Place>>().expect("the connection has added it").begin(client.cloned());
+    let is_probe = ["/-/healthy", "/-/ready"].iter().any(|path| request.uri().path().ends_with(path));
+    if busy.is_excess() && !is_probe {
+        let why = "this tenant has too many requests under way for --web.max-connections: send it again later";
+        return ApiError::new(ErrorKind::Overloaded, why).into_response();
+    }
+    // Unlike other adapters, this one keeps the length of a body.
+    let keep = move |error| {
+        let _until_the_body_ends = &busy;
+        error
+    };
+    next.run(request).await.map(|body| Body::new(body.map_err(keep)))
 }
 
 /// Spawns the tasks of a connection as tasks of the server's owner.

@@ -50,6 +50,9 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 fn main() -> ExitCode {
     let cli = server::read_command_line(std::env::args_os(), |cli: &mut Cli| &mut cli.server);
     let cli = cli.unwrap_or_else(|error| error.exit());
+    if let Err(error) = server::raise_file_limit() {
+        eprintln!("ringwood: can't raise the limit for open files: {error}");
+    }
     let outcome = match cli.command {
         None => server::run(cli.server),
         Some(Command::CheckConfig { file, syntax_only, enable_feature }) => {

@@ -28,8 +28,8 @@ pub(crate) enum TenantCommand {
     /// Set settings. They replace those of --tenants.file with the same keys.
     Set {
         /// A setting in YAML, such as 'max_global_series_per_user: 100000'.
-        #[arg(value_name = "SETTING", required = true, value_parser = setting)]
-        settings: Vec<Layer>,
+        #[arg(value_name = "SETTING", required = true)]
+        settings: Vec<String>,
         /// Tenant of the settings. Default: the defaults of all tenants.
         #[arg(long, value_parser = tenant)]
         tenant: Option<TenantId>,
@@ -45,10 +45,14 @@ pub(crate) enum TenantCommand {
     },
 }
 
+/// It is no `value_parser`, because the errors of those repeat the text, which may have a password.
 fn setting(text: &str) -> Result<Layer> {
     let layer = Layer::parse(text).map_err(|mistakes| anyhow!("{mistakes}; a setting is written as 'key: value'"))?;
     if layer.entries().any(|(key, _)| tenant_settings::Settings::RETENTION_KEYS.contains(&key)) {
         bail!("`ringwood ctl retention set` changes the retention, and shows first what that removes");
+    }
+    if let Some(key) = layer.ignored_keys().next() {
+        bail!("{key} is a limit of Mimir that has no effect in Ringwood");
     }
     Ok(layer)
 }
@@ -62,6 +66,8 @@ pub(crate) async fn run(cluster: &Cluster, command: TenantCommand) -> Result<Com
     let shown = match command {
         TenantCommand::Show { tenant } => tenant,
         TenantCommand::Set { settings, tenant } => {
+            let read = |(number, text): (u32, &String)| setting(text).with_context(|| format!("setting {number}"));
+            let settings: Vec<Layer> = (1..).zip(&settings).map(read).collect::<Result<_>>()?;
             let set = |layer: &mut Layer| settings.iter().for_each(|setting| layer.extend(setting));
             tenant_settings::change(&state, Source::Command, |it| it.edit(tenant.as_ref(), set)).await.context(what)?;
             tenant

@@ -2,6 +2,7 @@
 
 use api::{RuleGroups, TargetMetadata, TargetStates, Targets};
 use bytes::Bytes;
+use discovery::Polled;
 use futures::future::BoxFuture;
 use http::uri::Scheme;
 use model::{RingName, TenantId};
@@ -100,6 +101,18 @@ impl Peers {
             match self.read(&scraper, "", subject).await? {
                 Attempt::Answered(reply) => reply.rule_objects.and_then(Wire::from_wire).ok_or(PeerError::Malformed),
                 Attempt::OverHttp(call) => call.rule_objects(known).await,
+            }
+        })
+    }
+
+    /// What a scraper has lately found in a cloud, by the key of the mechanism. The HTTP API does not have that.
+    pub fn polled(&self, scraper: Callee, key: u64) -> BoxFuture<'_, Result<Option<Polled>, PeerError>> {
+        Box::pin(async move {
+            match self.read(&scraper, "", Subject::Polled(key)).await? {
+                Attempt::Answered(reply) => {
+                    reply.polled.map(|it| Wire::from_wire(it).ok_or(PeerError::Malformed)).transpose()
+                }
+                Attempt::OverHttp(_) => Ok(None),
             }
         })
     }

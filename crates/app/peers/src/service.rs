@@ -34,6 +34,8 @@ pub struct PeerService {
     pub ring: RingName,
     /// The PrometheusRule objects of that ring.
     pub offering: Arc<Offering>,
+    /// Has the polls of clouds that its scraper has made.
+    pub discovery: discovery::Context,
     /// The scrapers behind this process, if it is a gateway.
     pub scrapers: Option<ScraperPages>,
 }
@@ -82,6 +84,9 @@ impl PeerService {
                 let groups = self.backend.rule_groups(&tenant, Scope::Process);
                 reply.rule_groups = Some(self.charge(&tenant, groups).await.map_err(unavailable)?.into_wire());
             }
+            Subject::Polled(key) => {
+                reply.polled = self.discovery.sharing.own(key, self.discovery.clock.now()).map(Wire::into_wire)
+            }
             Subject::RuleObjects(asked) => {
                 reply.rule_objects = Some(self.offering.offer_for(&asked.known_hash).into_wire())
             }
@@ -108,7 +113,8 @@ impl Peer for PeerService {
 
     async fn read(&self, request: Request<ReadRequest>) -> Result<Response<ReadReply>, Status> {
         let (_, sender, mut request) = request.into_parts();
-        let is_about_targets = matches!(request.subject, Some(Subject::Targets(_) | Subject::TargetMetadata(_)));
+        let is_about_targets =
+            matches!(request.subject, Some(Subject::Targets(_) | Subject::TargetMetadata(_) | Subject::Polled(_)));
         let Some(key) = request.scraper_key.take() else {
             check_reader(&sender, is_about_targets.then_some(self.ring.as_str()), &request.tenant)?;
             return Ok(Response::new(self.read_here(request).await?));

@@ -7,6 +7,7 @@ use api::{
     TargetMetadata, TargetOwner, TargetStates, Targets,
 };
 use bytes::Bytes;
+use discovery::{Polled, TargetGroup};
 use model::{Labels, Metadata, Timestamp};
 use proto::peer;
 use proto::peer::active_target::Owner;
@@ -102,6 +103,7 @@ impl Wire for ActiveTarget {
             discovered_labels: self.discovered_labels.into_wire(),
             labels: self.labels.into_wire(),
             scrape_pool: self.scrape_pool,
+            ring_labels: self.ring_labels.into_wire(),
             scrape_url: self.scrape_url,
             global_url: self.global_url,
             last_error: self.last_error,
@@ -119,6 +121,7 @@ impl Wire for ActiveTarget {
             discovered_labels: Wire::from_wire(message.discovered_labels)?,
             labels: Wire::from_wire(message.labels)?,
             scrape_pool: message.scrape_pool,
+            ring_labels: Wire::from_wire(message.ring_labels)?,
             scrape_url: message.scrape_url,
             global_url: message.global_url,
             last_error: message.last_error,
@@ -128,6 +131,34 @@ impl Wire for ActiveTarget {
             scrape_interval: message.scrape_interval,
             scrape_timeout: message.scrape_timeout,
             owner: message.owner.map(|Owner { ring, scraper }| TargetOwner { ring, scraper }),
+        })
+    }
+}
+
+impl Wire for Polled {
+    type Message = peer::Polled;
+
+    fn into_wire(self) -> Self::Message {
+        peer::Polled { groups: self.groups.into_wire(), age_ns: nanoseconds(self.age) }
+    }
+
+    fn from_wire(message: Self::Message) -> Option<Self> {
+        Some(Self { groups: Wire::from_wire(message.groups)?, age: Duration::from_nanos(message.age_ns) })
+    }
+}
+
+impl Wire for TargetGroup {
+    type Message = peer::polled::Group;
+
+    fn into_wire(self) -> Self::Message {
+        peer::polled::Group { source: self.source, targets: self.targets.into_wire(), labels: self.labels.into_wire() }
+    }
+
+    fn from_wire(message: Self::Message) -> Option<Self> {
+        Some(Self {
+            source: message.source,
+            targets: Wire::from_wire(message.targets)?,
+            labels: Wire::from_wire(message.labels)?,
         })
     }
 }
@@ -150,6 +181,7 @@ impl Wire for TargetMetadata {
     fn into_wire(self) -> Self::Message {
         peer::TargetMetadata {
             target: self.target.into_wire(),
+            ring_labels: self.ring_labels.into_wire(),
             metric: self.metric.into(),
             metric_type: self.metadata.metric_type.to_string(),
             help: self.metadata.help.into(),
@@ -160,6 +192,7 @@ impl Wire for TargetMetadata {
     fn from_wire(message: Self::Message) -> Option<Self> {
         Some(Self {
             target: Wire::from_wire(message.target)?,
+            ring_labels: Wire::from_wire(message.ring_labels)?,
             metric: message.metric.into(),
             metadata: Metadata {
                 metric_type: message.metric_type.parse().ok()?,
@@ -190,6 +223,7 @@ impl Wire for RuleGroup {
             name: self.name,
             file: self.file,
             matchers: self.matchers,
+            is_read_only: self.is_read_only,
             rules: self.rules.into_wire(),
             interval_ns: nanoseconds(self.interval),
             limit: self.limit,
@@ -203,6 +237,7 @@ impl Wire for RuleGroup {
             name: message.name,
             file: message.file,
             matchers: message.matchers,
+            is_read_only: message.is_read_only,
             rules: Wire::from_wire(message.rules)?,
             interval: Duration::from_nanos(message.interval_ns),
             limit: message.limit,

@@ -16,6 +16,9 @@ const PLAIN_TEXT: &str = "Access control can be bypassed: without --cluster.tls=
 pub(crate) fn load(flags: &ServerFlags, clock: &Clock) -> Result<Option<Access>> {
     let Some(file) = &flags.web.access_file else { return Ok(None) };
     let access = Access::load(file, clock.clone()).context("--access.file")?;
+    if let Err(error) = access.check_tokens() {
+        tracing::error!(error = stdx::error_chain(&error), "some users of --access.file are locked out");
+    }
     if let Some(warning) = warning(flags) {
         tracing::warn!("{warning}");
     }

@@ -1,15 +1,57 @@
-//! Certificates that are replaced while a process starts. A certificate and its key are two files, which change one by one.
+//! Certificates that are replaced, are revoked or expire while a process starts or runs.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
-use stdx::{Clock, error_chain};
+use model::Timestamp;
+use stdx::{Clock, CpuPool, Tasks, error_chain};
+use telemetry::{Gauge, Registry};
+use transport::{ClusterTls, Expiry};
 
 /// How long files that can't be used are read again. Only a mistake in the configuration takes that long to be reported.
 const PATIENCE: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Calls `load` until it succeeds.
+/// How often open connections are checked again.
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// From how many seconds before an expiry on the log warns of it, and how often.
+const WARNING_S: i64 = 14 * 24 * 3600;
+const WARNING_INTERVAL: Duration = Duration::from_secs(6 * 3600);
+
+/// Checks the connections of the process again and again, and reports when its certificates expire.
+pub(crate) fn watch(tls: Option<Arc<ClusterTls>>, registry: &Registry, clock: Clock, tasks: &Tasks) {
+    let gauge = |name, help| -> Gauge { registry.register(name, help, Gauge::default()) };
+    let help = "When the cluster certificate of the process or its authority expires, whichever is earlier; 0 without a certificate.";
+    let expiry = gauge("cluster_certificate_expiry_timestamp_seconds", help);
+    let invalid = gauge(
+        "cluster_tls_files_invalid",
+        "Whether the files of --cluster.tls-* are invalid, so that earlier ones are in use.",
+    );
+    let Some(tls) = tls else { return };
+    tasks.spawn_until_stopped("certificates", async move {
+        let thread = CpuPool::new(1);
+        let mut next_warning = clock.now();
+        loop {
+            let checked = tls.clone();
+            let Expiry { certificate_s, authority_s } = thread.run(move || checked.check_again()).await;
+            let first_s = certificate_s.min(authority_s);
+            expiry.set(first_s);
+            invalid.set(tls.is_outdated().into());
+            if first_s - clock.wall_ms() / 1000 < WARNING_S && clock.now() >= next_warning {
+                next_warning = clock.now() + WARNING_INTERVAL;
+                tracing::warn!(
+                    flag = if first_s == certificate_s { "--cluster.tls-cert" } else { "--cluster.tls-ca" },
+                    at = api::rfc3339(Timestamp(first_s * 1000)),
+                    "a certificate expires soon, or has expired; other processes refuse this one from then on"
+                );
+            }
+            clock.sleep_about(CHECK_INTERVAL).await;
+        }
+    });
+}
+
+/// Calls `load` until it succeeds. A certificate and its key are two files, which change one by one.
 ///
 /// # Errors
 /// Its last error, after a few seconds.

@@ -65,6 +65,10 @@ pub struct ServerFlags {
     /// File with the limits and other settings of tenants, which is read again when it changes. Set on ingesters.
     #[arg(long = "tenants.file", env = "RINGWOOD_TENANTS_FILE", value_name = "FILE")]
     pub(crate) tenants_file: Option<PathBuf>,
+    /// Memory that this process may use, from which the defaults for heads, queries, caches and buffers follow. Default: the limit of
+    /// its container or control group, or else the memory of the machine.
+    #[arg(id = "process_memory_limit", long = "memory.limit", env = "RINGWOOD_MEMORY_LIMIT", value_name = "SIZE")]
+    pub(crate) memory_limit: Option<stdx::ByteSize>,
     /// Maximum time for an orderly shutdown after SIGTERM.
     #[arg(
         long = "shutdown.deadline",

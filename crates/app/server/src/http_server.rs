@@ -31,7 +31,7 @@ pub(crate) async fn start(
 ) -> Result<()> {
     let flags = &process.flags;
     let backend = Arc::new(backend(process, roles, is_stopping)?);
-    let config = api_config(flags, roles, backend.external_url.path.clone());
+    let config = api_config(process, roles, backend.external_url.path.clone());
     let clock = process.clock.clone();
     let working = process.pools.evaluating.clone();
     let engine = roles.services.engine.clone();
@@ -42,6 +42,7 @@ pub(crate) async fn start(
         slices,
         ring: flags.scrape.ring.clone(),
         offering: roles.settings.offering.clone(),
+        discovery: roles.services.discovery.clone(),
         scrapers: roles.gateway.as_ref().map(|role| role.gateway.pages().clone()),
     };
     if flags.cluster.gateway.is_some() {
@@ -55,7 +56,7 @@ pub(crate) async fn start(
         process.tasks.spawn_until_stopped("scraper-pages", serving);
     }
     let serving = ServeConfig {
-        max_connections: flags.web.max_connections,
+        max_connections: process.sizes.connections,
         stall_timeout: flags.query.timeout,
         ..ServeConfig::default()
     };
@@ -92,7 +93,7 @@ fn serve_peers(process: &Process, service: PeerService, listener: Box<dyn Listen
     }
     let port = process.web_port.share(listener).context("--web.listen-address")?;
     transport::serve_within(
-        ServerLimits { grace: ServeConfig::default().grace, max_connections: flags.web.max_connections },
+        ServerLimits { grace: ServeConfig::default().grace, max_connections: process.sizes.connections },
         port.grpc,
         service.into_routes(),
         process.nodes.identity().clone(),
@@ -123,7 +124,7 @@ fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Re
         active_queries: roles.querier.as_ref().and_then(|role| role.active_queries.clone()),
         usage: roles.querier.as_ref().map(|role| role.usage.clone()),
         snapshots: services.querier.clone().map(|querier| Snapshots::new(process, querier)),
-        stored_rules: StoredRules::new(process, services),
+        stored_rules: StoredRules::start(process, services, roles.settings.access.clone()),
         scraper: ScraperId { ring: flags.scrape.ring.clone(), name: member_name(flags) },
         registry: process.registry.clone(),
         clock: process.clock.clone(),
@@ -133,7 +134,8 @@ fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Re
     })
 }
 
-fn api_config(flags: &ServerFlags, roles: &Roles, external_path: String) -> ApiConfig {
+fn api_config(process: &Process, roles: &Roles, external_path: String) -> ApiConfig {
+    let flags = &process.flags;
     let ring = roles.querier.as_ref().and_then(|role| role.ring.clone());
     ApiConfig {
         route_prefix: flags.web.route_prefix.clone(),
@@ -141,10 +143,11 @@ fn api_config(flags: &ServerFlags, roles: &Roles, external_path: String) -> ApiC
         cors_origin: flags.web.cors_origin.clone(),
         access: roles.settings.access.clone(),
         max_concurrent_queries: flags.query.max_concurrency,
-        query_memory: flags.query.memory_limit,
+        query_memory: process.sizes.query,
+        receiving_memory: process.sizes.receiving,
         frontend: FrontendConfig {
             slice: flags.query.slice_duration,
-            cache: flags.query.results_cache_bytes,
+            cache: process.sizes.results_cache,
             queriers: ring.map(|ring| ring as _),
             key_range_samples: flags.query.key_range_samples,
         },
@@ -182,16 +185,5 @@ async fn otlp_listener(flags: &ServerFlags) -> Result<Option<Box<dyn Listener>>>
 
 /// The connections that a listener accepts.
 fn connections(listener: Box<dyn Listener>) -> impl Stream<Item = Io> + Send {
-    futures::stream::unfold(listener, |mut listener| async move {
-        loop {
-            match listener.accept().await {
-                Ok(io) => return Some((io, listener)),
-                Err(error) => {
-                    tracing::warn!(%error, "can't accept a connection");
-                    // Most likely the process has no free file descriptors: let other tasks close some.
-                    tokio::task::yield_now().await;
-                }
-            }
-        }
-    })
+    futures::stream::unfold(listener, |mut listener| async move { Some((listener.accept().await.ok()?, listener)) })
 }

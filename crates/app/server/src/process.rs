@@ -8,6 +8,7 @@ use cluster_state::Client;
 use model::Timestamp;
 use peers::{ApiClient, Peers};
 use retention::Limits;
+use series::MemoryPool;
 use shared_state::SharedState;
 use stdx::{Clock, CpuPool, Rng, Tasks};
 use telemetry::{Gauge, Registry};
@@ -16,6 +17,7 @@ use tokio::sync::watch;
 use transport::{MemoryNet, Net, Nodes, RequestIdentity, TcpNet, WebPort};
 
 use crate::flags::ServerFlags;
+use crate::sizes::Sizes;
 use crate::{certificates, prometheus_metrics};
 
 /// The resources that all roles of a process share.
@@ -31,12 +33,15 @@ pub(crate) struct Process {
     pub(crate) peers: Peers,
     pub(crate) bucket: Bucket,
     pub(crate) pools: Pools,
+    pub(crate) sizes: Sizes,
+    /// The memory of all queries, rules and reads.
+    pub(crate) query_memory: MemoryPool,
     /// How many exemplars all shards keep together, once the configuration is loaded.
     pub(crate) max_exemplars: watch::Sender<Option<u64>>,
     /// The retention of the flags and of the configuration, once that is loaded.
     pub(crate) retention: watch::Sender<Option<Limits>>,
     /// The retention policies of the tenants' file.
-    pub(crate) retention_policies: watch::Sender<cluster_state::Policies>,
+    pub(crate) retention_policies: watch::Sender<Option<cluster_state::Policies>>,
     /// The values in effect of the settings that all processes must agree on, once meta has answered.
     pub(crate) agreed_settings: watch::Sender<ownership::Settings>,
     /// The settings of tenants, which [`Services`](crate::services::Services) keeps current.
@@ -46,7 +51,9 @@ pub(crate) struct Process {
 impl Process {
     /// # Errors
     /// If the certificate of the process, `--http.config.file` or the bucket can't be used.
-    pub(crate) async fn new(flags: ServerFlags, clock: Clock) -> Result<Self> {
+    pub(crate) async fn new(mut flags: ServerFlags, clock: Clock) -> Result<Self> {
+        let sizes = Sizes::of(&flags);
+        sizes.show_in(&mut flags);
         let rng = Rng::from_entropy();
         let registry = prometheus_metrics::registry();
         let tasks = Tasks::new();
@@ -67,6 +74,7 @@ impl Process {
         let uses_tls = flags.tls.is_on() || flags.is_single_process();
         let tls: Gauge = registry.register("cluster_tls", help, Gauge::default());
         tls.set(i64::from(uses_tls));
+        certificates::watch(net.tls(), &registry, clock.clone(), &tasks);
         let nodes = Nodes::new(net, RequestIdentity::new());
         let web_port = WebPort::new(Arc::new(TcpNet), &nodes, clock.clone());
         let http = ApiClient::new(flags.web.http_config_file.as_deref(), clock.clone())?;
@@ -76,6 +84,8 @@ impl Process {
             nodes,
             web_port,
             pools,
+            sizes,
+            query_memory: MemoryPool::new(sizes.all_queries.bytes()),
             flags,
             clock,
             started,
@@ -84,7 +94,7 @@ impl Process {
             tasks,
             max_exemplars: watch::Sender::new(None),
             retention: watch::Sender::default(),
-            retention_policies: watch::Sender::default(),
+            retention_policies: watch::Sender::new(Some(cluster_state::Policies::default())),
             agreed_settings: watch::Sender::default(),
             tenants: Tenants::default(),
         })

@@ -16,7 +16,7 @@ use transport::{Listener, Net, Role, TcpNet};
 use crate::flags::ServerFlags;
 use crate::process::Process;
 use crate::roles::{RoleFlag, Roles};
-use crate::{http_server, node_exporter, settings};
+use crate::{http_server, node_exporter, pressure, settings};
 
 /// Runs the server until it is stopped.
 ///
@@ -86,6 +86,7 @@ impl Running {
     pub async fn start(flags: ServerFlags, clock: Clock, http: Box<dyn Listener>) -> Result<Self> {
         let process = Process::new(flags, clock).await?;
         let roles = Roles::start(&process).await?;
+        pressure::watch(&process, roles.ingester.as_ref().map(|role| role.ingester.clone()));
         let is_stopping = Arc::new(AtomicBool::new(false));
         http_server::start(&process, &roles, http, is_stopping.clone()).await?;
         Ok(Self { process, roles, is_stopping })

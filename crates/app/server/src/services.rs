@@ -107,7 +107,7 @@ fn connect(process: &Process, catalog: bool) -> Result<Client> {
 }
 
 fn querier(process: &Process, client: &Client, ingester: Option<&Ingester>) -> Result<Querier> {
-    let page_bytes = process.flags.query.cache_bytes.bytes();
+    let page_bytes = process.sizes.page_cache.bytes();
     let mut bucket = process.bucket.clone();
     if let Some(limit) = process.flags.query.disk_cache_bytes.filter(|limit| limit.bytes() > 0 && !bucket.is_folder()) {
         let folder = process.flags.storage.path.join("cache");
@@ -136,15 +136,15 @@ fn querier(process: &Process, client: &Client, ingester: Option<&Ingester>) -> R
         rng: process.rng.fork(),
         registry: process.registry.clone(),
     });
+    querier.give_way_to(&process.query_memory);
     Ok(querier.in_zone(&process.flags.cluster.zone))
 }
 
 fn distributor(process: &Process, client: &Client) -> Arc<Distributor> {
-    let flags = &process.flags;
     let clock = &process.clock;
     let registry = &process.registry;
     let tasks = &process.tasks;
-    let config = distributor::Config { buffer: flags.scrape.buffer, ..distributor::Config::default() };
+    let config = distributor::Config { buffer: process.sizes.scrape_buffer, ..distributor::Config::default() };
     let routes = Arc::new(client.clone());
     let distributor =
         Distributor::new(config, process.nodes.clone(), routes, clock.clone(), process.rng.fork(), registry, tasks);
@@ -164,7 +164,15 @@ fn discovery(process: &Process) -> Context {
     };
     let kubernetes = Kubernetes::with_kubeconfig(environment, process.flags.kubernetes.kubeconfig.clone(), registry);
     let variables = discovery::Variables::of_process();
-    Context { clock: clock.clone(), tasks: tasks.clone(), metrics, transport: None, kubernetes, variables }
+    Context {
+        clock: clock.clone(),
+        tasks: tasks.clone(),
+        metrics,
+        transport: None,
+        kubernetes,
+        variables,
+        sharing: discovery::Sharing::default(),
+    }
 }
 
 fn engine(process: &Process) -> Result<Engine> {
@@ -177,6 +185,7 @@ fn engine(process: &Process) -> Result<Engine> {
         timeout: flags.query.timeout,
         subquery_step: loaded.map_or(defaults.subquery_step, |loaded| loaded.config.global.evaluation_interval),
         features: features_of(&flags.enable_feature),
+        memory: process.query_memory.clone(),
         push_down: flags.query.push_down,
     };
     Ok(Engine::new(options, process.clock.clone(), process.pools.evaluating.clone()))

@@ -26,6 +26,9 @@ pub struct ClusterTlsFlags {
     /// Certificate of the authority that has signed the certificates of all processes.
     #[arg(long = "cluster.tls-ca", env = "RINGWOOD_CLUSTER_TLS_CA", requires = "cluster_tls_cert")]
     cluster_tls_ca: Option<PathBuf>,
+    /// File with the certificates that are refused, as lines `ring NAME` and `serial HEXADECIMAL`. It is read again when it changes.
+    #[arg(long = "cluster.tls-revoked", env = "RINGWOOD_CLUSTER_TLS_REVOKED", requires = "cluster_tls_cert")]
+    cluster_tls_revoked: Option<PathBuf>,
     /// Whether connections in plain text are refused, or accepted from processes without a certificate.
     #[arg(long = "cluster.tls", env = "RINGWOOD_CLUSTER_TLS", value_enum, default_value_t)]
     cluster_tls: PlainText,
@@ -56,7 +59,12 @@ impl ClusterTlsFlags {
         match (&self.cluster_tls_cert, &self.cluster_tls_key, &self.cluster_tls_ca) {
             (Some(certificate), Some(key), Some(authority)) => {
                 let tls = ClusterTls::load(
-                    TlsFiles { certificate: certificate.clone(), key: key.clone(), authority: authority.clone() },
+                    TlsFiles {
+                        certificate: certificate.clone(),
+                        key: key.clone(),
+                        authority: authority.clone(),
+                        revoked: self.cluster_tls_revoked.clone(),
+                    },
                     is_required,
                 );
                 let tls = tls.context("--cluster.tls-cert")?;

@@ -7,13 +7,14 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail, ensure};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
     SanType,
 };
 use stdx::Clock;
 use transport::{Certified, RULERS, Role};
+use x509_parser::extensions::GeneralName;
 
 use crate::flags::Certificate;
 
@@ -24,8 +25,13 @@ const AUTHORITY_DAYS: u32 = 3650;
 pub(crate) fn run(options: &Certificate) -> Result<ExitCode> {
     let authority = options.authority.join("ca.pem");
     let authority_key = options.authority.join("ca-key.pem");
-    let exists = authority.try_exists().with_context(|| format!("look for {}", authority.display()))?;
-    if !exists {
+    if !exists(&authority)? {
+        ensure!(
+            !exists(&authority_key)?,
+            "{} is missing beside its key {}: put it back, or move the key away to make a new authority",
+            authority.display(),
+            authority_key.display()
+        );
         std::fs::create_dir_all(&options.authority)
             .with_context(|| format!("create {}", options.authority.display()))?;
         let made = self::authority()?;
@@ -33,20 +39,46 @@ pub(crate) fn run(options: &Certificate) -> Result<ExitCode> {
         write(&authority, &made.certificate, false)?;
         println!("made the authority {}; keep {} secret", authority.display(), authority_key.display());
     }
-    let read = |file: &Path| std::fs::read_to_string(file).with_context(|| format!("read {}", file.display()));
     let issuer = Pair { certificate: read(&authority)?, key: read(&authority_key)? };
     let tenants: Vec<String> = options.tenants.iter().map(|tenant| tenant.as_str().to_owned()).collect();
     let uris = uris_of(options, &tenants);
     let names: Vec<String> = options.roles.iter().map(ToString::to_string).collect();
-    let made =
-        issue(&issuer, &names.join(" and "), &uris, options.days).with_context(|| authority.display().to_string())?;
     let path = options.out.clone().unwrap_or_else(|| options.authority.join(&names[0]));
     let certificate_file = with_ending(&path, ".pem");
     let key_file = with_ending(&path, "-key.pem");
-    write(&key_file, &made.key, true)?;
+    let former_key = exists(&key_file)?.then(|| read(&key_file)).transpose()?;
+    ensure!(former_key.as_ref() != Some(&issuer.key), "--out: {} is the key of the authority", key_file.display());
+    let kept_key = former_key.filter(|_| !options.force);
+    if kept_key.is_some() && !(exists(&certificate_file)? && has_uris(&read(&certificate_file)?, &uris)) {
+        bail!(
+            "{} exists, and is not the key of a certificate with these roles, ring and tenants: choose another --out, or replace it \
+             with --force",
+            key_file.display()
+        );
+    }
+    let key = kept_key.as_deref().map_or_else(KeyPair::generate, KeyPair::from_pem).map_err(failed)?;
+    let params = params_of_process(&names.join(" and "), &uris, options.days)?;
+    let made = sign_key(&issuer, &params, &key).with_context(|| authority.display().to_string())?;
+    if kept_key.is_none() {
+        write(&key_file, &made.key, true)?;
+    }
     write(&certificate_file, &made.certificate, false)?;
-    println!("made {} and {}", certificate_file.display(), key_file.display());
+    match kept_key {
+        Some(_) => {
+            println!("renewed {}, and kept {}; --force makes a new key", certificate_file.display(), key_file.display())
+        }
+        None => println!("made {} and {}", certificate_file.display(), key_file.display()),
+    }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Whether a certificate has just these URIs.
+fn has_uris(pem: &str, uris: &[String]) -> bool {
+    let Ok((_, pem)) = x509_parser::pem::parse_x509_pem(pem.as_bytes()) else { return false };
+    let Ok(certificate) = pem.parse_x509() else { return false };
+    let Ok(Some(names)) = certificate.subject_alternative_name() else { return false };
+    let names = &names.value.general_names;
+    names.len() == uris.len() && uris.iter().all(|uri| names.contains(&GeneralName::URI(uri)))
 }
 
 fn uris_of(options: &Certificate, tenants: &[String]) -> Vec<String> {
@@ -80,12 +112,16 @@ pub(crate) fn authority() -> Result<Pair> {
 
 /// Makes a certificate for a process, which may do what the URIs say.
 pub(crate) fn issue(authority: &Pair, name: &str, uris: &[String], days: u32) -> Result<Pair> {
+    sign(authority, &params_of_process(name, uris, days)?)
+}
+
+fn params_of_process(name: &str, uris: &[String], days: u32) -> Result<CertificateParams> {
     let mut params = params_of(name, days);
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     for uri in uris {
         params.subject_alt_names.push(SanType::URI(uri.as_str().try_into().map_err(failed)?));
     }
-    sign(authority, &params)
+    Ok(params)
 }
 
 /// Makes a certificate for a server with this DNS name.
@@ -97,10 +133,13 @@ pub(crate) fn issue_for_host(authority: &Pair, host: &str, days: u32) -> Result<
 }
 
 fn sign(authority: &Pair, params: &CertificateParams) -> Result<Pair> {
-    let key = KeyPair::from_pem(&authority.key).map_err(failed)?;
-    let issuer = Issuer::from_ca_cert_pem(&authority.certificate, key).map_err(failed)?;
-    let key = KeyPair::generate().map_err(failed)?;
-    let certificate = params.signed_by(&key, &issuer).map_err(failed)?;
+    sign_key(authority, params, &KeyPair::generate().map_err(failed)?)
+}
+
+fn sign_key(authority: &Pair, params: &CertificateParams, key: &KeyPair) -> Result<Pair> {
+    let authority_key = KeyPair::from_pem(&authority.key).map_err(failed)?;
+    let issuer = Issuer::from_ca_cert_pem(&authority.certificate, authority_key).map_err(failed)?;
+    let certificate = params.signed_by(key, &issuer).map_err(failed)?;
     Ok(Pair { certificate: certificate.pem(), key: key.serialize_pem() })
 }
 
@@ -118,6 +157,14 @@ fn with_ending(path: &Path, ending: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(ending);
     name.into()
+}
+
+fn exists(path: &Path) -> Result<bool> {
+    path.try_exists().with_context(|| format!("look for {}", path.display()))
+}
+
+fn read(path: &Path) -> Result<String> {
+    std::fs::read_to_string(path).with_context(|| format!("read {}", path.display()))
 }
 
 /// Writes a new file, which only its owner can read if it is secret.

@@ -8,7 +8,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::flags::{Tool, ToolCommand};
 use crate::{
-    backfill_rules, certificate, check_cluster, check_rules, export, import, kubernetes_certificates,
+    backfill_rules, certificate, check_cluster, check_files, check_rules, export, import, kubernetes_certificates,
     kubernetes_metrics_api, kubernetes_upgrade, promqltest, query, test_rules, web_config,
 };
 
@@ -73,6 +73,8 @@ pub fn run(tool: Tool) -> Result<ExitCode> {
         ToolCommand::KubernetesMetricsApi(options) => {
             runtime.block_on(until_terminated(kubernetes_metrics_api::run(&options)))
         }
+        ToolCommand::CheckTenants { file } => check_files::tenants(&file),
+        ToolCommand::CheckAccess { file } => runtime.block_on(check_files::access(&file)),
         ToolCommand::WebConfig { file } => web_config::run(file.as_deref()),
         ToolCommand::FormatQuery { expression } => {
             let parsed = promql::parse(&expression, &promql::ParseOptions::ALL)?;

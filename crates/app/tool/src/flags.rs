@@ -19,6 +19,16 @@ pub struct Tool {
 pub(crate) enum ToolCommand {
     /// Run PromQL test scripts, and report which commands failed.
     Promqltest(Promqltest),
+    /// Check a file for --tenants.file.
+    CheckTenants {
+        /// File to check.
+        file: PathBuf,
+    },
+    /// Check a file for --access.file, and the files that it names.
+    CheckAccess {
+        /// File to check.
+        file: PathBuf,
+    },
     /// Hash a password for the basic_auth_users of a web configuration file, or check such a file.
     WebConfig {
         /// Web configuration file to check. Without it, a password is read from stdin.
@@ -110,6 +120,9 @@ pub(crate) struct Certificate {
     /// Days until the certificate expires.
     #[arg(long, default_value_t = 365)]
     pub(crate) days: u32,
+    /// Replace an existing key. Without this, an existing certificate is only renewed, with its key and its permissions.
+    #[arg(long)]
+    pub(crate) force: bool,
 }
 
 /// The arguments of `ringwood tool kubernetes-certificates`.

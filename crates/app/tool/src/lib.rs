@@ -5,6 +5,7 @@
 mod backfill_rules;
 mod certificate;
 mod check_cluster;
+mod check_files;
 mod check_rules;
 mod client;
 mod commands;

@@ -65,7 +65,9 @@ pub(crate) async fn run(question: ToolCommand) -> Result<ExitCode> {
         | ToolCommand::Certificate(_)
         | ToolCommand::KubernetesCertificates(_)
         | ToolCommand::KubernetesMetricsApi(_)
-        | ToolCommand::WebConfig { .. } => {
+        | ToolCommand::WebConfig { .. }
+        | ToolCommand::CheckTenants { .. }
+        | ToolCommand::CheckAccess { .. } => {
             bail!("this command does not query a server");
         }
     };

@@ -86,6 +86,21 @@ impl Matcher {
         self.regex.as_ref()
     }
 
+    /// Like [`Self::new`], for one of the matchers of a request.
+    ///
+    /// # Errors
+    /// Also if the regular expressions of the request are too large together.
+    pub fn within(allowance: &mut re2::Allowance, op: MatchOp, name: &str, value: &str) -> Result<Self, re2::Error> {
+        let matcher = Self::new(op, name, value)?;
+        matcher.regex.iter().try_for_each(|regex| allowance.take(regex))?;
+        Ok(matcher)
+    }
+
+    /// About the memory that it takes.
+    pub fn size_bytes(&self) -> usize {
+        size_of::<Self>() + self.name.len() + self.value.len() + self.regex.as_ref().map_or(0, re2::Regex::size_bytes)
+    }
+
     /// Whether a label with this value matches.
     pub fn matches(&self, value: &str) -> bool {
         match (&self.regex, self.op) {

@@ -2,6 +2,7 @@
 
 mod background;
 mod low_priority;
+mod quota;
 mod thread;
 
 use std::future::poll_fn;

@@ -36,6 +36,10 @@ pub const TENANT_LIMITS: u32 = 5;
 /// Since this level meta keeps the settings that processes must agree on, one retention and its holds, and the history of adopted
 /// clusters. Manifests, imports and shards may use the fields that protect history.
 pub const PROTECTED_HISTORY: u32 = 6;
+/// The level from which stored rule groups have owners.
+pub const RULE_OWNERS: u32 = 6;
+/// The level from which the alerts of a large rule are saved without their labels.
+pub const BRIEF_ALERTS: u32 = 6;
 /// Since this level a new cluster begins with the highest level that its founders support. Older founders can't read that.
 const LEVEL_AT_BIRTH: u32 = 3;
 /// The level of binaries and states that have no levels and report 0.

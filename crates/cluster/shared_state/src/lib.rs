@@ -24,4 +24,4 @@ pub use meta::Meta;
 pub use state::{Entry, Found, Listing, SharedState, StateError, Version};
 pub use table::{MESSAGE_BYTES, Table};
 pub use table_error::TableError;
-pub use value::MAX_PLAIN_BYTES;
+pub use value::{MAX_PLAIN_BYTES, rewrite_value};

@@ -133,6 +133,19 @@ impl SharedState {
         Ok(self.in_bucket().await?.is_none())
     }
 
+    /// The feature level of the cluster, which decides the formats of values.
+    ///
+    /// # Errors
+    /// If meta has not answered yet.
+    pub async fn feature_level(&self) -> Result<u32, StateError> {
+        Ok(self.cluster().await?.1)
+    }
+
+    async fn cluster(&self) -> Result<(u128, u32), StateError> {
+        let unknown = || StateError::Unavailable("meta has not answered yet".to_owned());
+        self.clock.timeout(self.limit, self.meta.cluster()).await.ok_or_else(unknown)
+    }
+
     /// Reads a value.
     ///
     /// # Errors
@@ -279,8 +292,7 @@ impl SharedState {
 
     /// The objects in the bucket, unless meta has the state.
     async fn in_bucket(&self) -> Result<Option<InBucket>, StateError> {
-        let unknown = || StateError::Unavailable("meta has not answered yet".to_owned());
-        let (cluster, level) = self.clock.timeout(self.limit, self.meta.cluster()).await.ok_or_else(unknown)?;
+        let (cluster, level) = self.cluster().await?;
         Ok((level < SHARED_STATE).then(|| InBucket {
             bucket: self.bucket.with_deadline(self.limit),
             cluster,

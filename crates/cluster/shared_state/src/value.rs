@@ -21,6 +21,11 @@ pub(crate) fn decompress(value: &[u8]) -> Option<Bytes> {
     zstd::bulk::decompress(value, plain_bytes(value)? as usize).ok().map(Bytes::from)
 }
 
+/// Changes the content of a compressed value. A damaged one becomes empty, which is damaged too.
+pub fn rewrite_value(value: &[u8], change: impl FnOnce(&[u8]) -> Vec<u8>) -> Bytes {
+    decompress(value).map_or_else(Bytes::new, |plain| compress(&change(&plain)))
+}
+
 /// The size that a value counts with for limits; `None` if it is invalid.
 pub(crate) fn weight(value: &[u8]) -> Option<u64> {
     Some(plain_bytes(value)?.div_ceil(PLAIN_FRACTION).max(value.len() as u64))

@@ -7,6 +7,7 @@ use cluster_state::Policies;
 use model::TenantId;
 use yaml::{Mistakes, Node, Output, Reader, Record, Value};
 
+use crate::mimir;
 use crate::settings::Settings;
 use crate::values::TenantKey;
 
@@ -91,6 +92,22 @@ impl Document {
         layers.filter_map(|(tenant, layer)| Some((tenant, Arc::new(layer.settings().policy().ok()??)))).collect()
     }
 
+    /// A warning about the limits of Mimir that have no effect, if there are some.
+    pub fn warning(&self) -> Option<String> {
+        let keys: BTreeSet<&str> =
+            self.overrides.values().chain([&self.defaults]).flat_map(Layer::ignored_keys).collect();
+        let keys = Vec::from_iter(keys).join(", ");
+        (!keys.is_empty()).then(|| format!("these limits of Mimir have no effect: {keys}"))
+    }
+
+    /// Keeps only some settings, and only the overrides of some tenants.
+    pub(crate) fn retain(&mut self, keeps_key: impl Fn(&str) -> bool, keeps_tenant: impl Fn(&str) -> bool) {
+        self.overrides.retain(|TenantKey(tenant), _| keeps_tenant(tenant.as_str()));
+        for layer in self.overrides.values_mut().chain([&mut self.defaults]) {
+            layer.0.retain(|key, _| keeps_key(key));
+        }
+    }
+
     /// The tenants with overrides.
     pub fn tenants(&self) -> impl Iterator<Item = &TenantId> {
         self.overrides.keys().map(|key| &key.0)
@@ -116,6 +133,11 @@ impl Layer {
         self.0.remove(key).is_some()
     }
 
+    /// Its limits of Mimir that have no effect.
+    pub fn ignored_keys(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(String::as_str).filter(|key| mimir::is_ignored(key))
+    }
+
     /// The keys, each with its value in YAML.
     pub fn entries(&self) -> impl Iterator<Item = (&str, String)> {
         self.0.iter().map(|(key, value)| (key.as_str(), yaml::to_text(value).trim_end().to_owned()))
@@ -138,7 +160,7 @@ impl Layer {
 
 impl Value for Layer {
     fn read(&mut self, node: &Node, reader: &mut Reader) {
-        Settings::default().read(node, reader);
+        Settings::default().read(&mimir::without_ignored(node), reader);
         // A key beside a merge replaces the merged one, as it does in a record.
         self.add_entries(node);
     }

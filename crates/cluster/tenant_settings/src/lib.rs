@@ -5,6 +5,7 @@
 
 mod accounts;
 mod document;
+mod mimir;
 mod policy;
 mod settings;
 mod store;
@@ -17,7 +18,7 @@ pub use accounts::{Accounts, Activity};
 pub use document::{Document, InvalidSettings, Layer};
 pub use policy::{InvalidEntry, PolicyEntry, WrittenEntry};
 pub use settings::{BlockedQuery, Settings};
-pub use store::{Source, Stored, change};
+pub use store::{Source, Stored, change, for_receiver};
 pub use tenants::Tenants;
 pub use values::{Bytes, InvalidValue, SelectorKey};
 

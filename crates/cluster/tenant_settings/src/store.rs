@@ -63,6 +63,14 @@ impl Stored {
     }
 }
 
+/// What a receiver gets of a stored document: the limits of writes, for the tenants that it may write.
+pub fn for_receiver(stored: &[u8], may_write: &dyn Fn(&str) -> bool) -> Vec<u8> {
+    let prefixes = ["ingestion_", "max_global_series_", "max_label_", "active_series_idle_"];
+    let mut document = Document::parse_stored(stored);
+    document.retain(|key| prefixes.iter().any(|prefix| key.starts_with(prefix)), may_write);
+    yaml::to_text(&document).into_bytes()
+}
+
 /// Changes the document of a source. `edit` may be called several times. Returns whether the document has changed.
 ///
 /// # Errors

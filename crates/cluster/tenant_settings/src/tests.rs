@@ -99,3 +99,21 @@ fn a_fraction_does_not_turn_a_limit_off() {
     }
     assert_eq!(Layer::parse("ingestion_rate: 0.5").unwrap().settings().ingestion_rate, 0.5);
 }
+
+#[test]
+fn limits_of_mimir_get_a_warning_and_misspelled_ones_an_error() {
+    let file = "defaults: &all {out_of_order_time_window: 30s}\noverrides: {a: {<<: *all, ha_max_clusters: 1}}";
+    let warning = Document::parse(file.as_bytes()).unwrap().warning().unwrap();
+    assert!(warning.ends_with("no effect: ha_max_clusters, out_of_order_time_window"), "{warning}");
+    assert!(Document::parse(b"defaults: {ingestion_rat: 1}").is_err());
+    let schema = include_str!("../../../../deploy/helm/ringwood/values.schema.json");
+    assert!(schema.contains(&crate::mimir::PATTERNS.join("|")));
+}
+
+#[test]
+fn a_receiver_gets_only_the_limits_of_its_writes() {
+    let file = "defaults: {ruler_alertmanager_client_config: {alertmanager_url: 'http://u:p@a'}}\n\
+                overrides: {a: {ingestion_rate: 5}, b: {ingestion_rate: 6}}";
+    let shown = crate::for_receiver(file.as_bytes(), &|tenant| tenant == "a");
+    assert_eq!(String::from_utf8(shown).unwrap(), "overrides:\n  a:\n    ingestion_rate: 5\n");
+}

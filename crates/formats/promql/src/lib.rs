@@ -39,7 +39,7 @@ pub use error::ParseError;
 pub use function::{Arity, FUNCTIONS, Function};
 pub use names::NameSyntax;
 pub use operator::{AggregateOp, BinaryOp, Sign};
-pub use parser::{MAX_LENGTH, MAX_NESTING, MAX_OPERATORS, ParseOptions, parse, parse_selector};
+pub use parser::{MAX_LENGTH, MAX_NESTING, MAX_OPERATORS, ParseOptions, parse, parse_selector, parse_selectors};
 pub use pretty::{prettify, prettify_within};
 pub use span::{Position, Span};
 pub use value_type::ValueType;

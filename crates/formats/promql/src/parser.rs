@@ -73,10 +73,26 @@ pub fn parse(text: &str, options: &ParseOptions) -> Result<Expr, ParseError> {
 /// # Errors
 /// The first error, as with [`parse`].
 pub fn parse_selector(text: &str, options: &ParseOptions) -> Result<Vec<Matcher>, ParseError> {
-    let mut parser = Parser::new(text, *options)?;
-    let selector = parser.vector_selector()?;
-    parser.expect_end()?;
-    Ok(selector.matchers)
+    Ok(parse_selectors([text], options)?.remove(0))
+}
+
+/// Parses the selectors of one request.
+///
+/// # Errors
+/// As [`parse_selector`], and if their regular expressions are too large together.
+pub fn parse_selectors<'a>(
+    texts: impl IntoIterator<Item = &'a str>,
+    options: &ParseOptions,
+) -> Result<Vec<Vec<Matcher>>, ParseError> {
+    let mut regexes = re2::Allowance::default();
+    let mut selectors = Vec::new();
+    for text in texts {
+        let mut parser = Parser { regexes, ..Parser::new(text, *options)? };
+        selectors.push(parser.vector_selector()?.matchers);
+        parser.expect_end()?;
+        regexes = parser.regexes;
+    }
+    Ok(selectors)
 }
 
 /// Parses the labels of a series such as `up{job="api"}` at the start of `text`, and returns the rest.
@@ -99,6 +115,8 @@ struct Parser<'a> {
     nesting: u32,
     /// The number of operators and subqueries so far.
     operators: u32,
+    /// The regular expressions so far.
+    regexes: re2::Allowance,
 }
 
 /// The construct of an unexpected token, and the tokens expected there, for error messages.
@@ -122,6 +140,7 @@ impl<'a> Parser<'a> {
             aggregations: 0,
             nesting: 0,
             operators: 0,
+            regexes: re2::Allowance::default(),
         })
     }
 

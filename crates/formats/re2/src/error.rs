@@ -52,6 +52,9 @@ pub enum ErrorKind {
     /// The compiled expression would take too much memory.
     #[error("expression too large")]
     TooLarge,
+    /// The expressions of a request would take too much memory together.
+    #[error("the regular expressions of this request need more than 32 MiB together")]
+    TooLargeTogether,
 }
 
 impl Error {

@@ -17,6 +17,7 @@
 //! text. Most matchers of queries and rules do not need it: [`Regex`] recognises expressions that are only lists of strings, or
 //! strings with gaps between them, and evaluates them by string comparison.
 
+mod cost;
 mod error;
 mod letters;
 mod regex;
@@ -24,6 +25,7 @@ mod shape;
 mod syntax;
 mod template;
 
+pub use cost::{Allowance, is_quick_to_compile};
 pub use error::{Error, ErrorKind};
 pub use letters::is_letter;
 pub use regex::{Captures, Regex};

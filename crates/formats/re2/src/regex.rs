@@ -12,13 +12,12 @@ use regex_syntax::hir::literal::{ExtractKind, Extractor};
 use regex_syntax::hir::{Hir, HirKind, Look};
 
 use self::cache::Cache;
+use crate::cost::MAX_COMPILED_BYTES;
 use crate::error::{Error, ErrorKind};
 use crate::shape::{Case, Shape, trim};
 use crate::syntax::{Flags, Groups, Parsed, parse};
 use crate::template::Template;
 
-/// The most memory that one compiled expression may take. Go's own limit is four times as high.
-const MAX_COMPILED_BYTES: usize = 32 << 20;
 /// The length of expressions that never take so much, unless they have repetitions such as `{100}`.
 const MAX_SURELY_SMALL: usize = 500;
 /// The longest text that is converted to lower case on the stack for case-insensitive comparison.
@@ -122,6 +121,19 @@ impl Regex {
             }
         };
         Ok(Self(Arc::new(Compiled { pattern: pattern.into(), group_names, plan })))
+    }
+
+    /// About the memory that it takes before it has matched a text.
+    pub fn size_bytes(&self) -> usize {
+        /// About what an engine takes beyond the size that it reports.
+        const ENGINE_BYTES: usize = 4096;
+        let of_engine = |engine: &meta::Regex| ENGINE_BYTES + engine.memory_usage();
+        let plan = match &self.0.plan {
+            Plan::Shape { shape, engine } => shape.size_bytes() + engine.as_ref().map_or(0, of_engine),
+            Plan::IgnoringCase { shape, engine } => shape.size_bytes() + of_engine(engine),
+            Plan::Engine { engine, .. } => of_engine(engine),
+        };
+        size_of::<Compiled>() + self.as_str().len() + plan
     }
 
     /// The expression as it was given.

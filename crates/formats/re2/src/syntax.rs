@@ -43,6 +43,7 @@ pub(crate) struct Parsed {
 
 /// Reads `pattern`.
 pub(crate) fn parse(pattern: &str, flags: Flags, groups: Groups) -> Result<Parsed, Error> {
+    crate::cost::check_syntax_size(pattern)?;
     let mut parser = Parser {
         pattern,
         rest: pattern,

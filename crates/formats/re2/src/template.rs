@@ -60,15 +60,21 @@ impl Template {
 
     /// Appends the template to `out`, filled in from a match of its expression in `text`.
     pub fn expand(&self, text: &str, captures: &Captures, out: &mut String) {
-        for part in &self.parts {
-            match part {
-                Part::Text(text) => out.push_str(text),
-                Part::Groups(groups) => {
-                    let group = groups.iter().find_map(|group| captures.get(*group));
-                    out.push_str(group.map_or("", |range| &text[range]));
-                }
+        out.extend(self.pieces(text, captures));
+    }
+
+    /// The length of what [`Self::expand`] writes.
+    pub fn expanded_len(&self, text: &str, captures: &Captures) -> usize {
+        self.pieces(text, captures).map(str::len).sum()
+    }
+
+    fn pieces<'a>(&'a self, text: &'a str, captures: &'a Captures) -> impl Iterator<Item = &'a str> {
+        self.parts.iter().map(|part| match part {
+            Part::Text(text) => &**text,
+            Part::Groups(groups) => {
+                groups.iter().find_map(|group| captures.get(*group)).map_or("", |range| &text[range])
             }
-        }
+        })
     }
 }
 

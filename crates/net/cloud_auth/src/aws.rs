@@ -53,8 +53,7 @@ impl Keys {
         match &self.0 {
             KeySource::Fixed(keys) => Ok(keys.clone()),
             KeySource::Profile(profile) => {
-                let in_home = format!("{}/.aws/credentials", variables.get("HOME").unwrap_or_default());
-                let path = variables.get("AWS_SHARED_CREDENTIALS_FILE").unwrap_or(&in_home);
+                let path = &credentials_path(variables);
                 let keys = of_profile(&read_file(path).await?, profile);
                 keys.map(Arc::new).ok_or_else(|| AuthError::NoProfile(path.to_owned(), profile.clone()))
             }
@@ -188,6 +187,12 @@ pub fn of_profile(file: &str, profile: &str) -> Option<AwsCredential> {
     let key_id = value("aws_access_key_id")?;
     let secret_key = value("aws_secret_access_key")?;
     Some(AwsCredential { key_id, secret_key, token: value("aws_session_token") })
+}
+
+/// The path of the file with the keys of profiles.
+pub(crate) fn credentials_path(variables: &Variables) -> String {
+    let in_home = || format!("{}/.aws/credentials", variables.get("HOME").unwrap_or_default());
+    variables.get("AWS_SHARED_CREDENTIALS_FILE").map_or_else(in_home, str::to_owned)
 }
 
 /// Signs the URL, the body, its type and the action in `X-Amz-Target`. Other headers stay unsigned, because proxies may change them.

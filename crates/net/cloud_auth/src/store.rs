@@ -27,9 +27,6 @@ const EXTERNAL_ID: &str = "aws_external_id";
 const CERTIFICATE: &str = "azure_client_certificate_path";
 
 /// Adds the logins that `object_store` lacks to its builders, and leaves a builder as it is if none is selected.
-///
-/// Settings select those of AWS and Azure, not variables: `AWS_PROFILE` may be meant for discovery while the bucket uses the
-/// role of the instance.
 pub struct StoreLogins {
     settings: BTreeMap<String, String>,
     environment: Environment,
@@ -51,8 +48,16 @@ impl StoreLogins {
     ///
     /// # Errors
     /// If the settings of `builder` are invalid.
-    pub fn aws(&self, builder: AmazonS3Builder) -> object_store::Result<AmazonS3Builder> {
-        let keys = match self.setting(PROFILE) {
+    pub fn aws(&self, mut builder: AmazonS3Builder) -> object_store::Result<AmazonS3Builder> {
+        let region = builder.get_config_value(&AmazonS3ConfigKey::Region);
+        // `object_store` knows only the domain of the other regions.
+        if let Some(region) = region.as_ref().filter(|region| region.starts_with("cn-"))
+            && builder.get_config_value(&AmazonS3ConfigKey::StsEndpoint).is_none()
+        {
+            builder =
+                builder.with_config(AmazonS3ConfigKey::StsEndpoint, format!("https://sts.{region}.amazonaws.com.cn"));
+        }
+        let keys = match self.setting(PROFILE).or_else(|| self.profile_of_variable(&builder)) {
             Some(profile) => Keys::of_profile(profile),
             None if self.setting(ROLE).is_some() => Keys::of_store(builder.clone().build()?.credentials().clone()),
             None => return Ok(builder),
@@ -63,7 +68,6 @@ impl StoreLogins {
         if let Some(url) = builder.get_config_value(&AmazonS3ConfigKey::StsEndpoint) {
             environment.variables.set("AWS_ENDPOINT_URL_STS", &url);
         }
-        let region = builder.get_config_value(&AmazonS3ConfigKey::Region);
         let credentials = Credentials::new(region.as_deref().unwrap_or(DEFAULT_REGION), keys, role, &environment);
         Ok(builder.with_credentials(Arc::new(credentials)))
     }
@@ -90,6 +94,19 @@ impl StoreLogins {
     pub fn google(&self, builder: GoogleCloudStorageBuilder) -> object_store::Result<GoogleCloudStorageBuilder> {
         let Some(tokens) = google::delegated_tokens(&builder, &self.environment) else { return Ok(builder) };
         Ok(builder.with_credentials(Arc::new(Bearer { tokens, credential: |bearer| GcpCredential { bearer } })))
+    }
+
+    /// `AWS_PROFILE`, unless the bucket has other credentials. If that profile has no keys, it is meant for something else.
+    fn profile_of_variable(&self, builder: &AmazonS3Builder) -> Option<&str> {
+        use AmazonS3ConfigKey::{
+            AccessKeyId, ContainerCredentialsFullUri, ContainerCredentialsRelativeUri, WebIdentityTokenFile,
+        };
+        let others = [AccessKeyId, WebIdentityTokenFile, ContainerCredentialsRelativeUri, ContainerCredentialsFullUri];
+        let variables = &self.environment.variables;
+        let profile =
+            variables.get("AWS_PROFILE").filter(|_| others.iter().all(|it| builder.get_config_value(it).is_none()))?;
+        let file = std::fs::read_to_string(crate::aws::credentials_path(variables)).ok()?;
+        crate::aws::of_profile(file.trim_start_matches('\u{feff}'), profile).map(|_| profile)
     }
 
     fn setting(&self, name: &str) -> Option<&str> {

@@ -112,7 +112,7 @@ async fn a_role_is_assumed_once_for_half_of_a_session() {
 }
 
 #[tokio::test]
-async fn only_a_setting_selects_the_profile_of_a_bucket() {
+async fn a_bucket_takes_the_profile_of_the_variable_only_without_other_keys() {
     let folder = tempfile::tempdir().unwrap();
     let path = file(&folder, "keys", "\u{feff}[p]\naws_access_key_id = PROFILE\naws_secret_access_key = s\n");
     let environment =
@@ -121,6 +121,13 @@ async fn only_a_setting_selects_the_profile_of_a_bucket() {
         let store = StoreLogins::new(&settings, environment.clone()).aws(s3()).unwrap().build().unwrap();
         assert_eq!(store.credentials().get_credential().await.unwrap().key_id, expected);
     }
+    let without_keys = AmazonS3Builder::new().with_bucket_name("b").with_region("cn-north-1");
+    let builder = StoreLogins::new(&map(&[]), environment)
+        .aws(without_keys.with_metadata_endpoint("http://127.0.0.1:1"))
+        .unwrap();
+    let sts = builder.get_config_value(&object_store::aws::AmazonS3ConfigKey::StsEndpoint);
+    assert_eq!(sts.unwrap(), "https://sts.cn-north-1.amazonaws.com.cn");
+    assert_eq!(builder.build().unwrap().credentials().get_credential().await.unwrap().key_id, "PROFILE");
 }
 
 #[tokio::test]

@@ -13,7 +13,7 @@ use stdx::Clock;
 use crate::config::{Authentication, HttpClientConfig};
 use crate::credentials::{add_credentials, add_headers, move_user, secret_value};
 use crate::error::HttpError;
-use crate::network::{Network, Rotation};
+use crate::network::{Network, Resolver};
 use crate::oauth2::TokenSource;
 use crate::redirect::{MAX_REQUESTS, follow, location, may_share_credentials, remove_credentials};
 use crate::request::{Request, Response};
@@ -37,10 +37,10 @@ impl HttpClient {
     /// [`HttpError::TlsSettings`] or [`HttpError::Proxy`] if an inline setting is invalid.
     pub fn new(config: HttpClientConfig, clock: Clock) -> Result<Self, HttpError> {
         let network =
-            Network::new(&config.tls, &config.proxy, config.enable_http2, Rotation::new(config.round_robin_dns))?;
+            Network::new(&config.tls, &config.proxy, config.enable_http2, Resolver::new(config.round_robin_dns))?;
         let tokens = match &config.authentication {
             Authentication::OAuth2(oauth2) => {
-                let network = Network::new(&oauth2.tls, &oauth2.proxy, config.enable_http2, Rotation::default())?;
+                let network = Network::new(&oauth2.tls, &oauth2.proxy, config.enable_http2, Resolver::new(false))?;
                 Some(TokenSource::new(oauth2, Self::bare(Arc::new(network), clock.clone()), clock.clone()))
             }
             _ => None,

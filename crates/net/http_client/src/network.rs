@@ -32,7 +32,7 @@ use crate::transport::{Body, Outgoing, Transport};
 use address::without_zone;
 use connect::{Connector, Route, Security};
 use proxy::Proxies;
-pub(crate) use resolve::Rotation;
+pub(crate) use resolve::Resolver;
 
 /// How long an idle connection is kept: as in Prometheus, longer than most scrape intervals.
 const IDLE_TIME: Duration = Duration::from_secs(5 * 60);
@@ -71,10 +71,10 @@ impl Network {
         tls: &TlsConfig,
         proxy: &config::Proxy,
         enable_http2: bool,
-        rotation: Rotation,
+        resolver: Resolver,
     ) -> Result<Self, HttpError> {
         let proxies = Arc::new(Proxies::new(proxy)?);
-        let route = Route::Network(proxies.clone(), rotation);
+        let route = Route::Network(proxies.clone(), resolver);
         let plain = pool(Connector { route: route.clone(), security: None });
         let network = Self { tls: tls.clone(), enable_http2, proxies, route, plain, secure: Mutex::new(None) };
         versions(tls)?;

@@ -13,6 +13,7 @@ mod request_identity;
 mod role;
 mod server;
 mod socket;
+mod tcp;
 mod tls;
 mod web_port;
 mod worker_rings;
@@ -20,7 +21,7 @@ mod worker_rings;
 pub use book::{Client, Nodes};
 pub use error::{ErrorKind, RpcError, deadline};
 pub use forbidden::Forbidden;
-pub use net::{Io, Listener, MemoryNet, Net, TcpNet};
+pub use net::{Io, Listener, MemoryNet, Net};
 pub use peer::{
     CertificateError, Certified, Peer, certificate_of, check_reader, check_writer, is_ingester_or_operator,
     is_operator, may_share_state,
@@ -30,6 +31,7 @@ pub use request_identity::{RequestIdentity, sender_of};
 pub use role::{Role, UnknownRole};
 pub use server::{ServerLimits, serve, serve_within};
 pub use socket::Socket;
-pub use tls::{ClusterTls, TlsFileError, TlsFiles, TlsNet};
+pub use tcp::TcpNet;
+pub use tls::{ClusterTls, Expiry, TlsFileError, TlsFiles, TlsNet};
 pub use web_port::{SharedPort, WebPort};
 pub use worker_rings::{QUERIERS, RECEIVERS, RULERS, SENDERS, without_tenant};

@@ -10,8 +10,8 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
-use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
+use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 use crate::peer::Peer;
 use crate::tls::ClusterTls;
@@ -35,7 +35,7 @@ pub trait Listener: Send {
     /// The address, with the port that the system chose.
     fn address(&self) -> io::Result<String>;
 
-    /// Waits for the next connection.
+    /// Waits for the next connection. An error means that the listener is closed.
     fn accept(&mut self) -> BoxFuture<'_, io::Result<Io>>;
 }
 
@@ -60,6 +60,13 @@ impl Io {
     /// What is known of the process at the other end.
     pub fn peer(&self) -> &Peer {
         &self.1
+    }
+
+    /// The same connection, on which reading fails once `severed` is canceled. It keeps `guard` until it is dropped.
+    pub(crate) fn severable(self, severed: CancellationToken, guard: impl Send + 'static) -> Self {
+        let peer = self.1.clone();
+        let severed = Box::pin(severed.cancelled_owned());
+        Self::new(Severable { io: self, severed, _guard: Box::new(guard) }).with_peer(peer)
     }
 
     /// Waits for the next byte. Returns it, and the connection, from which it is read again.
@@ -146,37 +153,45 @@ impl AsyncWrite for Begun {
     }
 }
 
-/// TCP.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct TcpNet;
+/// A connection that another task can close.
+struct Severable {
+    io: Io,
+    severed: Pin<Box<WaitForCancellationFutureOwned>>,
+    _guard: Box<dyn Send>,
+}
 
-impl Net for TcpNet {
-    fn listen<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
-        async move { Ok(Box::new(TcpListener::bind(address).await?) as Box<dyn Listener>) }.boxed()
-    }
-
-    fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Io>> {
-        async move {
-            let stream = TcpStream::connect(address).await?;
-            stream.set_nodelay(true)?;
-            Ok(Io::new(stream))
+impl AsyncRead for Severable {
+    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        if self.severed.as_mut().poll(cx).is_ready() {
+            return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
         }
-        .boxed()
+        Pin::new(&mut self.io).poll_read(cx, buffer)
     }
 }
 
-impl Listener for TcpListener {
-    fn address(&self) -> io::Result<String> {
-        Ok(self.local_addr()?.to_string())
+impl AsyncWrite for Severable {
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.io).poll_write(cx, bytes)
     }
 
-    fn accept(&mut self) -> BoxFuture<'_, io::Result<Io>> {
-        async move {
-            let (stream, _) = TcpListener::accept(self).await?;
-            stream.set_nodelay(true)?;
-            Ok(Io::new(stream))
-        }
-        .boxed()
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.io).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.io).poll_shutdown(cx)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        slices: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.io).poll_write_vectored(cx, slices)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.io.is_write_vectored()
     }
 }
 

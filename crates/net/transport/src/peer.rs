@@ -120,6 +120,16 @@ impl Certified {
         uris
     }
 
+    /// The rings that it names.
+    pub(crate) fn rings(&self) -> impl Iterator<Item = &str> {
+        self.writes.iter().map(|writes| writes.ring.as_str())
+    }
+
+    /// The subject and the serial number of its certificate.
+    pub(crate) fn certificate_name(&self) -> &str {
+        &self.name
+    }
+
     /// Whether it allows one of these roles.
     pub fn is_any(&self, roles: &[Role]) -> bool {
         roles.iter().any(|role| self.roles.contains(role))

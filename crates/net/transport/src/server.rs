@@ -9,9 +9,8 @@ use std::time::Duration;
 
 use futures::Stream;
 use stdx::{Clock, Tasks};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
+use tokio::sync::Semaphore;
+use tokio_util::sync::CancellationToken;
 use tonic::metadata::MetadataMap;
 use tonic::service::Routes;
 use tonic::transport::Server;
@@ -91,7 +90,7 @@ pub fn serve_within(
     });
 }
 
-fn incoming(acceptor: Acceptor) -> impl Stream<Item = io::Result<Connection>> {
+fn incoming(acceptor: Acceptor) -> impl Stream<Item = io::Result<Io>> {
     futures::stream::unfold(acceptor, |mut acceptor| async move { Some((Ok(acceptor.accept().await?), acceptor)) })
 }
 
@@ -102,74 +101,20 @@ struct Acceptor {
 }
 
 impl Acceptor {
-    /// The next connection; `None` if the listener is closed. A failed accept is logged and does not stop the server.
-    async fn accept(&mut self) -> Option<Connection> {
+    /// The next connection; `None` if the listener is closed.
+    async fn accept(&mut self) -> Option<Io> {
         let place = self.places.clone().acquire_owned().await.ok()?;
-        loop {
-            match self.listener.accept().await {
-                Ok(io) => {
-                    let severed = Box::pin(self.severed.clone().cancelled_owned());
-                    return Some(Connection { io, severed, _place: place });
-                }
-                Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return None,
-                Err(error) => {
-                    tracing::warn!(%error, "accepting a connection failed");
-                    // Most likely the process is out of file descriptors: let other tasks close some.
-                    tokio::task::yield_now().await;
-                }
-            }
-        }
+        let io = self.listener.accept().await.ok()?;
+        Some(io.severable(self.severed.clone(), place))
     }
 }
 
-/// A connection that the server can close.
-struct Connection {
-    io: Io,
-    severed: Pin<Box<WaitForCancellationFutureOwned>>,
-    _place: OwnedSemaphorePermit,
-}
-
-impl AsyncRead for Connection {
-    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        if self.severed.as_mut().poll(cx).is_ready() {
-            return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
-        }
-        Pin::new(&mut self.io).poll_read(cx, buffer)
-    }
-}
-
-impl AsyncWrite for Connection {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.io).poll_write(cx, bytes)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.io).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.io).poll_shutdown(cx)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        slices: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.io).poll_write_vectored(cx, slices)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.io.is_write_vectored()
-    }
-}
-
-impl Connected for Connection {
+impl Connected for Io {
     /// An extension of each request.
     type ConnectInfo = Peer;
 
     fn connect_info(&self) -> Peer {
-        self.io.peer().clone()
+        self.peer().clone()
     }
 }
 

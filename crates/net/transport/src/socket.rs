@@ -6,10 +6,11 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use stdx::Tasks;
+use stdx::{Clock, Tasks};
 use tokio::net::{UnixListener, UnixStream};
 
 use crate::{Io, Listener, Net};
@@ -17,6 +18,8 @@ use crate::{Io, Listener, Net};
 const NAME: &str = "ctl.sock";
 /// The longest path of a Unix socket on all systems.
 const LONGEST_PATH: usize = 100;
+/// A lack of file descriptors lasts a while.
+const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(1);
 
 /// The Unix socket in a folder. As a [`Net`], it connects to that socket whatever the address is.
 #[derive(Clone, Debug)]
@@ -40,10 +43,15 @@ impl Socket {
         tasks.spawn_until_stopped("command-socket", async move {
             let _removal = removal;
             loop {
-                let (mut outside, net) = match listener.accept().await {
-                    Ok((stream, _)) => (stream, net.clone()),
-                    Err(error) => return tracing::warn!(%error, "the socket for commands has failed"),
+                let mut outside = match listener.accept().await {
+                    Ok((stream, _)) => stream,
+                    Err(error) => {
+                        tracing::warn!(%error, "can't accept the connection of a command");
+                        Clock::system().sleep(PAUSE_AFTER_FAILURE).await;
+                        continue;
+                    }
                 };
+                let net = net.clone();
                 connections.spawn_until_stopped("command-connection", async move {
                     let copy =
                         async { tokio::io::copy_bidirectional(&mut outside, &mut net.connect(address).await?).await };

@@ -3,27 +3,29 @@
 //! All certificates are of one authority, and their URIs say what the processes may be: see [`Certified`](crate::Certified). The
 //! names in certificates are not compared with addresses, which change whenever a pod is replaced.
 
+mod loaded;
 mod net;
+mod revoked;
 mod verify;
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use stdx::{Classified, ErrorClass};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
+use tokio_util::sync::CancellationToken;
 use tower::BoxError;
 
 pub use net::TlsNet;
 
 use crate::net::Io;
 use crate::peer::{Certified, Peer};
-use verify::{ClientsOfCluster, NodesOfCluster};
+use loaded::{Loaded, Side};
 
 /// How long a handshake may take.
 pub(crate) const HANDSHAKE_LIMIT: Duration = Duration::from_secs(5);
@@ -37,6 +39,17 @@ pub struct TlsFiles {
     pub key: PathBuf,
     /// The authority.
     pub authority: PathBuf,
+    /// The list of the rings and serial numbers whose certificates are refused.
+    pub revoked: Option<PathBuf>,
+}
+
+/// When the certificates of a process expire, in seconds since the epoch.
+#[derive(Clone, Copy, Debug)]
+pub struct Expiry {
+    /// Its own.
+    pub certificate_s: i64,
+    /// That of the authority.
+    pub authority_s: i64,
 }
 
 /// Why one of the [`TlsFiles`] can't be used.
@@ -74,14 +87,22 @@ pub struct ClusterTls {
     files: TlsFiles,
     /// Whether plain text is refused.
     is_required: bool,
-    loaded: Mutex<Loaded>,
+    loaded: Mutex<Arc<Loaded>>,
+    /// Whether the last attempt to read the files has failed.
+    is_outdated: AtomicBool,
+    connections: Mutex<Vec<Open>>,
 }
 
-#[derive(Clone)]
-struct Loaded {
-    texts: [Vec<u8>; 3],
-    server: Arc<ServerConfig>,
-    client: Arc<ClientConfig>,
+/// A connection whose other process was verified.
+struct Open {
+    chain: Vec<CertificateDer<'static>>,
+    side: Side,
+    owner: Arc<Certified>,
+    /// The verification holds for these files, until this time in seconds.
+    verified_by: Arc<Loaded>,
+    expiry_s: i64,
+    /// Closes the connection, and is canceled when that is dropped.
+    severed: CancellationToken,
 }
 
 impl ClusterTls {
@@ -91,7 +112,31 @@ impl ClusterTls {
     /// If one can't be read or used; the message names it.
     pub fn load(files: TlsFiles, is_required: bool) -> Result<Self, TlsFileError> {
         let loaded = Mutex::new(Loaded::read(&files, None)?);
-        Ok(Self { files, is_required, loaded })
+        Ok(Self { files, is_required, loaded, is_outdated: AtomicBool::new(false), connections: Mutex::default() })
+    }
+
+    /// Reads the files again, and closes the connections that a handshake would refuse. It blocks.
+    pub fn check_again(&self) -> Expiry {
+        let loaded = self.current();
+        let now_s = UnixTime::now().as_secs().cast_signed();
+        // Handshakes go on meanwhile.
+        let mut connections = std::mem::take(&mut *self.connections.lock());
+        connections.retain(|open| !open.severed.is_cancelled());
+        for open in connections.iter_mut().filter(|it| !Arc::ptr_eq(&it.verified_by, &loaded) || now_s > it.expiry_s) {
+            open.verified_by = loaded.clone();
+            if let Err(error) = loaded.owner_of(&open.chain, open.side) {
+                let certificate = open.owner.certificate_name();
+                tracing::warn!(certificate, %error, "closing a connection, because its certificate is not accepted any more");
+                open.severed.cancel();
+            }
+        }
+        self.connections.lock().append(&mut connections);
+        loaded.expiry
+    }
+
+    /// Whether the files are invalid, so that an earlier version of them is in use.
+    pub fn is_outdated(&self) -> bool {
+        self.is_outdated.load(Ordering::Relaxed)
     }
 
     /// The handshake of a client. It fails unless `is_expected` accepts the certificate of the server.
@@ -100,82 +145,62 @@ impl ClusterTls {
         connection: Io,
         is_expected: &(dyn Fn(&Certified) -> bool + Sync),
     ) -> io::Result<Io> {
-        // The name is not compared: see the module.
-        let name = ServerName::try_from("ringwood").map_err(io::Error::other)?;
-        let stream = TlsConnector::from(self.current().client).connect(name, connection).await?;
-        let server = owner_of(stream.get_ref().1.peer_certificates()).filter(is_expected);
-        let server = server.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, verify::refused()))?;
-        Ok(Io::new(stream).with_peer(Peer::Certified(Arc::new(server))))
+        let stream = TlsConnector::from(self.current().client.clone()).connect(server_name(), connection).await?;
+        let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
+        let connection = self.admit(Io::new(stream), chain, Side::Server)?;
+        match connection.peer() {
+            Peer::Certified(server) if is_expected(server) => Ok(connection),
+            _ => Err(io::Error::new(io::ErrorKind::InvalidData, verify::refused())),
+        }
     }
 
     /// The handshake of a server; `None` if it fails.
     pub(crate) async fn accept(&self, connection: Io) -> Option<Io> {
-        let stream = TlsAcceptor::from(self.current().server).accept(connection).await;
-        let stream =
-            stream.inspect_err(|error| tracing::warn!(%error, "a TLS handshake with another process failed")).ok()?;
-        let client = owner_of(stream.get_ref().1.peer_certificates())?;
-        Some(Io::new(stream).with_peer(Peer::Certified(Arc::new(client))))
+        let stream = TlsAcceptor::from(self.current().server.clone()).accept(connection).await;
+        let admitted = stream.and_then(|stream| {
+            let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
+            self.admit(Io::new(stream), chain, Side::Client)
+        });
+        admitted.inspect_err(|error| tracing::warn!(%error, "a TLS handshake with another process failed")).ok()
+    }
+
+    /// Checks the other process after a handshake, which verifies nothing if it resumes a session.
+    fn admit(&self, connection: Io, chain: Vec<CertificateDer<'static>>, side: Side) -> io::Result<Io> {
+        let verified_by = self.loaded.lock().clone();
+        let owner =
+            verified_by.owner_of(&chain, side).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+        let owner = Arc::new(owner);
+        let severed = CancellationToken::new();
+        let connection = connection.with_peer(Peer::Certified(owner.clone()));
+        let connection = connection.severable(severed.clone(), severed.clone().drop_guard());
+        self.connections.lock().push(Open {
+            expiry_s: verify::expiry_s(&chain),
+            chain,
+            side,
+            owner,
+            verified_by,
+            severed,
+        });
+        Ok(connection)
     }
 
     /// The current settings. If a new file can't be used, those before stay in use.
-    fn current(&self) -> Loaded {
+    fn current(&self) -> Arc<Loaded> {
         let mut loaded = self.loaded.lock();
-        match Loaded::read(&self.files, Some(&loaded)) {
+        let read = Loaded::read(&self.files, Some(&loaded));
+        let was_outdated = self.is_outdated.swap(read.is_err(), Ordering::Relaxed);
+        match read {
             Ok(read) => *loaded = read,
+            Err(_) if was_outdated => {}
             Err(error) => {
-                tracing::error!(%error, "can't read the certificate of this process again; using the former one")
+                tracing::error!(%error, "can't read the TLS files of this process again; using the former ones")
             }
         }
         loaded.clone()
     }
 }
 
-impl Loaded {
-    fn read(files: &TlsFiles, before: Option<&Self>) -> Result<Self, TlsFileError> {
-        let TlsFiles { certificate, key, authority } = files;
-        let read =
-            |file: &PathBuf| std::fs::read(file).map_err(|source| TlsFileError::Read { file: file.clone(), source });
-        let texts = [read(certificate)?, read(key)?, read(authority)?];
-        if let Some(before) = before.filter(|before| before.texts == texts) {
-            return Ok(before.clone());
-        }
-        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&texts[0]).collect();
-        let chain = chain.map_err(|error| invalid(certificate, error))?;
-        let own = chain.first().ok_or_else(|| TlsFileError::NoCertificate(certificate.clone()))?;
-        verify::certified(own).map_err(|error| invalid(certificate, error))?;
-        let private = || PrivateKeyDer::from_pem_slice(&texts[1]).map_err(|error| invalid(key, error));
-        let mut roots = RootCertStore::empty();
-        for root in CertificateDer::pem_slice_iter(&texts[2]) {
-            let added = root.map_err(|error| invalid(authority, error))?;
-            roots.add(added).map_err(|error| invalid(authority, error))?;
-        }
-        if roots.is_empty() {
-            return Err(TlsFileError::NoCertificate(authority.clone()));
-        }
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let roots = Arc::new(roots);
-        let wrong = |error: rustls::Error| invalid(key, error);
-        let clients = ClientsOfCluster::new(roots.clone(), &provider).map_err(|error| invalid(authority, error))?;
-        let server = ServerConfig::builder_with_provider(provider.clone());
-        let server = server.with_safe_default_protocol_versions().map_err(wrong)?;
-        let server = server.with_client_cert_verifier(Arc::new(clients));
-        let mut server = server.with_single_cert(chain.clone(), private()?).map_err(wrong)?;
-        let nodes = NodesOfCluster::new(roots, &provider).map_err(|error| invalid(authority, error))?;
-        let client =
-            ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().map_err(wrong)?;
-        let client = client.dangerous().with_custom_certificate_verifier(Arc::new(nodes));
-        let mut client = client.with_client_auth_cert(chain, private()?).map_err(wrong)?;
-        server.alpn_protocols = vec![b"h2".to_vec()];
-        client.alpn_protocols = vec![b"h2".to_vec()];
-        Ok(Self { texts, server: Arc::new(server), client: Arc::new(client) })
-    }
-}
-
-fn invalid(file: &Path, source: impl Into<BoxError>) -> TlsFileError {
-    TlsFileError::Invalid { file: file.to_owned(), source: source.into() }
-}
-
-/// What a verified chain of certificates allows its owner.
-fn owner_of(chain: Option<&[CertificateDer<'_>]>) -> Option<Certified> {
-    verify::certified(chain?.first()?).ok()
+/// The name is not compared: see the module.
+fn server_name() -> ServerName<'static> {
+    ServerName::try_from("ringwood").expect("it is a valid name")
 }

@@ -48,7 +48,12 @@ impl Authority {
         let path = |ending: &str| self.folder.path().join(format!("{}{ending}", uris.replace([':', '?', '/'], "-")));
         std::fs::write(path(".pem"), certificate.pem()).unwrap();
         std::fs::write(path("-key.pem"), key.serialize_pem()).unwrap();
-        TlsFiles { certificate: path(".pem"), key: path("-key.pem"), authority: self.folder.path().join("ca.pem") }
+        TlsFiles {
+            revoked: None,
+            certificate: path(".pem"),
+            key: path("-key.pem"),
+            authority: self.folder.path().join("ca.pem"),
+        }
     }
 }
 
@@ -132,12 +137,40 @@ async fn a_ruler_is_known_by_its_own_uri_and_by_the_issued_ones() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_revoked_ring_loses_its_open_connections_and_gets_no_new_ones() {
+    let net = MemoryNet::default();
+    let authority = Authority::new();
+    let list = authority.folder.path().join("revoked");
+    std::fs::write(&list, "").unwrap();
+    let files = TlsFiles { revoked: Some(list.clone()), ..authority.sign("ringwood:ingester") };
+    let node = with_tls(&net, files, true);
+    let tls = node.tls().unwrap();
+    let [east, west] =
+        ["east", "west"].map(|ring| with_tls(&net, authority.sign(&format!("ringwood:scraper?ring={ring}")), true));
+    let mut listener = node.listen("open").await.unwrap();
+    let (client, server) = tokio::join!(east.connect("open"), listener.accept());
+    let mut client = client.unwrap();
+    let mut server = server.unwrap();
+    client.write_all(b"ab").await.unwrap();
+    client.flush().await.unwrap();
+    tls.check_again();
+    assert_eq!(server.read_u8().await.unwrap(), b'a');
+
+    std::fs::write(&list, "ring east\n").unwrap();
+    tls.check_again();
+    assert!(server.read_u8().await.is_err());
+    assert!(meet(&node, &east).await.is_none());
+    assert!(meet(&node, &west).await.is_some());
+}
+
 #[test]
 fn new_files_are_named_in_errors() {
     let files = TlsFiles {
         certificate: Path::new("/nowhere/a.pem").into(),
         key: Path::new("/nowhere/b.pem").into(),
         authority: Path::new("/nowhere/c.pem").into(),
+        revoked: None,
     };
     assert!(ClusterTls::load(files, false).err().unwrap().to_string().starts_with("read /nowhere/a.pem: "));
     assert_eq!("operator".parse(), Ok(Role::Operator));

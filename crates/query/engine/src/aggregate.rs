@@ -23,6 +23,7 @@ use crate::purpose::Purpose;
 use crate::scalar::Scalar;
 use crate::sink::{Output, Sink};
 use crate::table::Table;
+use crate::watch::Watch;
 
 pub(crate) use groups::Groups;
 
@@ -116,9 +117,10 @@ impl Aggregate {
         parameter: Parameter,
         grid: Grid,
         purpose: Purpose,
+        watch: &Watch,
         record: &mut Record,
     ) -> Box<dyn Sink> {
-        self.sink_for(parameter, grid, purpose, record).unwrap_or_else(|error| Box::new(InvalidParameter(error)))
+        self.sink_for(parameter, grid, purpose, watch, record).unwrap_or_else(|error| Box::new(InvalidParameter(error)))
     }
 
     fn sink_for(
@@ -126,6 +128,7 @@ impl Aggregate {
         parameter: Parameter,
         grid: Grid,
         purpose: Purpose,
+        watch: &Watch,
         record: &mut Record,
     ) -> Result<Box<dyn Sink>, QueryError> {
         let mut groups = Groups::new(&self.grouping, grid.len());
@@ -152,7 +155,7 @@ impl Aggregate {
             }
             AggregateOp::Limitk => Box::new(limit::Limit::new(groups, parameter.counts(grid)?)),
             AggregateOp::CountValues => {
-                Box::new(count_values::CountValues::new(&self.grouping, &self.label, grid.len()))
+                Box::new(count_values::CountValues::new(&self.grouping, &self.label, grid.len(), watch.clone()))
             }
             AggregateOp::LimitRatio => {
                 self.annotate_ratio(&parameter, record)?;

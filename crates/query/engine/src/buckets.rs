@@ -139,13 +139,16 @@ impl Sink for BucketsSink {
         }
         let mut table = Table::new();
         let mut decreased = DecreasedCounts::default();
+        let mut memory = self.watch.reservation();
         for variant in self.call.variants(&self.scalars, self.grid, annotations) {
             for (row, conflicts) in &native {
                 self.watch.check()?;
+                memory.set(table.size_bytes())?;
                 variant.of_native(*row, conflicts, &self.call, &mut table, annotations, self.grid);
             }
             for (number, series) in self.classic.iter().enumerate() {
                 self.watch.check()?;
+                memory.set(table.size_bytes())?;
                 let conflicts = left_out.get(&number).map_or(&[][..], Vec::as_slice);
                 variant.of_classic(series, &self.series, conflicts, &self.call, &mut table, &mut decreased, self.grid);
             }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use series::{QueryError, Queryable};
+use series::{Budget, Charge, QueryError, Queryable, Trace};
 use stdx::{Clock, CpuPool, Instant};
 
 use crate::cost::Meter;
@@ -37,6 +37,11 @@ impl Engine {
         &self.options
     }
 
+    /// The budget of a query, within the memory for all queries.
+    pub fn budget(&self, limit_bytes: u64, trace: Trace) -> Budget {
+        self.options.memory.budget(limit_bytes, trace)
+    }
+
     pub(crate) fn pool(&self) -> &CpuPool {
         &self.pool
     }
@@ -48,6 +53,18 @@ impl Engine {
     pub fn prepare(&self, request: QueryRequest) -> Result<Query, InvalidQuery> {
         let expr = promql::parse(&request.text, &self.options.features.parse)?;
         Self::prepare_parsed(request, expr)
+    }
+
+    /// Like [`Self::prepare`], for an asynchronous task, which must not compile large regular expressions itself.
+    ///
+    /// # Errors
+    /// If the request is invalid.
+    pub async fn prepare_in_pool(&self, request: QueryRequest) -> Result<Query, InvalidQuery> {
+        if re2::is_quick_to_compile(&request.text) {
+            return self.prepare(request);
+        }
+        let engine = self.clone();
+        self.pool.run(move || engine.prepare(request)).await
     }
 
     /// Like [`Self::prepare`], for a caller that has parsed the text of the request before.
@@ -86,7 +103,7 @@ impl Engine {
     /// Plans and evaluates a query.
     pub(crate) async fn output(&self, query: Query, storage: Arc<dyn Queryable>) -> Result<QueryOutput, QueryError> {
         let started = self.clock.now();
-        let plan = self.plan(&query)?;
+        let (plan, _charge) = self.plan_within_budget(&query).await?;
         let prepared = self.clock.now();
         let request = Arc::new(query.request);
         let allowed = if self.options.push_down { request.push_down } else { PushDown::Never };
@@ -143,6 +160,19 @@ impl Engine {
         Ok(Arc::new(plan(&query.expr, &query.request.text, settings)?))
     }
 
+    /// The plan, and the charge for the regular expressions of its functions.
+    pub(crate) async fn plan_within_budget(&self, query: &Query) -> Result<(Arc<Plan>, Charge), QueryError> {
+        let plan = if re2::is_quick_to_compile(&query.request.text) {
+            self.plan(query)?
+        } else {
+            let engine = self.clone();
+            let query = query.clone();
+            self.pool.run(move || engine.plan(&query)).await?
+        };
+        let charge = query.request.budget.charge(plan.regexes.taken_bytes() as u64, || "label_replace".to_owned())?;
+        Ok((plan, charge))
+    }
+
     /// Starts to execute a plan.
     pub(crate) fn start(
         &self,
@@ -152,7 +182,7 @@ impl Engine {
         pushing: Option<Pushing>,
     ) -> (Run, Watch) {
         let limit = request.timeout.unwrap_or(self.options.timeout);
-        let watch = Watch::start(&self.clock, limit, request.cancel.clone());
+        let watch = Watch::start(&self.clock, limit, request.cancel.clone(), request.budget.clone());
         let run = Run {
             workload: Workload::new(self.pool.clone(), &plan),
             plan,

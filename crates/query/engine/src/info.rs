@@ -12,6 +12,7 @@ use crate::plan::Selection;
 use crate::read::{Reader, Reading, Reference};
 use crate::table::{Row, Table, is_present};
 use crate::unique::same_labels;
+use crate::watch::Watch;
 
 /// The labels by which series are matched with info series.
 const IDENTIFYING_LABELS: [&str; 2] = ["instance", "job"];
@@ -76,7 +77,10 @@ impl Info {
     /// # Errors
     /// If info series conflict, or two results have the same labels at an earlier step. The error is that of the first
     /// failing step.
-    pub(crate) fn combine(&self, base: &Table, info: &Table, grid: Grid) -> Result<Table, QueryError> {
+    pub(crate) fn combine(&self, base: &Table, info: &Table, grid: Grid, watch: &Watch) -> Result<Table, QueryError> {
+        let mut memory = watch.reservation();
+        let newest_bytes = info.len() * grid.len() * size_of::<Option<usize>>();
+        memory.set(newest_bytes)?;
         let mut failure = None;
         let newest = newest_info(info, &base.steps(grid), grid, &mut failure);
         let mut result = Table::new();
@@ -88,7 +92,9 @@ impl Info {
             let own = IDENTIFYING_LABELS.map(|name| row.id.value(name).to_owned());
             let metrics: Vec<&Vec<Option<usize>>> =
                 newest.iter().filter(|((_, labels), _)| *labels == own).map(|(_, steps)| steps).collect();
+            watch.check()?;
             for (found, steps) in combinations(row, &metrics) {
+                memory.set(newest_bytes + result.size_bytes())?;
                 if found.is_empty() && !self.label_matchers.iter().all(|matcher| matcher.matches("")) {
                     continue;
                 }

@@ -3,10 +3,13 @@
 use std::time::Duration;
 
 use promql::ParseOptions;
+use series::MemoryPool;
 
 /// Engine options. The defaults are those of a Prometheus server.
 #[derive(Clone, Debug)]
 pub struct EngineOptions {
+    /// The memory for all queries of the process.
+    pub memory: MemoryPool,
     /// The lookback delta: the maximum age of a sample that a step uses.
     pub lookback: Duration,
     /// The maximum number of samples that a query may hold at once, as Prometheus counts them.
@@ -46,6 +49,7 @@ impl Default for EngineOptions {
             subquery_step: Duration::from_secs(60),
             features: Features::default(),
             push_down: true,
+            memory: MemoryPool::default(),
         }
     }
 }

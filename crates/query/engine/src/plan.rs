@@ -44,6 +44,8 @@ pub(crate) struct Plan {
     pub(crate) lookback_ms: i64,
     /// Whether a selector estimates samples within hourly aggregates.
     pub(crate) is_approximate: bool,
+    /// The regular expressions of functions.
+    pub(crate) regexes: re2::Allowance,
     /// The distinct selections from storage.
     pub(crate) selections: Vec<Selection>,
     /// The stages; each comes after its dependencies.

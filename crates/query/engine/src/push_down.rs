@@ -28,8 +28,10 @@ pub fn evaluate_push_down<'a>(
     Box::pin(async move {
         let Some(features) = Features::named(&asked.features) else { return Ok(None) };
         let engine = Engine::new(options(asked, features), clock, pool);
-        let Ok(query) = engine.prepare(request(asked, budget)) else { return Ok(None) };
-        let (run, watch) = engine.start(&query.request, engine.plan(&query)?, storage, None);
+        let Ok(query) = engine.prepare_in_pool(request(asked, budget)).await else { return Ok(None) };
+        let _matchers = query.charge_matchers(&query.request.budget)?;
+        let (plan, _charge) = engine.plan_within_budget(&query).await?;
+        let (run, watch) = engine.start(&query.request, plan, storage, None);
         let stage = asked.stage as usize;
         if !run.plan.is_push_down(stage, select) {
             return Ok(None);
@@ -60,7 +62,8 @@ impl Engine {
         stage: u32,
         storage: Arc<dyn Queryable>,
     ) -> Result<Option<PartialAggregate>, QueryError> {
-        let (run, watch) = self.start(&query.request, self.plan(query)?, storage, None);
+        let (plan, _charge) = self.plan_within_budget(query).await?;
+        let (run, watch) = self.start(&query.request, plan, storage, None);
         if run.plan.pushed_selection(stage as usize).is_none() {
             return Ok(None);
         }
@@ -99,6 +102,8 @@ fn options(query: &PushDownQuery, features: Features) -> EngineOptions {
         subquery_step: milliseconds(query.subquery_step_ms),
         features,
         push_down: false,
+        // The budget of the request belongs to the pool of the process.
+        ..EngineOptions::default()
     }
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use promql::ast::{DurationError, NumberLiteral};
 use promql::{Descend, Expr, ParseError, ValueType};
-use series::{Budget, Cancel};
+use series::{Budget, Cancel, Charge, QueryError};
 
 use crate::scalar::seconds;
 use crate::{CostLimits, Resolution};
@@ -166,6 +166,20 @@ pub(crate) fn fold_bounds(expr: &mut Expr, times: QueryTimes) {
 }
 
 impl Query {
+    /// Charges the matchers of the expression to a budget. A few bytes of a regular expression can take megabytes.
+    ///
+    /// # Errors
+    /// If they exceed it.
+    pub fn charge_matchers(&self, budget: &Budget) -> Result<Charge, QueryError> {
+        let mut size_bytes = 0;
+        self.expr.walk(&mut |expr, _| {
+            let Some(selector) = expr.selector() else { return promql::Descend::Into };
+            size_bytes += selector.matchers.iter().map(model::Matcher::size_bytes).sum::<usize>();
+            promql::Descend::Over
+        });
+        budget.charge(size_bytes as u64, || "the matchers of the query".to_owned())
+    }
+
     /// The request.
     pub fn request(&self) -> &QueryRequest {
         &self.request

@@ -178,9 +178,37 @@ impl Table {
         });
     }
 
-    /// The identities of the series, to be changed.
+    /// The identities of the series, for changes that do not make them larger.
     pub(crate) fn identities_mut(&mut self) -> impl Iterator<Item = &mut Identity> {
         self.rows.iter_mut().map(|meta| &mut meta.id)
+    }
+
+    /// Replaces the identities for which `change` returns another one.
+    ///
+    /// # Errors
+    /// The first one of `change`.
+    pub(crate) fn change_identities(
+        &mut self,
+        mut change: impl FnMut(&Identity) -> Result<Option<Identity>, QueryError>,
+    ) -> Result<(), QueryError> {
+        for meta in &mut self.rows {
+            if let Some(id) = change(&meta.id)? {
+                self.other_bytes = (self.other_bytes + id.size_bytes()).saturating_sub(meta.id.size_bytes());
+                meta.id = id;
+            }
+        }
+        Ok(())
+    }
+
+    /// Copies of the series, in tables of at most `rows` series.
+    pub(crate) fn chunks(&self, rows: usize) -> impl Iterator<Item = Self> {
+        (0..self.len()).step_by(rows).map(move |first| {
+            let mut chunk = Self::new();
+            for row in (first..self.len()).take(rows).map(|at| self.row(at)) {
+                chunk.push_copy(row.id.clone(), row);
+            }
+            chunk
+        })
     }
 
     /// Starts a series of this many steps without values.

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use model::{CompensatedSum, Histogram};
 use promql::Span;
+use series::QueryError;
 
 use crate::annotation::AnnotationKind;
 use crate::arithmetic::{MathFunction, max, min, round};
@@ -16,8 +17,9 @@ use crate::grid::Grid;
 use crate::identity::{Identity, Naming};
 use crate::ledger::Record;
 use crate::scalar::{Scalar, ScalarExpr, StageId, seconds};
-use crate::table::{ABSENT, RowMut, Table, is_present};
+use crate::table::{ABSENT, HistogramAt, RowMut, Table, is_present};
 use crate::unique::Unique;
+use crate::watch::Reservation;
 
 pub(crate) use labels::{LabelJoin, LabelReplace};
 pub(crate) use scalar_operation::WithScalar;
@@ -157,13 +159,17 @@ impl RowOp {
     }
 
     /// Applies the operation to all series.
+    ///
+    /// # Errors
+    /// If `memory` can't grow by what it adds to the table.
     pub(crate) fn apply(
         &self,
         table: &mut Table,
         context: VectorContext<'_>,
         record: &mut Record,
         unique: &mut Unique,
-    ) {
+        memory: &mut Reservation,
+    ) -> Result<(), QueryError> {
         let VectorContext { grid, naming, scalars } = context;
         let scalar = |at: usize| scalars.get(at).unwrap_or(&Scalar::Constant(f64::NAN));
         match self {
@@ -180,14 +186,18 @@ impl RowOp {
             Self::Negate => negate(table, naming),
             Self::Histogram(function) => histogram_numbers(table, *function, grid, naming),
             Self::WithScalar(operation) => operation.apply(table, scalar(0), naming, record),
-            Self::LabelReplace(operation) => operation.apply(table),
-            Self::LabelJoin(operation) => operation.apply(table),
+            Self::LabelReplace(operation) => operation.apply(table, memory)?,
+            Self::LabelJoin(operation) => operation.apply(table, memory)?,
             Self::Pass { only_floats, .. } => {
                 if *only_floats {
                     table.change(|row| row.histograms.clear());
                 }
             }
-            Self::Repeat => *table = repeat(table, grid),
+            Self::Repeat => {
+                let value_bytes = if table.has_only_floats() { size_of::<f64>() } else { size_of::<HistogramAt>() };
+                memory.add(table.len().saturating_mul(grid.len() * value_bytes))?;
+                *table = repeat(table, grid);
+            }
         }
         match self {
             // These operations build new labels, from which the original names can't be restored.
@@ -195,6 +205,7 @@ impl RowOp {
             _ if self.may_merge_series(naming) => unique.see(table),
             _ => {}
         }
+        Ok(())
     }
 }
 

@@ -1,14 +1,17 @@
-//! Cancellation and timeouts.
+//! Cancellation, timeouts, and the memory of work in progress.
 
 use std::time::Duration;
 
-use series::{Cancel, QueryError};
+use series::{Budget, Cancel, Charge, QueryError};
 use stdx::{Clock, Instant};
 
 /// The phase of a query in error messages, worded as in Prometheus.
 pub(crate) const EVALUATION: &str = "expression evaluation";
 
-/// Stops work when the query is canceled or timed out.
+/// What exceeds the budget, if it is not the series of a selector.
+pub(crate) const INTERMEDIATE: &str = "intermediate results";
+
+/// Stops work when the query is canceled, timed out, or out of memory.
 #[derive(Clone, Debug)]
 pub(crate) struct Watch {
     clock: Clock,
@@ -18,7 +21,12 @@ pub(crate) struct Watch {
     cancel: Cancel,
     /// Set when the query itself is dropped.
     abandoned: Cancel,
+    budget: Budget,
 }
+
+/// The memory of something that an operation is making. It is returned to the budget when this is dropped.
+#[derive(Debug)]
+pub(crate) struct Reservation(Charge);
 
 /// Stops the work when it is dropped.
 #[derive(Debug)]
@@ -26,9 +34,14 @@ pub(crate) struct StopOnDrop(Cancel);
 
 impl Watch {
     /// Starts a watch with this timeout.
-    pub(crate) fn start(clock: &Clock, limit: Duration, cancel: Cancel) -> Self {
+    pub(crate) fn start(clock: &Clock, limit: Duration, cancel: Cancel, budget: Budget) -> Self {
         let deadline = clock.now() + limit.min(Duration::from_secs(1 << 32));
-        Self { clock: clock.clone(), deadline, limit, cancel, abandoned: Cancel::new() }
+        Self { clock: clock.clone(), deadline, limit, cancel, abandoned: Cancel::new(), budget }
+    }
+
+    /// An empty reservation.
+    pub(crate) fn reservation(&self) -> Reservation {
+        Reservation(self.budget.empty_charge())
     }
 
     /// Checks whether to continue. It takes some ten nanoseconds: call it once per series.
@@ -53,6 +66,24 @@ impl Watch {
 
     fn timeout(&self) -> QueryError {
         QueryError::Timeout { during: EVALUATION, limit: self.limit }
+    }
+}
+
+impl Reservation {
+    /// Reserves more bytes.
+    ///
+    /// # Errors
+    /// If the budget does not have them.
+    pub(crate) fn add(&mut self, bytes: usize) -> Result<(), QueryError> {
+        self.0.grow(bytes as u64, || INTERMEDIATE.to_owned())
+    }
+
+    /// Reserves this many bytes in all.
+    ///
+    /// # Errors
+    /// If the budget does not have them.
+    pub(crate) fn set(&mut self, bytes: usize) -> Result<(), QueryError> {
+        self.0.resize(bytes as u64, || INTERMEDIATE.to_owned())
     }
 }
 

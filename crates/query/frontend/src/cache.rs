@@ -50,6 +50,18 @@ impl Key {
 }
 
 impl ResultsCache {
+    /// Lets the pool empty this cache when the process is short of memory.
+    pub(crate) fn give_way_to(&self, pool: &series::MemoryPool) {
+        let entries = self.entries.clone();
+        pool.add_cache(move || {
+            let entries = entries.clone();
+            Box::pin(async move {
+                entries.invalidate_all();
+                entries.run_pending_tasks().await;
+            })
+        });
+    }
+
     /// A cache of this size; `None` for 0.
     pub(crate) fn new(limit_bytes: u64, metrics: Metrics) -> Option<Self> {
         let weigher = |key: &Key, entry: &Entry| {

@@ -91,7 +91,7 @@ impl Dividing {
                 Ok(Some(PartialAggregates { parts, are_in_order, charge }))
             }
             // Partial aggregates may need more memory than series that are streamed.
-            Ok(None) | Err(QueryError::OverBudget { .. }) => {
+            Ok(None) | Err(QueryError::OverBudget { .. } | QueryError::OutOfMemory { .. }) => {
                 self.frontend.metrics.repeated.inc();
                 self.frontend.released(&budget).await;
                 Ok(None)

@@ -50,7 +50,7 @@ impl Evaluation<'_> {
             }
             match outcome {
                 // Only a slice that exceeds the budget by itself fails the query.
-                Err(QueryError::OverBudget { .. }) if widest > 1 => pace.reduce(widest),
+                Err(error) if error.is_of_memory() && widest > 1 => pace.reduce(widest),
                 outcome => return outcome,
             }
         }

@@ -45,6 +45,7 @@ impl Frontend {
     pub fn new(config: FrontendConfig, engine: Engine, clock: Clock, pool: CpuPool, registry: &Registry) -> Self {
         let metrics = Metrics::register(registry);
         let cache = ResultsCache::new(config.cache.bytes(), metrics.clone());
+        cache.iter().for_each(|cache| cache.give_way_to(&engine.options().memory));
         let slice_ms = u64::try_from(config.slice.as_millis()).unwrap_or(u64::MAX);
         let sharing = config.queriers.map(|queriers| Sharing::new(queriers, clock.clone(), metrics.clone()));
         let key_range_samples = if slice_ms == 0 { 0 } else { config.key_range_samples };

@@ -41,8 +41,6 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long requests may continue when the process stops.
 const GRACE: Duration = Duration::from_secs(5);
-/// The pause after a connection could not be accepted, most likely for lack of file descriptors.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Serves connections.
 pub(crate) struct Server {
@@ -102,21 +100,14 @@ impl Server {
         let places = Arc::new(Semaphore::new(MAX_CONNECTIONS));
         loop {
             let place = places.clone().acquire_owned().await.expect("the semaphore is never closed");
-            match listener.accept().await {
-                Ok(io) => {
-                    let server = self.clone();
-                    self.tasks.spawn("metrics-api-connection", async move {
-                        if let Err(why) = server.serve(io).await {
-                            tracing::warn!(%why, "the metrics APIs refused a connection");
-                        }
-                        drop(place);
-                    });
+            let Ok(io) = listener.accept().await else { return };
+            let server = self.clone();
+            self.tasks.spawn("metrics-api-connection", async move {
+                if let Err(why) = server.serve(io).await {
+                    tracing::warn!(%why, "the metrics APIs refused a connection");
                 }
-                Err(error) => {
-                    tracing::warn!(%error, "can't accept a connection to the metrics APIs");
-                    self.service.clock.sleep(ACCEPT_PAUSE).await;
-                }
-            }
+                drop(place);
+            });
         }
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use engine::{Engine, QueryRequest, Value};
 use model::{Labels, METRIC_NAME, Matcher, TimeRange, Timestamp};
-use series::{Budget, LabelQuery, QueryError, Queryable, Restricted, Texts};
+use series::{LabelQuery, QueryError, Queryable, Restricted, Texts, Trace};
 use stdx::{ByteSize, Clock};
 use tokio::sync::Semaphore;
 
@@ -46,7 +46,12 @@ impl Source {
     fn label_query(&self, matchers: Vec<Matcher>) -> LabelQuery {
         let now = Timestamp(self.clock.wall_ms());
         let range = TimeRange::inclusive(now.saturating_sub(MAX_AGE), now);
-        LabelQuery { matchers: matchers.into(), range, limit: 0, limit_bytes: self.memory.bytes() }
+        LabelQuery {
+            matchers: matchers.into(),
+            range,
+            limit: 0,
+            budget: self.engine.budget(self.memory.bytes(), Trace::default()),
+        }
     }
 
     /// The label names of recent series.
@@ -69,7 +74,7 @@ impl Source {
         let _place = self.places.acquire().await.expect("the semaphore is never closed");
         tracing::debug!(query = text, "evaluating a query of the metrics APIs");
         let mut request = QueryRequest::instant(&text, self.clock.wall_ms());
-        request.budget = Budget::new(self.memory.bytes());
+        request.budget = self.engine.budget(self.memory.bytes(), Trace::default());
         let failed = |why: &dyn std::fmt::Display| format!("the query {text:.300} failed: {why}");
         let query = self.engine.prepare(request).map_err(|error| Status::internal(failed(&error)))?;
         let result = self.engine.run(query, self.storage()).await.map_err(|error| match error {

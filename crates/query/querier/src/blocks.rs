@@ -105,6 +105,11 @@ impl Blocks {
         Self { bucket: bucket.with_deadline(DEADLINE), pages, open: Cache::new(limits.index_bytes), clock }
     }
 
+    pub(crate) async fn clear_caches(self) {
+        self.open.clear();
+        self.pages.clear().await;
+    }
+
     /// The series of each block that has some, in the order of the blocks.
     ///
     /// A merge needs the first series of all blocks before it can begin, so these are read here, for several blocks at once.

@@ -114,7 +114,7 @@ impl Mask {
         texts: Texts,
         coarse: TimeRange,
     ) -> Result<Texts, QueryError> {
-        let budget = query.budget();
+        let budget = query.new_budget();
         let texts_of = |labels: &Labels| -> Vec<String> {
             let pairs = labels.into_iter().filter(|(label, _)| name.is_none_or(|name| *label == name));
             pairs.map(|(label, value)| if name.is_some() { value } else { label }.to_owned()).collect()

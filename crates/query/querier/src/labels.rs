@@ -72,7 +72,8 @@ impl<'a> LabelSource<'a> {
     pub(crate) async fn held(&self, shards: &[ShardId]) -> Result<Vec<(ShardId, Held)>, QueryError> {
         // Only the headers of the answers are needed. Shards answer this request with a single lookup.
         let matcher = Matcher::new(MatchOp::Regex, METRIC_NAME, "up").expect("the expression is valid");
-        let query = LabelQuery { matchers: [matcher].into(), range: TimeRange::ALL, limit: 0, limit_bytes: 0 };
+        let query =
+            LabelQuery { matchers: [matcher].into(), range: TimeRange::ALL, limit: 0, budget: Budget::unlimited() };
         Ok(self.several(shards, &query).await?.into_iter().map(|(_, held)| held).collect())
     }
 
@@ -108,9 +109,8 @@ impl<'a> LabelSource<'a> {
         merges: bool,
         take: impl Fn(Answer) -> Result<T, QueryError>,
     ) -> Result<Vec<T>, QueryError> {
-        let limit_bytes = if query.limit_bytes == 0 { GROUPED_BYTES } else { query.limit_bytes.min(GROUPED_BYTES) };
-        let of_node =
-            &LabelQuery { limit_bytes: if merges { query.limit_bytes } else { limit_bytes }, ..query.clone() };
+        let limit_bytes = if merges { query.budget.limit() } else { query.budget.limit().min(GROUPED_BYTES) };
+        let of_node = &LabelQuery { budget: query.budget.sibling(limit_bytes), ..query.clone() };
         let grouped = self.shards.by_node(shards, self.consistency).into_iter().map(|(node, shards)| async move {
             let sent = self.send(self.shards.nodes.short_client(node)?, &shards, of_node, merges);
             let replies = self.shards.clock.timeout(GROUPED_TIMEOUT, sent).await?.ok()?;
@@ -154,7 +154,7 @@ impl<'a> LabelSource<'a> {
             consistency: to_wire(self.consistency).into(),
             name: self.name.unwrap_or_default().to_owned(),
             limit: query.limit as u64,
-            limit_bytes: query.limit_bytes,
+            limit_bytes: query.budget.limit(),
             takes_joined: true,
             merges,
         };
@@ -169,7 +169,7 @@ impl<'a> LabelSource<'a> {
 
 fn read(reply: wire::ShardLabels, query: &LabelQuery) -> Result<Answer, ReplicaError> {
     if let Some(error) = &reply.error {
-        return Err(ReplicaError::of_shard(error, query.limit_bytes, || query.to_string()));
+        return Err(ReplicaError::of_shard(error, query.budget.limit(), || query.to_string()));
     }
     let held = held_of(&reply.header.ok_or(Fault::Malformed)?);
     let texts = match reply.texts.is_empty() {

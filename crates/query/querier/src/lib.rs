@@ -16,6 +16,7 @@ mod days;
 mod deleted;
 mod divide;
 mod exemplars;
+mod fallback;
 mod frames;
 mod heads;
 mod history;

@@ -46,7 +46,12 @@ impl MetricLocations {
         let names: Vec<&str> = self.metrics.iter().map(String::as_str).collect();
         // If the expression is too large, every selector asks all shards.
         let Ok(matcher) = Matcher::new(MatchOp::Regex, METRIC_NAME, &names.join("|")) else { return Ok(Vec::new()) };
-        let query = LabelQuery { matchers: [matcher].into(), range: TimeRange::ALL, limit: 0, limit_bytes: 0 };
+        let query = LabelQuery {
+            matchers: [matcher].into(),
+            range: TimeRange::ALL,
+            limit: 0,
+            budget: series::Budget::unlimited(),
+        };
         match source.several(shards, &query).await {
             // The error would be kept for all selectors.
             Err(_) if shards.iter().any(|shard| source.shards.is_removed(*shard)) => Ok(Vec::new()),

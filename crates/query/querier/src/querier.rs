@@ -10,12 +10,13 @@ use model::{Metadata, ShardId, TenantId};
 use proto::select as wire;
 use proto::select::select_client::SelectClient;
 use runs::Manifests;
-use series::{Consistency, LocalShards, QueryError, Queryable};
+use series::{Consistency, LocalShards, MemoryPool, QueryError, Queryable};
 use stdx::{Clock, Rng};
 use telemetry::Registry;
 use transport::Nodes;
 
 use crate::blocks::{Blocks, CacheLimits, DEADLINE};
+use crate::fallback::Outages;
 use crate::heads::Heads;
 use crate::metrics::Metrics;
 use crate::shards::{ReplicaError, Shards};
@@ -50,6 +51,7 @@ pub struct Querier {
     pub(crate) tenant_shards: TenantShards,
     pub(crate) blocks: Blocks,
     pub(crate) manifests: Manifests,
+    pub(crate) outages: Outages,
 }
 
 impl Querier {
@@ -64,6 +66,7 @@ impl Querier {
             tenant_shards: TenantShards::default(),
             blocks,
             manifests,
+            outages: Outages::default(),
         }
     }
 
@@ -72,6 +75,19 @@ impl Querier {
     pub fn in_zone(mut self, zone: &str) -> Self {
         self.shards.zone = zone.into();
         self
+    }
+
+    /// Lets the pool empty the caches of blocks when the process is short of memory.
+    pub fn give_way_to(&self, pool: &MemoryPool) {
+        let blocks = self.blocks.clone();
+        pool.add_cache(move || Box::pin(blocks.clone().clear_caches()));
+    }
+
+    /// The storage for the requests of clients. While shards can't be read, it answers for old times from the bucket alone, with a
+    /// warning in the trace, unless the consistency is strong.
+    pub fn storage_for_clients(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable> {
+        let storage = Storage::new(Heads::new(self, tenant, consistency));
+        Arc::new(if consistency == Consistency::Strong { storage } else { storage.with_fallback() })
     }
 
     /// The storage of a tenant. If all shards have replicas in this process, their series are read directly.

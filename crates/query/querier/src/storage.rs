@@ -11,13 +11,15 @@ use go_compat::{Decimals, format_rfc3339};
 use model::{Labels, Matcher, ShardId, TimeRange, Timestamp};
 use series::{
     Aggregated, Budget, DivideRequest, Division, ExemplarQuery, Hints, History, HistoryEnd, LabelQuery, QueryError,
-    QueryFuture, Queryable, Select, SeriesExemplars, SeriesStream, ShardResult, ShardWork, Texts, merge, unsupported,
+    QueryFuture, Queryable, Select, SeriesExemplars, SeriesStream, ShardResult, ShardWork, Texts, Trace, merge,
+    unsupported,
 };
 use tokio::sync::Semaphore;
 
 use crate::blocks::Listed;
 use crate::deleted::{Mask, Unmasked};
 use crate::exemplars::exemplars;
+use crate::fallback::{Fallback, Outcome, none_if_unavailable};
 use crate::heads::{Heads, Opened};
 use crate::history::history;
 use crate::plan::Need;
@@ -34,6 +36,7 @@ pub(crate) struct Storage {
     heads: Heads,
     /// If this is set, no shard is asked.
     bucket_only: Option<BucketOnly>,
+    fallback: Option<Fallback>,
 }
 
 struct BucketOnly {
@@ -50,7 +53,8 @@ impl Queryable for Storage {
 
     fn labels(&self, name: Option<&str>, query: LabelQuery) -> QueryFuture<'_, Texts> {
         let name = name.map(str::to_owned);
-        Box::pin(async move { self.texts(name.as_deref(), query).await })
+        let trace = query.budget.trace().clone();
+        Box::pin(bucket::with_trace(trace, async move { self.texts(name.as_deref(), query).await }))
     }
 
     fn exemplars(&self, query: ExemplarQuery, budget: &Budget) -> QueryFuture<'_, Vec<SeriesExemplars>> {
@@ -68,19 +72,26 @@ impl Queryable for Storage {
 
     fn shard_work(&self, select: Select, work: ShardWork, budget: &Budget) -> QueryFuture<'_, Option<ShardResult>> {
         let Some(heads) = self.asked_heads() else { return unsupported() };
-        Box::pin(heads.work(select, work, budget.clone()))
+        self.if_possible(heads.work(select, work, budget.clone()).boxed())
     }
 
     fn divide(&self, request: DivideRequest, budget: &Budget) -> QueryFuture<'_, Option<Division>> {
         let Some(heads) = self.asked_heads() else { return unsupported() };
         let dividing = heads.querier.divide(&heads.tenant, heads.consistency, request, &heads.dropped, budget.clone());
-        Box::pin(bucket::with_trace(budget.trace().clone(), dividing))
+        let dividing = bucket::with_trace(budget.trace().clone(), dividing);
+        match &self.fallback {
+            Some(fallback) if fallback.knows_outage(heads) => unsupported(),
+            // The selection that follows finds out whether the shards or the bucket have failed.
+            Some(_) => dividing.map(none_if_unavailable).boxed(),
+            None => dividing.boxed(),
+        }
     }
 
     fn history(&self, known: Option<HistoryEnd>) -> QueryFuture<'_, Option<Arc<dyn History>>> {
         let Some(heads) = self.asked_heads() else { return unsupported() };
         Box::pin(async move {
-            let history = history(&heads.querier, &heads.tenant, heads.consistency, known).await?;
+            let history =
+                self.if_possible(history(&heads.querier, &heads.tenant, heads.consistency, known).boxed()).await?;
             Ok(history.inspect(|history| heads.dropped.note(history.end().time_ms)))
         })
     }
@@ -93,23 +104,49 @@ impl Queryable for Storage {
 impl Storage {
     /// Storage that reads the shards and the bucket.
     pub(crate) fn new(heads: Heads) -> Self {
-        Self { heads, bucket_only: None }
+        Self { heads, bucket_only: None, fallback: None }
+    }
+
+    /// The same, with answers from the bucket alone while shards can't be read.
+    pub(crate) fn with_fallback(self) -> Self {
+        Self { fallback: Some(Fallback::default()), ..self }
     }
 
     /// Storage that reads only the bucket, as if the shards had reported `held`.
     pub(crate) fn of_bucket(heads: Heads, held: Vec<(ShardId, Held)>) -> Self {
-        Self { heads, bucket_only: Some(BucketOnly { held, opening: Semaphore::new(OPENING) }) }
+        Self { heads, bucket_only: Some(BucketOnly { held, opening: Semaphore::new(OPENING) }), fallback: None }
     }
 
     fn asked_heads(&self) -> Option<&Heads> {
         self.bucket_only.is_none().then_some(&self.heads)
     }
 
-    async fn open_heads(&self, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
-        match &self.bucket_only {
-            Some(bucket) => Ok(Opened { held: bucket.held.clone(), streams: Vec::new() }),
-            None => self.heads.open(select, budget).boxed().await,
+    /// Runs a request to the shards that a query can do without.
+    fn if_possible<'a, T: Send + 'a>(&'a self, ask: QueryFuture<'a, Option<T>>) -> QueryFuture<'a, Option<T>> {
+        match &self.fallback {
+            Some(fallback) => fallback.optional(&self.heads, ask).boxed(),
+            None => ask,
         }
+    }
+
+    async fn ask_heads<T>(
+        &self,
+        range: TimeRange,
+        trace: &Trace,
+        ask: QueryFuture<'_, T>,
+    ) -> Result<Outcome<T>, QueryError> {
+        match (&self.bucket_only, &self.fallback) {
+            (Some(bucket), _) => Ok(Outcome::BucketOnly(bucket.held.clone())),
+            (None, Some(fallback)) => fallback.required(&self.heads, range, trace, ask).await,
+            (None, None) => ask.await.map(Outcome::Answered),
+        }
+    }
+
+    async fn open_heads(&self, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
+        Ok(match self.ask_heads(select.range, budget.trace(), self.heads.open(select, budget).boxed()).await? {
+            Outcome::Answered(opened) => opened,
+            Outcome::BucketOnly(held) => Opened { held, streams: Vec::new() },
+        })
     }
 
     async fn series(&self, mut select: Select, budget: Budget) -> Result<SeriesStream, QueryError> {
@@ -143,10 +180,11 @@ impl Storage {
         let mut asked = query.clone();
         loop {
             // Each response may use the whole limit, but their sum is limited as well.
-            let budget = asked.budget();
-            let (held, texts, _charges) = match &self.bucket_only {
-                Some(bucket) => (bucket.held.clone(), Vec::new(), Vec::new()),
-                None => self.heads.texts(name, &asked, &budget).boxed().await?,
+            let budget = asked.new_budget();
+            let asking = self.heads.texts(name, &asked, &budget).boxed();
+            let (held, texts, _charges) = match self.ask_heads(query.range, budget.trace(), asking).await? {
+                Outcome::Answered(answer) => answer,
+                Outcome::BucketOnly(held) => (held, Vec::new(), Vec::new()),
             };
             let mask = self.mask(&held, &query.matchers, coarse).await?;
             // The first texts may be deleted.

@@ -1,10 +1,10 @@
 //! Memory budgets and cancellation of queries.
 
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 
-use crate::{QueryError, Trace};
+use crate::{MemoryPool, QueryError, Trace};
 
 /// The memory limit of one query in bytes, for labels, chunks, matrices and histograms on every node. Clones share it.
 ///
@@ -19,6 +19,23 @@ struct Account {
     trace: Trace,
     /// The budget that this one is a part of.
     whole: Option<Budget>,
+    /// The pool of the process. A part is charged to it through its whole.
+    pool: Option<MemoryPool>,
+}
+
+/// Refers to a budget as long as that is in use.
+pub(crate) struct WeakBudget(Weak<Account>);
+
+/// What has no room for a charge.
+enum Exhausted {
+    Budget,
+    Pool,
+}
+
+impl WeakBudget {
+    pub(crate) fn upgrade(&self) -> Option<Budget> {
+        self.0.upgrade().map(Budget)
+    }
 }
 
 impl Budget {
@@ -29,9 +46,22 @@ impl Budget {
 
     /// Creates a budget that takes a trace to all storage that the query reads.
     pub fn traced(limit_bytes: u64, trace: Trace) -> Self {
+        Self::in_pool(limit_bytes, trace, None)
+    }
+
+    pub(crate) fn in_pool(limit_bytes: u64, trace: Trace, pool: Option<MemoryPool>) -> Self {
         let used = AtomicU64::new(0);
         let peak = AtomicU64::new(0);
-        Self(Arc::new(Account { limit: limit_bytes, used, peak, trace, whole: None }))
+        Self(Arc::new(Account { limit: limit_bytes, used, peak, trace, whole: None, pool }))
+    }
+
+    pub(crate) fn downgrade(&self) -> WeakBudget {
+        WeakBudget(Arc::downgrade(&self.0))
+    }
+
+    /// Creates a budget with the trace and the pool of this one, whose charges do not count for this one.
+    pub fn sibling(&self, limit_bytes: u64) -> Self {
+        Self::in_pool(limit_bytes, self.trace().clone(), self.0.pool.clone())
     }
 
     /// Creates a budget that measures a part of the query. Its charges also count for this one, whose limit and trace it has.
@@ -47,6 +77,7 @@ impl Budget {
             peak: AtomicU64::new(0),
             trace: self.trace().clone(),
             whole: Some(self.clone()),
+            pool: self.0.pool.clone(),
         }))
     }
 
@@ -63,11 +94,16 @@ impl Budget {
     /// Charges bytes until the returned charge is dropped.
     ///
     /// # Errors
-    /// [`QueryError::OverBudget`], which names `what`, if the limit would be exceeded.
+    /// [`QueryError::OverBudget`], or [`QueryError::OutOfMemory`] if the pool has no room. Both name `what`.
     pub fn charge(&self, bytes: u64, what: impl FnOnce() -> String) -> Result<Charge, QueryError> {
-        let mut charge = Charge { budget: self.clone(), bytes: 0 };
+        let mut charge = self.empty_charge();
         charge.grow(bytes, what)?;
         Ok(charge)
+    }
+
+    /// A charge of no bytes, which can grow.
+    pub fn empty_charge(&self) -> Charge {
+        Charge { budget: self.clone(), bytes: 0 }
     }
 
     /// The bytes currently charged.
@@ -87,23 +123,41 @@ impl Budget {
 }
 
 impl Account {
-    /// Adds bytes, unless that exceeds the limit. Returns whether they were added.
-    fn add(&self, bytes: u64) -> bool {
-        let used = self.used.fetch_add(bytes, Ordering::Relaxed).saturating_add(bytes);
-        if used > self.limit || self.whole.as_ref().is_some_and(|whole| !whole.0.add(bytes)) {
-            self.used.fetch_sub(bytes, Ordering::Relaxed);
-            return false;
+    /// Adds bytes, unless that exceeds a limit.
+    fn add(&self, bytes: u64) -> Result<(), Exhausted> {
+        if bytes == 0 {
+            return Ok(());
         }
-        self.peak.fetch_max(used, Ordering::Relaxed);
-        true
+        let used = add_within(&self.used, bytes, self.limit).ok_or(Exhausted::Budget)?;
+        let added = match (&self.whole, &self.pool) {
+            (Some(whole), _) => whole.0.add(bytes),
+            (None, Some(pool)) if !pool.add(bytes, used) => Err(Exhausted::Pool),
+            (None, _) => Ok(()),
+        };
+        match added {
+            Ok(()) => self.peak.fetch_max(used, Ordering::Relaxed),
+            Err(_) => self.used.fetch_sub(bytes, Ordering::Relaxed),
+        };
+        added
     }
 
     fn remove(&self, bytes: u64) {
+        if bytes == 0 {
+            return;
+        }
         self.used.fetch_sub(bytes, Ordering::Relaxed);
-        if let Some(whole) = &self.whole {
-            whole.0.remove(bytes);
+        match (&self.whole, &self.pool) {
+            (Some(whole), _) => whole.0.remove(bytes),
+            (None, Some(pool)) => pool.remove(bytes),
+            (None, None) => {}
         }
     }
+}
+
+/// Adds to a counter unless it would exceed a limit, and returns the sum. A refused amount is never seen by other threads.
+pub(crate) fn add_within(counter: &AtomicU64, amount: u64, limit: u64) -> Option<u64> {
+    let sum = |before: u64| before.checked_add(amount).filter(|sum| *sum <= limit);
+    counter.fetch_update(Ordering::Relaxed, Ordering::Relaxed, sum).ok().map(|before| before + amount)
 }
 
 impl fmt::Debug for Budget {
@@ -125,9 +179,10 @@ impl Charge {
     /// # Errors
     /// As [`Budget::charge`]; the charge is then unchanged.
     pub fn grow(&mut self, bytes: u64, what: impl FnOnce() -> String) -> Result<(), QueryError> {
-        if !self.budget.0.add(bytes) {
-            return Err(QueryError::OverBudget { limit_bytes: self.budget.limit(), what: what() });
-        }
+        self.budget.0.add(bytes).map_err(|exhausted| match exhausted {
+            Exhausted::Budget => QueryError::OverBudget { limit_bytes: self.budget.limit(), what: what() },
+            Exhausted::Pool => QueryError::OutOfMemory { what: what() },
+        })?;
         self.bytes += bytes;
         Ok(())
     }

@@ -38,6 +38,12 @@ pub enum QueryError {
         /// What exceeded the limit, such as a selector.
         what: String,
     },
+    /// The queries of the process together need more memory than it has, and this is one of the largest.
+    #[error("the process has too little free memory for this query: {what}; try again later, or select fewer series")]
+    OutOfMemory {
+        /// What needed more, such as a selector.
+        what: String,
+    },
     /// The query reads more from the bucket than its tenant may.
     #[error(
         "query reads more than {limit_bytes} bytes from the bucket (the tenant's limit max_bucket_bytes_per_query)"
@@ -58,10 +64,17 @@ pub enum QueryError {
     Execution(String),
 }
 
+impl QueryError {
+    /// Whether a way of evaluation that needs less memory may succeed.
+    pub fn is_of_memory(&self) -> bool {
+        matches!(self, Self::OverBudget { .. } | Self::OutOfMemory { .. })
+    }
+}
+
 impl Classified for QueryError {
     fn class(&self) -> ErrorClass {
         match self {
-            Self::Timeout { .. } | Self::Unavailable(_) => ErrorClass::Unavailable,
+            Self::Timeout { .. } | Self::OutOfMemory { .. } | Self::Unavailable(_) => ErrorClass::Unavailable,
             Self::Corrupt(_) => ErrorClass::Corrupt,
             Self::Canceled { .. }
             | Self::TooManySamples

@@ -12,6 +12,7 @@ mod history;
 mod hours;
 mod keys;
 mod local;
+mod memory_pool;
 mod merge;
 mod order;
 mod pairs;
@@ -36,6 +37,7 @@ pub use history::{History, HistoryEnd};
 pub use hours::{Aggregated, Covered, Edge, HOUR_MS, Hour, HourColumn, HourEncoder, HourFields, Hourly};
 pub use keys::{DivideRequest, Division, KeyRange, KeySample};
 pub use local::{LocalSelection, LocalShard, LocalShards};
+pub use memory_pool::MemoryPool;
 pub use merge::merge;
 pub use pairs::{PairCount, PairCounts, PairsPart};
 pub use push_down::{

@@ -56,8 +56,8 @@ pub struct LabelQuery {
     pub range: TimeRange,
     /// The maximum number of strings; 0 means no limit.
     pub limit: usize,
-    /// The maximum total size of the strings in bytes, beyond which the request fails; 0 means no limit.
-    pub limit_bytes: u64,
+    /// Its limit is the maximum total size of the strings, beyond which the request fails.
+    pub budget: Budget,
 }
 
 impl LabelQuery {
@@ -69,9 +69,9 @@ impl LabelQuery {
         budget.charge(texts.size_bytes() as u64, || self.to_string())
     }
 
-    /// A budget with the size limit of the request.
-    pub fn budget(&self) -> Budget {
-        Budget::new(if self.limit_bytes == 0 { u64::MAX } else { self.limit_bytes })
+    /// An unused budget with the size limit of the request. The strings of several sources are mostly the same, so each has its own.
+    pub fn new_budget(&self) -> Budget {
+        self.budget.sibling(self.budget.limit())
     }
 }
 

@@ -53,7 +53,7 @@ fn labels_of(source: &dyn SeriesSource, name: Option<String>, query: LabelQuery)
     Box::pin(async move {
         let hints = Hints { labels_only: true, ..Hints::default() };
         let select = Select { matchers: query.matchers.clone(), range: TimeRange::ALL, hints };
-        let mut batches = source.series(select, &query.budget()).await?;
+        let mut batches = source.series(select, &query.new_budget()).await?;
         let mut found = BTreeSet::new();
         while let Some(batch) = batches.try_next().await? {
             for series in batch {

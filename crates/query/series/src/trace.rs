@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use model::ShardId;
+use model::{NodeId, ShardId};
 
 use crate::QueryError;
 
@@ -14,6 +14,7 @@ pub struct Trace {
     is_timed: bool,
     /// 0: no limit.
     max_bucket_bytes: u64,
+    shows_warnings: bool,
     reports: Arc<Mutex<Reports>>,
 }
 
@@ -22,6 +23,7 @@ struct Reports {
     warnings: BTreeSet<String>,
     reads: BTreeMap<Source, Reads>,
     work: Work,
+    lost_nodes: BTreeSet<NodeId>,
 }
 
 /// The work that a query has caused.
@@ -96,9 +98,30 @@ impl Trace {
         self.is_timed
     }
 
+    /// The same trace, for a response that will have its warnings.
+    #[must_use]
+    pub fn showing_warnings(self) -> Self {
+        Self { shows_warnings: true, ..self }
+    }
+
+    /// Whether the client will see the warnings.
+    pub fn shows_warnings(&self) -> bool {
+        self.shows_warnings
+    }
+
     /// Adds a warning for the client.
     pub fn warn(&self, warning: String) {
         self.reports().warnings.insert(warning);
+    }
+
+    /// Notes that the connection to a node has broken while it worked for the query.
+    pub fn note_lost(&self, node: NodeId) {
+        self.reports().lost_nodes.insert(node);
+    }
+
+    /// Those nodes, ascending.
+    pub fn lost_nodes(&self) -> Vec<NodeId> {
+        self.reports().lost_nodes.iter().copied().collect()
     }
 
     /// The warnings, sorted, each once.

@@ -108,6 +108,22 @@ impl Configured {
     }
 }
 
+/// Tells each new group which group it replaces, if one with the same rules is gone.
+pub(crate) fn note_renames<'a>(groups: &mut [Group], before: impl Iterator<Item = &'a Group>) {
+    let name_of = |group: &Group| (group.file.clone(), group.name.clone());
+    let rules_of = |group: &Group| -> Vec<u128> { group.rules.iter().map(|rule| Identity::of(rule).exact).collect() };
+    let mut gone: BTreeMap<_, _> = before.map(|group| (name_of(group), group)).collect();
+    let mut added = Vec::new();
+    for group in groups {
+        match gone.remove(&name_of(group)) {
+            Some(known) => group.renamed_from.clone_from(&known.renamed_from),
+            None => added.push(group),
+        }
+    }
+    let mut by_rules: BTreeMap<_, _> = gone.into_iter().map(|(name, group)| (rules_of(group), name)).collect();
+    added.into_iter().for_each(|group| group.renamed_from = by_rules.remove(&rules_of(group)));
+}
+
 fn may_overlap(scope: &Labels, other: &Labels) -> bool {
     scope == other || scope.is_empty() || other.is_empty()
 }

@@ -38,5 +38,7 @@ pub use links::graph_link;
 pub use ring_rules::{FetchedRules, Offer, Offering, RingRules, RingRulesFetcher, Scrapers};
 pub use ruler::{Config, Environment, Ruler};
 pub use status::{GroupStatus, Health, RuleStatus};
-pub use store::{InvalidGroup, NotEvaluated, RuleStore, StoreError, StoredGroup, StoredGroups, StoredOfTenant};
+pub use store::{
+    InvalidGroup, NotEvaluated, Rights, RuleStore, RuleUser, StoreError, StoredGroup, StoredGroups, StoredOfTenant,
+};
 pub use tenant::{EngineOf, SeriesOf};

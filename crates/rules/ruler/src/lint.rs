@@ -8,7 +8,7 @@ use futures::TryStreamExt;
 use model::{Labels, METRIC_NAME, MatchOp, Matcher, TimeRange, Timestamp, format_duration};
 use parking_lot::Mutex;
 use rules::{Group, Rule};
-use series::{Budget, Consistency, Hints, QueryError, Samples, Select, Series, narrow};
+use series::{Consistency, Hints, QueryError, Samples, Select, Series, Trace, narrow};
 use stdx::Instant;
 use tokio::sync::watch;
 use xxhash_rust::xxh3::xxh3_64;
@@ -162,7 +162,7 @@ impl Linter<'_> {
         hints: Hints,
     ) -> Result<Vec<Series>, QueryError> {
         let select = Select { matchers: matchers.clone(), range, hints };
-        let budget = Budget::new(self.queries.memory.bytes());
+        let budget = self.queries.engine.budget(self.queries.memory.bytes(), Trace::default());
         let batches = self.queries.storage.select(select, &budget).await?;
         Ok(batches.try_filter(|batch| std::future::ready(!batch.is_empty())).try_next().await?.unwrap_or_default())
     }

@@ -15,12 +15,24 @@ use crate::backlog::BacklogWait;
 use crate::failure::Failure;
 use crate::group_loop::Shared;
 
-/// The name of the alert.
-const ALERT: &str = "RingwoodRulesNotEvaluated";
+/// An alert that a ruler sends without a rule.
+#[derive(Clone, Copy)]
+struct BuiltIn {
+    name: &'static str,
+    summary: &'static str,
+}
+
+const NOT_EVALUATED: BuiltIn =
+    BuiltIn { name: "RingwoodRulesNotEvaluated", summary: "Recording and alerting rules are not evaluated." };
+/// The rule with this name can't be evaluated while it is true for a shard with samples.
+const WITHOUT_LEADER: BuiltIn =
+    BuiltIn { name: "RingwoodShardWithoutLeader", summary: "A shard has running replicas, but no leader." };
 /// What is asked to find out if storage can be read. Every shard has to answer.
 const PROBE: &str = "count(up)";
 /// The timeout of an attempt.
 const PROBE_LIMIT: Duration = Duration::from_secs(20);
+/// The same for the attempts that look for the cause.
+const QUICK_LIMIT: Duration = Duration::from_secs(5);
 /// The time after which a new ruler expects storage to be available, even if it has no group yet that could fail.
 const START_UP: Duration = Duration::from_secs(10);
 /// The pause between two attempts.
@@ -71,7 +83,7 @@ async fn check_storage(shared: &Shared) {
     loop {
         shared.outage.suspected.notified().await;
         let began = shared.clock.now();
-        match probe(shared).await {
+        match probe(shared, Consistency::Strong).await {
             Ok(()) => shared.outage.backlog.note_answer(began),
             Err(cause) => last_until_over(shared, cause).await,
         }
@@ -86,6 +98,7 @@ async fn last_until_over(shared: &Shared, mut cause: Failure) {
     let began_ms = clock.wall_ms();
     tracing::warn!(tenant = %shared.tenant, %cause, "storage is unavailable, and rules are not evaluated");
     let mut sent = None;
+    let mut alerts = vec![NOT_EVALUATED];
     loop {
         outage.set(Some(cause.to_string().into()));
         // A short outage, such as an election, is made up for, and needs no attention.
@@ -94,10 +107,15 @@ async fn last_until_over(shared: &Shared, mut cause: Failure) {
             // It is sent again only between two attempts.
             let valid = shared.resend_delay.saturating_mul(4).max(2 * (PROBE_LIMIT + PAUSE));
             let valid = i64::try_from(valid.as_millis()).unwrap_or(i64::MAX);
-            send(shared, &cause, began_ms, clock.wall_ms().saturating_add(valid));
+            let ends_at_ms = clock.wall_ms().saturating_add(valid);
+            alerts.iter().for_each(|alert| send(shared, *alert, &cause, began_ms, ends_at_ms));
+            if alerts.len() == 1 && has_only_stale_reads(shared).await {
+                alerts.push(WITHOUT_LEADER);
+                send(shared, WITHOUT_LEADER, &cause, began_ms, ends_at_ms);
+            }
         }
         clock.sleep(PAUSE).await;
-        match probe(shared).await {
+        match probe(shared, Consistency::Strong).await {
             Ok(()) => break,
             Err(failure) => cause = failure,
         }
@@ -106,12 +124,19 @@ async fn last_until_over(shared: &Shared, mut cause: Failure) {
     outage.set(None);
     tracing::info!(tenant = %shared.tenant, "storage is available again, and rules are evaluated");
     if sent.is_some_and(|sent| sent > began) {
-        send(shared, &cause, began_ms, clock.wall_ms());
+        alerts.into_iter().for_each(|alert| send(shared, alert, &cause, began_ms, clock.wall_ms()));
     }
 }
 
-async fn probe(shared: &Shared) -> Result<(), Failure> {
-    let queries = shared.storage.queries(Consistency::Strong);
+/// Whether replicas answer, and leaders do not.
+async fn has_only_stale_reads(shared: &Shared) -> bool {
+    let answers =
+        async |consistency| matches!(shared.clock.timeout(QUICK_LIMIT, probe(shared, consistency)).await, Some(Ok(())));
+    answers(Consistency::StaleOk).await && !answers(Consistency::Strong).await
+}
+
+async fn probe(shared: &Shared, consistency: Consistency) -> Result<(), Failure> {
+    let queries = shared.storage.queries(consistency);
     let asked = queries.ask_regardless(PROBE, shared.clock.wall_ms());
     match shared.clock.timeout(PROBE_LIMIT, asked).await {
         Some(Err(failure)) if failure.is_temporary => Err(failure),
@@ -121,15 +146,14 @@ async fn probe(shared: &Shared) -> Result<(), Failure> {
     }
 }
 
-fn send(shared: &Shared, cause: &Failure, starts_at_ms: i64, ends_at_ms: i64) {
+fn send(shared: &Shared, BuiltIn { name, summary }: BuiltIn, cause: &Failure, starts_at_ms: i64, ends_at_ms: i64) {
     // The common Alertmanagers get one such alert, and not one for each tenant.
     let Some(notifier) = shared.notifiers.own(&shared.tenant) else { return };
-    let labels = Labels::from_pairs([(ALERTNAME, ALERT), ("severity", "critical")]);
+    let labels = Labels::from_pairs([(ALERTNAME, name), ("severity", "critical")]);
     let description = format!(
         "The ruler {} can't read the storage: {cause}. Alerts that fired before are still sent, but new ones are not noticed.",
         shared.name
     );
-    let summary = "Recording and alerting rules are not evaluated.";
     let annotations = Labels::from_pairs([("summary", summary), ("description", description.as_str())]);
     let generator_url = shared.context.lock().external_url.clone() + "/rules";
     let is_firing = ends_at_ms > shared.clock.wall_ms();

@@ -11,6 +11,7 @@ use row_writer::ComputedSeries;
 use rules::Group;
 use series::Consistency;
 
+use crate::catch_up::at;
 use crate::failure::Failure;
 use crate::group_loop::Shared;
 use crate::metrics::of_group;
@@ -88,8 +89,17 @@ impl Progress {
     pub(crate) async fn record(&mut self, group: &Group, tick: Tick, shared: &Shared) -> Result<bool, Failure> {
         if self.history == History::Unknown {
             let queries = shared.storage.queries(Consistency::Strong);
-            let newest = queries.evaluate(&selector(group), tick.at.tick_ms, Some(KNOWN_FOR)).await?;
+            let newest =
+                queries.evaluate(&selector(&group.file, &group.name), tick.at.tick_ms, Some(KNOWN_FOR)).await?;
             self.history = if newest.is_empty() { History::None } else { History::MayHaveGaps };
+        }
+        if self.history == History::None
+            && let Some(last_ms) = last_under_former_name(group, tick, shared).await?
+        {
+            // Rulers that load a new name at different times may each leave the group to the other.
+            let last = Tick { at: at(group, Schedule::of(group).at_or_before(last_ms)), ..tick };
+            self.store(group, last, shared.max_catch_up + group.interval, shared).await?;
+            self.history = History::MayHaveGaps;
         }
         let complete = match self.history {
             // A second ruler that evaluates this tick looks for gaps, up to and including the tick that long before it.
@@ -129,8 +139,17 @@ fn labels(group: &Group) -> Labels {
     Labels::from_pairs([(METRIC_NAME, EVALUATED), (name, value.as_str())])
 }
 
-fn selector(group: &Group) -> String {
-    let [(name, value)] = of_group(&group.file, &group.name);
+/// When a renamed group was last evaluated under its former name, if ticks were missed since.
+async fn last_under_former_name(group: &Group, tick: Tick, shared: &Shared) -> Result<Option<i64>, Failure> {
+    let Some((file, name)) = &group.renamed_from else { return Ok(None) };
+    let selector = format!("{}[{}ms]", selector(file, name), shared.max_catch_up.as_millis());
+    let evaluated = shared.storage.queries(Consistency::Strong).matrix(&selector, tick.at.tick_ms).await?;
+    let last_ms = evaluated.iter().flat_map(|series| series.floats).map(|(time_ms, _)| time_ms).max();
+    Ok(last_ms.filter(|last_ms| tick.at.tick_ms - last_ms >= 2 * tick.interval_ms))
+}
+
+fn selector(file: &str, group: &str) -> String {
+    let [(name, value)] = of_group(file, group);
     format!("{EVALUATED}{{{name}={}}}", quote(&value))
 }
 
@@ -139,7 +158,7 @@ pub(crate) async fn find_gaps(group: &Group, until_ms: i64, shared: &Shared) -> 
     let queries = shared.storage.queries(Consistency::Strong);
     let back_ms = shared.max_catch_up.as_millis();
     // A range does not include its start.
-    let selector = format!("{}[{}ms]", selector(group), back_ms + 1);
+    let selector = format!("{}[{}ms]", selector(&group.file, &group.name), back_ms + 1);
     let evaluated: Vec<_> =
         queries.matrix(&selector, until_ms).await?.iter().flat_map(|series| series.floats).collect();
     let since_ms = until_ms - i64::try_from(back_ms).unwrap_or(i64::MAX);

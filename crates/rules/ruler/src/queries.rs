@@ -12,7 +12,7 @@ use futures::future::BoxFuture;
 use model::{Labels, LabelsBuilder};
 use promql::Expr;
 use rules::{Queries, QueryFailure, Restriction, Rule};
-use series::{Budget, QueryError, Queryable, Restricted, Scoped, Trace};
+use series::{QueryError, Queryable, Restricted, Scoped, Trace};
 use stdx::{Account, ByteSize};
 use template::Sample;
 use tenant_settings::Settings;
@@ -90,13 +90,13 @@ impl EngineQueries {
         let own_memory = self.settings.max_estimated_memory_consumption_per_query.0;
         let own_memory = Some(own_memory).filter(|own| (1..self.memory.bytes()).contains(own));
         let trace = Trace::default().with_max_bucket_bytes(self.settings.max_bucket_bytes_per_query.0);
-        request.budget = Budget::traced(own_memory.unwrap_or(self.memory.bytes()), trace);
+        request.budget = self.engine.budget(own_memory.unwrap_or(self.memory.bytes()), trace);
         let series = self.settings.max_fetched_series_per_query;
         request.cost_limits = (series > 0).then_some(CostLimits { series, samples: 0 });
         request.push_down = PushDown::Uncounted;
         let query = match parsed {
             Some(expr) => Engine::prepare_parsed(request, expr.clone()),
-            None => self.engine.prepare(request),
+            None => self.engine.prepare_in_pool(request).await,
         };
         let query = query.map_err(|error| Failure::permanent(error.to_string()))?;
         let result = self.account.clone().run(self.engine.run(query, self.storage.clone())).await;

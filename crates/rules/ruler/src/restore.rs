@@ -47,7 +47,18 @@ pub(crate) async fn restore(
     let queries = from_series::queries(shared);
     let restore_rule = async |rule: &Rule, state: &mut RuleState| {
         let found = found.as_ref().map_err(|error| Failure::temporary(error.to_string()))?;
-        if let Some(loaded) = saved::load(found, rule, order, tick.at.tick_ms, shared) {
+        if let Some(mut loaded) = saved::load(found, rule, order, tick.at.tick_ms, shared) {
+            if loaded.alerts.has_unnamed() {
+                let _permit = shared.permits.acquire().await;
+                match from_series::restore(rule, order, tick.at, shared, &queries).await {
+                    Ok(of_series) => loaded.alerts.name_like(of_series),
+                    Err(error) => tracing::warn!(
+                        rule = rule.name,
+                        %error,
+                        "can't read the labels of saved alerts; those that have ended will expire in Alertmanager"
+                    ),
+                }
+            }
             state.resume(loaded);
         } else if found.upgraded_ago.is_some_and(|ago| ago <= shared.outage_tolerance)
             || order.configured.has_twin(rule)

@@ -30,6 +30,8 @@ pub(crate) struct RuleState {
     /// Whether another ruler, or a former process, may have had alerts that are not known yet.
     needs_restoring: bool,
     saved: Saved,
+    /// Why meta has refused to save the alerts of the last tick.
+    save_refusal: Option<StateError>,
     /// The tick that the alerts are of; earlier ones are not evaluated.
     alerts_tick_ms: i64,
     /// The time of the samples of the last result, unless that was empty.
@@ -122,6 +124,7 @@ impl RuleState {
             alerts: Alerts::default(),
             needs_restoring: false,
             saved: Saved::default(),
+            save_refusal: None,
             alerts_tick_ms: i64::MIN,
             last_result_ms: None,
             has_notified: false,
@@ -168,7 +171,9 @@ impl RuleState {
         if self.alerts_tick_ms != tick.at.tick_ms {
             return Ok(());
         }
-        self.saved.save(rule, &self.alerts, tick.at.tick_ms, order, shared).await
+        let outcome = self.saved.save(rule, &self.alerts, tick.at.tick_ms, order, shared).await;
+        self.save_refusal = outcome.clone().err().filter(|error| matches!(error, StateError::Refused(_)));
+        outcome
     }
 
     pub(crate) fn saved(&self) -> &Saved {
@@ -256,6 +261,9 @@ impl RuleState {
                 Err(error)
             }
         };
+        let not_saved =
+            |why| Failure::permanent(format!("the alerts are sent, but would not survive a restart: {why}"));
+        let outcome = outcome.and(self.save_refusal.take().map(not_saved).map_or(Ok(()), Err));
         self.status.evaluation_time = shared.clock.now().duration_since(started);
         shared.metrics.evaluation_seconds.observe(self.status.evaluation_time.as_secs_f64());
         self.show_alerts(rule);

@@ -21,7 +21,7 @@ use tracing::Instrument;
 
 use crate::backfill::Backfill;
 use crate::backlog::BacklogWait;
-use crate::configured::Configured;
+use crate::configured::{Configured, note_renames};
 use crate::group_loop::{GroupLoop, Order, Shared, Work};
 use crate::metrics::Metrics;
 use crate::outage::watch as watch_outage;
@@ -196,7 +196,7 @@ impl Ruler {
     }
 
     /// Replaces the groups of a tenant, and the URLs of its own Alertmanagers. Must be called within a runtime.
-    pub fn apply(&self, tenant: &TenantId, groups: Vec<Group>, context: Context, alertmanagers: &[String]) {
+    pub fn apply(&self, tenant: &TenantId, mut groups: Vec<Group>, context: Context, alertmanagers: &[String]) {
         let configured = Arc::new(Configured::new(&groups));
         let mut tenants = self.tenants.lock();
         if groups.is_empty() && !tenants.contains_key(tenant) {
@@ -208,6 +208,7 @@ impl Ruler {
         });
         *state.shared.context.lock() = context;
         state.configured = configured;
+        note_renames(&mut groups, state.current().map(|(_, entry)| &*entry.group));
         self.common.metrics.groups.inc_by(groups.len() as i64 - state.current().count() as i64);
         state.entries.values_mut().for_each(|entry| entry.is_configured = false);
         for group in groups.into_iter().map(Arc::new) {
@@ -265,7 +266,7 @@ impl Ruler {
             let state = state.ok_or_else(|| WriteError::Invalid(format!("tenant {tenant} has no rules")))?;
             (state.shared.clone(), state.current().map(|(_, entry)| entry.group.clone()).collect())
         };
-        let is_own = |group: &&Arc<Group>| user.is_empty() || group.rules.iter().all(|rule| rule.restriction == *user);
+        let is_own = |group: &&Arc<Group>| user.is_empty() || group.restriction == *user;
         Backfill::new(shared, groups.iter().filter(is_own), metric, range)
     }
 

@@ -14,6 +14,8 @@ use crate::group_loop::{Order, Shared};
 
 /// The rate at which alerts are saved while only their values and annotations change. Few alerts are saved at every tick.
 const BYTES_PER_SECOND: u64 = 1 << 10;
+/// How much of the alerts of a rule is saved with labels and annotations.
+const WHOLE_BYTES: usize = 256 << 10;
 /// The longest time between two saves of active alerts.
 const LONGEST_PAUSE: Duration = Duration::from_secs(600);
 
@@ -90,7 +92,7 @@ impl Saved {
         shared: &Shared,
     ) -> Result<(), StateError> {
         let is_empty = alerts.confirmed().next().is_none();
-        if is_empty && self.place.is_none() {
+        if alerts.has_unnamed() || is_empty && self.place.is_none() {
             return Ok(());
         }
         let identity = Identity::of(rule);
@@ -103,7 +105,9 @@ impl Saved {
         }
         let longest = LONGEST_PAUSE.min(shared.outage_tolerance / 2);
         let pause = |bytes: usize| Duration::from_secs(bytes as u64 / BYTES_PER_SECOND).min(longest);
-        let (value, due_ms) = encode(alerts, identity.exact, |bytes| Times {
+        let may_be_brief = shared.state.feature_level().await? >= cluster_state::BRIEF_ALERTS;
+        let whole_bytes = if may_be_brief { WHOLE_BYTES } else { usize::MAX };
+        let (value, due_ms) = encode(alerts, identity.exact, whole_bytes, |bytes| Times {
             tick_ms,
             due_ms: tick_ms + pause(bytes).as_millis() as i64,
         });

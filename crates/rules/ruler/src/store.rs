@@ -2,6 +2,7 @@
 
 mod error;
 mod follow;
+mod owner;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +16,8 @@ use xxhash_rust::xxh3::xxh3_128;
 
 pub use self::error::{InvalidGroup, NotEvaluated, StoreError};
 pub use self::follow::{StoredGroups, StoredOfTenant};
+use self::owner::Owner;
+pub use self::owner::{Rights, RuleUser};
 use crate::limits::Limits;
 
 /// How often a change is tried while others change the same group.
@@ -31,6 +34,8 @@ pub struct StoredGroup {
     /// The selector that binds it; empty: none.
     matchers: String,
     yaml: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    owner: Option<Owner>,
 }
 
 impl StoredGroup {
@@ -39,19 +44,31 @@ impl StoredGroup {
     /// # Errors
     /// Its mistakes. The process that has stored it may allow more syntax than this one.
     pub fn prepare(&self, defaults: &Defaults) -> Result<Group, NotEvaluated> {
-        let fail = |error| NotEvaluated {
+        self.parse(defaults).map_err(|error| NotEvaluated {
             namespace: self.namespace.clone(),
             name: self.name.clone(),
             source: Box::new(error),
+        })
+    }
+
+    /// Its owner, if that may not store rules for its tenant any more. The group is paused then.
+    pub fn removed_owner(&self) -> Option<&str> {
+        self.owner.as_ref().filter(|owner| owner.is_removed).map(|owner| owner.entry.as_str())
+    }
+
+    fn parse(&self, defaults: &Defaults) -> Result<Group, InvalidGroup> {
+        if let Some(owner) = self.removed_owner() {
+            return Err(InvalidGroup::RemovedOwner(owner.to_owned()));
+        }
+        let matchers_in = |selector: &str| match selector {
+            "" => Ok(Vec::new()),
+            text => promql::parse_selector(text, &ParseOptions::default()).map_err(InvalidGroup::Matchers),
         };
-        let matchers = match self.matchers.as_str() {
-            "" => Vec::new(),
-            text => promql::parse_selector(text, &ParseOptions::default())
-                .map_err(|error| fail(InvalidGroup::Matchers(error)))?,
-        };
-        let group = read(self.yaml.as_bytes(), defaults).map_err(fail)?.prepare(&self.namespace, defaults);
-        let group = group.map_err(|mistake| fail(InvalidGroup::Mistakes(vec![mistake])))?;
-        Ok(group.restricted(&Restriction::new(&matchers)))
+        let matchers = matchers_in(&self.matchers)?;
+        let first = matchers_in(self.owner.as_ref().map_or("", |owner| &owner.first_matchers))?;
+        let group = read(self.yaml.as_bytes(), defaults)?.prepare(&self.namespace, defaults);
+        let group = group.map_err(|mistake| InvalidGroup::Mistakes(vec![mistake]))?;
+        Ok(group.restricted(&Restriction::new(&matchers)).falling_back_to(&first))
     }
 
     fn decode(value: &[u8]) -> serde_json::Result<Self> {
@@ -60,11 +77,6 @@ impl StoredGroup {
 
     fn encode(&self) -> String {
         serde_json::to_string(self).expect("strings are valid JSON")
-    }
-
-    /// A user without matchers sees all groups, and others those with the same matchers.
-    fn is_visible_to(&self, user: &Restriction) -> bool {
-        user.is_empty() || self.matchers == user.to_string()
     }
 }
 
@@ -76,16 +88,20 @@ pub struct RuleStore {
     pub cpu: CpuPool,
     /// The tenant.
     pub tenant: TenantId,
-    /// The matchers of the user.
-    pub user: Restriction,
+    /// The user.
+    pub user: RuleUser,
 }
 
 impl RuleStore {
-    /// The groups of one namespace or of all, as YAML.
+    /// The groups of one namespace or of all, as YAML, followed by those `of_files` whose names are not taken.
     ///
     /// # Errors
     /// [`StoreError::Damaged`], [`StoreError::State`].
-    pub async fn list(&self, namespace: Option<&str>) -> Result<String, StoreError> {
+    pub async fn list(
+        &self,
+        namespace: Option<&str>,
+        of_files: Vec<(String, SingleGroup)>,
+    ) -> Result<String, StoreError> {
         let mut groups = self.visible(namespace).await?;
         let write = move || {
             groups.sort_by(|a, b| a.name.cmp(&b.name));
@@ -94,6 +110,12 @@ impl RuleStore {
                 let damaged = |source| StoreError::Damaged { namespace: namespace.clone(), name, source };
                 let group = SingleGroup::from_yaml(&yaml).map_err(damaged)?;
                 namespaces.entry(namespace).or_default().push(group);
+            }
+            for (file, group) in of_files {
+                let groups = namespaces.entry(file).or_default();
+                if groups.iter().all(|other| other.spec.name != group.spec.name) {
+                    groups.push(group);
+                }
             }
             Ok(SingleGroup::all_to_yaml(&namespaces))
         };
@@ -106,10 +128,11 @@ impl RuleStore {
     /// [`StoreError::NotFound`], [`StoreError::State`].
     pub async fn get(&self, namespace: &str, name: &str) -> Result<String, StoreError> {
         let (_, group) = self.read(&self.key(name_of(namespace, name))).await?;
-        group.filter(|group| group.is_visible_to(&self.user)).map(|group| group.yaml).ok_or(StoreError::NotFound)
+        group.filter(|group| self.user.sees(group)).map(|group| group.yaml).ok_or(StoreError::NotFound)
     }
 
-    /// Adds or replaces the group in a document, and returns its name. A group keeps the matchers that it was added with.
+    /// Adds or replaces the group in a document, and returns its name. A group keeps its matchers, and a user with exactly
+    /// these becomes its owner. `in_files` are the names that groups of files have in this namespace.
     ///
     /// # Errors
     /// See [`StoreError`].
@@ -119,22 +142,36 @@ impl RuleStore {
         document: Vec<u8>,
         defaults: Defaults,
         limits: Limits,
+        in_files: &[&str],
     ) -> Result<String, StoreError> {
         if !self.state.is_replicated().await? {
             return Err(StoreError::FeatureLevel);
         }
         check_name("namespace", namespace)?;
         let (name, yaml) = self.cpu.run(move || check(&document, &defaults, &limits)).await?;
+        if in_files.contains(&name.as_str()) {
+            return Err(InvalidGroup::ReadOnly(name).into());
+        }
         let key = self.key(name_of(namespace, &name));
-        let mut group = StoredGroup { namespace: namespace.to_owned(), name, matchers: String::new(), yaml };
+        let mut group =
+            StoredGroup { namespace: namespace.to_owned(), name, matchers: String::new(), yaml, owner: None };
+        let has_owners = self.state.feature_level().await? >= cluster_state::RULE_OWNERS;
         let mut replaced = None;
         for _ in 0..ATTEMPTS {
             let (version, former) = self.read(&key).await?;
-            group.matchers = match &former {
-                Some(former) if former.is_visible_to(&self.user) => former.matchers.clone(),
-                Some(_) => return Err(StoreError::Taken),
-                None => self.user.to_string(),
-            };
+            group.matchers = self.user.matchers.to_string();
+            group.owner = self.user.as_owner().filter(|_| has_owners);
+            match &former {
+                Some(former) if !self.user.sees(former) => return Err(StoreError::Taken),
+                Some(former) if self.user.owns(former) || !self.user.has_matchers_of(former) => {
+                    group.matchers.clone_from(&former.matchers);
+                    group.owner.clone_from(&former.owner);
+                }
+                _ => {}
+            }
+            if let Some(owner) = group.removed_owner() {
+                return Err(InvalidGroup::RemovedOwner(owner.to_owned()).into());
+            }
             // If another request has replaced the group since the last attempt, this one counts as the earlier of the two.
             let is_overtaken = replaced.is_some() && former.is_some() && former != replaced;
             if is_overtaken || former.as_ref() == Some(&group) {
@@ -205,7 +242,7 @@ impl RuleStore {
     async fn delete_key(&self, key: &Key) -> Result<(), StoreError> {
         for _ in 0..ATTEMPTS {
             let (version, group) = self.read(key).await?;
-            let is_visible = group.map_or(self.user.is_empty(), |group| group.is_visible_to(&self.user));
+            let is_visible = group.map_or(self.user.matchers.is_empty(), |group| self.user.sees(&group));
             if version == Version::Absent || !is_visible {
                 return Err(StoreError::NotFound);
             }
@@ -231,7 +268,7 @@ impl RuleStore {
     async fn visible(&self, namespace: Option<&str>) -> Result<Vec<StoredGroup>, StateError> {
         let found = self.state.get_many(Space::RuleGroups, &self.tenant, self.names(namespace).await?).await?;
         let groups = found.entries.values().filter_map(|entry| StoredGroup::decode(&entry.value).ok());
-        Ok(groups.filter(|group| group.is_visible_to(&self.user)).collect())
+        Ok(groups.filter(|group| self.user.sees(group)).collect())
     }
 
     async fn names(&self, namespace: Option<&str>) -> Result<Vec<String>, StateError> {

@@ -13,7 +13,7 @@ mod restore;
 #[cfg(test)]
 mod tests;
 
-pub use restore::{Restoring, StoredAlert};
+pub use restore::{Restoring, SavedAlerts, StoredAlert};
 
 /// The metric of active alerts.
 pub const ALERTS: &str = "ALERTS";
@@ -85,6 +85,8 @@ pub struct Alert {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Alerts {
     alerts: BTreeMap<Labels, Alert>,
+    /// Resumed alerts of which only the times are known, by [`Alert::key`]. The next evaluation gives them their labels.
+    unnamed: BTreeMap<u64, Alert>,
 }
 
 /// A result of an alerting rule's expression.
@@ -127,7 +129,13 @@ impl Alerts {
     ) -> Result<Vec<(Labels, Value)>, RuleError> {
         let now_ms = at.tick_ms;
         let present: BTreeSet<Labels> = found.iter().map(|found| found.labels.clone()).collect();
+        let mut unnamed = std::mem::take(&mut self.unnamed);
         for Found { labels, annotations, value } in found {
+            if !unnamed.is_empty()
+                && let Some(alert) = unnamed.remove(&Alert::key(&labels))
+            {
+                self.alerts.insert(labels.clone(), Alert { labels: labels.clone(), ..alert });
+            }
             match self.alerts.get_mut(&labels).filter(|alert| alert.state != AlertState::Inactive) {
                 Some(alert) => (alert.value, alert.annotations) = (value, annotations),
                 None => drop(self.alerts.insert(labels.clone(), Alert::pending(labels, annotations, value, now_ms))),
@@ -177,7 +185,10 @@ impl Alerts {
 
 impl FromIterator<Alert> for Alerts {
     fn from_iter<I: IntoIterator<Item = Alert>>(alerts: I) -> Self {
-        Self { alerts: alerts.into_iter().map(|alert| (alert.labels.clone(), alert)).collect() }
+        Self {
+            alerts: alerts.into_iter().map(|alert| (alert.labels.clone(), alert)).collect(),
+            unnamed: BTreeMap::new(),
+        }
     }
 }
 
@@ -192,6 +203,11 @@ enum Absent {
 }
 
 impl Alert {
+    /// What stands for the labels of an alert that is saved without them: their hash.
+    pub fn key(labels: &Labels) -> u64 {
+        labels.series_hash().0
+    }
+
     /// An alert that becomes active at a time in ms.
     pub fn pending(labels: Labels, annotations: BTreeMap<String, String>, value: f64, now_ms: i64) -> Self {
         Self {

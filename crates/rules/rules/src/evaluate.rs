@@ -22,9 +22,20 @@ pub trait Queries: Send + Sync {
     fn query<'a>(&'a self, expression: &'a str, time_ms: i64) -> BoxFuture<'a, Result<Vec<Sample>, QueryFailure>>;
 }
 
-/// The labels and annotations of a rule's alerts may have this many bytes, and that many more for each alert.
+/// The labels and annotations of a rule's alerts may have this many bytes, and that many more for each alert, up to a maximum.
 const TEXT_BYTES: usize = 8 << 20;
 const TEXT_BYTES_PER_ALERT: usize = 16 << 10;
+const MOST_TEXT_BYTES: usize = 256 << 20;
+
+/// Later expansions reuse the answers to the queries of templates while these have less than this many bytes, ...
+const KEPT_ANSWER_BYTES: usize = 8 << 20;
+/// ... and one expansion sends no further query once they have this many.
+const MOST_ANSWER_BYTES: usize = 32 << 20;
+
+/// The answers to the queries of one template are too large.
+#[derive(Debug, thiserror::Error)]
+#[error("the answers to the earlier queries of this template have more than {MOST_ANSWER_BYTES} bytes")]
+struct TooManyAnswers;
 
 /// The time of an evaluation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,6 +81,11 @@ pub enum RuleError {
         /// The first matcher that refuses it.
         matcher: String,
     },
+    /// This matcher of the rule's restriction would refuse every result.
+    #[error(
+        "no result can match {0}, which binds the user who has stored this group: keep that label with `by`, or set it in `labels`"
+    )]
+    NeverAllowed(String),
     /// The rule has too many series.
     #[error("exceeded limit of {limit} with {count} series")]
     TooManySeries {
@@ -101,6 +117,7 @@ impl Rule {
         context: &Context,
         queries: &dyn Queries,
     ) -> Result<Vec<(Labels, Value)>, RuleError> {
+        self.check_restriction()?;
         let results = queries.query(&self.query, at.time_ms).await.map_err(RuleError::Query)?;
         match &self.kind {
             RuleKind::Recording => self.record(results, limit),
@@ -175,7 +192,7 @@ impl Rule {
     ) -> Result<Vec<Found>, RuleError> {
         let mut found = Vec::with_capacity(results.len());
         let mut text_bytes = 0;
-        let limit_bytes = TEXT_BYTES + results.len() * TEXT_BYTES_PER_ALERT;
+        let limit_bytes = (TEXT_BYTES + results.len() * TEXT_BYTES_PER_ALERT).min(MOST_TEXT_BYTES);
         for sample in results {
             let labels = self.labels_of(alerting, &sample, expander).await;
             self.restriction.check(&labels)?;
@@ -217,10 +234,20 @@ fn number(sample: &Sample) -> f64 {
     }
 }
 
-/// Expands the templates of one evaluation. They share the answers to their queries.
+fn size_bytes(sample: &Sample) -> usize {
+    let value_bytes = match &sample.value {
+        Value::Float(_) => 0,
+        Value::Histogram(histogram) => histogram.size_bytes(),
+    };
+    size_of::<Sample>() + sample.labels.size_bytes() + value_bytes
+}
+
+/// Expands the templates of one evaluation. They share the answers to their recent queries.
 pub(crate) struct Expander<'a> {
     environment: Environment,
     answers: Answers,
+    answer_bytes: usize,
+    has_warned: bool,
     context: &'a Context,
     queries: &'a dyn Queries,
     at: At,
@@ -230,7 +257,7 @@ impl<'a> Expander<'a> {
     pub(crate) fn new(at: At, context: &'a Context, queries: &'a dyn Queries) -> Self {
         let environment =
             Environment { now_ms: at.tick_ms, external_url: context.external_url.clone(), ..Environment::default() };
-        Self { environment, answers: Answers::new(), context, queries, at }
+        Self { environment, answers: Answers::new(), answer_bytes: 0, has_warned: false, context, queries, at }
     }
 
     pub(crate) async fn try_expand(&mut self, template: &Template, sample: &Sample) -> Result<String, template::Error> {
@@ -241,20 +268,36 @@ impl<'a> Expander<'a> {
             external_url.as_str(),
             sample.value.clone(),
         );
+        let mut has_asked = false;
         loop {
             match template.expand(&data, &self.environment, &self.answers)? {
                 Expansion::Text(text) => return Ok(text),
                 Expansion::Query(expression) => {
-                    let answer = self.queries.query(&expression, self.at.tick_ms).await;
-                    self.answers.insert(expression, answer.map_err(Arc::from));
+                    // An expansion begins again after each answer, and needs its own earlier ones.
+                    if !std::mem::replace(&mut has_asked, true) && self.answer_bytes > KEPT_ANSWER_BYTES {
+                        self.answers.clear();
+                        self.answer_bytes = 0;
+                    }
+                    self.ask(expression).await;
                 }
             }
         }
     }
 
+    async fn ask(&mut self, expression: String) {
+        let answer = match self.answer_bytes > MOST_ANSWER_BYTES {
+            true => Err(TooManyAnswers.into()),
+            false => self.queries.query(&expression, self.at.tick_ms).await,
+        };
+        self.answer_bytes += expression.len() + answer.iter().flatten().map(size_bytes).sum::<usize>();
+        self.answers.insert(expression, answer.map_err(Arc::from));
+    }
+
     async fn expand(&mut self, template: &Template, sample: &Sample) -> String {
         self.try_expand(template, sample).await.unwrap_or_else(|error| {
-            tracing::warn!(%error, "can't expand the template of an alert");
+            if !std::mem::replace(&mut self.has_warned, true) {
+                tracing::warn!(%error, "can't expand the template of an alert");
+            }
             format!("<error expanding template: {error}>")
         })
     }

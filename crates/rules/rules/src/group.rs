@@ -44,6 +44,10 @@ pub struct Group {
     pub rules: Vec<Rule>,
     /// The labels of the series that its rules see and write; empty for all series.
     pub scope: Labels,
+    /// The file and the name that it had in the previous configuration, if these differ.
+    pub renamed_from: Option<(String, String)>,
+    /// Whether it comes from the configuration API.
+    pub is_stored: bool,
     /// The restriction of all its rules.
     pub restriction: Restriction,
     /// Whether its ticks are multiples of the interval.
@@ -105,6 +109,8 @@ impl Group {
             limit: usize::try_from(spec.limit).unwrap_or(0),
             rules,
             scope: Labels::empty(),
+            renamed_from: None,
+            is_stored: false,
             restriction: Restriction::default(),
             is_aligned: false,
         })
@@ -126,6 +132,16 @@ impl Group {
     pub fn restricted(mut self, restriction: &Restriction) -> Self {
         self.rules.iter_mut().for_each(|rule| rule.restriction = restriction.clone());
         Self { restriction: restriction.clone(), ..self }
+    }
+
+    /// Also binds those rules to former matchers that could have no allowed result otherwise. So `sum(up)` of a user with one
+    /// namespace keeps its meaning when the user gains another.
+    pub fn falling_back_to(mut self, former: &[model::Matcher]) -> Self {
+        let both = Restriction::new(&[former, self.restriction.matchers()].concat());
+        for rule in self.rules.iter_mut().filter(|rule| rule.check_restriction().is_err()) {
+            rule.restriction = both.clone();
+        }
+        self
     }
 
     /// The offset of its evaluations from multiples of the interval, the same as in Prometheus.

@@ -29,7 +29,7 @@ mod single;
 
 pub use alerts::{
     ALERTNAME, ALERTS, ALERTS_FOR_STATE, Alert, AlertState, Alerts, KEEP_FIRING_SINCE, RESOLVED_RETENTION_MS,
-    Restoring, StoredAlert, WRONG_CLOCK_MS,
+    Restoring, SavedAlerts, StoredAlert, WRONG_CLOCK_MS,
 };
 pub use dependencies::{needs, selected_metrics};
 pub use evaluate::{At, Context, Queries, QueryFailure, RuleError};

@@ -4,13 +4,13 @@ mod expression;
 
 use std::collections::BTreeSet;
 
-use model::{Matcher, Value};
+use model::{METRIC_NAME, Matcher, Value};
 use promql::{Descend, Expr};
 use template::Sample;
 
 use crate::alerts::{ALERTNAME, ALERTS, ALERTS_FOR_STATE};
 use crate::comparison::left_side;
-use crate::evaluate::{At, Context, Expander, Queries, QueryFailure};
+use crate::evaluate::{At, Context, Expander, Queries, QueryFailure, RuleError};
 use crate::group::{AlertingRule, Rule};
 
 impl Rule {
@@ -23,6 +23,28 @@ impl Rule {
         let returns_bool = matches!(self.expr.without_parens(), Expr::Binary(binary) if binary.returns_bool);
         (returns_bool && self.alerting().is_some())
             .then(|| "the alert fires for every series: a comparison with bool also has a result if it is false".into())
+    }
+
+    /// Fails if no result of the rule could pass its restriction, so that an alert does not fail only when it is due.
+    pub(crate) fn check_restriction(&self) -> Result<(), RuleError> {
+        let is_alert = self.alerting().is_some();
+        let refuses = |matcher: &&Matcher| {
+            let value = match (matcher.name(), self.labels.get(matcher.name())) {
+                (METRIC_NAME, Some(_)) => return false,
+                (METRIC_NAME, None) if is_alert => ALERTS,
+                (METRIC_NAME, None) => &self.name,
+                (ALERTNAME, _) if is_alert => &self.name,
+                (_, Some(text)) if text.is_empty() || is_alert && text.contains("{{") => return false,
+                (_, Some(text)) => text,
+                (name, None) if expression::may_have(&self.expr, name) => return false,
+                (name, None) => self.restriction.only_value_of(name).unwrap_or_default(),
+            };
+            !matcher.matches(value)
+        };
+        match self.restriction.matchers().iter().find(refuses) {
+            Some(matcher) => Err(RuleError::NeverAllowed(matcher.to_string())),
+            None => Ok(()),
+        }
     }
 
     /// What is wrong with the labels and with their use in templates, whatever series there are.

@@ -40,6 +40,11 @@ impl Restriction {
         }
     }
 
+    /// The value that [`Self::complete`] gives a label.
+    pub(crate) fn only_value_of(&self, label: &str) -> Option<&str> {
+        self.0.iter().find(|matcher| matcher.op() == MatchOp::Equal && matcher.name() == label).map(Matcher::value)
+    }
+
     /// Checks a recorded series, or an alert, which counts as a series of `ALERTS`.
     pub(crate) fn check(&self, labels: &Labels) -> Result<(), RuleError> {
         let value = |name: &str| labels.get(name).unwrap_or(if name == METRIC_NAME { ALERTS } else { "" });

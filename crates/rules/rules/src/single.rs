@@ -67,7 +67,7 @@ impl SingleGroup {
     pub fn prepare(&self, namespace: &str, defaults: &Defaults) -> Result<Group, Mistake> {
         let defaults = Defaults { query_offset: self.evaluation_delay.unwrap_or(defaults.query_offset), ..*defaults };
         let group = Group::new(namespace, &self.spec, &defaults)?;
-        Ok(Group { is_aligned: self.align_evaluation_time_on_interval, ..group })
+        Ok(Group { is_aligned: self.align_evaluation_time_on_interval, is_stored: true, ..group })
     }
 
     fn check_own(&mut self, at: &mut At<'_>) {

@@ -1,5 +1,6 @@
 //! The mechanisms of one scrape pool.
 
+use std::collections::HashSet;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,10 +13,12 @@ use http_client::{HttpClient, HttpClientConfig, HttpError, Transport};
 use kubernetes::Kubernetes;
 use stdx::{Clock, Tasks};
 use tokio::sync::watch;
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::config::MechanismConfig;
 use crate::group::TargetGroup;
 use crate::metrics::{Metrics, pool_labels};
+use crate::sharing::Sharing;
 use crate::updates::{Board, MechanismId, Updates};
 
 /// How long to wait for further changes after the first: at the start, and after a reload, many come together.
@@ -63,6 +66,8 @@ pub struct Context {
     pub kubernetes: Kubernetes,
     /// The environment variables.
     pub variables: Variables,
+    /// The polls of clouds that a ring shares.
+    pub sharing: Sharing,
 }
 
 impl Context {
@@ -108,6 +113,7 @@ pub struct Discoverer {
 struct Running {
     id: MechanismId,
     config: MechanismConfig,
+    key: u64,
     tasks: Tasks,
 }
 
@@ -141,17 +147,21 @@ impl Discoverer {
         let mut before = std::mem::take(&mut self.running);
         let mut failed_count = 0;
         let mut fresh = Vec::new();
+        let mut keys = HashSet::new();
         for config in configs {
-            if let Some(at) = before.iter().position(|running| running.config == config) {
+            let key = self.key_of(&config, &mut keys);
+            if let Some(at) = before.iter().position(|running| running.config == config && running.key == key) {
                 self.running.push(before.swap_remove(at));
                 continue;
             }
-            match config.build(&self.context) {
+            let mut context = self.context.clone();
+            context.sharing.key = key;
+            match config.build(&context) {
                 Ok(mechanism) => {
                     let id = MechanismId(self.next_id);
                     self.next_id += 1;
                     fresh.push((id, mechanism));
-                    self.running.push(Running { id, config, tasks: self.context.tasks.child() });
+                    self.running.push(Running { id, config, key, tasks: self.context.tasks.child() });
                 }
                 Err(error) => {
                     failed_count += 1;
@@ -174,6 +184,16 @@ impl Discoverer {
             let updates = Updates::new(self.board.clone(), id, self.context.metrics.received_updates.clone());
             running.tasks.spawn_until_stopped(running.config.name(), mechanism.run(updates));
         }
+    }
+
+    /// The key under which the polls of a mechanism are shared. It has no secrets, so mechanisms that differ only in these are counted.
+    fn key_of(&self, config: &MechanismConfig, taken: &mut HashSet<u64>) -> u64 {
+        let MechanismConfig::Provider(provider) = config else { return 0 };
+        let mut key = xxh3_64(format!("{:?} {provider:?}", self.pool).as_bytes());
+        while !taken.insert(key) {
+            key = key.wrapping_add(1);
+        }
+        key
     }
 
     /// Stops all mechanisms and waits until they have ended.

@@ -62,6 +62,7 @@ fn node(answers: impl IntoIterator<Item = http::Response<String>>) -> (Node, Arc
         transport: Some(script.clone()),
         kubernetes: Kubernetes::new(environment, &registry),
         variables: Default::default(),
+        sharing: Default::default(),
     };
     (Node { registry, context }, script)
 }

@@ -38,6 +38,7 @@ impl Node {
             transport: None,
             kubernetes,
             variables: Default::default(),
+            sharing: Default::default(),
         };
         Self { registry, context }
     }

@@ -154,6 +154,7 @@ impl Pool {
         });
         PoolTargets {
             scrape_pool: state.job.name.clone(),
+            ring_labels: state.job.external_labels.clone(),
             active: active.collect(),
             dropped: state.dropped.clone(),
             dropped_count: state.dropped_count,

@@ -126,6 +126,8 @@ pub struct ActiveTarget {
 pub struct PoolTargets {
     /// The job's name.
     pub scrape_pool: String,
+    /// The external labels that are stored with its series.
+    pub ring_labels: Labels,
     /// The active targets, scraped by all scrapers together.
     pub active: Vec<ActiveTarget>,
     /// The discovered labels of targets that relabelling dropped, as many as the job keeps.

@@ -53,7 +53,7 @@ struct Found<'a> {
 
 impl<'a> Found<'a> {
     fn new(query: &'a LabelQuery) -> Result<Self, QueryError> {
-        Ok(Self { texts: BTreeSet::new(), charge: query.budget().charge(0, String::new)?, query })
+        Ok(Self { texts: BTreeSet::new(), charge: query.new_budget().charge(0, String::new)?, query })
     }
 
     fn add(&mut self, text: &str) -> Result<(), QueryError> {
@@ -76,7 +76,7 @@ async fn listed_values(index: &Index, name: &str, query: &LabelQuery) -> Result<
     };
     let wanted: Vec<_> = label.pages.iter().take_while(enough).enumerate().collect();
     let pages: Vec<Page> = wanted.iter().map(|(at, page)| page.page(values_page_name(name, *at))).collect();
-    let budget = query.budget();
+    let budget = query.new_budget();
     let mut charge = budget.charge(0, String::new)?;
     let mut values = Texts::default();
     for ((at, page), bytes) in wanted.into_iter().zip(index.pages.read(&pages).await?) {

@@ -26,9 +26,11 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 /// It is shorter than the deadline, because a wrong setting is the more frequent cause.
 const CERTIFICATE_LIMIT: Duration = Duration::from_secs(30);
 /// The timeout of an attempt that has timeouts of its own.
-const NO_TIMEOUT: Duration = Duration::from_secs(365 * 24 * 3600);
+pub(crate) const NO_TIMEOUT: Duration = Duration::from_secs(365 * 24 * 3600);
 /// A store that has listed this many objects in the order of their keys is taken to list all in that order.
 const ORDERED_OBJECTS: usize = 100;
+/// How many attempts of an operation may be slow before their time counts. Each gives the next one four times as long.
+const SLOW_ATTEMPTS: u32 = 3;
 
 /// A directory of an object store. Clones share it, and its limits.
 ///
@@ -287,6 +289,7 @@ impl Bucket {
         let mut too_late = clock.now() + timeouts.total;
         let mut backoff = Backoff::new(SHORTEST_PAUSE, LONGEST_PAUSE, rng.fork());
         let mut refused_since = None;
+        let mut slow_attempts = 0;
         loop {
             self.check_guard(operation, key).await?;
             // The wait for a permit is no fault of the store, so it counts for no timeout.
@@ -296,6 +299,12 @@ impl Bucket {
             too_late += started - queued;
             let tried = self.attempt(operation, key, timeouts.attempt, |fault| attempt(path.clone(), fault)).await;
             drop(permit);
+            // Neither does the time of a slow transfer, or that would never be repeated.
+            let transfer = (clock.now() - started).saturating_sub(self.core.config.attempt_timeout);
+            if self.core.config.is_remote() && slow_attempts < SLOW_ATTEMPTS && !transfer.is_zero() {
+                slow_attempts += 1;
+                too_late += transfer;
+            }
             metrics.tried(operation, clock.now() - started);
             let failure = match tried {
                 Ok(answer) => return Ok(answer),
@@ -335,6 +344,8 @@ impl Bucket {
             let answer = attempt(fault).await?;
             if fault == Fault::LostReply { Err(Failure::Injected("the reply is lost")) } else { Ok(answer) }
         };
+        // Each request to a remote store ends by itself when it makes no progress.
+        let limit = if self.core.config.is_remote() && fault == Fault::None { NO_TIMEOUT } else { limit };
         self.core.clock.timeout(limit, work).await.unwrap_or(Err(Failure::TimedOut(limit)))
     }
 }

@@ -41,6 +41,12 @@ impl PageCache {
         Self { pages, metrics: CacheMetrics::default() }
     }
 
+    /// Drops all pages.
+    pub async fn clear(&self) {
+        self.pages.invalidate_all();
+        self.pages.run_pending_tasks().await;
+    }
+
     /// Whether its capacity is not 0.
     pub(crate) fn keeps(&self) -> bool {
         self.pages.policy().max_capacity() != Some(0)

@@ -17,7 +17,7 @@ pub struct BucketConfig {
     pub settings: BTreeMap<String, String>,
     /// Which of these environment variables apply.
     pub inheritance: Inheritance,
-    /// The timeout of one attempt. Multipart uploads get this time for every four parts.
+    /// How long a request to a remote store may make no progress. For other stores it is the timeout of an attempt.
     pub attempt_timeout: Duration,
     /// The time after which operations are not retried.
     pub deadline: Duration,
@@ -37,7 +37,7 @@ pub enum Inheritance {
 }
 
 impl BucketConfig {
-    /// Stores answer in tens of milliseconds; one that needs half a minute for 8 MiB has failed.
+    /// Stores answer in tens of milliseconds; one that sends nothing for half a minute has failed.
     pub const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(30);
     /// Long enough for the fail-over of a store, with several retries.
     pub const DEADLINE: Duration = Duration::from_secs(120);
@@ -60,6 +60,11 @@ impl BucketConfig {
             concurrency,
             part_bytes: Self::PART_BYTES,
         }
+    }
+
+    /// Whether its requests use HTTP.
+    pub(crate) fn is_remote(&self) -> bool {
+        folder_of(&self.url).is_none() && !self.url.starts_with("memory://")
     }
 
     /// A bucket that a command uses beside that of the cluster: for backups, or as the source of an import.

@@ -40,6 +40,7 @@ mod metrics;
 mod probe;
 mod query_trace;
 mod ranges;
+mod requests;
 mod response;
 mod scratch;
 mod store;

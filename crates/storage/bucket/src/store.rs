@@ -15,11 +15,13 @@ use object_store::prefix::PrefixStore;
 use object_store::{ClientConfigKey, ObjectStore, RetryConfig};
 use stdx::Clock;
 
+use crate::bucket::NO_TIMEOUT;
 use crate::config::{BucketConfig, Inheritance, folder_of};
 use crate::error::Failure;
 use crate::folder::Folder;
 use crate::inherit::{self, Sources, Values};
 use crate::key_files::{self, Files, KeyFiles};
+use crate::requests::Connector;
 
 /// How often `object_store` retries failed requests, in addition to the retries of a [`Bucket`](crate::Bucket), which can't
 /// retry single parts of an upload.
@@ -92,7 +94,7 @@ trait Builder: Sized + 'static {
     /// The settings for endpoints. The first one that is set counts.
     const ENDPOINTS: &'static [Self::Key];
 
-    fn of_bucket(name: &str, retries: RetryConfig) -> Self;
+    fn of_bucket(name: &str, retries: RetryConfig, connector: Connector) -> Self;
     fn set(self, key: Self::Key, value: String) -> Self;
     fn get(&self, key: &Self::Key) -> Option<String>;
     fn allow_http() -> Self::Key;
@@ -114,8 +116,8 @@ macro_rules! builder {
             const ENVIRONMENT: &'static str = $environment;
             const ENDPOINTS: &'static [$key] = &[$($key::$endpoint),+];
 
-            fn of_bucket(name: &str, retries: RetryConfig) -> Self {
-                Self::new().$with_name(name).with_retry(retries)
+            fn of_bucket(name: &str, retries: RetryConfig, connector: Connector) -> Self {
+                Self::new().$with_name(name).with_retry(retries).with_http_connector(connector)
             }
 
             fn set(self, key: $key, value: String) -> Self {
@@ -208,9 +210,14 @@ fn configured<B: Builder>(config: &BucketConfig, variables: &[(String, String)],
     let is_decided = inherited.iter().chain(&own).any(|(key, _)| key.as_ref() == allow_http.as_ref());
     // The URL names the bucket, whatever the environment says.
     inherited.retain(|(key, _)| !NAMES_OF_BUCKET.contains(&key.as_ref()));
-    let timeout = (key("timeout")?, format!("{}s", config.attempt_timeout.as_secs().max(1)));
+    // Only a setting limits the time of a whole request. It then takes the place of the limit for stalls.
+    let timeout = key("timeout")?;
+    let has_timeout = own.iter().any(|(key, _)| key.as_ref() == timeout.as_ref());
+    let connector = Connector { stall_limit: if has_timeout { NO_TIMEOUT } else { config.attempt_timeout } };
+    let timeout = (timeout, format!("{}s", NO_TIMEOUT.as_secs()));
     let values = inherited.into_iter().chain([timeout]).chain(own);
-    let builder = values.fold(B::of_bucket(bucket, retries(config)), |builder, (key, value)| builder.set(key, value));
+    let builder =
+        values.fold(B::of_bucket(bucket, retries(config), connector), |builder, (key, value)| builder.set(key, value));
     let is_plain = B::ENDPOINTS.iter().any(|key| builder.get(key).is_some_and(|url| url.starts_with("http://")));
     Ok(if is_plain && !is_decided { builder.set(allow_http, "true".to_owned()) } else { builder })
 }

@@ -25,7 +25,8 @@ impl Export {
             let selectors = self.matchers();
             let mut names = Vec::new();
             for matchers in &selectors {
-                let query = LabelQuery { matchers: matchers.clone(), range, limit: 0, limit_bytes: 0 };
+                let query =
+                    LabelQuery { matchers: matchers.clone(), range, limit: 0, budget: series::Budget::unlimited() };
                 names.push(self.storage.label_values(METRIC_NAME, query).await?);
             }
             let names = Texts::union(names, 0);

@@ -57,6 +57,11 @@ pub struct Selection {
 }
 
 impl Selection {
+    /// The memory of the list of its series.
+    pub fn size_bytes(&self) -> usize {
+        self.series.size_bytes()
+    }
+
     /// Reads at least the newest sample in the range of each series, and others only if that is not more expensive.
     pub fn newest_only(mut self) -> Self {
         self.reading = self.reading.map(Reading::newest_only);

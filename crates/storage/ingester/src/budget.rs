@@ -10,6 +10,8 @@ use parking_lot::Mutex;
 ///
 /// A new series takes less at first. Counted by that, more series would be admitted than have room for their samples.
 const SERIES_BYTES: u64 = 600;
+/// A node has opened its replicas after this many measurements, which take five minutes.
+const MEASUREMENTS_AT_START: u32 = 60;
 
 /// Decides whether new series are admitted. Cheap to clone.
 ///
@@ -31,8 +33,19 @@ struct State {
     /// Whether series were refused since the last measurement, and whether that was logged.
     has_refused: bool,
     is_logged: bool,
-    /// Why new series are refused regardless of memory.
-    refusal: Option<String>,
+    /// Why new series are refused although the heads are below their limit.
+    refusals: BTreeMap<Resource, String>,
+    /// The limit for a node that starts with larger heads, and for how many more measurements it counts as starting.
+    at_start: Option<(u64, u32)>,
+}
+
+/// Something that a node needs for new series.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Resource {
+    /// Room on its disk.
+    Disk,
+    /// Free memory of its process.
+    Memory,
 }
 
 /// Why a node refuses new series.
@@ -92,7 +105,7 @@ impl MemoryBudget {
     /// A record that defines no series reserves nothing; its new series, if any, are refused while the heads exceed the limit.
     pub(crate) fn admit(&self, new_series: u32) -> Result<Reservation, Refusal> {
         let mut state = self.0.lock();
-        if let Some(why) = &state.refusal {
+        if let Some(why) = state.refusals.values().next() {
             return Err(Refusal::Ordered(why.clone()));
         }
         let bytes = u64::from(new_series) * SERIES_BYTES * state.copies;
@@ -105,13 +118,22 @@ impl MemoryBudget {
         Ok(Reservation { budget: self.clone(), bytes })
     }
 
-    pub(crate) fn set_refusal(&self, refusal: Option<String>) {
-        if mem::replace(&mut self.0.lock().refusal, refusal.clone()) != refusal {
-            match refusal {
-                Some(why) => tracing::warn!(why, "new series are refused"),
-                None => tracing::info!("new series are accepted again"),
+    pub(crate) fn set_refusal(&self, resource: Resource, refusal: Option<String>) {
+        let refusals = &mut self.0.lock().refusals;
+        match refusal {
+            Some(why) if refusals.insert(resource, why.clone()).is_none() => {
+                tracing::warn!(why, "new series are refused")
             }
+            None if refusals.remove(&resource).is_some() && refusals.is_empty() => {
+                tracing::info!("new series are accepted again");
+            }
+            _ => {}
         }
+    }
+
+    /// Sets the limit for the case that the replicas which the node opens are well above the present one.
+    pub(crate) fn allow_at_start(&self, limit_bytes: Option<u64>) {
+        self.0.lock().at_start = limit_bytes.map(|limit_bytes| (limit_bytes, MEASUREMENTS_AT_START));
     }
 
     /// An empty reservation, to [add](Reservation::add) others to.
@@ -131,6 +153,19 @@ impl MemoryBudget {
         let mut state = self.0.lock();
         state.needed_bytes = bytes.max(series * SERIES_BYTES);
         state.reserved_bytes -= found_bytes;
+        if let Some((limit_bytes, left)) = state.at_start.take().filter(|(limit, _)| *limit > state.limit_bytes) {
+            // Admissions stop at the limit, so only series from before the start can be this far above it.
+            if series * SERIES_BYTES > state.limit_bytes + state.limit_bytes / 20 {
+                state.limit_bytes = limit_bytes;
+                tracing::warn!(
+                    series,
+                    limit_bytes,
+                    "the heads need more than half of the memory, so they get a higher limit: add memory, or set --storage.memory-limit"
+                );
+            } else if left > 0 {
+                state.at_start = Some((limit_bytes, left - 1));
+            }
+        }
         let has_refused = mem::take(&mut state.has_refused);
         if mem::replace(&mut state.is_logged, has_refused) != has_refused {
             let limit_bytes = state.limit_bytes;
@@ -173,6 +208,17 @@ impl Admitted {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_node_that_starts_above_its_limit_gets_the_former_one() {
+        for (measurements_before, series, admits) in [(0, 150, true), (0, 100, false), (100, 150, false)] {
+            let budget = MemoryBudget::new(100 * SERIES_BYTES);
+            budget.allow_at_start(Some(1000 * SERIES_BYTES));
+            (0..measurements_before).for_each(|_| budget.set_measured(0, 0, Vec::new()));
+            budget.set_measured(0, series, Vec::new());
+            assert_eq!(budget.admit(1).is_ok(), admits, "{series} series after {measurements_before}");
+        }
+    }
 
     #[test]
     fn series_count_from_their_admission() {

@@ -50,7 +50,7 @@ pub(crate) struct CompactionService {
     bucket: Bucket,
     manifests: Manifests,
     limits: watch::Receiver<Option<Limits>>,
-    policies: watch::Receiver<Policies>,
+    policies: watch::Receiver<Option<Policies>>,
 }
 
 impl CompactionService {
@@ -94,7 +94,8 @@ impl CompactionService {
     /// Whether meta still has the retention from before a start or a reload of this node.
     fn is_reconfiguring(&self, state: &ClusterState) -> bool {
         let Some(stored) = &state.lifecycle.retention else { return false };
-        let own = self.limits.borrow().map(|limits| Configured { limits, policies: self.policies.borrow().clone() });
+        let Some(policies) = self.policies.borrow().clone() else { return false };
+        let own = self.limits.borrow().map(|limits| Configured { limits, policies });
         own.as_ref() != Some(stored.waiting.as_ref().unwrap_or(&stored.configured))
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bucket::BucketProbe;
@@ -27,8 +28,8 @@ use crate::time::ClusterTime;
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
 /// The timeout of a heartbeat.
 const HEARTBEAT_LIMIT: Duration = Duration::from_secs(2);
-/// Memory is measured once per this many heartbeats, because that walks over the heads.
-const HEARTBEATS_PER_MEASURE: u32 = 10;
+/// How often memory is measured, which walks over the heads.
+const MEASURE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The sources of what heartbeats report, apart from the shards.
 pub(crate) struct Heartbeats {
@@ -50,14 +51,27 @@ pub(crate) struct Heartbeats {
 impl Heartbeats {
     /// Sends heartbeats to meta. Returns only if meta has removed this node's identity, with the message of meta.
     pub(crate) async fn run(self, replicas: Arc<Replicas>) -> String {
-        let mut memory_bytes = 0;
-        for heartbeat in 0u32.. {
-            if heartbeat.is_multiple_of(HEARTBEATS_PER_MEASURE) {
-                memory_bytes = self.measure(&replicas).await;
+        let measured_bytes = AtomicU64::new(0);
+        // A measurement takes longer as the heads grow, so no heartbeat waits for it.
+        let measuring = async {
+            loop {
+                measured_bytes.store(self.measure(&replicas).await, Ordering::Relaxed);
+                replicas.clock().sleep_about(MEASURE_INTERVAL).await;
             }
+        };
+        tokio::select! {
+            biased;
+            never = measuring => never,
+            message = self.send(&replicas, &measured_bytes) => message,
+        }
+    }
+
+    async fn send(&self, replicas: &Replicas, measured_bytes: &AtomicU64) -> String {
+        loop {
+            let memory_bytes = measured_bytes.load(Ordering::Relaxed);
             let all = replicas.all();
             let mut reports = join_all(all.iter().map(|replica| replica.report())).await;
-            self.show(&replicas, &reports, memory_bytes);
+            self.show(replicas, &reports, memory_bytes);
             note_damage(&mut reports, replicas.damage().all());
             let meta_status = self.meta_group.status();
             if meta_status.voters.contains(&self.own) || meta_status.learners.contains(&self.own) {
@@ -90,7 +104,6 @@ impl Heartbeats {
             }
             replicas.clock().sleep_about(HEARTBEAT_INTERVAL).await;
         }
-        String::new()
     }
 
     /// Measures the memory of all heads, in bytes.

@@ -36,6 +36,7 @@ mod slots;
 mod snapshots;
 mod time;
 
+pub use budget::Resource;
 pub use compaction::CompactionConfig;
 pub use error::{IngesterError, NotReady};
 pub use fatal::FatalError;

@@ -42,6 +42,7 @@ impl LocalShards for LocalReads {
                 replica,
                 clock: self.0.clock().clone(),
                 reading: self.0.reading().clone(),
+                memory: self.0.query_memory().clone(),
                 deletions_version: view.deletions_version(),
                 last_move: view.last_move_of_all(),
             };
@@ -55,6 +56,7 @@ impl LocalShards for LocalReads {
 struct Opened {
     replica: Arc<Replica>,
     clock: Clock,
+    memory: series::MemoryPool,
     reading: CpuPool,
     deletions_version: u64,
     last_move: u64,
@@ -97,7 +99,15 @@ impl LocalShard for Opened {
     ) -> BoxFuture<'a, Option<ShardPart>> {
         async move {
             let (_, view) = self.replica.group.view().await;
-            let job = Job { tenant, select, work, limit_bytes, clock: &self.clock, reading: &self.reading };
+            let job = Job {
+                tenant,
+                select,
+                work,
+                limit_bytes,
+                memory: &self.memory,
+                clock: &self.clock,
+                reading: &self.reading,
+            };
             // After damage the reader selects the series, meets the same damage, and fails over.
             job.run(&self.replica, view).await.ok()
         }

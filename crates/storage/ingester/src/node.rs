@@ -31,7 +31,7 @@ use tonic::service::Routes;
 use transport::{Listener, Nodes, serve};
 
 use crate::bucket_status::BucketStatus;
-use crate::budget::MemoryBudget;
+use crate::budget::{MemoryBudget, Resource};
 use crate::catalog::OfLeader;
 use crate::compaction::{CompactionConfig, CompactionService, start_worker};
 use crate::damage::Damage;
@@ -80,6 +80,8 @@ pub struct IngesterConfig {
     pub local_retention: Duration,
     /// The memory of the heads, in bytes, above which new series are refused.
     pub memory_limit_bytes: u64,
+    /// The limit instead, if the node starts with heads above that one.
+    pub former_memory_limit_bytes: Option<u64>,
     /// Shards take snapshots often enough that together they replay at most about this many bytes of entries after a restart.
     /// Meta takes one after as many bytes of its own entries, and at least every 4 MiB.
     pub snapshot_bytes: u64,
@@ -95,7 +97,8 @@ pub struct IngesterConfig {
     /// How long blocks are kept in the bucket. The value of the leader of meta applies.
     pub retention: watch::Receiver<Option<Limits>>,
     /// The retention policies of the tenants' file. Those of the leader of meta apply.
-    pub retention_policies: watch::Receiver<cluster_state::Policies>,
+    /// `None` while that file is invalid since the start.
+    pub retention_policies: watch::Receiver<Option<cluster_state::Policies>>,
     /// The settings of compaction.
     pub compaction: CompactionConfig,
     /// Nodes without a heartbeat for this long are replaced, if other nodes have room; `None`: never.
@@ -134,6 +137,8 @@ pub struct IngesterEnv {
     pub applying: CpuPool,
     /// The pool that runs reads.
     pub reading: CpuPool,
+    /// The memory for reads.
+    pub query_memory: series::MemoryPool,
     /// The pool that builds snapshots. Reads of the log, received snapshots and blocks run on siblings of this pool.
     pub saving: CpuPool,
     /// The settings of tenants.
@@ -189,7 +194,7 @@ impl Ingester {
         let select_server = Deferred::new();
         let routes = Routes::new(RaftService::new(groups.clone(), losses))
             .add_service(service.clone().into_server())
-            .add_service(service.shared_state_server())
+            .add_service(service.shared_state_server(tenant_settings::for_receiver))
             .add_service(compaction_server.clone())
             .add_service(ingest_server.clone())
             .add_service(owner_server.clone())
@@ -243,6 +248,7 @@ impl Ingester {
         service.relay(&client);
         register(&config, &env, &client, &time, identity, bootstrap.incarnation).await?;
         let budget = MemoryBudget::new(config.memory_limit_bytes);
+        budget.allow_at_start(config.former_memory_limit_bytes);
         let receiving = group_env.receiving.clone();
         let replicas = Replicas::new(ReplicasEnv {
             group: group_env,
@@ -260,6 +266,7 @@ impl Ingester {
                 &env.registry,
             ),
             reading: env.reading.clone(),
+            query_memory: env.query_memory.clone(),
             shipper: shipper(&config, &env, &client, identity, &time, metrics),
             damage: Damage::default(),
             time: time.clone(),
@@ -325,9 +332,9 @@ impl Ingester {
         Arc::new(LocalReads(self.replicas.clone()))
     }
 
-    /// Makes the shards that this node leads refuse new series for a reason; `None` ends that.
-    pub fn refuse_new_series(&self, reason: Option<String>) {
-        self.replicas.budget().set_refusal(reason);
+    /// Makes the shards that this node leads refuse new series for lack of a resource, with a message; `None` ends that.
+    pub fn refuse_new_series(&self, resource: Resource, reason: Option<String>) {
+        self.replicas.budget().set_refusal(resource, reason);
     }
 
     /// Waits for a fatal error of this node.

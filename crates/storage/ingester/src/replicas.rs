@@ -16,6 +16,7 @@ use model::{NodeId, ShardId};
 use parking_lot::{Mutex, RwLock};
 use raftlog::{forget_group, remove_group};
 use ring::{Shard, ShardMap};
+use series::MemoryPool;
 use shard::ShardMachine;
 use stdx::{Clock, CpuPool, Tasks};
 use tokio::sync::watch;
@@ -63,6 +64,7 @@ pub(crate) struct ReplicasEnv {
     pub(crate) quotas: Quotas,
     /// The pool that runs reads.
     pub(crate) reading: CpuPool,
+    pub(crate) query_memory: MemoryPool,
     pub(crate) shipper: Shipper,
     pub(crate) damage: Damage,
     /// Receives the failures of groups.
@@ -145,6 +147,10 @@ impl Replicas {
 
     pub(crate) fn reading(&self) -> &CpuPool {
         &self.env.reading
+    }
+
+    pub(crate) fn query_memory(&self) -> &MemoryPool {
+        &self.env.query_memory
     }
 
     fn node(&self) -> NodeId {

@@ -3,6 +3,7 @@
 mod batches;
 mod cancel_guard;
 mod exemplars;
+mod frames;
 mod job;
 mod labels;
 mod merged;
@@ -14,7 +15,7 @@ use std::sync::Arc;
 
 use cluster_state::wire::match_op_from_proto;
 use futures::future::{self, join_all};
-use futures::{FutureExt, Stream};
+use futures::{FutureExt, Stream, StreamExt};
 use head::{HeadView, IsWanted};
 use model::{Matcher, ShardId, TenantId, TimeRange, Timestamp};
 use proto::select;
@@ -22,29 +23,26 @@ use proto::select::select_frame::Frame;
 use proto::select::select_server::Select;
 use proto::select::shard_error::Kind;
 use select_wire::{keys_of_wire, work_of_wire};
-use series::{KeyRange, ShardWork, Texts};
+use series::{Charge, KeyRange, ShardWork, Texts};
 use shard::ShardView;
-use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 use transport::{ErrorKind, RpcError};
 
 use self::batches::{Batches, ReplyFormat};
 pub(crate) use self::cancel_guard::CancelGuard;
+use self::frames::Frames;
 pub(crate) use self::job::Job;
 use crate::replica::{BOUND, Consistency, Replica};
 use crate::replicas::Replicas;
 
-/// The most frames that are queued for the connection.
-const FRAMES: usize = 16;
 /// The small selections of this many shards are read in the task of their request.
 const SHORT_SHARDS: usize = 2;
+/// So are this many small matchers compiled.
+const QUICK_MATCHERS: usize = 32;
 
 /// The service. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct SelectService(pub(crate) Arc<Replicas>);
-
-type Frames = mpsc::Sender<Result<select::SelectFrame, Status>>;
 
 /// What a request reads, parsed.
 struct ReadScope {
@@ -56,6 +54,8 @@ struct ReadScope {
     /// What is done with the series; `None`: they are sent.
     work: Option<ShardWork>,
     consistency: Consistency,
+    /// The memory of the matchers.
+    _charge: Charge,
 }
 
 /// A replica as a request reads it.
@@ -72,13 +72,14 @@ impl Select for SelectService {
     async fn select(&self, request: Request<select::SelectRequest>) -> Result<Response<Self::SelectStream>, Status> {
         let request = request.into_inner();
         let consistency = consistency_of(request.consistency());
-        let mut scope = scope(&request.tenant, &request.matchers, request.start_ms, request.end_ms, consistency)?;
+        let mut scope =
+            self.scope(&request.tenant, &request.matchers, request.start_ms, request.end_ms, consistency).await?;
         if let Some(keys) = &request.keys {
             let refused = || RpcError::new(ErrorKind::Rejected, "the key range has invalid labels".to_owned());
             scope.keys = keys_of_wire(keys).ok_or_else(refused)?;
         }
         scope.work = work_of_wire(&request).map_err(|error| RpcError::new(ErrorKind::Rejected, error.to_string()))?;
-        let (sender, frames) = mpsc::channel(FRAMES);
+        let (sender, frames) = Frames::new(self.0.query_memory().of_tenant(&scope.tenant));
         let replicas = self.0.clone();
         let scope = Arc::new(scope);
         let account = self.0.quotas().account(&scope.tenant).asked_by(request.is_heavy);
@@ -87,7 +88,7 @@ impl Select for SelectService {
             false => select(replicas, request, scope, sender).boxed(),
         };
         self.0.tasks().spawn_until_stopped("select", account.run(answering));
-        Ok(Response::new(Box::pin(ReceiverStream::new(frames))))
+        Ok(Response::new(Box::pin(frames.map(Ok))))
     }
 
     async fn label_names(
@@ -142,8 +143,8 @@ impl Select for SelectService {
         let request = request.into_inner();
         let consistency = consistency_of(request.consistency());
         let tenant = tenant(&request.tenant)?;
-        let selectors = request.selectors.iter().map(|selector| matchers_of(&selector.matchers));
-        let selectors = selectors.collect::<Result<Vec<_>, Status>>()?;
+        let selectors = request.selectors.into_iter().map(|selector| selector.matchers);
+        let (selectors, _charge) = self.compile(&tenant, selectors.collect()).await?;
         let (_, view) = self.view(ShardId(request.shard), consistency).await?;
         let times = request.start_ms..=request.end_ms;
         let account = self.0.quotas().account(&tenant);
@@ -159,7 +160,8 @@ impl SelectService {
         read: impl Fn(&ShardView, &ReadScope, &str, IsWanted<'_>) -> Option<Texts> + Clone + Send + 'static,
     ) -> Result<Response<select::LabelsReply>, Status> {
         let consistency = consistency_of(request.consistency());
-        let scope = scope(&request.tenant, &request.matchers, request.start_ms, request.end_ms, consistency)?;
+        let scope =
+            self.scope(&request.tenant, &request.matchers, request.start_ms, request.end_ms, consistency).await?;
         let account = self.0.quotas().account(&scope.tenant);
         let scope = Arc::new(scope);
         if request.merges {
@@ -194,6 +196,43 @@ impl SelectService {
         Ok(Response::new(select::LabelsReply { shards: account.run(join_all(shards)).await }))
     }
 
+    async fn scope(
+        &self,
+        tenant_name: &str,
+        matchers: &[select::Matcher],
+        start_ms: i64,
+        end_ms: i64,
+        consistency: Consistency,
+    ) -> Result<ReadScope, Status> {
+        let tenant = tenant(tenant_name)?;
+        let (mut selectors, charge) = self.compile(&tenant, vec![matchers.to_vec()]).await?;
+        Ok(ReadScope {
+            tenant,
+            matchers: selectors.remove(0),
+            range: TimeRange::new(Timestamp(start_ms), Timestamp(end_ms.max(start_ms))),
+            keys: KeyRange::default(),
+            work: None,
+            consistency,
+            _charge: charge,
+        })
+    }
+
+    /// Compiles the matchers of selectors. Large regular expressions stay off the threads that run the Raft groups.
+    async fn compile(
+        &self,
+        tenant: &TenantId,
+        selectors: Vec<Vec<select::Matcher>>,
+    ) -> Result<(Vec<Vec<Matcher>>, Charge), RpcError> {
+        let is_quick = selectors.iter().map(Vec::len).sum::<usize>() <= QUICK_MATCHERS
+            && selectors.iter().flatten().all(|matcher| re2::is_quick_to_compile(&matcher.value));
+        let mut charge = self.0.query_memory().of_tenant(tenant).empty_charge();
+        let compile = move || {
+            let compiled: Result<_, _> = selectors.iter().map(|matchers| matchers_of(matchers, &mut charge)).collect();
+            compiled.map(|compiled| (compiled, charge))
+        };
+        if is_quick { compile() } else { self.0.quotas().account(tenant).run(self.0.reading().run(compile)).await }
+    }
+
     async fn view(&self, shard: ShardId, consistency: Consistency) -> Result<(u64, ShardView), RpcError> {
         self.0.require(shard)?.view(consistency).await
     }
@@ -204,30 +243,15 @@ fn tenant(name: &str) -> Result<TenantId, Status> {
     Ok(TenantId::new(name).ok_or_else(refused)?)
 }
 
-fn scope(
-    tenant_name: &str,
-    matchers: &[select::Matcher],
-    start_ms: i64,
-    end_ms: i64,
-    consistency: Consistency,
-) -> Result<ReadScope, Status> {
-    Ok(ReadScope {
-        tenant: tenant(tenant_name)?,
-        matchers: matchers_of(matchers)?,
-        range: TimeRange::new(Timestamp(start_ms), Timestamp(end_ms.max(start_ms))),
-        keys: KeyRange::default(),
-        work: None,
-        consistency,
-    })
-}
-
-fn matchers_of(matchers: &[select::Matcher]) -> Result<Vec<Matcher>, Status> {
-    let matchers = matchers.iter().map(|matcher| {
-        let refused =
-            |error| RpcError::new(ErrorKind::Rejected, format!("invalid matcher of label {}: {error}", matcher.name));
-        Matcher::new(match_op_from_proto(matcher.op()), &matcher.name, &matcher.value).map_err(refused)
-    });
-    Ok(matchers.collect::<Result<_, _>>()?)
+fn matchers_of(matchers: &[select::Matcher], charge: &mut Charge) -> Result<Vec<Matcher>, RpcError> {
+    let refused = |why| RpcError::new(ErrorKind::Rejected, why);
+    let compile = |sent: &select::Matcher| {
+        let matcher = Matcher::new(match_op_from_proto(sent.op()), &sent.name, &sent.value);
+        let matcher = matcher.map_err(|error| refused(format!("invalid matcher of label {}: {error}", sent.name)))?;
+        let charged = charge.grow(matcher.size_bytes() as u64, || "its matchers in an ingester".to_owned());
+        charged.map(|()| matcher).map_err(|error| refused(error.to_string()))
+    };
+    matchers.iter().map(compile).collect()
 }
 
 fn consistency_of(consistency: select::Consistency) -> Consistency {
@@ -269,14 +293,14 @@ async fn select(replicas: Arc<Replicas>, request: select::SelectRequest, scope: 
             Ok::<_, RpcError>(Viewed { header: header(count, &view, &scope.tenant), replica, view })
         };
         let last = match viewed.await {
-            Ok(viewed) if !send(&frames, *shard, Frame::Header(viewed.header)).await => return,
+            Ok(viewed) if !frames.send(*shard, Frame::Header(viewed.header)).await => return,
             Ok(viewed) => match &scope.work {
                 Some(work) => work::send_parts(&replicas, vec![viewed], &scope, work, &request, &frames).await,
                 None => send_series(&replicas, vec![viewed], &scope, ReplyFormat::of(&request), &frames, *shard).await,
             },
             Err(error) => Frame::Error(shard_error(&error)),
         };
-        send(&frames, *shard, last).await;
+        frames.send(*shard, last).await;
     });
     until_disconnected(&frames, join_all(shards)).await;
 }
@@ -285,10 +309,6 @@ async fn select(replicas: Arc<Replicas>, request: select::SelectRequest, scope: 
 /// read that runs on another thread then still finishes.
 async fn until_disconnected(frames: &Frames, work: impl Future) {
     future::select(pin!(work), pin!(frames.closed())).await;
-}
-
-async fn send(frames: &Frames, shard: u32, frame: Frame) -> bool {
-    frames.send(Ok(select::SelectFrame { shard, frame: Some(frame) })).await.is_ok()
 }
 
 /// Sends the merged series of some shards in frames for the shard `id`, and returns the last frame.
@@ -312,6 +332,10 @@ async fn send_series(
         Some((batches.next(), batches))
     };
     let Some((mut batch, mut batches)) = replicas.reading().run_unless(is_short, beginning).await else { return end };
+    let _charge = match frames.charge(batches.size_bytes()) {
+        Ok(charge) => charge,
+        Err(error) => return Frame::Error(error),
+    };
     let mut reading = replicas.clock().now() - started;
     loop {
         let series = match batch {
@@ -319,7 +343,7 @@ async fn send_series(
             Ok(None) => break,
             Err(error) => return Frame::Error(error),
         };
-        if !send(frames, id, Frame::Series(series)).await || batches.are_over() {
+        if !frames.send(id, Frame::Series(series)).await || batches.are_over() {
             break;
         }
         let resumed = replicas.clock().now();
@@ -336,7 +360,7 @@ mod tests {
 
     #[tokio::test]
     async fn work_is_cancelled_when_the_client_disconnects() {
-        let (frames, receiver) = mpsc::channel(FRAMES);
+        let (frames, receiver) = Frames::new(series::Budget::unlimited());
         let leaving = async {
             tokio::task::yield_now().await;
             drop(receiver);

@@ -73,7 +73,12 @@ impl Expected<'_> {
                 BlockRanges::new(self.bucket.clone(), PageCache::without_metrics(0), &file.key, file.size_bytes);
             let reader = BlockReader::open(&file.key, Arc::new(ranges)).await?.beside(self.files.len());
             let select = Select { matchers: [any_metric()].into(), range: TimeRange::ALL, hints: Hints::default() };
-            let query = series::LabelQuery { matchers: [].into(), range: TimeRange::ALL, limit: 0, limit_bytes: 0 };
+            let query = series::LabelQuery {
+                matchers: [].into(),
+                range: TimeRange::ALL,
+                limit: 0,
+                budget: Budget::unlimited(),
+            };
             metrics.extend(reader.label_values(METRIC_NAME, query).await?.iter().map(regex_syntax::escape));
             streams.push(reader.select(select, &Budget::unlimited()).await?);
         }

@@ -84,7 +84,8 @@ pub struct Settings {
     /// The limits of the flags and of `prometheus.yml`; `None` until that is loaded.
     pub limits: watch::Receiver<Option<Limits>>,
     /// The policies of the tenants' file.
-    pub policies: watch::Receiver<Policies>,
+    /// `None` while that file is invalid since the start: those in meta then stay.
+    pub policies: watch::Receiver<Option<Policies>>,
     /// How long files are kept after they have left the catalog, for queries that read an earlier version of it.
     pub deletion_delay: Duration,
     /// How long removed data can be brought back.
@@ -214,8 +215,10 @@ impl Retention {
 
     fn inputs(&self, state: &ClusterState) -> Option<Inputs> {
         let limits = (*self.settings.limits.borrow())?;
+        let stored = state.lifecycle.retention.as_ref().map(|it| it.waiting.as_ref().unwrap_or(&it.configured));
+        let policies = self.settings.policies.borrow().clone().or_else(|| Some(stored?.policies.clone()))?;
         Some(Inputs {
-            configured: Configured { limits, policies: self.settings.policies.borrow().clone() },
+            configured: Configured { limits, policies },
             lifecycle: state.lifecycle.clone(),
             feature_level: state.feature_level,
             adopted_before_ms: state.adopted_before_ms,

@@ -21,7 +21,12 @@ impl RunFile {
         let reader = BlockReader::open(key, Arc::new(source)).await?;
         let first_metric = reader.stripes().next().map(|(metric, _)| metric.to_owned());
         let first_metric = first_metric.ok_or_else(|| QueryError::Corrupt(format!("{key} has no series")))?;
-        let all = LabelQuery { matchers: Vec::new().into(), range: TimeRange::ALL, limit: 0, limit_bytes: 0 };
+        let all = LabelQuery {
+            matchers: Vec::new().into(),
+            range: TimeRange::ALL,
+            limit: 0,
+            budget: series::Budget::unlimited(),
+        };
         let metrics = reader.label_values(METRIC_NAME, all).await?;
         Ok(Self {
             key: key.to_owned(),

@@ -187,6 +187,34 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} can't read the settings of tenants; the previous ones stay active."
           runbook: docs/runbooks/RingwoodTenantsFileInvalid.md
+      - alert: RingwoodCertificateExpiring
+        expr: (ringwood_cluster_certificate_expiry_timestamp_seconds{job="ringwood"} > 0) - time() < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster certificate of {{ $labels.instance }}, or its authority, expires within 14 days."
+          runbook: docs/runbooks/RingwoodCertificateExpiring.md
+      - alert: RingwoodTlsFilesInvalid
+        expr: ringwood_cluster_tls_files_invalid{job="ringwood"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} can't use its files for cluster TLS; the previous ones stay active."
+          runbook: docs/runbooks/RingwoodTlsFilesInvalid.md
+      - alert: RingwoodMemoryShort
+        expr: ringwood_memory_used_bytes{job="ringwood"} / ringwood_memory_limit_bytes{job="ringwood"} > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses more than 80 % of its memory."
+          runbook: docs/runbooks/RingwoodMemoryShort.md
+      - alert: RingwoodRuleGroupsPaused
+        expr: ringwood_rule_groups_paused{job="ringwood"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not evaluate some rule groups, because their owner was removed."
+          runbook: docs/runbooks/RingwoodRuleGroupsPaused.md
       - alert: RingwoodScrapeBufferFilling
         expr: |
           ringwood_distributor_buffer_bytes{job="ringwood"} / ringwood_distributor_buffer_capacity_bytes{job="ringwood"} > 0.8

@@ -9,6 +9,7 @@
 {{- $processes := dict "name" "ringwood" "token_files" (list "secrets/ringwood") "tenants" (list "*") "rights" (list "read") -}}
 {{- $file := dict "users" (append $own.users $processes) "kubernetes" (dict "audiences" (hasKey $own "audiences" | ternary $own.audiences (list "ringwood"))) -}}
 {{- with $own.oidc }}{{ $_ := set $file "oidc" . }}{{ end -}}
+{{- if $own.combineMatchers }}{{ $_ := set $file "combine_matchers" true }}{{ end -}}
 querier.yml: {{ toYaml $file | quote }}
 internal.yml: {{ dict "users" (list $processes) | toYaml | quote }}
 client.yml: "authorization: {credentials_file: secrets/ringwood}"

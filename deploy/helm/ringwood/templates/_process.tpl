@@ -57,6 +57,7 @@ spec:
         {{- end }}
         {{- if and (ne $values.tls.provider "none") (not .isEdge) }}
         {{- include "ringwood.tlsEnv" . | nindent 8 }}
+        - {name: RINGWOOD_CLUSTER_TLS_REVOKED, value: /etc/revoked/revoked}
         {{- end }}
         {{- with .env }}
         {{- toYaml . | nindent 8 }}
@@ -107,6 +108,7 @@ spec:
         {{- end }}
         {{- if and (ne $values.tls.provider "none") (not .isEdge) }}
         - {name: tls, mountPath: /tls, readOnly: true}
+        - {name: revoked, mountPath: /etc/revoked, readOnly: true}
         {{- end }}
         {{- if $keys }}
         - {name: bucket, mountPath: /etc/bucket, readOnly: true}
@@ -122,6 +124,8 @@ spec:
     {{- if and (ne $values.tls.provider "none") (not .isEdge) }}
     - name: tls
       secret: {secretName: {{ include "ringwood.fullname" .root }}-tls-{{ .component }}, defaultMode: 288}
+    - name: revoked
+      configMap: {name: {{ include "ringwood.fullname" .root }}-revoked}
     {{- end }}
     {{- with $keys }}
     - name: bucket

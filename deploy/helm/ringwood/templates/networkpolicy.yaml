@@ -23,3 +23,24 @@ spec:
               app.kubernetes.io/name: {{ include "ringwood.name" . }}
               app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
+{{- if and (.Values.networkPolicy.alertmanager).enabled (include "ringwood.hasAlertmanager" .) }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  {{- include "ringwood.metadata" (dict "root" . "component" "network" "name" (printf "%s-alertmanager" (include "ringwood.fullname" .))) | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/component: alertmanager
+      app.kubernetes.io/instance: {{ .Release.Name }}
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/instance: {{ .Release.Name }}
+    {{- with .Values.networkPolicy.alertmanager.from }}
+    - ports: [{port: http-web}]
+      from: {{ toJson . }}
+    {{- end }}
+{{- end }}

@@ -283,7 +283,8 @@ async fn found_by_reads(storage: &dyn Queryable, time_ms: i64, budget: &Budget) 
         let series = async { storage.select(select, budget).await?.try_concat().await };
         found.push(series.await.map(|series| series.len()));
     }
-    let query = LabelQuery { matchers: select.matchers, range: select.range, limit: 0, limit_bytes: budget.limit() };
+    let query =
+        LabelQuery { matchers: select.matchers, range: select.range, limit: 0, budget: Budget::new(budget.limit()) };
     found.push(storage.label_values("instance", query).await.map(|values| values.len()));
     assert!(found.iter().all(|it| matches!(it, Ok(_) | Err(QueryError::OverBudget { .. }))), "{found:?}");
     found.into_iter().map(Result::ok).collect()

@@ -130,12 +130,16 @@ impl Login {
         let request = self.token_request(&discovery.document(client, None).await?.metadata, code, verifier);
         let request = request.map_err(|error| failed(error.to_string()))?;
         let response = client.send(request).await.map_err(|error| failed(error.to_string()))?;
-        // Of the answer only the code of the error is shown: the rest may have secrets.
+        // The browser gets only the code of an error: the rest may have secrets.
         let answer: Value = serde_json::from_slice(&response.body).unwrap_or_default();
         match answer["id_token"].as_str().filter(|_| response.status.is_success()) {
             Some(token) => Ok(token.to_owned()),
             None => {
                 let error = answer["error"].as_str().unwrap_or("no ID token");
+                let description = answer["error_description"].as_str().unwrap_or_default();
+                let secrets = self.0.client_secret.as_deref().into_iter().chain([code, verifier]);
+                let description = secrets.fold(description.to_owned(), |text, secret| text.replace(secret, "<secret>"));
+                tracing::warn!(error, description, "the OIDC provider has refused the code of a login");
                 Err(Denial::Forbidden(format!(
                     "the OIDC provider answered the code with {}: {error}",
                     response.status_line()
@@ -157,9 +161,10 @@ impl Login {
             ("code", code),
             ("redirect_uri", &settings.redirect_url),
             ("code_verifier", verifier),
-            ("client_id", &settings.client_id),
         ];
         let methods = &metadata.token_endpoint_auth_methods_supported;
+        // RFC 6749 has `client_id` only in requests without another authentication, and some providers refuse both.
+        let client_id = ("client_id", settings.client_id.as_str());
         match client_secret {
             Some(secret) if methods.is_empty() || methods.iter().any(|it| it == "client_secret_basic") => {
                 let [id, secret] =
@@ -167,8 +172,8 @@ impl Login {
                 let value = HeaderValue::try_from(format!("Basic {}", STANDARD.encode(format!("{id}:{secret}"))));
                 request.headers.insert(header::AUTHORIZATION, value.expect("base64 is valid in a header"));
             }
-            Some(secret) => fields.push(("client_secret", secret)),
-            None => {}
+            Some(secret) => fields.extend([client_id, ("client_secret", secret)]),
+            None => fields.push(client_id),
         }
         request.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/x-www-form-urlencoded"));
         Ok(http_client::Request { method: Method::POST, body: form(&fields).into(), ..request })

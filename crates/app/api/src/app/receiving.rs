@@ -9,13 +9,10 @@ use receiver::{Refusal, WriteError};
 use series::Budget;
 use stdx::{Account, Instant};
 
-/// The memory for all requests that are being received. A sender repeats a request that is refused because of it.
-pub(crate) const RECEIVING_BYTES: u64 = 512 << 20;
-
-/// A tenant with competitors begins no request while its other ones take this much memory, ...
-const TENANT_BYTES: u64 = RECEIVING_BYTES / 4;
-/// ... and those that have begun can't grow beyond this.
-const MOST_TENANT_BYTES: u64 = RECEIVING_BYTES / 4 * 3;
+/// A tenant with competitors begins no request while its other ones take this many quarters of the memory, ...
+const TENANT_QUARTERS: u64 = 1;
+/// ... and those that have begun can't grow beyond this many.
+const MOST_TENANT_QUARTERS: u64 = 3;
 /// For how long a refusal by the rate limit is repeated without asking, at most. The limit may be raised meanwhile.
 const REPEAT_REFUSAL: Duration = Duration::from_secs(1);
 /// The refusals of a tenant with competitors are this far apart, so that clients that ignore `Retry-After` cost little, ...
@@ -25,7 +22,7 @@ const LONGEST_DELAY: Duration = Duration::from_secs(1);
 /// How often tenants without requests are removed.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The requests with samples that are being received.
+/// The requests with samples, and other large requests, that are being received.
 pub(crate) struct Receiving {
     memory: Budget,
     state: Mutex<State>,
@@ -48,13 +45,17 @@ struct Tenant {
     next_refusal: Instant,
 }
 
-impl Default for Receiving {
-    fn default() -> Self {
-        Self { memory: Budget::new(RECEIVING_BYTES), state: Mutex::default() }
-    }
-}
-
 impl Receiving {
+    /// All requests together get this much memory. A sender repeats a request that is refused because of it.
+    pub(crate) fn new(limit_bytes: u64) -> Self {
+        Self { memory: Budget::new(limit_bytes), state: Mutex::default() }
+    }
+
+    /// This many quarters of the memory for all requests.
+    pub(crate) fn quarters(&self, count: u64) -> u64 {
+        self.memory.limit() / 4 * count
+    }
+
     /// The memory of all requests.
     pub(crate) fn used(&self) -> u64 {
         self.memory.used()
@@ -69,12 +70,17 @@ impl Receiving {
         }
         let new = || {
             let memory = self.memory.part();
-            Tenant { limited: memory.limited_part(MOST_TENANT_BYTES), memory, refusal: None, next_refusal: now }
+            Tenant {
+                limited: memory.limited_part(self.quarters(MOST_TENANT_QUARTERS)),
+                memory,
+                refusal: None,
+                next_refusal: now,
+            }
         };
         let Tenant { memory, limited, .. } = state.tenants.entry(tenant.clone()).or_insert_with(new);
         match has_competitors() {
             false => Ok(memory.clone()),
-            true if memory.used() < TENANT_BYTES => Ok(limited.clone()),
+            true if memory.used() < self.quarters(TENANT_QUARTERS) => Ok(limited.clone()),
             true => Err(Refusal::Busy(format!("too many requests of tenant {tenant} are being received"))),
         }
     }
@@ -118,9 +124,13 @@ mod tests {
 
     use super::*;
 
+    const RECEIVING_BYTES: u64 = 4000;
+    const TENANT_BYTES: u64 = 1000;
+    const MOST_TENANT_BYTES: u64 = 3000;
+
     #[test]
     fn a_tenant_with_competitors_gets_a_part_of_the_memory() {
-        let receiving = Receiving::default();
+        let receiving = Receiving::new(RECEIVING_BYTES);
         let now = Clock::system().now();
         let [busy, other] = ["busy", "other"].map(|name| TenantId::new(name).unwrap());
         let first = receiving.budget(&busy, now).unwrap().charge(TENANT_BYTES, String::new).unwrap();
@@ -139,7 +149,7 @@ mod tests {
 
     #[test]
     fn refusals_of_a_tenant_with_competitors_take_turns() {
-        let receiving = Receiving::default();
+        let receiving = Receiving::new(RECEIVING_BYTES);
         let tenant = TenantId::default();
         let now = Clock::system().now();
         receiving.budget(&tenant, now).unwrap();
@@ -155,7 +165,7 @@ mod tests {
 
     #[test]
     fn a_refusal_is_repeated_for_a_moment() {
-        let receiving = Receiving::default();
+        let receiving = Receiving::new(RECEIVING_BYTES);
         let tenant = TenantId::default();
         let now = Clock::system().now();
         receiving.budget(&tenant, now).unwrap();

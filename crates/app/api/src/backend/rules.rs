@@ -7,7 +7,6 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::Method;
 use model::{Labels, Matcher, TenantId, TimeRange, Timestamp};
-use promql::ParseOptions;
 use receiver::WriteError;
 use serde::Deserialize;
 use series::QueryError;
@@ -26,11 +25,11 @@ pub trait RulesBackend {
         Box::pin(async { Ok(RuleGroups::default()) })
     }
 
-    /// Reads or changes stored rule groups, for a user with these matchers. Returns YAML, or `None` for a change.
+    /// Reads or changes stored rule groups, for a user. Returns YAML, or `None` for a change.
     fn rule_config<'a>(
         &'a self,
         _tenant: &'a TenantId,
-        _matchers: &'a [Matcher],
+        _user: RuleConfigUser<'a>,
         _request: RuleConfigRequest<'a>,
     ) -> BoxFuture<'a, Result<Option<String>, RuleConfigError>> {
         Box::pin(async { Err(RuleConfigError::Unavailable("this process stores no rules".to_owned())) })
@@ -92,6 +91,8 @@ pub struct RuleGroup {
     pub file: String,
     /// The matchers of the user who has stored it, as a selector; empty: none.
     pub matchers: String,
+    /// Whether it comes from a file or an object, and not from the configuration API.
+    pub is_read_only: bool,
     /// Its rules.
     pub rules: Vec<Rule>,
     /// The time between two evaluations.
@@ -104,12 +105,15 @@ pub struct RuleGroup {
     pub last_evaluation: Option<Timestamp>,
 }
 
-impl RuleGroup {
-    /// Whether it is bound to exactly these matchers, in any order.
-    pub(crate) fn has_matchers(&self, matchers: &[Matcher]) -> bool {
-        let own = promql::parse_selector(&self.matchers, &ParseOptions::default());
-        own.is_ok_and(|own| own.iter().all(|it| matchers.contains(it)) && matchers.iter().all(|it| own.contains(it)))
-    }
+/// The user of the configuration API.
+#[derive(Clone, Debug, Default)]
+pub struct RuleConfigUser<'a> {
+    /// The matchers of the user.
+    pub matchers: &'a [Matcher],
+    /// The entries of the access file that the user acts for. The first owns new groups.
+    pub entries: Vec<String>,
+    /// The groups of files and objects that the user sees.
+    pub read_only: Vec<RuleGroup>,
 }
 
 /// A rule.

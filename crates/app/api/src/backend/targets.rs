@@ -91,6 +91,8 @@ pub struct ActiveTarget {
     pub discovered_labels: Labels,
     /// The labels after relabelling, which are added to its series.
     pub labels: Labels,
+    /// The external labels that the ring stores with the series of the target.
+    pub ring_labels: Labels,
     /// The name of its scrape pool, which is that of the job in the configuration.
     pub scrape_pool: String,
     /// The scrape URL.
@@ -150,6 +152,8 @@ pub enum Health {
 pub struct TargetMetadata {
     /// The labels of the target.
     pub target: Labels,
+    /// The external labels that the ring stores with the series of the target.
+    pub ring_labels: Labels,
     /// The metric name.
     pub metric: Box<str>,
     /// The metadata.

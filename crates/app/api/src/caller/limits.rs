@@ -5,7 +5,7 @@ use std::sync::Arc;
 use engine::{CostLimits, Query, QueryRequest};
 use model::{TenantId, format_duration};
 use promql::{Descend, Expr};
-use series::{Budget, QueryError, Trace};
+use series::{Budget, MemoryPool, QueryError, Trace};
 use tenant_settings::{BlockedQuery, Settings};
 
 use crate::app::App;
@@ -16,12 +16,17 @@ pub(crate) struct Limits {
     settings: Vec<Arc<Settings>>,
     /// The limit of the server for the memory of a query.
     server_memory_bytes: u64,
+    pool: MemoryPool,
 }
 
 impl Limits {
     pub(super) fn of<'a>(app: &App, tenants: impl Iterator<Item = &'a TenantId>) -> Self {
         let settings = tenants.map(|tenant| app.backend.tenant_settings(tenant)).collect();
-        Self { settings, server_memory_bytes: app.config.query_memory.bytes() }
+        Self {
+            settings,
+            server_memory_bytes: app.config.query_memory.bytes(),
+            pool: app.engine.options().memory.clone(),
+        }
     }
 
     fn lowest(&self, limit: fn(&Settings) -> u64) -> Option<u64> {
@@ -37,7 +42,7 @@ impl Limits {
     /// The budget for the memory of a query, and for its bytes from the bucket.
     pub(crate) fn budget(&self, trace: Trace) -> Budget {
         let bucket_bytes = self.lowest(|it| it.max_bucket_bytes_per_query.0).unwrap_or(0);
-        Budget::traced(self.memory_bytes(), trace.with_max_bucket_bytes(bucket_bytes))
+        self.pool.budget(self.memory_bytes(), trace.with_max_bucket_bytes(bucket_bytes))
     }
 
     /// The most queries of the first tenant that run at once.

@@ -81,7 +81,7 @@ impl ManyTenants {
             if added_bytes >= found[0].size_bytes() {
                 found = vec![Texts::union(found, query.limit)];
                 added_bytes = 0;
-                query.charge(&query.budget(), &found[0])?;
+                query.charge(&query.new_budget(), &found[0])?;
             }
         }
         Ok(Texts::union(found, query.limit))

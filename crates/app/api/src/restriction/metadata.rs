@@ -26,7 +26,8 @@ pub(crate) async fn visible(
         return Ok(all);
     }
     let range = TimeRange::inclusive(app.now().saturating_sub(SPAN), Timestamp::MAX);
-    let query = LabelQuery { matchers: Arc::default(), range, limit: 0, limit_bytes: caller.budget(app).limit() };
+    let turn = caller.turn(app).await?;
+    let query = LabelQuery { matchers: Arc::default(), range, limit: 0, budget: caller.budget(app, &turn) };
     let names = app.in_time(caller.storage(app).label_values(METRIC_NAME, query)).await?;
     let families = names.iter().flat_map(|name| SUFFIXES.iter().filter_map(|it| name.strip_suffix(it)).chain([name]));
     let families: BTreeSet<&str> = families.collect();

@@ -1,9 +1,10 @@
 //! The rules and alerts of a user with matchers.
 
 use model::Matcher;
+use promql::ParseOptions;
 use series::QueryError;
 
-use super::{covers, hide_growth, passes};
+use super::{covers, hide_growth, implies, passes};
 use crate::answer::Annotations;
 use crate::app::App;
 use crate::backend::{AlertState, Rule, RuleGroup, RuleGroups, Scope};
@@ -37,17 +38,19 @@ pub(crate) async fn visible_groups(
     Ok((groups, annotations))
 }
 
-/// The groups that are bound to the same matchers. Of groups without any: the alerts that pass, with their rules, and the rules whose
-/// own labels pass.
+/// The groups that read only series which pass. Of other groups: the alerts that pass, with their rules, and the rules whose own
+/// labels pass.
 fn visible(matchers: &[Matcher], mut all: RuleGroups) -> RuleGroups {
     if matchers.is_empty() {
         return all;
     }
     all.groups.retain_mut(|group| {
-        if !group.matchers.is_empty() {
+        let bound = promql::parse_selector(&group.matchers, &ParseOptions::default());
+        if bound.is_ok_and(|bound| matchers.iter().all(|matcher| implies(&bound, matcher))) {
             group.rules.iter_mut().for_each(|rule| hide_growth(matchers, &mut rule.last_error));
-            return group.has_matchers(matchers);
+            return true;
         }
+        group.matchers.clear();
         group.rules.retain_mut(|rule| restrict(matchers, rule));
         !group.rules.is_empty()
     });

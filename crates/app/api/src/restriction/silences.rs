@@ -5,7 +5,7 @@
 use model::{MatchOp, Matcher};
 use serde_json::{Map, Value, json};
 
-use super::{passes, shown};
+use super::{implies, passes, shown};
 use crate::error::{ApiError, ErrorKind};
 
 /// What Alertmanager gets of a silence. It ignores the case of keys, so a further key `ID` or `Matchers` would replace the one
@@ -33,9 +33,7 @@ pub(crate) fn is_own_schedule(matchers: &[Matcher], listed: &Value) -> bool {
 /// # Errors
 /// If it is malformed, or for alerts of others.
 pub(crate) fn bound(matchers: &[Matcher], body: &[u8]) -> Result<Map<String, Value>, ApiError> {
-    let body = body.strip_prefix(b"\xef\xbb\xbf").unwrap_or(body);
-    let mut silence: Map<String, Value> =
-        serde_json::from_slice(body).map_err(|error| ApiError::bad_data(format!("read the body: {error}")))?;
+    let mut silence = read_body(body)?;
     let mut all = matchers_of(&json!({"matchers": silence.get("matchers")}))?;
     // With those of the user alone, a mistake would mute all their alerts.
     if all.iter().all(Matcher::matches_empty) {
@@ -55,9 +53,15 @@ pub(crate) fn bound(matchers: &[Matcher], body: &[u8]) -> Result<Map<String, Val
     Ok(silence)
 }
 
-/// Whether all alerts that pass `all` pass `matcher`, as far as that is plain to see.
-fn implies(all: &[Matcher], matcher: &Matcher) -> bool {
-    all.iter().any(|own| own == matcher || (is_equality_for(own, matcher) && matcher.matches(own.value())))
+/// Whether a new silence or schedule is well-formed, and has a matcher for a label.
+pub(crate) fn has_matcher(body: &[u8], label: &str) -> bool {
+    let matchers = read_body(body).and_then(|silence| matchers_of(&Value::Object(silence)));
+    matchers.is_ok_and(|all| all.iter().any(|matcher| matcher.name() == label))
+}
+
+fn read_body(body: &[u8]) -> Result<Map<String, Value>, ApiError> {
+    let body = body.strip_prefix(b"\xef\xbb\xbf").unwrap_or(body);
+    serde_json::from_slice(body).map_err(|error| ApiError::bad_data(format!("read the body: {error}")))
 }
 
 fn is_equality_for(own: &Matcher, matcher: &Matcher) -> bool {

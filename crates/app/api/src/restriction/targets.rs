@@ -5,8 +5,8 @@ use model::{Labels, Matcher};
 use super::{covers, hide_growth};
 use crate::backend::Targets;
 
-pub(crate) fn is_visible(matchers: &[Matcher], target: &Labels) -> bool {
-    covers(matchers, |name| target.get(name))
+pub(crate) fn is_visible(matchers: &[Matcher], target: &Labels, of_ring: &Labels) -> bool {
+    covers(matchers, |name| target.get(name).or_else(|| of_ring.get(name)))
 }
 
 /// Dropped targets have no labels to decide by, and the warnings name the monitors of all teams.
@@ -14,7 +14,7 @@ pub(crate) fn visible(matchers: &[Matcher], mut all: Targets) -> Targets {
     if matchers.is_empty() {
         return all;
     }
-    all.active.retain(|target| is_visible(matchers, &target.labels));
+    all.active.retain(|target| is_visible(matchers, &target.labels, &target.ring_labels));
     all.active.iter_mut().for_each(|target| hide_growth(matchers, &mut target.last_error));
     Targets { active: all.active, silent_scrapers: all.silent_scrapers, ..Targets::default() }
 }

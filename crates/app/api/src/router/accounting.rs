@@ -24,8 +24,7 @@ pub(super) struct Accounting {
 /// Runs a request, and writes its response, for the account of its tenant. Of several tenants, that is the one of the
 /// [`Caller`](crate::caller::Caller), which also refuses an invalid header.
 pub(super) async fn charge(State(route): State<Accounting>, request: Request, next: Next) -> Response {
-    let names = request.headers().get(TENANT_HEADER).map_or(Some(TenantId::DEFAULT), |names| names.to_str().ok());
-    let Some(tenant) = names.and_then(|names| names.split('|').min()).and_then(TenantId::new) else {
+    let Some(tenant) = tenant_of(&request) else {
         return next.run(request).await;
     };
     let is_push = route.admits.right_for(request.method()) == Some(Right::Write);
@@ -37,4 +36,10 @@ pub(super) async fn charge(State(route): State<Accounting>, request: Request, ne
         let mut pieces = body.into_data_stream();
         Body::from_stream(stream::poll_fn(move |context| account.measure(|| pieces.poll_next_unpin(context))))
     })
+}
+
+/// The first tenant of a request; `None` if its header is invalid.
+pub(super) fn tenant_of(request: &Request) -> Option<TenantId> {
+    let names = request.headers().get(TENANT_HEADER).map_or(Some(TenantId::DEFAULT), |names| names.to_str().ok());
+    TenantId::new(names?.split('|').min()?)
 }

@@ -6,12 +6,14 @@ use axum::Router;
 use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn, from_fn_with_state, map_response};
 use axum::response::{IntoResponse, Response};
+use http::Method;
 
 use super::accounting::{Accounting, charge};
+use super::bodies;
 use super::own_origin::own_origin;
 use crate::app::App;
 use crate::caller::names_tenant;
-use crate::description::{Admits, RouteScope};
+use crate::description::{Admits, Right, RouteScope};
 use crate::error::{ApiError, ErrorKind, without_cors};
 use crate::guard::{Guard, guard};
 use crate::route::Route;
@@ -22,6 +24,9 @@ pub(crate) fn router_of(routes: Vec<Route>, app: &Arc<App>) -> Router<Arc<App>> 
     for route in routes.into_iter().filter(|route| (route.is_enabled)(&app.config)) {
         let Route { endpoint, mut handlers, has_cors, .. } = route;
         // A request passes the last layer first.
+        if endpoint.admits.right_for(&Method::POST) != Some(Right::Write) {
+            handlers = handlers.layer(from_fn_with_state(app.clone(), bodies::reserve));
+        }
         if endpoint.scope == RouteScope::Tenant {
             let accounting = Accounting { app: app.clone(), admits: endpoint.admits };
             handlers = handlers.layer(from_fn_with_state(accounting, charge));

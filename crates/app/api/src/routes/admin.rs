@@ -63,7 +63,7 @@ async fn delete_series(State(app): State<Arc<App>>, caller: Caller, params: Para
         return Err(ApiError::bad_data("no match[] parameter provided"));
     }
     let range = params.range()?;
-    let mut selectors = params.selectors(app.syntax()).map_err(|fault| ApiError::parameter("match[]", fault))?;
+    let mut selectors = params.selectors(&app).await.map_err(|fault| ApiError::parameter("match[]", fault))?;
     selectors.iter_mut().for_each(|selector| selector.extend_from_slice(caller.matchers()));
     if !range.is_empty() {
         app.backend.delete_series(tenant, selectors, range).await.map_err(failed)?;

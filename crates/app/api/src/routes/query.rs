@@ -169,7 +169,8 @@ async fn answer(
     };
     let logged = LoggedQuery { text: request.text.clone(), times };
     let trace = request.budget.trace().clone();
-    let query = app.engine.prepare(request)?;
+    let query = app.engine.prepare_in_pool(request).await?;
+    let _matchers = caller.charge_waiting(app, &query)?;
     caller.limits(app).check(&query)?;
     let is_unlisted = params.is_set("unlisted")?;
     if !is_unlisted {

@@ -80,7 +80,7 @@ pub(crate) fn routes() -> Vec<Route> {
 /// `/rules`
 async fn groups(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
     params.check()?;
-    let filter = Filter::new(&params, app.syntax())?;
+    let filter = Filter::new(&params, &app).await?;
     let (mut groups, annotations) = visible_groups(&app, &caller, params.scope()).await?;
     if !params.is_set("lint")? {
         groups.iter_mut().flat_map(|group| &mut group.rules).for_each(|rule| rule.warnings.clear());

@@ -11,6 +11,7 @@ use crate::server::{Process, Server, block_on};
 
 fn server() -> Server {
     let scraped = ActiveTarget {
+        ring_labels: Labels::empty(),
         discovered_labels: Labels::from_pairs([("__address__", "h:1")]),
         labels: Labels::from_pairs([("job", "a<b")]),
         scrape_pool: "p".to_owned(),
@@ -89,6 +90,7 @@ fn metadata_limits_are_applied() {
 #[test]
 fn target_metadata_is_returned() {
     let said = |target: &str, metric: &str| TargetMetadata {
+        ring_labels: Labels::empty(),
         target: Labels::from_pairs([("job", target)]),
         metric: metric.into(),
         metadata: Metadata { metric_type: MetricType::Counter, help: "A <b>.".into(), unit: "s".into() },

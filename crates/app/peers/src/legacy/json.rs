@@ -33,7 +33,12 @@ pub(super) fn targets(body: &[u8]) -> Result<Targets, PeerError> {
 pub(super) fn target_metadata(body: &[u8]) -> Result<Vec<TargetMetadata>, PeerError> {
     let response: Response<Vec<TargetMetadataJson>> = serde_json::from_slice(body)?;
     let convert = |TargetMetadataJson { target, metric, r#type, help, unit }| {
-        Some(TargetMetadata { target, metric, metadata: Metadata { metric_type: r#type.parse().ok()?, help, unit } })
+        Some(TargetMetadata {
+            target,
+            ring_labels: Labels::empty(),
+            metric,
+            metadata: Metadata { metric_type: r#type.parse().ok()?, help, unit },
+        })
     };
     response.data.into_iter().map(convert).collect::<Option<_>>().ok_or(PeerError::Malformed)
 }
@@ -61,6 +66,8 @@ struct ActiveTargetJson {
     #[serde(deserialize_with = "labels")]
     labels: Labels,
     scrape_pool: String,
+    #[serde(skip)]
+    ring_labels: Labels,
     scrape_url: String,
     global_url: String,
     last_error: String,
@@ -106,6 +113,8 @@ struct RuleGroupJson {
     file: String,
     #[serde(default)]
     matchers: String,
+    #[serde(skip)]
+    is_read_only: bool,
     #[serde(deserialize_with = "rules")]
     rules: Vec<Rule>,
     #[serde(deserialize_with = "seconds")]
@@ -259,7 +268,7 @@ mod tests {
     #[test]
     fn metadata_of_targets_are_read() {
         let data = r#"[{"target":{"job":"j"},"metric":"m","type":"counter","help":"h","unit":"u"}]"#;
-        let TargetMetadata { target, metric, metadata } = read(target_metadata, data).remove(0);
+        let TargetMetadata { target, metric, metadata, .. } = read(target_metadata, data).remove(0);
         assert_eq!((target.get("job"), &*metric), (Some("j"), "m"));
         assert_eq!((metadata.metric_type, &*metadata.help, &*metadata.unit), (MetricType::Counter, "h", "u"));
     }

@@ -17,7 +17,7 @@ use crate::sources::{no_storage, not_a_querier};
 
 impl QueryBackend for ProcessBackend {
     fn queryable(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable> {
-        self.querier.as_ref().map_or_else(no_storage, |querier| querier.storage(tenant, consistency))
+        self.querier.as_ref().map_or_else(no_storage, |querier| querier.storage_for_clients(tenant, consistency))
     }
 
     fn queryable_with_remote(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable> {

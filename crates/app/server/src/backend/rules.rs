@@ -31,10 +31,10 @@ impl RulesBackend for ProcessBackend {
     fn rule_config<'a>(
         &'a self,
         tenant: &'a TenantId,
-        matchers: &'a [Matcher],
+        user: api::RuleConfigUser<'a>,
         request: RuleConfigRequest<'a>,
     ) -> BoxFuture<'a, Result<Option<String>, RuleConfigError>> {
-        self.ask_store(tenant, matchers, request).boxed()
+        self.ask_store(tenant, user, request).boxed()
     }
 
     fn rule_objects(&self, known: &str) -> String {
@@ -123,6 +123,7 @@ fn group_of(status: &GroupStatus) -> RuleGroup {
         name: group.name.clone(),
         file: group.file.clone(),
         matchers: group.restriction.to_string(),
+        is_read_only: !group.is_stored,
         rules: group
             .rules
             .iter()

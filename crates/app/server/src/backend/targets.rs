@@ -131,11 +131,14 @@ impl ProcessBackend {
         let Some(scraper) = self.settings.scraper() else { return all };
         let pools = scraper.targets();
         let is_wanted = |active: &&scraper::ActiveTarget| active.is_owned && active.target.tenant == *tenant;
-        for active in pools.iter().flat_map(|pool| &pool.active).filter(is_wanted) {
+        for (pool, active) in
+            pools.iter().flat_map(|pool| pool.active.iter().filter(is_wanted).map(move |it| (pool, it)))
+        {
             let families = active.status.families.iter();
             let wanted = families.filter(|(family, _)| metric.is_none_or(|metric| metric == &**family));
             all.extend(wanted.map(|(family, metadata)| TargetMetadata {
                 target: active.target.labels.clone(),
+                ring_labels: pool.ring_labels.clone(),
                 metric: family.clone(),
                 metadata: metadata.clone(),
             }));
@@ -161,6 +164,7 @@ fn active_of<'a>(
         ActiveTarget {
             discovered_labels: target.discovered.clone(),
             labels: target.labels.clone(),
+            ring_labels: pool.ring_labels.clone(),
             scrape_pool: pool.scrape_pool.clone(),
             scrape_url: target.url.clone(),
             global_url: external_url.global_url(&target.url),

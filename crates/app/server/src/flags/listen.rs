@@ -1,16 +1,17 @@
 //! Addresses to listen on, as Go programs take them.
 
-use std::net::{Ipv4Addr, SocketAddr, ToSocketAddrs};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
 
 use anyhow::{Context, Result, anyhow};
 
-/// Reads `host:port`. The host is an IP address or a name; without one, the address is that of all interfaces.
+/// Reads `host:port`. The host is an IP address or a name; without one, the address is that of all interfaces, for IPv4 and IPv6.
 pub(crate) fn listen_address(text: &str) -> Result<SocketAddr> {
     let invalid = || anyhow!("an address has the form host:port, such as :9090, localhost:9090 or [::1]:9090");
     let (host, port) = text.rsplit_once(':').ok_or_else(invalid)?;
     let port: u16 = port.parse().map_err(|_| invalid())?;
     if host.is_empty() {
-        return Ok((Ipv4Addr::UNSPECIFIED, port).into());
+        let has_ipv6 = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)).is_ok();
+        return Ok(if has_ipv6 { (Ipv6Addr::UNSPECIFIED, port).into() } else { (Ipv4Addr::UNSPECIFIED, port).into() });
     }
     // Clap does not print the sources of an error.
     let found = text.to_socket_addrs().map_err(|error| anyhow!("look up {host}: {error}"))?;
@@ -24,7 +25,10 @@ mod tests {
 
     #[test]
     fn the_host_may_be_missing_or_a_name() {
-        for (text, address) in [(":9090", "0.0.0.0:9090"), ("localhost:1", "127.0.0.1:1"), ("[::1]:2", "[::1]:2")] {
+        assert!(listen_address(":9090").unwrap().ip().is_unspecified());
+        for (text, address) in
+            [("0.0.0.0:9090", "0.0.0.0:9090"), ("localhost:1", "127.0.0.1:1"), ("[::1]:2", "[::1]:2")]
+        {
             assert_eq!(listen_address(text).unwrap().to_string(), address);
         }
         for text in ["9090", "localhost", "localhost:", ":70000"] {

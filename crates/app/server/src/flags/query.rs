@@ -42,9 +42,9 @@ pub(crate) struct QueryFlags {
     /// Length of the slices in which longer range queries are evaluated; 0 evaluates every query as a whole.
     #[arg(long = "query.slice-duration", env = "RINGWOOD_QUERY_SLICE_DURATION", default_value = "1d", value_parser = duration)]
     pub(crate) slice_duration: Duration,
-    /// Size of the cache for the results of slices; 0 disables it.
-    #[arg(long = "query.results-cache-bytes", env = "RINGWOOD_QUERY_RESULTS_CACHE_BYTES", default_value = "128MiB")]
-    pub(crate) results_cache_bytes: ByteSize,
+    /// Size of the cache for the results of slices; 0 disables it. Default: 1/32 of the memory, and at most 128MiB.
+    #[arg(long = "query.results-cache-bytes", env = "RINGWOOD_QUERY_RESULTS_CACHE_BYTES")]
+    pub(crate) results_cache_bytes: Option<ByteSize>,
     /// Share the slices and key ranges of large queries with the other queriers, which must reach each other at --web.advertise-address.
     #[arg(
         long = "query.share-slices",
@@ -56,15 +56,14 @@ pub(crate) struct QueryFlags {
     /// Fewest samples for each querier when a large aggregation is divided by key range; 0 divides none.
     #[arg(long = "query.key-range-samples", env = "RINGWOOD_QUERY_KEY_RANGE_SAMPLES", default_value_t = 5_000_000)]
     pub(crate) key_range_samples: u64,
-    /// Maximum memory of a single query.
+    /// Maximum memory of a single query. Default: a quarter of the memory (an eighth beside an ingester), and at most 512MiB.
     #[arg(
         id = "query_memory_limit",
         value_name = "MEMORY_LIMIT",
         long = "query.memory-limit",
-        env = "RINGWOOD_QUERY_MEMORY_LIMIT",
-        default_value = "512MiB"
+        env = "RINGWOOD_QUERY_MEMORY_LIMIT"
     )]
-    pub(crate) memory_limit: ByteSize,
+    pub(crate) memory_limit: Option<ByteSize>,
     /// Maximum lookback for instant vector selectors.
     #[arg(
         long = "query.lookback-delta",
@@ -74,9 +73,9 @@ pub(crate) struct QueryFlags {
     )]
     pub(crate) lookback_delta: Duration,
     /// Size of the cache for block pages (unused if the bucket is a local directory, which the operating system caches). The
-    /// index cache gets half as much in addition.
-    #[arg(long = "query.cache-bytes", env = "RINGWOOD_QUERY_CACHE_BYTES", default_value = "256MiB")]
-    pub(crate) cache_bytes: ByteSize,
+    /// index cache gets half as much in addition. Default: an eighth of the memory (1/16 beside an ingester), and at most 256MiB.
+    #[arg(long = "query.cache-bytes", env = "RINGWOOD_QUERY_CACHE_BYTES")]
+    pub(crate) cache_bytes: Option<ByteSize>,
     /// Size of a cache for block pages in the directory `cache` of `--storage.path`, which survives restarts (unused if the bucket is a
     /// local directory). Default: none.
     #[arg(long = "query.disk-cache-bytes", env = "RINGWOOD_QUERY_DISK_CACHE_BYTES")]

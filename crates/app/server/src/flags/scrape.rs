@@ -34,9 +34,10 @@ pub(crate) struct ScrapeFlags {
     /// File to which each acknowledged scrape is written, for tests.
     #[arg(long = "scrape.journal", env = "RINGWOOD_SCRAPE_JOURNAL", hide = true)]
     pub(crate) journal: Option<PathBuf>,
-    /// Maximum memory for scrapes that are not yet delivered to ingesters.
-    #[arg(long = "scrape.buffer", env = "RINGWOOD_SCRAPE_BUFFER", default_value = "256MiB")]
-    pub(crate) buffer: ByteSize,
+    /// Maximum memory for scrapes that are not yet delivered to ingesters. Default: a quarter of the memory (an eighth beside an
+    /// ingester), and at most 256MiB.
+    #[arg(long = "scrape.buffer", env = "RINGWOOD_SCRAPE_BUFFER")]
+    pub(crate) buffer: Option<ByteSize>,
     /// Directory in which a scraper keeps scrapes that are not delivered within five seconds. After a restart they are delivered,
     /// and the scraper continues with its last targets even if the cluster is not reachable.
     #[arg(long = "scrape.buffer-path", env = "RINGWOOD_SCRAPE_BUFFER_PATH")]

@@ -125,7 +125,7 @@ mod tests {
             ("role", "ingester,querier"),
             ("storage.path", "data"),
             ("storage.tsdb.path", "data"),
-            ("storage.memory-limit", "8GB"),
+            ("storage.memory-limit", ""),
             ("durability", "fsync"),
             ("shards", ""),
         ];

@@ -37,9 +37,9 @@ pub(crate) struct StorageFlags {
     /// Maximum size of the blocks of a tenant in the bucket. The oldest ones are removed. Set the same on all ingesters. Default: no limit.
     #[arg(long = "storage.tsdb.retention.size", env = "RINGWOOD_STORAGE_TSDB_RETENTION_SIZE")]
     pub(crate) retention_size: Option<ByteSize>,
-    /// Maximum memory for recent samples. Above it, new series are refused.
-    #[arg(long = "storage.memory-limit", env = "RINGWOOD_STORAGE_MEMORY_LIMIT", default_value = "8GiB")]
-    pub(crate) memory_limit: ByteSize,
+    /// Maximum memory for recent samples. Above it, new series are refused. Default: half of the memory.
+    #[arg(long = "storage.memory-limit", env = "RINGWOOD_STORAGE_MEMORY_LIMIT")]
+    pub(crate) memory_limit: Option<ByteSize>,
     /// Size of an ingester's files above which new series are refused. Default: no limit.
     #[arg(long = "storage.disk-limit", env = "RINGWOOD_STORAGE_DISK_LIMIT")]
     pub(crate) disk_limit: Option<ByteSize>,

@@ -53,9 +53,10 @@ pub(crate) struct WebFlags {
     /// Enable the routes that delete series and write snapshots. Each client of a querier can then delete the samples of its tenant.
     #[arg(long = "web.enable-admin-api", env = "RINGWOOD_WEB_ENABLE_ADMIN_API")]
     pub(crate) enable_admin_api: bool,
-    /// Maximum number of connections.
-    #[arg(long = "web.max-connections", env = "RINGWOOD_WEB_MAX_CONNECTIONS", default_value_t = 512)]
-    pub(crate) max_connections: usize,
+    /// Maximum number of connections. At the limit, idle ones are closed for new ones. Default: four for each MiB of memory, from 1,024
+    /// to 32,768, and at most half of the limit for open files.
+    #[arg(long = "web.max-connections", env = "RINGWOOD_WEB_MAX_CONNECTIONS")]
+    pub(crate) max_connections: Option<usize>,
     /// Maximum `limit` of a search (`--enable-feature=search-api`). 0: no limit.
     #[arg(long = "web.search.max-limit", env = "RINGWOOD_WEB_SEARCH_MAX_LIMIT", default_value_t = 10_000)]
     pub(crate) search_max_limit: usize,

@@ -52,7 +52,9 @@ impl IngesterRole {
     /// Returns when the node belongs to a cluster.
     pub(super) async fn start(process: &Process) -> Result<Self> {
         let scaling = Scaling::of(process)?.map(Arc::new);
-        let tenants_file = process.flags.tenants_file.as_deref().map(TenantsFile::read).transpose()?;
+        let has_run = process.flags.storage.path.join("node").try_exists().context("--storage.path")?;
+        let tenants_file =
+            process.flags.tenants_file.as_deref().map(|path| TenantsFile::read(path, has_run)).transpose()?;
         if let Some(file) = &tenants_file {
             file.offer_policies(&process.retention_policies);
         }
@@ -123,7 +125,8 @@ async fn join_cluster(
         folder: folder.clone(),
         directory,
         local_retention: flags.storage.local_retention,
-        memory_limit_bytes: flags.storage.memory_limit.bytes(),
+        memory_limit_bytes: process.sizes.heads.bytes(),
+        former_memory_limit_bytes: process.sizes.former_heads.map(|size| size.bytes()),
         snapshot_bytes: flags.storage.max_replay_bytes.bytes(),
         log_tail: LOG_TAIL,
         digest_every: DIGEST_EVERY,
@@ -161,6 +164,7 @@ async fn join_cluster(
         rng: process.rng.fork(),
         registry: process.registry.clone(),
         applying: process.pools.applying.clone(),
+        query_memory: process.query_memory.clone(),
         reading: process.pools.reading.clone(),
         saving: CpuPool::new(SAVING),
         tenants: process.tenants.clone(),

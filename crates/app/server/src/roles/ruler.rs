@@ -3,6 +3,7 @@
 //! Needs the querier, the engine, the distributor and service discovery. Starts the ruler, the notifier with the discovery of
 //! Alertmanagers, and the tasks that renew and schedule silences.
 
+mod earlier_alerts;
 mod in_meta;
 pub(super) mod ring_rules;
 mod silences;
@@ -99,9 +100,9 @@ impl RulerRole {
         let environment = ruler::Environment {
             cluster: Arc::new(client.clone()),
             sink: services.distributor().clone(),
-            state,
+            state: state.clone(),
             engine: engines(process, services),
-            query_memory: flags.query.memory_limit,
+            query_memory: process.sizes.query,
             settings: services.tenants.clone(),
             storage: Arc::new(move |tenant, consistency, batch| match batch {
                 Some(metrics) => querier.storage_for(tenant, consistency, metrics),
@@ -113,6 +114,7 @@ impl RulerRole {
             tasks: tasks.clone(),
         };
         let ruler = Arc::new(Ruler::start(config, environment));
+        earlier_alerts::keep(process, &state, ruler.clone(), notifiers.common().clone());
         let of_tenants =
             TenantRules::new(ruler.clone(), own.clone(), services.tenants.clone(), silences.clone(), registry);
         let of_tenants = Arc::new(of_tenants);

@@ -2,6 +2,8 @@
 //!
 //! Needs the distributor and service discovery. Starts the scraper, and a discovery for each job of the configuration.
 
+mod polls;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -53,10 +55,10 @@ impl ScraperRole {
             disk_buffer: flags.scrape.buffer_path.clone().map(|folder| DiskBufferConfig {
                 folder,
                 limit: flags.scrape.buffer_path_size,
-                memory: flags.scrape.buffer,
+                memory: process.sizes.scrape_buffer,
                 disk: Arc::new(RealDisk),
             }),
-            delay_buffer: stdx::ByteSize(flags.scrape.buffer.bytes() / 2),
+            delay_buffer: stdx::ByteSize(process.sizes.scrape_buffer.bytes() / 2),
         };
         let environment = Environment {
             cluster: Arc::new(client.clone()),
@@ -78,7 +80,7 @@ impl ScraperRole {
             },
             ring: flags.scrape.ring.clone(),
             scraper: Arc::new(scraper),
-            context: services.discovery.clone(),
+            context: polls::shared_in_ring(process, services),
             discoverers: Mutex::default(),
             awaits_monitors: flags.kubernetes.monitors()?.is_some().into(),
         }))

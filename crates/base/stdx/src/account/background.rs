@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use super::low_priority::LowThread;
-use super::{PROCESSORS, now};
+use super::{PROCESSORS, now, quota};
 use crate::cpu_pool::{Work, run_with_permit};
 
 /// Work with low priority starves if it was pending for this long, ...
@@ -77,8 +77,9 @@ impl Piece {
         PROGRESS.lock().begin(now()).then(|| Self { used: Duration::ZERO })
     }
 
-    async fn run(mut self, thread: LowThread, work: Work) {
+    async fn run(mut self, thread: LowThread, work: Work) -> Duration {
         self.used = thread.run(work).await.unwrap_or_else(|panic| resume_unwind(panic));
+        self.used
     }
 }
 
@@ -104,7 +105,9 @@ impl Background {
         let begin = move |permit| match Piece::begin().and_then(|piece| Some((piece, LowThread::take()?))) {
             // The task keeps the permit, so that the thread never has the lock of the semaphore.
             Some((piece, thread)) => tokio::spawn(async move {
-                piece.run(thread, work).await;
+                let began = now();
+                let used = piece.run(thread, work).await;
+                quota::pay(began, used).await;
                 drop(permit);
             }),
             None => tokio::task::spawn_blocking(move || {

@@ -3,16 +3,25 @@
 use proto::state::change::Change;
 use proto::state::shared_state_server::{SharedState, SharedStateServer};
 use proto::state::{GetReply, GetRequest, ListReply, ListRequest, SwapReply, SwapRequest};
-use shared_state::{MESSAGE_BYTES, Space, Table, purpose, ring_of};
+use shared_state::{MESSAGE_BYTES, Space, Table, purpose, rewrite_value, ring_of};
 use tonic::{Extensions, Request, Response, Status};
 use transport::{ErrorKind, QUERIERS, RECEIVERS, RpcError, is_ingester_or_operator, may_share_state};
 
 use super::{MetaService, Replica, audit};
 
+/// Reduces a document with the settings of tenants to what a receiver needs. It is told which tenants the receiver may write.
+type SettingsFilter = fn(&[u8], &dyn Fn(&str) -> bool) -> Vec<u8>;
+
+struct StateService {
+    meta: MetaService,
+    for_receiver: SettingsFilter,
+}
+
 impl MetaService {
     /// The service for shared state, to be added to a server.
-    pub fn shared_state_server(&self) -> SharedStateServer<Self> {
-        SharedStateServer::new(self.clone()).max_decoding_message_size(MESSAGE_BYTES)
+    pub fn shared_state_server(&self, for_receiver: SettingsFilter) -> SharedStateServer<impl SharedState + use<>> {
+        SharedStateServer::new(StateService { meta: self.clone(), for_receiver })
+            .max_decoding_message_size(MESSAGE_BYTES)
     }
 
     /// The leader and its table, if the client may use a space for a tenant, and the space is ready.
@@ -41,16 +50,23 @@ fn may_read(client: &Extensions, space: Space, tenant: &str) -> bool {
 }
 
 #[tonic::async_trait]
-impl SharedState for MetaService {
+impl SharedState for StateService {
     async fn get(&self, request: Request<GetRequest>) -> Result<Response<GetReply>, Status> {
         let (_, client, request) = request.into_parts();
-        let (replica, table) = self.table(&client, request.space(), &request.tenant).await?;
-        Ok(Response::new(table.get(&request, replica.leader.time_for_shared_state())))
+        let (replica, table) = self.meta.table(&client, request.space(), &request.tenant).await?;
+        let mut reply = table.get(&request, replica.leader.time_for_shared_state());
+        if request.space() == Space::TenantSettings && !may_share_state(&client, QUERIERS, "") {
+            let may_write = |tenant: &str| may_share_state(&client, RECEIVERS, tenant);
+            for entry in &mut reply.entries {
+                entry.value = rewrite_value(&entry.value, |document| (self.for_receiver)(document, &may_write));
+            }
+        }
+        Ok(Response::new(reply))
     }
 
     async fn list(&self, request: Request<ListRequest>) -> Result<Response<ListReply>, Status> {
         let (_, client, request) = request.into_parts();
-        let (_, table) = self.table(&client, request.space(), &request.tenant).await?;
+        let (_, table) = self.meta.table(&client, request.space(), &request.tenant).await?;
         Ok(Response::new(table.list(&request, |tenant| may_read(&client, request.space(), tenant))))
     }
 
@@ -61,7 +77,7 @@ impl SharedState for MetaService {
             let message = format!("changing the {} needs the certificate of an operator", purpose(key.space()));
             return Err(RpcError::new(ErrorKind::Rejected, message).into());
         }
-        let (replica, table) = self.table(&client, key.space(), &key.tenant).await?;
+        let (replica, table) = self.meta.table(&client, key.space(), &key.tenant).await?;
         // What would be refused does not take room in the log. The state machine checks again.
         let checked = table.check(&request).map_err(RpcError::from)?;
         if checked.version != request.expected_version {

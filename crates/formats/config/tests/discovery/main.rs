@@ -72,7 +72,15 @@ fn start_with(text: &str, variables: &[(&str, &str)], transport: Option<Arc<dyn 
         Environment { clock: clock.clone(), rng: Rng::from_seed(1), tasks: tasks.clone(), service_account: None };
     let kubernetes = Kubernetes::new(environment, &registry);
     let variables = Variables::new(variables.iter().map(|&(name, value)| (name.into(), value.into())).collect());
-    let context = Context { clock, tasks, metrics: Metrics::register(&registry), transport, kubernetes, variables };
+    let context = Context {
+        sharing: Default::default(),
+        clock,
+        tasks,
+        metrics: Metrics::register(&registry),
+        transport,
+        kubernetes,
+        variables,
+    };
     let pools = loaded.scrape_configs.iter().map(|config| {
         let discoverer = Discoverer::start(&config.job_name, config.discovery.mechanisms(), context.clone());
         Pool { name: config.job_name.clone(), discovered: discoverer.discovered(), _discoverer: discoverer }

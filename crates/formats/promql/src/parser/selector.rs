@@ -96,7 +96,9 @@ impl Parser<'_> {
         };
         self.skip();
         let value = self.expect_in(TokenKind::String, MATCHING.expecting("string"))?;
-        Matcher::new(op, &self.label_name(name), &unquote(self.text_of(value)))
+        let label = self.label_name(name).into_owned();
+        let text = unquote(self.text_of(value));
+        Matcher::within(&mut self.regexes, op, &label, &text)
             .map_err(|error| self.error(name.span.to(value.span), error.to_string()))
     }
 

@@ -62,14 +62,9 @@ impl Generations {
 }
 
 fn size_bytes(regex: &Regex) -> usize {
-    /// About what an entry takes beyond the sizes that its parts report.
-    const OVERHEAD: usize = 4096;
-    let plan = match &regex.0.plan {
-        Plan::Shape { shape, engine } => shape.size_bytes() + engine.as_ref().map_or(0, |engine| engine.memory_usage()),
-        Plan::IgnoringCase { shape, engine } => shape.size_bytes() + engine.memory_usage(),
-        Plan::Engine { engine, .. } => engine.memory_usage(),
-    };
-    OVERHEAD + 2 * regex.as_str().len() + plan
+    /// About what an entry takes beside its expression and its key.
+    const OVERHEAD: usize = 1024;
+    OVERHEAD + regex.as_str().len() + regex.size_bytes()
 }
 
 #[cfg(test)]

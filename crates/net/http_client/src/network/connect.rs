@@ -3,7 +3,7 @@
 use std::io;
 use std::net::Ipv4Addr;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ use tower_service::Service;
 
 use super::address::{address, default_port, with_port, without_zone};
 use super::proxy::Proxies;
-use super::resolve::{Resolver, Rotation};
+use super::resolve::Resolver;
 use super::socket::Socket;
 use crate::cause::Cause;
 use crate::error::HttpError;
@@ -30,6 +30,9 @@ use crate::tls::{explain, server_name};
 
 /// How often the operating system checks that the other side of an idle connection is still there: Go's interval.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
+
+/// Looks up the names of proxies, of which a process has few.
+static OF_PROXIES: LazyLock<Resolver> = LazyLock::new(|| Resolver::new(false));
 
 /// Makes connections for a pool.
 #[derive(Clone)]
@@ -43,7 +46,7 @@ pub(super) struct Connector {
 #[derive(Clone)]
 pub(super) enum Route {
     /// To the URL's host, possibly through a proxy.
-    Network(Arc<Proxies>, Rotation),
+    Network(Arc<Proxies>, Resolver),
     /// To a Unix socket.
     Unix(Arc<Path>),
 }
@@ -77,8 +80,8 @@ impl Connector {
     async fn connect(self, uri: Uri) -> Result<Socket, HttpError> {
         let socket = match &self.route {
             Route::Unix(path) => Socket::new(unix(path).await?),
-            Route::Network(proxies, rotation) => match proxies.intercept(&uri) {
-                None => dial(&uri, rotation.clone()).await?,
+            Route::Network(proxies, resolver) => match proxies.intercept(&uri) {
+                None => dial(&uri, resolver.clone()).await?,
                 Some(proxy) => self.connect_through(proxies, proxy, &uri).await?,
             },
         };
@@ -137,7 +140,7 @@ struct Dial(Connector);
 
 impl Dial {
     async fn connect(&self, proxy: &Uri) -> Result<Socket, HttpError> {
-        let socket = dial(proxy, Rotation::default()).await?;
+        let socket = dial(proxy, OF_PROXIES.clone()).await?;
         if proxy.scheme() != Some(&Scheme::HTTPS) {
             return Ok(socket);
         }
@@ -167,8 +170,8 @@ impl Service<Uri> for Dial {
 }
 
 /// A connection to a URL's host; of its IPv4 and IPv6 addresses, the first that accepts.
-async fn dial(uri: &Uri, rotation: Rotation) -> Result<Socket, HttpError> {
-    let mut connector = HttpConnector::new_with_resolver(Resolver(rotation));
+async fn dial(uri: &Uri, resolver: Resolver) -> Result<Socket, HttpError> {
+    let mut connector = HttpConnector::new_with_resolver(resolver);
     connector.enforce_http(false);
     connector.set_nodelay(true);
     connector.set_keepalive(Some(KEEP_ALIVE));

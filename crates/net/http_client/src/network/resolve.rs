@@ -8,17 +8,17 @@ use std::task::{Context, Poll};
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use hyper_util::client::legacy::connect::dns::{GaiResolver, Name};
+use hyper_util::client::legacy::connect::dns::Name;
 use tower_service::Service;
 
 use super::address::ZONE;
 
 /// Decides which address of a host is tried first: each in turn, or by default the first one of the system's resolver.
-#[derive(Clone, Default)]
-pub(crate) struct Rotation(Option<Arc<AtomicUsize>>);
+#[derive(Clone)]
+struct Rotation(Option<Arc<AtomicUsize>>);
 
 impl Rotation {
-    pub(crate) fn new(is_round_robin: bool) -> Self {
+    fn new(is_round_robin: bool) -> Self {
         Self(is_round_robin.then(Arc::default))
     }
 
@@ -33,9 +33,18 @@ impl Rotation {
     }
 }
 
-/// Resolves hosts. In the URL of an IPv6 address with a zone, the zone follows `%25`; the system's resolver expects `%`.
+/// Resolves the hosts of one client. In the URL of an IPv6 address with a zone, the zone follows `%25`; the system's resolver expects `%`.
 #[derive(Clone)]
-pub(super) struct Resolver(pub(super) Rotation);
+pub(crate) struct Resolver {
+    rotation: Rotation,
+    names: stdx::Resolver,
+}
+
+impl Resolver {
+    pub(crate) fn new(is_round_robin: bool) -> Self {
+        Self { rotation: Rotation::new(is_round_robin), names: stdx::Resolver::default() }
+    }
+}
 
 impl Service<Name> for Resolver {
     type Response = std::vec::IntoIter<SocketAddr>;
@@ -47,9 +56,9 @@ impl Service<Name> for Resolver {
     }
 
     fn call(&mut self, name: Name) -> Self::Future {
-        let resolving = GaiResolver::new().call(name.as_str().replacen(ZONE, "%", 1).parse().unwrap_or(name));
-        let rotation = self.0.clone();
-        async move { Ok(rotation.apply(resolving.await?.collect()).into_iter()) }.boxed()
+        let host = name.as_str().replacen(ZONE, "%", 1);
+        let Self { rotation, names } = self.clone();
+        async move { Ok(rotation.apply(names.resolve(&host).await?).into_iter()) }.boxed()
     }
 }
 

@@ -32,6 +32,12 @@ pub(super) fn certified(certificate: &CertificateDer<'_>) -> Result<Certified, p
     Ok(Certified::from_uris(uris)?.named(format!("{}, serial {}", parsed.subject(), parsed.raw_serial_as_string())))
 }
 
+/// When the first of some certificates expires, in seconds since the epoch.
+pub(super) fn expiry_s(chain: &[CertificateDer<'_>]) -> i64 {
+    let parsed = chain.iter().filter_map(|certificate| x509_parser::parse_x509_certificate(certificate).ok());
+    parsed.map(|(_, certificate)| certificate.validity().not_after.timestamp()).min().unwrap_or(i64::MAX)
+}
+
 pub(super) fn refused() -> Error {
     CertificateError::ApplicationVerificationFailure.into()
 }

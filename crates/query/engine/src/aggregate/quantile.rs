@@ -57,6 +57,7 @@ impl Sink for Quantile {
     }
 
     fn size_bytes(&self) -> usize {
-        self.groups.size_bytes() + self.series.size_bytes() + self.series.len() * size_of::<u32>()
+        let result_bytes = self.groups.len() * self.groups.steps() * size_of::<f64>();
+        result_bytes + self.groups.size_bytes() + self.series.size_bytes() + self.series.len() * size_of::<u32>()
     }
 }

@@ -17,7 +17,7 @@ use crate::grid::Grid;
 use crate::identity::{Identity, METADATA_LABELS, Naming, in_braces};
 use crate::table::{ABSENT, NewRow, Row, Table, is_present};
 use crate::unique::Unique;
-use crate::watch::Watch;
+use crate::watch::{Reservation, Watch};
 
 /// Applies the operator to matching series.
 ///
@@ -52,6 +52,8 @@ pub(super) fn combine(
         end: context.grid.len(),
         has_conflict: false,
         result: Table::new(),
+        group_bytes: 0,
+        memory: context.watch.reservation(),
     };
     // Prometheus evaluates step by step and checks for duplicates first, so only the steps before the first duplicate
     // matter.
@@ -97,6 +99,9 @@ struct Matcher<'a> {
     /// Whether some step has several matches.
     has_conflict: bool,
     result: Table,
+    /// The memory of what the groups keep for each step.
+    group_bytes: usize,
+    memory: Reservation,
 }
 
 /// The rows of both tables by match group.
@@ -186,12 +191,13 @@ impl Matcher<'_> {
     }
 
     /// # Errors
-    /// If the query times out.
+    /// If the query times out, or exceeds its budget.
     fn match_all(&mut self, watch: &Watch) -> Result<(), QueryError> {
         let Fill { left, right } = self.join.matching.fill;
         let (fill_many, fill_one) = if self.is_swapped { (right, left) } else { (left, right) };
         for at in 0..self.many.len() {
             watch.check()?;
+            self.reserve()?;
             let Some(group) = self.groups.of_many[at] else { continue };
             let row = self.many.row(at);
             if self.is_simple(group) {
@@ -206,6 +212,7 @@ impl Matcher<'_> {
                     let one = self.one.row(one);
                     let id = self.result_identity(row.id, Some(one.id));
                     self.match_pair(group, id, |step| Some((Element::at(row, step)?, Element::at(one, step)?)));
+                    self.reserve()?;
                 }
             }
             if let Some(value) = fill_one {
@@ -213,9 +220,14 @@ impl Matcher<'_> {
             }
         }
         if let Some(value) = fill_many {
-            self.fill_many_side(value);
+            self.fill_many_side(value)?;
         }
         Ok(())
+    }
+
+    /// Reserves the memory of the results and the groups so far. It is called for each further series.
+    fn reserve(&mut self) -> Result<(), QueryError> {
+        self.memory.set(self.result.size_bytes() + self.group_bytes)
     }
 
     /// Whether a group has one series on each side, so that no conflict is possible.
@@ -274,6 +286,7 @@ impl Matcher<'_> {
         let members = &mut self.groups.members[group];
         let ones = members.ones_by_step.get_or_insert_with(|| {
             let mut ones = vec![None; self.grid.len()];
+            self.group_bytes += size_of_val(&ones[..]);
             for at in &members.one {
                 self.one.row(*at).present_steps().for_each(|step| ones[step] = Some(*at));
             }
@@ -292,9 +305,13 @@ impl Matcher<'_> {
         let is_one_to_one = self.join.matching.cardinality == Cardinality::OneToOne;
         let mut row = self.result.start_row(self.grid.len());
         let Matched { steps, results } = &mut self.groups.members[group].matched;
+        self.group_bytes += self.grid.len() - steps.len();
         steps.resize(self.grid.len(), false);
         let mut own_steps = if is_one_to_one { None } else { Some(results.entry(id.labels()).or_default()) };
         if let Some(own_steps) = &mut own_steps {
+            if own_steps.is_empty() {
+                self.group_bytes += self.grid.len() + id.size_bytes();
+            }
             own_steps.resize(self.grid.len(), false);
         }
         for step in 0..self.end {
@@ -335,7 +352,7 @@ impl Matcher<'_> {
     }
 
     /// Matches series of the "one" side with the fill value where they have no match.
-    fn fill_many_side(&mut self, value: f64) {
+    fn fill_many_side(&mut self, value: f64) -> Result<(), QueryError> {
         for group in 0..self.groups.members.len() {
             let matched = self.groups.members[group].matched.clone();
             for at in self.groups.members[group].one.clone() {
@@ -346,8 +363,10 @@ impl Matcher<'_> {
                     let element = Element::at(one, step)?;
                     (!matched.has(step)).then_some((Element::Float(value), element))
                 });
+                self.reserve()?;
             }
         }
+        Ok(())
     }
 
     /// The labels of the result of two series. `one` is `None` if no labels are copied from it.

@@ -56,7 +56,7 @@ impl Builder {
             "sort" | "sort_desc" | "sort_by_label" | "sort_by_label_desc" => self.sort(call, scope),
             "histogram_quantile" | "histogram_quantiles" | "histogram_fraction" => self.histogram_function(call, scope),
             "label_replace" | "label_join" => {
-                let op = label_operation(name, &call.args)?;
+                let op = label_operation(name, &call.args, &mut self.plan.regexes)?;
                 let mut pipe = self.vector(arg(call, 0)?, scope)?;
                 let grid = self.grid(scope);
                 pipe.operations.extend(op.map(|op| Operation { op, grid, node: None }));

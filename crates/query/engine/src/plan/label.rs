@@ -10,11 +10,18 @@ use crate::identity::METADATA_LABELS;
 use crate::vector::{LabelJoin, LabelReplace, RowOp};
 
 /// The operation of a label function; `None` for other functions.
-pub(super) fn label_operation(name: &str, args: &[Expr]) -> Result<Option<RowOp>, QueryError> {
+pub(super) fn label_operation(
+    name: &str,
+    args: &[Expr],
+    regexes: &mut re2::Allowance,
+) -> Result<Option<RowOp>, QueryError> {
     let text = |at: usize| args.get(at).map_or("", text_of);
     Ok(match name {
         "label_replace" => {
             let replace = LabelReplace::new(text(1), text(2), text(3), text(4))?;
+            regexes
+                .take(replace.regex())
+                .map_err(|error| QueryError::Execution(format!("label_replace(): {error}")))?;
             Some(RowOp::LabelReplace(Arc::new(replace)))
         }
         "label_join" => {

@@ -213,7 +213,7 @@ impl InfoRead {
 impl Scan {
     /// The results of each stage for these series.
     fn evaluate(&self, piece: &[Series]) -> Result<Evaluated, QueryError> {
-        let mut pieces: Vec<Piece> = self.stages.iter().map(ReadyStage::start_piece).collect();
+        let mut pieces: Vec<Piece> = self.stages.iter().map(|stage| stage.start_piece(&self.watch)).collect();
         let mut samples = Samples::new();
         let mut hours = self.selection.hints.hourly.then(Vec::new);
         let mut charge = self.budget.charge(0, String::new)?;
@@ -262,7 +262,7 @@ impl Scan {
         }
         for (stage, piece) in self.stages.iter().zip(&mut pieces) {
             self.watch.check()?;
-            stage.operate(piece);
+            stage.operate(piece)?;
             is_mergeable &= stage.allows(self.purpose, piece);
         }
         Ok(Evaluated { pieces, hashes, is_mergeable, _charge: charge })

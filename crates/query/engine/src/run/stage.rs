@@ -26,7 +26,10 @@ use crate::table::{Row, Table};
 use crate::tally::Tally;
 use crate::unique::{FirstOfDuplicates, Unique};
 use crate::vector::VectorContext;
-use crate::watch::Watch;
+use crate::watch::{INTERMEDIATE, Reservation, Watch};
+
+/// The most memory of the first columns of new groups, before the budget is asked again.
+const UNCHARGED_BYTES: usize = 4 << 20;
 
 /// A stage with the values of all scalars that it depends on.
 pub(super) struct ReadyStage {
@@ -48,6 +51,8 @@ pub(super) struct Piece {
     uniques: Vec<Unique>,
     /// The positions of windows, which many series share.
     frames: Frames,
+    /// What the stage has added to the series that it has read.
+    memory: Reservation,
 }
 
 impl Piece {
@@ -156,13 +161,13 @@ impl ReadyStage {
         }
     }
 
-    pub(super) fn start_piece(&self) -> Piece {
+    pub(super) fn start_piece(&self, watch: &Watch) -> Piece {
         let count = self.stage().operations.len() + 1;
         let mut records = Vec::new();
         let mut uniques = Vec::new();
         records.resize_with(count, Record::default);
         uniques.resize_with(count, Unique::default);
-        Piece { table: Table::new(), records, uniques, frames: Frames::default() }
+        Piece { table: Table::new(), records, uniques, frames: Frames::default(), memory: watch.reservation() }
     }
 
     fn read_context(&self, is_storage: bool) -> ReadContext<'_> {
@@ -208,7 +213,7 @@ impl ReadyStage {
     /// # Errors
     /// If the tables are invalid input for the stage.
     pub(super) fn piece_of_tables(&self, first: Table, second: Table, watch: &Watch) -> Result<Piece, QueryError> {
-        let mut piece = self.start_piece();
+        let mut piece = self.start_piece(watch);
         let stage = self.stage();
         match &stage.source {
             Source::Subquery { steps, call, .. } => self.read_subquery(first, *steps, call, &mut piece, watch)?,
@@ -234,12 +239,12 @@ impl ReadyStage {
                 row.finish(Identity::new(model::Labels::empty()));
             }
             Source::Info { info, .. } => {
-                piece.table = info.combine(&first, &second, stage.grid)?;
+                piece.table = info.combine(&first, &second, stage.grid, watch)?;
                 piece.uniques[0].see_changed(&piece.table);
             }
             Source::Stage(_) | Source::Select { .. } => piece.table = first,
         }
-        self.operate(&mut piece);
+        self.operate(&mut piece)?;
         Ok(piece)
     }
 
@@ -253,9 +258,10 @@ impl ReadyStage {
     ) -> Result<(), QueryError> {
         let table = table.merged()?;
         let mut samples = Samples::new();
-        let Piece { table: results, records, frames, .. } = piece;
+        let Piece { table: results, records, frames, memory, .. } = piece;
         for row in table.rows() {
             watch.check()?;
+            memory.set(results.size_bytes() + frames.size_bytes())?;
             to_samples(row, steps, &mut samples);
             call.read(row.id.clone(), &samples, self.read_context(false), frames, results, &mut records[0])?;
         }
@@ -263,7 +269,10 @@ impl ReadyStage {
     }
 
     /// Applies all operations to the series of a piece, and counts their values.
-    pub(super) fn operate(&self, piece: &mut Piece) {
+    ///
+    /// # Errors
+    /// If the budget is exhausted.
+    pub(super) fn operate(&self, piece: &mut Piece) -> Result<(), QueryError> {
         let stage = self.stage();
         if stage.node.is_some() {
             piece.records[0].tally = Tally::of(&piece.table, stage.grid);
@@ -277,11 +286,13 @@ impl ReadyStage {
             let context = VectorContext { grid: operation.grid, naming: self.plan.naming, scalars };
             let record = &mut piece.records[at + 1];
             let unique = &mut piece.uniques[at + 1];
-            operation.op.apply(&mut piece.table, context, record, unique);
+            operation.op.apply(&mut piece.table, context, record, unique, &mut piece.memory)?;
+            piece.memory.add(unique.size_bytes())?;
             if operation.node.is_some() {
                 record.tally = Tally::of(&piece.table, operation.grid);
             }
         }
+        Ok(())
     }
 
     /// The sink of the stage.
@@ -306,13 +317,13 @@ impl ReadyStage {
             SinkPlan::Sort(by) => Box::new(Sort::new(by.clone())),
             SinkPlan::Aggregate(aggregate, _) => {
                 let parameter = Parameter::new(scalars.pop().unwrap_or(Scalar::Constant(0.0)), stage.sink_grid);
-                aggregate.sink(parameter, stage.sink_grid, purpose, &mut sink_record)
+                aggregate.sink(parameter, stage.sink_grid, purpose, watch, &mut sink_record)
             }
             SinkPlan::Buckets(call, _) => {
                 Box::new(BucketsSink::new((**call).clone(), scalars, stage.sink_grid, watch.clone()))
             }
         };
-        let Piece { mut records, uniques, .. } = self.start_piece();
+        let Piece { mut records, uniques, .. } = self.start_piece(watch);
         for (operation, record) in stage.operations.iter().zip(&mut records[1..]) {
             if let Some((span, annotation)) = operation.op.annotation() {
                 record.annotations.add(span, annotation.clone(), "");
@@ -344,7 +355,18 @@ impl Accumulator {
         if self.duplicates.as_mut().is_some_and(|duplicates| duplicates.keep(&mut piece.table)) {
             self.sink_record.annotations.add(Span::default(), AnnotationKind::OverlappingEstimates, "");
         }
-        self.sink.fold(piece.table, &mut self.sink_record)?;
+        drop(piece.memory);
+        let stage = &self.plan.stages[self.stage];
+        // Each series may begin a group, which has columns for all steps, however few the series has.
+        let rows = (UNCHARGED_BYTES / (stage.sink_grid.len().max(1) * size_of::<f64>())).max(1);
+        if matches!(stage.sink, SinkPlan::Aggregate(..)) && piece.table.len() > rows {
+            return piece.table.chunks(rows).try_for_each(|chunk| self.fold_table(chunk));
+        }
+        self.fold_table(piece.table)
+    }
+
+    fn fold_table(&mut self, table: Table) -> Result<(), QueryError> {
+        self.sink.fold(table, &mut self.sink_record)?;
         let bytes = self.sink.size_bytes()
             + self.uniques.iter().map(Unique::size_bytes).sum::<usize>()
             + self.duplicates.as_ref().map_or(0, FirstOfDuplicates::size_bytes);
@@ -425,7 +447,7 @@ fn checks_changed_labels(plan: &Plan, grid: Grid) -> bool {
 fn subject(plan: &Plan, stage: &Stage) -> String {
     match &stage.source {
         Source::Select { selection, .. } => plan.selections[*selection].text.clone(),
-        _ => "intermediate results".to_owned(),
+        _ => INTERMEDIATE.to_owned(),
     }
 }
 

@@ -6,6 +6,7 @@ use series::QueryError;
 
 use crate::identity::Identity;
 use crate::table::Table;
+use crate::watch::Reservation;
 
 /// Sets a label to the expanded match of a regular expression in another label.
 #[derive(Debug)]
@@ -37,17 +38,21 @@ impl LabelReplace {
         Ok(Self { target: target.to_owned(), source: source.to_owned(), regex, replacement })
     }
 
+    pub(crate) fn regex(&self) -> &Regex {
+        &self.regex
+    }
+
     /// Series whose source label does not match are unchanged.
-    pub(super) fn apply(&self, table: &mut Table) {
+    pub(super) fn apply(&self, table: &mut Table, memory: &mut Reservation) -> Result<(), QueryError> {
         let mut value = String::new();
-        for id in table.identities_mut() {
+        table.change_identities(|id| {
             let source = id.value(&self.source);
-            if let Some(captures) = self.regex.captures(source) {
-                value.clear();
-                self.replacement.expand(source, &captures, &mut value);
-                *id = with_label(id, &self.target, &value);
-            }
-        }
+            let Some(captures) = self.regex.captures(source) else { return Ok(None) };
+            reserve(memory, &self.target, self.replacement.expanded_len(source, &captures))?;
+            value.clear();
+            self.replacement.expand(source, &captures, &mut value);
+            Ok(Some(with_label(id, &self.target, &value)))
+        })
     }
 }
 
@@ -62,13 +67,20 @@ impl LabelJoin {
         Ok(Self { target: target.to_owned(), separator: separator.to_owned(), sources })
     }
 
-    pub(super) fn apply(&self, table: &mut Table) {
-        for id in table.identities_mut() {
+    pub(super) fn apply(&self, table: &mut Table, memory: &mut Reservation) -> Result<(), QueryError> {
+        table.change_identities(|id| {
             let values: Vec<&str> = self.sources.iter().map(|source| id.value(source)).collect();
-            let joined = values.join(&self.separator);
-            *id = with_label(id, &self.target, &joined);
-        }
+            reserve(memory, &self.target, values.iter().map(|value| value.len() + self.separator.len()).sum())?;
+            Ok(Some(with_label(id, &self.target, &values.join(&self.separator))))
+        })
     }
+}
+
+/// Reserves the memory for a new label. Building the set of labels takes further copies for a moment, which matter only if it is large.
+fn reserve(memory: &mut Reservation, name: &str, value_bytes: usize) -> Result<(), QueryError> {
+    const LARGE_BYTES: usize = 64 << 10;
+    let copies = if value_bytes > LARGE_BYTES { 4 } else { 1 };
+    memory.add(name.len() + value_bytes.saturating_mul(copies))
 }
 
 fn check_name(name: &str, which: &str, function: &str) -> Result<(), QueryError> {

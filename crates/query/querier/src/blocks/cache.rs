@@ -31,6 +31,11 @@ impl Cache {
         self.0.get(&id).map(|cached| cached.reader)
     }
 
+    pub(super) fn clear(&self) {
+        self.0.invalidate_all();
+        self.0.run_pending_tasks();
+    }
+
     /// Keeps a reader that was just used, which may have loaded more of its index. Returns its size.
     pub(super) fn keep(&self, id: BlockId, reader: BlockReader) -> usize {
         let size_bytes = reader.memory_bytes();

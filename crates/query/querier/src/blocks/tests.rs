@@ -91,8 +91,9 @@ async fn open_blocks_count_for_the_budget() {
 #[tokio::test(start_paused = true)]
 async fn label_values_count_once_however_many_blocks_have_them() {
     let (blocks, listed) = blocks().await;
-    let query = LabelQuery { matchers: [].into(), range: TimeRange::ALL, limit: 0, limit_bytes: 2 << 20 };
-    let texts = blocks.texts(&listed[..300], Some("id"), &query, Vec::new(), &query.budget()).await.unwrap();
+    let query =
+        LabelQuery { matchers: [].into(), range: TimeRange::ALL, limit: 0, budget: series::Budget::new(2 << 20) };
+    let texts = blocks.texts(&listed[..300], Some("id"), &query, Vec::new(), &query.new_budget()).await.unwrap();
     assert_eq!(texts.len(), 2000);
 }
 

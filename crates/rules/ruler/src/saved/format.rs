@@ -3,7 +3,7 @@
 use model::Labels;
 use prost::Message;
 use proto::alerts::{SavedAlert, SavedRule};
-use rules::{Alert, Alerts};
+use rules::{Alert, Alerts, SavedAlerts};
 use xxhash_rust::xxh3::Xxh3;
 
 /// When alerts were saved, as ticks in ms.
@@ -15,27 +15,42 @@ pub(super) struct Times {
 }
 
 /// Encodes the alerts of the rule with an exact hash. `times` gets their size. Returns the bytes, and when the next save is due.
-pub(super) fn encode(alerts: &Alerts, rule: u128, times: impl FnOnce(usize) -> Times) -> (Vec<u8>, i64) {
-    let alerts = alerts.confirmed().map(|alert| SavedAlert {
-        labels: alert.labels.canonical_bytes().to_vec().into(),
-        annotations: alert.annotations.clone(),
-        value: alert.value,
-        active_at_ms: alert.active_at_ms,
-        fired_at_ms: alert.fired_at_ms,
-        resolved_at_ms: alert.resolved_at_ms,
-        keep_firing_since_ms: alert.keep_firing_since_ms,
-        no_data_since_ms: alert.no_data_since_ms,
-    });
-    let mut message =
-        SavedRule { rule: rule.to_be_bytes().to_vec().into(), alerts: alerts.collect(), ..Default::default() };
+///
+/// Alerts are encoded whole up to `whole_bytes`. Of the others, only the times of the active ones are.
+pub(super) fn encode(
+    alerts: &Alerts,
+    rule: u128,
+    whole_bytes: usize,
+    times: impl FnOnce(usize) -> Times,
+) -> (Vec<u8>, i64) {
+    let mut message = SavedRule { rule: rule.to_be_bytes().to_vec().into(), ..Default::default() };
+    let mut size_bytes = 0;
+    for alert in alerts.confirmed() {
+        let brief = SavedAlert {
+            active_at_ms: alert.active_at_ms,
+            fired_at_ms: alert.fired_at_ms,
+            resolved_at_ms: alert.resolved_at_ms,
+            keep_firing_since_ms: alert.keep_firing_since_ms,
+            no_data_since_ms: alert.no_data_since_ms,
+            ..SavedAlert::default()
+        };
+        if size_bytes < whole_bytes {
+            let labels = alert.labels.canonical_bytes().to_vec().into();
+            let whole = SavedAlert { labels, annotations: alert.annotations.clone(), value: alert.value, ..brief };
+            size_bytes += whole.encoded_len();
+            message.alerts.push(whole);
+        } else if alert.resolved_at_ms.is_none() {
+            message.brief.insert(Alert::key(&alert.labels), brief);
+        }
+    }
     Times { tick_ms: message.tick_ms, due_ms: message.due_ms } = times(message.encoded_len());
     (message.encode_to_vec(), message.due_ms)
 }
 
 /// `None` if the bytes are damaged.
-pub(super) fn decode(bytes: &[u8]) -> Option<(Times, u128, Vec<Alert>)> {
-    let SavedRule { tick_ms, due_ms, rule, alerts } = SavedRule::decode(bytes).ok()?;
-    let alerts = alerts.into_iter().map(|saved| {
+pub(super) fn decode(bytes: &[u8]) -> Option<(Times, u128, SavedAlerts)> {
+    let SavedRule { tick_ms, due_ms, rule, alerts, brief } = SavedRule::decode(bytes).ok()?;
+    let alert_of = |saved: SavedAlert| {
         let labels = Labels::from_canonical_bytes(&saved.labels)?;
         let mut alert = Alert::pending(labels, saved.annotations, saved.value, saved.active_at_ms);
         alert.fired_at_ms = saved.fired_at_ms;
@@ -43,8 +58,10 @@ pub(super) fn decode(bytes: &[u8]) -> Option<(Times, u128, Vec<Alert>)> {
         alert.keep_firing_since_ms = saved.keep_firing_since_ms;
         alert.no_data_since_ms = saved.no_data_since_ms;
         Some(alert)
-    });
-    Some((Times { tick_ms, due_ms }, u128::from_be_bytes(rule[..].try_into().ok()?), alerts.collect::<Option<_>>()?))
+    };
+    let whole = alerts.into_iter().map(alert_of).collect::<Option<_>>()?;
+    let brief = brief.into_iter().map(|(key, saved)| Some((key, alert_of(saved)?))).collect::<Option<_>>()?;
+    Some((Times { tick_ms, due_ms }, u128::from_be_bytes(rule[..].try_into().ok()?), SavedAlerts { whole, brief }))
 }
 
 /// A hash of everything that is saved of alerts, except for their values and annotations.
@@ -76,9 +93,19 @@ mod tests {
         alert.keep_firing_since_ms = Some(4);
         alert.no_data_since_ms = Some(0);
         let times = Times { tick_ms: 6, due_ms: 7 };
-        let (bytes, _) = encode(&[alert.clone()].into_iter().collect(), 9, |_| times);
+        let (bytes, _) = encode(&[alert.clone()].into_iter().collect(), 9, usize::MAX, |_| times);
         assert_eq!(bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>(), GOLDEN);
-        assert_eq!(decode(&bytes), Some((times, 9, vec![alert])));
+        assert_eq!(decode(&bytes), Some((times, 9, SavedAlerts { whole: vec![alert], ..Default::default() })));
         (0..bytes.len()).for_each(|end| drop(decode(&bytes[..end])));
+    }
+
+    #[test]
+    fn further_alerts_keep_only_their_times() {
+        let alert = |pod| Alert::pending(Labels::from_pairs([("pod", pod)]), Default::default(), 1.0, 5);
+        let (bytes, _) =
+            encode(&["a", "b"].map(alert).into_iter().collect(), 9, 1, |_| Times { tick_ms: 6, due_ms: 7 });
+        let brief =
+            [(Alert::key(&alert("b").labels), Alert::pending(Labels::empty(), Default::default(), 0.0, 5))].into();
+        assert_eq!(decode(&bytes).unwrap().2, SavedAlerts { whole: vec![alert("a")], brief });
     }
 }

@@ -58,6 +58,16 @@ pub enum InvalidGroup {
     /// The selector that binds it is invalid.
     #[error(transparent)]
     Matchers(promql::ParseError),
+    /// The group with this name is that of a file.
+    #[error("group {} comes from a rule file or a PrometheusRule object: change it there", quote(.0))]
+    ReadOnly(String),
+    /// Its owner, which has this name, has lost the right for it.
+    #[error(
+        "its owner {} is not in the access file with the right rules for this tenant: add that entry, or delete the group and \
+         store it again",
+        quote(.0)
+    )]
+    RemovedOwner(String),
     /// The name of the group or the namespace has this many bytes.
     #[error("the name of the {0} has {1} bytes, and may have {MAX_NAME_BYTES}")]
     LongName(&'static str, usize),

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use model::TenantId;
-use shared_state::{Listing, SharedState, Space, StateError, Version};
+use shared_state::{Key, Listing, SharedState, Space, StateError, Version};
 
-use super::StoredGroup;
+use super::{Rights, StoredGroup};
 
 /// The values of a tenant by their names; an error if one is damaged.
 type Values = BTreeMap<String, (Version, Result<Arc<StoredGroup>, Damage>)>;
@@ -70,6 +70,35 @@ impl StoredGroups {
         }
         self.is_behind = false;
         Ok(true)
+    }
+
+    /// Gives the groups the present rights of their owners.
+    ///
+    /// # Errors
+    /// If meta does not answer, or refuses a change. A refusal does not keep other groups from being changed.
+    pub async fn apply(&self, rights: &Rights<'_>) -> Result<(), StateError> {
+        let mut outcome = Ok(());
+        for (tenant, values) in &self.tenants {
+            for (name, (version, group)) in values {
+                let Some(group) = group.as_ref().ok().and_then(|it| rights.applied_to(tenant, it)) else { continue };
+                let key = Key { space: Space::RuleGroups, tenant: tenant.clone(), name: name.clone() };
+                match self.state.swap(&key, *version, Some(group.encode().into())).await {
+                    Ok(_) => tracing::info!(
+                        %tenant,
+                        namespace = group.namespace,
+                        group = group.name,
+                        matchers = group.matchers,
+                        is_paused = group.removed_owner().is_some(),
+                        "a rule group follows the rights of its owner"
+                    ),
+                    // The next update reads the other change.
+                    Err(StateError::Conflict) => {}
+                    Err(error @ StateError::Refused(_)) => outcome = Err(error),
+                    Err(error) => return Err(error),
+                }
+            }
+        }
+        outcome
     }
 
     /// The groups of each tenant that has some.

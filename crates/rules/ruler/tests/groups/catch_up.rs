@@ -111,3 +111,17 @@ async fn evaluations_without_storage_are_made_up_for() {
     let expected = undisturbed(world.newest_tick(&ruler), count);
     assert_eq!(world.at_ticks(&ruler, "now", count).await, expected[0]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_renamed_group_makes_up_for_the_ticks_since_the_last_one_under_its_former_name() {
+    let world = World::new();
+    let ruler = world.start(RULES, HOUR);
+    world.sleep(10).await;
+    ruler.kill().await;
+    world.sleep(3).await;
+    let ruler = world.start(RULES, HOUR);
+    ruler.load(&format!("{{name: renamed, rules: [{RULES}]}}"));
+    world.sleep(2).await;
+    let [expected, ..] = undisturbed(world.newest_tick(&ruler), 18);
+    assert_eq!(world.at_ticks(&ruler, "now", 18).await, expected);
+}

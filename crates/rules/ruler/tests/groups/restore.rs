@@ -123,3 +123,20 @@ async fn series_of_other_servers_are_no_alerts() {
         assert_eq!((alerts(&running), world.alertmanager.take()), (Vec::new(), Vec::new()));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn alerts_that_are_saved_without_labels_go_on_firing() {
+    let pods = ["a", "b", "c"].map(|pod| format!(r#"label_replace(vector(1), "pod", "{pod}", "", "")"#)).join(" or ");
+    let rule = format!(
+        r#"{{alert: Large, expr: '{pods}', for: 2m, annotations: {{text: '{{{{ printf "%300000s" "x" }}}}'}}}}"#
+    );
+    let world = World::new();
+    let running = world.start(&rule, Duration::ZERO);
+    world.sleep(3).await;
+    let before = alerts(&running);
+    assert_eq!(before.iter().filter(|(state, ..)| *state == AlertState::Firing).count(), 3);
+    running.kill().await;
+    let running = world.start(&rule, Duration::ZERO);
+    world.sleep(1).await;
+    assert!(alerts(&running) == before);
+}

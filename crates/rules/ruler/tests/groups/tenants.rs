@@ -46,11 +46,16 @@ async fn ask(world: &World, name: &str, expression: &str) -> Vec<String> {
 
 fn store(world: &World, user: Restriction) -> RuleStore {
     let state = SharedState::new(world.meta.clone(), &world.bucket, CpuPool::inline(), world.clock.clone());
-    RuleStore { state, cpu: CpuPool::inline(), tenant: tenant("a"), user }
+    RuleStore {
+        state,
+        cpu: CpuPool::inline(),
+        tenant: tenant("a"),
+        user: ruler::RuleUser { matchers: user, ..Default::default() },
+    }
 }
 
 async fn put(store: &RuleStore, document: &str, limits: Limits) -> Result<String, StoreError> {
-    store.put("n", document.into(), defaults(), limits).await
+    store.put("n", document.into(), defaults(), limits, &[]).await
 }
 
 #[tokio::test(start_paused = true)]
@@ -175,7 +180,7 @@ async fn users_see_and_change_only_groups_with_their_matchers() {
     for (store, name) in [(&x, "of-x"), (&y, "of-y"), (&admin, "of-all")] {
         assert_eq!(put(store, &format!("name: {name}"), none).await.unwrap(), name);
     }
-    assert_eq!(x.list(None).await.unwrap(), "\"n\":\n- name: of-x\n  rules: []\n");
+    assert_eq!(x.list(None, Vec::new()).await.unwrap(), "\"n\":\n- name: of-x\n  rules: []\n");
     for other in ["of-y", "of-all"] {
         assert!(matches!(x.get("n", other).await, Err(StoreError::NotFound)));
         assert!(matches!(x.delete("n", other).await, Err(StoreError::NotFound)));

@@ -22,6 +22,15 @@ pub struct Restoring {
     pub is_ambiguous: bool,
 }
 
+/// The alerts of a rule, as they were saved.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct SavedAlerts {
+    /// Those with labels and annotations.
+    pub whole: Vec<Alert>,
+    /// Those with only their times, by [`Alert::key`].
+    pub brief: BTreeMap<u64, Alert>,
+}
+
 /// What the series of an alert tell. Times are ticks, in ms.
 #[derive(Clone, Debug, Default)]
 pub struct StoredAlert {
@@ -72,18 +81,33 @@ impl Rule {
 impl Alerts {
     /// Continues the alerts that a rule had after its evaluation at `last_ms`. Their states follow from their times. `now_ms` is the
     /// time of the next evaluation.
-    pub fn resume(rule: &Rule, alerts: Vec<Alert>, last_ms: i64, now_ms: i64, restoring: &Restoring) -> Self {
+    pub fn resume(rule: &Rule, saved: SavedAlerts, last_ms: i64, now_ms: i64, restoring: &Restoring) -> Self {
         let is_recent = now_ms - last_ms <= milliseconds(restoring.outage_tolerance);
         let Some(settings) = rule.alerting().filter(|_| is_recent) else { return Self::default() };
-        let resumed = alerts.into_iter().map(|alert| match (alert.resolved_at_ms, alert.fired_at_ms) {
+        let resume = |alert: Alert| match (alert.resolved_at_ms, alert.fired_at_ms) {
             (Some(_), _) => Alert { state: AlertState::Inactive, ..alert },
             (None, Some(_)) => Alert { state: AlertState::Firing, ..alert },
             (None, None) => {
                 let active_at_ms = restoring.pending_since(alert.active_at_ms, settings.hold, last_ms, now_ms);
                 Alert { state: AlertState::Pending, active_at_ms, ..alert }
             }
-        });
-        resumed.collect()
+        };
+        let unnamed = saved.brief.into_iter().map(|(key, alert)| (key, resume(alert))).collect();
+        Self { unnamed, ..saved.whole.into_iter().map(resume).collect() }
+    }
+
+    /// Whether some resumed alerts have no labels yet.
+    pub fn has_unnamed(&self) -> bool {
+        !self.unnamed.is_empty()
+    }
+
+    /// Gives these the labels and annotations that they have among other alerts, so that they can also be resolved.
+    pub fn name_like(&mut self, others: Self) {
+        for Alert { labels, annotations, value, .. } in others.alerts.into_values() {
+            if let Some(alert) = self.unnamed.remove(&Alert::key(&labels)) {
+                self.alerts.insert(labels.clone(), Alert { labels, annotations, value, ..alert });
+            }
+        }
     }
 
     /// Restores an alert of a rule from its series. `now_ms` is the time of the next evaluation. Returns whether the alert is to be sent.

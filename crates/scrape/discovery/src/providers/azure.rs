@@ -170,6 +170,7 @@ impl Machines {
 
 impl Source for Machines {
     const NAME: &'static str = AzureConfig::NAME;
+    const IS_CLOUD: bool = true;
 
     fn name(&self) -> &str {
         &self.config.subscription_id

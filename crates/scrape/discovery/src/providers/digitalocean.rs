@@ -123,6 +123,7 @@ impl Resources {
 
 impl Source for Resources {
     const NAME: &'static str = DigitalOceanConfig::NAME;
+    const IS_CLOUD: bool = true;
 
     fn name(&self) -> &str {
         &self.config.role

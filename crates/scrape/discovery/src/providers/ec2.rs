@@ -99,6 +99,7 @@ impl Instances {
 
 impl Source for Instances {
     const NAME: &'static str = Ec2Config::NAME;
+    const IS_CLOUD: bool = true;
 
     fn name(&self) -> &str {
         &self.api.region

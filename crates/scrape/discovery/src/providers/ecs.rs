@@ -92,6 +92,7 @@ impl Tasks {
 
 impl Source for Tasks {
     const NAME: &'static str = EcsConfig::NAME;
+    const IS_CLOUD: bool = true;
 
     fn name(&self) -> &str {
         &self.ecs.region

@@ -103,6 +103,7 @@ impl Instances {
 
 impl Source for Instances {
     const NAME: &'static str = GceConfig::NAME;
+    const IS_CLOUD: bool = true;
 
     fn name(&self) -> &str {
         &self.source

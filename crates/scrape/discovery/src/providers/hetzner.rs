@@ -123,6 +123,7 @@ impl Servers {
 
 impl Source for Servers {
     const NAME: &'static str = HetznerConfig::NAME;
+    const IS_CLOUD: bool = true;
 
     fn name(&self) -> &str {
         &self.config.role

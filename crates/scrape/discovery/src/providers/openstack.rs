@@ -76,6 +76,7 @@ struct Resources {
 
 impl Source for Resources {
     const NAME: &'static str = OpenStackConfig::NAME;
+    const IS_CLOUD: bool = true;
 
     fn name(&self) -> &str {
         &self.config.region

@@ -42,7 +42,8 @@ fn every_damaged_page_is_named() {
 /// Reads the whole block, without [`verify`](block::verify).
 fn everything(bytes: &Bytes) -> Result<Vec<String>, QueryError> {
     let block = open(bytes.clone())?;
-    let query = || LabelQuery { matchers: [].into(), range: TimeRange::ALL, limit: 0, limit_bytes: 0 };
+    let query =
+        || LabelQuery { matchers: [].into(), range: TimeRange::ALL, limit: 0, budget: series::Budget::unlimited() };
     let mut said = Vec::new();
     for name in block_on(block.label_names(query()))?.iter() {
         said.push(name.to_owned());

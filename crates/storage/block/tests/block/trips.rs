@@ -45,7 +45,8 @@ fn label_names_take_no_round_trip_and_values_take_one() {
     let source = Counting::new(write(&large_world()).unwrap().0);
     let block = block_on(BlockReader::open("test", source.clone())).unwrap();
     source.calls();
-    let query = |limit| LabelQuery { matchers: [].into(), range: TimeRange::ALL, limit, limit_bytes: 0 };
+    let query =
+        |limit| LabelQuery { matchers: [].into(), range: TimeRange::ALL, limit, budget: series::Budget::unlimited() };
     assert_eq!(block_on(block.label_names(query(0))).unwrap(), ["__name__", "id"].into_iter().collect());
     assert_eq!(source.calls().len(), 0);
     assert_eq!(block_on(block.label_values("id", query(0))).unwrap().len(), 20_000);
@@ -60,7 +61,12 @@ fn label_requests_respect_the_size_limit() {
     let block = block_on(BlockReader::open("test", Counting::new(write(&large_world()).unwrap().0))).unwrap();
     let named = Matcher::new(MatchOp::NotEqual, "__name__", "").unwrap();
     for (matchers, selector) in [(vec![], "{}"), (vec![named], "{__name__!=\"\"}")] {
-        let query = LabelQuery { matchers: matchers.into(), range: TimeRange::ALL, limit: 0, limit_bytes: 1000 };
+        let query = LabelQuery {
+            matchers: matchers.into(),
+            range: TimeRange::ALL,
+            limit: 0,
+            budget: series::Budget::new(1000),
+        };
         let refused = block_on(block.label_values("id", query.clone())).unwrap_err();
         let what = format!("the labels of {selector}");
         assert_eq!(refused, QueryError::OverBudget { limit_bytes: 1000, what });

@@ -115,7 +115,7 @@ impl Cluster {
 
         let editor = Editor::new(Manifests::new(bucket.clone()), rng.fork());
         let limits = watch::Sender::new(Some(Limits::default()));
-        let policies = watch::Sender::default().subscribe();
+        let policies = watch::Sender::new(Some(Default::default())).subscribe();
         let periods = retention::Settings {
             limits: limits.subscribe(),
             policies,

@@ -39,6 +39,10 @@ impl Place {
 }
 
 impl Ranked {
+    pub(super) fn size_bytes(&self) -> usize {
+        size_of_val(&self.pairs[..]) + size_of_val(&self.ranks[..]) + size_of_val(self.series.as_slice())
+    }
+
     /// Sorts series. `pairs_of` adds the pairs of a series to a list. `None` if the result is not wanted any more.
     pub(super) fn new(
         series: impl Iterator<Item = u32>,

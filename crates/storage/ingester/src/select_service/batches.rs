@@ -112,6 +112,15 @@ impl Batches {
         Some(Self { taken: (0..sources.len()).collect(), sources, ready: BinaryHeap::new(), times: 0, form })
     }
 
+    /// About the memory of the series that are found and not sent yet.
+    pub(super) fn size_bytes(&self) -> usize {
+        let size = |source: &Source| match &source.found {
+            Found::Labels(labels) => labels.as_slice().iter().map(Labels::size_bytes).sum(),
+            Found::Series(selection) => selection.size_bytes(),
+        };
+        self.sources.iter().map(size).sum()
+    }
+
     /// The next message; `None` at the end.
     ///
     /// # Errors

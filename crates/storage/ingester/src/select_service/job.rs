@@ -5,8 +5,8 @@ use std::sync::Arc;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::{Labels, MatchOp, Matcher, TenantId};
 use series::{
-    Budget, PartialAggregate, PushDownQuery, QueryError, QueryFuture, Queryable, Restricted, Scoped, Select, Series,
-    SeriesSource, SeriesStream, ShardPart, ShardWork,
+    Budget, MemoryPool, PartialAggregate, PushDownQuery, QueryError, QueryFuture, Queryable, Restricted, Scoped,
+    Select, Series, SeriesSource, SeriesStream, ShardPart, ShardWork,
 };
 use shard::ShardView;
 use stdx::{Clock, CpuPool};
@@ -22,6 +22,8 @@ pub(crate) struct Job<'a> {
     pub(crate) work: &'a ShardWork,
     /// The memory limit for each shard.
     pub(crate) limit_bytes: u64,
+    /// The memory for the reads of all shards.
+    pub(crate) memory: &'a MemoryPool,
     pub(crate) clock: &'a Clock,
     pub(crate) reading: &'a CpuPool,
 }
@@ -89,7 +91,7 @@ impl Job<'_> {
             storage = Arc::new(Scoped { all: storage, scope });
         }
         let select = Select { matchers: matchers.into(), ..self.select.clone() };
-        let budget = Budget::new(self.limit_bytes);
+        let budget = self.memory.of_tenant(self.tenant).limited_part(self.limit_bytes);
         engine::evaluate_push_down(&select, query, storage, budget, self.clock.clone(), self.reading.clone()).await
     }
 }

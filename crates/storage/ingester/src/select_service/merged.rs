@@ -12,7 +12,7 @@ use series::Texts;
 use shard::ShardView;
 
 use super::batches::ReplyFormat;
-use super::{CancelGuard, Frames, ReadScope, Viewed, header, labels, send, send_series, until_disconnected, work};
+use super::{CancelGuard, Frames, ReadScope, Viewed, header, labels, send_series, until_disconnected, work};
 use crate::replicas::Replicas;
 
 /// How long the other shards wait for a replica to catch up: half of the time that a querier waits for the response.
@@ -35,7 +35,7 @@ pub(super) async fn select(
         let views = views(&replicas, &request.shards, &scope).await;
         let header = |it: &Viewed| select::ShardHeader { shard: it.replica.shard.0, header: Some(it.header) };
         let headers = select::Headers { shards: views.iter().map(header).collect() };
-        if !send(&frames, ALL_SHARDS, Frame::Headers(headers)).await {
+        if !frames.send(ALL_SHARDS, Frame::Headers(headers)).await {
             return;
         }
         let has_dropped = views.iter().any(|it| it.header.held_from_ms > scope.range.start().as_ms());
@@ -45,7 +45,7 @@ pub(super) async fn select(
             Some(_) if has_dropped => Frame::Declined(select::Declined {}),
             Some(work) => work::send_parts(&replicas, views, &scope, work, &request, &frames).await,
         };
-        send(&frames, ALL_SHARDS, last).await;
+        frames.send(ALL_SHARDS, last).await;
     };
     until_disconnected(&frames, answering).await;
 }

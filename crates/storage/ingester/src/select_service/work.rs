@@ -15,7 +15,7 @@ use stdx::Clock;
 use tokio::sync::Mutex;
 
 use super::job::{Job, NoPart};
-use super::{Frames, ReadScope, ReplyFormat, Viewed, send};
+use super::{Frames, ReadScope, ReplyFormat, Viewed};
 use crate::replicas::Replicas;
 
 /// How often the client gets a keep-alive frame while a shard works.
@@ -37,6 +37,7 @@ pub(super) async fn send_parts(
         select: &Select { matchers: scope.matchers.as_slice().into(), range: scope.range, hints: Hints::default() },
         work,
         limit_bytes: ReplyFormat::of(request).limit_bytes as u64,
+        memory: replicas.query_memory(),
         clock: replicas.clock(),
         reading: replicas.reading(),
     };
@@ -50,9 +51,10 @@ pub(super) async fn send_parts(
             true => running.await?,
             false => with_keep_alives(job.clock, replica.shard, frames, running).await?,
         };
+        let _charge = frames.charge(part.size_bytes()).map_err(|_| NoPart::Declined)?;
         let _turn = sending.lock().await;
         for frame in part_to_wire(&mut part) {
-            if !send(frames, replica.shard.0, frame).await {
+            if !frames.send(replica.shard.0, frame).await {
                 return Err(NoPart::Declined);
             }
         }
@@ -73,7 +75,7 @@ async fn with_keep_alives<T>(clock: &Clock, shard: ShardId, frames: &Frames, wor
     loop {
         match select(work.as_mut(), pin!(clock.sleep(KEEP_ALIVE_INTERVAL))).await {
             Either::Left((done, _)) => return done,
-            Either::Right(_) => drop(send(frames, shard.0, Frame::Working(wire::Working {})).await),
+            Either::Right(_) => drop(frames.send(shard.0, Frame::Working(wire::Working {})).await),
         }
     }
 }

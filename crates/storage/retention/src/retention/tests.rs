@@ -63,7 +63,7 @@ struct Fixture {
     bucket: Bucket,
     catalog: Arc<State>,
     limits: watch::Sender<Option<Limits>>,
-    policies: watch::Sender<Policies>,
+    policies: watch::Sender<Option<Policies>>,
     retention: Retention,
 }
 
@@ -85,7 +85,7 @@ impl Fixture {
             state.apply(1, [Change::Block(id, Arc::new(block))]);
         }
         let limits = watch::Sender::new(Some(Limits::default()));
-        let policies = watch::Sender::default();
+        let policies = watch::Sender::new(Some(Policies::default()));
         let settings = Settings {
             limits: limits.subscribe(),
             policies: policies.subscribe(),

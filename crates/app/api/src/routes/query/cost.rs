@@ -44,7 +44,8 @@ pub(crate) async fn of_range(
 
 async fn answer(app: &App, caller: &Caller, params: &Params, mut request: QueryRequest) -> Result<Response, ApiError> {
     let limit = set_options(app, caller, params, &mut request)?;
-    let query = app.engine.prepare(request)?;
+    let query = app.engine.prepare_in_pool(request).await?;
+    let _matchers = caller.charge_waiting(app, &query)?;
     let estimate = estimate(app, caller, &query, limit).await?;
     let mut annotations = Annotations::default();
     warn_of_estimate(&estimate, &mut annotations);

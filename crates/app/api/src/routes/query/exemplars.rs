@@ -11,7 +11,7 @@ use series::{ExemplarQuery, SeriesExemplars};
 
 use crate::answer::{Annotations, List, success_in_pieces};
 use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::{Caller, charge_matchers};
 use crate::description::{Origin, Parameter};
 use crate::error::ApiError;
 use crate::json::{Json, ToJson};
@@ -42,8 +42,9 @@ async fn query(
     if end < start {
         return Err(ApiError::bad_data("end timestamp must not be before start timestamp"));
     }
+    let turn = caller.turn(&app).await?;
     let expr =
-        promql::parse(params.first("query"), app.syntax()).map_err(|error| ApiError::bad_data(error.to_string()))?;
+        app.parse_expression(params.first("query")).await.map_err(|error| ApiError::bad_data(error.to_string()))?;
     let mut selectors = Vec::new();
     expr.walk(&mut |expr, _| {
         selectors.extend(expr.selector().map(|selector| selector.matchers.to_vec()));
@@ -53,7 +54,8 @@ async fn query(
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
     let storage = caller.storage(&app);
-    let budget = caller.budget(&app);
+    let budget = caller.budget(&app, &turn);
+    let _matchers = charge_matchers(&budget, &selectors)?;
     let query = ExemplarQuery { selectors: selectors.into(), start, end };
     let found = app.in_time(storage.exemplars(query, &budget)).await?;
     let bytes: usize = found.iter().map(SeriesExemplars::size_bytes).sum();

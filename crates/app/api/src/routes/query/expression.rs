@@ -33,14 +33,14 @@ pub(crate) fn routes() -> Vec<Route> {
 
 /// `/format_query`
 async fn format(State(app): State<Arc<App>>, FormParams(params): FormParams) -> Result<Response, ApiError> {
-    Ok(success(promql::prettify(&parse(&app, &params)?)))
+    Ok(success(promql::prettify(&parse(&app, &params).await?)))
 }
 
 /// `/parse_query`
 async fn parse_tree(State(app): State<Arc<App>>, FormParams(params): FormParams) -> Result<Response, ApiError> {
-    Ok(success(Node(&parse(&app, &params)?)))
+    Ok(success(Node(&parse(&app, &params).await?)))
 }
 
-fn parse(app: &App, params: &Params) -> Result<Expr, ApiError> {
-    promql::parse(params.first("query"), app.syntax()).map_err(|error| ApiError::parameter("query", error))
+async fn parse(app: &App, params: &Params) -> Result<Expr, ApiError> {
+    app.parse_expression(params.first("query")).await.map_err(|error| ApiError::parameter("query", error))
 }

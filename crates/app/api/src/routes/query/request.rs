@@ -79,7 +79,7 @@ pub(super) fn set_options(
     let trace = if params.is_set("reads")? { Trace::timed() } else { Trace::default() };
     let of_tenant = caller.limits(app);
     of_tenant.limit_series(request);
-    request.budget = of_tenant.budget(trace);
+    request.budget = of_tenant.budget(trace.showing_warnings());
     let longest = limits.map_or(app.engine.options().timeout, |(_, longest)| longest);
     let limit = timeout.map(nanoseconds).map_or(longest, |timeout| timeout.min(longest));
     request.timeout = Some(limit);

@@ -51,6 +51,8 @@ fn prepare(app: Arc<App>, mut caller: Caller, request: &[u8]) -> Result<Evaluati
     caller.consistency = asked.consistency().unwrap_or(caller.consistency);
     let mut own = QueryRequest::instant("", 0);
     set_options(&app, &caller, &Params::default(), &mut own)?;
+    // The reply has no warnings of storage.
+    own.budget = caller.limits(&app).budget(series::Trace::default());
     Ok(Box::pin(async move { reply(&app, &caller, &asked, own).await }))
 }
 

@@ -17,7 +17,7 @@ use series::{Budget, Charge, Hints, QueryError, Queryable, Samples, Select};
 
 use crate::answer::body_in_pieces;
 use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::{Caller, charge_matchers};
 use crate::description::{Origin, Parameter};
 use crate::error::{failure, status_of_read};
 use crate::format::{Encoding, Format};
@@ -40,16 +40,18 @@ async fn federate(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMa
     if let Err(error) = params.check() {
         return failure(StatusCode::BAD_REQUEST, &error.to_string());
     }
-    let selectors: Result<Vec<_>, _> =
-        params.all("match[]").map(|selector| promql::parse_selector(selector, app.syntax())).collect();
-    let selectors = match selectors {
+    let turn = match caller.turn(&app).await {
+        Ok(turn) => turn,
+        Err(error) => return failure(StatusCode::SERVICE_UNAVAILABLE, &error.to_string()),
+    };
+    let selectors = match app.parse_selectors(params.all("match[]").map(str::to_owned).collect()).await {
         Ok(selectors) => selectors,
         Err(error) => return failure(StatusCode::BAD_REQUEST, &error.to_string()),
     };
     app.usage.count(&caller.owner(), selectors.iter().map(Vec::as_slice));
     let storage = caller.storage(&app);
     let range = TimeRange::inclusive(app.now().saturating_sub(app.engine.options().lookback), app.now());
-    let budget = caller.budget(&app);
+    let budget = caller.budget(&app, &turn);
     match app.in_time(newest_samples(&*storage, selectors, range, &budget)).await {
         Ok(newest) => {
             let format = Format::of_accept(&headers, &[Encoding::Protobuf, Encoding::Text]);
@@ -73,6 +75,7 @@ async fn newest_samples(
     range: TimeRange,
     budget: &Budget,
 ) -> Result<Newest, QueryError> {
+    let _matchers = charge_matchers(budget, &selectors)?;
     let mut streams = Vec::new();
     // A selector without any matcher finds nothing in Prometheus, although one that matches everything finds all
     // series.

@@ -65,19 +65,16 @@ impl From<QueryError> for ReadError {
 async fn answer(app: Arc<App>, caller: &Caller, body: Body) -> Result<Response, ReadError> {
     let body = Limited::new(body, MAX_REQUEST_BYTES).collect().await;
     let body = body.map_err(|error| ReadError::Request(error.to_string()))?.to_bytes();
-    let request = ReadRequest::decode(&*decompress(&body)?).map_err(|error| ReadError::Request(error.to_string()))?;
-    let response_type = response_type(&request.accepted_response_types)?;
-    let external = &app.config.external_labels;
-    let selects: Result<Vec<Select>, ReadError> =
-        request.queries.iter().map(|query| select_of(query, external)).collect();
-    let selects = selects?;
-    app.usage.count(&caller.owner(), selects.iter().map(|select| &*select.matchers));
     let limit = app.engine.options().timeout;
     let concurrency = caller.limits(&app).concurrency();
     let (turn, waited) = app.read_gate.enter(&caller.tenant, concurrency, &app.clock, limit, &app.metrics).await?;
     let left = limit.saturating_sub(waited);
     let storage = caller.storage(&app);
-    let budget = caller.budget(&app);
+    let budget = caller.budget(&app, &turn);
+    let external = &app.config.external_labels;
+    let labels = external.clone();
+    let (response_type, selects) = app.pool.run(move || decode(&body, &labels)).await?;
+    app.usage.count(&caller.owner(), selects.iter().map(|select| &*select.matchers));
     match response_type {
         ResponseType::Samples => {
             let results = samples(&app, &*storage, selects, budget, left).await?;
@@ -126,6 +123,15 @@ async fn samples(
     results.await.unwrap_or_else(|| Err(timed_out(app).into()))
 }
 
+/// The type of the response that a request asks for, and its queries.
+fn decode(body: &[u8], external: &Labels) -> Result<(ResponseType, Vec<Select>), ReadError> {
+    let request = ReadRequest::decode(&*decompress(body)?).map_err(|error| ReadError::Request(error.to_string()))?;
+    let response_type = response_type(&request.accepted_response_types)?;
+    let mut regexes = re2::Allowance::default();
+    let selects = request.queries.iter().map(|query| select_of(query, external, &mut regexes));
+    Ok((response_type, selects.collect::<Result<_, _>>()?))
+}
+
 fn decompress(body: &[u8]) -> Result<Vec<u8>, ReadError> {
     let corrupt = |_| ReadError::Request("snappy: corrupt input".to_owned());
     let size = snap::raw::decompress_len(body).map_err(corrupt)?;
@@ -137,7 +143,7 @@ fn decompress(body: &[u8]) -> Result<Vec<u8>, ReadError> {
 }
 
 /// The request to storage. External labels are not stored: they apply to series without labels of these names.
-fn select_of(query: &Query, external: &Labels) -> Result<Select, ReadError> {
+fn select_of(query: &Query, external: &Labels, regexes: &mut re2::Allowance) -> Result<Select, ReadError> {
     let mut matchers = Vec::with_capacity(query.matchers.len());
     for LabelMatcher { op, name, value } in &query.matchers {
         let unknown = |_| ReadError::Request("unknown type of a label matcher".to_owned());
@@ -145,7 +151,7 @@ fn select_of(query: &Query, external: &Labels) -> Result<Select, ReadError> {
         let is_external = op == MatchOp::Equal && external.get(name).is_some_and(|own| own == value);
         let value = if is_external { "" } else { value };
         let fault = |error: re2::Error| ReadError::Request(error.to_string());
-        matchers.push(Matcher::new(op, name, value).map_err(fault)?);
+        matchers.push(Matcher::within(regexes, op, name, value).map_err(fault)?);
     }
     if matchers.iter().all(Matcher::matches_empty) {
         // Storage requires a matcher that excludes the empty string, and every scraped or recorded series has a name.

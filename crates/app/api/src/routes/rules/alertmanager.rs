@@ -19,7 +19,9 @@ use crate::description::{Parameter, Right};
 use crate::error::{ApiError, ErrorKind};
 use crate::json::Raw;
 use crate::params::Params;
-use crate::restriction::silences::{IsOwn, SILENCE_KEYS, bound, is_own_alert, is_own_schedule, is_own_silence};
+use crate::restriction::silences::{
+    IsOwn, SILENCE_KEYS, bound, has_matcher, is_own_alert, is_own_schedule, is_own_silence,
+};
 use crate::route::Route;
 
 const SILENCES: Request<'static> = Request::Forward(Method::GET, "silences", Bytes::new());
@@ -81,7 +83,7 @@ async fn silences(State(app): State<Arc<App>>, caller: Caller) -> Result<Respons
 
 /// `POST /alertmanagers/silences`
 async fn create_silence(State(app): State<Arc<App>>, caller: Caller, mut body: Bytes) -> Result<Response, ApiError> {
-    let matchers = matchers_of(&app, &caller);
+    let matchers = bounds_of(&app, &caller, &body);
     if !matchers.is_empty() {
         let mut silence = bound(&matchers, &body)?;
         silence.retain(|key, _| SILENCE_KEYS.contains(&key.as_str()));
@@ -128,7 +130,7 @@ async fn schedules(State(app): State<Arc<App>>, caller: Caller) -> Result<Respon
 
 /// `POST /alertmanagers/schedules`
 async fn add_schedule(State(app): State<Arc<App>>, caller: Caller, mut body: Bytes) -> Result<Response, ApiError> {
-    let matchers = matchers_of(&app, &caller);
+    let matchers = bounds_of(&app, &caller, &body);
     if !matchers.is_empty() {
         body = Value::Object(bound(&matchers, &body)?).to_string().into();
     }
@@ -158,6 +160,15 @@ fn is_kept_from_others(app: &App, caller: &Caller) -> bool {
 fn matchers_of(app: &App, caller: &Caller) -> Vec<Matcher> {
     let of_own_tenant = is_kept_from_others(app, caller).then(|| Matcher::equal(TENANT, ""));
     caller.matchers().iter().cloned().chain(of_own_tenant).collect()
+}
+
+/// The same for a new silence. Even that of a user with all tenants mutes other tenants only if it has a matcher for them.
+fn bounds_of(app: &App, caller: &Caller, silence: &[u8]) -> Vec<Matcher> {
+    let mut matchers = matchers_of(app, caller);
+    if caller.has_all_tenants() && app.backend.shares_alertmanagers(&caller.tenant) && !has_matcher(silence, TENANT) {
+        matchers.push(Matcher::equal(TENANT, ""));
+    }
+    matchers
 }
 
 /// Logs what a user wants to mute. The author in a silence is only what its sender says.

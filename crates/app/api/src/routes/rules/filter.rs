@@ -5,9 +5,9 @@ use std::fmt::Write;
 
 use go_compat::quote;
 use model::Matcher;
-use promql::ParseOptions;
 use sha2::{Digest, Sha256};
 
+use crate::app::App;
 use crate::backend::{Rule, RuleGroup};
 use crate::error::ApiError;
 use crate::params::{Params, parse_bool, parse_integer};
@@ -32,8 +32,8 @@ pub(super) struct Page {
 }
 
 impl Filter {
-    pub(super) fn new(params: &Params, syntax: &ParseOptions) -> Result<Self, ApiError> {
-        let selectors = params.selectors(syntax).map_err(ApiError::bad_data)?;
+    pub(super) async fn new(params: &Params, app: &App) -> Result<Self, ApiError> {
+        let selectors = params.selectors(app).await.map_err(ApiError::bad_data)?;
         let rule_type = params.first("type").to_lowercase();
         if !matches!(rule_type.as_str(), "" | "alert" | "record") {
             return Err(ApiError::parameter("type", format!("not supported value {}", quote(&rule_type))));

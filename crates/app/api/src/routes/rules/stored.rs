@@ -11,10 +11,11 @@ use http::{StatusCode, header};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 
 use crate::app::App;
-use crate::backend::{RuleConfigError, RuleConfigRequest as Request};
+use crate::backend::{RuleConfigError, RuleConfigRequest as Request, RuleConfigUser, Scope};
 use crate::caller::Caller;
 use crate::description::{Origin, Parameter, Right};
 use crate::error::failure;
+use crate::restriction::rules::visible_groups;
 use crate::route::Route;
 
 /// The largest group: several thousand rules.
@@ -106,7 +107,14 @@ async fn ask(app: &App, caller: &Caller, request: Request<'_>) -> Response {
         Request::DeleteNamespace(_) => "group namespace does not exist",
         _ => "group does not exist",
     };
-    match app.backend.rule_config(&caller.tenant, caller.matchers(), request).await {
+    // Grafana shows a group as being deleted if rulers have it and this API does not.
+    let read_only = match visible_groups(app, caller, Scope::Cluster).await {
+        Ok((groups, _)) => groups.into_iter().filter(|group| group.is_read_only).collect(),
+        Err(error) => return failure(StatusCode::SERVICE_UNAVAILABLE, &error.to_string()),
+    };
+    let right = if matches!(request, Request::List(_) | Request::Get(..)) { Right::Read } else { Right::Rules };
+    let user = RuleConfigUser { matchers: caller.matchers(), entries: caller.entries(right), read_only };
+    match app.backend.rule_config(&caller.tenant, user, request).await {
         Ok(Some(document)) => ([(header::CONTENT_TYPE, YAML)], document).into_response(),
         Ok(None) => {
             let body = r#"{"status":"success","data":null,"errorType":"","error":""}"#;

@@ -16,7 +16,7 @@ use series::{Budget, Charge, Hints, LabelQuery, QueryError, Queryable, Select, T
 
 use crate::answer::{Annotations, List, Pieces, success_in_pieces};
 use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::{Caller, charge_matchers};
 use crate::description::{Origin, Parameter};
 use crate::error::{ApiError, not_found};
 use crate::json::Json;
@@ -90,9 +90,11 @@ async fn series(State(app): State<Arc<App>>, caller: Caller, params: Params) -> 
     }
     let limit = params.limit()?;
     let range = params.range()?;
-    let selectors = params.selectors(app.syntax()).map_err(|fault| ApiError::parameter("match[]", fault))?;
+    let turn = caller.turn(&app).await?;
+    let selectors = params.selectors(&app).await.map_err(|fault| ApiError::parameter("match[]", fault))?;
     let storage = caller.storage_with_remote(&app);
-    let budget = caller.budget(&app);
+    let budget = caller.budget_with_warnings(&app, &turn);
+    let _matchers = charge_matchers(&budget, &selectors)?;
     let found = app.in_time(select_labels(storage, selectors, range, limit, &budget)).await?;
     let mut annotations = Annotations::default();
     budget.trace().warnings().into_iter().for_each(|warning| annotations.warn(warning));
@@ -109,12 +111,14 @@ where
 {
     let limit = params.limit()?;
     let range = params.range()?;
-    let selectors = params.selectors(app.syntax()).map_err(ApiError::bad_data)?;
+    let turn = caller.turn(app).await?;
+    let selectors = params.selectors(app).await.map_err(ApiError::bad_data)?;
     let storage = caller.storage(app);
-    let budget = caller.budget(app);
+    let budget = caller.budget_with_warnings(app, &turn);
     let found = find_texts(&*storage, selectors, range, one_more_than(limit), &budget, ask);
     let (mut texts, charge) = app.in_time(found).await?;
     let mut annotations = Annotations::default();
+    budget.trace().warnings().into_iter().for_each(|warning| annotations.warn(warning));
     // One more than the limit was requested.
     if limit > 0 && texts.len() > limit {
         texts = texts.cut(limit);
@@ -164,11 +168,12 @@ where
     if selectors.is_empty() {
         selectors.push(Vec::new());
     }
+    let _matchers = charge_matchers(budget, &selectors)?;
     let mut found = Vec::new();
     let mut charge = budget.charge(0, String::new)?;
     for matchers in selectors {
         let limit_bytes = budget.limit().saturating_sub(budget.used()).max(1);
-        let query = LabelQuery { matchers: matchers.into(), range, limit, limit_bytes };
+        let query = LabelQuery { matchers: matchers.into(), range, limit, budget: budget.sibling(limit_bytes) };
         let texts = ask(storage, query.clone()).await?;
         charge.grow(texts.size_bytes() as u64, || query.to_string())?;
         found.push(texts);

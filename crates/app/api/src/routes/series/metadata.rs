@@ -91,7 +91,7 @@ async fn of_targets(State(app): State<Arc<App>>, caller: Caller, params: Params)
         bytes
     };
     caller.ask_each(&app, |tenant| app.backend.target_metadata(tenant, metric, params.scope()), keep).await?;
-    found.retain(|found| restriction::targets::is_visible(caller.matchers(), &found.target));
+    found.retain(|found| restriction::targets::is_visible(caller.matchers(), &found.target, &found.ring_labels));
     found.sort_unstable();
     let is_wanted =
         |found: &TargetMetadata| matchers.iter().all(|matcher: &Matcher| matcher.matches_labels(&found.target));

@@ -19,6 +19,7 @@ use series::{LabelQuery, QueryError, Queryable, Texts};
 use super::labels::find_texts;
 use super::metadata::metadata_of;
 use crate::app::App;
+use crate::app::gate::Turn;
 use crate::backend::MetadataByMetric;
 use crate::caller::Caller;
 use crate::description::{Origin, Parameter};
@@ -71,9 +72,9 @@ pub(crate) fn routes() -> Vec<Route> {
 
 /// `/search/metric_names`
 async fn metric_names(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
-    let request = begin(&app, &params, "metric_names")?;
+    let (request, turn) = begin(&app, &caller, &params, "metric_names").await?;
     let has_metadata = request::flag(&params, "include_metadata", false)?;
-    let hits = search(&app, &caller, &request, |storage, query| storage.label_values(METRIC_NAME, query)).await?;
+    let hits = search(&app, &caller, &request, turn, |storage, query| storage.label_values(METRIC_NAME, query)).await?;
     let metadata = if has_metadata && !hits.is_empty() {
         metadata_of(&app, &caller, None).await?
     } else {
@@ -84,32 +85,33 @@ async fn metric_names(State(app): State<Arc<App>>, caller: Caller, params: Param
 
 /// `/search/label_names`
 async fn label_names(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
-    let request = begin(&app, &params, "label_names")?;
-    let hits = search(&app, &caller, &request, |storage, query| storage.label_names(query)).await?;
+    let (request, turn) = begin(&app, &caller, &params, "label_names").await?;
+    let hits = search(&app, &caller, &request, turn, |storage, query| storage.label_names(query)).await?;
     Ok(respond("name", hits, &request, MetadataByMetric::new()))
 }
 
 /// `/search/label_values`
 async fn label_values(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
-    let request = begin(&app, &params, "label_values")?;
+    let (request, turn) = begin(&app, &caller, &params, "label_values").await?;
     let label = params.first("label");
     if label.is_empty() {
         return Err(ApiError::bad_data("missing required parameter \"label\""));
     }
-    let hits = search(&app, &caller, &request, |storage, query| storage.label_values(label, query)).await?;
+    let hits = search(&app, &caller, &request, turn, |storage, query| storage.label_values(label, query)).await?;
     Ok(respond("value", hits, &request, MetadataByMetric::new()))
 }
 
-/// Parses the request, if searching is enabled.
-fn begin(app: &App, params: &Params, endpoint: &str) -> Result<SearchRequest, ApiError> {
+/// Waits in the queue and parses the request, if searching is enabled.
+async fn begin(app: &App, caller: &Caller, params: &Params, endpoint: &str) -> Result<(SearchRequest, Turn), ApiError> {
     if !app.config.search_is_enabled {
         return Err(ApiError::new(ErrorKind::Unavailable, "search API disabled"));
     }
     params.check()?;
-    SearchRequest::read(app, params, endpoint)
+    let turn = caller.turn(app).await?;
+    Ok((SearchRequest::read(app, params, endpoint).await?, turn))
 }
 
-async fn search<F>(app: &App, caller: &Caller, request: &SearchRequest, ask: F) -> Result<Hits, QueryError>
+async fn search<F>(app: &App, caller: &Caller, request: &SearchRequest, turn: Turn, ask: F) -> Result<Hits, QueryError>
 where
     F: for<'a> Fn(&'a dyn Queryable, LabelQuery) -> BoxFuture<'a, Result<Texts, QueryError>>,
 {
@@ -117,7 +119,7 @@ where
     // Sorting requires all hits, unless there is no search term.
     let limit =
         if request.filter.is_none() && !request.order.is_backwards() { request.limit.saturating_add(1) } else { 0 };
-    let budget = caller.budget(app);
+    let budget = caller.budget(app, &turn);
     app.in_time(async {
         let (found, _charge) =
             find_texts(&*storage, request.selectors.clone(), request.range, limit, &budget, ask).await?;

@@ -13,7 +13,7 @@ use series::{Budget, Hints, PairCounts, QueryError, Queryable, Select, ShardResu
 use crate::answer::success;
 use crate::app::App;
 use crate::backend::HeadStats;
-use crate::caller::Caller;
+use crate::caller::{Caller, charge_matchers};
 use crate::description::{Origin, Parameter};
 use crate::error::ApiError;
 use crate::json::{Json, ToJson};
@@ -55,8 +55,9 @@ async fn status(State(app): State<Arc<App>>, caller: Caller, params: Params) -> 
     if limit > MAX_LIMIT {
         return Err(ApiError::bad_data(format!("limit must not exceed {MAX_LIMIT}")));
     }
+    let turn = caller.turn(&app).await?;
     // The other parameters are extensions of Prometheus' API.
-    let selectors = params.selectors(app.syntax()).map_err(|fault| ApiError::parameter("match[]", fault))?;
+    let selectors = params.selectors(&app).await.map_err(|fault| ApiError::parameter("match[]", fault))?;
     let past = past_range(&params, app.now())?;
     if selectors.len() > 1 {
         return Err(ApiError::bad_data("only one match[] is supported"));
@@ -64,7 +65,8 @@ async fn status(State(app): State<Arc<App>>, caller: Caller, params: Params) -> 
     let matchers = selectors.into_iter().next();
     let storage = caller.storage(&app);
     let range = past.unwrap_or(TimeRange::inclusive(app.now().saturating_sub(SPAN), Timestamp::MAX));
-    let budget = caller.budget(&app);
+    let budget = caller.budget(&app, &turn);
+    let _matchers = charge_matchers(&budget, matchers.as_slice())?;
     let is_whole = matchers.is_none() && past.is_none() && caller.matchers().is_empty();
     let counts = app.in_time(count(&*storage, matchers, range, &budget)).await?;
     let counted = past.unwrap_or(TimeRange::inclusive(range.start(), app.now()));

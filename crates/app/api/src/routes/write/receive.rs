@@ -10,13 +10,12 @@ use receiver::{Compression, Counts, Faults, MAX_REQUEST_BYTES, Received, Refusal
 use series::Charge;
 
 use crate::app::App;
-use crate::app::receiving::RECEIVING_BYTES;
 use crate::caller::Caller;
 use crate::error::failure;
 use crate::restriction::hide_growth;
 
-/// While other requests take more memory than this, new series have to wait: they cost more than known ones.
-const OVERLOAD_BYTES: u64 = RECEIVING_BYTES / 2;
+/// While other requests take more quarters of the memory than this, new series have to wait: they cost more than known ones.
+const OVERLOAD_QUARTERS: u64 = 2;
 /// After how many seconds a sender should repeat a request that was refused because of too much load.
 const RETRY_AFTER_SECONDS: &str = "5";
 
@@ -107,7 +106,7 @@ pub(crate) async fn store(
     let Received { series, metadata, mut counts, mut faults, rejected, protocol, .. } = received;
     let before = counts.samples + counts.histograms;
     // A large request by itself is no overload: it would never be accepted.
-    let is_overloaded = app.receiving.used().saturating_sub(charge.bytes()) > OVERLOAD_BYTES;
+    let is_overloaded = app.receiving.used().saturating_sub(charge.bytes()) > app.receiving.quarters(OVERLOAD_QUARTERS);
     let rejections = match series.is_empty() && metadata.is_empty() {
         true => Vec::new(),
         false => {

@@ -183,7 +183,12 @@ fn filled() -> Process {
         storage.add(labels.iter().chain([("__name__", &*format!("{name}_total"))]).collect(), samples);
         let metadata = Metadata { metric_type: MetricType::Counter, help: name.into(), unit: "".into() };
         process.metadata.insert(name.into(), BTreeSet::from([metadata.clone()]));
-        process.target_metadata.push(TargetMetadata { target: labels.clone(), metric: name.into(), metadata });
+        process.target_metadata.push(TargetMetadata {
+            target: labels.clone(),
+            ring_labels: Labels::empty(),
+            metric: name.into(),
+            metadata,
+        });
         targets.active.push(ActiveTarget {
             labels: labels.clone(),
             scrape_pool: name.to_owned(),

@@ -33,7 +33,7 @@ impl Snapshots {
         Self {
             querier,
             folder: process.flags.storage.path.join("snapshots"),
-            memory_bytes: process.flags.query.memory_limit.bytes(),
+            memory_bytes: process.sizes.query.bytes(),
             turn: Arc::new(Semaphore::new(1)),
             cpu: CpuPool::new(1),
             tasks: process.tasks.clone(),

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use api::{RuleConfigError, RuleConfigRequest as Request, RuleGroup};
-use model::{Matcher, TenantId};
+use access::Access;
+use api::{RuleConfigError, RuleConfigRequest as Request, RuleConfigUser, RuleGroup};
+use model::TenantId;
 use promql::ParseOptions;
-use ruler::{RuleStore, StoreError};
-use rules::Restriction;
+use ruler::{RuleStore, RuleUser, StoreError};
+use rules::{GroupSpec, Restriction, RuleSpec, SingleGroup};
 use shared_state::SharedState;
 use stdx::CpuPool;
 use stdx::{Classified, ErrorClass};
@@ -15,8 +16,8 @@ use tenant_settings::Tenants;
 use crate::backend::ProcessBackend;
 use crate::process::Process;
 use crate::roles::ruler::tenants::limits_of;
-use crate::rule_files;
 use crate::services::Services;
+use crate::{rule_files, rule_owners};
 
 /// How long the status of rules waits for meta.
 const STATUS_LIMIT: Duration = Duration::from_secs(1);
@@ -28,11 +29,16 @@ pub(crate) struct StoredRules {
     cpu: CpuPool,
     tenants: Tenants,
     syntax: ParseOptions,
+    access_file: String,
 }
 
 impl StoredRules {
-    pub(crate) fn new(process: &Process, services: &Services) -> Self {
+    pub(crate) fn start(process: &Process, services: &Services, access: Option<Access>) -> Self {
+        if let Some(access) = access.filter(|_| process.flags.rules.enables_config_api) {
+            rule_owners::follow(process, services, access);
+        }
         Self {
+            access_file: rule_owners::access_file(process),
             state: process.shared_state(&services.client),
             cpu: process.pools.evaluating.sibling("rule-config"),
             tenants: services.tenants.clone(),
@@ -40,12 +46,16 @@ impl StoredRules {
         }
     }
 
-    fn store(&self, tenant: &TenantId, matchers: &[Matcher]) -> RuleStore {
+    fn store(&self, tenant: &TenantId, user: &RuleConfigUser<'_>) -> RuleStore {
         RuleStore {
             state: self.state.clone(),
             cpu: self.cpu.clone(),
             tenant: tenant.clone(),
-            user: Restriction::new(matchers),
+            user: RuleUser {
+                matchers: Restriction::new(user.matchers),
+                entries: user.entries.clone(),
+                access_file: self.access_file.clone(),
+            },
         }
     }
 }
@@ -54,18 +64,28 @@ impl ProcessBackend {
     pub(super) async fn ask_store(
         &self,
         tenant: &TenantId,
-        matchers: &[Matcher],
+        user: RuleConfigUser<'_>,
         request: Request<'_>,
     ) -> Result<Option<String>, RuleConfigError> {
         let stored = &self.stored_rules;
-        let store = self.stored_rules.store(tenant, matchers);
+        let store = self.stored_rules.store(tenant, &user);
+        let in_file = |file: &str, name: &str| user.read_only.iter().find(|it| it.file == file && it.name == name);
         let outcome = match request {
-            Request::List(namespace) => store.list(namespace).await.map(Some),
-            Request::Get(namespace, group) => store.get(namespace, group).await.map(Some),
+            Request::List(namespace) => {
+                let of_files = user.read_only.iter().filter(|group| namespace.is_none_or(|name| name == group.file));
+                let of_files = of_files.map(|group| (group.file.clone(), document_of(group))).collect();
+                store.list(namespace, of_files).await.map(Some)
+            }
+            Request::Get(namespace, group) => match (store.get(namespace, group).await, in_file(namespace, group)) {
+                (Err(StoreError::NotFound), Some(group)) => Ok(Some(document_of(group).to_yaml())),
+                (found, _) => found.map(Some),
+            },
             Request::Put(namespace, document) => {
                 let defaults = rule_files::defaults(&self.settings.current(), stored.syntax);
                 let limits = limits_of(&stored.tenants.of(tenant));
-                store.put(namespace, document.into(), defaults, limits).await.map(|group| {
+                let of_files = user.read_only.iter().filter(|group| group.file == namespace);
+                let in_files: Vec<&str> = of_files.map(|group| group.name.as_str()).collect();
+                store.put(namespace, document.into(), defaults, limits, &in_files).await.map(|group| {
                     tracing::info!(%tenant, namespace, group, "stored a rule group");
                     None
                 })
@@ -79,6 +99,7 @@ impl ProcessBackend {
                 None
             }),
         };
+        // `mimirtool rules sync` deletes the groups that it does not know, and goes on only after status 404. So those of files get it.
         outcome.map_err(|error| match error {
             StoreError::NotFound => RuleConfigError::NotFound,
             StoreError::Taken => RuleConfigError::Taken,
@@ -92,7 +113,7 @@ impl ProcessBackend {
         if !self.flags.rules.enables_config_api || self.settings.ruler().is_some() {
             return None;
         }
-        let store = self.stored_rules.store(tenant, &[]);
+        let store = self.stored_rules.store(tenant, &RuleConfigUser::default());
         let store = RuleStore { state: store.state.with_limit(STATUS_LIMIT), ..store };
         let known: Vec<(&str, &str)> = groups.iter().map(|group| (&*group.file, &*group.name)).collect();
         match store.count_others(&known).await {
@@ -103,4 +124,29 @@ impl ProcessBackend {
             Err(error) => Some(format!("stored rule groups may be missing: {error}")),
         }
     }
+}
+
+/// A group of a file, as the configuration API shows it.
+fn document_of(group: &RuleGroup) -> SingleGroup {
+    let spec_of = |rule: &api::Rule| {
+        let common = RuleSpec { expr: rule.query.clone(), labels: rule.labels.clone(), ..RuleSpec::default() };
+        match &rule.alerting {
+            None => RuleSpec { record: rule.name.clone(), ..common },
+            Some(alerting) => RuleSpec {
+                alert: rule.name.clone(),
+                hold: alerting.hold,
+                keep_firing_for: alerting.keep_firing_for,
+                annotations: alerting.annotations.clone(),
+                ..common
+            },
+        }
+    };
+    let spec = GroupSpec {
+        name: group.name.clone(),
+        interval: group.interval,
+        limit: i64::try_from(group.limit).unwrap_or(i64::MAX),
+        rules: group.rules.iter().map(spec_of).collect(),
+        ..GroupSpec::default()
+    };
+    SingleGroup { spec, ..SingleGroup::default() }
 }

@@ -56,7 +56,7 @@ impl ProcessBackend {
 /// Adds the dropped targets of a tenant. Their relabelling was not finished, so they belong to `default`, the tenant of the
 /// scraper, unless they were discovered with another one.
 pub(super) fn add_dropped(pool: PoolTargets, tenant: &TenantId, default: &TenantId, targets: &mut Targets) {
-    let PoolTargets { scrape_pool, active, dropped, dropped_count } = pool;
+    let PoolTargets { scrape_pool, active, dropped, dropped_count, .. } = pool;
     let is_own = |labels: &Labels| labels.get(TENANT).unwrap_or(default.as_str()) == tenant.as_str();
     let (own, others): (Vec<Labels>, Vec<Labels>) = dropped.into_iter().partition(is_own);
     // The labels of some dropped targets may not have been kept.

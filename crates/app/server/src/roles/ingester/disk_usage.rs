@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
-use ingester::Ingester;
+use ingester::{Ingester, Resource};
 use telemetry::Gauge;
 
 use crate::process::Process;
@@ -28,7 +28,7 @@ pub(super) fn watch(process: &Process, ingester: &Arc<Ingester>) {
             match pool.run(move || bytes_at(&folder)).await {
                 Ok(bytes) => {
                     used.set(bytes as i64);
-                    ingester.refuse_new_series(limit.filter(|limit| bytes > limit.bytes()).map(|limit| {
+                    ingester.refuse_new_series(Resource::Disk, limit.filter(|limit| bytes > limit.bytes()).map(|limit| {
                         format!("the node's files exceed {limit}: raise --storage.disk-limit (Helm: ingester.persistentVolume.size)")
                     }));
                 }

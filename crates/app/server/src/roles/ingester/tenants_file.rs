@@ -21,32 +21,41 @@ const INTERVAL: Duration = Duration::from_secs(2);
 pub(super) struct TenantsFile {
     path: PathBuf,
     bytes: Vec<u8>,
-    document: Document,
+    /// `None` if it has not been valid since the start.
+    document: Option<Document>,
 }
 
 impl TenantsFile {
     /// # Errors
-    /// If it can't be read, or has mistakes.
-    pub(super) fn read(path: &Path) -> Result<Self> {
-        let mut file = Self { path: path.to_owned(), bytes: Vec::new(), document: Document::default() };
-        file.read_again().map(|_| file)
+    /// If it can't be read, or has mistakes, at the first start of a node. One that has run goes on with the settings in meta.
+    pub(super) fn read(path: &Path, has_run: bool) -> Result<Self> {
+        let mut file = Self { path: path.to_owned(), bytes: Vec::new(), document: None };
+        match file.read_again() {
+            Err(error) if !has_run => Err(error),
+            // `follow` reads it again, and reports the error.
+            Ok(_) | Err(_) => Ok(file),
+        }
     }
 
     /// Returns whether it has changed.
     fn read_again(&mut self) -> Result<bool> {
         let file = || format!("--tenants.file: {}", self.path.display());
         let bytes = std::fs::read(&self.path).with_context(file)?;
-        if bytes == self.bytes {
+        if bytes == self.bytes && self.document.is_some() {
             return Ok(false);
         }
-        self.document = Document::parse(&bytes).with_context(file)?;
+        let document = Document::parse(&bytes).with_context(file)?;
+        if let Some(why) = document.warning() {
+            tracing::warn!(file = %self.path.display(), why, "some settings of tenants are ignored");
+        }
+        self.document = Some(document);
         self.bytes = bytes;
         Ok(true)
     }
 
     /// Passes the policies on to retention, which decides when they take effect.
-    pub(super) fn offer_policies(&self, policies: &watch::Sender<Policies>) {
-        policies.send_replace(self.document.policies());
+    pub(super) fn offer_policies(&self, policies: &watch::Sender<Option<Policies>>) {
+        policies.send_replace(self.document.as_ref().map(Document::policies));
     }
 
     pub(super) fn follow(mut self, process: &Process, ingester: Arc<Ingester>) {
@@ -66,8 +75,8 @@ impl TenantsFile {
                 }
                 is_stored &= !matches!(read, Ok(true)) && ingester.leads_meta();
                 let mut failure = read.err().map(|error| error_chain(error.as_ref()));
-                if !is_stored && ingester.leads_meta() {
-                    match tenant_settings::change(&state, Source::File, |it| it.clone_from(&self.document)).await {
+                if let Some(document) = self.document.as_ref().filter(|_| !is_stored && ingester.leads_meta()) {
+                    match tenant_settings::change(&state, Source::File, |it| it.clone_from(document)).await {
                         Ok(is_changed) => {
                             is_stored = true;
                             if is_changed {

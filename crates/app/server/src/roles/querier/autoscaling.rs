@@ -45,7 +45,7 @@ pub(crate) async fn serve(process: &Process, services: &Services, settings: &Arc
         has_default_rules: own.default_rules,
         rate_window: (settings.current().config.global.scrape_interval * INTERVALS_PER_RATE).max(MIN_RATE_WINDOW),
         relist_interval: own.relist_interval,
-        query_memory: flags.query.memory_limit,
+        query_memory: process.sizes.query,
         server: ApiServer::InCluster,
     };
     let series = OwnSeries {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use cluster_state::SHARED_STATE;
 use model::TenantId;
 use ruler::{StoredGroups, StoredOfTenant};
+use telemetry::Gauge;
 
 use super::sources::{Offer, Origin, Source};
 use super::tenants::TenantRules;
@@ -41,6 +42,8 @@ pub(super) fn follow_groups(process: &Process, services: &Services, rules: Arc<T
     let client = services.client.clone();
     let clock = process.clock.clone();
     let cpu = process.pools.scraping.clone();
+    let help = "Number of stored rule groups that are not evaluated because their owner was removed";
+    let paused: Gauge = process.registry.register("rule_groups_paused", help, Gauge::default());
     process.tasks.spawn_until_stopped("stored-rules", async move {
         let mut has_failed = false;
         client.reached(1).await;
@@ -48,7 +51,10 @@ pub(super) fn follow_groups(process: &Process, services: &Services, rules: Arc<T
             let outcome = stored.update().await;
             match &outcome {
                 Ok(true) => {
-                    let offers = stored.by_tenant().into_iter().map(|(tenant, found)| (tenant, offer_of(found)));
+                    let by_tenant = stored.by_tenant();
+                    let groups = by_tenant.values().flat_map(|found| &found.groups);
+                    paused.set(groups.filter_map(|group| group.removed_owner()).count() as i64);
+                    let offers = by_tenant.into_iter().map(|(tenant, found)| (tenant, offer_of(found)));
                     let rules = rules.clone();
                     let offers = offers.collect();
                     cpu.run(move || rules.offer(Origin::Api, offers)).await;

@@ -49,7 +49,7 @@ async fn only_the_settings_wait_that_would_remove_existing_samples() {
     fixture.upgrade();
     fixture.limits.send_replace(Some(hours(24 * 30)));
     let other = TenantId::new("other");
-    fixture.policies.send_replace([(None, raw(2)), (other.clone(), raw(1))].into());
+    fixture.policies.send_replace(Some([(None, raw(2)), (other.clone(), raw(1))].into()));
     assert_eq!(fixture.settle(10 * DAY_MS).await, (4, 4));
     assert_eq!(fixture.stored().configured, Configured { limits: hours(24 * 30), policies: [(other, raw(1))].into() });
     let metrics = fixture.retention.metrics.clone();

@@ -56,14 +56,14 @@ impl SearchRequest {
     ///
     /// # Errors
     /// The first error in Prometheus' order.
-    pub(super) fn read(app: &App, params: &Params, endpoint: &str) -> Result<Self, ApiError> {
+    pub(super) async fn read(app: &App, params: &Params, endpoint: &str) -> Result<Self, ApiError> {
         let now = app.now();
         let start = params.time_or("start", now.saturating_sub(DEFAULT_SPAN))?;
         let end = params.time_or("end", now)?;
         if end < start {
             return Err(ApiError::bad_data("end timestamp must not be before start timestamp"));
         }
-        let selectors = params.selectors(app.syntax()).map_err(ApiError::bad_data)?;
+        let selectors = params.selectors(app).await.map_err(ApiError::bad_data)?;
         let filter = read_filter(params)?.map(Arc::new);
         let shows_score = flag(params, "include_score", false)?;
         let order = read_order(params)?;

@@ -1,0 +1,94 @@
+//! Gives up work before the process runs out of memory: first caches, then the largest queries, then new series.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ingester::{Ingester, Resource};
+use stdx::{ByteSize, Machine};
+use telemetry::{Counter, Gauge};
+
+use crate::process::Process;
+use crate::sizes::Sizes;
+
+const INTERVAL: Duration = Duration::from_millis(200);
+/// From this percentage of the memory on, caches are emptied, ...
+const CACHES_PERCENT: u64 = 75;
+/// ... queries get nothing beyond this one, ...
+const QUERIES_PERCENT: u64 = 85;
+/// ... and from this one on, new series are refused until the use is below the one before.
+const SERIES_PERCENT: u64 = 90;
+/// Queries always get this fraction of the memory, so that rules and small dashboards go on.
+const LEAST_FOR_QUERIES: u64 = 32;
+
+/// Measures the process until it stops.
+pub(crate) fn watch(process: &Process, ingester: Option<Arc<Ingester>>) {
+    let sizes = process.sizes;
+    let gauge = |name, help| -> Gauge { process.registry.register(name, help, Gauge::default()) };
+    gauge("memory_limit_bytes", "Memory that the process may use.").set(sizes.memory.bytes().cast_signed());
+    let used = gauge("memory_used_bytes", "Resident memory of the process that the kernel can't drop.");
+    let of_queries = gauge("memory_queries_bytes", "Memory that is charged to the queries of the process.");
+    let help = "Requests for memory that were refused to a query, because the process had too little.";
+    let refusals: Counter = process.registry.register("memory_refusals", help, Counter::default());
+    let pool = process.query_memory.clone();
+    let clock = process.clock.clone();
+    process.tasks.spawn_until_stopped("memory-pressure", async move {
+        let machine = Machine::default();
+        loop {
+            // The file can't be opened while the process has no free file descriptor.
+            let used_bytes = machine.anonymous_bytes().unwrap_or(used.get().cast_unsigned());
+            used.set(used_bytes.cast_signed());
+            of_queries.set(pool.used().cast_signed());
+            refusals.inc_by(pool.take_refusals());
+            if used_bytes > percent(sizes.memory, CACHES_PERCENT) {
+                pool.clear_caches().await;
+            }
+            pool.set_limit(room_for_queries(sizes, used_bytes, pool.used()));
+            if let Some(ingester) = &ingester {
+                admit_series(ingester, sizes.memory, used_bytes);
+            }
+            // The fixed sizes are safe while the process has most of its memory free.
+            let is_low = used_bytes < percent(sizes.memory, 25);
+            clock.sleep_about(if is_low { 5 * INTERVAL } else { INTERVAL }).await;
+        }
+    });
+}
+
+/// The size of the pool of queries, of which `charged_bytes` are in use.
+fn room_for_queries(sizes: Sizes, used_bytes: u64, charged_bytes: u64) -> u64 {
+    let others_bytes = used_bytes.saturating_sub(charged_bytes);
+    let room_bytes = percent(sizes.memory, QUERIES_PERCENT).saturating_sub(others_bytes);
+    room_bytes.max(sizes.memory.bytes() / LEAST_FOR_QUERIES).min(sizes.all_queries.bytes())
+}
+
+fn admit_series(ingester: &Ingester, memory: ByteSize, used_bytes: u64) {
+    if used_bytes > percent(memory, SERIES_PERCENT) {
+        let why = format!(
+            "the node uses over {SERIES_PERCENT} % of its {} of memory: give it more (Helm: ingester.resources.limits.memory), or \
+             add ingesters",
+            memory.rounded()
+        );
+        ingester.refuse_new_series(Resource::Memory, Some(why));
+    } else if used_bytes < percent(memory, QUERIES_PERCENT) {
+        ingester.refuse_new_series(Resource::Memory, None);
+    }
+}
+
+fn percent(memory: ByteSize, percent: u64) -> u64 {
+    memory.bytes() / 100 * percent
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+    use crate::ServerFlags;
+
+    #[test]
+    fn queries_get_what_the_rest_of_the_process_leaves() {
+        let sizes = Sizes::of(&ServerFlags::parse_from(["ringwood", "--role=querier", "--memory.limit=3200B"]));
+        let rooms =
+            [(500, 0), (2000, 0), (2500, 500), (3100, 0)].map(|(used, charged)| room_for_queries(sizes, used, charged));
+        assert_eq!(rooms, [1280, 720, 720, 100]);
+    }
+}

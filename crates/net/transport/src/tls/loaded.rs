@@ -1,0 +1,111 @@
+//! One version of the files of a process, and the check of other processes by it.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use rustls::client::danger::ServerCertVerifier;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
+use rustls::server::danger::ClientCertVerifier;
+use rustls::{CertificateError, ClientConfig, RootCertStore, ServerConfig};
+use tower::BoxError;
+
+use super::revoked::Revoked;
+use super::verify::{self, ClientsOfCluster, NodesOfCluster};
+use super::{Expiry, TlsFileError, TlsFiles, server_name};
+use crate::Certified;
+
+pub(super) struct Loaded {
+    texts: [Vec<u8>; 4],
+    pub(super) server: Arc<ServerConfig>,
+    pub(super) client: Arc<ClientConfig>,
+    pub(super) expiry: Expiry,
+    clients: Arc<ClientsOfCluster>,
+    nodes: Arc<NodesOfCluster>,
+    revoked: Revoked,
+}
+
+/// What the other process is in a connection.
+#[derive(Clone, Copy)]
+pub(super) enum Side {
+    Client,
+    Server,
+}
+
+impl Loaded {
+    /// Returns `before` if the files have not changed.
+    pub(super) fn read(files: &TlsFiles, before: Option<&Arc<Self>>) -> Result<Arc<Self>, TlsFileError> {
+        let TlsFiles { certificate, key, authority, revoked } = files;
+        let read =
+            |file: &PathBuf| std::fs::read(file).map_err(|source| TlsFileError::Read { file: file.clone(), source });
+        let texts = [read(certificate)?, read(key)?, read(authority)?, revoked.as_ref().map_or(Ok(Vec::new()), read)?];
+        if let Some(before) = before.filter(|before| before.texts == texts) {
+            return Ok(before.clone());
+        }
+        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&texts[0]).collect();
+        let chain = chain.map_err(|error| invalid(certificate, error))?;
+        let own = chain.first().ok_or_else(|| TlsFileError::NoCertificate(certificate.clone()))?;
+        verify::certified(own).map_err(|error| invalid(certificate, error))?;
+        let private = || PrivateKeyDer::from_pem_slice(&texts[1]).map_err(|error| invalid(key, error));
+        let parse = |file: &PathBuf| Revoked::parse(&texts[3]).map_err(|error| invalid(file, error));
+        let revoked = revoked.as_ref().map(parse).transpose()?.unwrap_or_default();
+        let mut expiry = Expiry { certificate_s: verify::expiry_s(&chain), authority_s: i64::MIN };
+        let mut roots = RootCertStore::empty();
+        for root in CertificateDer::pem_slice_iter(&texts[2]) {
+            let added = root.map_err(|error| invalid(authority, error))?;
+            // A bundle may keep a former authority beside the new one.
+            expiry.authority_s = expiry.authority_s.max(verify::expiry_s(std::slice::from_ref(&added)));
+            roots.add(added).map_err(|error| invalid(authority, error))?;
+        }
+        if roots.is_empty() {
+            return Err(TlsFileError::NoCertificate(authority.clone()));
+        }
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let roots = Arc::new(roots);
+        let wrong = |error: rustls::Error| invalid(key, error);
+        let clients =
+            ClientsOfCluster::new(roots.clone(), &provider).map(Arc::new).map_err(|error| invalid(authority, error))?;
+        let server = ServerConfig::builder_with_provider(provider.clone());
+        let server = server.with_safe_default_protocol_versions().map_err(wrong)?;
+        let server = server.with_client_cert_verifier(clients.clone());
+        let mut server = server.with_single_cert(chain.clone(), private()?).map_err(wrong)?;
+        let nodes = NodesOfCluster::new(roots, &provider).map(Arc::new).map_err(|error| invalid(authority, error))?;
+        let client =
+            ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().map_err(wrong)?;
+        let client = client.dangerous().with_custom_certificate_verifier(nodes.clone());
+        let mut client = client.with_client_auth_cert(chain, private()?).map_err(wrong)?;
+        server.alpn_protocols = vec![b"h2".to_vec()];
+        client.alpn_protocols = vec![b"h2".to_vec()];
+        Ok(Arc::new(Self {
+            texts,
+            server: Arc::new(server),
+            client: Arc::new(client),
+            expiry,
+            clients,
+            nodes,
+            revoked,
+        }))
+    }
+
+    /// What the certificates of another process allow at present.
+    pub(super) fn owner_of(&self, chain: &[CertificateDer<'_>], side: Side) -> Result<Certified, rustls::Error> {
+        let (own, intermediates) = chain.split_first().ok_or(rustls::Error::NoCertificatesPresented)?;
+        match side {
+            Side::Client => self.clients.verify_client_cert(own, intermediates, UnixTime::now()).map(drop),
+            Side::Server => {
+                self.nodes.verify_server_cert(own, intermediates, &server_name(), &[], UnixTime::now()).map(drop)
+            }
+        }?;
+        let owner = verify::certified(own).map_err(|_| verify::refused())?;
+        let (_, parsed) = x509_parser::parse_x509_certificate(own).map_err(|_| verify::refused())?;
+        if self.revoked.has(&owner, &parsed.raw_serial_as_string()) {
+            Err(CertificateError::Revoked.into())
+        } else {
+            Ok(owner)
+        }
+    }
+}
+
+fn invalid(file: &Path, source: impl Into<BoxError>) -> TlsFileError {
+    TlsFileError::Invalid { file: file.to_owned(), source: source.into() }
+}

@@ -1,0 +1,67 @@
+//! The list of certificates that are refused although their authority is trusted.
+//!
+//! ```text
+//! ring eu-west-1     # all certificates for this ring
+//! serial 3f:a2:09    # one certificate
+//! ```
+
+use std::collections::BTreeSet;
+
+use crate::Certified;
+
+/// A line that is neither of the two kinds.
+#[derive(Debug, thiserror::Error)]
+#[error("line {0} is neither `ring NAME` nor `serial HEXADECIMAL`, in UTF-8")]
+pub(super) struct InvalidLine(usize);
+
+#[derive(Debug, Default)]
+pub(super) struct Revoked {
+    rings: BTreeSet<String>,
+    serials: BTreeSet<String>,
+}
+
+impl Revoked {
+    pub(super) fn parse(bytes: &[u8]) -> Result<Self, InvalidLine> {
+        let mut revoked = Self::default();
+        for (at, line) in String::from_utf8_lossy(bytes).trim_start_matches('\u{feff}').lines().enumerate() {
+            let line = line.split_once('#').map_or(line, |(entry, _)| entry);
+            // `openssl x509 -serial` prints an equals sign.
+            let words = line.split(|it: char| it.is_whitespace() || it == '=').filter(|word| !word.is_empty());
+            let is_serial = |text: &str| text.chars().all(|it| it.is_ascii_hexdigit() || it == ':');
+            match words.collect::<Vec<_>>()[..] {
+                [] => continue,
+                [kind, name] if kind.eq_ignore_ascii_case("ring") && model::RingName::new(name).is_some() => {
+                    revoked.rings.insert(name.to_owned())
+                }
+                [kind, serial] if kind.eq_ignore_ascii_case("serial") && is_serial(serial) => {
+                    revoked.serials.insert(digits(serial))
+                }
+                _ => return Err(InvalidLine(at + 1)),
+            };
+        }
+        Ok(revoked)
+    }
+
+    pub(super) fn has(&self, owner: &Certified, serial: &str) -> bool {
+        self.serials.contains(&digits(serial)) || owner.rings().any(|ring| self.rings.contains(ring))
+    }
+}
+
+fn digits(serial: &str) -> String {
+    serial.replace(':', "").trim_start_matches('0').to_ascii_lowercase()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn serials_are_read_as_tools_print_them() {
+        let revoked =
+            Revoked::parse("\u{feff}# lost\r\nRing\teast\r\n\r\nserial=0A3F # laptop\r\n".as_bytes()).unwrap();
+        let has = |uri, serial| revoked.has(&Certified::from_uris([uri].into_iter()).unwrap(), serial);
+        assert!(has("ringwood:scraper?ring=east", "01") && has("ringwood:querier", "00:0a:3f"));
+        assert!(!has("ringwood:scraper?ring=west", "a3:f0"));
+        assert_eq!(Revoked::parse(b"ring a\neast").unwrap_err().0, 2);
+    }
+}
