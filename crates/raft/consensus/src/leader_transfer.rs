@@ -48,6 +48,9 @@ impl RaftGroup {
         if !status.voters.contains(&to) {
             return Err(ProposeError::Membership(self.id(), format!("node {to} has no vote and can't lead")));
         }
+        if status.role == RaftRole::Leader && to == self.own_id() {
+            return Ok(());
+        }
         self.request_campaign(to).await?;
         if status.role == RaftRole::Leader && self.leader_transfers().begin(status.term) {
             let group = self.clone();

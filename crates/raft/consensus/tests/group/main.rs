@@ -100,6 +100,7 @@ async fn an_isolated_leader_has_no_read_index() {
 async fn isolated_and_removed_replicas_report_lost_contact() {
     let limit = Duration::from_secs(3);
     let cluster = Cluster::new(3).await;
+    cluster.propose(&["a leader changes its members only after its first commit"], None).await;
     let leader = cluster.leader(None).await;
     let others: Vec<_> = cluster.nodes.iter().filter(|node| node.id != leader.id).collect();
     let stays = others[0];
@@ -135,6 +136,7 @@ async fn a_group_without_a_majority_has_no_working_leader() {
 #[tokio::test(start_paused = true)]
 async fn an_interrupted_membership_change_is_completed() {
     let cluster = Cluster::new(3).await;
+    cluster.propose(&["first"], None).await;
     let group = &cluster.leader(None).await.group;
     let wanted = BTreeSet::from([cluster.leader(None).await.id]);
     tokio::select! {

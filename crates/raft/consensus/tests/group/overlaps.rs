@@ -129,6 +129,7 @@ async fn files_of_the_former_snapshot_are_removed_only_when_the_manifest_is_dura
     let disk = Arc::new(SlowDisk::default());
     let folder = temporary.path().join("1");
     let group = open(&log, &disk, &folder).await;
+    group.propose(Bytes::from("old")).await.unwrap();
     group.snapshot().await.unwrap();
     group.wait_for(|status| status.snapshot_count > 0).await.unwrap();
     group.shutdown().await;
