@@ -4,7 +4,7 @@ mod partial;
 
 use std::sync::Arc;
 
-use model::{CounterReset, Histogram};
+use model::{CounterReset, Histogram, METRIC_NAME, MatchOp, Matcher};
 use promql::Span;
 use series::{Budget, Charge, Hour, HourFields, QueryError, Samples};
 
@@ -295,6 +295,17 @@ impl ReadyStage {
         Ok(())
     }
 
+    /// Whether two series may get the same labels: these are changed, or series of several metrics lose their names.
+    fn may_have_duplicates(&self) -> bool {
+        let stage = self.stage();
+        let naming = self.plan.naming;
+        let is_name = |matcher: &Matcher| matcher.name() == METRIC_NAME && matcher.op() == MatchOp::Equal;
+        let has_one_name = stage.selection().is_some_and(|at| self.plan.selections[at].matchers.iter().any(is_name));
+        let may_merge =
+            may_merge_series(stage, naming) || stage.operations.iter().any(|it| it.op.may_merge_series(naming));
+        stage.operations.iter().any(|it| it.op.sets_label()) || may_merge && !has_one_name
+    }
+
     /// The sink of the stage.
     ///
     /// # Errors
@@ -329,9 +340,8 @@ impl ReadyStage {
                 record.annotations.add(span, annotation.clone(), "");
             }
         }
-        let changes_labels =
-            matches!(stage.source, Source::Join { .. }) || stage.operations.iter().any(|it| it.op.sets_label());
-        let duplicates = (self.plan.is_approximate && changes_labels).then(|| FirstOfDuplicates::new(steps));
+        let duplicates =
+            (self.plan.is_approximate && self.may_have_duplicates()).then(|| FirstOfDuplicates::new(steps));
         let charge = budget.charge(0, String::new)?;
         let plan = self.plan.clone();
         let stage = self.id;
