@@ -13,7 +13,6 @@ use frontend::{Frontend, FrontendConfig};
 use model::{Matcher, Selector, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use querier::CacheLimits;
-use runs::RunKeys;
 use series::{Consistency, HOUR_MS, Samples};
 use stdx::{CpuPool, Instant, RealDisk, Tasks};
 use telemetry::Registry;
@@ -25,8 +24,6 @@ use crate::{Event, Oracle, Outsider};
 const REQUEST_LIMIT: Duration = Duration::from_secs(5);
 /// How long a healthy cluster may take to complete all deletions, and to apply a policy.
 const SETTLE_LIMIT: Duration = Duration::from_secs(150);
-/// Longer than any job takes, with the pauses of its compactor.
-const SWEEP_INTERVAL: Duration = Duration::from_secs(20);
 /// The target whose samples a rule of the policy lets expire.
 const EXPIRING: u32 = 0;
 
@@ -119,35 +116,9 @@ impl Lifecycle {
         self.retry(async || self.shared.outsider.querier.begin_deletions(tenant).await).await;
         self.retry(async || self.reader.client.newest_state(REQUEST_LIMIT).await).await;
         let is_completed = || self.reader.client.state().lifecycle.deletions_of(tenant).next().is_none();
-        tokio::select! {
-            biased;
-            () = self.wait("deletions are completed", is_completed) => {}
-            () = self.sweep() => {}
-        }
+        self.wait("deletions are completed", is_completed).await;
         if !self.check(Resolution::Exact).await {
             self.shared.violated("the query after the deletions was not answered".to_owned());
-        }
-    }
-
-    /// Deletes the files of interrupted jobs and imports, as the cluster does after a day. Deletions wait for that. Never returns.
-    async fn sweep(&self) {
-        let Shared { world, clock, .. } = &self.shared;
-        let tenant = &self.samples.tenant;
-        let mut earlier = BTreeSet::new();
-        loop {
-            let state = self.reader.client.state();
-            let manifests = self.reader.querier.manifests().overlapping(&state, tenant, TimeRange::ALL).await;
-            let objects = world.bucket.list(&format!("{}/{tenant}", RunKeys(state.cluster_id).folder())).await;
-            if let (Ok(manifests), Ok(objects)) = (manifests, objects) {
-                let listed: BTreeSet<_> = manifests.iter().flat_map(|it| it.files()).map(|file| &file.key).collect();
-                let keys = objects.into_iter().map(|object| object.key);
-                let unlisted = keys.filter(|key| RunKeys::parse_file(key).is_some() && !listed.contains(key)).collect();
-                for key in earlier.intersection(&unlisted) {
-                    self.retry(async || world.bucket.delete(key).await).await;
-                }
-                earlier = unlisted;
-            }
-            clock.sleep(SWEEP_INTERVAL).await;
         }
     }
 

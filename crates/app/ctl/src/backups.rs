@@ -12,6 +12,7 @@ use backup::{Backup, Created, Env, Repository};
 use bucket::{Bucket, BucketConfig};
 use clap::Args;
 use model::Timestamp;
+use ownership::OwnershipError;
 use serde_json::{Value, json};
 use shared_flags::setting;
 use stdx::{ByteSize, Clock, CpuPool, RealDisk, Rng, error_chain};
@@ -151,6 +152,7 @@ pub(crate) async fn create(place: &Place, options: &BackupOptions, output: Outpu
         std::fs::create_dir_all(folder).with_context(|| format!("create {}", folder.display()))?;
     }
     let repository = options.place.open()?;
+    check_not_outdated(&cluster, &bucket, &repository, options).await?;
     let (env, _scratch) = env_of(&cluster, bucket, output).await?;
     let creating = async { Ok(backup::create(&env, &repository).await?) };
     let Created { id, backup, new_files, new_bytes } = until_interrupted(creating).await?;
@@ -183,6 +185,26 @@ pub(crate) async fn create(place: &Place, options: &BackupOptions, output: Outpu
         }
     }
     Ok(result)
+}
+
+/// Refuses to put the backup of a copy after those of the owner: a restore would choose it, and `--keep` would delete theirs.
+async fn check_not_outdated(
+    cluster: &Cluster,
+    bucket: &Bucket,
+    repository: &Repository,
+    options: &BackupOptions,
+) -> Result<()> {
+    if repository.ids().await?.is_empty() {
+        return Ok(());
+    }
+    match cluster.guard(bucket).confirm().await {
+        Err(OwnershipError::NotOwner(reason)) => {
+            bail!("{reason}. Until then, it can make a backup only in a place that has none")
+        }
+        Err(error) if options.keep.is_some() => Err(error).context("--keep: check that the cluster owns its data"),
+        // A cluster that can't write to its bucket, and so can't prove that, needs a backup most.
+        Ok(()) | Err(_) => Ok(()),
+    }
 }
 
 /// Lists the backups, and what is wrong with them.

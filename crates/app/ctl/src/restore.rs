@@ -79,6 +79,12 @@ pub(crate) async fn run(place: &Place, options: &RestoreOptions, output: Output)
     let is_restored = plan.has_work() && !options.consent.dry_run;
     note.iter().for_each(|note| progress(output, note));
     if is_restored {
+        // A tenant without samples has none to lose, and gets the newest that fit.
+        for (tenant, _) in state.bytes_by_tenant().iter().filter(|(_, bytes)| **bytes > 0) {
+            if let Some(plan) = plan.tenants.get(tenant) {
+                destination.check_room(tenant, plan.added_bytes()).await?;
+            }
+        }
         faults_of(&shortfalls).iter().for_each(|fault| progress(output, &format!("warning: {fault}")));
         confirm(options.consent.yes, &format!("This is added to cluster {:032x}.", state.cluster_id))?;
         let restoring = async { Ok(backup::restore(&env, &destination, &repository, &backup, &choices, &plan).await?) };

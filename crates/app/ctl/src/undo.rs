@@ -52,7 +52,7 @@ impl RemovedChoice {
         let is_chosen = |removed: &Removed| {
             removed.range().is_some() && self.tenant.as_ref().is_none_or(|it| *it == removed.tenant)
         };
-        Ok(RemovedRecords::oldest_first(all.iter().filter(|record| is_chosen(&record.removed))))
+        Ok(RemovedRecords::oldest_first(all.iter().filter(|record| record.is_damaged() || is_chosen(&record.removed))))
     }
 }
 
@@ -63,7 +63,7 @@ pub(crate) async fn list(cluster: &Cluster, choice: &RemovedChoice) -> Result<Co
 
 fn listing(records: &[Arc<RemovedRecord>]) -> CommandOutput {
     let mut summaries: BTreeMap<(&TenantId, &str), Summary> = BTreeMap::new();
-    for RemovedRecord { at_ms, removed, .. } in records.iter().map(Arc::as_ref) {
+    for RemovedRecord { at_ms, removed, .. } in records.iter().map(Arc::as_ref).filter(|it| !it.is_damaged()) {
         let kind = match removed {
             Removed { raw_content: Some(_), .. } => "raw samples",
             Removed { manifest: Manifest { aggregates: Some(_), .. }, .. } => "aggregates",
@@ -87,8 +87,11 @@ fn listing(records: &[Arc<RemovedRecord>]) -> CommandOutput {
         let size = ByteSize(size_bytes).rounded();
         table.row(vec![tenant.to_string(), (*kind).to_owned(), days.len().to_string(), from, to, size, since]);
     }
-    let text = if data.is_empty() { "there is nothing that can be brought back\n".to_owned() } else { table.to_text() };
-    CommandOutput::good(json!({"removed": data}), text)
+    let mut text =
+        if data.is_empty() { "there is nothing that can be brought back\n".to_owned() } else { table.to_text() };
+    let damaged: Vec<&str> = records.iter().filter(|it| it.is_damaged()).map(|it| it.key.as_str()).collect();
+    text.extend(damaged.iter().map(|key| format!("error: the record {key} is damaged\n")));
+    CommandOutput { is_good: damaged.is_empty(), data: json!({"removed": data, "damaged": damaged}), text }
 }
 
 pub(crate) async fn bring_back(
@@ -104,12 +107,15 @@ pub(crate) async fn bring_back(
     let bucket = cluster.bucket(&choice.bucket).await?;
     let combiner = Combiner::open(cluster, &bucket).await?;
     let records = choice.records(&bucket, &state).await?;
-    let CommandOutput { mut data, text, .. } = listing(&records);
+    let CommandOutput { mut data, text, is_good } = listing(&records);
     if records.is_empty() || consent.dry_run {
-        return Ok(CommandOutput::good(data, text));
+        return Ok(CommandOutput { data, text, is_good });
     }
     progress(output, text.trim_end());
-    confirm_on_terminal(consent.yes, "This is brought back.")?;
+    confirm_on_terminal(
+        consent.yes,
+        "This is brought back. Samples that were imported for the same times keep their values.",
+    )?;
     let rng = Rng::from_entropy();
     let editor = Editor::new(Manifests::new(bucket.clone()), rng.fork());
     let mut undo = Undo { cluster, editor, combiner, rng: rng.fork(), faults: Vec::new(), notes: Vec::new() };
@@ -146,7 +152,7 @@ impl Undo<'_> {
         let mut periods: BTreeMap<(TenantId, Option<i64>), Vec<Arc<RemovedRecord>>> = BTreeMap::new();
         for record in choice.records(&bucket, &state).await? {
             let removed = &record.removed;
-            match damage_of(&bucket, removed).await? {
+            match damage_of(&bucket, &record).await? {
                 Some(damage) => self.faults.push(format!("{damage}, so what was removed with it stays removed")),
                 None => {
                     let period = removed.reference().map(|reference| reference.period());
@@ -241,7 +247,11 @@ impl Undo<'_> {
 
 /// Reads all files of removed data, and returns what is wrong with one of them, for a person. Nothing else has read them since their
 /// removal, and a damaged one would take the place of intact aggregates.
-async fn damage_of(bucket: &Bucket, removed: &Removed) -> Result<Option<String>> {
+async fn damage_of(bucket: &Bucket, record: &RemovedRecord) -> Result<Option<String>> {
+    if record.is_damaged() {
+        return Ok(Some(format!("{} is damaged", record.key)));
+    }
+    let removed = &record.removed;
     for file in removed.manifest.files() {
         let key = &file.key;
         let size_bytes = match bucket.size(key).await {

@@ -190,7 +190,7 @@ impl TenantPlan {
     }
 
     /// The size of the files that are added as they are. That of other samples is known only once they are written.
-    fn added_bytes(&self) -> u64 {
+    pub fn added_bytes(&self) -> u64 {
         let runs = self.days.values().filter(|day| day.addition == Addition::Files).flat_map(|day| &day.runs);
         runs.map(|run| run.size_bytes()).chain(self.aggregates.values().map(|it| it.size_bytes())).sum()
     }

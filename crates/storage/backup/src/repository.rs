@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use bucket::{Bucket, ErrorKind};
 use futures::{StreamExt, TryStreamExt, stream};
-use go_compat::{Decimals, format_rfc3339};
+use go_compat::{Decimals, format_rfc3339, parse_rfc3339};
 use runs::RunFile;
 use stdx::{Clock, Rng};
 
@@ -78,7 +78,10 @@ impl Repository {
 
     /// Writes the document of a backup, reads it back, and returns its id.
     pub(crate) async fn save(&self, backup: &Backup) -> Result<String, BackupError> {
-        let time = format_rfc3339(backup.began_ms, Decimals::Three).replace(['-', ':'], "");
+        // The order of ids decides which backup is restored and which are pruned, so it must not depend on clocks.
+        let newest_ms = self.ids().await?.last().and_then(|id| time_of(id));
+        let time_ms = newest_ms.map_or(backup.began_ms, |newest_ms| backup.began_ms.max(newest_ms + 1));
+        let time = format_rfc3339(time_ms, Decimals::Three).replace(['-', ':'], "");
         let id = format!("{time}-{:08x}", self.rng.u64() as u32);
         let key = document_key(&id);
         let bytes = backup.encode().map_err(|source| BackupError::Document { place: self.place_of(&id), source })?;
@@ -116,8 +119,8 @@ impl Repository {
         Ok(faults.into_iter().flatten().collect())
     }
 
-    /// Deletes all but the newest backups of a cluster, and then the files that no backup lists. The backup `made` stays, also if a
-    /// wrong clock has given others a later time. Returns `None` without deleting anything while another process makes a backup.
+    /// Deletes all but the newest backups of a cluster, and then the files that no backup lists. The backup `made` stays, also if
+    /// others were made since. Returns `None` without deleting anything while another process makes a backup.
     ///
     /// # Errors
     /// If a request fails, or a document is damaged: the files that it needs are unknown then.
@@ -148,6 +151,11 @@ impl Repository {
         };
         self.locked(Purpose::Prune, pruning).await
     }
+}
+
+/// The time in an id, in ms.
+fn time_of(id: &str) -> Option<i64> {
+    parse_rfc3339(&format!("{}-{}-{}:{}:{}", &id[..4], &id[4..6], &id[6..11], &id[11..13], &id[13..20]))
 }
 
 fn document_key(id: &str) -> String {

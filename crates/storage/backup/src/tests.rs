@@ -155,7 +155,9 @@ async fn pruning_keeps_shared_files_other_clusters_and_foreign_objects() {
         for text in texts {
             repository.bucket.create(&file(0, text).key, text.into()).await.unwrap();
         }
-        let backup = Backup { cluster_id, began_ms: ids.len() as i64, ..backup_of(manifest(&texts.map(|it| (0, it)))) };
+        // The clock runs backwards.
+        let backup =
+            Backup { cluster_id, began_ms: 9 - ids.len() as i64, ..backup_of(manifest(&texts.map(|it| (0, it)))) };
         ids.push(repository.save(&backup).await.unwrap());
     }
     for foreign in ["files/a/notes.txt", "backups/notes.txt"] {
@@ -164,8 +166,8 @@ async fn pruning_keeps_shared_files_other_clusters_and_foreign_objects() {
     let during_backup = repository.locked(Purpose::Backup, repository.prune(1, &ids[2], one)).await.unwrap();
     assert_eq!((during_backup, &repository.ids().await.unwrap()), (Some(None), &ids));
 
-    let after_wrong_clock = repository.prune(1, &ids[1], one).await.unwrap().unwrap();
-    assert!(after_wrong_clock.backups.is_empty());
+    let overtaken = repository.prune(1, &ids[1], one).await.unwrap().unwrap();
+    assert!(overtaken.backups.is_empty());
 
     let pruned = repository.prune(1, &ids[2], one).await.unwrap().unwrap();
     assert_eq!((pruned.backups, pruned.files, pruned.bytes), (vec![ids.remove(1)], 1, 3));

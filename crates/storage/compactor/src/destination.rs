@@ -12,7 +12,7 @@ use model::{BlockId, TenantId, TimeRange};
 use proto::compaction as wire;
 use proto::compaction::compaction_client::CompactionClient;
 use runs::{Edit, Editor, Filter, Manifests, Run, RunFile, RunKeys, RunsError, ThroughClient};
-use stdx::{Backoff, Classified, Clock, ErrorClass, Rng};
+use stdx::{Backoff, ByteSize, Classified, Clock, ErrorClass, Rng};
 use transport::{ErrorKind, RpcError};
 
 pub use self::aggregates::Incoming;
@@ -44,6 +44,13 @@ pub enum DestinationError {
     /// Meta does not answer.
     #[error("ask the leader of meta: {0}")]
     Meta(#[from] RpcError),
+    /// The tenant has no room for the samples within this limit.
+    #[error(
+        "tenant {0}: its samples would exceed the retention by size of {limit}, which removes the oldest for good. Raise that \
+         limit, and run the command again",
+        limit = .1.rounded()
+    )]
+    Size(TenantId, ByteSize),
     /// A request to the bucket failed.
     #[error(transparent)]
     Bucket(#[from] BucketError),
@@ -61,7 +68,7 @@ pub enum DestinationError {
 impl Classified for DestinationError {
     fn class(&self) -> ErrorClass {
         match self {
-            Self::Level(_) | Self::OtherBucket { .. } => ErrorClass::Setup,
+            Self::Level(_) | Self::OtherBucket { .. } | Self::Size(..) => ErrorClass::Setup,
             Self::Meta(error) => error.class(),
             Self::Bucket(error) => error.class(),
             Self::Runs(error) => error.class(),
@@ -181,6 +188,12 @@ impl Destination {
         let Some(range) = files.iter().map(|file| file.range).reduce(TimeRange::union) else {
             return Ok(Verdict::Wanted);
         };
+        if let Err(error) = self.check_room(tenant, files.iter().map(|file| file.size_bytes).sum()).await {
+            for file in &files {
+                self.bucket().delete(&file.key).await?;
+            }
+            return Err(error);
+        }
         let content = files.iter().map(|file| file.hash).fold(0, u128::wrapping_add);
         let run = Run { id: self.new_id(), files, content, backfilled: Some(range), applied: BTreeSet::new() };
         // The id recognizes an attempt whose answer was lost, also after compaction.
@@ -255,6 +268,20 @@ impl Destination {
     /// If meta does not answer.
     pub async fn state(&self) -> Result<Arc<ClusterState>, RpcError> {
         self.catalog.0.newest_state(REQUEST_LIMIT).await
+    }
+
+    /// Checks that added samples would not make the retention by size remove others of their tenant.
+    ///
+    /// # Errors
+    /// [`DestinationError::Size`], or if meta does not answer.
+    pub async fn check_room(&self, tenant: &TenantId, added_bytes: u64) -> Result<(), DestinationError> {
+        let state = self.state().await?;
+        let Some(limit) = state.lifecycle.limits().and_then(|limits| limits.size) else { return Ok(()) };
+        let stored_bytes = state.bytes_by_tenant().get(tenant).copied().unwrap_or(0);
+        if added_bytes > 0 && stored_bytes + added_bytes > limit.bytes() {
+            return Err(DestinationError::Size(tenant.clone(), limit));
+        }
+        Ok(())
     }
 
     fn new_id(&self) -> BlockId {

@@ -93,8 +93,10 @@ impl CompactionService {
 
     /// Whether meta still has the retention from before a start or a reload of this node.
     fn is_reconfiguring(&self, state: &ClusterState) -> bool {
-        let Some(stored) = &state.lifecycle.retention else { return false };
         let Some(policies) = self.policies.borrow().clone() else { return false };
+        let Some(stored) = &state.lifecycle.retention else {
+            return state.feature_level >= cluster_state::PROTECTED_HISTORY;
+        };
         let own = self.limits.borrow().map(|limits| Configured { limits, policies });
         own.as_ref() != Some(stored.waiting.as_ref().unwrap_or(&stored.configured))
     }

@@ -7,7 +7,7 @@ use bucket::{Bucket, ErrorKind};
 use cluster_state::{ClusterState, PROTECTED_HISTORY};
 use futures::future::BoxFuture;
 use proto::ownership::{Claim, Findings, Incarnation};
-use runs::{RunsError, SavedCatalog};
+use runs::{RunKeys, RunsError, SavedCatalog};
 use stdx::{Clock, Instant, Rng};
 use tokio::sync::watch;
 use transport::RpcError;
@@ -234,13 +234,20 @@ impl Keeper {
         Ok(())
     }
 
-    /// Whether a bucket without the current incarnation has all that the cluster needs: the catalog is empty, or its objects
-    /// were copied without the records.
+    /// Whether a bucket without the current incarnation has all that the cluster needs: neither it nor the catalog has samples, or
+    /// the objects were copied without the records.
     async fn lacks_only_records(&self, state: &ClusterState, records: &Records) -> Result<bool, OwnershipError> {
         let manifests = state.runs.manifests().map(|manifest| &manifest.key);
         // The ids of blocks and the names of manifests begin with a time.
         let newest_manifest = manifests.max_by_key(|key| key.rsplit('/').next());
         let newest_block = state.blocks.values().next_back().map(|block| &block.key);
+        if newest_manifest.is_none() {
+            // The catalog may have been rebuilt from a wrong bucket. An owner would delete these files as unlisted.
+            let objects = self.bucket.list(&RunKeys(state.cluster_id).folder()).await?;
+            if objects.iter().any(|object| RunKeys::parse_file(&object.key).is_some()) {
+                return Ok(false);
+            }
+        }
         for key in newest_manifest.into_iter().chain(newest_block) {
             match self.bucket.size(key).await {
                 Ok(_) if records.incarnations.is_empty() => {}

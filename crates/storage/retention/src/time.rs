@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bucket::{Bucket, BucketError};
 use cluster_state::{ClusterState, NodeState};
+use runs::RunKeys;
 use stdx::Instant;
 
 use crate::records::{self, NotedTime, Records};
@@ -15,6 +16,8 @@ use crate::records::{self, NotedTime, Records};
 const INTERVAL: Duration = Duration::from_secs(3600);
 /// Times with at most this difference agree: the interval, and an hour for a restart.
 pub(crate) const TOLERANCE_MS: u64 = 2 * 3_600_000;
+/// The catalog of a cluster that gets samples changes at least this often.
+const UNCHANGED_MS: i64 = 86_400_000;
 /// A jump is believed after the cluster has run for this fraction of it: an hour for each day.
 const WAITED_FRACTION: u64 = 24;
 
@@ -59,6 +62,17 @@ impl Observation<'_> {
         self.noted.iter().min_by_key(|it| (it.believed_ms.abs_diff(self.now_ms), std::cmp::Reverse(it.waited_ms)))
     }
 
+    /// Earlier releases have noted no time, so the last change of their catalog stands for it, if that was long ago.
+    fn time_before_upgrade(&self) -> Option<i64> {
+        let manifests = self.state.runs.manifests().filter_map(|manifest| RunKeys::time_of_manifest(&manifest.key));
+        let block = self.state.blocks.values().next_back().map(|block| block.range.end().as_ms());
+        let is_upgraded = self.state.lifecycle.retention.is_none();
+        manifests
+            .chain(block)
+            .max()
+            .filter(|time_ms| is_upgraded && self.now_ms.saturating_sub(*time_ms) > UNCHANGED_MS)
+    }
+
     /// Notes a time instead of the earlier ones, and returns its key.
     async fn note(&self, believed_ms: i64, waited_ms: u64) -> Result<String, BucketError> {
         let key = records::note_time(self.bucket, self.state.cluster_id, believed_ms, waited_ms, self.now_ms).await?;
@@ -73,9 +87,8 @@ impl TimeCheck {
     /// Whether the time continues the last one that was believed, or its jump is confirmed.
     pub(crate) async fn is_credible(&mut self, seen: Observation<'_>) -> Result<bool, BucketError> {
         let nearest = seen.nearest();
-        let Some(believed_ms) = nearest.map(|it| it.believed_ms).or(self.believed.map(|it| it.wall_ms)) else {
-            return Ok(true);
-        };
+        let believed_ms = nearest.map(|it| it.believed_ms).or(self.believed.map(|it| it.wall_ms));
+        let Some(believed_ms) = believed_ms.or_else(|| seen.time_before_upgrade()) else { return Ok(true) };
         let jump_ms = believed_ms.abs_diff(seen.now_ms);
         if jump_ms <= TOLERANCE_MS || self.believed.is_some_and(|believed| believed.agrees(seen)) {
             return Ok(true);

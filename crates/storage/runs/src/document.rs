@@ -13,9 +13,13 @@ const MAGIC: &[u8; 8] = b"RWRUNS\n\x01";
 const LIMIT_BYTES: usize = 256 << 20;
 const COMPRESSION_LEVEL: i32 = 3;
 
-/// The keys of both copies of a manifest or a saved catalog. Without these, intact runs could not be found.
+/// The keys of both copies of a manifest, a saved catalog or a record of removed data. Without these, intact runs could not be found.
 pub fn copies_of(key: &str) -> [String; 2] {
     [key.to_owned(), format!("{key}.copy")]
+}
+
+pub(crate) fn first_copy_of(key: &str) -> &str {
+    key.strip_suffix(".copy").unwrap_or(key)
 }
 
 pub(crate) fn encode(message: &impl Message) -> Bytes {

@@ -29,7 +29,7 @@ pub struct Edit {
     pub keeps_files: bool,
     /// The new runs. In each manifest they take the place of the first removed run, or else come last.
     pub added: Vec<Arc<Run>>,
-    /// Runs of another cluster. They come first, because they are older. Those that are listed already are skipped.
+    /// Runs of another cluster, or removed ones. They come last, so that they change no stored value. Listed ones are skipped.
     pub adopted: Vec<Arc<Run>>,
     /// The change of the aggregates of a period.
     pub aggregates: Option<AggregatesChange>,
@@ -102,7 +102,7 @@ impl Edit {
         runs.splice(place..place, of_period(&self.added));
         let mut adopted = of_period(&self.adopted);
         adopted.retain(|adopted| runs.iter().all(|run| run.id != adopted.id));
-        runs.splice(0..0, adopted);
+        runs.extend(adopted);
         let days = manifest.days();
         let gone = manifest.raw_gone_days();
         manifest.imports.retain(|(day, _)| days.contains_key(day) || gone.contains(day));

@@ -73,6 +73,16 @@ impl RunKeys {
         format!("{}/{tenant}/{id}.manifest", self.folder())
     }
 
+    /// When a manifest was written, in ms; `None` for other keys.
+    pub fn time_of_manifest(key: &str) -> Option<i64> {
+        Self::time_of_last_id(key.strip_suffix(".manifest")?)
+    }
+
+    /// The time in the ULID at the end of a key, in ms: its first 48 bits.
+    pub(crate) fn time_of_last_id(key: &str) -> Option<i64> {
+        i64::try_from(BlockId::parse(key.rsplit(['/', '-']).next()?)?.0 >> 80).ok()
+    }
+
     pub(crate) fn versions(self) -> String {
         format!("{CATALOG_FOLDER}/{:032x}/versions", self.0)
     }

@@ -33,7 +33,7 @@ pub struct Removed {
 /// A [`Removed`] in the bucket.
 #[derive(Clone, Debug)]
 pub struct RemovedRecord {
-    /// Its key.
+    /// The key of its first copy.
     pub key: String,
     /// When it was removed, in ms.
     pub at_ms: i64,
@@ -119,6 +119,18 @@ impl Removed {
     }
 }
 
+impl RemovedRecord {
+    /// When it was written, in ms. That is later than the removal if a deletion has rewritten its files.
+    pub fn written_ms(&self) -> i64 {
+        RunKeys::time_of_last_id(&self.key).unwrap_or(self.at_ms)
+    }
+
+    /// Whether neither of its copies can be read.
+    pub fn is_damaged(&self) -> bool {
+        self.removed == Removed::default()
+    }
+}
+
 impl RemovedRecords {
     /// Reads the records of a cluster.
     ///
@@ -147,7 +159,8 @@ impl RemovedRecords {
         let mut listed = BTreeMap::new();
         for cluster_id in clusters {
             let objects = bucket.list(&RunKeys(cluster_id).removed_folder()).await?;
-            listed.extend(objects.into_iter().filter_map(|it| RunKeys::parse_removed(&it.key).map(|ms| (it.key, ms))));
+            let keys = objects.iter().map(|object| document::first_copy_of(&object.key));
+            listed.extend(keys.filter_map(|key| Some((key.to_owned(), RunKeys::parse_removed(key)?))));
         }
         for records in self.0.values_mut() {
             records.retain(|record| listed.remove(&record.key).is_some());
@@ -187,10 +200,10 @@ impl RemovedRecords {
 
 /// `None` if it was deleted after it was listed.
 async fn read_record(bucket: &Bucket, key: String, at_ms: i64) -> Result<Option<RemovedRecord>, RunsError> {
-    let removed = match document::read(bucket, &key, Removed::decode).await {
+    let removed = match document::read_any(bucket, &key, Removed::decode).await {
         Err(RunsError::Damaged { what: DocumentError::Missing, .. }) => return Ok(None),
         Err(error @ RunsError::Damaged { .. }) => {
-            tracing::warn!(%error, "a record of removed data can't be read; `ringwood ctl catalog rebuild` lists its files again");
+            tracing::warn!(%error, "a record of removed data can't be read, so these can't be brought back");
             Removed::default()
         }
         removed => removed?,

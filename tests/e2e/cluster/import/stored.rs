@@ -82,12 +82,7 @@ fn history_is_corrected_after_a_deletion() {
 fn samples_above_the_retention_by_size_are_no_success() {
     let ringwood = Ringwood::start(&["--storage.tsdb.retention.size=100B"]);
     ringwood.write("history", (now() / DAY - 3) * DAY, &[("energy", 1)]);
-    // A new cluster stores its retention a moment after its start.
-    wait_until("the limit is in effect", TIMEOUT, || {
-        let log = fs::read_to_string(ringwood.folder.path().join("log")).unwrap();
-        log.contains("the configured retention is in effect").then_some(())
-    });
-    assert!(ringwood.import(&["history"], 1).contains("exceed the retention by size"));
+    assert!(ringwood.import(&["history"], 1).contains("would exceed the retention by size"));
 }
 
 #[test]

@@ -153,6 +153,9 @@ async fn limits_are_reached_and_never_exceeded_while_nodes_restart_slots_move_an
             // Tenants are resized only while no slot moves and all shards have leaders.
             bench.clock.sleep(Duration::from_secs(if round % 5 == 0 { 12 } else { 0 })).await;
         }
+        // A series counts twice while its slot moves, so the last ones may have been refused.
+        bench.clock.sleep(Duration::from_secs(12)).await;
+        reasons.extend(bench.add(&mut known, 0..400).await);
         let count = |name: &str, value: &str| known.iter().filter(|it| labels(**it).value(name) == value).count();
         assert_eq!((known.len(), count("__name__", "large"), count("namespace", "0")), (200, 130, 20));
         assert_eq!(bench.stored_series().await, 200);

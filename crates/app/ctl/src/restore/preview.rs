@@ -158,7 +158,12 @@ fn name_of(key: &Key, value: &[u8]) -> String {
                 (!names.is_empty())
                     .then(|| format!("{} for {}", names.join(", "), tenant.map_or("all tenants", TenantId::as_str)))
             });
-            format!("limits and other settings from {}: {}", key.name, layers.collect::<Vec<_>>().join("; "))
+            let note = if document.policies().is_empty() {
+                ""
+            } else {
+                ". These retention policies apply only if --tenants.file has them"
+            };
+            format!("limits and other settings from {}: {}{note}", key.name, layers.collect::<Vec<_>>().join("; "))
         }
         Space::RuleGroups => match serde_json::from_slice::<Value>(value) {
             Ok(group) => {

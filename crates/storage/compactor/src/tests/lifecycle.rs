@@ -74,7 +74,8 @@ async fn a_deletion_removes_those_files_of_interrupted_jobs_that_may_have_its_sa
     let mut copies = Vec::new();
     for manifest in editor.manifests().overlapping(&cluster.meta.state(), &tenant(), TimeRange::ALL).await.unwrap() {
         for run in &manifest.runs {
-            let file = &run.files[0];
+            let file =
+                run.files.iter().find(|it| it.may_match(&selector("__name__", "m007").0, TimeRange::ALL)).unwrap();
             let key = RunKeys::file(&RunKeys(CLUSTER).task(&tenant(), BlockId(run.day() as u128)), file.hash);
             cluster.bucket.create(&key, cluster.bucket.read(&file.key, u64::MAX).await.unwrap()).await.unwrap();
             copies.push(Arc::new(Run::of_file(RunFile { key, ..RunFile::clone(file) })));

@@ -25,7 +25,8 @@ impl Retention {
         let due_ms = due_ms(now_ms, self.settings.undo_period.max(self.settings.deletion_delay));
         let due: Vec<_> = self.removals.removed.iter().filter(|record| record.at_ms <= due_ms).cloned().collect();
         for record in due {
-            self.editor.release(state.cluster_id, &record, record.at_ms).await?;
+            // No file is deleted before it is as old as the deletion delay.
+            self.editor.release(state.cluster_id, &record, record.written_ms().min(now_ms)).await?;
         }
         Ok(())
     }

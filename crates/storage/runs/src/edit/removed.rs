@@ -8,6 +8,7 @@ use futures::future::try_join_all;
 use model::{BlockId, TenantId};
 
 use super::{Edit, Editor};
+use crate::document;
 use crate::removed::check_not_held;
 use crate::{Aggregates, Filter, Manifest, Removed, RemovedRecord, Run, RunKeys, RunsError};
 
@@ -88,15 +89,21 @@ impl Editor {
         }
         for some in records.chunks(REQUESTS) {
             let writes: Vec<_> =
-                some.iter().map(|removed| self.write_record(state.cluster_id, at_ms, removed)).collect();
+                some.iter().map(|removed| self.write_record(state.cluster_id, at_ms, at_ms, removed)).collect();
             try_join_all(writes).await?;
         }
         Ok(())
     }
 
-    async fn write_record(&self, cluster_id: u128, at_ms: i64, removed: &Removed) -> Result<(), RunsError> {
-        let key = RunKeys(cluster_id).removed(at_ms, BlockId::new(at_ms, self.rng.u128()));
-        Ok(self.manifests.bucket().create(&key, removed.encode()).await?)
+    async fn write_record(
+        &self,
+        cluster_id: u128,
+        at_ms: i64,
+        now_ms: i64,
+        removed: &Removed,
+    ) -> Result<(), RunsError> {
+        let key = RunKeys(cluster_id).removed(at_ms, BlockId::new(now_ms, self.rng.u128()));
+        document::write_both(self.manifests.bucket(), &key, removed.encode()).await
     }
 
     /// Replaces a record by a removal of the time `at_ms`, so that those of its files are deleted that nothing else needs.
@@ -107,7 +114,10 @@ impl Editor {
         let bucket = self.manifests.bucket();
         let key = RunKeys(cluster_id).removal(at_ms, BlockId::new(at_ms, self.rng.u128()));
         bucket.create(&key, record.removed.removal().encode()).await?;
-        Ok(bucket.delete(&record.key).await?)
+        for key in document::copies_of(&record.key) {
+            bucket.delete(&key).await?;
+        }
+        Ok(())
     }
 
     /// Makes an edit in a record instead of the catalog. Returns false if the record lacks what the edit replaces.
@@ -144,7 +154,7 @@ impl Editor {
         }
         records.push(rest);
         for removed in records.iter().filter(|removed| removed.files().next().is_some()) {
-            self.write_record(cluster_id, record.at_ms, removed).await?;
+            self.write_record(cluster_id, record.at_ms, now_ms, removed).await?;
         }
         self.release(cluster_id, record, now_ms).await?;
         Ok(true)
