@@ -172,6 +172,7 @@ fn a_stored_group_has_the_present_rights_of_its_owner() {
     let set_team = |name: &str, matchers: &str| {
         let users = json!({"users": [
             {"name": "operator", "anonymous": true, "tenants": ["*"], "rights": ["read", "write", "admin"]},
+            {"name": "locked-out", "token_files": ["missing"], "tenants": ["t"], "rights": ["read"]},
             {"name": name, "token_files": ["token"], "tenants": ["t"], "rights": ["read", "rules"], "matchers": matchers},
         ]});
         fs::write(folder.path().join("access.yml"), users.to_string()).unwrap();
@@ -184,6 +185,7 @@ fn a_stored_group_has_the_present_rights_of_its_owner() {
         "--web.enable-influx-receiver",
     ];
     let (_process, port) = Running::single(folder.path(), &flags);
+    fs::write(folder.path().join("missing"), token.repeat(2)).unwrap();
     let change_team = |name, matchers| {
         set_team(name, matchers);
         assert_eq!(request(port, "POST", "/-/reload", &[], b"").unwrap().0, 200);

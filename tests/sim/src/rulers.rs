@@ -112,6 +112,7 @@ impl Rulers {
             sink: Arc::new(sink),
             engine: Box::new(move |_| engine.clone()),
             query_memory: ByteSize(64 << 20),
+            result_memory: ByteSize(64 << 20),
             settings: tenant_settings::Tenants::default(),
             storage: Arc::new(move |tenant, consistency, batch| match batch {
                 Some(metrics) => querier.storage_for(tenant, consistency, metrics),

@@ -64,6 +64,11 @@ impl Access {
         (loaded.users.grants().to_vec(), loaded.at_ms)
     }
 
+    /// When the file was loaded, in ms.
+    pub fn loaded_ms(&self) -> i64 {
+        self.current().at_ms
+    }
+
     /// Loads the files again. All later requests are decided by them.
     ///
     /// # Errors

@@ -123,11 +123,11 @@ impl Grant {
 }
 
 impl Permit {
-    /// The names of the entries for which the request acts in a tenant, with a right. The one that has decided is the first.
-    pub fn entries(&self, tenant: &TenantId, right: Right) -> Vec<String> {
+    /// The entries for which the request acts in a tenant, with a right. The one that has decided is the first.
+    pub fn entries(&self, tenant: &TenantId, right: Right) -> Vec<Arc<Grant>> {
         let applies = |grant: &&Arc<Grant>| grant.rights.contains(&right) && grant.has_tenant(tenant.as_str());
         let others = self.user.grants.iter().filter(applies).filter(|_| self.user.combines);
-        [&self.grant].into_iter().chain(others).map(|grant| grant.name.clone()).collect()
+        [&self.grant].into_iter().chain(others).cloned().collect()
     }
 }
 

@@ -108,6 +108,16 @@ pub(crate) fn body_in_pieces(mut next_piece: impl FnMut() -> Option<Vec<u8>> + S
     Body::from_stream(pieces.map(Ok::<_, Infallible>))
 }
 
+/// A response that keeps a value until its body is sent or dropped.
+pub(crate) fn holding(response: Response, value: impl Send + 'static) -> Response {
+    // Unlike other adapters, this one keeps the length of a body.
+    let keep = move |error| {
+        let _until_the_body_ends = &value;
+        error
+    };
+    response.map(|body| Body::new(http_body_util::BodyExt::map_err(body, keep)))
+}
+
 /// A response in progress.
 struct Writing<P> {
     json: Json,

@@ -5,7 +5,7 @@ pub(crate) mod tenants;
 
 use std::sync::Arc;
 
-use access::{Permit, Right, Tenants};
+use access::{Grant, Permit, Right, Tenants};
 use axum::extract::FromRequestParts;
 use engine::Query;
 use futures::future::BoxFuture;
@@ -119,7 +119,7 @@ impl Caller {
     }
 
     /// The entries of the access file that the user acts for with a right.
-    pub(crate) fn entries(&self, right: Right) -> Vec<String> {
+    pub(crate) fn entries(&self, right: Right) -> Vec<Arc<Grant>> {
         self.permit.as_ref().map_or_else(Vec::new, |permit| permit.entries(&self.tenant, right))
     }
 
@@ -186,9 +186,10 @@ impl Caller {
     ///
     /// # Errors
     /// If they exceed the limit of one query, or the memory of the process.
-    pub(crate) fn charge_waiting(&self, app: &App, query: &Query) -> Result<Charge, QueryError> {
+    pub(crate) fn charge_waiting(&self, app: &App, query: &Query) -> Result<Charge, ApiError> {
         let of_tenant = app.engine.options().memory.of_tenant(&self.tenant);
-        query.charge_matchers(&of_tenant.limited_part(query.request().budget.limit()))
+        let charge = query.charge_matchers(&of_tenant.limited_part(query.request().budget.limit()));
+        charge.map_err(|error| self.limits(app).explain(error, None))
     }
 
     /// The memory for one read. Only a request that has its turn gets some.

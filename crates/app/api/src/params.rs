@@ -24,6 +24,8 @@ use crate::time::parse_time;
 
 /// The maximum size of a form. Dashboards send regular expressions of many kilobytes.
 pub(crate) const MAX_FORM_BYTES: usize = 10 << 20;
+/// The most parameters of a form. Each takes many times its size in memory.
+const MAX_PAIRS: usize = 50_000;
 
 /// The parameters of a request: those of a form in its body, then those in its URL.
 ///
@@ -192,7 +194,11 @@ fn is_form(content_type: &[u8]) -> bool {
 }
 
 async fn read_form(body: Body) -> Result<String, ApiError> {
-    Ok(String::from_utf8_lossy(&read_body(body).await?).into_owned())
+    let form = read_body(body).await?;
+    if form.split(|byte| *byte == b'&').count() > MAX_PAIRS {
+        return Err(ApiError::bad_data(format!("error parsing form values: a form may have {MAX_PAIRS} parameters")));
+    }
+    Ok(String::from_utf8_lossy(&form).into_owned())
 }
 
 async fn read_body(body: Body) -> Result<Bytes, ApiError> {

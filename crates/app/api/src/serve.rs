@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use access::CertificateNames;
 use axum::Router;
-use axum::body::Body;
 use axum::extract::Request;
 use axum::middleware::{Next, from_fn, map_response};
 use axum::response::{IntoResponse, Response};
@@ -17,7 +16,6 @@ use futures::future::select;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt};
 use http::header::AUTHORIZATION;
-use http_body_util::BodyExt;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
 use hyper_util::service::TowerToHyperService;
@@ -27,6 +25,7 @@ use tokio::sync::oneshot;
 use tower::util::MapRequest;
 use tower_http::timeout::RequestBodyTimeoutLayer;
 
+use crate::answer::holding;
 use crate::caller::TENANT_HEADER;
 use crate::config::ServeConfig;
 use crate::error::{ApiError, ErrorKind};
@@ -159,12 +158,7 @@ async fn occupy(request: Request, next: Next) -> Response {
         let why = "this tenant has too many requests under way for --web.max-connections: send it again later";
         return ApiError::new(ErrorKind::Overloaded, why).into_response();
     }
-    // Unlike other adapters, this one keeps the length of a body.
-    let keep = move |error| {
-        let _until_the_body_ends = &busy;
-        error
-    };
-    next.run(request).await.map(|body| Body::new(body.map_err(keep)))
+    holding(next.run(request).await, busy)
 }
 
 /// Spawns the tasks of a connection as tasks of the server's owner.

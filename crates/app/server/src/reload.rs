@@ -151,7 +151,8 @@ impl Settings {
             last_success,
             last_success_time,
         };
-        settings.reload()?;
+        // The access file was loaded above, where a missing token does not stop the start.
+        settings.report(settings.reload_configuration())?;
         Ok(settings)
     }
 
@@ -234,7 +235,11 @@ impl Settings {
     /// # Errors
     /// The errors in the configuration.
     pub(crate) fn reload(&self) -> Result<()> {
-        let outcome = self.try_reload();
+        self.report(self.try_reload())
+    }
+
+    /// Logs the outcome of a load, and sets the metrics.
+    fn report(&self, outcome: Result<()>) -> Result<()> {
         self.state.lock().is_good = outcome.is_ok();
         self.last_success.set(if outcome.is_ok() { 1.0 } else { 0.0 });
         let file = self.file.as_ref().map(|file| tracing::field::display(file.display()));

@@ -67,7 +67,7 @@ impl ClusterTlsFlags {
                     },
                     is_required,
                 );
-                let tls = tls.context("--cluster.tls-cert")?;
+                let tls = tls.context("--cluster.tls-cert, -key, -ca or -revoked")?;
                 Ok(Arc::new(TlsNet::new(Arc::new(TcpNet), tls, clock.clone())))
             }
             _ if is_required => Err(anyhow!("--cluster.tls=required needs --cluster.tls-cert, -key and -ca")),

@@ -11,13 +11,14 @@ pub(crate) const MAX_DEPTH: usize = 200;
 pub(crate) const MAX_SYNTAX_DEPTH: usize = 100;
 
 /// The most work: bytes that functions read and write, and [`COMMAND_WORK`] for each command and iteration. About a second.
-pub(crate) const MAX_WORK: usize = 256 << 20;
+/// It also bounds the texts that variables hold.
+pub(crate) const MAX_WORK: usize = 64 << 20;
 
 /// The work of a command or an iteration, compared with that of a byte.
-pub(crate) const COMMAND_WORK: usize = 50;
+pub(crate) const COMMAND_WORK: usize = 12;
 
 /// The work of compiling a regular expression.
-pub(crate) const REGEX_WORK: usize = 5_000;
+pub(crate) const REGEX_WORK: usize = 1_250;
 
 /// The most nested values that the function `args` may build.
 pub(crate) const MAX_VALUE_DEPTH: usize = 20;

@@ -27,6 +27,9 @@ const MAX_DEPTH: usize = 100;
 /// Up to this many nodes, with aliases expanded, a document is always accepted.
 const MAX_FREE_NODES: u64 = 400_000;
 
+/// A text counts as one more node for each this many bytes.
+const BYTES_PER_NODE: u64 = 32;
+
 /// Above that, at most this many for each node in the text: aliases of aliases grow exponentially.
 const MAX_NODES_PER_WRITTEN: u64 = 10;
 
@@ -220,8 +223,10 @@ impl Composer {
         match event {
             Event::Scalar { value, style, anchor_id, tag, .. } => {
                 let is_plain = matches!(style, ScalarStyle::Plain { .. });
+                let text_weight = value.len() as u64 / BYTES_PER_NODE;
+                self.written += text_weight;
                 let content = Content::Scalar { text: value.into(), is_plain };
-                self.close(node(tag, content), anchor_id, 1, span)
+                self.close(node(tag, content), anchor_id, 1 + text_weight, span)
             }
             Event::Alias { anchor_id, .. } => {
                 let Some((target, weight)) = self.anchors.get(&anchor_id).cloned() else {
@@ -396,6 +401,8 @@ mod tests {
             "yaml: line 3: tabs disallowed within this context (block indentation)"
         );
         assert_eq!(message("a\u{1}"), "yaml: control characters are not allowed");
+        let repeated = format!("- &a {}\n{}", "x".repeat(200_000), "- *a\n".repeat(100));
+        assert!(message(&repeated).contains("excessive aliasing"));
         assert_eq!(message("x: 1\ny: *nobody\n"), "yaml: line 2: unknown anchor 'nobody' referenced");
         assert_eq!(message("x: &x [*x]"), "yaml: line 1: anchor value contains itself");
         assert!(message(&"- ".repeat(1000)).ends_with("exceeded max depth of 100"));

@@ -18,6 +18,8 @@ use crate::shard_stream::Held;
 
 /// For how long after a failure the queries of old times do not wait for the shards.
 const REMEMBERED: Duration = Duration::from_secs(15);
+/// How long they wait otherwise. It outlasts an election, and leaves time for a client that gives up after ten seconds.
+const WAIT_LIMIT: Duration = Duration::from_secs(6);
 /// Samples are in the bucket when they are as old as this many windows of blocks, and this many ms more.
 const SHIPPED_WINDOWS: i64 = 2;
 const SHIPPED_MS: i64 = 60_000;
@@ -67,8 +69,12 @@ impl Fallback {
         let may_fall_back = is_shipped && trace.shows_warnings();
         let why = match may_fall_back.then(|| heads.querier.outages.recent(heads)).flatten() {
             Some(why) => why,
+            None if may_fall_back => match heads.querier.shards.clock.timeout(WAIT_LIMIT, self.ask(heads, ask)).await {
+                None => format!("the shards have not answered within {WAIT_LIMIT:?}"),
+                Some(Err(QueryError::Unavailable(why))) => why,
+                Some(answer) => return answer.map(Outcome::Answered),
+            },
             None => match self.ask(heads, ask).await {
-                Err(QueryError::Unavailable(why)) if may_fall_back => why,
                 Err(QueryError::Unavailable(why)) if heads.consistency == Consistency::Bounded => {
                     return Err(QueryError::Unavailable(format!(
                         "{why}. With the header `X-Read-Consistency: stale_ok`, any running replica answers with what it has"

@@ -53,13 +53,24 @@ fn labels_of(source: &dyn SeriesSource, name: Option<String>, query: LabelQuery)
     Box::pin(async move {
         let hints = Hints { labels_only: true, ..Hints::default() };
         let select = Select { matchers: query.matchers.clone(), range: TimeRange::ALL, hints };
-        let mut batches = source.series(select, &query.new_budget()).await?;
+        let budget = query.new_budget();
+        let mut charge = budget.empty_charge();
+        let mut batches = source.series(select, &budget).await?;
         let mut found = BTreeSet::new();
         while let Some(batch) = batches.try_next().await? {
-            for series in batch {
-                match &name {
-                    Some(name) => found.extend(series.labels.get(name).map(str::to_owned)),
-                    None => found.extend(series.labels.iter().map(|(name, _)| name.to_owned())),
+            let pairs = batch.iter().flat_map(|series| series.labels.iter());
+            let texts = pairs.filter_map(|(label, value)| match &name {
+                Some(name) => (label == name).then_some(value),
+                None => Some(label),
+            });
+            for text in texts {
+                if !found.contains(text) {
+                    charge.grow(text.len() as u64, || query.to_string())?;
+                    found.insert(text.to_owned());
+                }
+                // One more than the limit shows that the list is cut.
+                if query.limit > 0 && found.len() - 1 > query.limit {
+                    charge.shrink(found.pop_last().map_or(0, |last| last.len() as u64));
                 }
             }
         }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use http::Method;
 use jiff::Timestamp;
-use notifier::{Endpoint, Notifier, RequestError};
+use notifier::{Endpoint, Notifier, RequestError, TENANT_LABEL};
 use serde_json::{Value, json};
 use stdx::Clock;
 
@@ -20,7 +20,8 @@ enum ProlongError {
     Answer(#[from] ApiError),
 }
 
-/// Sends each Alertmanager those of its alerts again that nobody has sent for a while, and whose generator URL `is_own` accepts.
+/// Sends each Alertmanager those of its alerts again that nobody has sent for a while: those of other tenants, and those
+/// whose generator URL `is_own` accepts.
 pub async fn prolong_alerts(
     notifier: &Notifier,
     clock: &Clock,
@@ -48,7 +49,9 @@ fn prolonged(listed: Vec<Value>, now: Timestamp, delay: Duration, is_own: &dyn F
         let end = alert["endsAt"].as_str().and_then(|text| text.parse::<Timestamp>().ok());
         end.is_some_and(|end| now < end && end < now + delay * 3 / 2)
     };
-    let own = listed.into_iter().filter(|alert| alert["generatorURL"].as_str().is_some_and(is_own));
+    let own = listed.into_iter().filter(|alert| {
+        alert["labels"][TENANT_LABEL].is_string() || alert["generatorURL"].as_str().is_some_and(is_own)
+    });
     let again = |alert: Value| {
         json!({
             "labels": alert["labels"],

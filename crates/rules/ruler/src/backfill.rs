@@ -127,7 +127,7 @@ impl Backfill {
         let mut recorded: BTreeMap<Labels, BTreeMap<i64, Value>> = BTreeMap::new();
         for (time, results) in by_time {
             for (labels, value) in
-                rule.record(results, group.limit).map_err(|error| Failure::permanent(error.to_string()))?
+                rule.record(results, group.limit, &queries).map_err(|error| Failure::permanent(error.to_string()))?
             {
                 // The next result of the series replaces the marker.
                 recorded

@@ -10,9 +10,10 @@ use engine::{CostLimits, Engine, Matrix, PushDown, QueryRequest, Value};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{Labels, LabelsBuilder};
+use parking_lot::Mutex;
 use promql::Expr;
 use rules::{Queries, QueryFailure, Restriction, Rule};
-use series::{QueryError, Queryable, Restricted, Scoped, Trace};
+use series::{Budget, Charge, QueryError, Queryable, Restricted, Scoped, Trace};
 use stdx::{Account, ByteSize};
 use template::Sample;
 use tenant_settings::Settings;
@@ -29,6 +30,8 @@ pub(crate) struct EngineQueries {
     pub(crate) storage: Arc<dyn Queryable>,
     /// The memory limit of a query.
     pub(crate) memory: ByteSize,
+    /// For the last results of all rules of the tenant.
+    pub(crate) results: Budget,
     /// The tenant's limits for the memory, the series and the bucket bytes of a query apply too.
     pub(crate) settings: Arc<Settings>,
     pub(crate) account: Account,
@@ -137,6 +140,7 @@ pub(crate) struct RuleQueries<'a> {
     rule: &'a Rule,
     scope: &'a Labels,
     storage_failed: AtomicBool,
+    charge: Arc<Mutex<Charge>>,
 }
 
 /// Adds the labels of a scope to a result.
@@ -158,7 +162,13 @@ impl<'a> RuleQueries<'a> {
         if !scope.is_empty() {
             queries.storage = Arc::new(Scoped { all: queries.storage, scope: scope.clone() });
         }
-        Self { queries, rule, scope, storage_failed: AtomicBool::new(false) }
+        let charge = Arc::new(Mutex::new(queries.results.empty_charge()));
+        Self { queries, rule, scope, storage_failed: AtomicBool::new(false), charge }
+    }
+
+    /// The same for results that replace those of a charge, and stay after the evaluation.
+    pub(crate) fn charging(self, charge: Arc<Mutex<Charge>>) -> Self {
+        Self { charge, ..self }
     }
 
     /// The results of the rule's expression at several times, without the labels of the scope.
@@ -187,6 +197,19 @@ impl<'a> RuleQueries<'a> {
 }
 
 impl Queries for RuleQueries<'_> {
+    fn reserve(&self, bytes: usize) -> Result<(), QueryFailure> {
+        let mut charge = self.charge.lock();
+        let more_bytes = (bytes as u64).saturating_sub(charge.bytes());
+        charge.grow(more_bytes, String::new).map_err(|_| {
+            let limit = ByteSize(self.queries.results.limit()).rounded();
+            let why = format!(
+                "the results of the tenant's rules exceed their part of this ruler's memory, which is up to {limit}: give it more \
+                 memory, or add rulers"
+            );
+            Failure::permanent(why).into()
+        })
+    }
+
     fn query<'a>(&'a self, expression: &'a str, time_ms: i64) -> BoxFuture<'a, Result<Vec<Sample>, QueryFailure>> {
         async move {
             let parsed = (expression == self.rule.query).then_some(&self.rule.expr);

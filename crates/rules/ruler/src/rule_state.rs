@@ -6,8 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::{Labels, TargetId, Value};
+use parking_lot::Mutex;
 use row_writer::{ComputedSeries, ComputedTick, Stored};
 use rules::{Alerts, At, Group, Restriction, Rule};
+use series::Charge;
 use shared_state::StateError;
 use tokio::sync::Semaphore;
 use xxhash_rust::xxh3::Xxh3;
@@ -30,6 +32,8 @@ pub(crate) struct RuleState {
     /// Whether another ruler, or a former process, may have had alerts that are not known yet.
     needs_restoring: bool,
     saved: Saved,
+    /// The memory of its series and alerts.
+    charge: Arc<Mutex<Charge>>,
     /// Why meta has refused to save the alerts of the last tick.
     save_refusal: Option<StateError>,
     /// The tick that the alerts are of; earlier ones are not evaluated.
@@ -124,6 +128,7 @@ impl RuleState {
             alerts: Alerts::default(),
             needs_restoring: false,
             saved: Saved::default(),
+            charge: Arc::new(Mutex::new(shared.storage.results.empty_charge())),
             save_refusal: None,
             alerts_tick_ms: i64::MIN,
             last_result_ms: None,
@@ -299,8 +304,15 @@ impl RuleState {
         queries: &EngineQueries,
     ) -> Result<Vec<(Labels, Value)>, Failure> {
         let context = shared.context_of(group);
-        let queries = RuleQueries::new(queries, rule, &group.scope);
+        let queries = RuleQueries::new(queries, rule, &group.scope).charging(self.charge.clone());
         let evaluated = queries.expanding(rule.evaluate(at, group.limit, &mut self.alerts, &context, &queries)).await;
+        let kept_bytes: usize = match &evaluated {
+            Ok(series) if rule.alerting().is_none() => series.iter().map(|(labels, _)| labels.size_bytes()).sum(),
+            _ => self.alerts.iter().map(rules::Alert::text_bytes).sum(),
+        };
+        let mut charge = self.charge.lock();
+        let unused_bytes = charge.bytes().saturating_sub(kept_bytes as u64);
+        charge.shrink(unused_bytes);
         let mut series = evaluated.map_err(|error| match queries.storage_failed() {
             true => Failure::temporary(error.to_string()),
             false => Failure::permanent(error.to_string()),

@@ -84,6 +84,8 @@ pub struct Environment {
     pub engine: EngineOf,
     /// The memory limit of an expression.
     pub query_memory: ByteSize,
+    /// The limit for the labels and annotations of the last results of all rules.
+    pub result_memory: ByteSize,
     /// The limits of tenants for their queries, and their accounts.
     pub settings: tenant_settings::Tenants,
     /// Has the series.
@@ -151,6 +153,7 @@ impl Ruler {
             state,
             engine,
             query_memory,
+            result_memory,
             settings,
             storage,
             notifiers,
@@ -168,6 +171,7 @@ impl Ruler {
             state,
             engine,
             query_memory,
+            results: series::Budget::new(result_memory.bytes()),
             settings,
             series: storage,
             notifiers,

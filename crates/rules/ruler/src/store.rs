@@ -163,11 +163,8 @@ impl RuleStore {
             group.owner = self.user.as_owner().filter(|_| has_owners);
             match &former {
                 Some(former) if !self.user.sees(former) => return Err(StoreError::Taken),
-                Some(former) if self.user.owns(former) || !self.user.has_matchers_of(former) => {
-                    group.matchers.clone_from(&former.matchers);
-                    group.owner.clone_from(&former.owner);
-                }
-                _ => {}
+                Some(former) => self.user.continue_as(former, &mut group),
+                None => {}
             }
             if let Some(owner) = group.removed_owner() {
                 return Err(InvalidGroup::RemovedOwner(owner.to_owned()).into());

@@ -203,6 +203,11 @@ enum Absent {
 }
 
 impl Alert {
+    /// The size of its labels and annotations.
+    pub fn text_bytes(&self) -> usize {
+        self.labels.size_bytes() + self.annotations.iter().map(|(name, text)| name.len() + text.len()).sum::<usize>()
+    }
+
     /// What stands for the labels of an alert that is saved without them: their hash.
     pub fn key(labels: &Labels) -> u64 {
         labels.series_hash().0

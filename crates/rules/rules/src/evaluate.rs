@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use model::{Labels, LabelsBuilder, METRIC_NAME, Value};
 use template::{Answers, Environment, Expansion, Sample, Template};
 
-use crate::alerts::{ALERTNAME, Alerts, Found};
+use crate::alerts::{ALERTNAME, Alert, Alerts, Found};
 use crate::group::{AlertingRule, Rule, RuleKind};
 
 /// The error of an implementation of [`Queries`].
@@ -20,6 +20,14 @@ pub trait Queries: Send + Sync {
     /// # Errors
     /// If the query fails.
     fn query<'a>(&'a self, expression: &'a str, time_ms: i64) -> BoxFuture<'a, Result<Vec<Sample>, QueryFailure>>;
+
+    /// Makes sure that the results of the rule may have this many bytes in all.
+    ///
+    /// # Errors
+    /// If there is no memory for them.
+    fn reserve(&self, _bytes: usize) -> Result<(), QueryFailure> {
+        Ok(())
+    }
 }
 
 /// The labels and annotations of a rule's alerts may have this many bytes, and that many more for each alert, up to a maximum.
@@ -120,17 +128,17 @@ impl Rule {
         self.check_restriction()?;
         let results = queries.query(&self.query, at.time_ms).await.map_err(RuleError::Query)?;
         match &self.kind {
-            RuleKind::Recording => self.record(results, limit),
+            RuleKind::Recording => self.record(results, limit, queries),
             RuleKind::Alerting(alerting) => {
                 let mut expander = Expander::new(at, context, queries);
-                let mut found = self.found(alerting, results, &mut expander).await?;
+                let mut found = self.found(alerting, results, alerts, &mut expander).await?;
                 if let Some(comparison) = &alerting.comparison
                     && let missing = alerts.missing(&found)
                     && !missing.is_empty()
                 {
                     let mut values = BTreeMap::new();
                     for sample in queries.query(&comparison.query, at.time_ms).await.map_err(RuleError::Query)? {
-                        values.insert(self.labels_of(alerting, &sample, &mut expander).await, number(&sample));
+                        values.insert(self.labels_of(alerting, &sample, &mut expander).await?, number(&sample));
                     }
                     found.extend(alerts.explain(missing, &values, comparison, at.tick_ms));
                 }
@@ -152,7 +160,8 @@ impl Rule {
     ) -> Result<(), RuleError> {
         let Some(alerting) = self.alerting() else { return Ok(()) };
         let results = queries.query(&self.query, at.time_ms).await.map_err(RuleError::Query)?;
-        alerts.describe(self.found(alerting, results, &mut Expander::new(at, context, queries)).await?);
+        let found = self.found(alerting, results, alerts, &mut Expander::new(at, context, queries)).await?;
+        alerts.describe(found);
         Ok(())
     }
 
@@ -160,7 +169,16 @@ impl Rule {
     ///
     /// # Errors
     /// If one is not allowed, two have the same labels, or there are more than `limit`, unless that is 0.
-    pub fn record(&self, results: Vec<Sample>, limit: usize) -> Result<Vec<(Labels, Value)>, RuleError> {
+    pub fn record(
+        &self,
+        results: Vec<Sample>,
+        limit: usize,
+        queries: &dyn Queries,
+    ) -> Result<Vec<(Labels, Value)>, RuleError> {
+        let own_bytes =
+            self.name.len() + self.labels.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>();
+        let bytes = results.iter().map(|sample| sample.labels.size_bytes() + own_bytes).sum();
+        queries.reserve(bytes).map_err(RuleError::Query)?;
         let labels_of = |labels: Labels| {
             let mut labels = LabelsBuilder::from(labels);
             labels.set(METRIC_NAME, &self.name);
@@ -188,19 +206,23 @@ impl Rule {
         &self,
         alerting: &AlertingRule,
         results: Vec<Sample>,
+        known: &Alerts,
         expander: &mut Expander<'_>,
     ) -> Result<Vec<Found>, RuleError> {
         let mut found = Vec::with_capacity(results.len());
+        // Resolved alerts stay for a while beside the new ones.
+        let resolved = known.iter().filter(|alert| alert.resolved_at_ms.is_some());
+        let resolved_bytes: usize = resolved.map(Alert::text_bytes).sum();
         let mut text_bytes = 0;
         let limit_bytes = (TEXT_BYTES + results.len() * TEXT_BYTES_PER_ALERT).min(MOST_TEXT_BYTES);
         for sample in results {
-            let labels = self.labels_of(alerting, &sample, expander).await;
+            let labels = self.labels_of(alerting, &sample, expander).await?;
             self.restriction.check(&labels)?;
             let mut annotations = BTreeMap::new();
             text_bytes += labels.size_bytes();
             for (name, template) in &alerting.annotation_templates {
                 let text = expander.expand(template, &sample).await;
-                text_bytes += text.len();
+                text_bytes += name.len() + text.len();
                 if text_bytes > limit_bytes {
                     break;
                 }
@@ -209,6 +231,7 @@ impl Rule {
             if text_bytes > limit_bytes {
                 return Err(RuleError::TooMuchText { limit_bytes });
             }
+            expander.queries.reserve(resolved_bytes + text_bytes).map_err(RuleError::Query)?;
             found.push(Found { labels, annotations, value: number(&sample) });
         }
         let different: BTreeSet<&Labels> = found.iter().map(|alert| &alert.labels).collect();
@@ -216,14 +239,25 @@ impl Rule {
     }
 
     /// The labels of the alert for a result.
-    async fn labels_of(&self, alerting: &AlertingRule, sample: &Sample, expander: &mut Expander<'_>) -> Labels {
+    async fn labels_of(
+        &self,
+        alerting: &AlertingRule,
+        sample: &Sample,
+        expander: &mut Expander<'_>,
+    ) -> Result<Labels, RuleError> {
         let mut labels = LabelsBuilder::from(&sample.labels);
         labels.remove(METRIC_NAME);
+        let mut text_bytes = 0;
         for (name, template) in &alerting.label_templates {
-            labels.set(name, &expander.expand(template, sample).await);
+            let text = expander.expand(template, sample).await;
+            text_bytes += text.len();
+            if text_bytes > TEXT_BYTES {
+                return Err(RuleError::TooMuchText { limit_bytes: TEXT_BYTES });
+            }
+            labels.set(name, &text);
         }
         self.restriction.complete(&mut labels);
-        labels.set(ALERTNAME, &self.name).build()
+        Ok(labels.set(ALERTNAME, &self.name).build())
     }
 }
 

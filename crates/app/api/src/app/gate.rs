@@ -4,13 +4,15 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::response::Response;
 use model::TenantId;
 use parking_lot::Mutex;
-use series::QueryError;
+use series::{Budget, QueryError};
 use stdx::Clock;
 use tokio::sync::oneshot;
 
 use super::metrics::{GaugeGuard, Metrics};
+use crate::answer::holding;
 
 /// The phase of a waiting query in errors, worded as in Prometheus.
 const QUEUE: &str = "query queue";
@@ -50,6 +52,13 @@ struct Pass(Option<Arc<Mutex<Queues>>>, TenantId);
 pub(crate) struct Turn {
     _pass: Pass,
     _running: GaugeGuard,
+}
+
+impl Turn {
+    /// Ends the turn, but only after the response is sent if that holds much of its budget. Those of slow clients would add up.
+    pub(crate) fn end_with(self, budget: &Budget, response: Response) -> Response {
+        if budget.used() > budget.limit() / 16 { holding(response, self) } else { response }
+    }
 }
 
 impl Gate {

@@ -1,8 +1,10 @@
 //! Rules, alerts and Alertmanagers.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
+use access::Grant;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::Method;
@@ -111,7 +113,7 @@ pub struct RuleConfigUser<'a> {
     /// The matchers of the user.
     pub matchers: &'a [Matcher],
     /// The entries of the access file that the user acts for. The first owns new groups.
-    pub entries: Vec<String>,
+    pub entries: Vec<Arc<Grant>>,
     /// The groups of files and objects that the user sees.
     pub read_only: Vec<RuleGroup>,
 }

@@ -85,6 +85,8 @@ async fn groups(State(app): State<Arc<App>>, caller: Caller, params: Params) -> 
     if !params.is_set("lint")? {
         groups.iter_mut().flat_map(|group| &mut group.rules).for_each(|rule| rule.warnings.clear());
     }
+    // Only other processes need this, and Prometheus does not have it.
+    groups.iter_mut().for_each(|group| group.is_read_only &= params.scope() == crate::backend::Scope::Process);
     Ok(success_with(filter.page(groups)?, &annotations))
 }
 
@@ -188,6 +190,9 @@ impl ToJson for RuleGroup {
             json.member("file", &self.file);
             if !self.matchers.is_empty() {
                 json.member("matchers", &self.matchers);
+            }
+            if self.is_read_only {
+                json.member("isReadOnly", true);
             }
             json.member("rules", &self.rules);
             json.member("interval", self.interval.as_secs_f64());

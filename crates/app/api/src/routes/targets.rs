@@ -181,6 +181,9 @@ impl ToJson for ActiveTarget {
             if let Some(TargetOwner { ring, scraper }) = &self.owner {
                 json.member("ring", ring);
                 json.member("scraper", scraper);
+                if !self.ring_labels.is_empty() {
+                    json.member("ringLabels", &self.ring_labels);
+                }
             }
         });
     }

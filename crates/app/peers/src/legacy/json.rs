@@ -66,7 +66,7 @@ struct ActiveTargetJson {
     #[serde(deserialize_with = "labels")]
     labels: Labels,
     scrape_pool: String,
-    #[serde(skip)]
+    #[serde(default, deserialize_with = "labels")]
     ring_labels: Labels,
     scrape_url: String,
     global_url: String,
@@ -113,7 +113,7 @@ struct RuleGroupJson {
     file: String,
     #[serde(default)]
     matchers: String,
-    #[serde(skip)]
+    #[serde(default)]
     is_read_only: bool,
     #[serde(deserialize_with = "rules")]
     rules: Vec<Rule>,

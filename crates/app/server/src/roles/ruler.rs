@@ -103,6 +103,7 @@ impl RulerRole {
             state: state.clone(),
             engine: engines(process, services),
             query_memory: process.sizes.query,
+            result_memory: process.sizes.rule_results,
             settings: services.tenants.clone(),
             storage: Arc::new(move |tenant, consistency, batch| match batch {
                 Some(metrics) => querier.storage_for(tenant, consistency, metrics),
@@ -119,9 +120,7 @@ impl RulerRole {
             TenantRules::new(ruler.clone(), own.clone(), services.tenants.clone(), silences.clone(), registry);
         let of_tenants = Arc::new(of_tenants);
         in_meta::follow_settings(process, services, of_tenants.clone());
-        if rules.enables_config_api {
-            in_meta::follow_groups(process, services, of_tenants.clone());
-        }
+        in_meta::follow_groups(process, services, of_tenants.clone());
         Arc::new(Self {
             ruler,
             rules: of_tenants,

@@ -81,7 +81,7 @@ mod tests {
             is_compiled
         };
         assert!(is_compiled("used[0-9]+") && is_compiled("unused"));
-        assert!((0..3000).all(|number| is_compiled(&format!("x{number}")) && !is_compiled("used[0-9]+")));
+        assert!((0..12_000).all(|number| is_compiled(&format!("x{number}")) && !is_compiled("used[0-9]+")));
         assert!(is_compiled("unused"));
     }
 }

@@ -13,10 +13,12 @@ use super::StoredGroup;
 pub struct RuleUser {
     /// The matchers of the user.
     pub matchers: Restriction,
-    /// The entries of the access file that the user acts for. The first owns new groups.
-    pub entries: Vec<String>,
+    /// The entries of the access file that the user acts for, with their matchers. The first owns new groups.
+    pub entries: Vec<(String, Restriction)>,
     /// The path of that file.
     pub access_file: String,
+    /// When it was loaded, in ms.
+    pub loaded_ms: i64,
 }
 
 /// One version of an access file.
@@ -40,17 +42,17 @@ pub(super) struct Owner {
     /// When the version of the file was loaded that has last changed the group. Older versions do not change it back.
     as_of_ms: i64,
     pub(super) is_removed: bool,
-    /// Its matchers when it became the owner.
+    /// The matchers of the group when it got its first owner.
     pub(super) first_matchers: String,
 }
 
 impl RuleUser {
     pub(super) fn as_owner(&self) -> Option<Owner> {
-        let entry = self.entries.first()?.clone();
+        let entry = self.entries.first()?.0.clone();
         Some(Owner {
             entry,
             access_file: self.access_file.clone(),
-            as_of_ms: 0,
+            as_of_ms: self.loaded_ms,
             is_removed: false,
             first_matchers: self.matchers.to_string(),
         })
@@ -58,14 +60,29 @@ impl RuleUser {
 
     /// A user without matchers sees all groups, and others their own and those with the same matchers.
     pub(super) fn sees(&self, group: &StoredGroup) -> bool {
-        self.matchers.is_empty() || self.owns(group) || self.has_matchers_of(group)
+        let is_of_entry = self.entries.iter().any(|(_, matchers)| group.matchers == matchers.to_string());
+        self.matchers.is_empty() || is_of_entry || self.owns(group) || self.has_matchers_of(group)
     }
 
-    pub(super) fn owns(&self, group: &StoredGroup) -> bool {
-        group.owner.as_ref().is_some_and(|owner| self.entries.contains(&owner.entry))
+    fn owns(&self, group: &StoredGroup) -> bool {
+        let owner = group.owner.as_ref().filter(|owner| owner.access_file == self.access_file);
+        owner.is_some_and(|owner| self.entries.iter().any(|(entry, _)| *entry == owner.entry))
     }
 
-    pub(super) fn has_matchers_of(&self, group: &StoredGroup) -> bool {
+    /// Gives a group that replaces another one its matchers and its owner. It has those of this user so far.
+    pub(super) fn continue_as(&self, former: &StoredGroup, group: &mut StoredGroup) {
+        let has_owner = former.owner.as_ref().is_some_and(|owner| !owner.is_removed);
+        // An operator who corrects the group of another user does not take it over.
+        let stays = has_owner && (self.owns(former) || self.matchers.is_empty());
+        if stays || !self.has_matchers_of(former) {
+            group.matchers.clone_from(&former.matchers);
+            group.owner.clone_from(&former.owner);
+        } else if let Some((owner, earlier)) = group.owner.as_mut().zip(former.owner.as_ref()) {
+            owner.first_matchers.clone_from(&earlier.first_matchers);
+        }
+    }
+
+    fn has_matchers_of(&self, group: &StoredGroup) -> bool {
         group.matchers == self.matchers.to_string()
     }
 }
@@ -83,7 +100,8 @@ impl Rights<'_> {
         let is_removed = present.is_none();
         let matchers = present.map_or_else(|| group.matchers.clone(), |matchers| matchers.to_string());
         let is_current = is_removed == owner.is_removed && matchers == group.matchers;
-        let stays = if is_same_file { is_current } else { is_removed };
+        // The file may have been moved. With other matchers, the entry is taken for another user with the same name.
+        let stays = if is_same_file { is_current } else { is_removed || matchers != group.matchers };
         if stays {
             return None;
         }
@@ -119,6 +137,7 @@ mod tests {
         assert_eq!(changed.matchers, r#"{team="b"}"#);
         assert_eq!(apply(&changed, "users.yml", 9, Some("a")), None, "a process with the former version");
         assert_eq!(apply(&changed, "internal.yml", 11, None), None, "a process that does not know the users");
+        assert_eq!(apply(&changed, "other.yml", 11, Some("c")), None, "another user with that name");
         let paused = apply(&changed, "users.yml", 11, None).unwrap();
         assert_eq!(paused.removed_owner(), Some("shop"));
         assert_eq!(apply(&paused, "renamed.yml", 12, Some("b")).unwrap().removed_owner(), None);

@@ -134,6 +134,7 @@ impl World {
             state: SharedState::new(self.meta.clone(), &self.bucket, CpuPool::inline(), clock.clone()),
             engine: Box::new(move |_| engine.clone()),
             query_memory: ByteSize(64 << 20),
+            result_memory: ByteSize::mib(10),
             settings: settings.clone(),
             storage: Arc::new(move |tenant, consistency, _| storage.read(tenant, consistency)),
             notifiers: Notifiers::new(notifier, TenantId::default()),

@@ -126,7 +126,7 @@ async fn series_of_other_servers_are_no_alerts() {
 
 #[tokio::test(start_paused = true)]
 async fn alerts_that_are_saved_without_labels_go_on_firing() {
-    let pods = ["a", "b", "c"].map(|pod| format!(r#"label_replace(vector(1), "pod", "{pod}", "", "")"#)).join(" or ");
+    let pods = ["a", "b"].map(|pod| format!(r#"label_replace(vector(1), "pod", "{pod}", "", "")"#)).join(" or ");
     let rule = format!(
         r#"{{alert: Large, expr: '{pods}', for: 2m, annotations: {{text: '{{{{ printf "%300000s" "x" }}}}'}}}}"#
     );
@@ -134,7 +134,7 @@ async fn alerts_that_are_saved_without_labels_go_on_firing() {
     let running = world.start(&rule, Duration::ZERO);
     world.sleep(3).await;
     let before = alerts(&running);
-    assert_eq!(before.iter().filter(|(state, ..)| *state == AlertState::Firing).count(), 3);
+    assert_eq!(before.iter().filter(|(state, ..)| *state == AlertState::Firing).count(), 2);
     running.kill().await;
     let running = world.start(&rule, Duration::ZERO);
     world.sleep(1).await;

@@ -153,7 +153,7 @@ async fn matchers_bind_what_rules_read_write_and_restore() {
     assert_eq!(ask(&world, "a", "sum by (team) (total or forged)").await, [r#"{team="x"} 1"#]);
     let status = running.ruler.groups(&tenant("a")).remove(0);
     for rule in &status.rules[1..3] {
-        assert!(rule.last_error.contains(r#"does not match team="x""#), "{}", rule.last_error);
+        assert!(rule.last_error.contains(r#" match team="x""#), "{}", rule.last_error);
     }
     let sent = |team: &str| {
         let alerts = world.alertmanager.take();
@@ -230,4 +230,21 @@ async fn limits_refuse_stored_groups_and_apply_to_all_others() {
         put(&store(&World::with_meta(MemoryMeta::of_previous_release), Restriction::default()), "name: a", limits)
             .await;
     assert!(matches!(refusal, Err(why @ StoreError::FeatureLevel) if why.to_string().contains("feature level 5")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_results_of_all_rules_of_a_tenant_share_one_limit() {
+    let world = World::new();
+    let running = world.start("", Duration::ZERO);
+    let text = r#"'{{ range 3 }}{{ printf "%1000000s" "x" }}{{ end }}'"#;
+    let rules = ["A", "B", "C"]
+        .map(|name| format!("{{alert: {name}, expr: 'vector(1)', for: 1h, annotations: {{text: {text}}}}}"));
+    load(&running, "a", group(&rules.join(", ")));
+    load(&running, "b", group(&rules[0]));
+    world.sleep(1).await;
+    let refused = |name| {
+        let rules = running.ruler.groups(&tenant(name)).remove(0).rules;
+        rules.iter().filter(|rule| rule.last_error.contains("part of this ruler's memory")).count()
+    };
+    assert_eq!([refused("a"), refused("b")], [1, 0]);
 }

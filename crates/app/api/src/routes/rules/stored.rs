@@ -3,6 +3,7 @@
 //! Errors are plain text, as in Mimir: Grafana looks for words in them.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -20,6 +21,8 @@ use crate::route::Route;
 
 /// The largest group: several thousand rules.
 const MAX_GROUP_BYTES: usize = 1 << 20;
+/// How long a change waits for the groups of files. Rulers warn of a stored group with the name of one.
+const RULERS_LIMIT: Duration = Duration::from_millis(500);
 const YAML: &str = "application/yaml";
 const NAMESPACE: Parameter = Parameter::in_path("namespace", "The namespace, which stands for a file of groups.");
 const GROUP: Parameter = Parameter::in_path("group", "The name of the group.");
@@ -108,11 +111,14 @@ async fn ask(app: &App, caller: &Caller, request: Request<'_>) -> Response {
         _ => "group does not exist",
     };
     // Grafana shows a group as being deleted if rulers have it and this API does not.
-    let read_only = match visible_groups(app, caller, Scope::Cluster).await {
-        Ok((groups, _)) => groups.into_iter().filter(|group| group.is_read_only).collect(),
-        Err(error) => return failure(StatusCode::SERVICE_UNAVAILABLE, &error.to_string()),
+    let is_read = matches!(request, Request::List(_) | Request::Get(..));
+    let limit = if is_read { app.engine.options().timeout } else { RULERS_LIMIT };
+    let read_only = match app.clock.timeout(limit, visible_groups(app, caller, Scope::Cluster)).await {
+        Some(Ok((groups, _))) => groups.into_iter().filter(|group| group.is_read_only).collect(),
+        Some(Err(error)) => return failure(StatusCode::SERVICE_UNAVAILABLE, &error.to_string()),
+        None => Vec::new(),
     };
-    let right = if matches!(request, Request::List(_) | Request::Get(..)) { Right::Read } else { Right::Rules };
+    let right = if is_read { Right::Read } else { Right::Rules };
     let user = RuleConfigUser { matchers: caller.matchers(), entries: caller.entries(right), read_only };
     match app.backend.rule_config(&caller.tenant, user, request).await {
         Ok(Some(document)) => ([(header::CONTENT_TYPE, YAML)], document).into_response(),

@@ -101,7 +101,7 @@ async fn series(State(app): State<Arc<App>>, caller: Caller, params: Params) -> 
     if found.is_truncated {
         annotations.warn_truncated();
     }
-    Ok(success_in_pieces(List::charged(found.sets, found.charge), annotations))
+    Ok(turn.end_with(&budget, success_in_pieces(List::charged(found.sets, found.charge), annotations)))
 }
 
 /// Responds with the union of what `ask` returns for each of the selectors.
@@ -124,7 +124,7 @@ where
         texts = texts.cut(limit);
         annotations.warn_truncated();
     }
-    Ok(success_in_pieces(TextList { texts, written: 0, _charge: charge }, annotations))
+    Ok(turn.end_with(&budget, success_in_pieces(TextList { texts, written: 0, _charge: charge }, annotations)))
 }
 
 /// A list of strings.

@@ -55,7 +55,8 @@ async fn a_token_file_that_cant_be_used_revokes_its_token_and_no_other() {
         assert_eq!(fixture.user(&[("authorization", &bearer(name))]).await, "401 the token is not known");
     }
     assert_eq!(fixture.user(&[("authorization", &bearer("stranger"))]).await, "stranger");
-    assert!(access::Access::load(&fixture.folder.path().join("access.yml"), stdx::Clock::system()).is_err());
+    let restarted = access::Access::load(&fixture.folder.path().join("access.yml"), stdx::Clock::system()).unwrap();
+    assert!(restarted.check_tokens().is_err());
 }
 
 #[tokio::test]

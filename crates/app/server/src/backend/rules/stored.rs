@@ -29,15 +29,17 @@ pub(crate) struct StoredRules {
     cpu: CpuPool,
     tenants: Tenants,
     syntax: ParseOptions,
+    access: Option<Access>,
     access_file: String,
 }
 
 impl StoredRules {
     pub(crate) fn start(process: &Process, services: &Services, access: Option<Access>) -> Self {
-        if let Some(access) = access.filter(|_| process.flags.rules.enables_config_api) {
+        if let Some(access) = access.clone().filter(|_| process.flags.rules.enables_config_api) {
             rule_owners::follow(process, services, access);
         }
         Self {
+            access,
             access_file: rule_owners::access_file(process),
             state: process.shared_state(&services.client),
             cpu: process.pools.evaluating.sibling("rule-config"),
@@ -53,7 +55,8 @@ impl StoredRules {
             tenant: tenant.clone(),
             user: RuleUser {
                 matchers: Restriction::new(user.matchers),
-                entries: user.entries.clone(),
+                entries: user.entries.iter().map(|it| (it.name.clone(), Restriction::new(&it.matchers))).collect(),
+                loaded_ms: self.access.as_ref().map_or(0, Access::loaded_ms),
                 access_file: self.access_file.clone(),
             },
         }

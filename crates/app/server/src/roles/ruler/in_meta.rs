@@ -38,12 +38,15 @@ pub(super) fn follow_settings(process: &Process, services: &Services, rules: Arc
 }
 
 pub(super) fn follow_groups(process: &Process, services: &Services, rules: Arc<TenantRules>) {
+    let help = "Number of stored rule groups that are not evaluated because their owner was removed";
+    let paused: Gauge = process.registry.register("rule_groups_paused", help, Gauge::default());
+    if !process.flags.rules.enables_config_api {
+        return;
+    }
     let mut stored = StoredGroups::new(process.shared_state(&services.client));
     let client = services.client.clone();
     let clock = process.clock.clone();
     let cpu = process.pools.scraping.clone();
-    let help = "Number of stored rule groups that are not evaluated because their owner was removed";
-    let paused: Gauge = process.registry.register("rule_groups_paused", help, Gauge::default());
     process.tasks.spawn_until_stopped("stored-rules", async move {
         let mut has_failed = false;
         client.reached(1).await;
