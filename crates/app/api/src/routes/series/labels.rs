@@ -174,7 +174,11 @@ where
     for matchers in selectors {
         let limit_bytes = budget.limit().saturating_sub(budget.used()).max(1);
         let query = LabelQuery { matchers: matchers.into(), range, limit, budget: budget.sibling(limit_bytes) };
-        let texts = ask(storage, query.clone()).await?;
+        let texts = ask(storage, query.clone()).await.map_err(|error| match error {
+            // Storage knows only what is left of the limit.
+            QueryError::OverBudget { what, .. } => QueryError::OverBudget { limit_bytes: budget.limit(), what },
+            other => other,
+        })?;
         charge.grow(texts.size_bytes() as u64, || query.to_string())?;
         found.push(texts);
     }
