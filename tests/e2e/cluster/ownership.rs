@@ -60,6 +60,10 @@ fn a_copy_only_reads_until_the_original_is_gone_and_then_has_its_later_samples()
     let (original, port) = start(folder, "original");
     order(folder, port, &["retention", "set", "--yes", "raw: 1y"]);
     store(port, "late");
+    let backup = ["backup", "backups", "--keep=1"];
+    order(folder, port, &backup);
+    let (is_good, refused) = ctl(folder, copy, &backup);
+    assert!(!is_good && refused["error"].as_str().unwrap().contains("a place that has none"), "{refused}");
     let rebuild = ["catalog", "rebuild", &bucket_flag(folder)];
     let (is_good, refused) = ctl(folder, copy, &rebuild);
     assert!(!is_good && refused["error"].as_str().unwrap().contains("is running"), "{refused}");

@@ -67,6 +67,11 @@ fn a_policy_of_a_file_waits_for_a_confirmation_and_all_that_it_removes_comes_bac
     assert!(!is_good && output["faults"][0].as_str().unwrap().contains("is damaged"), "{output}");
     invert();
 
+    // The second copies of the records are enough.
+    let copies = files_with("copy", &folder.join("data/bucket/catalog"));
+    let copies: Vec<_> = copies.iter().filter(|copy| copy.parent().unwrap().ends_with("removed")).collect();
+    assert!(!copies.is_empty());
+    copies.iter().for_each(|copy| fs::write(copy.with_extension(""), "damaged").unwrap());
     ctl(&["undo"]);
     wait_for_metric("ringwood_retention_needs_confirmation 1");
     assert_eq!(ctl(&["show"])["holds"][0], "undo");

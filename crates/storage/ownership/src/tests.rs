@@ -219,6 +219,18 @@ async fn a_bucket_without_records_is_claimed_only_if_it_has_the_data() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_catalog_that_was_emptied_by_a_wrong_bucket_does_not_own_the_right_one() {
+    let right = bucket();
+    let stored = stopped_cluster(1, &right).await;
+    let history = stored.state().runs.history;
+    stored.0.lock().0.runs = Default::default();
+    stored.0.lock().0.runs.history = history;
+    assert_eq!(Process::start(&stored, &bucket(), Directory::Original, 2).settled().await, Ownership::Owner);
+    let process = Process::start(&stored, &right, Directory::Original, 3);
+    assert_eq!(process.settled().await, Ownership::ReadOnly(NotOwner::OtherBucket));
+}
+
+#[tokio::test(start_paused = true)]
 async fn history_is_reported_from_the_end_of_its_cluster_until_it_is_adopted() {
     let bucket = bucket();
     let lost = stopped_cluster(1, &bucket).await;

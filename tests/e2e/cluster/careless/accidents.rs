@@ -108,7 +108,11 @@ impl Operator {
     }
 
     fn rebuild_catalog(&self, node: &Node) {
-        self.site.run(node, &["ctl", "catalog", "rebuild", &self.site.bucket_flag()]);
+        let arguments = ["ctl", "catalog", "rebuild", &self.site.bucket_flag()];
+        // If all samples were deleted, the command asks whether the bucket is the right one.
+        if !self.site.run(node, &arguments).is_success {
+            self.site.run(node, &[&arguments[..], &["--yes"]].concat());
+        }
     }
 
     /// Starts an old copy of the data directory: beside the original as a drill, or in its place after a loss of the disk.

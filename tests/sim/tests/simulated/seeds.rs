@@ -3,8 +3,9 @@
 #![expect(clippy::print_stderr, reason = "a failure is printed with the command that reproduces it")]
 
 use std::path::Path;
+use std::process::Command;
 
-use sim::{Bug, Event, KeptPlan, Plan, Scenario, Tally, plan_of_scenario, run, simulate, try_simulate};
+use sim::{Bug, Event, KeptPlan, Scenario, Tally, plan_of_scenario, run, simulate, try_simulate};
 
 /// How many seeds are run; `make sim` runs more.
 const FIRST: u64 = 30;
@@ -28,11 +29,21 @@ fn assert_passed(tally: &Tally) {
     assert!(tally.failures.is_empty(), "{} of {} seeds failed", tally.failures.len(), tally.seeds);
 }
 
+/// h2 forgets canceled streams by the real clock, and tonic has no setting for that. So that clock all but stands still here.
 #[test]
 fn a_seed_is_reproduced_exactly() {
+    let library = format!("/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1", std::env::consts::ARCH);
+    if !Path::new(&library).try_exists().unwrap() {
+        return testkit::skip("the reproduction of seeds", "libfaketime is not installed");
+    }
+    let test = std::env::current_exe().unwrap();
+    let simulator = test.parent().and_then(Path::parent).unwrap().join("sim");
     for seed in [1, 2, 3] {
-        let [first, second] = [(); 2].map(|()| simulate(&Plan::from_seed(seed), Bug::NONE));
-        assert_eq!(first.trace.digest(), second.trace.digest(), "seed {seed}");
+        let mut command = Command::new(&simulator);
+        command.arg(format!("--seed={seed}")).env("LD_PRELOAD", &library).env("FAKETIME", "+0 x0.0001");
+        let [first, second] = [(); 2].map(|()| String::from_utf8(command.output().unwrap().stdout).unwrap());
+        assert!(first.lines().any(|line| line.starts_with("trace ")), "seed {seed}: {first}");
+        assert!(first == second, "seed {seed} has two traces");
     }
 }
 

@@ -75,7 +75,7 @@ async fn a_deletion_removes_those_files_of_interrupted_jobs_that_may_have_its_sa
     for manifest in editor.manifests().overlapping(&cluster.meta.state(), &tenant(), TimeRange::ALL).await.unwrap() {
         for run in &manifest.runs {
             let file =
-                run.files.iter().find(|it| it.may_match(&selector("__name__", "m007").0, TimeRange::ALL)).unwrap();
+                run.files.iter().find(|it| it.may_match(&selector("__name__", "m000").0, TimeRange::ALL)).unwrap();
             let key = RunKeys::file(&RunKeys(CLUSTER).task(&tenant(), BlockId(run.day() as u128)), file.hash);
             cluster.bucket.create(&key, cluster.bucket.read(&file.key, u64::MAX).await.unwrap()).await.unwrap();
             copies.push(Arc::new(Run::of_file(RunFile { key, ..RunFile::clone(file) })));
@@ -84,7 +84,7 @@ async fn a_deletion_removes_those_files_of_interrupted_jobs_that_may_have_its_sa
     assert_eq!(copies.len(), 2);
 
     let range = TimeRange::new(Timestamp::MIN, Timestamp(cluster.days_ago(5)));
-    let request = Deletion::request(1, tenant(), vec![selector("__name__", "m007")], range);
+    let request = Deletion::request(1, tenant(), vec![selector("__name__", "m000")], range);
     cluster.meta.change_lifecycle(LifecycleChange::Delete(Deletion { requested_ms: 1, ..request })).await.unwrap();
     cluster.clock.sleep(3 * DELAY).await;
     assert_eq!(cluster.meta.state().lifecycle.last_completed, 1);

@@ -109,6 +109,17 @@ async fn removed_blocks_stay_for_the_undo_period_and_a_wrong_clock_does_not_end_
 }
 
 #[tokio::test]
+async fn a_wrong_clock_removes_nothing_at_the_first_start_after_an_upgrade() {
+    let mut fixture = Fixture::new(4).await;
+    fixture.limits.send_replace(Some(hours(100)));
+    crate::confirm(&fixture.bucket, CLUSTER).await.unwrap();
+    fixture.check_unconfirmed(400 * DAY_MS).await;
+    assert_eq!(fixture.blocks().await, (4, 4));
+    fixture.check(400 * DAY_MS).await;
+    assert_eq!(fixture.blocks().await.0, 0, "an operator has confirmed the time");
+}
+
+#[tokio::test]
 async fn a_downtime_is_believed_if_the_store_agrees_or_after_an_hour_for_each_day() {
     let folder = tempfile::tempdir().unwrap();
     let now_ms = Clock::system().wall_ms();
