@@ -61,7 +61,8 @@ fn history_is_corrected_after_a_deletion() {
     expect("energy", "{}=24000");
     expect("new", "{}=24");
 
-    ringwood.admin("delete_series?match[]=energy&match[]=other&match[]=recorded");
+    // A deletion without an end would wait until the shard has shipped the scrapes of the process itself.
+    ringwood.admin(&format!("delete_series?match[]=energy&match[]=other&match[]=recorded&end={}", day + DAY));
     for output in [ringwood.import(&["right"], 1), ringwood.backfill(day, 1)] {
         assert!(output.contains("a deletion that is not completed") && !output.contains("match"), "{output}");
     }

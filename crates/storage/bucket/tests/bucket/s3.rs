@@ -105,7 +105,8 @@ async fn answer(
         }
         _ => {}
     }
-    let answer = service.call(request.map(s3s::Body::from)).await;
+    #[expect(clippy::disallowed_methods, reason = "a real store also finishes a request whose client has given up")]
+    let answer = tokio::spawn(async move { service.call(request.map(s3s::Body::from)).await }).await.unwrap();
     if quirk == Quirk::DeniesListBucket && answer.as_ref().is_ok_and(|it| it.status() == StatusCode::NOT_FOUND) {
         return denied();
     }
