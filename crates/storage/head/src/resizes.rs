@@ -40,6 +40,17 @@ impl Head {
         Ok(true)
     }
 
+    /// Fences a tenant for a resize that is over, and in which this head may have had no part.
+    pub fn inherit_fence(&mut self, tenant: TenantId, id: u64) {
+        if !self.has_fence(&tenant, id) {
+            self.resizes.insert(tenant, Resize { id, is_over: true });
+        }
+    }
+
+    fn has_fence(&self, tenant: &TenantId, id: u64) -> bool {
+        self.resizes.get(tenant).is_some_and(|resize| resize.id >= id)
+    }
+
     /// Records that all resizes up to `over` are over, and drops the fences that they have left of these tenants.
     pub fn forget_resizes(&mut self, over: u64, tenants: &[TenantId]) {
         self.resizes_over = self.resizes_over.max(over);
@@ -84,6 +95,11 @@ impl HeadView {
     /// A number that is at least that of the last resize of a tenant that this head took part in.
     pub fn last_resize(&self, tenant: &TenantId) -> u64 {
         self.0.last_resize(tenant)
+    }
+
+    /// Whether records of a tenant are rejected that were routed before this resize.
+    pub fn has_fence(&self, tenant: &TenantId, id: u64) -> bool {
+        self.0.has_fence(tenant, id)
     }
 
     /// The tenants that were fenced last by a resize up to `over`.

@@ -117,6 +117,10 @@ impl Replicas {
     }
 
     /// The damaged data on this node.
+    pub(crate) fn feature_level(&self) -> u32 {
+        self.env.client.state().feature_level
+    }
+
     pub(crate) fn damage(&self) -> &Damage {
         &self.env.damage
     }

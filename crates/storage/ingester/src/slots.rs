@@ -7,12 +7,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use cluster_state::INHERITED_FENCES;
 use futures::future::BoxFuture;
 use head::SlotExport;
-use model::{NodeId, ShardId, Slot};
+use model::{NodeId, ShardId, Slot, TenantId};
 use prost::Message;
 use proto::entry::entry::Entry as Command;
-use proto::{entry, ingest};
+use proto::{entry, ingest, meta};
 use transport::{ErrorKind, RpcError, deadline};
 
 use crate::replica::Replica;
@@ -57,7 +58,13 @@ pub(crate) fn give(replicas: &Replicas, request: ingest::GiveSlotRequest) -> Box
 async fn send(replicas: &Replicas, request: &ingest::GiveSlotRequest, export: SlotExport) -> Result<(), RpcError> {
     let mut client = client_of(replicas.nodes(), NodeId(request.to_leader))?;
     let pieces = export.pieces.len() as u32;
+    let fence = |tenant: &meta::Tenant| entry::ResizeTenant {
+        resize: tenant.resize,
+        tenant: tenant.name.clone(),
+        exported: Bytes::new(),
+    };
     for (piece, exported) in (0..).zip(export.pieces) {
+        let is_last = piece + 1 == pieces;
         let adopt = entry::Adopt {
             r#move: request.r#move,
             slot: request.slot,
@@ -65,6 +72,7 @@ async fn send(replicas: &Replicas, request: &ingest::GiveSlotRequest, export: Sl
             piece,
             pieces,
             exported: exported.into(),
+            fences: if is_last { request.tenants.iter().map(fence).collect() } else { Vec::new() },
         };
         let asked = ingest::AdoptSlotRequest { shard: request.to, piece: Some(adopt) };
         let reply = deadline(replicas.clock(), PIECE_LIMIT, client.adopt_slot(asked)).await?;
@@ -84,7 +92,7 @@ async fn send(replicas: &Replicas, request: &ingest::GiveSlotRequest, export: Sl
 /// If this node does not lead, or the piece is invalid.
 pub(crate) fn adopt(replicas: &Replicas, request: ingest::AdoptSlotRequest) -> BoxFuture<'_, Result<bool, RpcError>> {
     Box::pin(async move {
-        let piece = request.piece.ok_or_else(|| rejected("the request has no piece".to_owned()))?;
+        let mut piece = request.piece.ok_or_else(|| rejected("the request has no piece".to_owned()))?;
         let slot = slot_of(piece.slot)?;
         let by = piece.r#move;
         let replica = led(replicas, ShardId(request.shard))?;
@@ -92,6 +100,10 @@ pub(crate) fn adopt(replicas: &Replicas, request: ingest::AdoptSlotRequest) -> B
         if is_done().await {
             return Ok(true);
         }
+        if replicas.feature_level() < INHERITED_FENCES {
+            piece.fences.clear();
+        }
+        remove_present_fences(&mut piece, &replica.group.view().await.1);
         let answer = propose(&replica, Command::Adopt(piece)).await?;
         match answer.outcome() {
             entry::Outcome::Stored => Ok(true),
@@ -99,6 +111,11 @@ pub(crate) fn adopt(replicas: &Replicas, request: ingest::AdoptSlotRequest) -> B
             _ => Err(rejected(answer.reason)),
         }
     })
+}
+
+/// Keeps the log short when many slots move to one shard.
+fn remove_present_fences(piece: &mut entry::Adopt, view: &shard::ShardView) {
+    piece.fences.retain(|fence| TenantId::new(&fence.tenant).is_none_or(|it| !view.has_fence(&it, fence.resize)));
 }
 
 pub(crate) fn led(replicas: &Replicas, shard: ShardId) -> Result<std::sync::Arc<Replica>, RpcError> {

@@ -194,7 +194,14 @@ impl ShardMachine {
             pieces: adopt.pieces,
             exported: &adopt.exported,
         };
-        self.head.adopt(&piece).map_err(Malformed::new)
+        let tenants = adopt.fences.iter().map(|fence| tenant_of(&fence.tenant)).collect::<Result<Vec<_>, _>>()?;
+        let is_adopted = self.head.adopt(&piece).map_err(Malformed::new)?;
+        if is_adopted {
+            for (tenant, fence) in tenants.into_iter().zip(&adopt.fences) {
+                self.head.inherit_fence(tenant, fence.resize);
+            }
+        }
+        Ok(is_adopted)
     }
 }
 

@@ -187,7 +187,8 @@ fn a_moved_slot_is_rejected_by_the_old_owner_and_continued_by_the_new_one() {
     let adopt = |exported: &[u8]| {
         let exported = Bytes::copy_from_slice(exported);
         let slot = slot.0.into();
-        let adopt = entry::Adopt { r#move: 1, slot, export: export.id, piece: 0, pieces: 1, exported };
+        let fences = vec![entry::ResizeTenant { resize: 1, tenant: "resized".to_owned(), exported: Bytes::new() }];
+        let adopt = entry::Adopt { r#move: 1, slot, export: export.id, piece: 0, pieces: 1, exported, fences };
         step(entry::entry::Entry::Adopt(adopt))
     };
     assert_eq!(outcome(&mut new, &adopt(b"nothing")), entry::Outcome::Malformed);
@@ -197,6 +198,10 @@ fn a_moved_slot_is_rejected_by_the_old_owner_and_continued_by_the_new_one() {
         [1000, 2000].map(|tick| outcome(&mut new, &at(tick))),
         [entry::Outcome::Duplicate, entry::Outcome::Stored]
     );
+    let routed =
+        |slots| batch(vec![entry::Record { tenant: "resized".to_owned(), slots, ..scrape(1, 1000, &[1.0], true) }]);
+    assert_eq!(outcome(&mut new, &routed(None)), entry::Outcome::Moved, "the fence has moved with the slot");
+    assert_eq!(outcome(&mut new, &routed(Some(entry::TenantSlots { resize: 1, count: 1 }))), entry::Outcome::Stored);
 }
 
 #[test]
