@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::future::Future;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -411,6 +412,11 @@ impl RaftGroup {
         }
         self.set_voters(wanted.clone()).await?;
         Ok(Step::Waiting("the new configuration is in force".to_owned()))
+    }
+
+    /// The size of the last snapshot; 0 if there is none.
+    pub fn snapshot_bytes(&self) -> u64 {
+        self.shared.snapshot_bytes.load(Ordering::Relaxed)
     }
 
     /// Takes a snapshot and purges the log behind it. Returns before that is done.

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures::{FutureExt, Stream, StreamExt};
 use openraft::alias::{SnapshotMetaOf, SnapshotOf};
@@ -37,6 +38,14 @@ pub(crate) struct Shared {
     pub(crate) pools: Pools,
     /// How many entries are applied: one more than the index of the last one.
     pub(crate) applied: watch::Sender<u64>,
+    /// The size of the last snapshot that was built or installed.
+    pub(crate) snapshot_bytes: AtomicU64,
+}
+
+impl Shared {
+    fn note_size(&self, manifest: &raft::Manifest) {
+        self.snapshot_bytes.store(manifest.files.iter().map(|file| file.size_bytes).sum(), Ordering::Relaxed);
+    }
 }
 
 pub(crate) struct Applied {
@@ -87,7 +96,8 @@ impl Machine {
     pub(crate) async fn open(machine: Box<dyn AnyMachine>, folder: SnapshotFolder, pools: Pools) -> io::Result<Self> {
         let state = Applied { machine, last: None, membership: StoredMembership::default(), bytes: 0 };
         let (applied, _) = watch::channel(0);
-        let shared = Arc::new(Shared { state: Arc::new(Mutex::new(state)), folder, pools, applied });
+        let state = Arc::new(Mutex::new(state));
+        let shared = Arc::new(Shared { state, folder, pools, applied, snapshot_bytes: AtomicU64::new(0) });
         let folder = shared.folder.clone();
         let read = move || folder.clean().and_then(|()| folder.manifest());
         if let Some(manifest) = shared.pools.installing.run(read).await? {
@@ -186,6 +196,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
             Ok::<_, io::Error>(SnapshotData::new(manifest, pin))
         });
         let snapshot = saved.await?;
+        self.0.note_size(&snapshot.manifest);
         if !stdx::bug_injected("purge before the snapshot is there") {
             self.0.folder.publish(snapshot.manifest.clone(), &self.0.pools.installing).await?;
         }
@@ -196,6 +207,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
 /// Replaces the state by that of a snapshot whose files are all present.
 async fn install(shared: &Arc<Shared>, manifest: raft::Manifest) -> io::Result<()> {
     let meta = meta_from_manifest(&manifest).map_err(invalid)?;
+    shared.note_size(&manifest);
     let mut state = shared.state.clone().lock_owned().await;
     let folder = shared.folder.clone();
     let installed = shared.pools.installing.run(move || {

@@ -54,8 +54,6 @@ use crate::time::ClusterTime;
 
 /// The timeout of a registration with meta, before it is retried.
 const REGISTER_LIMIT: Duration = Duration::from_secs(10);
-/// Meta takes a snapshot at least this often. Its commands are short, and to apply one costs more than to read it.
-const META_SNAPSHOT_BYTES: u64 = 4 << 20;
 /// The largest message: a batch of records, or a frame of series.
 const MESSAGE_BYTES: usize = 64 << 20;
 
@@ -218,7 +216,7 @@ impl Ingester {
         let fatal_errors = FatalErrors::new();
         fatal_errors.watch(&meta_group, &env.tasks);
         let metrics = Metrics::new(&env.registry);
-        let own = ReplayLimit::new(config.snapshot_bytes.min(META_SNAPSHOT_BYTES)).share();
+        let own = ReplayLimit::new(config.snapshot_bytes).share();
         let snapshots = take_snapshots(meta_group.clone(), own, env.clock.clone(), metrics.clone());
         env.tasks.spawn_until_stopped("meta-snapshots", snapshots);
         let steps = shard_steps(&env.nodes, &env.clock);

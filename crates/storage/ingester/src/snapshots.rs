@@ -5,12 +5,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use consensus::{Group, StateMachine};
+use model::ShardId;
 use stdx::Clock;
 
 use crate::metrics::Metrics;
 
 /// The pause between two checks of how much a group has applied.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The least log between two snapshots of meta. Its commands are short, and to apply one costs more than to read it.
+const META_LOG_BYTES: u64 = 4 << 20;
 
 /// The most bytes of entries that the groups of a node replay after a restart.
 #[derive(Debug)]
@@ -52,8 +55,15 @@ impl Drop for ReplayShare {
     }
 }
 
-/// Takes a snapshot whenever the commands applied since the last one reach the size of the group's share, so that the log
-/// stays short and a restart quick. Returns when the group has stopped.
+/// The bytes of commands after which a snapshot is due. Meta saves its whole catalog, so its log may grow as large as that.
+fn due_bytes(group: ShardId, share: &ReplayShare, snapshot_bytes: u64) -> u64 {
+    match group {
+        ShardId::META => share.bytes().min(snapshot_bytes.max(META_LOG_BYTES)),
+        _ => share.bytes(),
+    }
+}
+
+/// Takes a snapshot whenever one is due, so that the log stays short and a restart quick. Returns when the group has stopped.
 pub(crate) async fn take_snapshots<S: StateMachine>(
     group: Group<S>,
     share: ReplayShare,
@@ -64,7 +74,7 @@ pub(crate) async fn take_snapshots<S: StateMachine>(
     let mut saved_bytes = 0;
     while applied.changed().await.is_ok() {
         let bytes = group.applied_bytes().await;
-        if bytes.saturating_sub(saved_bytes) >= share.bytes() {
+        if bytes.saturating_sub(saved_bytes) >= due_bytes(group.id(), &share, group.snapshot_bytes()) {
             saved_bytes = bytes;
             metrics.snapshots.inc();
             if group.snapshot().await.is_err() {
@@ -78,6 +88,12 @@ pub(crate) async fn take_snapshots<S: StateMachine>(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_log_of_meta_may_reach_the_size_of_its_snapshot() {
+        let share = ReplayLimit::new(128 << 20).share();
+        assert_eq!([0, 50, 500].map(|mib| due_bytes(ShardId::META, &share, mib << 20) >> 20), [4, 50, 128]);
+    }
 
     #[test]
     fn groups_share_the_replay_limit() {
