@@ -1,13 +1,19 @@
 //! Keeps the pushes of one tenant from displacing those of others.
 
+mod window;
+
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use model::TenantId;
 use parking_lot::Mutex;
 use receiver::{Refusal, WriteError};
 use series::Budget;
-use stdx::{Account, Instant};
+use stdx::{Account, Clock, Instant};
+
+pub(crate) use self::window::InFlight;
+use self::window::Window;
 
 /// A tenant with competitors begins no request while its other ones take this many quarters of the memory, ...
 const TENANT_QUARTERS: u64 = 1;
@@ -43,6 +49,7 @@ struct Tenant {
     refusal: Option<(Instant, String, Duration)>,
     /// The earliest time for the response with its next refusal.
     next_refusal: Instant,
+    window: Arc<Window>,
 }
 
 impl Receiving {
@@ -75,6 +82,7 @@ impl Receiving {
                 memory,
                 refusal: None,
                 next_refusal: now,
+                window: Arc::default(),
             }
         };
         let Tenant { memory, limited, .. } = state.tenants.entry(tenant.clone()).or_insert_with(new);
@@ -83,6 +91,12 @@ impl Receiving {
             true if memory.used() < self.quarters(TENANT_QUARTERS) => Ok(limited.clone()),
             true => Err(Refusal::Busy(format!("too many requests of tenant {tenant} are being received"))),
         }
+    }
+
+    /// Waits until a request that has its budget may be decoded. `None` if the tenant has no competitors, and so no bound.
+    pub(crate) async fn enter(&self, tenant: &TenantId, bytes: u64, clock: &Clock) -> Option<InFlight> {
+        let window = self.state.lock().tenants.get(tenant).filter(|_| has_competitors())?.window.clone();
+        Some(window.enter(bytes, clock).await)
     }
 
     /// Repeats a recent refusal by the rate limit.
@@ -118,9 +132,7 @@ fn has_competitors() -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
-    use stdx::{Clock, Competition};
+    use stdx::Competition;
 
     use super::*;
 

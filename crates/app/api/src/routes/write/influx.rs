@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, StatusCode, header};
 use receiver::{Faults, Precision, Protocol, Received, Refusal, read_influx};
 
-use super::receive::{compression_of, read_samples, refuse, store, tenant_of};
+use super::receive::{Push, compression_of, read_samples, refuse, store, tenant_of};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::description::{Origin, Parameter, Right};
@@ -91,7 +91,7 @@ async fn receive(app: &App, caller: &Caller, query: &str, headers: &HeaderMap, b
     let database = [params.first("db"), params.first("bucket")].into_iter().find(|name| !name.is_empty());
     let database = database.unwrap_or_default().to_owned();
     let compression = compression_of(headers)?;
-    let (body, mut charge) = read_samples(app, caller, body).await?;
+    let Push { body, mut charge, in_flight } = read_samples(app, caller, body).await?;
     let now = app.now();
     let mut received = Received::new(Protocol::Influx, now, app.config.start_timestamps_are_stored);
     let decoding = app.pool.run(move || {
@@ -101,5 +101,5 @@ async fn receive(app: &App, caller: &Caller, query: &str, headers: &HeaderMap, b
     });
     let (received, charge) = decoding.await?;
     let received = restriction::writes::admitted(caller.matchers(), received);
-    store(app, caller, received, &charge).await.map(|(_, faults)| faults)
+    store(app, caller, received, &charge, in_flight).await.map(|(_, faults)| faults)
 }

@@ -10,7 +10,7 @@ use http::{HeaderMap, HeaderName, StatusCode, header};
 use receiver::{Compression, Faults, OtlpEncoding, Protocol, Received, Refusal, read_otlp};
 use series::Charge;
 
-use super::receive::{read_samples, refuse, store, tenant_of};
+use super::receive::{Push, read_samples, refuse, store, tenant_of};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::description::{Origin, Right};
@@ -58,9 +58,9 @@ async fn write(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMap, 
 async fn receive(app: &App, caller: &Caller, headers: &HeaderMap, body: Body) -> Result<Faults, Refusal> {
     tenant_of(caller)?;
     let (encoding, compression) = encoding_of(headers)?;
-    let (body, charge) = read_samples(app, caller, body).await?;
+    let Push { body, charge, in_flight } = read_samples(app, caller, body).await?;
     let (received, charge) = convert(app, caller, body, encoding, compression, charge).await?;
-    store(app, caller, received, &charge).await.map(|(_, faults)| faults)
+    store(app, caller, received, &charge, in_flight).await.map(|(_, faults)| faults)
 }
 
 /// The series of a request, and the charge for their memory.

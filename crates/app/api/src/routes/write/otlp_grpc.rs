@@ -21,7 +21,7 @@ use receiver::{Compression, OtlpEncoding, Refusal, otlp_response};
 use tenant_settings::Activity;
 
 use super::otlp::convert;
-use super::receive::{read_samples, store, tenant_of};
+use super::receive::{Push, read_samples, store, tenant_of};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::error::failure;
@@ -83,11 +83,11 @@ async fn export(State(app): State<Arc<App>>, mut request: Parts, body: Body) -> 
 }
 
 async fn receive(app: &App, caller: &Caller, headers: &HeaderMap, body: Body) -> Result<Response, Status> {
-    let (body, charge) = read_samples(app, caller, body).await?;
+    let Push { body, charge, in_flight } = read_samples(app, caller, body).await?;
     let (message, compression) = unframe(body, headers)?;
     let (received, charge) = convert(app, caller, message, OtlpEncoding::Protobuf, compression, charge).await?;
     let sent = received.counts.samples + received.counts.histograms + received.rejected;
-    let (stored, faults) = store(app, caller, received, &charge).await?;
+    let (stored, faults) = store(app, caller, received, &charge, in_flight).await?;
     let stored = stored.samples + stored.histograms;
     // Many exporters do not show a partial success.
     if stored == 0 && !faults.is_empty() {

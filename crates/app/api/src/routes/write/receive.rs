@@ -10,6 +10,7 @@ use receiver::{Compression, Counts, Faults, MAX_REQUEST_BYTES, Received, Refusal
 use series::Charge;
 
 use crate::app::App;
+use crate::app::receiving::InFlight;
 use crate::caller::Caller;
 use crate::error::failure;
 use crate::restriction::hide_growth;
@@ -73,15 +74,24 @@ pub(crate) async fn read_body(app: &App, caller: &Caller, mut body: Body) -> Res
     Ok((read.freeze(), charge))
 }
 
-/// Like [`read_body`], for samples that the rate limit applies to.
+/// A request with samples whose turn has come.
+pub(crate) struct Push {
+    pub(crate) body: Bytes,
+    pub(crate) charge: Charge,
+    pub(crate) in_flight: Option<InFlight>,
+}
+
+/// Like [`read_body`], for samples that the rate limit and the bound for bytes in flight apply to.
 ///
 /// # Errors
 /// Also if the tenant is known to be above its rate, which spares decoding the request.
-pub(crate) async fn read_samples(app: &App, caller: &Caller, body: Body) -> Result<(Bytes, Charge), Refusal> {
+pub(crate) async fn read_samples(app: &App, caller: &Caller, body: Body) -> Result<Push, Refusal> {
     // A client that is still sending might not read the response.
-    let read = read_body(app, caller, body).await?;
-    let Err(refusal) = app.receiving.check_rate(&caller.tenant, app.clock.now()) else { return Ok(read) };
-    drop(read);
+    let (body, charge) = read_body(app, caller, body).await?;
+    let in_flight = app.receiving.enter(&caller.tenant, body.len() as u64, &app.clock).await;
+    let push = Push { body, charge, in_flight };
+    let Err(refusal) = app.receiving.check_rate(&caller.tenant, app.clock.now()) else { return Ok(push) };
+    drop(push);
     Err(delayed(app, caller, refusal).await)
 }
 
@@ -102,6 +112,7 @@ pub(crate) async fn store(
     caller: &Caller,
     received: Received,
     charge: &Charge,
+    in_flight: Option<InFlight>,
 ) -> Result<(Counts, Faults), Refusal> {
     let Received { series, metadata, mut counts, mut faults, rejected, protocol, .. } = received;
     let before = counts.samples + counts.histograms;
@@ -110,7 +121,11 @@ pub(crate) async fn store(
     let rejections = match series.is_empty() && metadata.is_empty() {
         true => Vec::new(),
         false => {
+            let began = app.clock.now();
             let written = app.backend.write(&caller.tenant, Written { series, metadata, is_overloaded }).await;
+            if let Some(in_flight) = in_flight.filter(|_| written.is_ok()) {
+                in_flight.stored_after(app.clock.now() - began);
+            }
             match written.inspect_err(|error| app.receiving.note(&caller.tenant, error, app.clock.now())) {
                 Ok(rejections) => rejections,
                 Err(error) => return Err(delayed(app, caller, error.into()).await),

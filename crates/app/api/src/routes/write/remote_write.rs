@@ -9,7 +9,7 @@ use http::{HeaderMap, HeaderName, StatusCode, header};
 use receiver::{Counts, Faults, Protocol, Received, Refusal, read_remote_write};
 
 use super::other_cluster;
-use super::receive::{read_samples, refuse, store, tenant_of};
+use super::receive::{Push, read_samples, refuse, store, tenant_of};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::description::{Origin, Right};
@@ -76,7 +76,7 @@ async fn write(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMap, 
 /// Stores what is valid of a request.
 async fn receive(app: &App, caller: &Caller, protocol: Protocol, body: Body) -> Result<(Counts, Faults), Refusal> {
     tenant_of(caller)?;
-    let (body, mut charge) = read_samples(app, caller, body).await?;
+    let Push { body, mut charge, in_flight } = read_samples(app, caller, body).await?;
     let mut received = Received::new(protocol, app.now(), app.config.start_timestamps_are_stored);
     let adds_types = app.engine.options().features.type_and_unit_labels;
     let decoding = app.pool.run(move || {
@@ -85,7 +85,7 @@ async fn receive(app: &App, caller: &Caller, protocol: Protocol, body: Body) -> 
     });
     let (received, charge) = decoding.await?;
     let received = restriction::writes::admitted(caller.matchers(), received);
-    store(app, caller, received, &charge).await
+    store(app, caller, received, &charge, in_flight).await
 }
 
 /// Why the headers announce no supported protocol, in the words of Prometheus.
