@@ -28,10 +28,17 @@ fn history_is_answered_with_a_warning_but_not_to_strong_reads() {
 
     cluster.kill("ingester-2");
     cluster.kill("ingester-3");
-    wait_until("an answer with a warning", TIMEOUT, || {
-        Some(ask(&then, "bounded").1).filter(|body| body.contains(r#""21""#) && body.contains("warnings"))
-    });
-    assert!(ask(&then, "strong").0 >= 500);
-    assert!(ask("", "bounded").1.contains("stale_ok"));
-    assert_eq!(ask("", "stale_ok").0, 200);
+    for restarts in [false, true] {
+        if restarts {
+            cluster.kill("querier");
+            cluster.restart("querier");
+            cluster.wait_until_ready("querier");
+        }
+        wait_until("an answer with a warning", TIMEOUT, || {
+            Some(ask(&then, "bounded").1).filter(|body| body.contains(r#""21""#) && body.contains("warnings"))
+        });
+        assert!(ask(&then, "strong").0 >= 500);
+        assert!(ask("", "bounded").1.contains("stale_ok"));
+        assert_eq!(ask("", "stale_ok").0, 200);
+    }
 }

@@ -61,6 +61,10 @@ impl Services {
             None => connect(process, needed.contains(&Service::Catalog))?,
         };
         let querier = needed.contains(&Service::Querier).then(|| querier(process, &client, ingester)).transpose()?;
+        // An ingester places and deletes replicas by its state.
+        if querier.is_some() && ingester.is_none() {
+            client.accept_last_known_state();
+        }
         let distributor = needed.contains(&Service::Distributor).then(|| distributor(process, &client));
         let writer = distributor.as_deref().map(|distributor| {
             Arc::new(Writer::new(distributor.clone(), client.clone(), process.clock.clone(), &process.registry))

@@ -8,6 +8,7 @@ mod status;
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use model::{NodeId, RingName, ShardId, Slot};
@@ -60,10 +61,11 @@ pub struct Client {
     leaders: Arc<RwLock<BTreeMap<ShardId, NodeId>>>,
     /// The metadata node that failed to answer last. It is tried after the others.
     unresponsive: Arc<RwLock<Option<NodeId>>>,
-    /// When the last message of a watch arrived.
+    /// When the last message of a watch arrived whose state was current.
     received_at: Arc<RwLock<Option<Instant>>>,
     /// `None` unless this process is a relay.
     relayed: Arc<RwLock<Option<Relayed>>>,
+    accepts_last_known: Arc<AtomicBool>,
 }
 
 impl Client {
@@ -77,9 +79,15 @@ impl Client {
             unresponsive: Arc::default(),
             received_at: Arc::default(),
             relayed: Arc::default(),
+            accepts_last_known: Arc::default(),
         };
         tasks.spawn_until_stopped("meta-client", client.clone().follow(sender));
         client
+    }
+
+    /// Lets the first state come from replicas of meta without a majority, if no other has sent one for some seconds.
+    pub fn accept_last_known_state(&self) {
+        self.accepts_last_known.store(true, Ordering::Relaxed);
     }
 
     /// The latest known state; version 0 until the first one is received.

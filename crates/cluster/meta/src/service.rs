@@ -359,7 +359,7 @@ impl Meta for MetaService {
             }
             _ => Source::of_replica(self.replica()?),
         };
-        let state = source.current(request.version).await?.state;
+        let state = source.current(request.version, request.takes_last_known).await?.state;
         check_level(&state, "a client that watches the cluster's state", request.feature_level)?;
         if request.route() == meta::WatchRoute::ReplicaOrRelay && self.0.watchers.len() >= relays::DIRECT_WATCHERS {
             let relays = relays::relays_for(&state, watcher, || self.0.relay_turns.fetch_add(1, Ordering::Relaxed));

@@ -1,6 +1,7 @@
 //! Follows the cluster's state through a watch.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use model::{NodeId, ShardId};
@@ -18,6 +19,8 @@ use crate::wire;
 
 /// A watch without a message for this long is closed: the server sends one every second.
 const WATCH_SILENCE: Duration = Duration::from_secs(4);
+/// How long a new client waits for a current state before it asks for the last known one. Longer than an election takes.
+const LAST_KNOWN_AFTER: Duration = Duration::from_secs(5);
 
 /// How a stream has ended.
 enum Ended {
@@ -35,6 +38,8 @@ struct Received {
     partial_changes: Vec<Change>,
     scrapers: Arc<Scrapers>,
     shard_map: Option<Arc<ShardMap>>,
+    /// Whether the state may be of any age.
+    is_last_known: bool,
 }
 
 impl Received {
@@ -68,6 +73,7 @@ impl Client {
     pub(super) async fn follow(self, sender: watch::Sender<Arc<ClusterState>>) {
         let mut backoff = self.backoff();
         let mut failures = 0u32;
+        let last_known_at = self.config.clock.now() + LAST_KNOWN_AFTER;
         loop {
             for candidate in self.watch_candidates() {
                 match self.follow_at(candidate, &sender).await {
@@ -84,7 +90,23 @@ impl Client {
                     }
                 }
             }
+            if self.state().version == 0
+                && self.accepts_last_known.load(Ordering::Relaxed)
+                && self.config.clock.now() >= last_known_at
+            {
+                self.take_last_known(&sender).await;
+            }
             self.config.clock.sleep(backoff.next_pause()).await;
+        }
+    }
+
+    /// Takes the newest of the states that the seeds have.
+    async fn take_last_known(&self, sender: &watch::Sender<Arc<ClusterState>>) {
+        for seed in &self.config.seeds {
+            let request = meta::WatchRequest { takes_last_known: true, ..self.watch_request(WatchRoute::Replica) };
+            if let Err(error) = self.follow_one(self.config.nodes.client_at(seed), request, sender).await {
+                tracing::debug!(%error, seed, "can't read the last known state of the cluster");
+            }
         }
     }
 
@@ -101,31 +123,24 @@ impl Client {
     /// Follows the state at a replica of meta, or at one of the relays that it names, until the stream breaks. Fails only if nothing
     /// was received.
     async fn follow_at(&self, replica: Connection, sender: &watch::Sender<Arc<ClusterState>>) -> Result<(), RpcError> {
-        let Ended::WithRelays(relays) = self.follow_one(replica.clone(), WatchRoute::ReplicaOrRelay, sender).await?
-        else {
+        let follow = |connection, route| self.follow_one(connection, self.watch_request(route), sender);
+        let Ended::WithRelays(relays) = follow(replica.clone(), WatchRoute::ReplicaOrRelay).await? else {
             return Ok(());
         };
         for relay in relays {
-            match self.follow_one(self.config.nodes.client_at(&relay), WatchRoute::Relay, sender).await {
+            match follow(self.config.nodes.client_at(&relay), WatchRoute::Relay).await {
                 Ok(_) => return Ok(()),
                 Err(error) => tracing::debug!(%error, relay, "can't follow the cluster's state at a relay"),
             }
         }
-        self.follow_one(replica, WatchRoute::Replica, sender).await.map(drop)
+        follow(replica, WatchRoute::Replica).await.map(drop)
     }
 
-    /// Follows the state on one connection until it breaks. Fails only if nothing was received.
-    async fn follow_one(
-        &self,
-        connection: Connection,
-        route: WatchRoute,
-        sender: &watch::Sender<Arc<ClusterState>>,
-    ) -> Result<Ended, RpcError> {
-        let mut client = MetaClient::new(connection).max_decoding_message_size(MESSAGE_BYTES);
+    fn watch_request(&self, route: WatchRoute) -> meta::WatchRequest {
         let version = self.state().version;
         let catalog = self.config.catalog;
         let ring = self.config.gateway.as_ref().map_or_else(String::new, |gateway| gateway.ring.as_str().to_owned());
-        let request = meta::WatchRequest {
+        meta::WatchRequest {
             version,
             catalog,
             ring,
@@ -134,11 +149,22 @@ impl Client {
             takes_map_changes: true,
             route: route.into(),
             node_id: self.config.nodes.identity().node().map_or(0, |node| node.0),
+            takes_last_known: false,
             feature_level: FEATURE_LEVEL,
-        };
+        }
+    }
+
+    /// Follows the state on one connection until it breaks. Fails only if nothing was received.
+    async fn follow_one(
+        &self,
+        connection: Connection,
+        request: meta::WatchRequest,
+        sender: &watch::Sender<Arc<ClusterState>>,
+    ) -> Result<Ended, RpcError> {
+        let mut client = MetaClient::new(connection).max_decoding_message_size(MESSAGE_BYTES);
+        let mut earlier = Received { is_last_known: request.takes_last_known, ..Received::default() };
         let mut replies = deadline(&self.config.clock, TRY_LIMIT, client.watch(request)).await?;
         let mut received = false;
-        let mut earlier = Received::default();
         loop {
             let reply = self.config.clock.timeout(WATCH_SILENCE, replies.message()).await;
             match reply {
@@ -168,7 +194,9 @@ impl Client {
         for hint in reply.leaders {
             self.set_leader_hint(ShardId(hint.shard), Some(NodeId(hint.node_id)));
         }
-        *self.received_at.write() = Some(self.config.clock.now());
+        if !earlier.is_last_known {
+            *self.received_at.write() = Some(self.config.clock.now());
+        }
         let old = self.state();
         if reply.version < old.version {
             // This replica lags behind the one before, so its state is already known.

@@ -37,13 +37,13 @@ impl Source {
         Self::Relay(relay.clone(), relay.watch())
     }
 
-    /// What it has for a watcher with this version.
-    pub(super) async fn current(&mut self, version: u64) -> Result<Current, RpcError> {
+    /// What it has for a watcher with this version. A replica without contact has something only if the watcher `takes_last_known`.
+    pub(super) async fn current(&mut self, version: u64, takes_last_known: bool) -> Result<Current, RpcError> {
         let lost = |message| RpcError::new(ErrorKind::Unavailable, message);
         match self {
             Self::Replica(replica, applied) => {
                 applied.borrow_and_update();
-                if !replica.group.is_in_touch(CONTACT_TIMEOUT).await {
+                if !takes_last_known && !replica.group.is_in_touch(CONTACT_TIMEOUT).await {
                     return Err(lost("this metadata replica has no contact to its group"));
                 }
                 let view = replica.group.view().await.1;

@@ -120,7 +120,7 @@ pub(super) async fn send_changes(
     let mut sent = Sent { map_changes, ..Sent::default() };
     let mut version = request.version;
     loop {
-        let mut current = match source.current(version).await {
+        let mut current = match source.current(version, request.takes_last_known).await {
             Ok(current) => current,
             Err(lost) => return drop(sender.send(Err(lost.into())).await),
         };
@@ -137,6 +137,9 @@ pub(super) async fn send_changes(
             if sender.send(Ok(reply)).await.is_err() {
                 return;
             }
+        }
+        if request.takes_last_known {
+            return;
         }
         let changed = async {
             // Changes of shared state are frequent, and watchers are not told about them.
