@@ -16,7 +16,7 @@ GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -ldflags=-s -gcflags=all=-dw
 .DEFAULT_GOAL := help
 .PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages deny lint test-binaries kubernetes-short unit nextest test-neon \
 	screenshots release s3-server alertmanager real-parts tools \
-	bench bench-memory bench-storage bench-history bench-tenants bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-scale sim-bugs sim-mistakes chaos careless upgrade figures soak
+	bench bench-memory bench-storage bench-history bench-tenants bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-scale sim-bugs sim-mistakes chaos careless overload upgrade figures soak
 
 # A line `##@ Title` begins a section, and a target with a comment `## Text` is listed in it.
 help:
@@ -184,6 +184,11 @@ careless: release ## Let a careless operator run the manual's commands in random
 	CARELESS_STEPS=$${STEPS:-200} CARELESS_JOBS=$${JOBS:-8} CARELESS_SEED=$(SEED) CARELESS_ONLY=$(ONLY) \
 		CARELESS_BINARY=$(abspath $(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/release/ringwood)) \
 		cargo test --workspace --test cluster careless::random -- --ignored --nocapture
+
+overload: release s3-server ## Let one tenant overload a cluster with 1 GiB per process, and check a second one: make overload MINUTES=30.
+	ulimit -n $$(ulimit -Hn) && OVERLOAD_SECONDS=$$((60 * $${MINUTES:-30})) OVERLOAD_PERCENT=100 \
+		OVERLOAD_BINARY=$(abspath $(or $(CARGO_TARGET_DIR),target))/release/ringwood \
+		cargo test --workspace --test cluster overload:: -- --nocapture
 
 fuzz: ## Fuzz one parser for a minute: make fuzz TARGET=chunk (needs nightly Rust and cargo-fuzz; `ls fuzz/targets`).
 	cargo +nightly fuzz run --fuzz-dir fuzz --features libfuzzer $(TARGET) -- -max_total_time=$${SECONDS_PER_TARGET:-60}

@@ -43,6 +43,7 @@ mod old_data;
 mod operators;
 mod otlp;
 mod otlp_grpc;
+mod overload;
 mod ownership;
 mod pages;
 mod pairs;

@@ -170,6 +170,11 @@ pub(crate) fn write(
     samples: &[(f64, i64)],
     exemplars: &[(f64, i64)],
 ) -> (u16, String) {
+    post_with(port, "/api/v1/write", &[], &compress(&encode_series(labels, samples, exemplars))).unwrap()
+}
+
+/// A message with one series. Such messages can be concatenated.
+pub(crate) fn encode_series(labels: &[(&str, &str)], samples: &[(f64, i64)], exemplars: &[(f64, i64)]) -> Vec<u8> {
     let mut series: Vec<u8> = labels.iter().flat_map(|(name, value)| field(1, &label(name, value))).collect();
     series.extend(samples.iter().flat_map(|(value, time)| field(2, &timed(1, *value, *time))));
     series.extend(
@@ -177,14 +182,11 @@ pub(crate) fn write(
             .iter()
             .flat_map(|(value, time)| field(3, &[field(1, &label("trace_id", "t")), timed(2, *value, *time)].concat())),
     );
-    let message = field(1, &series);
-    // A Snappy block of literals only.
-    let mut body = varint(message.len() as u64);
-    for literal in message.chunks(1 << 16) {
-        body.extend([61 << 2, (literal.len() - 1) as u8, ((literal.len() - 1) >> 8) as u8]);
-        body.extend(literal);
-    }
-    post_with(port, "/api/v1/write", &[], &body).unwrap()
+    field(1, &series)
+}
+
+pub(crate) fn compress(message: &[u8]) -> Vec<u8> {
+    snap::raw::Encoder::new().compress_vec(message).unwrap()
 }
 
 /// Starts a cluster in one process. Returns it with its port.

@@ -10,14 +10,14 @@ use crate::watched::Watched;
 
 /// A process that is killed on drop. Its log is the file `log` in its folder.
 pub(crate) struct Running {
-    _process: Watched,
+    pub(crate) process: Watched,
 }
 
 impl Running {
     pub(crate) fn start(program: &Path, folder: &Path, flags: &[String]) -> Self {
         let log = fs::File::create(folder.join("log")).unwrap();
         let command = Command::new(program).args(flags).current_dir(folder).stdout(Stdio::null()).stderr(log).spawn();
-        Self { _process: Watched::new(command.unwrap(), &folder.join("log")) }
+        Self { process: Watched::new(command.unwrap(), &folder.join("log")) }
     }
 
     /// Starts the binary that cargo built for this test.

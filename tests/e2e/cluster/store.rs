@@ -34,6 +34,8 @@ pub(crate) enum StoreFault {
     CutsShort,
     /// Requests are executed, but no response is sent.
     LosesAnswers,
+    /// One read in fifty gets no response while its connection stays open.
+    HangsSomeReads,
 }
 
 /// An S3 server over a folder, and the proxy in front of it. Both end with the test.
@@ -138,6 +140,15 @@ impl Proxy {
             let refusal = b"HTTP/1.1 503 Slow Down\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
             // The client may have closed the connection.
             drop(client.write_all(refusal));
+            return;
+        }
+        if fault == StoreFault::HangsSomeReads
+            && request.starts_with(b"GET")
+            && stdx::Rng::from_entropy().below(50) == 0
+        {
+            self.affected(fault);
+            // This returns when the client gives up.
+            drop(client.read(&mut [0]));
             return;
         }
         if fault == StoreFault::Slow {
