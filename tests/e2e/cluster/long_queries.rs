@@ -140,6 +140,10 @@ fn cached_results_show_late_samples_at_once() {
         get_with((Ipv4Addr::LOCALHOST, port).into(), path, &[("X-Scope-OrgID", days.tenant)]).filter(|it| it.0 != 200)
     });
     assert!(status == 422 && why.contains("more than 100 bytes from the bucket"), "{why}");
+    let values = "/api/v1/label/__name__/values?match[]=disk_used";
+    let (status, why) =
+        get_with((Ipv4Addr::LOCALHOST, port).into(), values, &[("X-Scope-OrgID", days.tenant)]).unwrap();
+    assert!(status == 422 && why.contains("max_bucket_bytes_per_query"), "{status} {why}");
     let (status, why) = days.read_remotely(port);
     assert!(status == 422 && why.contains("max_bucket_bytes_per_query"), "{status} {why}");
     assert_eq!(other.compare(port, "disk_used").0, 240);

@@ -21,8 +21,7 @@ pub async fn traced(
     trace: Trace,
     select: impl Future<Output = Result<SeriesStream, QueryError>>,
 ) -> Result<SeriesStream, QueryError> {
-    let mut select = pin!(select);
-    let mut series = poll_fn(|context| poll_traced(&trace, || select.as_mut().poll(context))?).await?;
+    let mut series = with_trace(trace.clone(), select).await?;
     let polled = stream::poll_fn(move |context| {
         poll_traced(&trace, || series.poll_next_unpin(context)).unwrap_or_else(|error| Poll::Ready(Some(Err(error))))
     });
@@ -36,8 +35,12 @@ fn poll_traced<T>(trace: &Trace, poll: impl FnOnce() -> Poll<T>) -> Result<Poll<
 }
 
 /// Adds the reads of other work of a query to its trace.
-pub async fn with_trace<F: Future>(trace: Trace, work: F) -> F::Output {
-    TRACE.scope(trace, work).await
+///
+/// # Errors
+/// That of the work, or as soon as the query has read more than its limit.
+pub async fn with_trace<T>(trace: Trace, work: impl Future<Output = Result<T, QueryError>>) -> Result<T, QueryError> {
+    let mut work = pin!(work);
+    poll_fn(|context| poll_traced(&trace, || work.as_mut().poll(context))?).await
 }
 
 /// Passes the trace of the calling task on to work that runs in another task.

@@ -110,9 +110,9 @@ async fn a_selection_that_is_not_divided_takes_no_more_requests_and_no_more_time
         let started = blocks.clock.now();
         let work = async {
             assert!(!is_surveyed || blocks.divide(listed, &request, &budget).await.unwrap().is_none());
-            merge(blocks.select(listed, &one, &budget).await.unwrap()).try_concat().await.unwrap();
+            merge(blocks.select(listed, &one, &budget).await.unwrap()).try_concat().await
         };
-        bucket::with_trace(budget.trace().clone(), work).await;
+        bucket::with_trace(budget.trace().clone(), work).await.unwrap();
         costs.push((budget.trace().work(), blocks.clock.now() - started));
     }
     assert!(costs[0].0.bucket_requests > 0);
