@@ -22,8 +22,9 @@ use object_store::client::{
 };
 use object_store::{ClientConfigKey, ClientOptions};
 use stdx::{Clock, Resolver};
+use tokio::sync::Notify;
 
-/// A read without an answer is sent a second time after this long, as Amazon recommends for small requests.
+/// A read that receives nothing for this long is sent a second time, as Amazon recommends for small requests.
 const HEDGE_AFTER: Duration = Duration::from_secs(2);
 /// A response of up to this size counts as answered only when it is whole.
 const SMALL_BYTES: u64 = 512 << 10;
@@ -80,24 +81,33 @@ impl HttpService for Requests {
         if is_listing || !matches!(*request.method(), Method::GET | Method::HEAD) {
             return self.send(request).await;
         }
-        let mut first = pin!(self.read(request.clone()));
-        if let Some(answer) = self.clock.timeout(HEDGE_AFTER, first.as_mut()).await {
-            return answer;
+        let progress = Notify::new();
+        let mut first = pin!(self.read(request.clone(), &progress));
+        let silence = async { while self.clock.timeout(HEDGE_AFTER, progress.notified()).await.is_some() {} };
+        tokio::select! {
+            biased;
+            answer = first.as_mut() => return answer,
+            () = silence => {}
         }
-        let second = pin!(self.read(request));
+        let second = pin!(self.read(request, &progress));
         select_ok([first, second]).await.map(|(response, _)| response)
     }
 }
 
 impl Requests {
-    async fn read(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+    async fn read(&self, request: HttpRequest, progress: &Notify) -> Result<HttpResponse, HttpError> {
         let response = self.send(request).await?;
         let length = response.headers().get(CONTENT_LENGTH).and_then(|it| it.to_str().ok()?.parse::<u64>().ok());
         if length.is_none_or(|length| length > SMALL_BYTES) {
             return Ok(response);
         }
         let (head, body) = response.into_parts();
-        Ok(HttpResponse::from_parts(head, body.bytes().await?.into()))
+        progress.notify_one();
+        let body = body.map_frame(|frame| {
+            progress.notify_one();
+            frame
+        });
+        Ok(HttpResponse::from_parts(head, body.collect().await?.to_bytes().into()))
     }
 
     async fn send(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
@@ -181,6 +191,29 @@ mod tests {
         assert_eq!(outcome(&client(vec![1000, 1]), Method::GET, 0).await, (true, 3));
         assert_eq!(outcome(&client(vec![5, 1000]), Method::GET, 0).await, (true, 5));
         assert_eq!(outcome(&client(vec![1000]), Method::PUT, 10).await, (false, 30));
+    }
+
+    /// A store that sends ten bytes in ten seconds, to its first request only.
+    #[derive(Debug, Default)]
+    struct SlowLink(AtomicUsize);
+
+    #[async_trait]
+    impl HttpService for SlowLink {
+        async fn call(&self, _: HttpRequest) -> Result<HttpResponse, HttpError> {
+            assert_eq!(self.0.fetch_add(1, Ordering::Relaxed), 0);
+            let frames = futures::StreamExt::then(stream::iter(0..10), |_| async {
+                tokio::time::sleep(Duration::from_secs(1)).await;
+                HttpResponseBody::from(vec![0u8]).frame().await.unwrap()
+            });
+            let body = HttpResponseBody::new(StreamBody::new(frames));
+            Ok(http::Response::builder().header(CONTENT_LENGTH, 10).body(body).unwrap())
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_read_that_makes_progress_is_sent_once() {
+        let client = Connector { stall_limit: Duration::from_secs(30) }.around(HttpClient::new(SlowLink::default()));
+        assert_eq!(outcome(&client, Method::GET, 0).await, (true, 10));
     }
 
     #[tokio::test(start_paused = true)]
