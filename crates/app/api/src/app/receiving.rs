@@ -50,6 +50,7 @@ struct Tenant {
     /// The earliest time for the response with its next refusal.
     next_refusal: Instant,
     window: Arc<Window>,
+    last_request: Instant,
 }
 
 impl Receiving {
@@ -72,7 +73,7 @@ impl Receiving {
     pub(crate) fn budget(&self, tenant: &TenantId, now: Instant) -> Result<Budget, Refusal> {
         let mut state = self.state.lock();
         if state.swept.is_none_or(|swept| now >= swept + SWEEP_INTERVAL) {
-            state.tenants.retain(|_, tenant| tenant.memory.used() > 0);
+            state.tenants.retain(|_, tenant| tenant.memory.used() > 0 || now < tenant.last_request + SWEEP_INTERVAL);
             state.swept = Some(now);
         }
         let new = || {
@@ -83,9 +84,11 @@ impl Receiving {
                 refusal: None,
                 next_refusal: now,
                 window: Arc::default(),
+                last_request: now,
             }
         };
-        let Tenant { memory, limited, .. } = state.tenants.entry(tenant.clone()).or_insert_with(new);
+        let Tenant { memory, limited, last_request, .. } = state.tenants.entry(tenant.clone()).or_insert_with(new);
+        *last_request = now;
         match has_competitors() {
             false => Ok(memory.clone()),
             true if memory.used() < self.quarters(TENANT_QUARTERS) => Ok(limited.clone()),

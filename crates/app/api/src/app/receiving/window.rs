@@ -12,12 +12,14 @@ use tokio::sync::Notify;
 
 /// The lowest bound. A larger request is sent alone.
 const LEAST_BYTES: u64 = 16 << 10;
-/// After this time a request goes on regardless of the bound, so that many senders with a steady load do not fall behind.
-const LONGEST_WAIT: Duration = Duration::from_secs(2);
+/// After this time a request goes on regardless of the bound. So each connection can send about two requests a second.
+const LONGEST_WAIT: Duration = Duration::from_millis(500);
 /// The bound changes after at least this many appends.
-const ROUND_APPENDS: u32 = 16;
-/// Appends queue if they take this many times as long as usual.
-const QUEUEING: f64 = 1.2;
+const ROUND_APPENDS: usize = 8;
+/// Appends queue if their median takes this many times as long as usual, and this much longer. Leaders propose every 20 ms, so the
+/// times vary also without a queue.
+const QUEUEING: f64 = 1.25;
+const JITTER: Duration = Duration::from_millis(5);
 
 /// The pushes of a tenant between their arrival and the answers of the shards.
 #[derive(Default)]
@@ -67,24 +69,31 @@ impl Drop for InFlight {
 struct Bound {
     limit_bytes: u64,
     used_bytes: u64,
-    /// The lowest mean time of a round since the last one with the lowest bound.
+    /// The median time of appends without a queue.
     usual: Duration,
+    /// Whether appends have queued since the usual time has last risen. Until then the bound doubles.
+    has_queued: bool,
     round: Round,
 }
 
 /// The appends since the last decision.
 #[derive(Default)]
 struct Round {
-    appends: u32,
+    times: Vec<Duration>,
     bytes: u64,
-    time: Duration,
     peak_bytes: u64,
     has_delayed: bool,
 }
 
 impl Default for Bound {
     fn default() -> Self {
-        Self { limit_bytes: LEAST_BYTES, used_bytes: 0, usual: Duration::MAX, round: Round::default() }
+        Self {
+            limit_bytes: LEAST_BYTES,
+            used_bytes: 0,
+            usual: Duration::ZERO,
+            has_queued: false,
+            round: Round::default(),
+        }
     }
 }
 
@@ -104,21 +113,34 @@ impl Bound {
     }
 
     fn note(&mut self, bytes: u64, time: Duration) {
-        self.round.appends += 1;
+        self.round.times.push(time);
         self.round.bytes += bytes;
-        self.round.time += time;
         // The first appends of a round began under the bound before.
-        if self.round.appends < ROUND_APPENDS || self.round.bytes < 2 * self.round.peak_bytes {
-            return;
+        if self.round.times.len() >= ROUND_APPENDS && self.round.bytes >= 2 * self.round.peak_bytes {
+            self.end_round();
         }
-        let round = std::mem::take(&mut self.round);
-        let mean = round.time / round.appends;
-        // What remains with the lowest bound is not caused by this tenant, but by a slower disk or network.
-        self.usual = if self.limit_bytes == LEAST_BYTES { mean } else { self.usual.min(mean) };
-        if mean > self.usual.mul_f64(QUEUEING) {
-            self.limit_bytes = (self.limit_bytes.min(round.peak_bytes) / 2).max(LEAST_BYTES);
-        } else if round.has_delayed {
-            self.limit_bytes = self.limit_bytes.max(round.peak_bytes) / 4 * 5;
+    }
+
+    fn end_round(&mut self) {
+        let Round { mut times, bytes, peak_bytes, has_delayed } = std::mem::take(&mut self.round);
+        times.sort_unstable();
+        let median = times[times.len() / 2];
+        let request_bytes = bytes / times.len() as u64;
+        if median > self.usual.mul_f64(QUEUEING) + JITTER {
+            if self.limit_bytes > LEAST_BYTES {
+                self.limit_bytes = (self.limit_bytes.min(peak_bytes) / 3 * 2).max(LEAST_BYTES);
+                self.has_queued = true;
+                return;
+            }
+            // What remains with the lowest bound is not caused by this tenant, but by a slower disk or network.
+            self.usual = median;
+            self.has_queued = false;
+        }
+        self.usual -= self.usual.saturating_sub(median) / 8;
+        if has_delayed {
+            let base_bytes = self.limit_bytes.max(request_bytes);
+            self.limit_bytes =
+                base_bytes + if self.has_queued { (base_bytes / 8).max(request_bytes / 2) } else { base_bytes };
         }
     }
 }
@@ -150,6 +172,15 @@ mod tests {
         let of_ten = most_in_flight(&mut bound, |count| 2 * count.max(10));
         assert!((10..20).contains(&of_ten), "{of_ten}");
         assert_eq!(most_in_flight(&mut bound, |_| 200), 100, "a slow disk is no reason to wait");
+    }
+
+    #[test]
+    fn jitter_does_not_hold_a_sender_back() {
+        for seed in 0..20 {
+            let rng = stdx::Rng::from_seed(seed);
+            let append_ms = |_| 60 + rng.below(20) + if rng.below(10) == 0 { 300 } else { 0 };
+            assert_eq!(most_in_flight(&mut Bound::default(), append_ms), 100, "seed {seed}");
+        }
     }
 
     #[tokio::test(start_paused = true)]
