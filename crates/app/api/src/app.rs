@@ -40,6 +40,10 @@ pub(crate) struct App {
     pub(crate) slice_gate: Gate,
     /// Limits remote reads separately, since slow clients must not delay queries.
     pub(crate) read_gate: Gate,
+    /// Limits lists of targets, rules and metadata, which wait for other processes, ...
+    pub(crate) list_gate: Gate,
+    /// ... and separately those of this process alone, for which others wait.
+    pub(crate) own_list_gate: Gate,
     pub(crate) queries: Queries,
     pub(crate) usage: Usage,
     pub(crate) receiving: Receiving,
@@ -75,6 +79,11 @@ impl App {
     /// Parses an expression that is not evaluated.
     pub(crate) async fn parse_expression(&self, text: &str) -> Result<Expr, ParseError> {
         self.parse(vec![text.to_owned()], |texts, syntax| promql::parse(&texts[0], syntax)).await
+    }
+
+    /// Parses a selector.
+    pub(crate) async fn parse_selector(&self, text: &str) -> Result<Vec<Matcher>, ParseError> {
+        self.parse(vec![text.to_owned()], |texts, syntax| promql::parse_selector(&texts[0], syntax)).await
     }
 
     /// Parses selectors.

@@ -22,7 +22,7 @@ use self::tenants::ManyTenants;
 use crate::app::App;
 use crate::app::gate::Turn;
 use crate::app::running::Asker;
-use crate::backend::Backend;
+use crate::backend::{Backend, Scope};
 use crate::error::ApiError;
 
 pub(crate) const TENANT_HEADER: &str = "x-scope-orgid";
@@ -231,17 +231,24 @@ impl Caller {
         }
     }
 
-    /// Asks for one tenant after the other, all within the time and the memory of one query. `keep` takes each answer, and
-    /// returns how many bytes of it stay in memory.
+    /// Waits in the queue of lists, and asks for one tenant after the other, all within the time and the memory of one query.
+    /// `keep` takes each answer, and returns how many bytes of it stay in memory.
     ///
     /// # Errors
     /// That of a tenant, or if a limit is exceeded.
     pub(crate) async fn ask_each<'a, T>(
         &'a self,
         app: &App,
+        scope: Scope,
         ask: impl Fn(&'a TenantId) -> BoxFuture<'a, Result<T, QueryError>>,
         mut keep: impl FnMut(T) -> usize,
     ) -> Result<(), QueryError> {
+        let gate = match scope {
+            Scope::Cluster => &app.list_gate,
+            Scope::Process => &app.own_list_gate,
+        };
+        let _turn =
+            gate.enter(&self.tenant, usize::MAX, &app.clock, app.engine.options().timeout, &app.metrics).await?;
         let asking = async move {
             keep(ask(&self.tenant).await?);
             let mut charge = self.limits(app).budget(Trace::default()).empty_charge();

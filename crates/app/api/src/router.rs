@@ -39,6 +39,9 @@ use crate::error::{method_not_allowed, not_found};
 use crate::routes::query::slice::Slices;
 use crate::routes::{self, pages, write};
 
+/// The size of a list of targets or rules is known only when it is built. One is built at a time for this much memory of queries.
+const LIST_BYTES: u64 = 32 << 20;
+
 /// Where data sources that were set up for Mimir or Cortex expect the API.
 const MIMIR_API: &str = "/prometheus/api/v1";
 
@@ -97,6 +100,8 @@ pub fn routers(
     if !is_valid_prefix(&prefix) {
         return Err(InvalidApiConfig::RoutePrefix(config.route_prefix));
     }
+    let lists = usize::try_from(engine.options().memory.limit() / LIST_BYTES).unwrap_or(usize::MAX);
+    let lists = lists.max(2).min(config.max_concurrent_queries);
     let app = Arc::new(App {
         endpoints: routes::all().map(|route| route.endpoint).collect(),
         metrics: Metrics::register(registry),
@@ -105,6 +110,8 @@ pub fn routers(
         gate: Gate::new(config.max_concurrent_queries),
         slice_gate: Gate::new(config.max_concurrent_queries),
         read_gate: Gate::new(config.max_concurrent_remote_reads),
+        list_gate: Gate::new(lists),
+        own_list_gate: Gate::new(lists),
         queries: Queries::default(),
         usage: backend.usage().unwrap_or_else(|| Usage::new(None, clock.clone(), Rng::from_entropy())),
         receiving: Receiving::new(config.receiving_memory.bytes()),

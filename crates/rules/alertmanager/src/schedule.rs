@@ -108,7 +108,9 @@ impl Schedule {
     pub fn parse(json: &[u8]) -> Result<Self, InvalidSchedule> {
         let json = json.strip_prefix(b"\xef\xbb\xbf").unwrap_or(json);
         let spec: Spec = serde_json::from_slice(json)?;
-        let matchers = spec.matchers.iter().map(SilenceMatcher::compile).collect::<Result<Vec<_>, _>>()?;
+        let mut regexes = re2::Allowance::default();
+        let matchers =
+            spec.matchers.iter().map(|matcher| matcher.compile(&mut regexes)).collect::<Result<Vec<_>, _>>()?;
         let ms = parse_duration(&spec.duration)?;
         let length = SignedDuration::from_millis(ms);
         let faults = [
@@ -155,7 +157,7 @@ impl SilenceMatcher {
         listed["name"] == self.name && listed["value"] == self.value && flags == (self.is_regex, self.is_equal)
     }
 
-    fn compile(&self) -> Result<Matcher, InvalidSchedule> {
+    fn compile(&self, regexes: &mut re2::Allowance) -> Result<Matcher, InvalidSchedule> {
         let op = match (self.is_regex, self.is_equal) {
             _ if self.name.is_empty() => return Err(InvalidSchedule::EmptyName),
             (false, true) => MatchOp::Equal,
@@ -163,7 +165,8 @@ impl SilenceMatcher {
             (true, true) => MatchOp::Regex,
             (true, false) => MatchOp::NotRegex,
         };
-        Matcher::new(op, &self.name, &self.value).map_err(|error| InvalidSchedule::Regex(self.name.clone(), error))
+        Matcher::within(regexes, op, &self.name, &self.value)
+            .map_err(|error| InvalidSchedule::Regex(self.name.clone(), error))
     }
 }
 

@@ -31,7 +31,7 @@ pub(crate) async fn visible_groups(
         all.warnings.dedup();
         bytes
     };
-    caller.ask_each(app, |tenant| app.backend.rule_groups(tenant, scope), keep).await?;
+    caller.ask_each(app, scope, |tenant| app.backend.rule_groups(tenant, scope), keep).await?;
     let RuleGroups { groups, warnings } = visible(caller.matchers(), all);
     let mut annotations = Annotations::default();
     warnings.into_iter().for_each(|warning| annotations.warn(warning));

@@ -53,10 +53,10 @@ pub(crate) fn bound(matchers: &[Matcher], body: &[u8]) -> Result<Map<String, Val
     Ok(silence)
 }
 
-/// Whether a new silence or schedule is well-formed, and has a matcher for a label.
+/// Whether a new silence or schedule has a matcher for a label.
 pub(crate) fn has_matcher(body: &[u8], label: &str) -> bool {
-    let matchers = read_body(body).and_then(|silence| matchers_of(&Value::Object(silence)));
-    matchers.is_ok_and(|all| all.iter().any(|matcher| matcher.name() == label))
+    let has_name = |matchers: &Vec<Value>| matchers.iter().any(|matcher| matcher["name"] == label);
+    read_body(body).is_ok_and(|silence| silence.get("matchers").and_then(Value::as_array).is_some_and(has_name))
 }
 
 fn read_body(body: &[u8]) -> Result<Map<String, Value>, ApiError> {
@@ -70,6 +70,7 @@ fn is_equality_for(own: &Matcher, matcher: &Matcher) -> bool {
 
 fn matchers_of(silence: &Value) -> Result<Vec<Matcher>, ApiError> {
     let invalid = |fault: &str| ApiError::bad_data(format!("matchers: {fault}"));
+    let mut regexes = re2::Allowance::default();
     let read = |matcher: &Value| {
         let texts = matcher["name"].as_str().zip(matcher["value"].as_str());
         let (name, value) = texts.ok_or_else(|| invalid("each needs a name and a value"))?;
@@ -83,7 +84,7 @@ fn matchers_of(silence: &Value) -> Result<Vec<Matcher>, ApiError> {
             (true, true) => MatchOp::Regex,
             (true, false) => MatchOp::NotRegex,
         };
-        Matcher::new(op, name, value).map_err(|error| invalid(&format!("{name}: {error}")))
+        Matcher::within(&mut regexes, op, name, value).map_err(|error| invalid(&format!("{name}: {error}")))
     };
     silence["matchers"].as_array().ok_or_else(|| invalid("expected a list"))?.iter().map(read).collect()
 }

@@ -1,4 +1,4 @@
-//! Charges the bodies of requests other than pushes, which charge theirs themselves.
+//! Charges the bodies of requests other than pushes, which charge theirs themselves, and those of large responses.
 
 use std::sync::Arc;
 
@@ -12,6 +12,7 @@ use http::header::CONTENT_LENGTH;
 use series::Budget;
 
 use super::accounting::tenant_of;
+use crate::answer::{body_in_pieces, holding};
 use crate::app::App;
 use crate::error::{ApiError, ErrorKind};
 use crate::params::MAX_FORM_BYTES;
@@ -20,6 +21,8 @@ use crate::params::MAX_FORM_BYTES;
 const SMALL_BYTES: u64 = 16 << 10;
 /// A syntax tree takes this many times the size of its text.
 const COPIES: u64 = 24;
+/// A larger response is charged, and sent in pieces of this size.
+const RESPONSE_BYTES: usize = 256 << 10;
 
 /// Reserves the memory for the query string and the body before that is read. A body of unknown length counts as the largest form.
 pub(super) async fn reserve(State(app): State<Arc<App>>, mut request: Request, next: Next) -> Response {
@@ -43,6 +46,25 @@ pub(super) async fn reserve(State(app): State<Arc<App>>, mut request: Request, n
         return ApiError::new(ErrorKind::Overloaded, why).into_response();
     };
     next.run(request).await
+}
+
+/// Charges a large response that was built as a whole, until it is sent. Those for slow clients would add up.
+pub(super) async fn charge_response(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+    let tenant = tenant_of(&request).filter(|_| request.method() == Method::GET);
+    let response = next.run(request).await;
+    let bytes = response.body().size_hint().exact().filter(|bytes| *bytes > RESPONSE_BYTES as u64);
+    let Some((tenant, bytes)) = tenant.zip(bytes) else { return response };
+    let charge = match app.engine.options().memory.of_tenant(&tenant).charge(bytes, || "the response".to_owned()) {
+        Ok(charge) => charge,
+        Err(error) => return ApiError::from(error).into_response(),
+    };
+    let (parts, body) = response.into_parts();
+    let mut rest = match axum::body::to_bytes(body, usize::MAX).await {
+        Ok(whole) => whole,
+        Err(error) => return ApiError::new(ErrorKind::Internal, error).into_response(),
+    };
+    let next_piece = move || (!rest.is_empty()).then(|| rest.split_to(rest.len().min(RESPONSE_BYTES)).to_vec());
+    holding(Response::from_parts(parts, body_in_pieces(next_piece)), charge)
 }
 
 /// Reads ahead in a body without an announced length.

@@ -28,6 +28,7 @@ pub(crate) fn router_of(routes: Vec<Route>, app: &Arc<App>) -> Router<Arc<App>> 
             handlers = handlers.layer(from_fn_with_state(app.clone(), bodies::reserve));
         }
         if endpoint.scope == RouteScope::Tenant {
+            handlers = handlers.layer(from_fn_with_state(app.clone(), bodies::charge_response));
             let accounting = Accounting { app: app.clone(), admits: endpoint.admits };
             handlers = handlers.layer(from_fn_with_state(accounting, charge));
         }

@@ -87,7 +87,9 @@ async fn list(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Re
         }
         bytes
     };
-    caller.ask_each(&app, |tenant| app.backend.targets(tenant, states, pool, params.scope()), keep).await?;
+    caller
+        .ask_each(&app, params.scope(), |tenant| app.backend.targets(tenant, states, pool, params.scope()), keep)
+        .await?;
     if !params.is_set("owners")? {
         targets.active.iter_mut().for_each(|target| target.owner = None);
     }
@@ -107,7 +109,14 @@ async fn pools(State(app): State<Arc<App>>, caller: Caller) -> Result<Response, 
         pools.extend(found);
         bytes
     };
-    caller.ask_each(&app, |tenant| app.backend.scrape_pools((!caller.is_operator).then_some(tenant)), keep).await?;
+    caller
+        .ask_each(
+            &app,
+            Scope::Cluster,
+            |tenant| app.backend.scrape_pools((!caller.is_operator).then_some(tenant)),
+            keep,
+        )
+        .await?;
     Ok(success(Pools(pools.into_iter().collect())))
 }
 
@@ -118,7 +127,12 @@ async fn pools_with_own_targets(app: &App, caller: &Caller) -> Result<Pools, Api
         own.filter_map(|pool| Some(pool.len()).filter(|_| pools.insert(pool))).sum()
     };
     caller
-        .ask_each(app, |tenant| app.backend.targets(tenant, TargetStates::Active, None, Scope::Cluster), keep)
+        .ask_each(
+            app,
+            Scope::Cluster,
+            |tenant| app.backend.targets(tenant, TargetStates::Active, None, Scope::Cluster),
+            keep,
+        )
         .await?;
     Ok(Pools(pools.into_iter().collect()))
 }

@@ -141,3 +141,21 @@ fn relabelling_is_shown_step_by_step() {
         server.check_error(&format!("{path}{query}"), 400, "bad_data", message);
     }
 }
+
+#[tokio::test]
+async fn large_lists_are_charged_until_they_are_sent() {
+    let memory = series::MemoryPool::new(3 << 20);
+    let options = engine::EngineOptions { memory: memory.clone(), ..Default::default() };
+    let engine = engine::Engine::new(options, stdx::Clock::system(), stdx::CpuPool::inline());
+    let large = model::Metadata { help: "h".repeat(1 << 20).into(), ..Default::default() };
+    let process = Process { metadata: [("m".into(), [large].into())].into(), ..Process::default() };
+    let server = Server::with_engine(process, api::ApiConfig::default(), engine);
+    let ask = || server.response(http::Request::get("/api/v1/metadata").body(axum::body::Body::empty()).unwrap());
+    let unread = [ask().await, ask().await];
+    assert_eq!(ask().await.status(), 503);
+    for response in unread {
+        let body = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap();
+        assert!(body.len() > 1 << 20 && body.ends_with(b"}]}}"));
+    }
+    assert_eq!(memory.used(), 0);
+}

@@ -15,6 +15,7 @@ use usage::{Counts, Owner, Usage, Used};
 
 use crate::answer::success_with;
 use crate::app::App;
+use crate::backend::Scope;
 use crate::caller::Caller;
 use crate::error::ApiError;
 use crate::json::{Json, ToJson};
@@ -55,7 +56,7 @@ pub(super) async fn metric_usage(
         all.since = all.since.max(counts.since);
         counts.size_bytes()
     };
-    caller.ask_each(&app, |tenant| counts_of(&app.usage, Owner::One(tenant.clone())), keep).await?;
+    caller.ask_each(&app, Scope::Cluster, |tenant| counts_of(&app.usage, Owner::One(tenant.clone())), keep).await?;
     if !caller.others.is_empty() {
         all.add(&counts_of(&app.usage, caller.owner()).await?);
     }

@@ -85,7 +85,7 @@ async fn silences(State(app): State<Arc<App>>, caller: Caller) -> Result<Respons
 async fn create_silence(State(app): State<Arc<App>>, caller: Caller, mut body: Bytes) -> Result<Response, ApiError> {
     let matchers = bounds_of(&app, &caller, &body);
     if !matchers.is_empty() {
-        let mut silence = bound(&matchers, &body)?;
+        let mut silence = app.pool.run(move || bound(&matchers, &body)).await?;
         silence.retain(|key, _| SILENCE_KEYS.contains(&key.as_str()));
         // With an id, the silence replaces another one.
         if let Some(id) = silence.get("id").and_then(Value::as_str).filter(|id| !id.is_empty()) {
@@ -112,7 +112,7 @@ async fn end_silence(
 
 /// `GET /alertmanagers/delivery`
 async fn delivery(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
-    let matchers = promql::parse_selector(params.first("labels"), app.syntax()).ok();
+    let matchers = app.parse_selector(params.first("labels")).await.ok();
     let pairs = matchers.filter(|all| all.iter().all(|matcher| matcher.op() == MatchOp::Equal));
     let pairs = pairs
         .ok_or_else(|| ApiError::parameter("labels", r#"expected a label set like {alertname="Down", job="db"}"#))?;
@@ -132,7 +132,7 @@ async fn schedules(State(app): State<Arc<App>>, caller: Caller) -> Result<Respon
 async fn add_schedule(State(app): State<Arc<App>>, caller: Caller, mut body: Bytes) -> Result<Response, ApiError> {
     let matchers = bounds_of(&app, &caller, &body);
     if !matchers.is_empty() {
-        body = Value::Object(bound(&matchers, &body)?).to_string().into();
+        body = Value::Object(app.pool.run(move || bound(&matchers, &body)).await?).to_string().into();
     }
     log_request(&caller, &body);
     ask(&app, &caller, Request::AddSchedule(body)).await
@@ -199,10 +199,9 @@ async fn check_own(app: &App, caller: &Caller, list: Request<'_>, is_own: IsOwn,
 async fn own_items(app: &App, caller: &Caller, list: Request<'_>, is_own: IsOwn) -> Result<Vec<Value>, ApiError> {
     let no_list = |error| unavailable(format!("Alertmanager did not answer with a list: {error}"));
     let text = answer_to(app, caller, list).await?;
-    let mut items: Vec<Value> = serde_json::from_str(&text).map_err(no_list)?;
+    let items: Vec<Value> = serde_json::from_str(&text).map_err(no_list)?;
     let matchers = matchers_of(app, caller);
-    items.retain(|item| is_own(&matchers, item));
-    Ok(items)
+    Ok(app.pool.run(move || items.into_iter().filter(|item| is_own(&matchers, item)).collect()).await)
 }
 
 async fn ask(app: &App, caller: &Caller, request: Request<'_>) -> Result<Response, ApiError> {

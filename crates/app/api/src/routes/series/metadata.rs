@@ -9,8 +9,8 @@ use series::QueryError;
 
 use crate::answer::success;
 use crate::app::App;
-use crate::backend::{MetadataByMetric, TargetMetadata};
-use crate::caller::Caller;
+use crate::backend::{MetadataByMetric, Scope, TargetMetadata};
+use crate::caller::{Caller, charge_matchers};
 use crate::description::{Origin, Parameter};
 use crate::error::ApiError;
 use crate::json::{Json, ToJson};
@@ -66,7 +66,7 @@ pub(crate) async fn metadata_of(
         }
         bytes
     };
-    caller.ask_each(app, |tenant| app.backend.metadata(tenant, metric), keep).await?;
+    caller.ask_each(app, Scope::Cluster, |tenant| app.backend.metadata(tenant, metric), keep).await?;
     restriction::metadata::visible(app, caller, metadata).await
 }
 
@@ -79,9 +79,10 @@ async fn of_targets(State(app): State<Arc<App>>, caller: Caller, params: Params)
     let limit = limit(params.number("limit")?);
     let matchers = match params.first("match_target") {
         "" => Vec::new(),
-        selector => promql::parse_selector(selector, app.syntax())
-            .map_err(|error| ApiError::parameter("match_target", error))?,
+        selector => app.parse_selector(selector).await.map_err(|error| ApiError::parameter("match_target", error))?,
     };
+    let _matchers =
+        charge_matchers(&app.engine.options().memory.of_tenant(&caller.tenant), std::slice::from_ref(&matchers))?;
     let metric = Some(params.first("metric")).filter(|metric| !metric.is_empty());
     let mut found = Vec::new();
     let keep = |own: Vec<TargetMetadata>| {
@@ -90,7 +91,9 @@ async fn of_targets(State(app): State<Arc<App>>, caller: Caller, params: Params)
         found.extend(own);
         bytes
     };
-    caller.ask_each(&app, |tenant| app.backend.target_metadata(tenant, metric, params.scope()), keep).await?;
+    caller
+        .ask_each(&app, params.scope(), |tenant| app.backend.target_metadata(tenant, metric, params.scope()), keep)
+        .await?;
     found.retain(|found| restriction::targets::is_visible(caller.matchers(), &found.target, &found.ring_labels));
     found.sort_unstable();
     let is_wanted =

@@ -119,11 +119,11 @@ where
     // Sorting requires all hits, unless there is no search term.
     let limit =
         if request.filter.is_none() && !request.order.is_backwards() { request.limit.saturating_add(1) } else { 0 };
-    let budget = caller.budget(app, &turn);
+    let budget = caller.budget_with_warnings(app, &turn);
     app.in_time(async {
         let (found, _charge) =
             find_texts(&*storage, request.selectors.clone(), request.range, limit, &budget, ask).await?;
-        Ok(find_hits(&app.pool, &found, request).await)
+        Ok(Hits { warnings: budget.trace().warnings(), ..find_hits(&app.pool, &found, request).await })
     })
     .await
 }

@@ -8,7 +8,7 @@ use axum::response::Response;
 
 use crate::answer::success;
 use crate::app::App;
-use crate::backend::BlockSize;
+use crate::backend::{BlockSize, Scope};
 use crate::caller::Caller;
 use crate::error::ApiError;
 use crate::json::{Json, ToJson};
@@ -33,7 +33,7 @@ pub(crate) async fn over_time(State(app): State<Arc<App>>, caller: Caller) -> Re
         blocks.extend_from_slice(&found);
         size_of_val(&*found)
     };
-    caller.ask_each(&app, |tenant| app.backend.blocks(tenant), keep).await?;
+    caller.ask_each(&app, Scope::Cluster, |tenant| app.backend.blocks(tenant), keep).await?;
     Ok(success(periods(&blocks)))
 }
 

@@ -10,7 +10,7 @@ use go_compat::{DAY_SECONDS, parse_rfc3339, quote};
 use model::{METRIC_NAME, MatchOp, Matcher, TimeRange, Timestamp};
 use series::{Budget, Hints, PairCounts, QueryError, Queryable, Select, ShardResult, ShardWork};
 
-use crate::answer::success;
+use crate::answer::{Annotations, success_with};
 use crate::app::App;
 use crate::backend::HeadStats;
 use crate::caller::{Caller, charge_matchers};
@@ -65,14 +65,16 @@ async fn status(State(app): State<Arc<App>>, caller: Caller, params: Params) -> 
     let matchers = selectors.into_iter().next();
     let storage = caller.storage(&app);
     let range = past.unwrap_or(TimeRange::inclusive(app.now().saturating_sub(SPAN), Timestamp::MAX));
-    let budget = caller.budget(&app, &turn);
+    let budget = caller.budget_with_warnings(&app, &turn);
     let _matchers = charge_matchers(&budget, matchers.as_slice())?;
     let is_whole = matchers.is_none() && past.is_none() && caller.matchers().is_empty();
     let counts = app.in_time(count(&*storage, matchers, range, &budget)).await?;
     let counted = past.unwrap_or(TimeRange::inclusive(range.start(), app.now()));
     let heads = if is_whole { heads(&app, &caller).await? } else { None };
     let head = head_stats(&caller, heads, counts.0.series, counted);
-    Ok(success(Shown { head, counts, limit }))
+    let mut annotations = Annotations::default();
+    budget.trace().warnings().into_iter().for_each(|warning| annotations.warn(warning));
+    Ok(success_with(Shown { head, counts, limit }, &annotations))
 }
 
 /// The range that the parameter `time` or `date` asks for.

@@ -10,7 +10,7 @@ use model::TenantId;
 
 use crate::answer::success;
 use crate::app::App;
-use crate::backend::{Stored, StoredMetric};
+use crate::backend::{Scope, Stored, StoredMetric};
 use crate::caller::Caller;
 use crate::description::Parameter;
 use crate::error::ApiError;
@@ -46,7 +46,7 @@ async fn storage(State(app): State<Arc<App>>, caller: Caller, params: Params) ->
         }
         added_bytes
     };
-    caller.ask_each(&app, |tenant| app.backend.stored(tenant), keep).await?;
+    caller.ask_each(&app, Scope::Cluster, |tenant| app.backend.stored(tenant), keep).await?;
     answer.metrics = metrics.into_iter().collect();
     answer.metrics.sort_by_key(|(_, metric)| Reverse(metric.bytes));
     answer.metrics.truncate(if limit == 0 { usize::MAX } else { limit });

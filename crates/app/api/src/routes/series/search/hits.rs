@@ -13,6 +13,8 @@ pub(super) struct Hits {
     pub(super) hits: Vec<Hit>,
     /// Whether the hits are truncated.
     pub(super) has_more: bool,
+    /// The warnings of storage.
+    pub(super) warnings: Vec<String>,
 }
 
 /// A hit with its score from 0 to 1.
@@ -52,5 +54,5 @@ pub(super) async fn find_hits(pool: &CpuPool, texts: &Texts, request: &SearchReq
     }
     let has_more = hits.len() > request.limit;
     hits.truncate(request.limit);
-    Hits { hits, has_more }
+    Hits { hits, has_more, warnings: Vec::new() }
 }
