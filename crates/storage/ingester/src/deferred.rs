@@ -45,7 +45,8 @@ impl<S: Service<http::Request<Body>, Future = Reply> + Clone> Service<http::Requ
 
     fn call(&mut self, request: http::Request<Body>) -> Reply {
         let Some(service) = self.0.get() else {
-            let early = RpcError::new(ErrorKind::Unavailable, "this node does not belong to a cluster yet");
+            let early =
+                RpcError::new(ErrorKind::Unavailable, "this node is starting, and waits for a majority of meta");
             return Box::pin(std::future::ready(Ok(Status::from(early).into_http())));
         };
         service.clone().call(request)

@@ -7,6 +7,7 @@ mod frames;
 mod job;
 mod labels;
 mod merged;
+mod reply_memory;
 mod work;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,6 +33,7 @@ use self::batches::{Batches, ReplyFormat};
 pub(crate) use self::cancel_guard::CancelGuard;
 use self::frames::Frames;
 pub(crate) use self::job::Job;
+use self::reply_memory::ReplyMemory;
 use crate::replica::{BOUND, Consistency, Replica};
 use crate::replicas::Replicas;
 
@@ -117,13 +119,26 @@ impl Select for SelectService {
     ) -> Result<Response<select::MetadataReply>, Status> {
         let request = request.into_inner();
         let tenant = tenant(&request.tenant)?;
-        let metric = (!request.metric.is_empty()).then_some(request.metric.as_str());
+        let memory = self.reply_memory(&tenant);
         let mut said: BTreeMap<Box<str>, BTreeSet<model::Metadata>> = BTreeMap::new();
         for shard in request.shards {
             let (_, view) = self.0.require(ShardId(shard))?.view(Consistency::StaleOk).await?;
-            for (name, metadata) in view.metadata(&tenant, metric) {
-                said.entry(name).or_default().extend(metadata);
-            }
+            let account = self.0.quotas().account(&tenant);
+            let tenant = tenant.clone();
+            let metric = Some(request.metric.clone()).filter(|metric| !metric.is_empty());
+            let memory = memory.clone();
+            let add = move || {
+                for (name, found) in view.metadata(&tenant, metric.as_deref()) {
+                    let entry_bytes = size_of::<select::FamilyMetadata>() + name.len();
+                    let known = said.entry(name).or_default();
+                    if !memory.add(found.difference(known).map(|new| entry_bytes + new.help.len()).sum()) {
+                        break;
+                    }
+                    known.extend(found);
+                }
+                said
+            };
+            said = account.run(self.0.reading().run(add)).await;
         }
         let families = said.into_iter().flat_map(|(name, all)| {
             all.into_iter().map(move |metadata| select::FamilyMetadata {
@@ -133,7 +148,7 @@ impl Select for SelectService {
                 unit: metadata.unit.to_string(),
             })
         });
-        Ok(Response::new(select::MetadataReply { families: families.collect() }))
+        memory.respond(select::MetadataReply { families: families.collect() })
     }
 
     async fn exemplars(
@@ -148,12 +163,16 @@ impl Select for SelectService {
         let (_, view) = self.view(ShardId(request.shard), consistency).await?;
         let times = request.start_ms..=request.end_ms;
         let account = self.0.quotas().account(&tenant);
-        let found = account.run(self.0.reading().run(move || view.exemplars(&tenant, &selectors, times))).await;
-        Ok(Response::new(exemplars::reply(found, request.limit_bytes)))
+        let read = move || exemplars::reply(view.exemplars(&tenant, &selectors, times), request.limit_bytes);
+        Ok(Response::new(account.run(self.0.reading().run(read)).await))
     }
 }
 
 impl SelectService {
+    fn reply_memory(&self, tenant: &TenantId) -> ReplyMemory {
+        ReplyMemory::new(&self.0.query_memory().of_tenant(tenant))
+    }
+
     async fn labels(
         &self,
         request: select::LabelsRequest,
@@ -164,10 +183,15 @@ impl SelectService {
             self.scope(&request.tenant, &request.matchers, request.start_ms, request.end_ms, consistency).await?;
         let account = self.0.quotas().account(&scope.tenant);
         let scope = Arc::new(scope);
-        if request.merges {
-            return Ok(Response::new(account.run(merged::labels(&self.0, request, scope, read)).await));
-        }
         let form = labels::ReplyFormat::of(&request);
+        let memory = self.reply_memory(&scope.tenant);
+        let charged = memory.clone();
+        let read = move |view: &ShardView, scope: &ReadScope, name: &str, is_wanted: IsWanted<'_>| {
+            Some(read(view, scope, name, is_wanted)?.cut(form.limit)).filter(|texts| charged.add(texts.size_bytes()))
+        };
+        if request.merges {
+            return memory.respond(account.run(merged::labels(&self.0, request, scope, read)).await);
+        }
         let shards = request.shards.iter().map(|shard| {
             let scope = scope.clone();
             let read = read.clone();
@@ -193,7 +217,7 @@ impl SelectService {
                 form.reply(*shard, header, texts)
             }
         });
-        Ok(Response::new(select::LabelsReply { shards: account.run(join_all(shards)).await }))
+        memory.respond(select::LabelsReply { shards: account.run(join_all(shards)).await })
     }
 
     async fn scope(

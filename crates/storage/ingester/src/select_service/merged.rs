@@ -70,7 +70,7 @@ pub(super) async fn labels(
         let is_wanted = guard.is_wanted();
         replicas.reading().run(move || {
             let texts = views.iter().map(|view| read(view, &scope, &name, &is_wanted).unwrap_or_default());
-            Texts::union(texts.map(|texts| texts.cut(form.limit)).collect(), form.limit)
+            Texts::union(texts.collect(), form.limit)
         })
     });
     let all = join_all(threads.collect::<Vec<_>>()).await;
