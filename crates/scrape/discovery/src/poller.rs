@@ -66,6 +66,7 @@ impl<S: Source> Poller<S> {
                     updates.send(groups);
                 }
                 Err(error) => {
+                    self.sharing.note_failure(self.interval);
                     self.metrics.refresh_failed(S::NAME);
                     let mechanism = S::NAME;
                     let source = self.source.name();

@@ -12,6 +12,8 @@ use crate::group::TargetGroup;
 
 /// How long after the next poll was due its result is asked for.
 pub(crate) const MARGIN: Duration = Duration::from_secs(1);
+/// For how many intervals a poll is offered while the next ones fail. After that the fault may be that of this scraper alone.
+const FAILING_INTERVALS: u32 = 10;
 
 /// The result of a poll.
 #[derive(Clone, Debug)]
@@ -57,9 +59,33 @@ impl Sharing {
         self.ask.as_ref()?(self.key).await
     }
 
+    /// Keeps offering the last poll after a failure: a cloud whose quota has run out must not get the polls of the whole ring.
+    pub(crate) fn note_failure(&self, interval: Duration) {
+        if let Some(poll) = self.own.lock().get_mut(&self.key) {
+            poll.expires = poll.ended + FAILING_INTERVALS * interval;
+        }
+    }
+
     pub(crate) fn offer(&self, groups: &[TargetGroup], now: Instant, interval: Duration) {
         let mut all = self.own.lock();
         all.retain(|_, poll| now < poll.expires);
         all.insert(self.key, OwnPoll { groups: groups.to_vec(), ended: now, expires: now + 2 * interval + MARGIN });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_poll_is_offered_for_longer_while_the_next_ones_fail() {
+        let sharing = Sharing::default();
+        let now = stdx::Clock::system().now();
+        let minute = Duration::from_secs(60);
+        sharing.offer(&[], now, minute);
+        let offered = || [2, 9, 10].map(|minutes| sharing.own(0, now + minutes * minute).is_some());
+        assert_eq!(offered(), [true, false, false]);
+        sharing.note_failure(minute);
+        assert_eq!(offered(), [true, true, false]);
     }
 }
