@@ -540,13 +540,19 @@ tests:
         values: 1x20
       - series: ringwood_cluster_certificate_expiry_timestamp_seconds{job="ringwood", instance="without-tls"}
         values: 0x20
+      - series: ringwood_web_certificate_expiry_timestamp_seconds{job="ringwood", instance="web"}
+        values: 86400x20
     alert_rule_test:
       - eval_time: 15m
         alertname: RingwoodCertificateExpiring
         exp_alerts:
           - exp_labels: {severity: warning, job: ringwood, instance: a}
             exp_annotations:
-              summary: "The cluster certificate of a, or its authority, expires within 14 days."
+              summary: "A certificate of a, or its authority, expires within 14 days."
+              runbook: docs/runbooks/RingwoodCertificateExpiring.md
+          - exp_labels: {severity: warning, job: ringwood, instance: web}
+            exp_annotations:
+              summary: "A certificate of web, or its authority, expires within 14 days."
               runbook: docs/runbooks/RingwoodCertificateExpiring.md
       - eval_time: 15m
         alertname: RingwoodTlsFilesInvalid

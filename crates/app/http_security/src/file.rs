@@ -18,6 +18,7 @@ pub struct WebSecurity(Arc<Inner>);
 
 struct Inner {
     path: PathBuf,
+    clock: Clock,
     loaded: Mutex<Loaded>,
     /// As in Prometheus, it can't be changed while the server runs.
     rate_limit: Option<RateLimit>,
@@ -37,8 +38,8 @@ impl WebSecurity {
     /// All mistakes in it, or why its certificates can't be used.
     pub fn load(path: &Path, clock: Clock) -> Result<Self, InvalidWebConfig> {
         let loaded = Loaded::read(path)?;
-        let rate_limit = RateLimit::new(&loaded.config.rate_limit, clock);
-        Ok(Self(Arc::new(Inner { path: path.to_owned(), loaded: Mutex::new(loaded), rate_limit })))
+        let rate_limit = RateLimit::new(&loaded.config.rate_limit, clock.clone());
+        Ok(Self(Arc::new(Inner { path: path.to_owned(), clock, loaded: Mutex::new(loaded), rate_limit })))
     }
 
     /// The current settings. The file is read on each call, and parsed if it has changed.
@@ -73,6 +74,18 @@ impl WebSecurity {
         let settings = tls::server_config(&config, &material)?;
         loaded.tls = Some((material, settings.clone()));
         Ok(Some(settings))
+    }
+
+    /// When the certificate of the server expires, in seconds since 1970; `None` without TLS. Certificates are read again.
+    ///
+    /// # Errors
+    /// If the files can't be read or have mistakes.
+    pub fn expiry_s(&self) -> Result<Option<i64>, InvalidWebConfig> {
+        Ok(self.tls()?.and_then(|settings| settings.expiry_s))
+    }
+
+    pub(crate) fn clock(&self) -> &Clock {
+        &self.0.clock
     }
 
     /// Whether the server speaks TLS.

@@ -15,4 +15,4 @@ pub use authenticate::{Authenticate, Authenticated};
 pub use error::InvalidWebConfig;
 pub use file::WebSecurity;
 pub use password::{HashError, hash_password};
-pub use tls::Connection;
+pub use tls::{ClientCheck, Connection};

@@ -4,14 +4,17 @@ use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use access::CertificateNames;
 use config::web::{ClientAuth, TlsServer, WebConfig};
 use http_client::TlsVersion;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
+use rustls::server::danger::ClientCertVerifier;
 use rustls::{NamedGroup, ServerConfig, SupportedProtocolVersion};
+use stdx::Instant;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::server::TlsStream;
 use tokio_rustls::{FallibleAccept, TlsAcceptor};
@@ -22,6 +25,8 @@ use crate::file::WebSecurity;
 
 /// Go's answer to a client that does not speak TLS.
 const PLAIN_TEXT: &[u8] = b"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
+/// How often the certificate of a client is checked while its connection is read.
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The certificates and the key of the server, and the authorities of its clients, as PEM.
 #[derive(Clone, PartialEq, Eq)]
@@ -55,6 +60,8 @@ impl Material {
 pub(crate) struct Settings {
     rustls: Arc<ServerConfig>,
     verifies_clients: bool,
+    verifier: Option<Arc<ClientCertificates>>,
+    pub(crate) expiry_s: Option<i64>,
 }
 
 pub(crate) fn server_config(config: &WebConfig, material: &Material) -> Result<Settings, InvalidWebConfig> {
@@ -62,14 +69,17 @@ pub(crate) fn server_config(config: &WebConfig, material: &Material) -> Result<S
     let provider = Arc::new(provider(settings)?);
     let builder = ServerConfig::builder_with_provider(provider.clone());
     let builder = builder.with_protocol_versions(&versions(settings)?).map_err(InvalidWebConfig::CipherSuites)?;
-    let builder = match settings.client_auth_type {
-        ClientAuth::None => builder.with_no_client_auth(),
-        _ => {
-            let verifier = ClientCertificates::new(settings, material.authorities.as_deref(), &provider)?;
-            builder.with_client_cert_verifier(Arc::new(verifier))
-        }
+    let verifier = match settings.client_auth_type {
+        ClientAuth::None => None,
+        _ => Some(Arc::new(ClientCertificates::new(settings, material.authorities.as_deref(), &provider)?)),
+    };
+    let builder = match verifier.clone() {
+        None => builder.with_no_client_auth(),
+        Some(verifier) => builder.with_client_cert_verifier(verifier),
     };
     let chain: Vec<_> = CertificateDer::pem_slice_iter(&material.certificate).filter_map(Result::ok).collect();
+    let parsed = chain.first().and_then(|own| x509_parser::parse_x509_certificate(own).ok());
+    let expiry_s = parsed.map(|(_, own)| own.validity().not_after.timestamp());
     let key = PrivateKeyDer::from_pem_slice(&material.key).map_err(|error| InvalidWebConfig::KeyPair(error.into()))?;
     let mut built = builder.with_single_cert(chain, key).map_err(|error| InvalidWebConfig::KeyPair(error.into()))?;
     built.alpn_protocols = vec![b"http/1.1".to_vec()];
@@ -79,7 +89,12 @@ pub(crate) fn server_config(config: &WebConfig, material: &Material) -> Result<S
     let verifies_clients =
         matches!(settings.client_auth_type, ClientAuth::VerifyIfGiven | ClientAuth::RequireAndVerify);
     // Without authorities of its own the server trusts those of the system, which sign for anybody.
-    Ok(Settings { rustls: Arc::new(built), verifies_clients: verifies_clients && material.authorities.is_some() })
+    Ok(Settings {
+        rustls: Arc::new(built),
+        verifies_clients: verifies_clients && material.authorities.is_some(),
+        verifier,
+        expiry_s,
+    })
 }
 
 fn versions(settings: &TlsServer) -> Result<Vec<&'static SupportedProtocolVersion>, InvalidWebConfig> {
@@ -126,14 +141,41 @@ fn provider(settings: &TlsServer) -> Result<CryptoProvider, InvalidWebConfig> {
 pub enum Connection<C> {
     /// Plain text.
     Plain(C),
-    /// The handshake is not finished. With whether it verifies the certificate of the client.
-    Handshake(Box<FallibleAccept<C>>, bool),
-    /// TLS, with whether a certificate of the client was verified.
-    Tls(Box<TlsStream<C>>, bool),
+    /// The handshake is not finished.
+    Handshake(Box<FallibleAccept<C>>, ClientCheck),
+    /// TLS.
+    Tls(Box<TlsStream<C>>, ClientCheck),
     /// The client does not speak TLS: the rest of the answer is being sent.
     Refused(C, &'static [u8]),
     /// The connection was refused, or can't be accepted by the current settings.
     Closed,
+}
+
+/// Checks the client of an open connection again, since its authority may be removed and its certificate may expire.
+#[derive(Clone)]
+pub struct ClientCheck {
+    security: WebSecurity,
+    /// Whether the handshake verifies a certificate of the client.
+    is_verified: bool,
+    due: Instant,
+}
+
+impl ClientCheck {
+    fn passes(&mut self, chain: &[CertificateDer<'_>]) -> bool {
+        let clock = self.security.clock();
+        if clock.now() < self.due {
+            return true;
+        }
+        self.due = clock.now() + CHECK_INTERVAL;
+        // Invalid files may be in the middle of their replacement. New connections report them.
+        let Ok(Some(settings)) = self.security.tls() else { return true };
+        let now = UnixTime::since_unix_epoch(Duration::from_millis(clock.wall_ms().unsigned_abs()));
+        let accepts = |verifier: Arc<ClientCertificates>| match chain.split_first() {
+            Some((own, intermediates)) => verifier.verify_client_cert(own, intermediates, now).is_ok(),
+            None => !verifier.client_auth_mandatory(),
+        };
+        settings.verifies_clients == self.is_verified && settings.verifier.is_none_or(accepts)
+    }
 }
 
 impl WebSecurity {
@@ -143,7 +185,11 @@ impl WebSecurity {
             Ok(None) => Connection::Plain(connection),
             Ok(Some(settings)) => {
                 let accept = TlsAcceptor::from(settings.rustls).accept(connection);
-                Connection::Handshake(Box::new(accept.into_fallible()), settings.verifies_clients)
+                // The handshake of a resumed session checks no certificate.
+                let due =
+                    self.clock().now() + if settings.verifier.is_some() { Duration::ZERO } else { CHECK_INTERVAL };
+                let check = ClientCheck { security: self.clone(), is_verified: settings.verifies_clients, due };
+                Connection::Handshake(Box::new(accept.into_fallible()), check)
             }
             Err(error) => {
                 tracing::error!(%error, "the web configuration can't be used, so no connection is accepted");
@@ -156,7 +202,7 @@ impl WebSecurity {
 impl<C: AsyncRead + AsyncWrite + Unpin> Connection<C> {
     /// The names in the certificate of the client, after the handshake, if the authority of the web configuration has signed it.
     pub fn certificate_names(&self) -> Option<CertificateNames> {
-        let Self::Tls(stream, true) = self else { return None };
+        let Self::Tls(stream, ClientCheck { is_verified: true, .. }) = self else { return None };
         Some(CertificateNames(user_names_of(stream.get_ref().1.peer_certificates()?.first()?).into()))
     }
 
@@ -166,9 +212,9 @@ impl<C: AsyncRead + AsyncWrite + Unpin> Connection<C> {
             match self {
                 Self::Plain(_) | Self::Tls(..) => return Poll::Ready(Ok(())),
                 Self::Closed => return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into())),
-                Self::Handshake(accept, verifies) => {
+                Self::Handshake(accept, check) => {
                     *self = match ready!(Pin::new(&mut **accept).poll(cx)) {
-                        Ok(stream) => Self::Tls(Box::new(stream), *verifies),
+                        Ok(stream) => Self::Tls(Box::new(stream), check.clone()),
                         Err((error, connection)) if is_plain_text(&error) => Self::Refused(connection, PLAIN_TEXT),
                         Err((error, _)) => {
                             tracing::debug!(%error, "a TLS handshake failed");
@@ -198,6 +244,12 @@ fn is_plain_text(error: &io::Error) -> bool {
 impl<C: AsyncRead + AsyncWrite + Unpin> AsyncRead for Connection<C> {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         ready!(self.poll_open(cx))?;
+        if let Self::Tls(stream, check) = &mut *self
+            && !check.passes(stream.get_ref().1.peer_certificates().unwrap_or_default())
+        {
+            tracing::info!("a connection is closed, because the web configuration does not accept its client any more");
+            *self = Self::Closed;
+        }
         match &mut *self {
             Self::Plain(connection) => Pin::new(connection).poll_read(cx, buffer),
             Self::Tls(stream, _) => Pin::new(stream).poll_read(cx, buffer),

@@ -25,7 +25,13 @@ fn sign(names: &[&str], issuer: &Issuer<'_, KeyPair>) -> Pair {
 }
 
 /// Whether the server answers a client with this certificate, and the first name that the certificate has proved.
-async fn connect(web: &WebSecurity, authority: &str, identity: Option<&Pair>) -> (bool, Option<String>) {
+/// `meanwhile` runs between the handshake and the request.
+async fn connect(
+    web: &WebSecurity,
+    authority: &str,
+    identity: Option<&Pair>,
+    meanwhile: impl Future,
+) -> (bool, Option<String>) {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(authority.as_bytes()).unwrap()).unwrap();
     let provider = Arc::new(rustls::crypto::ring::default_provider());
@@ -43,6 +49,7 @@ async fn connect(web: &WebSecurity, authority: &str, identity: Option<&Pair>) ->
     let asking = async {
         let name = ServerName::try_from("server.example").unwrap();
         let mut stream = TlsConnector::from(Arc::new(config)).connect(name, here).await.ok()?;
+        meanwhile.await;
         stream.write_all(b"?").await.ok()?;
         stream.read_u8().await.ok()
     };
@@ -65,7 +72,7 @@ fn write(folder: &Path, settings: &str) -> WebSecurity {
     WebSecurity::load(&file, Clock::system()).unwrap()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn client_certificates_are_checked_as_configured() {
     let folder = tempfile::tempdir().unwrap();
     let mut params = CertificateParams::default();
@@ -100,7 +107,17 @@ async fn client_certificates_are_checked_as_configured() {
             let who = identity.map(|(certificate, _)| certificate.len());
             let name = identity.map(|pair| if *pair == bob { "bob.example" } else { "ann.example" }.to_owned());
             let name = name.filter(|_| is_allowed && settings.contains("Verify"));
-            assert_eq!(connect(&web, &authority, identity).await, (is_allowed, name), "{settings}: {who:?}");
+            assert_eq!(connect(&web, &authority, identity, async {}).await, (is_allowed, name), "{settings}: {who:?}");
         }
+    }
+
+    let web = write(folder.path(), "  client_auth_type: RequireAndVerifyClientCert\n  client_ca_file: ca.pem\n");
+    assert_eq!(web.expiry_s().unwrap(), Some(CertificateParams::default().not_after.unix_timestamp()));
+    for (trusted, stays_open) in [(format!("{authority}{}", stranger.0), true), (stranger.0.clone(), false)] {
+        let replace = async {
+            tokio::time::sleep(std::time::Duration::from_secs(60)).await;
+            std::fs::write(folder.path().join("ca.pem"), trusted).unwrap();
+        };
+        assert_eq!(connect(&web, &authority, Some(&ann), replace).await.0, stays_open);
     }
 }

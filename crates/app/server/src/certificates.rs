@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
+use http_security::WebSecurity;
 use model::Timestamp;
-use stdx::{Clock, CpuPool, Tasks, error_chain};
+use stdx::{Clock, CpuPool, Instant, Tasks, error_chain};
 use telemetry::{Gauge, Registry};
 use transport::{ClusterTls, Expiry};
 
@@ -38,17 +39,41 @@ pub(crate) fn watch(tls: Option<Arc<ClusterTls>>, registry: &Registry, clock: Cl
             let first_s = certificate_s.min(authority_s);
             expiry.set(first_s);
             invalid.set(tls.is_outdated().into());
-            if first_s - clock.wall_ms() / 1000 < WARNING_S && clock.now() >= next_warning {
-                next_warning = clock.now() + WARNING_INTERVAL;
-                tracing::warn!(
-                    flag = if first_s == certificate_s { "--cluster.tls-cert" } else { "--cluster.tls-ca" },
-                    at = api::rfc3339(Timestamp(first_s * 1000)),
-                    "a certificate expires soon, or has expired; other processes refuse this one from then on"
-                );
+            let flag = if first_s == certificate_s { "--cluster.tls-cert" } else { "--cluster.tls-ca" };
+            warn_of_expiry(flag, first_s, &clock, &mut next_warning);
+            clock.sleep_about(CHECK_INTERVAL).await;
+        }
+    });
+}
+
+/// Reports when the certificate of the HTTP server expires.
+pub(crate) fn watch_web(security: Option<WebSecurity>, registry: &Registry, clock: Clock, tasks: &Tasks) {
+    let help = "When the certificate of --web.config.file expires; 0 without a certificate.";
+    let expiry: Gauge = registry.register("web_certificate_expiry_timestamp_seconds", help, Gauge::default());
+    let Some(security) = security else { return };
+    tasks.spawn_until_stopped("web-certificate", async move {
+        let mut next_warning = clock.now();
+        loop {
+            // Each new connection reports invalid files.
+            if let Ok(expiry_s) = security.expiry_s() {
+                expiry.set(expiry_s.unwrap_or(0));
+                warn_of_expiry("--web.config.file", expiry_s.unwrap_or(i64::MAX), &clock, &mut next_warning);
             }
             clock.sleep_about(CHECK_INTERVAL).await;
         }
     });
+}
+
+fn warn_of_expiry(flag: &str, expiry_s: i64, clock: &Clock, next_warning: &mut Instant) {
+    if expiry_s - clock.wall_ms() / 1000 < WARNING_S && clock.now() >= *next_warning {
+        *next_warning = clock.now() + WARNING_INTERVAL;
+        let at = api::rfc3339(Timestamp(expiry_s * 1000));
+        tracing::warn!(
+            flag,
+            at,
+            "a certificate expires soon, or has expired; other processes refuse this one from then on"
+        );
+    }
 }
 
 /// Calls `load` until it succeeds. A certificate and its key are two files, which change one by one.

@@ -113,6 +113,7 @@ impl Roles {
         let ingester = if has(Role::Ingester) { Some(IngesterRole::start(process).await?) } else { None };
         // The address that roles announce depends on these settings, so they must be readable first.
         let security = certificates::load_patiently(&process.clock, || addresses::web_security(&process.flags)).await?;
+        certificates::watch_web(security.clone(), &process.registry, process.clock.clone(), &process.tasks);
         let services = Services::start(process, &needed, ingester.as_ref().map(|role| &*role.ingester))?;
         let gateway = if has(Role::Gateway) { Some(GatewayRole::start(process, &services).await?) } else { None };
         if has(Role::Compactor) && !has(Role::Ingester) {
