@@ -135,6 +135,9 @@ fn mistakes_in_values_are_named() {
         ("objectstorage.url=s3://a", "objectstorage is misspelled: use objectStorage"),
         ("server.retention=5d", "this is a value of the chart `prometheus`"),
         ("kube-prometheus-stack.grafana.enabled=false", "Move them to the top level"),
+        ("access.users[0].matcher=a", "'matcher' not allowed"),
+        ("access.oidc.isuer=a", "'isuer' not allowed"),
+        ("tenants.defaults.blocked_queries[0].patern=a", "'patern' not allowed"),
         ("ingester.replicas=2", "the loss of one stops the cluster"),
         ("prometheus.prometheusSpec.remoteWrite[0].uri=a", "'uri' not allowed"),
         (

@@ -53,7 +53,7 @@ pub(crate) const PATTERNS: &[&str] = &[
     "request_(rate|burst_size)",
     "results_cache_.*",
     "ruler_.*_(enabled|by_namespace)",
-    "ruler_(evaluation_delay_duration|protected_namespaces|tenant_shard_size)",
+    "ruler_(evaluation_delay_duration|max_independent_rule_evaluation_concurrency_per_tenant|protected_namespaces|tenant_shard_size)",
     "s3_sse_.*",
     "separate_metrics_group_label",
     "split_instant_queries_by_interval",
