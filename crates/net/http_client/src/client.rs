@@ -145,12 +145,19 @@ impl fmt::Debug for HttpClient {
 
 fn check_url(uri: &Uri) -> Result<(), HttpError> {
     let problem = match (uri.scheme_str(), uri.host()) {
+        (_, Some(host)) if has_invalid_port(uri, host) => "invalid port after host".to_owned(),
         (Some("http" | "https"), Some(host)) if !host.is_empty() => return Ok(()),
         (Some("http" | "https"), _) => "no host in request URL".to_owned(),
         (scheme, _) => format!("unsupported protocol scheme {:?}", scheme.unwrap_or_default()),
     };
     // Without the user information, which may contain a password.
     Err(HttpError::Url { url: format!("{}{}", uri.host().unwrap_or_default(), uri.path()), problem })
+}
+
+/// `Uri` reports an invalid port as none, which would stand for the default one.
+fn has_invalid_port(uri: &Uri, host: &str) -> bool {
+    let address = uri.authority().and_then(|authority| authority.as_str().rsplit('@').next()).unwrap_or_default();
+    uri.port().is_none() && address.trim_end_matches(':') != host
 }
 
 /// Reads the body of a response, and gives up as soon as it is too large. If the status reports a failure, a body that is too large
@@ -185,4 +192,16 @@ async fn collect(response: http::Response<Body>, request: &Request) -> Result<Re
     let body = if collected.is_empty() { first } else { collected.freeze() };
     let reason = parts.extensions.get::<ReasonPhrase>().map(|reason| String::from_utf8_lossy(reason.as_bytes()).into());
     Ok(Response { status: parts.status, reason, headers: parts.headers, body })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_invalid_port_does_not_become_the_default_one() {
+        let is_valid = |address| check_url(&format!("http://{address}/").parse().unwrap()).is_ok();
+        assert_eq!(["a", "a:", "a:90", "u:p@a", "[::1]", "[::1]:90"].map(is_valid), [true; 6]);
+        assert_eq!(["a:90x", "u:p@a:99999"].map(is_valid), [false; 2]);
+    }
 }
