@@ -64,7 +64,7 @@ fn main() -> ExitCode {
     match outcome {
         Ok(code) => code,
         Err(error) => {
-            eprintln!("ringwood: {}", error_chain(error.as_ref()));
+            eprintln!("ringwood: {}", shared_flags::without_passwords(&error_chain(error.as_ref())));
             ExitCode::FAILURE
         }
     }

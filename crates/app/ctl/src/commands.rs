@@ -29,7 +29,8 @@ pub fn run(ctl: Ctl) -> Result<ExitCode> {
         }
         (Err(error), Output::Table) => Err(error),
         (Err(error), Output::Json) => {
-            print(&format!("{}\n", json!({"error": error_chain(error.as_ref())})))?;
+            let message = shared_flags::without_passwords(&error_chain(error.as_ref()));
+            print(&format!("{}\n", json!({"error": message})))?;
             Ok(ExitCode::FAILURE)
         }
     }

@@ -37,7 +37,7 @@ pub struct Place {
     pub(crate) peers: Vec<String>,
     /// HTTP URL of any process of the cluster, to find its ingesters. Not used if --cluster.peers is set.
     /// [default: http://localhost:9090]
-    #[arg(long = "url", env = "RINGWOOD_URL", global = true)]
+    #[arg(long = "url", env = "RINGWOOD_URL", hide_env_values = true, global = true)]
     pub url: Option<String>,
     /// HTTP client configuration file for --url, as `promtool` takes it: credentials and TLS settings.
     #[arg(long = "http.config.file", env = "RINGWOOD_HTTP_CONFIG_FILE", global = true)]
@@ -58,7 +58,7 @@ impl Place {
 pub struct BucketPlace {
     /// Object storage of the blocks: file:///directory, s3://bucket/prefix, gs://…, az://….
     // `url` is the id of --url.
-    #[arg(id = "bucket_url", long = "bucket.url", env = "RINGWOOD_BUCKET_URL")]
+    #[arg(id = "bucket_url", long = "bucket.url", env = "RINGWOOD_BUCKET_URL", hide_env_values = true)]
     pub url: String,
     /// The settings of its client.
     #[command(flatten)]
@@ -69,7 +69,7 @@ pub struct BucketPlace {
 #[derive(Clone, Debug, Args)]
 pub struct BucketChoice {
     /// Object storage of the cluster. Default: the URL that its ingesters use.
-    #[arg(id = "bucket_url", long = "bucket.url", env = "RINGWOOD_BUCKET_URL")]
+    #[arg(id = "bucket_url", long = "bucket.url", env = "RINGWOOD_BUCKET_URL", hide_env_values = true)]
     pub url: Option<String>,
     /// The settings of its client.
     #[command(flatten)]
@@ -81,7 +81,7 @@ pub struct BucketChoice {
 pub struct BucketSettings {
     /// Setting of the object storage client, such as aws_endpoint=http://localhost:9000. Defaults come from the usual
     /// environment variables AWS_…, GOOGLE_… and AZURE_….
-    #[arg(long = "bucket.setting", env = "RINGWOOD_BUCKET_SETTING", value_delimiter = ',', value_parser = setting)]
+    #[arg(long = "bucket.setting", env = "RINGWOOD_BUCKET_SETTING", hide_env_values = true, value_delimiter = ',', value_parser = setting)]
     pub settings: Vec<(String, String)>,
 }
 

@@ -28,7 +28,7 @@ pub fn load<'a>(patterns: impl Iterator<Item = &'a str>, defaults: &Defaults) ->
     let mut mistakes = Vec::new();
     for path in matching(patterns)? {
         let name = path.to_string_lossy();
-        match text_of(&path).and_then(|text| parse(&name, &text, defaults)) {
+        match text_of(&path).and_then(|text| parse(&name, &text, defaults, None)) {
             Ok(found) => groups.extend(found),
             Err(found) => mistakes.extend(found),
         }
@@ -36,15 +36,20 @@ pub fn load<'a>(patterns: impl Iterator<Item = &'a str>, defaults: &Defaults) ->
     if mistakes.is_empty() { Ok(groups) } else { Err(anyhow!(mistakes.join("\n"))) }
 }
 
-/// The groups in the text of a rule file.
+/// The groups in the text of a rule file. See [`Group::bounded`] for `regexes`.
 ///
 /// # Errors
 /// All mistakes in it, each with the file's name.
-pub(crate) fn parse(name: &str, text: &str, defaults: &Defaults) -> Result<Vec<Group>, Vec<String>> {
+pub(crate) fn parse(
+    name: &str,
+    text: &str,
+    defaults: &Defaults,
+    mut regexes: Option<&mut re2::Allowance>,
+) -> Result<Vec<Group>, Vec<String>> {
     let options = FileOptions { names: defaults.names, syntax: defaults.syntax, ..FileOptions::default() };
     let with_name = |mistake: Mistake| format!("{name}: {mistake}");
     let file = read_file(text, &options).map_err(|mistakes| mistakes.into_iter().map(with_name).collect::<Vec<_>>())?;
-    let groups = file.groups.iter().map(|group| Group::new(name, group, defaults));
+    let groups = file.groups.iter().map(|group| Group::bounded(name, group, defaults, regexes.as_deref_mut()));
     groups.collect::<Result<_, _>>().map_err(|mistake| vec![with_name(mistake)])
 }
 

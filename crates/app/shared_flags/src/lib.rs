@@ -1,7 +1,9 @@
 //! The flags, and the parsers for values of flags, that the server and the operator's commands share.
 
 mod cluster_tls;
+mod secrets;
 mod values;
 
 pub use cluster_tls::ClusterTlsFlags;
+pub use secrets::{without_credentials, without_passwords};
 pub use values::{duration, name_in_namespace, ring, scrape_ring, setting, tenant};

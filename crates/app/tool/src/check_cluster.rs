@@ -35,7 +35,7 @@ pub(crate) struct Options {
     #[arg(long, default_value = "90s", value_parser = duration)]
     wait: Duration,
     /// Object storage in which an object is written, read and deleted.
-    #[arg(long = "bucket.url", env = "RINGWOOD_BUCKET_URL")]
+    #[arg(long = "bucket.url", env = "RINGWOOD_BUCKET_URL", hide_env_values = true)]
     bucket_url: Option<String>,
     #[command(flatten)]
     settings: BucketSettings,

@@ -61,7 +61,7 @@ pub(crate) struct Options {
     #[arg(long = "source.tenant", value_name = "TENANT", value_parser = shared_flags::tenant)]
     source_tenants: Vec<TenantId>,
     /// Setting of the client for a source that is a bucket, as --bucket.setting.
-    #[arg(long = "source.setting", env = "RINGWOOD_SOURCE_SETTING", value_name = "NAME=VALUE", value_delimiter = ',', value_parser = shared_flags::setting)]
+    #[arg(long = "source.setting", env = "RINGWOOD_SOURCE_SETTING", hide_env_values = true, value_name = "NAME=VALUE", value_delimiter = ',', value_parser = shared_flags::setting)]
     source_settings: Vec<(String, String)>,
     /// Extra header of requests to a source that is a URL. Can be specified multiple times.
     #[arg(long = "source.header", value_name = "NAME=VALUE", value_parser = shared_flags::setting)]

@@ -354,11 +354,18 @@ impl RuleState {
     }
 }
 
+/// More alerts than this are sent from another one on each time, so that a full queue does not always drop the same ones.
+const MANY_ALERTS: usize = 1000;
+
 /// Sends the alerts that are due.
 fn notify(alerts: &mut Alerts, rule: &Rule, group: &Group, now_ms: i64, shared: &Shared) {
-    let due = alerts.take_due(now_ms, shared.resend_delay, group.interval);
+    let mut due = alerts.take_due(now_ms, shared.resend_delay, group.interval);
     if due.is_empty() {
         return;
+    }
+    if due.len() > MANY_ALERTS {
+        let first = stdx::Rng::from_seed(now_ms.unsigned_abs()).below(due.len() as u64);
+        due.rotate_left(first as usize);
     }
     let generator_url = shared.context.lock().external_url.clone() + &graph_link(&rule.query);
     let alerts = due.into_iter().map(|alert| notifier::Alert {

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::TenantId;
 use promql::ParseOptions;
+use re2::Allowance;
 use rules::{Defaults, FileOptions, Group, Restriction, SingleGroup};
 use serde::{Deserialize, Serialize};
 use shared_state::{Key, Listing, SharedState, Space, StateError, Version};
@@ -39,12 +40,12 @@ pub struct StoredGroup {
 }
 
 impl StoredGroup {
-    /// The group for evaluation.
+    /// The group for evaluation. Its costly regular expressions count for `regexes`.
     ///
     /// # Errors
     /// Its mistakes. The process that has stored it may allow more syntax than this one.
-    pub fn prepare(&self, defaults: &Defaults) -> Result<Group, NotEvaluated> {
-        self.parse(defaults).map_err(|error| NotEvaluated {
+    pub fn prepare(&self, defaults: &Defaults, regexes: &mut Allowance) -> Result<Group, NotEvaluated> {
+        self.parse(defaults, regexes).map_err(|error| NotEvaluated {
             namespace: self.namespace.clone(),
             name: self.name.clone(),
             source: Box::new(error),
@@ -56,7 +57,7 @@ impl StoredGroup {
         self.owner.as_ref().filter(|owner| owner.is_removed).map(|owner| owner.entry.as_str())
     }
 
-    fn parse(&self, defaults: &Defaults) -> Result<Group, InvalidGroup> {
+    fn parse(&self, defaults: &Defaults, regexes: &mut Allowance) -> Result<Group, InvalidGroup> {
         if let Some(owner) = self.removed_owner() {
             return Err(InvalidGroup::RemovedOwner(owner.to_owned()));
         }
@@ -66,7 +67,7 @@ impl StoredGroup {
         };
         let matchers = matchers_in(&self.matchers)?;
         let first = matchers_in(self.owner.as_ref().map_or("", |owner| &owner.first_matchers))?;
-        let group = read(self.yaml.as_bytes(), defaults)?.prepare(&self.namespace, defaults);
+        let group = read(self.yaml.as_bytes(), defaults)?.prepare(&self.namespace, defaults, regexes);
         let group = group.map_err(|mistake| InvalidGroup::Mistakes(vec![mistake]))?;
         Ok(group.restricted(&Restriction::new(&matchers)).falling_back_to(&first))
     }
@@ -295,6 +296,7 @@ fn check(document: &[u8], defaults: &Defaults, limits: &Limits) -> Result<(Strin
     if !spec.interval.is_zero() {
         limits.check_interval(spec.interval).map_err(refused)?;
     }
+    group.prepare("", defaults, &mut Allowance::default()).map_err(|mistake| InvalidGroup::Mistakes(vec![mistake]))?;
     Ok((spec.name.clone(), group.to_yaml()))
 }
 
@@ -320,6 +322,24 @@ fn hash_of(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn large_regular_expressions_count_together() {
+        let zero = std::time::Duration::ZERO;
+        let defaults = Defaults {
+            interval: zero,
+            query_offset: zero,
+            syntax: ParseOptions::default(),
+            names: model::NameScheme::Utf8,
+        };
+        let yaml = |rules| format!("name: g\nrules:\n{}", "- {record: r, expr: 'x{a=~`\\pL{1,100}`}'}\n".repeat(rules));
+        let [small, large] = [1, 12].map(|rules| check(yaml(rules).as_bytes(), &defaults, &Limits::default()));
+        assert!(large.unwrap_err().to_string().contains("with the rules before it"));
+        let (name, yaml) = small.unwrap();
+        let group = StoredGroup { namespace: String::new(), name, matchers: String::new(), yaml, owner: None };
+        let mut regexes = Allowance::default();
+        assert!((0..12).any(|_| group.prepare(&defaults, &mut regexes).is_err()));
+    }
 
     #[test]
     fn the_format_is_stable() {

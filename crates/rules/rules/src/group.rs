@@ -5,7 +5,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use model::{Labels, NameScheme, prometheus_hash};
-use promql::{Expr, ParseOptions};
+use promql::{Descend, Expr, ParseOptions};
+use re2::Allowance;
 use template::Template;
 
 use crate::comparison::{Comparison, is_setting};
@@ -100,7 +101,27 @@ impl Group {
     /// # Errors
     /// If an expression or a template is invalid, which [`read_file`](crate::read_file) has checked.
     pub fn new(file: &str, spec: &GroupSpec, defaults: &Defaults) -> Result<Self, Mistake> {
-        let rules = spec.rules.iter().map(|rule| Rule::new(rule, &spec.labels, defaults)).collect::<Result<_, _>>()?;
+        Self::bounded(file, spec, defaults, None)
+    }
+
+    /// The same for a group of a tenant, whose costly regular expressions count for `regexes`.
+    ///
+    /// # Errors
+    /// Also if they exceed it.
+    pub fn bounded(
+        file: &str,
+        spec: &GroupSpec,
+        defaults: &Defaults,
+        mut regexes: Option<&mut Allowance>,
+    ) -> Result<Self, Mistake> {
+        let mut rules = Vec::with_capacity(spec.rules.len());
+        for rule in &spec.rules {
+            let rule = Rule::new(rule, &spec.labels, defaults)?;
+            if let Some(regexes) = &mut regexes {
+                rule.count_regexes(regexes)?;
+            }
+            rules.push(rule);
+        }
         Ok(Self {
             name: spec.name.clone(),
             file: file.to_owned(),
@@ -187,6 +208,24 @@ impl Rule {
         };
         let name = if spec.alert.is_empty() { &spec.record } else { &spec.alert };
         Ok(Self { name: name.clone(), query, expr, labels, kind, restriction: Restriction::default() })
+    }
+
+    /// Other expressions than the costly ones take memory in proportion to their text.
+    fn count_regexes(&self, regexes: &mut Allowance) -> Result<(), Mistake> {
+        let mut outcome = Ok(());
+        self.expr.walk(&mut |expr, _| {
+            let Some(selector) = expr.selector() else { return Descend::Into };
+            let costly = selector.matchers.iter().filter(|matcher| !re2::is_quick_to_compile(matcher.value()));
+            if outcome.is_ok() {
+                outcome = costly.filter_map(model::Matcher::regex).try_for_each(|regex| regexes.take(regex));
+            }
+            Descend::Over
+        });
+        outcome.map_err(|error| Mistake {
+            line: 0,
+            column: 0,
+            message: format!("rule {:?}, with the rules before it: {error}", self.name),
+        })
     }
 
     /// The settings of an alerting rule; `None` for a recording rule.

@@ -63,10 +63,15 @@ impl SingleGroup {
     /// Prepares the group. Its namespace stands for the file.
     ///
     /// # Errors
-    /// As [`Group::new`].
-    pub fn prepare(&self, namespace: &str, defaults: &Defaults) -> Result<Group, Mistake> {
+    /// As [`Group::bounded`].
+    pub fn prepare(
+        &self,
+        namespace: &str,
+        defaults: &Defaults,
+        regexes: &mut re2::Allowance,
+    ) -> Result<Group, Mistake> {
         let defaults = Defaults { query_offset: self.evaluation_delay.unwrap_or(defaults.query_offset), ..*defaults };
-        let group = Group::new(namespace, &self.spec, &defaults)?;
+        let group = Group::bounded(namespace, &self.spec, &defaults, Some(regexes))?;
         Ok(Group { is_aligned: self.align_evaluation_time_on_interval, is_stored: true, ..group })
     }
 
@@ -100,7 +105,7 @@ mod tests {
         let interval = Duration::from_secs(30);
         let query_offset = Duration::ZERO;
         let defaults = Defaults { interval, query_offset, syntax: Default::default(), names: NameScheme::Utf8 };
-        let prepared = group.prepare("n", &defaults).unwrap();
+        let prepared = group.prepare("n", &defaults, &mut re2::Allowance::default()).unwrap();
         assert_eq!((prepared.query_offset, prepared.phase()), (Duration::from_secs(60), Duration::ZERO));
         assert_eq!(SingleGroup::all_to_yaml(&BTreeMap::new()), "{}\n");
     }

@@ -92,19 +92,7 @@ fn value_of(matches: &ArgMatches, argument: &str) -> String {
     }
     let values = matches.try_get_raw(argument).ok().flatten().into_iter().flatten();
     let value = values.map(|value| value.to_string_lossy()).collect::<Vec<_>>().join(",");
-    if argument.ends_with("_url") { without_credentials(&value) } else { value }
-}
-
-/// Replaces the password and the query of a URL, which may be a signature. Other text stays as it is.
-fn without_credentials(text: &str) -> String {
-    let Some((scheme, rest)) = text.split_once("://").filter(|(scheme, _)| *scheme != "file") else {
-        return text.to_owned();
-    };
-    // A secret key may have an unescaped slash, so the host is what follows the last `@`.
-    let user = rest.rsplit_once('@').and_then(|(credentials, host)| Some((credentials.split_once(':')?.0, host)));
-    let (user, rest) = user.map_or((String::new(), rest), |(user, host)| (format!("{user}:<secret>@"), host));
-    let (place, query) = rest.split_once('?').map_or((rest, ""), |(place, _)| (place, "?<secret>"));
-    format!("{scheme}://{user}{place}{query}")
+    if argument.ends_with("_url") { shared_flags::without_credentials(&value) } else { value }
 }
 
 #[cfg(test)]

@@ -44,7 +44,7 @@ pub(crate) struct StorageFlags {
     #[arg(long = "storage.disk-limit", env = "RINGWOOD_STORAGE_DISK_LIMIT")]
     pub(crate) disk_limit: Option<ByteSize>,
     /// Maximum bytes of log entries that all shards of this process replay when it starts: snapshots are taken accordingly.
-    /// Meta replays 4 MiB at most.
+    /// Meta replays at most 4 MiB, or the size of its snapshot.
     #[arg(
         long = "storage.max-replay-bytes",
         visible_alias = "storage.snapshot-bytes",
@@ -57,11 +57,11 @@ pub(crate) struct StorageFlags {
     pub(crate) durability: Durability,
     /// Object storage for blocks: file:///directory, s3://bucket/prefix, gs://…, az://…. Default: the directory `bucket` in
     /// `--storage.path`.
-    #[arg(long = "bucket.url", env = "RINGWOOD_BUCKET_URL")]
+    #[arg(long = "bucket.url", env = "RINGWOOD_BUCKET_URL", hide_env_values = true)]
     pub(crate) bucket_url: Option<String>,
     /// Setting of the object storage client, such as aws_endpoint=http://localhost:9000. Defaults come from the usual
     /// environment variables AWS_…, GOOGLE_… and AZURE_….
-    #[arg(long = "bucket.setting", env = "RINGWOOD_BUCKET_SETTING", value_delimiter = ',', value_parser = setting)]
+    #[arg(long = "bucket.setting", env = "RINGWOOD_BUCKET_SETTING", hide_env_values = true, value_delimiter = ',', value_parser = setting)]
     pub(crate) bucket_setting: Vec<(String, String)>,
 }
 

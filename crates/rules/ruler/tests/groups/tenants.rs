@@ -195,7 +195,7 @@ async fn users_see_and_change_only_groups_with_their_matchers() {
     let mut copy = StoredGroups::new(admin.state.clone());
     assert_eq!([copy.update().await, copy.update().await], [Ok(true), Ok(false)]);
     let stored = copy.by_tenant().remove(&tenant("a")).unwrap();
-    let groups = stored.groups.iter().map(|group| group.prepare(&defaults()).unwrap());
+    let groups = stored.groups.iter().map(|group| group.prepare(&defaults(), &mut re2::Allowance::default()).unwrap());
     let groups: Vec<String> = groups.map(|it| format!("{}{} {}", it.name, it.restriction, it.limit)).collect();
     assert_eq!(groups, ["of-all 0", r#"of-y{team="y"} 3"#]);
     assert!(stored.warnings[0].contains("is damaged"));

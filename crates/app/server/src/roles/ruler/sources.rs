@@ -35,6 +35,15 @@ pub(crate) enum Source {
     Stored(Arc<StoredGroup>),
 }
 
+impl Source {
+    fn scope(&self) -> Option<&Labels> {
+        match self {
+            Self::File { scope, .. } => Some(scope),
+            Self::Stored(_) => None,
+        }
+    }
+}
+
 /// What one place has for one tenant.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Offer {
@@ -87,14 +96,21 @@ impl Sources {
         [groups, of_api]: [&mut Vec<Group>; 2],
     ) -> Vec<String> {
         let mut mistakes = Vec::new();
+        // Each ring brings a copy of its rules, so each scope has an allowance of its own.
+        let mut allowances: BTreeMap<Option<&Labels>, re2::Allowance> = BTreeMap::new();
         for source in self.offers(tenant).flat_map(|offer| &offer.sources) {
+            let allowance = allowances.entry(source.scope()).or_default();
+            let mut regexes = *allowance;
             let found = match source {
-                Source::File { name, text, scope } => rule_files::parse(name, text, defaults)
+                Source::File { name, text, scope } => rule_files::parse(name, text, defaults, Some(&mut regexes))
                     .map(|found| found.into_iter().map(|group| group.within(scope)).collect()),
                 Source::Stored(stored) => {
-                    stored.prepare(defaults).map(|group| vec![group]).map_err(|why| vec![why.to_string()])
+                    stored.prepare(defaults, &mut regexes).map(|group| vec![group]).map_err(|why| vec![why.to_string()])
                 }
             };
+            if found.is_ok() {
+                *allowance = regexes;
+            }
             match found {
                 Ok(found) if matches!(source, Source::Stored(_)) => of_api.extend(found),
                 Ok(found) => groups.extend(found),

@@ -48,7 +48,8 @@ fn read_folder(folder: &Path, defaults: &Defaults, former: &[Source], offer: &mu
     };
     for path in paths.iter().filter(|path| is_rule_file(path)) {
         let name = path.to_string_lossy().into_owned();
-        match rule_files::text_of(path).and_then(|text| rule_files::parse(&name, &text, defaults).map(|_| text)) {
+        let check = |text: &str| rule_files::parse(&name, text, defaults, Some(&mut re2::Allowance::default()));
+        match rule_files::text_of(path).and_then(|text| check(&text).map(|_| text)) {
             Ok(text) => offer.sources.push(Source::File { name, text: text.into(), scope: Labels::empty() }),
             Err(mistakes) => {
                 let kept = former.iter().find(|it| matches!(it, Source::File { name: own, .. } if *own == name));
