@@ -46,7 +46,7 @@ impl Window {
             }
         };
         if clock.timeout(LONGEST_WAIT, waiting).await.is_none() {
-            self.bound.lock().add(bytes);
+            self.bound.lock().add_overdue(bytes);
         }
         InFlight { window: self, bytes }
     }
@@ -71,7 +71,7 @@ struct Bound {
     used_bytes: u64,
     /// The median time of appends without a queue.
     usual: Duration,
-    /// Whether appends have queued since the usual time has last risen. Until then the bound doubles.
+    /// Whether appends have queued since the usual time was measured with the lowest bound. Until then the bound doubles.
     has_queued: bool,
     round: Round,
 }
@@ -83,6 +83,7 @@ struct Round {
     bytes: u64,
     peak_bytes: u64,
     has_delayed: bool,
+    has_overdue: bool,
 }
 
 impl Default for Bound {
@@ -107,6 +108,12 @@ impl Bound {
         fits
     }
 
+    /// A bound that makes requests wait this long holds nothing back, and only slows their sender down.
+    fn add_overdue(&mut self, bytes: u64) {
+        self.add(bytes);
+        self.round.has_overdue = true;
+    }
+
     fn add(&mut self, bytes: u64) {
         self.used_bytes += bytes;
         self.round.peak_bytes = self.round.peak_bytes.max(self.used_bytes);
@@ -122,25 +129,24 @@ impl Bound {
     }
 
     fn end_round(&mut self) {
-        let Round { mut times, bytes, peak_bytes, has_delayed } = std::mem::take(&mut self.round);
+        let Round { mut times, bytes, peak_bytes, has_delayed, has_overdue } = std::mem::take(&mut self.round);
         times.sort_unstable();
         let median = times[times.len() / 2];
         let request_bytes = bytes / times.len() as u64;
         if median > self.usual.mul_f64(QUEUEING) + JITTER {
-            if self.limit_bytes > LEAST_BYTES {
+            self.has_queued = self.limit_bytes > LEAST_BYTES;
+            if self.has_queued && !has_overdue {
                 self.limit_bytes = (self.limit_bytes.min(peak_bytes) / 3 * 2).max(LEAST_BYTES);
-                self.has_queued = true;
                 return;
             }
-            // What remains with the lowest bound is not caused by this tenant, but by a slower disk or network.
+            // The bound can't be lower, so what remains is taken for a slower disk or network.
             self.usual = median;
-            self.has_queued = false;
         }
         self.usual -= self.usual.saturating_sub(median) / 8;
         if has_delayed {
-            let base_bytes = self.limit_bytes.max(request_bytes);
-            self.limit_bytes =
-                base_bytes + if self.has_queued { (base_bytes / 8).max(request_bytes / 2) } else { base_bytes };
+            let base_bytes = self.limit_bytes.max(if has_overdue { peak_bytes } else { request_bytes });
+            let step_bytes = if self.has_queued { (base_bytes / 8).max(request_bytes / 2) } else { base_bytes };
+            self.limit_bytes = base_bytes + step_bytes;
         }
     }
 }
