@@ -188,9 +188,7 @@ groups:
           summary: "{{ $labels.instance }} can't read the settings of tenants; the previous ones stay active."
           runbook: docs/runbooks/RingwoodTenantsFileInvalid.md
       - alert: RingwoodCertificateExpiring
-        expr: >-
-          (ringwood_cluster_certificate_expiry_timestamp_seconds{job="ringwood"} > 0) - time() < 14 * 86400
-          or (ringwood_web_certificate_expiry_timestamp_seconds{job="ringwood"} > 0) - time() < 14 * 86400
+        expr: (ringwood_cluster_certificate_expiry_timestamp_seconds{job="ringwood"} > 0) - time() < 14 * 86400 or (ringwood_web_certificate_expiry_timestamp_seconds{job="ringwood"} > 0) - time() < 14 * 86400
         for: 5m
         labels: {severity: warning}
         annotations:
