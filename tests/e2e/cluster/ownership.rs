@@ -8,15 +8,15 @@ use serde_json::Value;
 
 use crate::backup::{ctl, order};
 use crate::cluster::{TIMEOUT, wait_until};
-use crate::export::{answer, floats, write};
+use crate::export::{answer, floats, start_single, write};
 use crate::http::{get, get_json};
 use crate::running::Running;
 
-/// A process with the bucket of all others. It keeps shipped samples in its shards for hours.
+/// A process with the bucket of all others. It keeps shipped samples in its shards for hours. It does not scrape itself, so each
+/// compaction job has samples of the test.
 fn start(folder: &Path, name: &str) -> (Running, u16) {
-    fs::create_dir_all(folder.join(name)).unwrap();
     let flags = ["--block.duration=4s", "--compaction.wait-for-shards=1s", "--web.enable-remote-write-receiver"];
-    Running::single(&folder.join(name), &[&flags[..], &[&bucket_flag(folder)]].concat())
+    start_single(&folder.join(name), &[&flags[..], &["--config.file=prometheus.yml", &bucket_flag(folder)]].concat())
 }
 
 fn bucket_flag(folder: &Path) -> String {
@@ -108,7 +108,7 @@ fn recovery_takes_only_the_named_cluster_and_none_that_runs() {
     }
     wait_for_warning(new, "abandoned history");
     order(folder, new, &[&recover[..], &[&lost]].concat());
-    assert!(has(new, "tests") && has(new, "own") && !has(new, "orders"));
+    assert_eq!(["tests", "own", "orders"].map(|metric| has(new, metric)), [true, true, false]);
     wait_until("the warning ends", TIMEOUT, || status(new)["historyWarnings"][0].is_null().then_some(()));
     let (_staging, port) = start(folder, "staging");
     wait_for_warning(port, "has adopted the data of this cluster");
