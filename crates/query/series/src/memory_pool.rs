@@ -14,12 +14,17 @@ use crate::{Budget, Trace};
 
 /// A budget may have this many times the memory that it leaves free. So the largest ones are refused first, and small ones find room.
 const USED_PER_FREE: u64 = 4;
+/// A budget up to this size is not affected by a lowered limit, which may be below what larger ones have already.
+const SMALL_BYTES: u64 = 1 << 20;
+/// Larger budgets leave this fraction of the limit to the small ones.
+const RESERVE_FRACTION: u64 = 32;
 
 /// The memory for all queries of a process, and the caches that give way to them. Clones share it. The default has no limit.
 #[derive(Clone)]
 pub struct MemoryPool(Arc<Shared>);
 
 struct Shared {
+    size: u64,
     limit: AtomicU64,
     used: AtomicU64,
     refusals: AtomicU64,
@@ -39,6 +44,7 @@ impl MemoryPool {
     /// A pool of this size.
     pub fn new(limit_bytes: u64) -> Self {
         Self(Arc::new(Shared {
+            size: limit_bytes,
             limit: limit_bytes.into(),
             used: AtomicU64::new(0),
             refusals: AtomicU64::new(0),
@@ -74,7 +80,7 @@ impl MemoryPool {
         self.0.limit.load(Ordering::Relaxed)
     }
 
-    /// Changes its size. What is charged stays so.
+    /// Changes its size for all but small budgets. What is charged stays so.
     pub fn set_limit(&self, limit_bytes: u64) {
         self.0.limit.store(limit_bytes, Ordering::Relaxed);
     }
@@ -102,7 +108,11 @@ impl MemoryPool {
 
     /// Adds bytes for a budget that then has `own_bytes`. Returns whether there was room.
     pub(crate) fn add(&self, bytes: u64, own_bytes: u64) -> bool {
-        let limit = self.limit().saturating_sub(own_bytes / USED_PER_FREE);
+        let kept_free = own_bytes / USED_PER_FREE;
+        let limit = match self.limit() {
+            limit if own_bytes <= SMALL_BYTES => limit.max(self.0.size).saturating_sub(kept_free),
+            limit => limit.saturating_sub(kept_free.max(limit / RESERVE_FRACTION)),
+        };
         let has_room = crate::budget::add_within(&self.0.used, bytes, limit).is_some();
         if !has_room {
             self.0.refusals.fetch_add(1, Ordering::Relaxed);
@@ -137,6 +147,17 @@ mod tests {
         assert_eq!((pool.used(), pool.take_refusals()), (900, 2));
         drop((large, small));
         assert_eq!(pool.used(), 0);
+    }
+
+    #[test]
+    fn a_small_query_has_room_when_the_limit_falls_below_what_others_have() {
+        let pool = MemoryPool::new(100 * SMALL_BYTES);
+        let charge = |bytes| pool.budget(u64::MAX, Trace::default()).charge(bytes, String::new);
+        let mut held: Vec<_> = std::iter::from_fn(|| charge(SMALL_BYTES + 1).ok()).collect();
+        pool.set_limit(10 * SMALL_BYTES);
+        assert!(charge(SMALL_BYTES).is_ok());
+        held.truncate(20);
+        assert!(charge(SMALL_BYTES + 1).is_err());
     }
 
     #[test]
