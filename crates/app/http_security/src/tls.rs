@@ -158,6 +158,7 @@ pub struct ClientCheck {
     /// Whether the handshake verifies a certificate of the client.
     is_verified: bool,
     due: Instant,
+    had_invalid_files: bool,
 }
 
 impl ClientCheck {
@@ -167,8 +168,16 @@ impl ClientCheck {
             return true;
         }
         self.due = clock.now() + CHECK_INTERVAL;
-        // Invalid files may be in the middle of their replacement. New connections report them.
-        let Ok(Some(settings)) = self.security.tls() else { return true };
+        let had_invalid_files = std::mem::take(&mut self.had_invalid_files);
+        let settings = match self.security.tls() {
+            Ok(Some(settings)) => settings,
+            Ok(None) => return true,
+            // The files may be in the middle of their replacement. If they stay invalid, the authority may have been removed.
+            Err(_) => {
+                self.had_invalid_files = true;
+                return !(had_invalid_files && self.is_verified);
+            }
+        };
         let now = UnixTime::since_unix_epoch(Duration::from_millis(clock.wall_ms().unsigned_abs()));
         let accepts = |verifier: Arc<ClientCertificates>| match chain.split_first() {
             Some((own, intermediates)) => verifier.verify_client_cert(own, intermediates, now).is_ok(),
@@ -188,7 +197,12 @@ impl WebSecurity {
                 // The handshake of a resumed session checks no certificate.
                 let due =
                     self.clock().now() + if settings.verifier.is_some() { Duration::ZERO } else { CHECK_INTERVAL };
-                let check = ClientCheck { security: self.clone(), is_verified: settings.verifies_clients, due };
+                let check = ClientCheck {
+                    security: self.clone(),
+                    is_verified: settings.verifies_clients,
+                    due,
+                    had_invalid_files: false,
+                };
                 Connection::Handshake(Box::new(accept.into_fallible()), check)
             }
             Err(error) => {
