@@ -209,10 +209,6 @@ fn replaced_pods_make_room_and_the_limit_outlasts_an_invalid_file() {
         assert_eq!(request(port, "POST", "/-/reload", &[], b"").unwrap().0, 200);
         let stored = || Tenant(port, "anonymous").number(&format!("count(page_total{{pod='{pod}'}})"));
         wait_until("all series of the new pod are stored", TIMEOUT, || stored().filter(|count| *count == 70));
-        // A removed target is scraped for some more seconds. A pod that begins meanwhile is refused, and retried after a minute.
-        write("prometheus.yml", "");
-        assert_eq!(request(port, "POST", "/-/reload", &[], b"").unwrap().0, 200);
-        wait_until("the series have ended", TIMEOUT, || Tenant(port, "anonymous").number("absent(page_total)"));
     }
 
     drop(process);

@@ -21,6 +21,6 @@ pub use pushed::{PushedBatch, PushedRef, PushedSeries};
 pub use routing::{METADATA_SLOT, decode_slots, encode_slots, key_slot, route};
 pub use row::{
     BACKLOG_MS, BACKLOGS, CONTINUED_SERIES, COVERED_TIMES, LONG_INTERVALS, LayoutChange, LayoutDefinition, Outcome,
-    PARTS_ARE_KEPT, POSTPONED, PUSH_OPTIONS, PushOptions, REFUSED_ARE_ASKED_FOR, RESERVATIONS, REWINDS, RecordResult,
-    Rejected, SUMMED_DELTAS, ScrapeKind, ScrapeRow, SentExemplar, reference_hash,
+    PARTS_ARE_KEPT, POSTPONED, PROMPT_RETRIES, PUSH_OPTIONS, PushOptions, REFUSED_ARE_ASKED_FOR, RESERVATIONS, REWINDS,
+    RecordResult, Rejected, SUMMED_DELTAS, ScrapeKind, ScrapeRow, SentExemplar, reference_hash,
 };

@@ -30,6 +30,8 @@ pub const SUMMED_DELTAS: u32 = 6;
 pub const RESERVATIONS: u32 = 6;
 /// From this feature level on, a shard that is ahead of the cluster's time is rewound.
 pub const REWINDS: u32 = 6;
+/// From this feature level on, layouts with refused series are requested again as soon as a round has found room.
+pub const PROMPT_RETRIES: u32 = 6;
 
 /// How much older than the newest sample of its tenant a backlog may be, in ms: an outage over a long weekend fits.
 pub const BACKLOG_MS: i64 = 7 * 24 * 3_600_000;

@@ -1,5 +1,6 @@
 //! Decides whether a series that is new, or was released, is admitted.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use model::LabelsRef;
@@ -33,6 +34,19 @@ impl Quota {
             SeriesLimits::Unknown => self.rooms.is_some(),
             SeriesLimits::Hashed(_) => true,
         }
+    }
+
+    /// Whether a limit was reached so long ago that series may have ended since.
+    pub(crate) fn has_expired_refusal(&self, limits: &RecordLimits) -> bool {
+        self.rooms.as_ref().is_some_and(|rooms| limits.wall_ms > rooms.granted.final_until_ms && rooms.has_refusal())
+    }
+
+    /// Whether the last round has begun within these times, in ms, and has found no limit reached.
+    pub(crate) fn has_found_room(&self, times_ms: Range<i64>) -> bool {
+        // The number of a round is its time.
+        times_ms.contains(&self.round.cast_signed())
+            && !self.is_collected
+            && self.rooms.as_ref().is_some_and(|rooms| !rooms.has_refusal())
     }
 
     /// Takes room for a series, or returns why it is refused. The answer gets the limit, and whether another round is needed.

@@ -62,6 +62,12 @@ impl Rooms {
         self.granted.limits = 0;
     }
 
+    /// Whether the round has found one of the limits reached.
+    pub(super) fn has_refusal(&self) -> bool {
+        let quota::Rooms { total, selectors, metrics, .. } = &self.granted;
+        total.iter().chain(selectors).chain(metrics).any(|room| !room.refusal.is_empty())
+    }
+
     /// Takes room for a series from all limits that apply to it, or from none.
     pub(super) fn take(&mut self, labels: LabelsRef<'_>, is_scraped: bool) -> Taken<'_> {
         let want = |room: &mut Room| *(if is_scraped { &mut room.reserved } else { &mut room.wanted }) += 1;

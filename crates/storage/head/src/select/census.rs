@@ -147,7 +147,6 @@ impl HeadView {
     }
 }
 
-/// Whether a member has a sample in the newest row.
 fn is_marker(value: &Value) -> bool {
     match value {
         Value::Float(value) => is_stale(*value),
@@ -155,6 +154,7 @@ fn is_marker(value: &Value) -> bool {
     }
 }
 
+/// Whether a member has a sample in the newest row.
 fn is_alive(target: &Target, member: u32) -> bool {
     let column = target.members.columns[member as usize];
     column != NONE && target.alive.contains(column as usize) || target.alive_histograms.contains(&member)

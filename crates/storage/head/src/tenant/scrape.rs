@@ -20,7 +20,8 @@ use crate::starts::Starts;
 use crate::target::{Families, Frame, GRANULE_ROWS, Layout, Sorted, Target};
 use crate::{piece, row};
 use record::{
-    BACKLOGS, LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, REFUSED_ARE_ASKED_FOR, RecordResult, ScrapeRow,
+    BACKLOGS, LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, PROMPT_RETRIES, REFUSED_ARE_ASKED_FOR,
+    RecordResult, ScrapeRow,
 };
 
 /// The pause before a layout with refused series is requested again: this long, or this many intervals if that is longer. So a
@@ -66,6 +67,7 @@ impl Scrape<'_, '_, '_> {
         self.check_slots(count)?;
         self.claim_tick();
         answer.lacks_series = layout.lacks_series;
+        answer.needs_room |= layout.lacks_series && self.tenant.quota.has_expired_refusal(&self.row.limits);
         self.admit_released(&layout, &mut present, &mut answer);
         self.note_late(&layout, &present);
         if self.row.becomes_reference {
@@ -215,7 +217,10 @@ impl Scrape<'_, '_, '_> {
     /// Whether the refused series of a layout may be accepted by now, so that the sender should define the layout again.
     fn may_have_more(&self, layout: &Layout) -> bool {
         let pause = REQUEST_AGAIN_MS.max(self.row.interval_ms.saturating_mul(REQUEST_AGAIN_INTERVALS));
-        let is_due = |refused: i64| self.row.tick_ms >= refused.saturating_add(pause);
+        let has_room = |refused: i64| {
+            self.row.feature_level >= PROMPT_RETRIES && self.tenant.quota.has_found_room(refused..self.row.tick_ms)
+        };
+        let is_due = |refused: i64| self.row.tick_ms >= refused.saturating_add(pause) || has_room(refused);
         layout.lacks_series
             && self.row.feature_level >= REFUSED_ARE_ASKED_FOR
             && self.row.refuse_new_series.is_none()
