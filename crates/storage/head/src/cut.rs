@@ -138,10 +138,9 @@ impl TenantHead {
         for at in 0..self.targets.len() {
             let Some(place) = self.targets.get(at).and_then(Option::as_ref) else { continue };
             let is_due = place.open_start().is_some_and(|start| start < end_ms);
-            let has_late = place.late.iter().any(|frame| frame.first < end_ms);
             let is_silent = place.last_time.is_none_or(|last| last < end_ms - limits.window_ms)
                 && (!place.columns.is_empty() || !place.alive_histograms.is_empty());
-            if !is_due && !has_late && !is_silent {
+            if !is_due && !is_silent && !place.has_other_open_before(end_ms) {
                 continue;
             }
             let place = self.targets.get_mut(at).and_then(Option::as_mut).expect("it was there just now");
@@ -150,7 +149,8 @@ impl TenantHead {
             if is_due {
                 target.close_granule(&mut store);
             }
-            target.close_late(end_ms, store);
+            target.close_late(end_ms, &mut store);
+            target.close_time_groups(end_ms, store);
             if is_silent {
                 target.make_dormant();
             }
@@ -226,11 +226,11 @@ impl TenantHead {
 
     /// Drops the old granules of a target, its members without samples, and the target if it is empty then.
     fn drop_of_target(&mut self, at: u32, dropping: &Dropping) {
-        let Dropping { end_ms, keep_uncut, .. } = *dropping;
+        let end_ms = dropping.end_ms;
         let Some(mut place) = self.targets.get_mut(at as usize).and_then(Option::take) else { return };
         let target = Arc::make_mut(&mut place);
         target.granules.retain(|granule| !dropping.drops(*granule));
-        self.make_timed_dormant(target, end_ms, keep_uncut);
+        self.drop_of_timed(target, dropping);
         // A granule that is kept has all its series, including those that ended before `end_ms`.
         let first = target.first_time().unwrap_or(i64::MAX);
         let is_over = |member: u32, last| self.future.last_of(target.members.series[member as usize], last) < first;
@@ -267,8 +267,10 @@ impl TenantHead {
         }
     }
 
-    /// Makes members with their own timestamps dormant if they have no samples left.
-    fn make_timed_dormant(&mut self, target: &mut crate::target::Target, end_ms: i64, keep_uncut: bool) {
+    /// Drops the old granules of time groups, and makes members with their own timestamps dormant if they have no samples left.
+    fn drop_of_timed(&mut self, target: &mut crate::target::Target, dropping: &Dropping) {
+        let Dropping { end_ms, keep_uncut, .. } = *dropping;
+        let mut emptied = target.time_groups.drop_data(|granule| dropping.drops(granule), end_ms);
         let over: Vec<(u32, u32)> = target
             .members
             .timed
@@ -276,19 +278,24 @@ impl TenantHead {
             .filter(|(_, at)| self.standalone.get(**at).is_none_or(|standalone| standalone.is_over(end_ms, keep_uncut)))
             .map(|(member, at)| (*member, *at))
             .collect();
-        if over.is_empty() {
-            return;
-        }
-        // The member may have had values in rows before it had timestamps of its own.
-        let last = target.last_time.unwrap_or(i64::MIN);
-        let members = Arc::make_mut(&mut target.members);
         for (member, at) in over {
-            members.timed.remove(&member);
-            target.alive_timed.remove(&member);
+            // While its former group has samples of a member, only its standalone series knows the newest one.
+            if target.time_groups.place(member).is_some() && target.time_groups.active_place(member).is_none() {
+                continue;
+            }
+            Arc::make_mut(&mut target.members).timed.remove(&member);
             self.standalone.remove(at);
             self.free_standalone.push_back(at);
-            if members.columns[member as usize] == NONE && !target.alive_histograms.contains(&member) {
-                members.dormant.entry(member).or_insert(last);
+            emptied.push(member);
+        }
+        emptied
+            .retain(|member| target.time_groups.place(*member).is_none() && !target.members.timed.contains_key(member));
+        // The member may have had values in rows before it had timestamps of its own.
+        let last = target.last_time.unwrap_or(i64::MIN);
+        for member in emptied {
+            target.alive_timed.remove(member as usize);
+            if target.members.columns[member as usize] == NONE && !target.alive_histograms.contains(&member) {
+                Arc::make_mut(&mut target.members).dormant.entry(member).or_insert(last);
             }
         }
     }
@@ -302,7 +309,8 @@ impl TenantHead {
         }
         target.columns.iter_mut().for_each(|member| *member = follow(*member));
         target.alive_histograms = target.alive_histograms.iter().map(|member| follow(*member)).collect();
-        target.alive_timed = target.alive_timed.iter().map(|member| follow(*member)).collect();
+        target.alive_timed = target.alive_timed.iter().map(|member| follow(member as u32) as usize).collect();
+        target.time_groups.renumber(follow);
         for layout in &mut target.layouts {
             let slots = layout.slots.iter().map(|member| follow(*member)).collect();
             Arc::make_mut(layout).slots = slots;

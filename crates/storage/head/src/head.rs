@@ -282,7 +282,7 @@ impl Head {
     /// Statistics of a head.
     pub fn stats(&self) -> HeadStats {
         let granules = |tenant: &Arc<TenantHead>| {
-            let targets = tenant.targets.iter().flatten().map(|target| target.granules.len() as u64);
+            let targets = tenant.targets.iter().flatten().map(|target| target.all_granules().count() as u64);
             let standalone = tenant.standalone.iter().map(|standalone| standalone.granule_count() as u64);
             targets.chain(standalone).sum::<u64>()
         };

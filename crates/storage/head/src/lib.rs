@@ -33,6 +33,8 @@ mod starts;
 mod target;
 mod tenant;
 mod ticks;
+mod time_group;
+mod values;
 mod view;
 
 pub use head::{Head, HeadLimits, HeadStats};

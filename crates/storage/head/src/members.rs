@@ -1,8 +1,8 @@
 //! The series of one target.
 
 use std::collections::{BTreeMap, HashMap};
-use std::hash::{BuildHasherDefault, DefaultHasher};
 
+use foldhash::fast::FixedState;
 use index::{Index, PairId};
 use model::Labels;
 use proto::head;
@@ -90,13 +90,40 @@ impl Members {
         Some(self.bases.len() as u16 - 1)
     }
 
-    /// Finds members by their labels.
-    pub(crate) fn by_labels(&self) -> ByLabels<'_> {
-        let mut found: HashMap<u64, Vec<u32>, Fixed> = HashMap::default();
-        for member in (0..self.len() as u32).filter(|member| self.series[*member as usize] != NONE) {
-            found.entry(set_hash(self.pairs(member))).or_default().push(member);
+    /// The member with exactly these pairs, in any order, for each series. `None` stands for one with a pair that the index lacks.
+    pub(crate) fn find_all(&self, mut series: Vec<Option<Vec<PairId>>>) -> Vec<Option<u32>> {
+        let mut found = vec![None; series.len()];
+        let mut by_hash: HashMap<u64, Vec<usize>, FixedState> = HashMap::default();
+        for (at, pairs) in series.iter_mut().enumerate().filter_map(|(at, pairs)| Some((at, pairs.as_mut()?))) {
+            pairs.sort_unstable();
+            by_hash.entry(set_hash(pairs)).or_default().push(at);
         }
-        ByLabels { members: self, found }
+        if by_hash.is_empty() {
+            return found;
+        }
+        let bases: Vec<u64> = self.bases.iter().map(|base| set_hash(base)).collect();
+        for member in (0..self.len()).filter(|member| self.series[*member] != NONE) {
+            let hash = bases[usize::from(self.base_of[member])].wrapping_add(set_hash(self.own_pairs(member)));
+            let Some(candidates) = by_hash.get(&hash) else { continue };
+            let mut pairs: Vec<_> = self.pairs(member as u32).collect();
+            pairs.sort_unstable();
+            for at in candidates.iter().filter(|at| series[**at].as_ref() == Some(&pairs)) {
+                found[*at].get_or_insert(member as u32);
+            }
+        }
+        found
+    }
+
+    /// Makes room for more members with this many pairs of their own. Doubling would leave a third of the memory unused.
+    pub(crate) fn reserve(&mut self, members: usize, pairs: usize) {
+        fn grow<T>(list: &mut Vec<T>, more: usize) {
+            if list.capacity() < list.len() + more {
+                list.reserve_exact(more + list.len() / 16);
+            }
+        }
+        [&mut self.series, &mut self.columns, &mut self.ends].into_iter().for_each(|list| grow(list, members));
+        grow(&mut self.base_of, members);
+        grow(&mut self.pairs, pairs);
     }
 
     /// Removes a member from the target; its position stays.
@@ -190,30 +217,7 @@ impl Members {
     }
 }
 
-/// Members by their labels.
-pub(crate) struct ByLabels<'a> {
-    members: &'a Members,
-    found: HashMap<u64, Vec<u32>, Fixed>,
-}
-
-/// A deterministic hasher. The map is only used for lookups, so its order has no effect.
-type Fixed = BuildHasherDefault<DefaultHasher>;
-
-impl ByLabels<'_> {
-    /// The member with exactly these pairs, in any order.
-    pub(crate) fn find(&self, pairs: &[PairId]) -> Option<u32> {
-        let candidates = self.found.get(&set_hash(pairs.iter().copied()))?;
-        let mut wanted = pairs.to_vec();
-        wanted.sort_unstable();
-        candidates.iter().copied().find(|member| {
-            let mut has: Vec<_> = self.members.pairs(*member).collect();
-            has.sort_unstable();
-            has == wanted
-        })
-    }
-}
-
 /// A hash of a set, independent of the order.
-fn set_hash(pairs: impl Iterator<Item = PairId>) -> u64 {
-    pairs.fold(0, |sum, pair| sum.wrapping_add(xxh3_64(&pair.0.to_le_bytes())))
+fn set_hash(pairs: &[PairId]) -> u64 {
+    pairs.iter().fold(0, |sum, pair| sum.wrapping_add(xxh3_64(&pair.0.to_le_bytes())))
 }

@@ -22,6 +22,8 @@ use chunk::{DecodeError, Samples, Value};
 use model::Histogram;
 
 const WHAT: &str = "piece";
+/// A lookup keeps the position of one in this many series.
+const STRIDE: usize = 16;
 
 /// The series of one kind in a piece, parsed but not decoded.
 #[derive(Clone, Copy, Debug, Default)]
@@ -112,7 +114,7 @@ impl<'a> Section<'a> {
     }
 }
 
-/// A piece with random access to its series. The offsets of the chunks are computed once, from the lists of lengths.
+/// A piece with random access to its series.
 #[derive(Debug)]
 pub(crate) struct OpenPiece {
     /// The encoded column of times.
@@ -122,7 +124,7 @@ pub(crate) struct OpenPiece {
 }
 
 impl OpenPiece {
-    /// Parses a piece, and computes the offset of each series. The cost is linear in the number of series.
+    /// Parses a piece, and adds up the lengths of its chunks. The cost is linear in the number of series.
     ///
     /// # Errors
     /// If the bytes are not a valid piece.
@@ -142,9 +144,18 @@ impl OpenPiece {
 pub(crate) struct Lookup {
     /// Runs of consecutive series: the first id, and its position among all series. Both ascend.
     runs: Vec<(u32, u32)>,
-    /// The end offset of each series' chunk, where the next one begins.
-    ends: Vec<u32>,
+    count: usize,
+    /// Of the first of every [`STRIDE`] series.
+    positions: Vec<Position>,
+    lengths: Bytes,
     chunks: Bytes,
+}
+
+/// Where the length of a series begins, and where its chunk does.
+#[derive(Clone, Copy, Debug)]
+struct Position {
+    length: u32,
+    chunk: u32,
 }
 
 impl Lookup {
@@ -168,26 +179,46 @@ impl Lookup {
         if count > reader.rest().len() as u64 {
             return Err(DecodeError::Truncated(WHAT));
         }
-        let mut ends = Vec::with_capacity(count as usize);
+        let count = count as usize;
+        let start = reader.rest();
+        let mut positions = Vec::with_capacity(count.div_ceil(STRIDE));
         let mut end = 0u64;
-        for _ in 0..count {
-            end = end.saturating_add(reader.varint()?);
-            ends.push(end as u32);
+        for first in (0..count).step_by(STRIDE) {
+            positions.push(Position { length: taken(start, reader).len() as u32, chunk: end as u32 });
+            end = end.saturating_add(sum_of_lengths(reader, STRIDE.min(count - first))?);
         }
+        let lengths = piece.slice_ref(taken(start, reader));
         let end = u32::try_from(end).map_err(|_| too_large("the length of a section", end))?;
         let chunks = piece.slice_ref(reader.take(end as usize)?);
-        Ok(Self { runs, ends, chunks })
+        Ok(Self { runs, count, positions, lengths, chunks })
     }
 
     /// The chunk of a series.
     pub(crate) fn find(&self, series: u32) -> Option<Bytes> {
         let run = self.runs.partition_point(|(first, _)| *first <= series).checked_sub(1)?;
         let (first, place) = self.runs[run];
-        let end = self.runs.get(run + 1).map_or(self.ends.len(), |(_, place)| *place as usize);
+        let end = self.runs.get(run + 1).map_or(self.count, |(_, place)| *place as usize);
         let at = (place as usize).checked_add((series - first) as usize).filter(|at| *at < end)?;
-        let start = at.checked_sub(1).map_or(0, |before| self.ends[before]);
-        Some(self.chunks.slice(start as usize..self.ends[at] as usize))
+        let position = self.positions[at / STRIDE];
+        let mut lengths = Reader::new(WHAT, &self.lengths[position.length as usize..]);
+        let start = position.chunk as usize + sum_of_lengths(&mut lengths, at % STRIDE).ok()? as usize;
+        Some(self.chunks.slice(start..start + lengths.varint().ok()? as usize))
     }
+}
+
+/// Reads up to [`STRIDE`] lengths.
+#[inline]
+fn sum_of_lengths(reader: &mut Reader<'_>, count: usize) -> Result<u64, DecodeError> {
+    const HIGH_BITS: u128 = u128::MAX / 0xff * 0x80;
+    // Most have one byte.
+    if let Some(bytes) = reader.rest().first_chunk::<STRIDE>() {
+        let wanted = u128::from_le_bytes(*bytes).unbounded_shl(8 * (STRIDE - count) as u32);
+        if wanted & HIGH_BITS == 0 {
+            reader.take(count)?;
+            return Ok(wanted.to_le_bytes().into_iter().map(u32::from).sum::<u32>().into());
+        }
+    }
+    (0..count).try_fold(0u64, |sum, _| Ok(sum.saturating_add(reader.varint()?)))
 }
 
 /// The bytes that were read since `start` was the rest of the input.
@@ -292,7 +323,7 @@ mod tests {
     proptest! {
         #[test]
         fn lookups_agree_with_iteration(
-            series in prop::collection::btree_map(0u32..60, prop::collection::vec(any::<u8>(), 0..200), 0..30),
+            series in prop::collection::btree_map(0u32..60, prop::collection::vec(any::<u8>(), 0..135), 0..50),
         ) {
             let mut floats = SectionWriter::default();
             let histograms = SectionWriter::default();

@@ -84,6 +84,7 @@ impl TenantHead {
     fn rewind(&mut self, now_ms: i64, closed: &mut Closed<'_>) {
         let latest_ms = now_ms.saturating_add(TOLERANCE_MS);
         for at in 0..self.targets.len() {
+            self.dissolve_time_groups(at, latest_ms, closed);
             let last_ms = self.targets[at].as_ref().and_then(|target| target.last_time.max(target.ticks.newest()));
             if last_ms <= Some(latest_ms) {
                 continue;
@@ -108,6 +109,21 @@ impl TenantHead {
         let elections = std::mem::take(&mut self.elections).into_iter();
         self.elections = elections.filter(|(_, election)| election.newest_ms() <= latest_ms).collect();
         self.quota.rewind(now_ms);
+    }
+
+    /// Turns the members of a target's time groups with rows after `latest_ms` into standalone series.
+    fn dissolve_time_groups(&mut self, at: usize, latest_ms: i64, closed: &mut Closed<'_>) {
+        let groups = self.targets[at].iter().flat_map(|target| target.time_groups.iter());
+        let ahead: Vec<_> =
+            groups.filter(|group| group.last.time > latest_ms).flat_map(|group| group.columns()).collect();
+        if ahead.is_empty() {
+            return;
+        }
+        let mut place = self.targets.get_mut(at).and_then(Option::take).expect("it was there just now");
+        let target = Arc::make_mut(&mut place);
+        target.close_time_groups(i64::MAX, closed.of(Owner::Target(at as u32)));
+        ahead.into_iter().for_each(|(_, member)| self.leave_group(target, member));
+        *self.targets.get_mut(at).expect("it was there just now") = Some(place);
     }
 }
 

@@ -9,6 +9,7 @@ use model::Histogram;
 use crate::bits::Bits;
 use crate::piece::{self, SectionWriter};
 use crate::starts::{Starts, StartsOf};
+use crate::values::Values;
 
 /// The values of a target at one time, not encoded.
 #[derive(Clone, Debug, PartialEq)]
@@ -16,7 +17,7 @@ pub(crate) struct Row {
     /// The timestamp, in ms.
     pub(crate) time: i64,
     /// A value for each float column that the target had at that time. Values of absent columns are ignored.
-    pub(crate) values: Box<[f64]>,
+    pub(crate) values: Values,
     /// Which columns have a value and which have a staleness marker; `None`: all columns have a value.
     pub(crate) states: Option<Box<States>>,
     /// Members that have a histogram, ascending. A sum that is the staleness marker ends the series.
@@ -33,6 +34,7 @@ pub(crate) struct States {
 }
 
 impl Row {
+    #[inline]
     pub(crate) fn state(&self, column: usize) -> State {
         match &self.states {
             _ if column >= self.values.len() => State::Absent,
@@ -45,14 +47,14 @@ impl Row {
 
     /// Whether a column has a value without a start timestamp, as most have.
     pub(crate) fn is_plain(&self, column: usize) -> bool {
-        self.states.is_none() && self.starts.is_empty() && column < self.values.len()
+        self.starts.is_empty() && self.state(column) == State::Present
     }
 
     pub(crate) fn size_bytes(&self) -> usize {
         let states =
             self.states.as_ref().map_or(0, |states| states.present.size_bytes() + states.stale.size_bytes() + 64);
         let histograms: usize = self.histograms.iter().map(|(_, histogram)| histogram_bytes(histogram) + 16).sum();
-        size_of::<Self>() + 16 + self.values.len() * 8 + states + histograms
+        size_of::<Self>() + 16 + self.values.size_bytes() + states + histograms
     }
 }
 
@@ -91,14 +93,14 @@ pub(crate) fn encode_column(
     let mut starts_of = StartsOf::new(series);
     // The values are in different cache lines. Without other work between them, the processor loads many at once.
     let plain = rows.iter().take_while(|row| row.is_plain(column)).count();
-    values.extend(rows[..plain].iter().map(|row| row.values[column]));
+    values.extend(rows[..plain].iter().map(|row| row.values.get(column)));
     presence.push(State::Present, plain);
     starts.push(0, plain);
     for row in &rows[plain..] {
         let state = row.state(column);
         presence.push(state, 1);
         if state == State::Present {
-            values.push(row.values[column]);
+            values.push(row.values.get(column));
             starts.push(starts_of.in_row(row), 1);
         }
     }

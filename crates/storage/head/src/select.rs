@@ -421,7 +421,10 @@ impl<'a> Presence<'a> {
                     Rows::OfSome => !is_past(),
                     Rows::OfAll => true,
                 };
-                has_rows || target.members.timed.get(&member).is_some_and(|at| is_standalone(*at))
+                let groups = &target.time_groups;
+                has_rows
+                    || groups.place(member).is_some_and(|it| groups.get(it.group).has_samples_in(it.column, range))
+                    || target.members.timed.get(&member).is_some_and(|at| is_standalone(*at))
             }
             Some(Place::Standalone(at)) => is_standalone(at),
             Some(Place::Free) | None => false,

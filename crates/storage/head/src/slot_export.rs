@@ -17,7 +17,7 @@ use crate::deltas::CountedDeltas;
 use crate::election::Election;
 use crate::save::{ticks_from_proto, ticks_to_proto, timed_from_proto, timed_to_proto};
 use crate::segment::SegmentError;
-use crate::standalone::{StandaloneSeries, Timed};
+use crate::standalone::Timed;
 use crate::target::Target;
 use crate::tenant::{TenantHead, labels_of};
 use crate::ticks::Ticks;
@@ -89,7 +89,7 @@ pub(crate) fn pieces<'a, D: Ord>(
         for (at, standalone) in tenant.standalone.places().filter(|(_, standalone)| standalone.is_pushed()) {
             let labels = labels_of(&tenant.index, standalone.pairs());
             if let Some(to) = destination(name, ring::slot_of_series(name, &labels)) {
-                let mut series = series_to_proto(name.as_str(), tenant, &labels, standalone, false);
+                let mut series = series_to_proto(name.as_str(), tenant, &labels, standalone.id(), standalone.last());
                 series.deltas = tenant.deltas.get(&at).map(|deltas| deltas.to_proto(0));
                 packings.entry(to).or_default().add(series, |piece| &mut piece.pushed);
             }
@@ -142,9 +142,17 @@ impl Packing {
 fn target_to_proto(name: &TenantId, tenant: &TenantHead, target: &Target) -> head::ExportedTarget {
     let labels = |member: u32| target.members.labels(member, &tenant.index);
     let bytes = |member: u32| bytes::Bytes::copy_from_slice(labels(member).canonical_bytes());
-    let timed = target.members.timed.iter().filter_map(|(member, at)| {
-        let standalone = tenant.standalone.get(*at)?;
-        Some(series_to_proto("", tenant, &labels(*member), standalone, target.alive_timed.contains(member)))
+    let is_timed =
+        |member: &u32| target.members.timed.contains_key(member) || target.time_groups.place(*member).is_some();
+    let timed = (0..target.members.len() as u32).filter(is_timed).map(|member| head::ExportedSeries {
+        alive: target.alive_timed.contains(member as usize),
+        ..series_to_proto(
+            "",
+            tenant,
+            &labels(member),
+            target.members.series[member as usize],
+            tenant.last_timed(target, member),
+        )
     });
     let ticks = if stdx::bug_injected("adopt without ticks") { Vec::new() } else { ticks_to_proto(&target.ticks) };
     let alive = target.alive.iter().map(|column| target.columns[column]).chain(target.alive_histograms.iter().copied());
@@ -172,15 +180,15 @@ fn series_to_proto(
     name: &str,
     tenant: &TenantHead,
     labels: &Labels,
-    standalone: StandaloneSeries<'_>,
-    alive: bool,
+    series: u32,
+    last: Option<Timed>,
 ) -> head::ExportedSeries {
     head::ExportedSeries {
         tenant: name.to_owned(),
-        released: tenant.quota.released.contains(standalone.id()),
+        released: tenant.quota.released.contains(series),
         labels: bytes::Bytes::copy_from_slice(labels.canonical_bytes()),
-        last: Some(timed_to_proto(standalone.last().as_slice())),
-        alive,
+        last: Some(timed_to_proto(last.as_slice())),
+        alive: false,
         deltas: None,
     }
 }

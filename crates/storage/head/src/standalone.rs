@@ -26,7 +26,8 @@ use packed::Packed;
 pub(crate) use table::StandaloneTable;
 use table::{Open, Page};
 
-/// A series that does not share the timestamps of a target's rows: it is pushed, or scraped with explicit timestamps.
+/// A series that does not share the timestamps of a target's rows: it is pushed, or scraped with explicit timestamps
+/// outside a time group.
 #[derive(Clone, Copy)]
 pub(crate) struct StandaloneSeries<'a> {
     page: &'a Page,
@@ -96,6 +97,15 @@ pub(crate) enum Appended {
     InvalidTotal,
 }
 
+/// Where a sample belongs in its series.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Order {
+    Newest,
+    /// Before the newest one, within the out-of-order window.
+    Late,
+    NotStored(Appended),
+}
+
 /// The time limits for accepting samples.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Bounds {
@@ -111,6 +121,14 @@ pub(crate) struct Bounds {
     pub(crate) window_ms: i64,
 }
 
+impl Bounds {
+    /// Whether a sample of this time is stored if it is the newest of its series.
+    #[inline]
+    pub(crate) fn takes_in_order(&self, time: i64) -> bool {
+        time >= self.oldest_in_order.min(self.oldest_out_of_order).min(self.oldest_backlog)
+    }
+}
+
 impl Extra {
     fn size_bytes(&self) -> usize {
         let plain = self.plain.iter().flat_map(|plain| plain.samples.iter().chain([&plain.last]));
@@ -119,8 +137,33 @@ impl Extra {
 }
 
 impl Timed {
-    fn float(time: i64, value: f64) -> Self {
+    pub(crate) fn float(time: i64, value: f64) -> Self {
         Self { time, value: Value::Float(value), start: 0 }
+    }
+
+    /// Its value, if that is a float without a start timestamp.
+    #[inline]
+    pub(crate) fn plain_float(&self) -> Option<f64> {
+        if let Self { value: Value::Float(value), start: 0, .. } = self { Some(*value) } else { None }
+    }
+
+    /// What the rules of Prometheus make of it after the newest sample of its series.
+    #[inline]
+    pub(crate) fn order(&self, last: Option<Self>, bounds: &Bounds) -> Order {
+        let Some(last) = last.filter(|last| self.time <= last.time) else {
+            return if bounds.takes_in_order(self.time) { Order::Newest } else { Order::NotStored(Appended::TooOld) };
+        };
+        match bounds.takes_out_of_order {
+            _ if self.time == last.time => Order::NotStored(self.repeating(&last)),
+            true if self.time >= bounds.oldest_out_of_order => Order::Late,
+            false if self.time >= bounds.oldest_in_order => Order::NotStored(Appended::OutOfOrder),
+            _ => Order::NotStored(Appended::TooOld),
+        }
+    }
+
+    /// The outcome if a sample of the same time is stored.
+    fn repeating(&self, stored: &Self) -> Appended {
+        if self.same_value(stored) { Appended::Known } else { Appended::DuplicateTimestamp }
     }
 
     fn same_value(&self, other: &Self) -> bool {

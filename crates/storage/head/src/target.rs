@@ -14,6 +14,8 @@ use crate::piece;
 use crate::row::{Row, States, encode_frame};
 use crate::starts::Starts;
 use crate::ticks::Ticks;
+use crate::time_group::TimeGroups;
+use crate::values::Values;
 
 /// The number of rows in a frame. Fewer raw rows take less memory, more rows compress better.
 pub(crate) const FRAME_ROWS: usize = 32;
@@ -53,7 +55,8 @@ pub(crate) struct Target {
     /// The members that had a histogram in the newest row.
     pub(crate) alive_histograms: BTreeSet<u32>,
     /// The members with their own timestamps in the newest row, if these get staleness markers.
-    pub(crate) alive_timed: BTreeSet<u32>,
+    pub(crate) alive_timed: Bits,
+    pub(crate) time_groups: TimeGroups,
     /// The known start timestamps of its series, ...
     pub(crate) starts: Starts,
     /// ... and the tick that reported them.
@@ -140,7 +143,8 @@ impl Target {
             layouts: Vec::new(),
             alive: Bits::default(),
             alive_histograms: BTreeSet::new(),
-            alive_timed: BTreeSet::new(),
+            alive_timed: Bits::default(),
+            time_groups: TimeGroups::default(),
             starts: Starts::default(),
             starts_tick: None,
             writer: 0,
@@ -193,6 +197,32 @@ impl Target {
         layout.references.push(Arc::new(reference));
     }
 
+    /// Takes the reference rows of a layout that a delta has replaced.
+    pub(crate) fn take_references(&mut self, layout: LayoutHash) -> Vec<Arc<Reference>> {
+        let found = self.layouts.iter_mut().find(|other| other.hash == layout);
+        found.map_or_else(Vec::new, |layout| std::mem::take(&mut Arc::make_mut(layout).references))
+    }
+
+    /// Its granules, and those of its time groups.
+    pub(crate) fn all_granules(&self) -> impl Iterator<Item = Granule> {
+        self.granules.iter().chain(self.time_groups.iter().flat_map(|group| &group.granules)).copied()
+    }
+
+    /// Makes granules of the open rows of the time groups that have some before `end`.
+    pub(crate) fn close_time_groups(&mut self, end: i64, mut store: impl FnMut(Frame) -> Granule) {
+        for number in 0..self.time_groups.len() {
+            if self.time_groups.get(number).open_start().is_some_and(|start| start < end) {
+                self.time_groups.get_mut(number).close_granule(&self.members, &mut store);
+            }
+        }
+    }
+
+    /// Whether late rows or time groups have samples before `end` that are not in a granule.
+    pub(crate) fn has_other_open_before(&self, end: i64) -> bool {
+        let grouped = self.time_groups.iter().filter_map(|group| group.open_start());
+        self.late.iter().map(|frame| frame.first).chain(grouped).any(|start| start < end)
+    }
+
     /// The column of a member, which is added if it has none.
     pub(crate) fn column_of(&mut self, member: u32) -> u32 {
         let column = self.members.columns[member as usize];
@@ -235,7 +265,8 @@ impl Target {
             Some(Box::new(States { present: present.clone(), stale }))
         };
         let starts = self.starts.clone();
-        let row = Row { time, values: values.into(), states, histograms: histograms.into(), starts };
+        let values = Values::new(&values, self.rows.last().map(|row| &row.values));
+        let row = Row { time, values, states, histograms: histograms.into(), starts };
         self.alive = present;
         self.alive_histograms = now;
         self.last_time = Some(time);
@@ -305,7 +336,7 @@ impl Target {
         debug_assert!(self.rows.is_empty() && self.frames.is_empty());
         self.alive = Bits::default();
         self.alive_histograms.clear();
-        self.alive_timed.clear();
+        self.alive_timed = Bits::default();
         self.drop_columns();
     }
 
@@ -328,7 +359,9 @@ impl Target {
 
     /// Removes the columns of series that had no value in the newest row. There must be no raw rows.
     fn drop_columns(&mut self) {
-        let resting = self.members.dormant.len() + self.members.timed.len();
+        let grouped = self.time_groups.iter().flat_map(|group| group.columns());
+        let grouped = grouped.filter(|(_, member)| !self.members.timed.contains_key(member)).count();
+        let resting = self.members.dormant.len() + self.members.timed.len() + grouped;
         if self.alive.len() == self.columns.len() && self.members.len() <= self.columns.len() + resting {
             return;
         }
@@ -351,6 +384,7 @@ impl Target {
             let is_active = members.columns[at] != NONE
                 || self.alive_histograms.contains(&member)
                 || members.timed.contains_key(&member)
+                || self.time_groups.place(member).is_some()
                 || members.series[at] == NONE;
             if !is_active {
                 members.dormant.entry(member).or_insert(last);
@@ -370,6 +404,7 @@ impl Target {
         used.frames += frames;
         used.open_samples += self.sample_bytes - frames;
         used.granule_lists += size_of_val(&self.granules[..]);
+        self.time_groups.add_memory(used);
     }
 
     /// The size of all start timestamps; shared ones are counted once.

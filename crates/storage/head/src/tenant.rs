@@ -23,6 +23,7 @@ use crate::rewind::FutureSamples;
 use crate::row;
 use crate::standalone::{Appended, Fingerprint, StandaloneTable, Timed};
 use crate::target::{Families, Target};
+use crate::time_group::TimeGroup;
 pub(crate) use places::{Place, Places};
 use record::{PARTS_ARE_KEPT, PushOptions, PushedRef, RecordResult, SUMMED_DELTAS, ScrapeKind, ScrapeRow};
 use rejections::Rejections;
@@ -252,10 +253,27 @@ impl TenantHead {
         let time = sample.time;
         let appended = self.standalone.get_mut(at).append(sample, &bounds, &mut closed.of(Owner::Standalone(at)));
         if appended == Appended::Stored {
-            self.newest = self.newest.max(Some(time));
-            self.oldest = Some(self.oldest.map_or(time, |oldest| oldest.min(time)));
+            self.note_stored(time);
         }
         appended
+    }
+
+    fn note_stored(&mut self, time: i64) {
+        self.newest = self.newest.max(Some(time));
+        self.oldest = Some(self.oldest.map_or(time, |oldest| oldest.min(time)));
+    }
+
+    /// The newest sample of a member with a timestamp of its own.
+    pub(crate) fn last_timed(&self, target: &Target, member: u32) -> Option<Timed> {
+        target.time_groups.last_of(member).or_else(|| self.standalone.get(*target.members.timed.get(&member)?)?.last())
+    }
+
+    /// Lets a member of a time group go on as a standalone series.
+    pub(crate) fn leave_group(&mut self, target: &mut Target, member: u32) {
+        if let Some(last) = target.time_groups.leave(member) {
+            let at = self.timed_place(target, member);
+            self.standalone.get_mut(at).advance_to(last);
+        }
     }
 
     /// The newest time of any sample, in ms.
@@ -265,7 +283,10 @@ impl TenantHead {
 
     /// Finds the oldest sample, after data were loaded or dropped.
     pub(crate) fn find_oldest(&mut self) {
-        let targets = self.targets.iter().flatten().filter_map(|target| target.first_time());
+        let targets =
+            self.targets.iter().flatten().flat_map(|target| {
+                target.time_groups.iter().filter_map(TimeGroup::first_time).chain(target.first_time())
+            });
         let standalone = self
             .standalone
             .iter()
@@ -277,7 +298,9 @@ impl TenantHead {
     pub(crate) fn chunk_count(&self, granules: &Granules) -> u64 {
         let targets = self.targets.iter().flatten().map(|target| {
             let open = target.open_start().map_or(0, |_| target.columns.len() + target.alive_histograms.len());
-            target.granules.iter().map(|granule| u64::from(granules.extent(*granule).1)).sum::<u64>() + open as u64
+            let groups = target.time_groups.iter().filter(|group| group.open_start().is_some());
+            let open = open + groups.map(TimeGroup::active_count).sum::<usize>();
+            target.all_granules().map(|granule| u64::from(granules.extent(granule).1)).sum::<u64>() + open as u64
         });
         let standalone = self
             .standalone

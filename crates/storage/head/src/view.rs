@@ -96,12 +96,10 @@ impl HeadView {
     /// Whether there are open samples that a cut at `end_ms` would close.
     pub fn has_open_before(&self, end_ms: i64) -> bool {
         self.0.tenants.values().any(|tenant| {
-            let targets = tenant.targets.iter().flatten();
-            let standalone = tenant.standalone.iter();
-            targets
-                .flat_map(|target| target.late.iter().map(|frame| frame.first).chain(target.open_start()))
-                .chain(standalone.filter_map(|standalone| standalone.oldest_open()))
-                .any(|start| start < end_ms)
+            let targets = || tenant.targets.iter().flatten();
+            let standalone = tenant.standalone.iter().filter_map(|standalone| standalone.oldest_open());
+            targets().filter_map(|target| target.open_start()).chain(standalone).any(|start| start < end_ms)
+                || targets().any(|target| target.has_other_open_before(end_ms))
                 || tenant.uncut.iter().any(|granule| granule.first < end_ms)
         })
     }
@@ -117,7 +115,7 @@ impl HeadView {
     pub fn has_closed_before(&self, end_ms: i64) -> bool {
         let ends = |granule: Granule| granule.range().end().as_ms() <= end_ms;
         self.0.tenants.values().any(|tenant| {
-            tenant.targets.iter().flatten().any(|target| target.granules.iter().copied().any(ends))
+            tenant.targets.iter().flatten().any(|target| target.all_granules().any(ends))
                 || tenant.standalone.iter().any(|standalone| standalone.granules().any(ends))
         })
     }

@@ -2,10 +2,13 @@
 
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
-use head::{Head, HeadLimits, SegmentFile};
-use model::{Labels, Matcher, TargetId, TenantId, TimeRange, Timestamp, Value};
+mod support;
+
+use head::{Head, HeadLimits};
+use model::{Labels, Matcher, TenantId, TimeRange, Timestamp, Value};
 use proto::entry::{Rewind, Shipped};
-use record::{LayoutChange, LayoutDefinition, Outcome, PushOptions, PushedSeries, REWINDS, ScrapeKind, ScrapeRow};
+use record::{LayoutDefinition, Outcome, PushOptions, PushedSeries, REWINDS};
+use support::{reloaded, row_of};
 
 const WINDOW: i64 = 7_200_000;
 const NOW: i64 = 10_000 * WINDOW;
@@ -16,33 +19,7 @@ fn scrape(head: &mut Head, time_ms: i64, names: &[&str]) -> Outcome {
     let definition = LayoutDefinition { series, ..LayoutDefinition::default() };
     let mut row = Vec::new();
     chunk::row::encode(&vec![1.0; names.len()], None, None, &mut row);
-    let row = ScrapeRow {
-        target: TargetId(1),
-        part: 0,
-        parts: 1,
-        owner_epoch: 1,
-        tick_ms: time_ms,
-        timestamp_ms: time_ms,
-        interval_ms: 1000,
-        kind: ScrapeKind::Row,
-        layout: definition.hash(),
-        change: LayoutChange::Defined(definition),
-        row: &row,
-        reference: 0,
-        becomes_reference: false,
-        timed: Vec::new(),
-        track_timestamps_staleness: false,
-        histograms: Vec::new(),
-        starts: Vec::new(),
-        exemplars: Vec::new(),
-        refuse_new_series: None,
-        limits: Default::default(),
-        feature_level: REWINDS,
-        slots: Default::default(),
-        is_buffered: false,
-        failed_without_lease: false,
-        writer: 0,
-    };
+    let row = row_of(time_ms, definition, &row);
     head.append_scrape(&TenantId::default(), &row).outcome
 }
 
@@ -72,19 +49,6 @@ fn ship(head: &mut Head, end_ms: i64) -> Vec<String> {
     let flags = Shipped { keep_uncut: true, drop_around_unshipped: true, keep_after_cut: true, ..Shipped::default() };
     assert!(head.shipped(&Shipped { cut, catalog_version: cut, drop_before_ms: end_ms, ..flags }));
     metrics
-}
-
-fn reloaded(head: &Head) -> Head {
-    let view = head.view();
-    let file = |number: u64| SegmentFile { name: number.to_string(), size_bytes: 0, hash: 0 };
-    view.segments().for_each(|segment| segment.saved(file(segment.number()), &segment.to_file()));
-    let loaded = Head::load(&view.open_file(), |name| {
-        let segment = view.segments().find(|segment| segment.number().to_string() == name).unwrap();
-        Ok((file(segment.number()), segment.to_file()))
-    });
-    let loaded = loaded.unwrap();
-    assert_eq!(loaded.view().digest(), view.digest());
-    loaded
 }
 
 #[test]

@@ -24,12 +24,13 @@ impl Malformed {
     }
 }
 
-/// The feature level below which a shard would take a record for something else: a delta for a total, or a reservation for a row.
-/// 0 for other records.
+/// The feature level below which a shard would take a record for something else: a delta for a total, a reservation for a row, or
+/// runs of timestamps for a malformed list. 0 for other records.
 pub fn needed_level(record: &entry::Record) -> u32 {
     match &record.record {
         Some(entry::record::Record::Samples(samples)) if !samples.deltas.is_empty() => SUMMED_DELTAS,
         Some(entry::record::Record::Scrape(scrape)) if scrape.kind() == entry::ScrapeKind::Reservation => RESERVATIONS,
+        Some(entry::record::Record::Scrape(scrape)) if crate::times::are_packed(scrape) => crate::TIME_GROUPS,
         _ => 0,
     }
 }
@@ -69,7 +70,7 @@ pub fn decode_scrape<'a>(
         row: &scrape.row,
         reference: scrape.reference,
         becomes_reference: scrape.becomes_reference,
-        timed: by_slot(&scrape.timed_slots, scrape.timed_offsets.iter().copied(), "timed slots")?,
+        timed: crate::decode_times(scrape, feature_level)?,
         track_timestamps_staleness: scrape.track_timestamps_staleness,
         histograms: histograms(scrape)?,
         starts: starts(scrape)?,
@@ -138,7 +139,11 @@ fn histogram_column(bytes: &[u8], count: usize) -> Result<Vec<Histogram>, Malfor
     if rest.is_empty() { Ok(column) } else { Err(Malformed::new("the histograms have trailing bytes")) }
 }
 
-fn by_slot<T>(slots: &[u32], values: impl ExactSizeIterator<Item = T>, what: &str) -> Result<Vec<(u32, T)>, Malformed> {
+pub(crate) fn by_slot<T>(
+    slots: &[u32],
+    values: impl ExactSizeIterator<Item = T>,
+    what: &str,
+) -> Result<Vec<(u32, T)>, Malformed> {
     if slots.len() != values.len() {
         return Err(Malformed::new(format!("{} slots for {} {what}", slots.len(), values.len())));
     }

@@ -32,6 +32,11 @@ pub const RESERVATIONS: u32 = 6;
 pub const REWINDS: u32 = 6;
 /// From this feature level on, layouts with refused series are requested again as soon as a round has found room.
 pub const PROMPT_RETRIES: u32 = 6;
+/// From this feature level on, series of a target with equal timestamps of their own are stored as rows, and the timestamps may be
+/// sent as runs.
+pub const TIME_GROUPS: u32 = 6;
+/// From this feature level on, a layout that is sent as a delta takes over the reference row of its base: [`carried_reference`].
+pub const CARRIED_REFERENCES: u32 = 6;
 
 /// How much older than the newest sample of its tenant a backlog may be, in ms: an outage over a long weekend fits.
 pub const BACKLOG_MS: i64 = 7 * 24 * 3_600_000;
@@ -300,6 +305,29 @@ impl RecordResult {
 /// The hash of a reference row's values by their bits; never 0.
 pub fn reference_hash(values: &[f64]) -> u64 {
     let mut hash = xxhash_rust::xxh3::Xxh3::new();
-    values.iter().for_each(|value| hash.update(&value.to_bits().to_le_bytes()));
+    let mut bytes = [[0; 8]; 128];
+    for some in values.chunks(bytes.len()) {
+        bytes.iter_mut().zip(some).for_each(|(bytes, value)| *bytes = value.to_le_bytes());
+        hash.update(bytes[..some.len()].as_flattened());
+    }
     hash.digest().max(1)
+}
+
+/// The items of the slots that a delta keeps.
+pub fn without_slots<T>(mut items: Vec<T>, removed: &[u32]) -> Vec<T> {
+    let mut is_kept = vec![true; items.len()];
+    for slot in removed.iter().map(|slot| *slot as usize).filter(|slot| *slot < items.len()) {
+        is_kept[slot] = false;
+    }
+    let mut is_kept = is_kept.into_iter();
+    items.retain(|_| is_kept.next() == Some(true));
+    items
+}
+
+/// A reference row for the layout that a delta makes of its own. That has `slots` slots, and the new ones get zeros.
+pub fn carried_reference(values: &[f64], removed: &[u32], slots: usize) -> Box<[f64]> {
+    let mut kept = without_slots(values.to_vec(), removed);
+    kept.reserve_exact(slots.saturating_sub(kept.len()));
+    kept.resize(slots, 0.0);
+    kept.into()
 }

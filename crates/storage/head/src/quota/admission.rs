@@ -36,6 +36,11 @@ impl Quota {
         }
     }
 
+    /// Whether the last round has found a limit reached.
+    pub(crate) fn has_refusal(&self) -> bool {
+        self.rooms.as_ref().is_some_and(|rooms| rooms.has_refusal())
+    }
+
     /// Whether a limit was reached so long ago that series may have ended since.
     pub(crate) fn has_expired_refusal(&self, limits: &RecordLimits) -> bool {
         self.rooms.as_ref().is_some_and(|rooms| limits.wall_ms > rooms.granted.final_until_ms && rooms.has_refusal())

@@ -15,6 +15,8 @@ use crate::standalone::{StandaloneMut, StandaloneSeries, Timed};
 use crate::starts::Starts;
 use crate::target::{Frame, Layout, Reference, Target};
 use crate::ticks::{Run, Ticks};
+use crate::time_group::{TimeGroup, TimeGroups};
+use crate::values::Values;
 
 pub(super) fn to_proto(at: u32, target: &Target, names: &Names, numbers: &Numbers) -> head::Target {
     let mut starts = SavedStarts::default();
@@ -35,7 +37,8 @@ pub(super) fn to_proto(at: u32, target: &Target, names: &Names, numbers: &Number
         layouts: target.layouts.iter().map(|layout| layout_to_proto(layout, names)).collect(),
         alive: target.alive.words().to_vec(),
         alive_histograms: target.alive_histograms.iter().copied().collect(),
-        alive_timed: target.alive_timed.iter().copied().collect(),
+        alive_timed: target.alive_timed.iter().map(|member| member as u32).collect(),
+        time_groups: target.time_groups.iter().map(|group| group_to_proto(group, numbers)).collect(),
         last_ms: target.last_time,
         rows,
         frames: target.frames.iter().map(frame_to_proto).collect(),
@@ -52,11 +55,16 @@ pub(super) fn from_proto(saved: head::Target, loaded: &Loaded<'_>) -> Result<Tar
     let members = saved.members.unwrap_or_default();
     let members = Members::from_proto(members, |at| loaded.pair(at)).ok_or_else(|| damaged("members of a target"))?;
     let count = members.len();
-    if saved.columns.iter().any(|member| *member as usize >= count) {
+    if saved.columns.iter().chain(&saved.alive_timed).any(|member| *member as usize >= count) {
         return Err(damaged("a column of a target has no member"));
     }
     let starts = SavedStarts(saved.starts.into_iter().map(starts_from_proto).collect());
-    let rows = saved.rows.into_iter().map(|row| row_from_proto(row, &starts)).collect::<Result<Vec<_>, _>>()?;
+    let rows = rows_from_proto(saved.rows, &starts)?;
+    let mut time_groups = TimeGroups::default();
+    for group in saved.time_groups {
+        time_groups.add(group_from_proto(group, count, loaded)?);
+    }
+    time_groups.shrink();
     let frames: Vec<Frame> = saved.frames.into_iter().map(frame_from_proto).collect();
     let late: Vec<Frame> = saved.late.into_iter().map(frame_from_proto).collect();
     let raw: usize = rows.iter().map(|row| row.size_bytes()).sum();
@@ -73,17 +81,49 @@ pub(super) fn from_proto(saved: head::Target, loaded: &Loaded<'_>) -> Result<Tar
         layouts: layouts.collect::<Result<_, _>>()?,
         alive: Bits::from_words(&saved.alive),
         alive_histograms: saved.alive_histograms.into_iter().collect(),
-        alive_timed: saved.alive_timed.into_iter().collect(),
+        alive_timed: saved.alive_timed.into_iter().map(|member| member as usize).collect(),
+        time_groups,
         starts: starts.get(saved.starts_in_force)?,
         starts_tick: saved.starts_tick_ms,
         parts_since: saved.parts_since_ms,
         last_time: saved.last_ms,
-        rows: rows.into_iter().map(Arc::new).collect(),
+        rows,
         frames,
         late,
         granules: loaded.granules.get(&saved.groups)?,
         sample_bytes: raw + encoded,
         ..Target::new(TargetId(id_from(&saved.id)?), saved.part, saved.parts)
+    })
+}
+
+fn group_to_proto(group: &TimeGroup, numbers: &Numbers) -> head::TimeGroup {
+    let row = |row: &Arc<Row>| row_to_proto(row, &mut SavedStarts::default());
+    head::TimeGroup {
+        members: group.members.to_vec(),
+        left_columns: group.left.keys().copied().collect(),
+        left_ms: group.left.values().copied().collect(),
+        last: group.rows.is_empty().then(|| row(&group.last)),
+        rows: group.rows.iter().map(row).collect(),
+        frames: group.frames.iter().map(frame_to_proto).collect(),
+        granules: numbers.get(group.granules.iter().copied()),
+    }
+}
+
+fn group_from_proto(saved: head::TimeGroup, members: usize, loaded: &Loaded<'_>) -> Result<TimeGroup, SegmentError> {
+    let columns = saved.members.len();
+    let is_whole = saved.members.iter().all(|member| *member == crate::members::NONE || (*member as usize) < members)
+        && saved.left_columns.len() == saved.left_ms.len()
+        && saved.left_columns.iter().all(|column| (*column as usize) < columns)
+        && saved.rows.iter().chain(&saved.last).all(|row| row.values.len() == columns);
+    let rows = rows_from_proto(saved.rows, &SavedStarts::default())?;
+    let last = rows_from_proto(Vec::from_iter(saved.last), &SavedStarts::default())?.pop().or(rows.last().cloned());
+    Ok(TimeGroup {
+        members: saved.members.into(),
+        left: saved.left_columns.into_iter().zip(saved.left_ms).collect(),
+        last: last.filter(|_| is_whole).ok_or_else(|| damaged("a time group of a target"))?,
+        rows,
+        frames: saved.frames.into_iter().map(frame_from_proto).collect(),
+        granules: loaded.granules.get(&saved.granules)?,
     })
 }
 
@@ -215,7 +255,15 @@ fn row_to_proto(row: &Row, starts: &mut SavedStarts) -> head::Row {
     }
 }
 
-fn row_from_proto(saved: head::Row, starts: &SavedStarts) -> Result<Row, SegmentError> {
+fn rows_from_proto(saved: Vec<head::Row>, starts: &SavedStarts) -> Result<Vec<Arc<Row>>, SegmentError> {
+    let mut rows: Vec<Arc<Row>> = Vec::with_capacity(saved.len());
+    for row in saved {
+        rows.push(Arc::new(row_from_proto(row, rows.last().map(|row| &row.values), starts)?));
+    }
+    Ok(rows)
+}
+
+fn row_from_proto(saved: head::Row, previous: Option<&Values>, starts: &SavedStarts) -> Result<Row, SegmentError> {
     let states = saved.states.map(|states| {
         let [present, stale] = [states.present, states.stale].map(|words| Bits::from_words(&words));
         Box::new(States { present, stale })
@@ -223,7 +271,7 @@ fn row_from_proto(saved: head::Row, starts: &SavedStarts) -> Result<Row, Segment
     let histograms = saved.histograms.iter().map(|bytes| histogram_from(bytes)).collect::<Result<Vec<_>, _>>()?;
     let histograms = saved.histogram_members.into_iter().zip(histograms).collect();
     let starts = starts.get(saved.starts)?;
-    Ok(Row { time: saved.time_ms, values: saved.values.into(), states, histograms, starts })
+    Ok(Row { time: saved.time_ms, values: Values::new(&saved.values, previous), states, histograms, starts })
 }
 
 fn frame_to_proto(frame: &Frame) -> head::Frame {

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
+use foldhash::fast::FixedState;
 use index::{Index, PairId};
 use model::{Metadata, TenantId};
 use prost::Message;
@@ -27,7 +28,7 @@ const BUFFER_BYTES: usize = 1 << 20;
 /// The tables of a tenant that its targets and standalone series refer to.
 pub(super) struct Names {
     /// The index of each label pair.
-    pairs: HashMap<PairId, u32>,
+    pairs: HashMap<PairId, u32, FixedState>,
     families: HashMap<*const (Box<str>, Metadata), u32>,
 }
 
@@ -44,7 +45,7 @@ impl Names {
 
 pub(super) fn to_proto(name: &TenantId, tenant: &TenantHead, numbers: &Numbers) -> head::Tenant {
     let mut texts = Vec::new();
-    let mut pairs = HashMap::new();
+    let mut pairs = HashMap::default();
     for (label, values) in tenant.index.labels() {
         for (value, _) in values {
             let id = tenant.index.find(label, value).expect("the index lists what it has");

@@ -86,8 +86,7 @@ impl HeadView {
                 }
                 // Whether the series has a recent sample, and whether the last one is a staleness marker.
                 let mut has_ended = || -> Result<Option<bool>, SegmentError> {
-                    let timed = target.members.timed.get(&member).and_then(|at| head.standalone.get(*at));
-                    if let Some(last) = timed.filter(is_recent).and_then(StandaloneSeries::last) {
+                    if let Some(last) = head.last_timed(target, member).filter(|last| last.time >= since_ms) {
                         return Ok(Some(is_marker(&last.value)));
                     }
                     if !is_scraped || target.members.dormant.get(&member).is_some_and(|last| *last < since_ms) {

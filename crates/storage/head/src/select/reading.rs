@@ -12,28 +12,44 @@ use model::{STALE_NAN, Sample, TimeRange, Timestamp, Value, is_stale};
 use series::{Chunk, Samples, Times};
 
 use super::SelectedChunk;
-use crate::granule::Granules;
+use crate::granule::{Granule, Granules};
 use crate::members::NONE;
 use crate::piece::OpenPiece;
 use crate::row::{Row, encode_column, encode_histograms};
 use crate::segment::SegmentError;
 use crate::standalone::{Timed, encode};
 use crate::starts::StartsOf;
-use crate::target::Target;
+use crate::target::{Frame, Target};
 use crate::tenant::{Place, TenantHead};
+use crate::time_group::GroupPlace;
 
 /// Reads the series of a view one after another, and parses each piece once.
 pub(super) struct Reading {
     head: Arc<TenantHead>,
     granules: Granules,
     range: TimeRange,
-    /// The parts of each target with rows in the range.
-    targets: HashMap<u32, Arc<[Part]>, FixedState>,
+    /// The parts with rows in the range.
+    parts: HashMap<Source, Arc<[Part]>, FixedState>,
     next_times_id: u64,
     /// Whether the newest sample of each series is enough.
     newest_only: bool,
-    /// The timestamp columns of single raw rows, by target and row.
-    row_times: HashMap<(u32, usize), Column, FixedState>,
+    /// The timestamp columns of single raw rows, by time.
+    row_times: HashMap<i64, Column, FixedState>,
+}
+
+/// A target, or one of its time groups.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct Source {
+    target: u32,
+    group: Option<u32>,
+}
+
+/// The rows of a source, in order of precedence.
+struct Stored<'a> {
+    granules: &'a [Granule],
+    frames: &'a [Frame],
+    rows: &'a [Arc<Row>],
+    late: &'a [Frame],
 }
 
 /// A timestamp column, and its id in the selection.
@@ -46,7 +62,7 @@ pub(super) struct Column {
 /// Some rows of a target.
 enum Part {
     /// Encoded rows, parsed once for all series.
-    Piece(Column, OpenPiece),
+    Piece(Column, Box<OpenPiece>),
     /// The positions of raw rows in their target, and their timestamp column.
     Rows(Range<usize>, LazyColumn),
 }
@@ -72,8 +88,8 @@ impl Part {
     /// Adds the chunks of a series, given the raw rows of its target, its id, its float column and its member.
     fn push<C: ChunkForm>(&self, raw: &[Arc<Row>], series: u32, column: u32, member: u32, chunks: &mut Vec<C>) {
         let (times, rows) = match self {
-            Self::Piece(times, OpenPiece { floats, histograms, .. }) => {
-                let found = [floats, histograms].into_iter().filter_map(|section| section.find(series));
+            Self::Piece(times, piece) => {
+                let found = [&piece.floats, &piece.histograms].into_iter().filter_map(|section| section.find(series));
                 chunks.extend(found.map(|chunk| C::encoded(times, chunk)));
                 return;
             }
@@ -82,7 +98,7 @@ impl Part {
         if column != NONE {
             chunks.extend(C::of_rows(times, rows, series, column));
         }
-        if rows.iter().any(|row| !row.histograms.is_empty()) {
+        if member != NONE && rows.iter().any(|row| !row.histograms.is_empty()) {
             let mut chunk = Vec::new();
             let encoded = encode_histograms(rows, series, member, &mut chunk);
             if encoded.expect("an accepted histogram is valid") {
@@ -136,7 +152,7 @@ impl ChunkForm for Chunk {
         let mut samples = room_for_floats(rows.len());
         let mut starts_of = StartsOf::new(series);
         let (plain, others) = rows.split_at(rows.iter().take_while(|row| row.is_plain(column as usize)).count());
-        samples.floats.extend(plain.iter().map(|row| row.values[column as usize]));
+        samples.floats.extend(plain.iter().map(|row| row.values.get(column as usize)));
         samples.float_times.extend(plain.iter().map(|row| row.time));
         for row in others {
             if let Some((value, start_ms)) = float_of(row, column, &mut starts_of) {
@@ -147,6 +163,11 @@ impl ChunkForm for Chunk {
     }
 
     fn of_floats(timed: &[Timed]) -> Option<Self> {
+        if let [only] = timed
+            && let Some(value) = only.plain_float()
+        {
+            return Some(Self::Float { time_ms: only.time, value, start_ms: 0 });
+        }
         let mut samples = room_for_floats(timed.len());
         for sample in timed {
             let Value::Float(value) = sample.value else { return None };
@@ -173,7 +194,7 @@ fn float_of<'a>(row: &'a Row, column: u32, starts_of: &mut StartsOf<'a>) -> Opti
     match row.state(column as usize) {
         State::Absent => None,
         State::Stale => Some((STALE_NAN, 0)),
-        State::Present => Some((row.values[column as usize], starts_of.in_row(row))),
+        State::Present => Some((row.values.get(column as usize), starts_of.in_row(row))),
     }
 }
 
@@ -189,7 +210,7 @@ impl Reading {
             head,
             granules,
             range,
-            targets: HashMap::default(),
+            parts: HashMap::default(),
             next_times_id: 0,
             newest_only: false,
             row_times: HashMap::default(),
@@ -210,14 +231,10 @@ impl Reading {
         match head.series.get(series) {
             Some(Place::Member { target: at, member }) => {
                 let Some(target) = head.targets[at as usize].as_ref() else { return Ok(()) };
-                if self.newest_only
-                    && let Some(newest) = self.newest(at, target, series, member)
-                {
-                    chunks.reserve_exact(1);
-                    chunks.push(newest);
-                    return Ok(());
-                }
                 self.read_target(at, target, series, member, chunks)?;
+                if let Some(place) = target.time_groups.place(member) {
+                    self.read_group(at, target, series, place, chunks)?;
+                }
                 if let Some(at) = target.members.timed.get(&member) {
                     self.read_standalone(*at, series, chunks)?;
                 }
@@ -228,25 +245,25 @@ impl Reading {
         Ok(())
     }
 
-    /// The newest sample in the range, if it is in the raw rows and no other part may have a newer one.
-    fn newest<C: ChunkForm>(&mut self, at: u32, target: &Target, series: u32, member: u32) -> Option<C> {
-        let column = target.members.columns[member as usize];
-        if column == NONE || !target.late.is_empty() || target.members.timed.contains_key(&member) {
-            return None;
+    /// Adds only the newest sample in the range, if that is enough and raw rows have it. Returns whether it did.
+    fn read_newest<C: ChunkForm>(&mut self, rows: &[Arc<Row>], series: u32, column: u32, chunks: &mut Vec<C>) -> bool {
+        if !self.newest_only || column == NONE {
+            return false;
         }
-        let rows = target.rows.iter().enumerate().rev();
-        let mut in_range = rows.filter(|(_, row)| self.range.contains(Timestamp(row.time)));
+        let mut in_range = rows.iter().rev().filter(|row| self.range.contains(Timestamp(row.time)));
         let says = |row: &Row| !row.histograms.is_empty() || row.state(column as usize) != State::Absent;
-        let (position, row) = in_range.find(|(_, row)| says(row)).filter(|(_, row)| row.histograms.is_empty())?;
-        C::of_row(|| self.times_of_row(at, position, row.time), row, series, column)
+        let Some(row) = in_range.find(|row| says(row)).filter(|row| row.histograms.is_empty()) else { return false };
+        chunks.reserve_exact(1);
+        chunks.extend(C::of_row(|| self.times_of_row(row.time), row, series, column));
+        true
     }
 
-    fn times_of_row(&mut self, target: u32, position: usize, time: i64) -> Column {
-        if let Some(column) = self.row_times.get(&(target, position)) {
+    fn times_of_row(&mut self, time: i64) -> Column {
+        if let Some(column) = self.row_times.get(&time) {
             return column.clone();
         }
         let column = self.encode_times(&[time]);
-        self.row_times.insert((target, position), column.clone());
+        self.row_times.insert(time, column.clone());
         column
     }
 
@@ -258,53 +275,77 @@ impl Reading {
         member: u32,
         chunks: &mut Vec<C>,
     ) -> Result<(), SegmentError> {
-        let parts = match self.targets.get(&at) {
-            Some(parts) => parts.clone(),
-            None => {
-                let parts = self.open_target(target)?;
-                self.targets.insert(at, parts.clone());
-                parts
-            }
-        };
+        let Target { granules, frames, rows, late, .. } = target;
         let column = target.members.columns[member as usize];
-        chunks.reserve(parts.len());
-        for part in parts.iter() {
-            part.push(&target.rows, series, column, member, chunks);
+        if late.is_empty() && self.read_newest(rows, series, column, chunks) {
+            return Ok(());
         }
+        let parts = self.parts_of(Source { target: at, group: None }, &Stored { granules, frames, rows, late })?;
+        parts.iter().for_each(|part| part.push(rows, series, column, member, chunks));
         Ok(())
     }
 
-    fn open_target(&mut self, target: &Target) -> Result<Arc<[Part]>, SegmentError> {
+    fn read_group<C: ChunkForm>(
+        &mut self,
+        at: u32,
+        target: &Target,
+        series: u32,
+        place: GroupPlace,
+        chunks: &mut Vec<C>,
+    ) -> Result<(), SegmentError> {
+        let group = target.time_groups.get(place.group);
+        if self.read_newest(&group.rows, series, place.column, chunks) {
+            return Ok(());
+        }
+        let stored = Stored { granules: &group.granules, frames: &group.frames, rows: &group.rows, late: &[] };
+        let parts = self.parts_of(Source { target: at, group: Some(place.group) }, &stored)?;
+        parts.iter().for_each(|part| part.push(&group.rows, series, place.column, NONE, chunks));
+        Ok(())
+    }
+
+    fn parts_of(&mut self, source: Source, stored: &Stored<'_>) -> Result<Arc<[Part]>, SegmentError> {
+        if let Some(parts) = self.parts.get(&source) {
+            return Ok(parts.clone());
+        }
         let range = self.range;
         let mut parts = Vec::new();
-        for granule in target.granules.iter().filter(|granule| granule.range().overlaps(range)) {
+        for granule in stored.granules.iter().filter(|granule| granule.range().overlaps(range)) {
             parts.push(self.open(&self.granules.bytes(*granule)?)?);
         }
-        for frame in target.frames.iter().filter(|frame| frame.range().overlaps(range)) {
+        for frame in stored.frames.iter().filter(|frame| frame.range().overlaps(range)) {
             parts.push(self.open(&frame.bytes)?);
         }
-        // Only the rows in the range, because they are processed for each series.
-        let is_wanted = |row: &Arc<Row>| range.contains(Timestamp(row.time));
-        if let Some((first, last)) = target.rows.iter().position(is_wanted).zip(target.rows.iter().rposition(is_wanted))
-        {
+        // Only the rows in the range, because they are processed for each series. Most ranges end near the newest one.
+        let after_last = |rows: &[Arc<Row>], time: Timestamp| {
+            rows.iter().rposition(|row| row.time < time.as_ms()).map_or(0, |at| at + 1)
+        };
+        let end = after_last(stored.rows, range.end());
+        let start = after_last(&stored.rows[..end], range.start());
+        if start < end {
             self.next_times_id += 1;
-            parts.push(Part::Rows(first..last + 1, LazyColumn { id: self.next_times_id, column: OnceLock::new() }));
+            parts.push(Part::Rows(start..end, LazyColumn { id: self.next_times_id, column: OnceLock::new() }));
         }
-        for frame in target.late.iter().filter(|frame| frame.range().overlaps(range)) {
+        for frame in stored.late.iter().filter(|frame| frame.range().overlaps(range)) {
             parts.push(self.open(&frame.bytes)?);
         }
-        Ok(parts.into())
+        Ok(self.parts.entry(source).or_insert(parts.into()).clone())
     }
 
     fn open(&mut self, bytes: &Bytes) -> Result<Part, SegmentError> {
         let piece = OpenPiece::open(bytes).map_err(|error| SegmentError::Damaged(error.to_string()))?;
-        Ok(Part::Piece(self.column(piece.times.clone()), piece))
+        Ok(Part::Piece(self.column(piece.times.clone()), piece.into()))
     }
 
     fn read_standalone<C: ChunkForm>(&mut self, at: u32, series: u32, chunks: &mut Vec<C>) -> Result<(), SegmentError> {
         let range = self.range;
         let head = self.head.clone();
         let Some(standalone) = head.standalone.get(at) else { return Ok(()) };
+        let is_open = |last: &Timed| standalone.open_bounds().is_some_and(|(_, time)| time == last.time);
+        if self.newest_only
+            && let Some(last) = standalone.last().filter(|last| range.contains(Timestamp(last.time)) && is_open(last))
+        {
+            return self.read_timed(&[last], series, chunks);
+        }
         for granule in standalone.granules().filter(|granule| granule.range().overlaps(range)) {
             self.open(&self.granules.bytes(granule)?)?.push(&[], series, NONE, NONE, chunks);
         }
@@ -313,15 +354,26 @@ impl Reading {
         }
         let mut late = standalone.late().to_vec();
         late.sort_by_key(|sample| sample.time);
-        for samples in [&*standalone.open_samples(), &late] {
-            if !samples.iter().any(|sample| range.contains(Timestamp(sample.time))) {
-                continue;
-            }
-            if let Some(chunk) = C::of_floats(samples) {
-                chunks.push(chunk);
-            } else if let Some(frame) = encode(series, samples) {
-                self.open(&frame.bytes)?.push(&[], series, NONE, NONE, chunks);
-            }
+        self.read_timed(&standalone.open_samples(), series, chunks)?;
+        self.read_timed(&late, series, chunks)
+    }
+
+    /// Adds those of some ascending samples that are in the range.
+    fn read_timed<C: ChunkForm>(
+        &mut self,
+        all: &[Timed],
+        series: u32,
+        chunks: &mut Vec<C>,
+    ) -> Result<(), SegmentError> {
+        let all = &all[..all.partition_point(|sample| sample.time < self.range.end().as_ms())];
+        let samples = &all[all.partition_point(|sample| sample.time < self.range.start().as_ms())..];
+        if samples.is_empty() {
+            return Ok(());
+        }
+        if let Some(chunk) = C::of_floats(samples) {
+            chunks.push(chunk);
+        } else if let Some(frame) = encode(series, samples) {
+            self.open(&frame.bytes)?.push(&[], series, NONE, NONE, chunks);
         }
         Ok(())
     }

@@ -3,7 +3,6 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use index::PairId;
 use model::Labels;
 
 use super::{ExportedSeries, ExportedTarget, SlotExportPiece};
@@ -70,10 +69,9 @@ impl TenantHead {
         let shared: Vec<&str> = common.iter().map(|(name, _)| name).collect();
         let mut members: HashMap<Labels, u32> = HashMap::new();
         let old = target.members.clone();
-        let by_labels = old.by_labels();
-        for labels in all() {
-            let pairs: Option<Vec<PairId>> = labels.iter().map(|(name, value)| self.index.find(name, value)).collect();
-            let found = pairs.and_then(|pairs| by_labels.find(&pairs));
+        let pairs = |labels: &Labels| labels.iter().map(|(name, value)| self.index.find(name, value)).collect();
+        let found = old.find_all(all().map(pairs).collect());
+        for (labels, found) in all().zip(found) {
             let new = || self.new_member(target, at, &common, &labels.without(&shared));
             members.entry(labels.clone()).or_insert_with(|| found.unwrap_or_else(new));
         }
@@ -96,10 +94,11 @@ impl TenantHead {
         }
         for series in timed {
             let member = members[&series.labels];
+            self.leave_group(target, member);
             let at = self.timed_place(target, member);
             self.adopt_last(at, &series);
             if series.is_alive {
-                target.alive_timed.insert(member);
+                target.alive_timed.insert(member as usize);
             }
         }
     }

@@ -4,7 +4,7 @@ use model::Value;
 
 use super::packed::Packed;
 use super::table::Open;
-use super::{Appended, Bounds, Extra, Plain, StandaloneMut, StandaloneSeries, Timed, encode};
+use super::{Appended, Bounds, Extra, Order, Plain, StandaloneMut, StandaloneSeries, Timed, encode};
 use crate::granule::Granule;
 use crate::target::{FRAME_ROWS, Frame, GRANULE_ROWS, merged};
 
@@ -25,29 +25,17 @@ impl StandaloneMut<'_> {
         bounds: &Bounds,
         store: &mut impl FnMut(Frame) -> Granule,
     ) -> Appended {
-        let repeated =
-            |other: &Timed| if sample.same_value(other) { Appended::Known } else { Appended::DuplicateTimestamp };
-        let Some(last) = self.get().last().filter(|last| sample.time <= last.time) else {
-            if sample.time < bounds.oldest_in_order.min(bounds.oldest_out_of_order).min(bounds.oldest_backlog) {
-                return Appended::TooOld;
+        match sample.order(self.get().last(), bounds) {
+            Order::NotStored(why) => return why,
+            Order::Newest => self.push(sample, bounds.window_ms, store),
+            Order::Late => {
+                // The first sample with a timestamp wins; one that came in order takes precedence when it is read.
+                if let Some(other) = self.get().late().iter().find(|other| other.time == sample.time) {
+                    return sample.repeating(other);
+                }
+                self.push_late(sample, bounds.window_ms, store);
             }
-            self.push(sample, bounds.window_ms, store);
-            return Appended::Stored;
-        };
-        if sample.time == last.time {
-            return repeated(&last);
         }
-        if !bounds.takes_out_of_order {
-            return if sample.time < bounds.oldest_in_order { Appended::TooOld } else { Appended::OutOfOrder };
-        }
-        if sample.time < bounds.oldest_out_of_order {
-            return Appended::TooOld;
-        }
-        // The first sample with a timestamp wins; one that came in order takes precedence when it is read.
-        if let Some(other) = self.get().late().iter().find(|other| other.time == sample.time) {
-            return repeated(other);
-        }
-        self.push_late(sample, bounds.window_ms, store);
         Appended::Stored
     }
 

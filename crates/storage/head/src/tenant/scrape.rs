@@ -3,25 +3,26 @@
 mod admission;
 mod end;
 mod reserve;
+mod timed;
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use index::{Index, PairId};
-use model::{Histogram, Labels, Value};
+use model::Labels;
 
 use super::{Owner, TenantHead};
 use crate::bits::Bits;
 use crate::granule::Closed;
 use crate::head::Rules;
 use crate::members::{Members, NONE};
-use crate::standalone::Timed;
 use crate::starts::Starts;
-use crate::target::{Families, Frame, GRANULE_ROWS, Layout, Sorted, Target};
+use crate::target::{Families, Frame, GRANULE_ROWS, Layout, Reference, Sorted, Target};
+use crate::values::Values;
 use crate::{piece, row};
 use record::{
-    BACKLOGS, LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, PROMPT_RETRIES, REFUSED_ARE_ASKED_FOR,
-    RecordResult, ScrapeRow,
+    BACKLOGS, CARRIED_REFERENCES, LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, PROMPT_RETRIES,
+    REFUSED_ARE_ASKED_FOR, RecordResult, ScrapeRow,
 };
 
 /// The pause before a layout with refused series is requested again: this long, or this many intervals if that is longer. So a
@@ -145,13 +146,13 @@ impl Scrape<'_, '_, '_> {
 
     /// Rejects malformed lists of slots.
     fn check_slots(&self, count: usize) -> Result<(), RecordResult> {
-        let in_order = |slots: Vec<u32>| {
-            slots.is_sorted_by(|a, b| a < b) && slots.last().is_none_or(|last| (*last as usize) < count)
-        };
-        let timed = in_order(self.row.timed.iter().map(|(slot, _)| *slot).collect());
-        let histograms = in_order(self.row.histograms.iter().map(|(slot, _)| *slot).collect());
-        let starts = in_order(self.row.starts.iter().map(|(slot, _)| *slot).collect());
-        if !timed || !histograms || !starts {
+        fn in_order<T>(slots: &[(u32, T)], count: usize) -> bool {
+            slots.is_sorted_by(|a, b| a.0 < b.0) && slots.last().is_none_or(|(last, _)| (*last as usize) < count)
+        }
+        if !in_order(&self.row.timed, count)
+            || !in_order(&self.row.histograms, count)
+            || !in_order(&self.row.starts, count)
+        {
             return Err(RecordResult::malformed("slots are out of order or out of range"));
         }
         match self.row.histograms.iter().find_map(|(_, histogram)| row::refusal(histogram)) {
@@ -183,10 +184,8 @@ impl Scrape<'_, '_, '_> {
                     return Err(unknown());
                 }
                 refused_tick = base_layout.refused_tick;
-                let removed_slots: BTreeSet<u32> = removed.iter().copied().collect();
-                let kept = (0u32..).zip(base_layout.slots.iter()).filter(|(slot, _)| !removed_slots.contains(slot));
-                let hash = appended.hash_as_delta(*base, removed);
-                (kept.map(|(_, member)| *member).collect(), appended, hash)
+                let kept = record::without_slots(base_layout.slots.to_vec(), removed);
+                (kept, appended, appended.hash_as_delta(*base, removed))
             }
         };
         if hash != self.row.layout {
@@ -204,7 +203,7 @@ impl Scrape<'_, '_, '_> {
             refused_tick = Some(self.row.tick_ms).filter(|_| !waits_for_room);
         }
         // A layout that is defined again keeps its reference rows.
-        let references = known.map_or_else(Vec::new, |known| known.references.clone());
+        let references = known.map_or_else(|| self.carry_reference(slots.len()), |known| known.references.clone());
         let mut layout = Layout { references, ..Layout::new(hash, slots, families) };
         if layout.lacks_series && requests_again {
             layout.refused_tick = refused_tick;
@@ -212,6 +211,20 @@ impl Scrape<'_, '_, '_> {
         let layout = Arc::new(layout);
         self.target.put_layout(layout.clone());
         Ok(layout)
+    }
+
+    /// Moves the reference that the row names from the base of its delta to the new layout, which has `slots` slots.
+    fn carry_reference(&mut self, slots: usize) -> Vec<Arc<Reference>> {
+        let row = self.row;
+        let LayoutChange::Delta { base, removed, .. } = &row.change else { return Vec::new() };
+        if row.feature_level < CARRIED_REFERENCES {
+            return Vec::new();
+        }
+        let mut carried = self.target.take_references(*base).into_iter().rev().map(|reference| {
+            let values = record::carried_reference(&reference.values, removed, slots);
+            Arc::new(Reference { hash: record::reference_hash(&values), values })
+        });
+        Vec::from_iter(carried.find(|reference| reference.hash == row.reference))
     }
 
     /// Whether the refused series of a layout may be accepted by now, so that the sender should define the layout again.
@@ -245,8 +258,8 @@ impl Scrape<'_, '_, '_> {
         }
         let found = self.find_members(definition);
         let mut slots = kept;
-        let taken: HashSet<u32> = slots.iter().copied().filter(|member| *member != NONE).collect();
-        if found.iter().flatten().any(|member| taken.contains(member)) {
+        let known: Bits = found.iter().flatten().map(|member| *member as usize).collect();
+        if slots.iter().any(|member| known.contains(*member as usize)) {
             return Err(RecordResult::malformed("a layout has a duplicate series"));
         }
         let waits_for_room = self.add_members(definition, found, &mut slots, answer);
@@ -255,17 +268,13 @@ impl Scrape<'_, '_, '_> {
 
     /// The member for each series of a definition, if the target has one.
     fn find_members(&self, definition: &LayoutDefinition) -> Vec<Option<u32>> {
-        let by_labels = self.target.members.by_labels();
         let index = &self.tenant.index;
         let find = |labels: &Labels| -> Option<Vec<PairId>> {
             labels.iter().map(|(name, value)| index.find(name, value)).collect()
         };
         let common = find(&definition.common);
-        let member = |labels: &Labels| {
-            let pairs: Vec<PairId> = common.as_ref()?.iter().copied().chain(find(labels)?).collect();
-            by_labels.find(&pairs)
-        };
-        definition.series.iter().map(member).collect()
+        let pairs = |labels: &Labels| Some(common.as_ref()?.iter().copied().chain(find(labels)?).collect());
+        self.target.members.find_all(definition.series.iter().map(pairs).collect())
     }
 
     fn store(
@@ -274,7 +283,7 @@ impl Scrape<'_, '_, '_> {
         values: Vec<f64>,
         present: &Bits,
         starts: &Starts,
-        timed: Vec<(u32, Timed)>,
+        timed: timed::Samples,
         answer: &mut RecordResult,
     ) {
         let time = self.row.timestamp_ms;
@@ -350,6 +359,9 @@ impl Scrape<'_, '_, '_> {
             let references = self.target.layout(layout.hash).map_or_else(Vec::new, |known| known.references.clone());
             self.target.put_layout(Arc::new(Layout { references, ..identity }));
         }
+        if self.row.histograms.is_empty() {
+            return sorted;
+        }
         let is_timed: Bits = self.row.timed.iter().map(|(slot, _)| *slot as usize).collect();
         let histograms = self
             .row
@@ -358,10 +370,11 @@ impl Scrape<'_, '_, '_> {
             .filter(|(slot, _)| present.contains(*slot as usize) && !is_timed.contains(*slot as usize));
         let histograms = histograms.map(|(slot, histogram)| (layout.slots[*slot as usize], histogram.clone()));
         sorted.histograms = histograms.filter(|(member, _)| *member != NONE).collect();
-        let members = Arc::make_mut(&mut self.target.members);
-        sorted.histograms.iter().for_each(|(member, _)| {
-            members.dormant.remove(member);
-        });
+        for (member, _) in &sorted.histograms {
+            if self.target.members.dormant.contains_key(member) {
+                Arc::make_mut(&mut self.target.members).dormant.remove(member);
+            }
+        }
         sorted
     }
 
@@ -423,68 +436,6 @@ impl Scrape<'_, '_, '_> {
         }
     }
 
-    /// The rules for samples with timestamps of their own. They belong to a backlog only if their row does: a target that exposes
-    /// an old timestamp in every scrape must not have it stored again after each drop.
-    fn timed_rules(&self) -> Rules {
-        let of_row = self.row.timestamp_ms.saturating_sub(self.rules.window_ms / 2);
-        let mut rules = *self.rules;
-        rules.oldest_backlog_ms = rules.oldest_backlog_ms.max(of_row);
-        rules
-    }
-
-    /// The samples of a row with timestamps of their own, by member.
-    fn timed_samples(&self, layout: &Layout, values: &[f64], present: &Bits, starts: &Starts) -> Vec<(u32, Timed)> {
-        if self.row.timed.is_empty() {
-            return Vec::new();
-        }
-        let histograms: BTreeMap<u32, _> = self.row.histograms.iter().map(|(slot, value)| (*slot, value)).collect();
-        let here = self.row.timed.iter().filter(|(slot, _)| present.contains(*slot as usize));
-        let members = &self.target.members;
-        let here = here.map(|(slot, offset)| (slot, offset, layout.slots[*slot as usize]));
-        let samples = here.filter(|(_, _, member)| *member != NONE).map(|(slot, offset, member)| {
-            let value = match histograms.get(slot) {
-                Some(histogram) => Value::Histogram((*histogram).clone()),
-                None => Value::Float(values[*slot as usize]),
-            };
-            let time = self.row.timestamp_ms.saturating_add(*offset);
-            let start = starts.of(members.series[member as usize]);
-            (member, Timed { time, value, start: if start <= time { start } else { 0 } })
-        });
-        samples.collect()
-    }
-
-    /// Stores samples with timestamps of their own, and returns their members.
-    fn store_timed(&mut self, samples: Vec<(u32, Timed)>, answer: &mut RecordResult) -> BTreeSet<u32> {
-        let mut members = BTreeSet::new();
-        let rules = self.timed_rules();
-        for (member, sample) in samples {
-            members.insert(member);
-            let at = self.tenant.timed_place(self.target, member);
-            self.tenant.append_timed(at, sample, &rules, self.closed).count(answer);
-        }
-        members
-    }
-
-    /// Writes staleness markers for members with their own timestamps that are missing, if `track_timestamps_staleness` is set.
-    fn end_timed(&mut self, timed: BTreeSet<u32>, is_mine: impl Fn(u32, &Index) -> bool) {
-        let tracks = self.row.track_timestamps_staleness;
-        let was_alive = std::mem::replace(&mut self.target.alive_timed, if tracks { timed } else { BTreeSet::new() });
-        let gone = was_alive.difference(&self.target.alive_timed).copied();
-        let gone: Vec<u32> = gone.filter(|member| is_mine(*member, &self.tenant.index)).collect();
-        for member in gone {
-            let at = self.target.members.timed[&member];
-            let standalone = self.tenant.standalone.get(at).expect("a timed member has samples");
-            let is_histogram = matches!(standalone.last(), Some(Timed { value: Value::Histogram(_), .. }));
-            let value = if is_histogram {
-                Value::Histogram(Arc::new(Histogram::stale()))
-            } else {
-                Value::Float(model::STALE_NAN)
-            };
-            let sample = Timed { time: self.row.timestamp_ms, value, start: 0 };
-            self.tenant.append_timed(at, sample, self.rules, self.closed);
-        }
-    }
-
     /// Closes the open rows if the row at `time` is in another window.
     fn close_other_window(&mut self, time: i64) {
         if !self.target.is_of_open_window(time, self.rules.window_ms) {
@@ -523,7 +474,7 @@ fn one_row(
 ) -> Frame {
     let row = row::Row {
         time,
-        values: floats.values().copied().collect(),
+        values: Values::new(&Vec::from_iter(floats.values().copied()), None),
         states: None,
         histograms: (0..).zip(histograms.values().cloned()).collect(),
         starts,

@@ -28,6 +28,10 @@ impl Scrape<'_, '_, '_> {
             |at: &usize| REPORT_SERIES.contains(&common.get(model::METRIC_NAME).unwrap_or(series[*at].metric()));
         let reports: Vec<usize> =
             (0..series.len()).rev().filter(|at| has_limits && is_report(at)).take(REPORT_SERIES.len()).collect();
+        let new = || series.iter().zip(&found).filter(|(_, found)| found.is_none()).map(|(labels, _)| labels.len());
+        if self.row.refuse_new_series.is_none() && !self.tenant.quota.has_refusal() && found.contains(&None) {
+            Arc::make_mut(&mut self.target.members).reserve(new().count(), new().sum());
+        }
         let mut waits_for_room = false;
         for (at, (labels, found)) in series.iter().zip(found).enumerate() {
             let admitted = match (found, &self.row.refuse_new_series) {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use record::{CONTINUED_SERIES, LayoutChange, Outcome, RecordResult};
 
 use super::Scrape;
+use crate::bits::Bits;
 use crate::target::Sorted;
 
 impl Scrape<'_, '_, '_> {
@@ -26,7 +27,7 @@ impl Scrape<'_, '_, '_> {
         let continued = self.continued_members();
         let nothing = Sorted { values: vec![0.0; self.target.columns.len()], ..Sorted::default() };
         self.target.append(row.timestamp_ms, nothing, |member| !continued.contains(&member));
-        self.end_timed(BTreeSet::new(), |member, _| !continued.contains(&member));
+        self.end_timed(Bits::default(), |member, _| !continued.contains(&member));
         self.encode_due();
         RecordResult::default()
     }

@@ -1,0 +1,193 @@
+//! Time groups give the same answers, samples and blocks as standalone series, which lower feature levels use.
+
+#![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
+
+mod support;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use head::{Head, HeadLimits, MemoryUse, Selected};
+use model::{Labels, TenantId, TimeRange, Timestamp};
+use proptest::prelude::*;
+use proto::entry::{Rewind, Shipped};
+use record::{LayoutDefinition, ScrapeRow, TIME_GROUPS};
+use series::{Chunk, Samples, Series, Times};
+use support::{reloaded, row_of};
+
+const INTERVAL: i64 = 10;
+
+/// A series, its value, and the age of its own timestamp.
+type Line = (u32, f64, Option<i64>);
+type Stored = BTreeMap<(Labels, i64), u64>;
+
+struct Shard {
+    head: Head,
+    feature_level: u32,
+    tracks_staleness: bool,
+    shipped: Stored,
+}
+
+impl Shard {
+    fn pair(limits: HeadLimits, tracks_staleness: bool) -> [Self; 2] {
+        [TIME_GROUPS - 1, TIME_GROUPS].map(|feature_level| Self {
+            head: Head::new(limits),
+            feature_level,
+            tracks_staleness,
+            shipped: Stored::new(),
+        })
+    }
+
+    /// Returns the numbers of stored, conflicting and otherwise rejected samples.
+    fn scrape(&mut self, time_ms: i64, lines: &[Line]) -> [u32; 3] {
+        let series =
+            lines.iter().map(|line| Labels::from_pairs([("__name__", "m"), ("n", &line.0.to_string())])).collect();
+        let mut row = Vec::new();
+        chunk::row::encode(&Vec::from_iter(lines.iter().map(|line| line.1)), None, None, &mut row);
+        let row = ScrapeRow {
+            timed: (0..).zip(lines).filter_map(|(slot, line)| Some((slot, -line.2?))).collect(),
+            track_timestamps_staleness: self.tracks_staleness,
+            feature_level: self.feature_level,
+            ..row_of(time_ms, LayoutDefinition { series, ..LayoutDefinition::default() }, &row)
+        };
+        let answer = self.head.append_scrape(&TenantId::default(), &row);
+        [answer.stored, answer.duplicate_timestamp, answer.out_of_order + answer.too_old]
+    }
+
+    fn ship(&mut self, end_ms: i64, drop_before_ms: i64) {
+        let cut = self.head.last_cut() + 1;
+        assert!(self.head.cut(cut, end_ms) && !self.head.view().has_open_before(end_ms));
+        for contents in self.head.view().cut_contents(cut).unwrap() {
+            contents.series().unwrap().for_each(|series| add(series, TimeRange::ALL, &mut self.shipped));
+        }
+        let flags =
+            Shipped { keep_uncut: true, drop_around_unshipped: true, keep_after_cut: true, ..Shipped::default() };
+        assert!(self.head.shipped(&Shipped { cut, catalog_version: cut, drop_before_ms, ..flags }));
+    }
+
+    /// The samples in a range. Checks that the shortcut for the newest ones and the list of series agree with them.
+    fn read(&self, range: TimeRange) -> Stored {
+        let view = self.head.view();
+        let select = || view.select(&TenantId::default(), &[], range);
+        let [all, newest] = [select(), select().newest_only()].map(|selection| {
+            let mut stored = Stored::new();
+            selection.for_each(|series| add(series.unwrap(), range, &mut stored));
+            stored
+        });
+        let last = |stored: &Stored| {
+            BTreeMap::from_iter(stored.iter().map(|((labels, time), bits)| (labels.clone(), (*time, *bits))))
+        };
+        assert_eq!(last(&newest), last(&all));
+        let listed = view.select_labels(&TenantId::default(), &[], range, &|| true).unwrap();
+        assert!(last(&all).keys().all(|labels| listed.contains(labels)));
+        all
+    }
+}
+
+fn add(selected: Selected, range: TimeRange, stored: &mut Stored) {
+    let chunks =
+        selected.chunks.into_iter().map(|it| Chunk::Encoded { times: Arc::new(Times::new(it.times)), bytes: it.chunk });
+    let series = Series { labels: selected.labels, chunks: chunks.collect() };
+    let mut samples = Samples::new();
+    series.read(range, &mut samples).unwrap();
+    for (time, value) in samples.float_times.iter().zip(&samples.floats) {
+        stored.entry((series.labels.clone(), *time)).or_insert(value.to_bits());
+    }
+}
+
+/// The lines of containers with this many series each, of which one in five changes.
+fn containers(time_ms: i64, series: u32, ages: impl IntoIterator<Item = (u32, i64)>) -> Vec<Line> {
+    let line =
+        |number: u32, age| (number, if number.is_multiple_of(5) { time_ms as f64 } else { number.into() }, Some(age));
+    ages.into_iter()
+        .flat_map(|(container, age)| (0..series).map(move |at| line(container * series + at, age)))
+        .collect()
+}
+
+#[test]
+fn groups_take_less_than_half_of_the_memory_for_samples() {
+    let [alone, grouped] = Shard::pair(HeadLimits::default(), true).map(|mut shard| {
+        for time_ms in (1..=200).map(|tick| tick * 30_000) {
+            let ages = (0..4).map(|container| (container, (time_ms + i64::from(container)).pow(2) % 9973));
+            shard.scrape(time_ms, &containers(time_ms, 60, ages));
+        }
+        let mut used = MemoryUse::default();
+        shard.head.view().add_memory(&mut used);
+        let of_samples = used.by_structure().into_iter().skip_while(|(name, _)| *name != "open_samples");
+        (of_samples.map(|(_, bytes)| bytes).sum::<usize>(), shard.read(TimeRange::ALL))
+    });
+    assert!(alone.1 == grouped.1 && 2 * grouped.0 < alone.0, "{} and {} bytes", alone.0, grouped.0);
+}
+
+#[test]
+fn a_group_in_the_future_takes_present_samples_after_a_rewind() {
+    let [_, mut shard] = Shard::pair(HeadLimits::default(), true);
+    shard.scrape(1 << 40, &containers(0, 10, [(0, 1)]));
+    shard.head.rewind(&Rewind { now_ms: 1000, ..Rewind::default() });
+    assert_eq!(shard.scrape(1000, &containers(0, 10, [(0, 1)])), [10, 0, 0]);
+    shard.ship(1 << 41, 1 << 41);
+    assert_eq!(shard.shipped.len(), 20);
+}
+
+#[derive(Clone, Debug)]
+struct Step {
+    /// The age of each container's samples, unless it is missing.
+    ages: [Option<i64>; 3],
+    /// A line that has no timestamp (-1), is missing (-2) or has this age.
+    exception: Option<(prop::sample::Index, i64)>,
+    reloads: bool,
+}
+
+fn step() -> impl Strategy<Value = Step> {
+    // Ages that differ by an interval repeat a timestamp. None is that of a row.
+    let age = || prop_oneof![8 => 1..4i64, 2 => 11..13i64, 1 => 21..23i64];
+    let exception = (any::<prop::sample::Index>(), prop_oneof![-2..0i64, age()]);
+    (
+        prop::array::uniform3(prop::option::weighted(0.9, age())),
+        prop::option::weighted(0.2, exception),
+        prop::bool::weighted(0.05),
+    )
+        .prop_map(|(ages, exception, reloads)| Step { ages, exception, reloads })
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(60))]
+
+    #[test]
+    fn groups_change_no_answer_and_no_sample(
+        steps in prop::collection::vec(step(), 1..120),
+        window_ms in prop_oneof![Just(100), Just(500)],
+        out_of_order_ms in prop_oneof![2 => Just(0), 1 => Just(40)],
+        pod_life in 4..60i64,
+        tracks_staleness: bool,
+    ) {
+        let mut shards = Shard::pair(HeadLimits { window_ms, out_of_order_ms, ..HeadLimits::default() }, tracks_staleness);
+        for (tick, step) in (10..).zip(steps) {
+            let now = tick * INTERVAL;
+            let ages = [0, 1, 2 + (tick / pod_life) as u32].into_iter().zip(step.ages);
+            let mut lines = containers(now, 10, ages.filter_map(|(container, age)| Some((container, age?))));
+            match step.exception.filter(|_| !lines.is_empty()).map(|(at, age)| (at.index(lines.len()), age)) {
+                Some((at, -2)) => drop(lines.remove(at)),
+                // With tracking, its marker would have the time of its sample, and either may win.
+                Some((at, age)) if age >= 0 || !tracks_staleness => lines[at].2 = Some(age).filter(|age| *age >= 0),
+                _ => {}
+            }
+            let [alone, grouped] = shards.each_mut().map(|shard| {
+                let answer = shard.scrape(now, &lines);
+                if now % window_ms == 50 {
+                    shard.ship(now - 50, now - 50 - window_ms);
+                }
+                if step.reloads {
+                    shard.head = reloaded(&shard.head);
+                }
+                (answer, shard.read(TimeRange::new(Timestamp(now - 45), Timestamp(now + 1 - tick % 20))))
+            });
+            prop_assert_eq!(alone, grouped, "at {}", now);
+        }
+        for shard in &mut shards {
+            shard.ship(10_000, 10_000);
+            prop_assert_eq!(shard.head.series_count(), 0);
+        }
+        prop_assert_eq!(&shards[0].shipped, &shards[1].shipped);
+    }
+}
