@@ -44,6 +44,6 @@ mod text;
 
 pub use error::ParseError;
 pub use item::{Exemplar, Item, Sample, Series};
-pub use page::{Columns, PageReader, Shape};
+pub use page::{Changes, Columns, Lines, PageReader, Shape};
 pub use parser::{Format, Options, Parser};
 pub use protocol::{ContentTypeError, EscapingScheme, ScrapeProtocol, UnknownProtocol, accept_header};

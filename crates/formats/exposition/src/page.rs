@@ -21,6 +21,7 @@
 //! does not resist an attacker who has the seed, but a collision gains nothing: a page is only compared with the last page of
 //! the same target, which could as well send those values under those names.
 
+mod changes;
 mod skeleton;
 mod skim;
 mod word;
@@ -33,7 +34,9 @@ use crate::item::{Exemplar, RawExemplar, RawLabel};
 use crate::openmetrics::OpenMetricsParser;
 use crate::parser::{Format, Options};
 use crate::text::TextParser;
-use skeleton::Skeleton;
+pub use changes::{Changes, Lines};
+use changes::{LineHasher, compare};
+use skeleton::{Cutter, Skeleton};
 use skim::skim;
 
 /// The identity of a page without its numbers. The module documentation says what equality of shapes means.
@@ -63,7 +66,7 @@ impl Shape {
 
 /// Reads the numbers of pages whose shape is known.
 ///
-/// It can read the pages of many targets one after the other: it only keeps buffers, about as large as the largest page.
+/// It can read the pages of many targets one after the other: it only keeps buffers for the numbers of the largest page.
 #[derive(Debug)]
 pub struct PageReader {
     seed: u64,
@@ -148,7 +151,7 @@ impl PageReader {
         if options.convert_classic_histograms {
             return Ok(None);
         }
-        let mut skeleton = Skeleton::new(page, &mut self.skeleton);
+        let mut skeleton = Skeleton::new(page, &mut self.skeleton, self.seed);
         let [mut sample_count, mut timestamp_count] = [0, 0];
         let mut cut = |cuts: Cuts| {
             sample_count += 1;
@@ -173,7 +176,7 @@ impl PageReader {
             }
         }
         let shape = Shape {
-            hash: skeleton.finish(self.seed),
+            hash: skeleton.finish(),
             format,
             options,
             sample_count,
@@ -189,12 +192,61 @@ impl PageReader {
     /// The numbers of a page, if it has this shape. `None` if the full parser must read it, because its series changed or
     /// because it is invalid.
     pub fn read<'r>(&'r mut self, page: &'r [u8], shape: &Shape) -> Option<Columns<'r>> {
+        self.begin(page);
+        let mut skeleton = Skeleton::new(page, &mut self.skeleton, self.seed);
+        skim(page, &self.line_feeds, shape, &mut skeleton, &mut self.numbers)?;
+        let same = self.numbers.values.len() == shape.sample_count && skeleton.finish() == shape.hash;
+        same.then_some(Columns { page, numbers: &self.numbers })
+    }
+
+    /// The numbers of the page that was read last, which must be this one.
+    pub fn columns<'r>(&'r self, page: &'r [u8]) -> Columns<'r> {
+        Columns { page, numbers: &self.numbers }
+    }
+
+    /// The lines of a page that has this shape; `None` if they depend on each other, as those with start timestamps do.
+    pub fn lines(&mut self, page: &[u8], shape: &Shape) -> Option<Lines> {
+        self.hash_lines(page, shape).map(|hasher| Lines(hasher.hashes))
+    }
+
+    /// How a page differs from the one with this shape and these lines, and its numbers. `None` if the full parser must read it,
+    /// because most lines are new or because it is invalid.
+    pub fn read_changed<'r>(
+        &'r mut self,
+        page: &'r [u8],
+        shape: &Shape,
+        lines: &Lines,
+    ) -> Option<(Changes, Columns<'r>)> {
+        let mut checker = Self::new(self.seed);
+        let hasher = self.hash_lines(page, shape)?;
+        let sample_count = hasher.hashes.len();
+        let (moved, new_samples) = compare(&lines.0, &hasher.hashes);
+        if 2 * new_samples.len() > sample_count {
+            return None;
+        }
+        let excerpt = hasher.excerpt(&new_samples);
+        // The rule by which the page was cut must find the same numbers in the new lines as the parser.
+        let parsed = checker.shape(&excerpt, shape.format, shape.options).ok()??;
+        checker.read(&excerpt, &Shape { timestamps: shape.timestamps, ..parsed })?;
+        let shape = Shape { hash: hasher.skeleton.finish(), sample_count, ..*shape };
+        let changes = Changes { shape, lines: Lines(hasher.hashes), moved, new_samples, excerpt };
+        Some((changes, Columns { page, numbers: &self.numbers }))
+    }
+
+    fn hash_lines<'p>(&mut self, page: &'p [u8], shape: &Shape) -> Option<LineHasher<'_, 'p>> {
+        if shape.format == Format::OpenMetrics && shape.options.start_timestamps {
+            return None;
+        }
+        self.begin(page);
+        let mut hasher = LineHasher::new(page, &mut self.skeleton, self.seed, shape.sample_count);
+        skim(page, &self.line_feeds, shape, &mut hasher, &mut self.numbers)?;
+        Some(hasher)
+    }
+
+    fn begin(&mut self, page: &[u8]) {
         self.numbers.clear();
         self.line_feeds.clear();
         simd::line_feeds(page, &mut self.line_feeds);
-        let skeleton = skim(page, &self.line_feeds, shape, &mut self.skeleton, &mut self.numbers)?;
-        let same = self.numbers.values.len() == shape.sample_count && skeleton.finish(self.seed) == shape.hash;
-        same.then_some(Columns { page, numbers: &self.numbers })
     }
 }
 

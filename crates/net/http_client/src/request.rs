@@ -94,16 +94,31 @@ impl Response {
     /// [`HttpError::TooLarge`] if the result has more than `max_bytes`; no more than that is ever held in memory;
     /// [`HttpError::Decompress`] if it is not compressed in that way.
     pub fn decoded(&self, max_bytes: u64) -> Result<Bytes, HttpError> {
+        let mut buffer = Vec::new();
+        let length = self.decoded_in(&mut buffer, max_bytes)?.len();
+        Ok(if buffer.is_empty() { self.body.clone() } else { Bytes::from(buffer).slice(..length) })
+    }
+
+    /// Like [`Self::decoded`], with a buffer that can be used again.
+    ///
+    /// # Errors
+    /// As [`Self::decoded`].
+    pub fn decoded_in<'a>(&'a self, buffer: &'a mut Vec<u8>, max_bytes: u64) -> Result<&'a [u8], HttpError> {
         match self.content_encoding() {
-            "gzip" => decompress(MultiGzDecoder::new(&*self.body), self.body.len(), max_bytes),
+            "gzip" => {
+                // The last bytes give the size. What is reserved on their word is bounded by what was received.
+                let stated = self.body.last_chunk().map_or(0, |size| u32::from_le_bytes(*size) as usize);
+                decompress(MultiGzDecoder::new(&*self.body), stated.min(100 * self.body.len()), max_bytes, buffer)
+            }
             "zstd" => {
                 let fail = |error| HttpError::Decompress(Cause::new(error));
                 let mut decoder = zstd::Decoder::with_buffer(&*self.body).map_err(fail)?;
                 decoder.window_log_max(MAX_WINDOW_LOG).map_err(fail)?;
-                decompress(decoder, self.body.len(), max_bytes)
+                // Scrape responses compress about ten times.
+                decompress(decoder, 10 * self.body.len(), max_bytes, buffer)
             }
             _ if self.body.len() as u64 > max_bytes => Err(HttpError::TooLarge(max_bytes)),
-            _ => Ok(self.body.clone()),
+            _ => Ok(&self.body),
         }
     }
 
@@ -113,13 +128,26 @@ impl Response {
     }
 }
 
-fn decompress(decoder: impl Read, compressed_bytes: usize, max_bytes: u64) -> Result<Bytes, HttpError> {
-    // Scrape responses compress about ten times. The reserved size is bounded by the received size.
-    let expected = (compressed_bytes as u64 * 10).min(max_bytes);
-    let mut body = Vec::with_capacity(usize::try_from(expected).unwrap_or_default());
-    decoder
-        .take(max_bytes.saturating_add(1))
-        .read_to_end(&mut body)
-        .map_err(|error| HttpError::Decompress(Cause::new(error)))?;
-    if body.len() as u64 > max_bytes { Err(HttpError::TooLarge(max_bytes)) } else { Ok(body.into()) }
+/// The buffer keeps its length, so that it is not filled with zeros again.
+fn decompress(
+    mut decoder: impl Read,
+    expected_bytes: usize,
+    max_bytes: u64,
+    buffer: &mut Vec<u8>,
+) -> Result<&[u8], HttpError> {
+    let too_many = usize::try_from(max_bytes).unwrap_or(usize::MAX).saturating_add(1);
+    if buffer.len() <= expected_bytes {
+        *buffer = vec![0; too_many.min(expected_bytes + expected_bytes / 16 + 1024)];
+    }
+    let mut length = 0;
+    while length < too_many {
+        if length == buffer.len() {
+            buffer.resize(too_many.min(length + length / 4 + 1024), 0);
+        }
+        match decoder.read(&mut buffer[length..]).map_err(|error| HttpError::Decompress(Cause::new(error)))? {
+            0 => return Ok(&buffer[..length]),
+            count => length += count,
+        }
+    }
+    Err(HttpError::TooLarge(max_bytes))
 }

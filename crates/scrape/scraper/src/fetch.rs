@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use exposition::{ContentTypeError, Format, accept_header};
 use http::header::{ACCEPT, ACCEPT_ENCODING, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue};
@@ -90,11 +89,15 @@ fn max_body(job: &Job) -> u64 {
 }
 
 /// The decompressed page and its format.
-pub(crate) fn decode(response: &Response, job: &Job) -> Result<(Bytes, Result<Format, ContentTypeError>), ScrapeError> {
+pub(crate) fn decode<'a>(
+    response: &'a Response,
+    job: &Job,
+    buffer: &'a mut Vec<u8>,
+) -> Result<(&'a [u8], Result<Format, ContentTypeError>), ScrapeError> {
     if response.content_encoding() == "zstd" && !job.enable_zstd {
         return Err(ScrapeError::Zstd);
     }
-    let body = response.decoded(max_body(job)).map_err(|error| match error {
+    let body = response.decoded_in(buffer, max_body(job)).map_err(|error| match error {
         HttpError::TooLarge(_) => ScrapeError::BodySize,
         error => ScrapeError::Body(error),
     })?;

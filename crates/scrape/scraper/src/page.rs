@@ -2,23 +2,25 @@
 //!
 //! Apart from its numbers, a page seldom changes. The full parser reads it once: after relabelling and limits, that gives the
 //! layout, which is the ordered series of the target, and the position of each series' value on the page. While the shape of
-//! the page stays the same, only its numbers are read.
+//! the page stays the same, only its numbers are read. When some lines change, only those are parsed.
 
 mod attach;
 mod buckets;
+mod known;
 mod parse;
 mod report;
 
 use distributor::PushedSeries;
-use exposition::{Format, PageReader, ParseError, Shape};
+use exposition::{Format, PageReader, ParseError};
 use model::Labels;
-use row_writer::{KnownFamilies, NumberedExemplar, Numbers, PartRow, ResultSeries, Scratch, Stamp, TargetRows};
+use row_writer::{KnownFamilies, Numbers, PartRow, ResultSeries, Scratch, Stamp, TargetRows};
 
 pub(crate) use report::Report;
 
 use crate::job::Job;
 use crate::status::Health;
 use crate::target::Target;
+use known::{Known, exemplars_of, numbers_of};
 use parse::parse;
 use report::report_series;
 
@@ -28,6 +30,8 @@ pub(crate) struct Tools {
     reader: PageReader,
     scratch: Scratch,
     families: KnownFamilies,
+    /// For decompressing a page.
+    pub(crate) buffer: Vec<u8>,
 }
 
 /// The sample counts of a page.
@@ -77,15 +81,24 @@ pub(crate) struct PageRows {
     pub(crate) result: Result<(), PageError>,
 }
 
+/// How a page was read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum ReadMethod {
+    #[default]
+    Empty,
+    /// Only its numbers.
+    Skimmed,
+    /// Its numbers and its new lines.
+    Changed,
+    Parsed,
+}
+
 /// The state of a target's pages.
 #[derive(Debug, Default)]
 pub(crate) struct Pages {
-    /// The shape of the last valid page, if pages with it can be skimmed.
-    shape: Option<(Format, Shape)>,
-    /// The counts of that page.
-    counts: Counts,
-    /// How the last page was read: the label value of a metric.
-    read_method: &'static str,
+    known: Option<Known>,
+    /// That of the last valid page.
+    read_method: ReadMethod,
     /// The layouts of the target's series. They have those of the last valid page.
     pub(crate) layouts: TargetRows,
 }
@@ -93,7 +106,12 @@ pub(crate) struct Pages {
 impl Tools {
     /// Tools with the same seed can use each other's shapes.
     pub(crate) fn new(seed: u64) -> Self {
-        Self { reader: PageReader::new(seed), scratch: Scratch::default(), families: KnownFamilies::default() }
+        Self {
+            reader: PageReader::new(seed),
+            scratch: Scratch::default(),
+            families: KnownFamilies::default(),
+            buffer: Vec::new(),
+        }
     }
 }
 
@@ -109,12 +127,17 @@ pub(crate) struct Page<'a> {
 impl Pages {
     /// Makes the next page be parsed fully, because the configuration has changed.
     pub(crate) fn forget_shape(&mut self) {
-        self.shape = None;
+        self.known = None;
     }
 
     /// How the last valid page was read: the label value of a metric.
     pub(crate) fn last_read_method(&self) -> &'static str {
-        self.read_method
+        match self.read_method {
+            ReadMethod::Empty => "empty",
+            ReadMethod::Skimmed => "skimmed",
+            ReadMethod::Changed => "changed",
+            ReadMethod::Parsed => "parsed",
+        }
     }
 
     /// The rows of a scrape, also if its page is empty or invalid. `report` is called after the page is read, and returns the
@@ -127,38 +150,22 @@ impl Pages {
         report: impl FnOnce(Counts, Health) -> Report,
     ) -> PageRows {
         if page.body.is_empty() {
-            self.read_method = "empty";
+            self.read_method = ReadMethod::Empty;
             let counts = Counts::default();
             let report = report(counts, Health::Up);
             let parts = self.empty_rows(page.job, page.target, &report, tools);
             return PageRows { parts, separate: Vec::new(), counts, result: Ok(()) };
         }
-        let Tools { reader, scratch, families: known_families } = tools;
-        if let Some((_, shape)) = self.shape.filter(|(format, _)| *format == page.format)
-            && self.layouts.has_placed_series()
-            && let Some(columns) = reader.read(page.body, &shape)
-        {
-            let exemplars = columns.exemplars().filter(|(_, exemplar)| !exemplar.has_repeated_name());
-            let exemplars = exemplars.map(|(sample, exemplar)| NumberedExemplar {
-                sample: sample as u32,
-                labels: exemplar.labels(),
-                value: exemplar.value,
-                timestamp: exemplar.timestamp,
-            });
-            let exemplars: Vec<_> = exemplars.collect();
-            let timestamps = if page.job.honor_timestamps { columns.timestamps() } else { &[] };
-            let numbers = Numbers { values: columns.values(), timestamps, exemplars: &exemplars, ..Numbers::default() };
-            self.read_method = "skimmed";
-            let counts = self.counts;
-            let report = report(counts, Health::Up);
-            return self.full_rows(page.job, numbers, counts, stamp, &report, scratch);
+        let Tools { reader, scratch, families: known_families, .. } = tools;
+        if let Some(counts) = self.skim(page, reader, known_families) {
+            let columns = reader.columns(page.body);
+            let numbers = Numbers { exemplars: &exemplars_of(columns), ..numbers_of(columns, page.job) };
+            return self.full_rows(page.job, numbers, counts, stamp, &report(counts, Health::Up), scratch);
         }
         match parse(page) {
             Ok(parsed) => {
-                self.read_method = "parsed";
-                // Only the parser assigns several samples to one series.
-                self.shape = if parsed.several.is_empty() { shape_of(reader, page) } else { None };
-                self.counts = parsed.counts;
+                self.read_method = ReadMethod::Parsed;
+                self.known = Known::of(page, &parsed, reader);
                 let series = &parsed.series;
                 let families = &parsed.families;
                 let added = self.layouts.set_series(ResultSeries {
@@ -181,6 +188,24 @@ impl Pages {
                 PageRows { parts, separate: Vec::new(), counts, result: Err(error) }
             }
         }
+    }
+
+    /// Reads the numbers of a page into `reader`, and follows changes of its series. `None` if it needs the full parser.
+    fn skim(&mut self, page: Page<'_>, reader: &mut PageReader, families: &mut KnownFamilies) -> Option<Counts> {
+        let known =
+            self.known.as_mut().filter(|known| known.format == page.format && self.layouts.has_placed_series())?;
+        // A page that has just changed is likely to do so again, and would then be read twice.
+        if self.read_method == ReadMethod::Changed || reader.read(page.body, &known.shape).is_none() {
+            let (changes, columns) = reader.read_changed(page.body, &known.shape, known.lines.as_ref()?)?;
+            if changes.shape != known.shape {
+                let added = known.follow(page, changes, columns, &mut self.layouts)?;
+                self.layouts.share_families(families);
+                self.read_method = ReadMethod::Changed;
+                return Some(Counts { added, ..known.counts });
+            }
+        }
+        self.read_method = ReadMethod::Skimmed;
+        Some(known.counts)
     }
 
     /// The rows of a scrape that has only report series.
@@ -212,13 +237,6 @@ impl Pages {
         counts.out_of_bounds += out_of_bounds;
         PageRows { parts, separate: Vec::new(), counts, result: Ok(()) }
     }
-}
-
-/// The shape of a page, if pages with it can be skimmed.
-fn shape_of(reader: &mut PageReader, page: Page<'_>) -> Option<(Format, Shape)> {
-    // The page is valid, because it was parsed before.
-    let shape = reader.shape(page.body, page.format, page.target.options).ok().flatten();
-    shape.map(|shape| (page.format, shape))
 }
 
 #[cfg(test)]

@@ -33,6 +33,8 @@ use crate::target::Target;
 /// How long the former owner of a target may still scrape it after all scrapers have applied the change: it is notified with
 /// the next renewal of its lease.
 const HANDOVER_GRACE: Duration = Duration::from_secs(2);
+/// The largest buffer that is kept for the next page. New memory costs about as much as decompressing into it.
+const KEPT_BUFFER_BYTES: usize = 4 << 20;
 
 /// State shared by scrape loops.
 pub(crate) struct Shared {
@@ -374,12 +376,13 @@ impl Shared {
                 body_size,
             }
         };
-        let body = fetched.and_then(|response| decode(&response, job));
+        let mut buffer = std::mem::take(&mut tools.buffer);
+        let body = fetched.as_ref().map_err(Clone::clone).and_then(|response| decode(response, job, &mut buffer));
         let mut separate = Vec::new();
         let (rows, counts, error) = match body {
             Ok((body, Ok(format))) => {
                 let size = body.len() as i64;
-                let page = Page { body: &body, format, job, target };
+                let page = Page { body, format, job, target };
                 let rows = pages.rows(page, stamp, &mut tools, |counts, health| report(counts, size, health));
                 separate = rows.separate;
                 (rows.parts, rows.counts, rows.result.err().map(ScrapeError::from))
@@ -394,6 +397,9 @@ impl Shared {
                 (pages.empty_rows(job, target, &report, &mut tools), Counts::default(), Some(error))
             }
         };
+        if buffer.len() <= KEPT_BUFFER_BYTES {
+            tools.buffer = buffer;
+        }
         self.tools.lock().push(tools);
         Outcomes { pages, rows, separate, counts, error, duration }
     }

@@ -75,6 +75,11 @@ impl Distributor {
         self.shared.routes.shard_map().is_some()
     }
 
+    /// The feature level of the cluster; 0: unknown.
+    pub fn feature_level(&self) -> u32 {
+        self.shared.routes.feature_level()
+    }
+
     /// The used share of the buffer, from 0 to 1. When it is full, the oldest records are dropped: a producer whose clients repeat
     /// their requests should refuse them before that.
     pub fn fill_ratio(&self) -> f64 {

@@ -1,6 +1,6 @@
 //! Encodes layouts for sending.
 
-use std::collections::HashMap;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use model::{Labels, LayoutHash, Metadata};
@@ -14,34 +14,98 @@ pub(crate) enum LayoutState {
     /// Nothing, possibly: rows are sent with its definition.
     Undefined,
     /// The layout that it differs from: rows are sent with the difference.
-    Changed(entry::LayoutDelta),
+    Changed(Arc<entry::LayoutDelta>),
     /// The layout: rows are sent with its hash only.
     Known,
 }
 
-/// An encoded layout. It is compressed, so that it takes little memory.
-#[derive(Clone, Debug, PartialEq)]
+/// A layout is encoded again after this many deltas.
+const MAX_DELTAS: usize = 128;
+
+/// An encoded layout. It is compressed, so that it takes little memory. Deltas are applied only when the whole is needed.
+#[derive(Debug)]
 pub(crate) struct Definition {
-    pub(crate) message: entry::LayoutDefinition,
-    /// The hash of the layout when it is sent as a full definition.
-    pub(crate) name: LayoutHash,
+    base: Whole,
+    deltas: Vec<Arc<entry::LayoutDelta>>,
+    applied: OnceLock<Whole>,
+}
+
+#[derive(Clone, Debug)]
+struct Whole {
+    message: entry::LayoutDefinition,
+    name: LayoutHash,
 }
 
 impl Definition {
     /// Encodes the definition of series in this order.
     pub(crate) fn new(series: &[&Labels], families: &[(Box<str>, Metadata)]) -> Self {
         let definition = split(series, families);
-        let name = definition.hash();
-        Self { message: encode_definition(&definition), name }
+        Self::encoded(encode_definition(&definition), definition.hash())
+    }
+
+    /// A definition that this process has encoded.
+    pub(crate) fn encoded(message: entry::LayoutDefinition, name: LayoutHash) -> Self {
+        Self { base: Whole { message, name }, deltas: Vec::new(), applied: OnceLock::new() }
+    }
+
+    /// The definition after a delta.
+    pub(crate) fn changed(&self, delta: Arc<entry::LayoutDelta>) -> Self {
+        let appended: u32 = self.appended().map(|message| message.series_count).sum();
+        let is_due = self.deltas.len() >= MAX_DELTAS || appended > self.base.message.series_count;
+        let applied = if is_due { Some(self.whole()) } else { self.applied.get() };
+        let earlier = self.deltas.iter().filter(|_| applied.is_none()).cloned();
+        Self {
+            base: applied.unwrap_or(&self.base).clone(),
+            deltas: earlier.chain([delta]).collect(),
+            applied: OnceLock::new(),
+        }
+    }
+
+    /// The full definition.
+    pub(crate) fn message(&self) -> &entry::LayoutDefinition {
+        &self.whole().message
+    }
+
+    /// The hash of the layout when it is sent as a full definition.
+    pub(crate) fn name(&self) -> LayoutHash {
+        self.whole().name
     }
 
     /// The complete labels of its series, in order.
     pub(crate) fn series(&self) -> Vec<Labels> {
-        let definition = record::decode_definition(&self.message).expect("it was encoded by this process");
-        let common = &definition.common;
-        let whole = definition.series.iter().map(|own| Labels::from_pairs(common.iter().chain(own.iter())));
-        whole.collect()
+        let mut series = series_of(&self.base.message);
+        for delta in &self.deltas {
+            series = record::without_slots(series, &delta.removed_slots);
+            series.extend(delta.appended.iter().flat_map(series_of));
+        }
+        series
     }
+
+    /// The metadata of its families. A delta without any keeps those of its base.
+    pub(crate) fn families(&self) -> Vec<(Box<str>, Metadata)> {
+        let last = self.appended().rfind(|message| !message.families.is_empty()).unwrap_or(&self.base.message);
+        decoded(&entry::LayoutDefinition { families: last.families.clone(), ..Default::default() }).families
+    }
+
+    fn appended(&self) -> impl DoubleEndedIterator<Item = &entry::LayoutDefinition> {
+        self.deltas.iter().flat_map(|delta| &delta.appended)
+    }
+
+    fn whole(&self) -> &Whole {
+        if self.deltas.is_empty() {
+            return &self.base;
+        }
+        self.applied.get_or_init(|| Self::new(&Vec::from_iter(&self.series()), &self.families()).base)
+    }
+}
+
+fn decoded(message: &entry::LayoutDefinition) -> record::LayoutDefinition {
+    record::decode_definition(message).expect("it was encoded by this process")
+}
+
+fn series_of(message: &entry::LayoutDefinition) -> Vec<Labels> {
+    let record::LayoutDefinition { common, series, .. } = decoded(message);
+    series.iter().map(|own| Labels::from_pairs(common.iter().chain(own.iter()))).collect()
 }
 
 /// Encodes a delta. Also returns the hash of the resulting layout.
@@ -50,11 +114,11 @@ pub(crate) fn delta(
     removed: Vec<u32>,
     appended: &[&Labels],
     families: &[(Box<str>, Metadata)],
-) -> (LayoutHash, entry::LayoutDelta) {
+) -> (LayoutHash, Arc<entry::LayoutDelta>) {
     let appended = split(appended, families);
     let name = appended.hash_as_delta(base, &removed);
     let base = Bytes::copy_from_slice(&base.0.to_be_bytes());
-    (name, entry::LayoutDelta { base, removed_slots: removed, appended: Some(encode_definition(&appended)) })
+    (name, Arc::new(entry::LayoutDelta { base, removed_slots: removed, appended: Some(encode_definition(&appended)) }))
 }
 
 /// A hash of the metadata of a result's families.
@@ -82,9 +146,4 @@ fn split(series: &[&Labels], families: &[(Box<str>, Metadata)]) -> record::Layou
     let names: Vec<&str> = common.iter().map(|(name, _)| name).collect();
     let own = series.iter().map(|labels| labels.without(&names)).collect();
     record::LayoutDefinition { common, series: own, families: families.to_vec() }
-}
-
-/// The slots of series by labels.
-pub(crate) fn places(series: &[Labels]) -> HashMap<&Labels, u32> {
-    series.iter().zip(0u32..).collect()
 }

@@ -20,7 +20,7 @@ use bytes::Bytes;
 use model::{Labels, LayoutHash, Metadata};
 use proto::entry::{self, Outcome};
 
-use crate::definition::{Definition, LayoutState};
+use crate::definition::{Definition, LayoutState, delta};
 use crate::row::{Extras, PartRow, RowStarts, Scratch, is_set};
 use crate::shipment::ReportedParts;
 
@@ -71,23 +71,35 @@ impl Handshake {
         self.layout.is_some()
     }
 
-    /// The name of the layout, if the shard has it: others can be sent as a delta.
-    pub(crate) fn known_layout(&self) -> Option<LayoutHash> {
-        self.layout.as_ref().filter(|layout| layout.state == LayoutState::Known).map(|layout| layout.name)
+    /// Whether the shard has the layout, so that others can be sent as a delta.
+    pub(crate) fn is_known(&self) -> bool {
+        self.layout.as_ref().is_some_and(|layout| layout.state == LayoutState::Known)
     }
 
-    /// Replaces the layout. `delta` is its name and its difference from the known layout, if it is sent so.
-    pub(crate) fn set_layout(
-        &mut self,
-        series: &[Labels],
-        families: &[(Box<str>, Metadata)],
-        delta: Option<(LayoutHash, entry::LayoutDelta)>,
-    ) {
-        let definition = Definition::new(&series.iter().collect::<Vec<_>>(), families);
-        let (name, state) = match delta {
-            Some((name, delta)) => (name, LayoutState::Changed(delta)),
-            None => (definition.name, LayoutState::Undefined),
-        };
+    /// Replaces the layout by one that is sent as a whole.
+    pub(crate) fn define_layout(&mut self, definition: Definition) {
+        self.set_layout(definition.name(), LayoutState::Undefined, definition);
+    }
+
+    /// Removes slots from the layout, and appends series. Without `families`, it keeps its own.
+    pub(crate) fn change_layout(&mut self, removed: &[u32], appended: &[&Labels], families: &[(Box<str>, Metadata)]) {
+        let base = self.layout.as_ref().expect("a layout is defined before it is changed");
+        let (name, delta) = delta(base.name, removed.to_vec(), appended, families);
+        let definition = base.definition.changed(delta.clone());
+        if !self.is_known() {
+            return self.define_layout(definition);
+        }
+        // A shard below `record::CARRIED_REFERENCES` answers that it lacks this one.
+        let reference = self.reference.take().map(|reference| {
+            let slots = reference.values.len() - removed.len() + appended.len();
+            let values = record::carried_reference(&reference.values, removed, slots);
+            Arc::new(Reference { hash: record::reference_hash(&values), values })
+        });
+        self.set_layout(name, LayoutState::Changed(delta), definition);
+        self.reference = reference;
+    }
+
+    fn set_layout(&mut self, name: LayoutHash, state: LayoutState, definition: Definition) {
         self.layout = Some(Layout { name, state, definition: Arc::new(definition) });
         self.forget_references();
         // The start timestamps refer to slots of the old layout.
@@ -183,7 +195,7 @@ impl Handshake {
             // Another writer may have stored the tick with another layout. If so, the shard requests this one.
             Some(Outcome::Duplicate) => layout.state = LayoutState::Known,
             Some(Outcome::Malformed) => {
-                layout.name = layout.definition.name;
+                layout.name = layout.definition.name();
                 layout.state = LayoutState::Undefined;
                 self.forget_references();
             }
@@ -253,8 +265,8 @@ impl Exchange {
 
     /// Sends the full layout. There is no reference for its new name.
     fn define(&mut self, scrape: &mut entry::Scrape) {
-        scrape.layout = Bytes::copy_from_slice(&self.row.definition.name.0.to_be_bytes());
-        scrape.definition = Some(self.row.definition.message.clone());
+        scrape.layout = Bytes::copy_from_slice(&self.row.definition.name().0.to_be_bytes());
+        scrape.definition = Some(self.row.definition.message().clone());
         scrape.delta = None;
         self.row.starts.put_into(scrape);
         let unknown = self.drop_reference(scrape).or_else(|| self.unknown_reference().cloned());
@@ -280,7 +292,7 @@ impl Exchange {
     /// The layout of the record that was sent last.
     fn layout(&self) -> LayoutHash {
         match self.form {
-            RowForm::Defined { .. } => self.row.definition.name,
+            RowForm::Defined { .. } => self.row.definition.name(),
             RowForm::Original | RowForm::Standalone { .. } => self.row.layout,
         }
     }

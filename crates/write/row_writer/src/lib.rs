@@ -40,4 +40,4 @@ pub use row::{PartRow, Scratch};
 pub use several::Several;
 pub use shipment::{Header, PartOrder, Shipment, Shipped, ship};
 pub use sink::Sink;
-pub use target_rows::{ResultSeries, TargetRows};
+pub use target_rows::{ResultSeries, SeriesChange, TargetRows};

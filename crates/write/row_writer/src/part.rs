@@ -1,11 +1,10 @@
 //! One part of a target: its layout and its rows.
 
-use std::collections::{BTreeSet, HashSet};
+mod slots;
 
-use model::{Labels, LayoutHash, Metadata, Timestamp};
-use proto::entry;
+use model::{Labels, Timestamp};
 
-use crate::definition::{delta, places};
+pub(crate) use self::slots::{PartChange, Placing};
 use crate::handshake::{Handshake, Reply};
 use crate::numbers::{MAX_AHEAD_MS, Numbers, Stamp};
 use crate::row::{Extras, PartRow, Scratch, SentExemplars, all_present, is_set, set};
@@ -18,6 +17,8 @@ const ABSENT: u32 = u32::MAX;
 #[derive(Debug, Default)]
 pub(crate) struct Part {
     handshake: Handshake,
+    /// Identifies the series of each slot.
+    hashes: Vec<u64>,
     /// The number of each slot's sample in the result, or [`ABSENT`].
     sources: Vec<u32>,
     /// The slots of report series, and the indices of their values. If the result has a sample of the same series, it takes
@@ -28,30 +29,6 @@ pub(crate) struct Part {
     sent_exemplars: SentExemplars,
     /// The number of parts that the shard has reported.
     reported_parts: Option<ReportedParts>,
-}
-
-/// The series of a part in one result.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Placing<'a> {
-    /// With the numbers of their samples.
-    pub(crate) result: Vec<(&'a Labels, u32)>,
-    /// With the indices of their values.
-    pub(crate) report: Vec<(&'a Labels, usize)>,
-    /// Whether the layout must have no other series, because some may belong to other parts by now.
-    pub(crate) is_exact: bool,
-    /// Series that were in the last result before a split, and are missing now. The layout has them once more, so that they get a
-    /// staleness marker.
-    pub(crate) gone: Vec<&'a Labels>,
-}
-
-impl<'a> Placing<'a> {
-    /// All series without duplicates: the result may have a series with the labels of a report series.
-    fn series(&self) -> Vec<&'a Labels> {
-        let mut seen = HashSet::new();
-        let result = self.result.iter().map(|(labels, _)| *labels);
-        let all = result.chain(self.report.iter().map(|(labels, _)| *labels)).chain(self.gone.iter().copied());
-        all.filter(|labels| seen.insert(*labels)).collect()
-    }
 }
 
 impl Part {
@@ -68,70 +45,6 @@ impl Part {
 
     pub(crate) fn reported_parts(&self) -> Option<ReportedParts> {
         self.reported_parts
-    }
-
-    /// Assigns a slot to each series. Returns how many of the result's series were not in the last one.
-    pub(crate) fn place(
-        &mut self,
-        placing: &Placing<'_>,
-        families: &[(Box<str>, Metadata)],
-        has_new_families: bool,
-    ) -> u32 {
-        let old = self.handshake.series();
-        let old_places = places(&old);
-        let was_there = |labels: &Labels| old_places.get(labels).is_some_and(|at| self.sources[*at as usize] != ABSENT);
-        let added = placing.result.iter().filter(|(labels, _)| !was_there(labels)).count();
-
-        let wanted = placing.series();
-        let kept: BTreeSet<u32> = wanted.iter().filter_map(|labels| old_places.get(labels).copied()).collect();
-        let appended: Vec<&Labels> = wanted.iter().copied().filter(|labels| !old_places.contains_key(labels)).collect();
-        let keeps_most = kept.len() * 2 >= old.len();
-        let is_enough = self.handshake.has_layout() && appended.is_empty() && !has_new_families && !placing.is_exact;
-        let slots = match self.handshake.known_layout() {
-            // Missing series stay in the layout: they may come back, and absent slots cost next to nothing.
-            _ if keeps_most && is_enough => old,
-            Some(base) if keeps_most && kept.len() >= appended.len() => {
-                let removed = (0..old.len() as u32).filter(|slot| !kept.contains(slot)).collect();
-                let new_families = if has_new_families { families } else { &[] };
-                let delta = delta(base, removed, &appended, new_families);
-                let series = kept.iter().map(|slot| &old[*slot as usize]).chain(appended);
-                let series: Vec<Labels> = series.cloned().collect();
-                self.set_layout(&series, families, Some(delta));
-                series
-            }
-            _ => {
-                let series: Vec<Labels> = wanted.into_iter().cloned().collect();
-                self.set_layout(&series, families, None);
-                series
-            }
-        };
-        self.set_sources(placing, &slots);
-        added as u32
-    }
-
-    fn set_layout(
-        &mut self,
-        series: &[Labels],
-        families: &[(Box<str>, Metadata)],
-        delta: Option<(LayoutHash, entry::LayoutDelta)>,
-    ) {
-        self.handshake.set_layout(series, families, delta);
-        self.sent_exemplars.clear();
-    }
-
-    /// Sets the sample number of each slot.
-    fn set_sources(&mut self, placing: &Placing<'_>, slots: &[Labels]) {
-        let places = places(slots);
-        self.sources.clear();
-        self.sources.resize(slots.len(), ABSENT);
-        for (labels, sample) in &placing.result {
-            self.sources[places[labels] as usize] = *sample;
-        }
-        self.report = placing.report.iter().map(|(labels, index)| (places[labels], *index)).collect();
-        let mut present = vec![0; slots.len().div_ceil(64)];
-        let in_result = (0u32..).zip(&self.sources).filter(|(_, source)| **source != ABSENT).map(|(slot, _)| slot);
-        in_result.chain(self.report.iter().map(|(slot, _)| *slot)).for_each(|slot| set(&mut present, slot, true));
-        self.present = (present != all_present(slots.len())).then_some(present);
     }
 
     /// The row of a result, and how many of its samples were dropped because they are far in the future.
@@ -182,6 +95,8 @@ impl Part {
         extras: &mut Extras,
     ) -> u32 {
         let mut out_of_bounds = 0;
+        extras.timed_slots.reserve(self.sources.len());
+        extras.timed_offsets.reserve(self.sources.len());
         // Series with several samples are stored separately. If staleness is tracked for them, their first sample is in the
         // row, too, because shards detect missing series by rows.
         let separate = numbers.several.filter(|_| !extras.track_timestamps_staleness);

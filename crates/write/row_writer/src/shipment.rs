@@ -113,7 +113,7 @@ impl Shipment {
         let mut of_parts = vec![Vec::new(); parts as usize];
         continued.iter().for_each(|labels| of_parts[ring::part_of(labels, parts) as usize].push(labels));
         let shipment = |(part, continued): (u32, Vec<&Labels>)| {
-            let definition = (!continued.is_empty()).then(|| Definition::new(&continued, &[]).message);
+            let definition = (!continued.is_empty()).then(|| Definition::new(&continued, &[]).message().clone());
             let scrape = entry::Scrape { kind: ScrapeKind::Final.into(), definition, ..scrape(header, part, parts) };
             Self {
                 header: header.clone(),
@@ -125,6 +125,15 @@ impl Shipment {
             }
         };
         (0..).zip(of_parts).map(shipment).collect()
+    }
+
+    /// Shortens the record by what the shards of a cluster with this feature level can read.
+    fn pack_for(&mut self, feature_level: u32) {
+        if feature_level >= ::record::TIME_GROUPS
+            && let Some(record::Record::Scrape(scrape)) = &mut self.outgoing.record.record
+        {
+            ::record::pack_times(scrape);
+        }
     }
 
     /// Changes a row into a reservation of its series.
@@ -146,7 +155,7 @@ impl Shipment {
     fn begin_sending(&mut self) -> Outgoing {
         let has_timestamps = matches!(
             &self.outgoing.record.record,
-            Some(record::Record::Scrape(scrape)) if !scrape.timed_slots.is_empty()
+            Some(record::Record::Scrape(scrape)) if !scrape.timed_offsets.is_empty()
         );
         let exchange = self.exchange.as_ref().filter(|_| has_timestamps);
         self.queued = exchange.map(|exchange| Arc::new(QueuedExchange::new(exchange.clone())));
@@ -232,10 +241,12 @@ pub fn ship(sink: Arc<dyn Sink>, shipments: Vec<Shipment>, part_order: PartOrder
 /// Like [`ship`], but the first parts may wait for other records up to `limit`.
 pub(crate) fn ship_within(
     sink: Arc<dyn Sink>,
-    shipments: Vec<Shipment>,
+    mut shipments: Vec<Shipment>,
     part_order: PartOrder,
     limit: Duration,
 ) -> BoxFuture<'static, Vec<Shipped>> {
+    let feature_level = sink.feature_level();
+    shipments.iter_mut().for_each(|shipment| shipment.pack_for(feature_level));
     let is_due = |shipment: &Shipment| part_order == PartOrder::Together || tree::parent(shipment.part).is_none();
     let (mut due, waiting): (Vec<Shipment>, Vec<Shipment>) = shipments.into_iter().partition(is_due);
     let first = sink.append_within(records_of(&mut due), limit);
@@ -341,8 +352,8 @@ fn scrape_of_row(header: &Header, part: u32, parts: u32, row: &PartRow) -> entry
     encoded.expect("the caller has checked and counted the histograms");
     let (definition, delta) = match &row.state {
         LayoutState::Known => (None, None),
-        LayoutState::Undefined => (Some(row.definition.message.clone()), None),
-        LayoutState::Changed(delta) => (None, Some(delta.clone())),
+        LayoutState::Undefined => (Some(row.definition.message().clone()), None),
+        LayoutState::Changed(delta) => (None, Some(entry::LayoutDelta::clone(delta))),
     };
     let mut scrape = entry::Scrape {
         layout: hash_bytes(row.layout),

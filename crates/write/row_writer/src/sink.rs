@@ -26,6 +26,11 @@ pub trait Sink: Send + Sync + 'static {
     /// Whether the shards are known. Before that, records are dropped.
     fn is_ready(&self) -> bool;
 
+    /// The feature level of the cluster; 0: unknown.
+    fn feature_level(&self) -> u32 {
+        0
+    }
+
     /// How long the oldest record has waited for its answer. Zero for a sink that answers at once.
     fn longest_wait(&self) -> Duration {
         Duration::ZERO
@@ -52,6 +57,10 @@ impl Sink for Distributor {
 
     fn is_ready(&self) -> bool {
         Distributor::is_ready(self)
+    }
+
+    fn feature_level(&self) -> u32 {
+        Distributor::feature_level(self)
     }
 
     fn longest_wait(&self) -> Duration {

@@ -8,7 +8,7 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::definition::families_hash;
 use crate::families::{Families, KnownFamilies};
 use crate::numbers::{Numbers, Stamp};
-use crate::part::{Part, Placing};
+use crate::part::{Part, PartChange, Placing};
 use crate::row::{PartRow, Scratch};
 use crate::shipment::{PartOrder, Shipped};
 
@@ -25,6 +25,22 @@ pub struct ResultSeries<'a> {
     /// Series about the target, such as `up`, which have values even if a tick has no result. One of `series` with the same labels
     /// takes precedence.
     pub report: &'a [Labels],
+}
+
+/// How the series of a result differ from those of the last one.
+#[derive(Debug)]
+pub struct SeriesChange<'a>(Vec<PartChange<'a>>);
+
+impl SeriesChange<'_> {
+    /// The number of series in the result.
+    pub fn series_count(&self) -> usize {
+        self.0.iter().map(PartChange::series_count).sum()
+    }
+
+    /// The samples that are left out because their series have an earlier one.
+    pub fn duplicates(&self) -> impl Iterator<Item = u32> {
+        self.0.iter().flat_map(|part| &part.duplicates).copied()
+    }
 }
 
 /// Encodes the results of one target as rows, and keeps what its shards are known to have.
@@ -103,6 +119,32 @@ impl TargetRows {
         if is_as_before { 0 } else { self.place(result) }
     }
 
+    /// Plans the change to a result that has the samples of the last one at the numbers in `moved`, and those of these distinct
+    /// series. `None` if the target is split, which only [`Self::set_series`] can do.
+    pub fn plan<'a>(&self, moved: &[Option<u32>], series: &'a [(Labels, u32)]) -> Option<SeriesChange<'a>> {
+        if !self.has_placed_series() {
+            return None;
+        }
+        let parts = self.parts.len();
+        let mut by_part = vec![Vec::new(); parts];
+        series.iter().for_each(|one| by_part[ring::part_of(&one.0, parts as u32) as usize].push(one));
+        let change =
+            SeriesChange(self.parts.iter().zip(by_part).map(|(part, series)| part.plan(moved, &series)).collect());
+        let reports: usize = self.parts.iter().map(Part::report_count).sum();
+        (change.series_count() + reports <= parts * self.max_part_series).then_some(change)
+    }
+
+    /// Like [`Self::set_series`], by the last plan. It reads only the labels of the series that were given to that.
+    pub fn change_series(&mut self, change: SeriesChange<'_>, families: &[(Box<str>, Metadata)]) -> u32 {
+        self.series_hash = 0;
+        let has_new_families = change.series_count() > 0 && self.set_families(families);
+        let added = change.0.iter().map(|part| part.added).sum();
+        for (part, change) in self.parts.iter_mut().zip(change.0) {
+            part.change(change, has_new_families.then_some(families));
+        }
+        added
+    }
+
     /// A row for each part, and how many samples were dropped because they are far in the future.
     pub fn rows(&mut self, numbers: &Numbers<'_>, stamp: Stamp, scratch: &mut Scratch) -> (Vec<PartRow>, u32) {
         let mut rows = Vec::with_capacity(self.parts.len());
@@ -146,6 +188,16 @@ impl TargetRows {
         self.parts.len() < self.known_parts as usize
     }
 
+    /// Returns whether they are new.
+    fn set_families(&mut self, families: &[(Box<str>, Metadata)]) -> bool {
+        let hash = families_hash(families);
+        let are_new = std::mem::replace(&mut self.families_hash, hash) != hash;
+        if are_new {
+            self.families = families.into();
+        }
+        are_new
+    }
+
     /// Assigns each series to a part and a slot. Returns how many were not in the last result.
     fn place(&mut self, result: ResultSeries<'_>) -> u32 {
         let ResultSeries { series, families, report } = result;
@@ -162,12 +214,7 @@ impl TargetRows {
         // If shards reported the split, another writer has already written the staleness markers for it.
         let is_first = !self.has_grown();
         self.parts.resize_with(parts, Part::default);
-        let families_hash = families_hash(families);
-        let has_new_families = families_hash != self.families_hash && !series.is_empty();
-        if has_new_families {
-            self.families_hash = families_hash;
-            self.families = families.into();
-        }
+        let has_new_families = !series.is_empty() && self.set_families(families);
         let mut placed: Vec<Placing<'_>> =
             vec![Placing { is_exact: was_split || had_missing_series, ..Placing::default() }; parts];
         for (labels, sample) in series {

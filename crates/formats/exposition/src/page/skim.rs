@@ -3,8 +3,8 @@
 use memchr::{memchr, memchr2, memmem, memrchr2};
 use model::Timestamp;
 
-use super::skeleton::Skeleton;
-use super::word::{Word, long_number};
+use super::skeleton::Cutter;
+use super::word::{Word, long_number, recent_timestamp};
 use super::{Numbers, Shape, Timestamps};
 use crate::float::parse_float;
 use crate::openmetrics::{exemplar_at, milliseconds};
@@ -15,31 +15,36 @@ use crate::text::parse_timestamp;
 const EXEMPLAR: &[u8] = b" # {";
 
 /// Cuts the last words of each line of a page; `None` if some are not numbers, so that the page needs the full parser.
-pub(super) fn skim<'s, 'p>(
-    page: &'p [u8],
+pub(super) fn skim(
+    page: &[u8],
     line_feeds: &[u64],
     shape: &Shape,
-    skeleton: &'s mut Vec<u8>,
+    skeleton: &mut impl Cutter,
     numbers: &mut Numbers,
-) -> Option<Skeleton<'s, 'p>> {
-    let mut skeleton = Skeleton::new(page, skeleton);
+) -> Option<()> {
     let mut start = 0;
     // The last line may lack its line break.
     for end in ones(line_feeds).chain([page.len()]) {
         let line = Line { page, start, end };
         let is_sample = line.bytes().first().is_some_and(|first| *first != b'#');
         if is_sample {
+            skeleton.begin_sample(start..end);
             match shape.format {
-                Format::OpenMetrics => line.skim_openmetrics(shape, &mut skeleton, numbers)?,
+                Format::OpenMetrics => line.skim_openmetrics(shape, skeleton, numbers)?,
                 Format::Text | Format::OpenMetrics2 | Format::Protobuf => {
-                    let (value, timestamp) = line.cut(shape.timestamps, &mut skeleton)?;
-                    numbers.push(value, optional(timestamp, parse_timestamp)?);
+                    let (value, timestamp) = line.cut(shape.timestamps, skeleton)?;
+                    numbers.push(
+                        value,
+                        optional(timestamp, |word| recent_timestamp(word).or_else(|| parse_timestamp(word)))?,
+                    );
                 }
             }
+        } else {
+            skeleton.other_line(start..end);
         }
         start = end + 1;
     }
-    Some(skeleton)
+    Some(())
 }
 
 /// The positions of the set bits, ascending.
@@ -70,7 +75,7 @@ impl<'p> Line<'p> {
         self.page.get(self.start..self.end).unwrap_or_default()
     }
 
-    fn skim_openmetrics(self, shape: &Shape, skeleton: &mut Skeleton<'_, '_>, numbers: &mut Numbers) -> Option<()> {
+    fn skim_openmetrics(self, shape: &Shape, skeleton: &mut impl Cutter, numbers: &mut Numbers) -> Option<()> {
         let bytes = self.bytes();
         // Start timestamps stay in the skeleton: pages of one shape have the same ones.
         if shape.options.start_timestamps && is_created_line(bytes) {
@@ -90,18 +95,17 @@ impl<'p> Line<'p> {
 
     /// Cuts out the value and, if there is one, the timestamp. Returns the value as a number and the timestamp as a word.
     #[inline(always)] // Runs for each sample: a call would cost 3 % of the total time.
-    fn cut(self, timestamps: Timestamps, skeleton: &mut Skeleton<'_, '_>) -> Option<(f64, Option<&'p [u8]>)> {
-        let has_timestamp = match timestamps {
-            Timestamps::None => false,
-            Timestamps::All => true,
-            Timestamps::Some => self.has_timestamp()?,
+    fn cut(self, timestamps: Timestamps, skeleton: &mut impl Cutter) -> Option<(f64, Option<&'p [u8]>)> {
+        let timestamp = match timestamps {
+            Timestamps::None => None,
+            Timestamps::All => Some(last_word(self.bytes())?),
+            Timestamps::Some => Some(last_word(self.bytes())?).filter(|start| self.has_value_before(*start)),
         };
-        if !has_timestamp {
+        let Some(timestamp) = timestamp.map(|start| self.start + start) else {
             let (start, value) = self.last_number()?;
             skeleton.cut(start..self.end);
             return Some((value, None));
-        }
-        let timestamp = self.start + last_word(self.bytes())?;
+        };
         let before = Self { end: self.start + without_blanks(&self.page[self.start..timestamp]), ..self };
         let (start, value) = before.last_number()?;
         skeleton.cut(start..before.end);
@@ -110,10 +114,10 @@ impl<'p> Line<'p> {
     }
 
     /// Whether two words follow the series. A value follows a closing brace or a bare name.
-    fn has_timestamp(self) -> Option<bool> {
+    fn has_value_before(self, last_word: usize) -> bool {
         let bytes = self.bytes();
-        let before = &bytes[..without_blanks(&bytes[..last_word(bytes)?])];
-        Some(!before.ends_with(b"}") && memrchr2(b' ', b'\t', before).is_some())
+        let before = &bytes[..without_blanks(&bytes[..last_word])];
+        !before.ends_with(b"}") && before.iter().rev().any(|byte| matches!(byte, b' ' | b'\t'))
     }
 
     /// The start of the last word, and its number.

@@ -3,6 +3,8 @@
 //! Most words are short, and their lengths vary from line to line, which makes loops over their bytes mispredict: here the end
 //! of the line is read as one integer, its first character in the highest byte.
 
+use model::Timestamp;
+
 use crate::float::{scale, small_exponent};
 
 /// Eight bytes with the value 1.
@@ -46,10 +48,8 @@ impl Word {
         let digit_count = length.checked_sub(has_point + u32::from(negative)).filter(|count| *count > 0)?;
         // All other bytes, including the minus sign, become leading zeros.
         let digits = (characters ^ (ONES * u64::from(b'0'))) & lowest(digit_count);
-        // Adding six carries into the high half of a byte above nine.
-        let are_digits = (digits | digits.wrapping_add(ONES * 0x06)) & (ONES * 0xf0) == 0;
         let power = -((has_point * after_point) as i32);
-        if are_digits { scale(join(digits), power, negative) } else { None }
+        if are_digits(digits) { scale(join(digits), power, negative) } else { None }
     }
 }
 
@@ -69,6 +69,22 @@ pub(super) fn long_number(line: &[u8]) -> Option<(usize, f64)> {
     }
     let value = scale(found.digits, exponent - found.decimals.unwrap_or(0) as i32, negative)?;
     Some((line.len() - before.len(), value))
+}
+
+/// A timestamp of 13 digits, as all have from 2001 to 2286.
+#[inline]
+pub(super) fn recent_timestamp(word: &[u8]) -> Option<Timestamp> {
+    let digits = |bytes: &[u8; 8]| u64::from_be_bytes(*bytes) ^ (ONES * u64::from(b'0'));
+    let high = digits(word.first_chunk()?) >> 24;
+    let low = digits(word.last_chunk()?);
+    (word.len() == 13 && are_digits(high) && are_digits(low))
+        .then(|| Timestamp((join(high) * 100_000_000 + join(low)) as i64))
+}
+
+/// Whether no byte is above nine: adding six would carry into its high half.
+#[inline]
+fn are_digits(bytes: u64) -> bool {
+    (bytes | bytes.wrapping_add(ONES * 0x06)) & (ONES * 0xf0) == 0
 }
 
 /// A mask of the lowest `count` bytes, of at most seven.
@@ -116,6 +132,12 @@ mod tests {
         fn long_numbers_as_go_writes_them_are_read(word in r"-?[0-9](\.[0-9]{1,14})?(e\+[01][0-9]|e-0[0-8])?") {
             let line = format!("some_metric_total {word}");
             prop_assert!(long_number(line.as_bytes()).is_some());
+        }
+
+        #[test]
+        fn recent_timestamps_are_parsed_like_others(word in "[0-9]{12,14}|[/-:]{13}") {
+            let expected = crate::text::parse_timestamp(word.as_bytes()).filter(|_| word.len() == 13);
+            prop_assert_eq!(recent_timestamp(word.as_bytes()), expected);
         }
 
         #[test]

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use exposition::{Item, Parser, Sample};
+use foldhash::fast::RandomState;
 use model::{Histogram, Labels, Metadata, Timestamp, Value};
 use row_writer::{NumberedExemplar, Numbers, Several};
 
@@ -22,6 +23,8 @@ pub(super) struct Parsed {
     /// The metadata of the page's metric families.
     pub(super) families: Vec<(Box<str>, Metadata)>,
     pub(super) counts: Counts,
+    /// The samples that are dropped as duplicates.
+    pub(super) duplicates: Vec<u32>,
     values: Vec<f64>,
     timestamps: Vec<Option<Timestamp>>,
     histograms: Vec<Option<Arc<Histogram>>>,
@@ -82,7 +85,7 @@ fn push_sparse<T: Clone>(list: &mut Vec<Option<T>>, number: u32, item: Option<T>
 pub(super) fn parse(page: Page<'_>) -> Result<Parsed, (Counts, PageError)> {
     let mut reading =
         Reading { page, parsed: Parsed::default(), families: HashMap::new(), exceeded: None, stored: 0, cells: 0 };
-    let mut seen: HashMap<Labels, u32> = HashMap::new();
+    let mut seen: HashMap<Labels, u32, RandomState> = HashMap::default();
     let mut parser = Parser::new(page.body, page.format, page.target.options);
     loop {
         let item = match parser.next() {
@@ -128,7 +131,7 @@ struct Reading<'a> {
 
 impl Reading<'_> {
     /// Adds a sample. `seen` has the number of each series' first sample.
-    fn sample(&mut self, sample: &Sample<'_>, seen: &mut HashMap<Labels, u32>) -> Result<(), PageError> {
+    fn sample(&mut self, sample: &Sample<'_>, seen: &mut HashMap<Labels, u32, RandomState>) -> Result<(), PageError> {
         let Page { job, target, .. } = self.page;
         let number = self.parsed.values.len() as u32;
         self.parsed.counts.scraped += 1;
@@ -144,6 +147,7 @@ impl Reading<'_> {
         };
         if first.is_some() && (sample.timestamp.is_none() || !job.honor_timestamps) {
             self.parsed.counts.duplicates += 1;
+            self.parsed.duplicates.push(number);
             return Ok(());
         }
         self.check_histogram(number)?;

@@ -101,7 +101,7 @@ impl Files {
             let bytes = files.disk.map(&files.path(number, "layouts"))?;
             files.layouts.insert(number, LayoutFile { bytes: bytes.len() as u64, last_user: newest });
             match read_layouts(bytes) {
-                Ok(found) => files.places.extend(found.into_iter().map(|definition| (definition.name, number))),
+                Ok(found) => files.places.extend(found.into_iter().map(|definition| (definition.name(), number))),
                 // The records that need it are reported when they are read.
                 Err(why) => tracing::error!(file = %files.path(number, "layouts").display(), %why, "damaged file"),
             }
@@ -124,17 +124,17 @@ impl Files {
     pub(super) fn append(&mut self, records: &[StoredRecord]) -> io::Result<()> {
         let number = self.next;
         let used: HashMap<LayoutHash, &Arc<Definition>> =
-            records.iter().filter_map(|record| record.layout.as_ref()).map(|layout| (layout.name, layout)).collect();
-        let new: Vec<_> = used.values().filter(|layout| !self.places.contains_key(&layout.name)).collect();
+            records.iter().filter_map(|record| record.layout.as_ref()).map(|layout| (layout.name(), layout)).collect();
+        let new: Vec<_> = used.values().filter(|layout| !self.places.contains_key(&layout.name())).collect();
         if !new.is_empty() {
             let mut body = Vec::new();
             for layout in &new {
-                put_length(&mut body, 16 + layout.message.encoded_len());
-                body.extend(layout.name.0.to_be_bytes());
-                layout.message.encode(&mut body).map_err(io::Error::other)?;
+                put_length(&mut body, 16 + layout.message().encoded_len());
+                body.extend(layout.name().0.to_be_bytes());
+                layout.message().encode(&mut body).map_err(io::Error::other)?;
             }
             let bytes = self.write(number, "layouts", LAYOUTS, &body)?;
-            self.places.extend(new.iter().map(|layout| (layout.name, number)));
+            self.places.extend(new.iter().map(|layout| (layout.name(), number)));
             self.layouts.insert(number, LayoutFile { bytes, last_user: number });
         }
         let mut body = Vec::new();
@@ -182,7 +182,7 @@ impl Files {
         let number = *self.places.get(&layout).ok_or(Damage::MissingLayout)?;
         let bytes = self.disk.map(&self.path(number, "layouts"))?;
         let found = read_layouts(bytes)?;
-        self.read.extend(found.into_iter().map(|definition| (definition.name, Arc::new(definition))));
+        self.read.extend(found.into_iter().map(|definition| (definition.name(), Arc::new(definition))));
         self.read.get(&layout).cloned().ok_or(Damage::MissingLayout)
     }
 
@@ -220,7 +220,7 @@ fn read_layouts(bytes: Bytes) -> Result<Vec<Definition>, Damage> {
     let read = |mut entry: Bytes| {
         let name = LayoutHash(entry.try_get_u128().map_err(|_| Damage::ShortEntry)?);
         let message = LayoutDefinition::decode(entry)?;
-        Ok(Definition { message, name })
+        Ok(Definition::encoded(message, name))
     };
     entries(bytes, LAYOUTS)?.into_iter().map(read).collect()
 }
@@ -284,7 +284,7 @@ mod tests {
             tick_ms,
             timestamp_ms: tick_ms + 1,
             interval_ms: 15_000,
-            layout: Bytes::copy_from_slice(&layout.name.0.to_be_bytes()),
+            layout: Bytes::copy_from_slice(&layout.name().0.to_be_bytes()),
             row: row.into(),
             ..Scrape::default()
         };
@@ -305,7 +305,7 @@ mod tests {
 
     fn ticks(files: &mut Files, number: u64) -> Vec<i64> {
         let records = files.read(number).unwrap();
-        let series = |record: &StoredRecord| record.layout.as_ref().map(|layout| (layout.name, layout.series()));
+        let series = |record: &StoredRecord| record.layout.as_ref().map(|layout| (layout.name(), layout.series()));
         for read in &records {
             let written = record(read.tick_ms());
             assert_eq!(

@@ -22,7 +22,7 @@ struct Sample {
 /// Splits the row of a record for a target with `parts` parts, and returns the rows with their part numbers. Every series of
 /// the record's part belongs to one of these; series without a value are left out.
 pub(super) fn split(scrape: &Scrape, row: &PartRow, parts: u32) -> Vec<(u32, PartRow)> {
-    let definition = record::decode_definition(&row.definition.message).expect("it was encoded by this process");
+    let families = row.definition.families();
     let mut samples: Vec<Vec<Sample>> = Vec::new();
     samples.resize_with((parts / scrape.parts) as usize, Vec::new);
     for sample in samples_of(scrape, row) {
@@ -30,7 +30,7 @@ pub(super) fn split(scrape: &Scrape, row: &PartRow, parts: u32) -> Vec<(u32, Par
     }
     let tracks = scrape.track_timestamps_staleness;
     let numbered = (scrape.part..).step_by(scrape.parts as usize).zip(samples);
-    numbered.map(|(part, samples)| (part, row_of(samples, &definition.families, tracks))).collect()
+    numbered.map(|(part, samples)| (part, row_of(samples, &families, tracks))).collect()
 }
 
 fn samples_of(scrape: &Scrape, row: &PartRow) -> Vec<Sample> {
@@ -46,8 +46,8 @@ fn samples_of(scrape: &Scrape, row: &PartRow) -> Vec<Sample> {
     let new =
         |(labels, value)| Sample { labels, value, offset: None, histogram: None, start: None, exemplars: Vec::new() };
     let mut samples: Vec<Sample> = labels.into_iter().zip(values).map(new).collect();
-    let offsets = scrape.timed_slots.iter().zip(&scrape.timed_offsets);
-    offsets.for_each(|(slot, offset)| samples[*slot as usize].offset = Some(*offset));
+    let offsets = record::decode_times(scrape, record::TIME_GROUPS).expect("they were encoded by this process");
+    offsets.iter().for_each(|(slot, offset)| samples[*slot as usize].offset = Some(*offset));
     let histograms = scrape.histogram_slots.iter().zip(histograms);
     histograms.for_each(|(slot, histogram)| samples[*slot as usize].histogram = Some(Arc::new(histogram)));
     row.starts.all.iter().for_each(|(slot, start)| samples[*slot as usize].start = Some(*start));
@@ -83,7 +83,7 @@ fn row_of(samples: Vec<Sample>, families: &[(Box<str>, Metadata)], tracks: bool)
         extras.exemplars.extend(exemplars.map(|exemplar| entry::Exemplar { series: slot, ..exemplar }));
     }
     PartRow {
-        layout: definition.name,
+        layout: definition.name(),
         state: LayoutState::Undefined,
         row: Bytes::from(row),
         reference: None,

@@ -96,7 +96,7 @@ impl Shipment {
         let starts = starts.map(|(slot, age)| (*slot, scrape.timestamp_ms.saturating_sub(*age))).collect();
         let exchange = layout.map(|definition| {
             Exchange::new(PartRow {
-                layout: definition.name,
+                layout: definition.name(),
                 state: LayoutState::Undefined,
                 definition,
                 row: scrape.row.clone(),
@@ -121,10 +121,10 @@ impl Shipment {
     /// requested layouts instead, rows would be stored in the order of these answers.
     pub(crate) fn define_if_new(&mut self, sent: &mut HashMap<(TargetId, u32), LayoutHash>) {
         let Some(definition) = self.exchange.as_ref().map(|exchange| &exchange.row().definition) else { return };
-        if sent.insert((self.header.target, self.part), definition.name) != Some(definition.name)
+        if sent.insert((self.header.target, self.part), definition.name()) != Some(definition.name())
             && let Some(record::Record::Scrape(scrape)) = &mut self.outgoing.record.record
         {
-            scrape.definition = Some(definition.message.clone());
+            scrape.definition = Some(definition.message().clone());
         }
     }
 

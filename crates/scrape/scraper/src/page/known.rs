@@ -1,0 +1,91 @@
+//! Reads a page by what is known of the last one.
+
+use exposition::{Changes, Columns, Format, Lines, PageReader, Shape};
+use row_writer::{NumberedExemplar, Numbers, TargetRows};
+
+use super::parse::{Parsed, parse};
+use super::{Counts, Page};
+use crate::job::Job;
+
+/// The last valid page.
+#[derive(Debug)]
+pub(super) struct Known {
+    pub(super) format: Format,
+    pub(super) shape: Shape,
+    /// Its counts, without added series.
+    pub(super) counts: Counts,
+    /// Duplicates are left out: such a line is stored as soon as it is the first of its series.
+    pub(super) lines: Option<Lines>,
+}
+
+impl Known {
+    /// `None` if pages like this one need the full parser.
+    pub(super) fn of(page: Page<'_>, parsed: &Parsed, reader: &mut PageReader) -> Option<Self> {
+        // Only the parser assigns several samples to one series.
+        if !parsed.several.is_empty() {
+            return None;
+        }
+        // The page is valid, because it was parsed before.
+        let shape = reader.shape(page.body, page.format, page.target.options).ok()??;
+        let lines = reader.lines(page.body, &shape).map(|lines| without(lines, &parsed.duplicates));
+        Some(Self { format: page.format, shape, counts: parsed.counts, lines })
+    }
+
+    /// Parses the new lines of a page, and changes the series of `layouts` by them. Returns how many were added. `None`, without any
+    /// change, if the page needs the full parser, which also reports all errors.
+    pub(super) fn follow(
+        &mut self,
+        page: Page<'_>,
+        changes: Changes,
+        columns: Columns<'_>,
+        layouts: &mut TargetRows,
+    ) -> Option<u32> {
+        let Changes { shape, lines, moved, new_samples, excerpt } = changes;
+        let Parsed { mut series, mut duplicates, families, several, .. } =
+            parse(Page { body: &excerpt, ..page }).ok()?;
+        for number in series.iter_mut().map(|(_, number)| number).chain(&mut duplicates) {
+            *number = new_samples[*number as usize];
+        }
+        let change = layouts.plan(&moved, &series)?;
+        duplicates.extend(change.duplicates());
+        let timestamps = numbers_of(columns, page.job).timestamps;
+        let is_timed = |number: &u32| timestamps.get(*number as usize).is_some_and(Option::is_some);
+        let stored = change.series_count();
+        let exceeds_limit = (1..stored as u64).contains(&page.job.limits.samples);
+        if !several.is_empty() || duplicates.iter().any(is_timed) || exceeds_limit {
+            return None;
+        }
+        self.shape = shape;
+        self.lines = Some(without(lines, &duplicates));
+        self.counts = Counts {
+            scraped: shape.sample_count() as u32,
+            post_relabel: (stored + duplicates.len()) as u32,
+            duplicates: duplicates.len() as u32,
+            ..Counts::default()
+        };
+        Some(layouts.change_series(change, &families))
+    }
+}
+
+fn without(mut lines: Lines, samples: &[u32]) -> Lines {
+    samples.iter().for_each(|sample| lines.forget(*sample));
+    lines
+}
+
+/// The values and timestamps of a skimmed page.
+pub(super) fn numbers_of<'a>(columns: Columns<'a>, job: &Job) -> Numbers<'a> {
+    let timestamps = if job.honor_timestamps { columns.timestamps() } else { &[] };
+    Numbers { values: columns.values(), timestamps, ..Numbers::default() }
+}
+
+/// The valid exemplars of a skimmed page.
+pub(super) fn exemplars_of(columns: Columns<'_>) -> Vec<NumberedExemplar> {
+    let exemplars = columns.exemplars().filter(|(_, exemplar)| !exemplar.has_repeated_name());
+    let exemplars = exemplars.map(|(sample, exemplar)| NumberedExemplar {
+        sample: sample as u32,
+        labels: exemplar.labels(),
+        value: exemplar.value,
+        timestamp: exemplar.timestamp,
+    });
+    exemplars.collect()
+}
