@@ -25,7 +25,9 @@ pub(crate) struct Known {
     following: Mutex<Following>,
     /// On other replicas: the last known commit index.
     committed: Mutex<Option<Committed>>,
-    /// The time of the last bounded read.
+    /// The same from the leader's replies to the heartbeats of this node. It is at most one interval old.
+    replied: Mutex<Option<Committed>>,
+    /// The time of the last bounded read that needed frequent heartbeats.
     asked: Mutex<Option<Instant>>,
 }
 
@@ -58,28 +60,42 @@ struct Led {
 
 impl Known {
     pub(crate) fn new(clock: Clock) -> Self {
-        Self { clock, following: Mutex::default(), committed: Mutex::default(), asked: Mutex::default() }
+        Self {
+            clock,
+            following: Mutex::default(),
+            committed: Mutex::default(),
+            replied: Mutex::default(),
+            asked: Mutex::default(),
+        }
     }
 }
 
 impl RaftGroup {
     /// The number of entries that were committed at some moment within `bound`, if this replica knows it without a request.
     ///
-    /// A leader uses the acknowledgements of its followers, a follower the commit index in the leader's heartbeats. The result
-    /// is `None` shortly after an election.
+    /// A leader uses the acknowledgements of its followers, a follower the commit index in the leader's replies or heartbeats.
+    /// The result is `None` shortly after an election.
     ///
-    /// Coalesced heartbeats are rare while there are no bounded reads, so the first read after a pause may get `None`.
+    /// Where the usual interval of heartbeats is too long, the first read after a pause gets `None` and makes them frequent.
     pub fn bounded_read_index(&self, bound: Duration) -> Option<u64> {
-        *self.known().asked.lock() = Some(self.known().clock.now());
-        if let Some(led) = self.led() {
-            return self.quorum_age(&led).filter(|age| *age <= bound).and(led.committed_count);
-        }
-        let committed = (*self.known().committed.lock())?;
-        let is_recent = self.known().clock.now().duration_since(committed.of) <= bound;
-        (is_recent && committed.term == self.status().term).then_some(committed.count)
+        let known = self.known();
+        let now = known.clock.now();
+        let recent = |committed: &Mutex<Option<Committed>>| {
+            let committed = (*committed.lock())?;
+            let term = self.raft().metrics().borrow_watched().current_term;
+            (now.duration_since(committed.of) <= bound && committed.term == term).then_some(committed.count)
+        };
+        let usual = match self.led() {
+            Some(led) => self.quorum_age(&led).filter(|age| *age <= bound).and(led.committed_count),
+            None => recent(&known.replied),
+        };
+        usual.or_else(|| {
+            *known.asked.lock() = Some(now);
+            recent(&known.committed)
+        })
     }
 
-    /// Whether there was a bounded read within `limit`.
+    /// Whether a bounded read has needed frequent heartbeats within `limit`.
     pub(crate) fn was_asked(&self, limit: Duration) -> bool {
         let asked = *self.known().asked.lock();
         asked.is_some_and(|asked| self.known().clock.now().duration_since(asked) <= limit)
@@ -100,6 +116,28 @@ impl RaftGroup {
             age_ms: age_ms.filter(|_| led.committed_count.is_some()),
         };
         Some((led.others, heartbeat))
+    }
+
+    /// The commit index for a reply to a node, if this one leads and both are a quorum. If that node still follows when it gets the
+    /// reply, no other leader was elected before its request.
+    pub(crate) fn commit_index_for(&self, to: NodeId) -> Option<raft::GroupHeartbeat> {
+        let led = self.led().filter(|led| led.others.contains(&to))?;
+        let now = self.known().clock.now();
+        quorum_asked(&led.configs, |node| [to, self.own_id()].contains(node).then_some(now))?;
+        Some(raft::GroupHeartbeat {
+            group: self.id().0,
+            term: led.term,
+            committed_count: led.committed_count?,
+            age_ms: Some(0),
+        })
+    }
+
+    /// Records the commit index in the reply to a request that was sent at `asked`.
+    pub(crate) fn note_commit_index(&self, from: NodeId, reply: &raft::GroupHeartbeat, asked: Instant) {
+        if self.follows(from, reply.term) {
+            *self.known().replied.lock() =
+                Some(Committed { term: reply.term, of: asked, count: reply.committed_count });
+        }
     }
 
     /// Handles the heartbeat of a leader, which composed it after `since`. Returns whether this replica follows that leader.

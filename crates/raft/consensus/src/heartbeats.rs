@@ -16,14 +16,15 @@ use tokio::time::Instant;
 
 use crate::{Groups, Network};
 
-/// The interval of coalesced heartbeats while there are bounded reads. The commit index of a follower is at most three
+/// The interval while there are bounded reads for which the replies to heartbeats are not enough: on a node that leads nothing, in
+/// groups of more than three, or over slow links. The commit index of a follower is then at most three
 /// intervals old: the leader's last acknowledgement is one interval old when it sends the heartbeat, the follower dates the
 /// message from its own previous answer, and the next heartbeat is one interval away.
 const ACTIVE_PAUSE: Duration = Duration::from_millis(75);
-/// The interval without bounded reads. It is short enough for openraft's heartbeats to stay rare.
+/// The usual interval. It is short enough for openraft's heartbeats to stay rare.
 const IDLE_PAUSE: Duration = Duration::from_millis(200);
-/// How long the short interval is kept after a bounded read.
-const REST_AFTER: Duration = Duration::from_secs(10);
+/// How long the short interval is kept after such a read.
+const REST_AFTER: Duration = Duration::from_secs(3);
 /// A heartbeat without an answer for this long has failed, and the next one is sent.
 const HEARTBEAT_LIMIT: Duration = Duration::from_millis(500);
 /// How many answers are remembered. One heartbeat per node is under way at a time, so it refers to the last answer or the
@@ -68,7 +69,7 @@ impl Groups {
         by_node
     }
 
-    /// Whether there was a bounded read of a group on this node recently.
+    /// Whether a recent bounded read on this node has needed the short interval.
     fn is_asked(&self) -> bool {
         self.all().iter().any(|group| group.was_asked(REST_AFTER))
     }
@@ -89,6 +90,11 @@ impl Groups {
                 for number in &following.groups {
                     if let (Some(term), Some(group)) = (terms.get(number), self.find(*number)) {
                         group.note_following(to, *term, asked);
+                    }
+                }
+                for reply in &following.led {
+                    if let Some(group) = self.find(reply.group) {
+                        group.note_commit_index(to, reply, asked);
                     }
                 }
                 Some(following)
@@ -113,7 +119,8 @@ impl Groups {
             self.find(heartbeat.group).is_some_and(|group| group.receive_heartbeat(from, heartbeat, since))
         };
         let groups: BTreeSet<u32> = message.groups.iter().filter(follows).map(|heartbeat| heartbeat.group).collect();
-        raft::Following { groups: groups.into_iter().collect(), is_asked: self.is_asked() }
+        let led = self.all().iter().filter_map(|group| group.commit_index_for(from)).collect();
+        raft::Following { groups: groups.into_iter().collect(), is_asked: self.is_asked(), led }
     }
 }
 
@@ -123,7 +130,7 @@ struct PeerHeartbeat {
     number: u64,
     answered: u64,
     is_busy: bool,
-    /// Whether the node has bounded reads.
+    /// Whether the node needs the short interval.
     is_asked: bool,
 }
 
