@@ -151,7 +151,7 @@ impl World {
             local_retention: self.local_retention,
             memory_limit_bytes: u64::MAX,
             former_memory_limit_bytes: None,
-            snapshot_bytes: SNAPSHOT_BYTES,
+            snapshot_bytes: Some(SNAPSHOT_BYTES),
             log_tail: self.log_tail,
             digest_every: DIGEST_EVERY,
             scrub_every: SCRUB_EVERY,

@@ -30,6 +30,9 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
 const HEARTBEAT_LIMIT: Duration = Duration::from_secs(2);
 /// How often memory is measured, which walks over the heads.
 const MEASURE_INTERVAL: Duration = Duration::from_secs(5);
+/// While the number of series stays within 2 %, that interval grows by its own length for this many series, up to this factor.
+const SERIES_PER_INTERVAL: i64 = 50_000;
+const MOST_INTERVALS: i64 = 12;
 
 /// The sources of what heartbeats report, apart from the shards.
 pub(crate) struct Heartbeats {
@@ -56,7 +59,7 @@ impl Heartbeats {
         let measuring = async {
             loop {
                 measured_bytes.store(self.measure(&replicas).await, Ordering::Relaxed);
-                replicas.clock().sleep_about(MEASURE_INTERVAL).await;
+                until_next_measurement(&replicas).await;
             }
         };
         tokio::select! {
@@ -183,4 +186,15 @@ fn follower_lag(replicas: &Replicas) -> u64 {
         behind.max().unwrap_or(0)
     };
     replicas.all().iter().map(|replica| lag(replica.group.status())).max().unwrap_or(0)
+}
+
+async fn until_next_measurement(replicas: &Replicas) {
+    let series = &replicas.metrics().series;
+    let measured = series.get();
+    for _ in 0..(1 + measured / SERIES_PER_INTERVAL).min(MOST_INTERVALS) {
+        replicas.clock().sleep_about(MEASURE_INTERVAL).await;
+        if (series.get() - measured).abs() > measured / 50 {
+            return;
+        }
+    }
 }

@@ -82,7 +82,8 @@ pub struct IngesterConfig {
     pub former_memory_limit_bytes: Option<u64>,
     /// Shards take snapshots often enough that together they replay at most about this many bytes of entries after a restart.
     /// Meta takes one after as many bytes of its own entries, and at least every 4 MiB.
-    pub snapshot_bytes: u64,
+    /// `None`: it grows with the number of series.
+    pub snapshot_bytes: Option<u64>,
     /// How many entries a log keeps that are also in the snapshot.
     pub log_tail: u64,
     /// How often the replicas of a shard hash their state, to detect one that differs.
@@ -217,7 +218,7 @@ impl Ingester {
         fatal_errors.watch(&meta_group, &env.tasks);
         let metrics = Metrics::new(&env.registry);
         let own = ReplayLimit::new(config.snapshot_bytes).share();
-        let snapshots = take_snapshots(meta_group.clone(), own, env.clock.clone(), metrics.clone());
+        let snapshots = take_snapshots(meta_group.clone(), own, |_| 0, env.clock.clone(), metrics.clone());
         env.tasks.spawn_until_stopped("meta-snapshots", snapshots);
         let steps = shard_steps(&env.nodes, &env.clock);
         let delays = PlacementDelays {

@@ -280,6 +280,7 @@ impl Replicas {
             take_snapshots(
                 replica.group.clone(),
                 env.replay_limit.share(),
+                |view| view.series_count(),
                 replica.clock().clone(),
                 env.metrics.clone(),
             ),

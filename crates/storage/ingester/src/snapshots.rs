@@ -14,18 +14,22 @@ use crate::metrics::Metrics;
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The least log between two snapshots of meta. Its commands are short, and to apply one costs more than to read it.
 const META_LOG_BYTES: u64 = 4 << 20;
+/// Without a limit, the groups of a node share this much log, ...
+const DEFAULT_BYTES: u64 = 128 << 20;
+/// ... or each has this much for each of its series. A snapshot encodes all series, and this is the log of eight pushed samples.
+const BYTES_PER_SERIES: u64 = 150;
 
 /// The most bytes of entries that the groups of a node replay after a restart.
 #[derive(Debug)]
 pub(crate) struct ReplayLimit {
-    bytes: u64,
+    bytes: Option<u64>,
     groups: Arc<AtomicU64>,
 }
 
 impl ReplayLimit {
     /// All groups with a share replay at most `bytes` of entries together, so that a restart takes as long with many small
     /// shards as with a few large ones.
-    pub(crate) fn new(bytes: u64) -> Self {
+    pub(crate) fn new(bytes: Option<u64>) -> Self {
         Self { bytes, groups: Arc::default() }
     }
 
@@ -39,13 +43,13 @@ impl ReplayLimit {
 /// The limit of one group. When it is dropped, the limits of the others grow.
 #[derive(Debug)]
 pub(crate) struct ReplayShare {
-    all_bytes: u64,
+    all_bytes: Option<u64>,
     groups: Arc<AtomicU64>,
 }
 
 impl ReplayShare {
     fn bytes(&self) -> u64 {
-        self.all_bytes / self.groups.load(Ordering::Relaxed).max(1)
+        self.all_bytes.unwrap_or(DEFAULT_BYTES) / self.groups.load(Ordering::Relaxed).max(1)
     }
 }
 
@@ -56,9 +60,10 @@ impl Drop for ReplayShare {
 }
 
 /// The bytes of commands after which a snapshot is due. Meta saves its whole catalog, so its log may grow as large as that.
-fn due_bytes(group: ShardId, share: &ReplayShare, snapshot_bytes: u64) -> u64 {
+fn due_bytes(group: ShardId, share: &ReplayShare, snapshot_bytes: u64, series: u64) -> u64 {
     match group {
         ShardId::META => share.bytes().min(snapshot_bytes.max(META_LOG_BYTES)),
+        _ if share.all_bytes.is_none() => share.bytes().max(series * BYTES_PER_SERIES),
         _ => share.bytes(),
     }
 }
@@ -67,6 +72,7 @@ fn due_bytes(group: ShardId, share: &ReplayShare, snapshot_bytes: u64) -> u64 {
 pub(crate) async fn take_snapshots<S: StateMachine>(
     group: Group<S>,
     share: ReplayShare,
+    series_of: fn(&S::View) -> u64,
     clock: Clock,
     metrics: Metrics,
 ) {
@@ -74,7 +80,8 @@ pub(crate) async fn take_snapshots<S: StateMachine>(
     let mut saved_bytes = 0;
     while applied.changed().await.is_ok() {
         let bytes = group.applied_bytes().await;
-        if bytes.saturating_sub(saved_bytes) >= due_bytes(group.id(), &share, group.snapshot_bytes()) {
+        let series = series_of(&group.view().await.1);
+        if bytes.saturating_sub(saved_bytes) >= due_bytes(group.id(), &share, group.snapshot_bytes(), series) {
             saved_bytes = bytes;
             metrics.snapshots.inc();
             if group.snapshot().await.is_err() {
@@ -91,13 +98,22 @@ mod tests {
 
     #[test]
     fn the_log_of_meta_may_reach_the_size_of_its_snapshot() {
-        let share = ReplayLimit::new(128 << 20).share();
-        assert_eq!([0, 50, 500].map(|mib| due_bytes(ShardId::META, &share, mib << 20) >> 20), [4, 50, 128]);
+        let share = ReplayLimit::new(None).share();
+        assert_eq!([0, 50, 500].map(|mib| due_bytes(ShardId::META, &share, mib << 20, 0) >> 20), [4, 50, 128]);
+    }
+
+    #[test]
+    fn the_log_grows_with_the_series_unless_it_has_a_limit() {
+        let due = |limit| {
+            [0, 1 << 20, 10 << 20]
+                .map(|series| due_bytes(ShardId(1), &ReplayLimit::new(limit).share(), 0, series) >> 20)
+        };
+        assert_eq!([None, Some(64 << 20)].map(due), [[128, 150, 1500], [64; 3]]);
     }
 
     #[test]
     fn groups_share_the_replay_limit() {
-        let limit = ReplayLimit::new(600);
+        let limit = ReplayLimit::new(Some(600));
         let first = limit.share();
         assert_eq!(first.bytes(), 600);
         let others = [limit.share(), limit.share()];

@@ -136,7 +136,7 @@ mod tests {
             (Duration::from_secs(4 * 3600), 1)
         );
         assert_eq!(server.shown["block.duration"], server.shown["block.window"]);
-        assert_eq!(server.storage.max_replay_bytes.bytes(), 1 << 20);
+        assert_eq!(server.storage.max_replay_bytes.unwrap().bytes(), 1 << 20);
     }
 
     #[test]
