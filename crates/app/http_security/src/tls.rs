@@ -158,7 +158,6 @@ pub struct ClientCheck {
     /// Whether the handshake verifies a certificate of the client.
     is_verified: bool,
     due: Instant,
-    had_invalid_files: bool,
 }
 
 impl ClientCheck {
@@ -168,15 +167,11 @@ impl ClientCheck {
             return true;
         }
         self.due = clock.now() + CHECK_INTERVAL;
-        let had_invalid_files = std::mem::take(&mut self.had_invalid_files);
         let settings = match self.security.tls() {
             Ok(Some(settings)) => settings,
             Ok(None) => return true,
-            // The files may be in the middle of their replacement. If they stay invalid, the authority may have been removed.
-            Err(_) => {
-                self.had_invalid_files = true;
-                return !(had_invalid_files && self.is_verified);
-            }
+            // The last authority may have been removed. New connections report the error.
+            Err(_) => return !self.is_verified,
         };
         let now = UnixTime::since_unix_epoch(Duration::from_millis(clock.wall_ms().unsigned_abs()));
         let accepts = |verifier: Arc<ClientCertificates>| match chain.split_first() {
@@ -197,12 +192,7 @@ impl WebSecurity {
                 // The handshake of a resumed session checks no certificate.
                 let due =
                     self.clock().now() + if settings.verifier.is_some() { Duration::ZERO } else { CHECK_INTERVAL };
-                let check = ClientCheck {
-                    security: self.clone(),
-                    is_verified: settings.verifies_clients,
-                    due,
-                    had_invalid_files: false,
-                };
+                let check = ClientCheck { security: self.clone(), is_verified: settings.verifies_clients, due };
                 Connection::Handshake(Box::new(accept.into_fallible()), check)
             }
             Err(error) => {

@@ -113,7 +113,11 @@ async fn client_certificates_are_checked_as_configured() {
 
     let web = write(folder.path(), "  client_auth_type: RequireAndVerifyClientCert\n  client_ca_file: ca.pem\n");
     assert_eq!(web.expiry_s().unwrap(), Some(CertificateParams::default().not_after.unix_timestamp()));
-    for (trusted, stays_open) in [(format!("{authority}{}", stranger.0), true), (stranger.0.clone(), false)] {
+    for (trusted, stays_open) in
+        [(format!("{authority}{}", stranger.0), true), (stranger.0.clone(), false), (String::new(), false)]
+    {
+        std::fs::write(folder.path().join("ca.pem"), &authority).unwrap();
+        let web = write(folder.path(), "  client_auth_type: RequireAndVerifyClientCert\n  client_ca_file: ca.pem\n");
         let replace = async {
             tokio::time::sleep(std::time::Duration::from_secs(60)).await;
             std::fs::write(folder.path().join("ca.pem"), trusted).unwrap();
