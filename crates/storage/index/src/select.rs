@@ -9,6 +9,8 @@ use crate::postings::Postings;
 
 /// The cost of testing a candidate's value, relative to testing a value in the index: the former requires a lookup.
 const LOOKUP_COST: u64 = 4;
+/// The same relative to adding a series of postings to a set.
+const SERIES_PER_LOOKUP: u64 = 32;
 
 impl Index {
     /// The series that pass all matchers.
@@ -34,20 +36,19 @@ impl Index {
             }
             let values = self.labels.get(matcher.name());
             let scanned = values.map_or(0, |values| scanned(values, matcher));
-            if let Some(found) = found.as_mut().filter(|_| candidates * LOOKUP_COST < scanned) {
-                let failing =
-                    found.iter().filter(|series| !matcher.matches(value_of(*series, matcher.name()).unwrap_or("")));
-                let failing: RoaringBitmap = failing.collect();
-                *found -= failing;
-            } else if matcher.matches_empty() {
-                let failing = values.map(|values| self.union(values, matcher, false)).unwrap_or_default();
-                *found.get_or_insert_with(|| self.all.to_set()) -= failing;
-            } else {
-                let passing = values.map(|values| self.union(values, matcher, true)).unwrap_or_default();
-                match &mut found {
-                    Some(found) => *found &= passing,
-                    None => found = Some(passing),
+            // The series without the label pass or fail like the empty value, so the postings of the others decide.
+            let keeps = !matcher.matches_empty();
+            let lists = || values.map(|values| self.postings_of(values, matcher, keeps)).unwrap_or_default();
+            let Some(found) = &mut found else {
+                found = Some(if keeps { union(&lists()) } else { self.all.to_set() - union(&lists()) });
+                continue;
+            };
+            match (candidates * LOOKUP_COST >= scanned).then(lists).as_deref() {
+                Some([Postings::Many(only)]) => restrict(found, only, keeps),
+                Some(lists) if lists.iter().map(|list| list.len()).sum::<u64>() <= candidates * SERIES_PER_LOOKUP => {
+                    restrict(found, &union(lists), keeps);
                 }
+                _ => retain(found, |series| matcher.matches(value_of(series, matcher.name()).unwrap_or(""))),
             }
         }
         found.unwrap_or_else(|| self.all.to_set())
@@ -97,10 +98,10 @@ impl Index {
         self.series_with(matcher.name(), matcher.value()).len()
     }
 
-    /// The series with a value that passes the matcher (or fails it).
-    fn union(&self, values: &Values, matcher: &Matcher, passing: bool) -> RoaringBitmap {
-        let mut set = RoaringBitmap::new();
-        let mut add = |id: &PairId| self.postings(*id).add_to(&mut set);
+    /// The postings of the values that pass the matcher (or fail it).
+    fn postings_of(&self, values: &Values, matcher: &Matcher, passing: bool) -> Vec<&Postings> {
+        let mut lists = Vec::new();
+        let mut add = |id: &PairId| lists.push(self.postings(*id));
         // Whether the listed values are the passing ones.
         let lists_passing = matches!(matcher.op(), MatchOp::Equal | MatchOp::Regex);
         match (listed(matcher), matcher.regex()) {
@@ -119,8 +120,30 @@ impl Index {
             }
             _ => values.iter().filter(|(text, _)| matcher.matches(text) == passing).for_each(|(_, id)| add(id)),
         }
-        set
+        lists
     }
+}
+
+fn union(lists: &[&Postings]) -> RoaringBitmap {
+    let mut set = RoaringBitmap::new();
+    lists.iter().for_each(|list| list.add_to(&mut set));
+    set
+}
+
+/// Keeps the series that are in `other`, or those that are not.
+fn restrict(found: &mut RoaringBitmap, other: &RoaringBitmap, keeps: bool) {
+    if found.len() * SERIES_PER_LOOKUP < other.len() {
+        retain(found, |series| other.contains(series) == keeps);
+    } else if keeps {
+        *found &= other;
+    } else {
+        *found -= other;
+    }
+}
+
+fn retain(found: &mut RoaringBitmap, is_kept: impl Fn(u32) -> bool) {
+    let others: RoaringBitmap = found.iter().filter(|series| !is_kept(*series)).collect();
+    *found -= others;
 }
 
 /// The matchers that only series with a certain label pair pass.
