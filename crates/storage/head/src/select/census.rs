@@ -14,6 +14,7 @@ use series::{Samples, Series};
 
 use super::count::newest;
 use super::reading::Reading;
+use crate::bits::Bits;
 use crate::members::NONE;
 use crate::quota::to_gaps;
 use crate::segment::SegmentError;
@@ -80,8 +81,11 @@ impl HeadView {
             // The series of a target that is down keep their places, since they are likely to return.
             let mut alive = members.clone().filter(|(member, _)| is_alive(target, *member)).peekable();
             let is_down = alive.peek().is_some() && alive.all(|(_, id)| reports.contains(id));
+            let grouped = in_recent_groups(target, since_ms);
             for (member, id) in members {
-                if is_here && is_scraped && is_alive(target, member) || !series.contains(id) {
+                if is_here && (is_scraped && is_alive(target, member) || grouped.contains(member as usize))
+                    || !series.contains(id)
+                {
                     continue;
                 }
                 // Whether the series has a recent sample, and whether the last one is a staleness marker.
@@ -144,6 +148,14 @@ impl HeadView {
         let labels = counted.map(|(member, _)| target.members.labels(member, &head.index));
         labels.filter(|labels| ring::part_of(labels, parts) == part).map(|labels| labels.series_hash()).collect()
     }
+}
+
+/// Members that are known to be active from the newest rows of their time groups.
+fn in_recent_groups(target: &Target, since_ms: i64) -> Bits {
+    // Those of a split target may have gone to another part.
+    let groups = target.time_groups.iter().filter(|group| target.parts == 1 && group.last.time >= since_ms);
+    let present = groups.flat_map(|group| group.columns().filter(|(column, _)| group.last.is_plain(*column as usize)));
+    present.map(|(_, member)| member as usize).collect()
 }
 
 fn is_marker(value: &Value) -> bool {
