@@ -25,6 +25,8 @@ use crate::view::HeadView;
 
 /// For how many intervals after a split the series that went to other parts stay active here, so that those parts can continue them.
 const SPLIT_INTERVALS: i64 = 3;
+/// Scrapers drop samples that are further ahead than this, in ms.
+const MAX_AHEAD_MS: i64 = 600_000;
 /// Ended series stay in memory for hours. They are released at once only while a shard has fewer than this many times its share.
 const CHURN_FACTOR: u64 = 4;
 /// Fewer new series than one in this many are the usual churn.
@@ -152,8 +154,9 @@ impl HeadView {
 
 /// Members that are known to be active from the newest rows of their time groups.
 fn in_recent_groups(target: &Target, since_ms: i64) -> Bits {
-    // Those of a split target may have gone to another part.
-    let groups = target.time_groups.iter().filter(|group| target.parts == 1 && group.last.time >= since_ms);
+    // Members may have gone to another part since a row that was scraped before a split.
+    let since_ms = target.parts_since.map_or(since_ms, |split_ms| since_ms.max(split_ms.saturating_add(MAX_AHEAD_MS)));
+    let groups = target.time_groups.iter().filter(|group| group.last.time >= since_ms);
     let present = groups.flat_map(|group| group.columns().filter(|(column, _)| group.last.is_plain(*column as usize)));
     present.map(|(_, member)| member as usize).collect()
 }
