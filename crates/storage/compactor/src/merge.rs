@@ -101,6 +101,8 @@ impl Merger {
     pub(crate) async fn run(&self, task: &wire::Task) -> Result<wire::Done, MergeError> {
         let filter = task.filter.as_ref().map(Filter::from_proto).transpose()?.unwrap_or_default();
         let files = task.inputs.iter().flat_map(|input| &input.files);
+        // The block of a cut whose rows have no samples has an empty range.
+        let files = files.filter(|file| file.range.is_none_or(|range| range.start_ms != range.end_ms));
         let ranges = files.map(|file| range_from_proto(file.range)).collect::<Result<Vec<_>, _>>()?;
         let first_from =
             |time: Timestamp| ranges.iter().map(|range| range.start()).filter(|start| *start >= time).min();

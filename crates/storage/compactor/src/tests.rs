@@ -130,6 +130,17 @@ async fn answers_stay_the_same_while_conflicting_and_late_samples_are_merged() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_block_without_samples_is_merged_alone_and_with_others() {
+    let mut cluster = Cluster::start(1, Settings::default());
+    let end_ms = cluster.days_ago(0);
+    cluster.ship(ShardId(1), end_ms, vec![("a", Contents::new()), ("b", Contents::new())]).await;
+    ship_window(&mut cluster, 5, end_ms).await;
+    let _worker = cluster.start_worker(cluster.bucket.clone(), false);
+    cluster.wait_until(|state| state.blocks.is_empty()).await;
+    cluster.assert_answers(&cluster.meta.state()).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_large_job_is_shared_by_workers_and_divided_into_files() {
     let mut cluster = Cluster::start(1, Settings { task_bytes: 100_000, file_bytes: 100, ..Settings::default() });
     let end_ms = cluster.days_ago(0);
