@@ -126,6 +126,9 @@ impl TimeGroups {
                     forgotten.push(std::mem::replace(member, NONE));
                 }
             }
+            if 2 * group.columns().count() < group.members.len() {
+                group.remove_unused_columns();
+            }
         });
         forgotten
     }
@@ -172,6 +175,12 @@ impl TimeGroup {
         (0..).zip(self.members.iter().copied()).filter(|(_, member)| *member != NONE)
     }
 
+    /// The members whose newest sample is a value in the newest row.
+    pub(crate) fn alive(&self) -> impl Iterator<Item = u32> {
+        let is_alive = |column: &u32| self.last.is_plain(*column as usize) && !self.left.contains_key(column);
+        self.columns().filter(move |(column, _)| is_alive(column)).map(|(_, member)| member)
+    }
+
     /// The number of members that have not left.
     pub(crate) fn active_count(&self) -> usize {
         self.members.len() - self.left.len()
@@ -203,6 +212,21 @@ impl TimeGroup {
     pub(crate) fn close_granule(&mut self, members: &Members, store: impl FnOnce(Frame) -> Granule) {
         self.close_frame(members);
         self.granules.extend(merged(&std::mem::take(&mut self.frames)).map(store));
+    }
+
+    /// Frames and granules name series, so only the open rows change.
+    fn remove_unused_columns(&mut self) {
+        let (kept, members): (Vec<u32>, Vec<u32>) = self.columns().unzip();
+        self.members = members.into();
+        self.left = (0..).zip(&kept).filter_map(|(new, old)| Some((new, *self.left.get(old)?))).collect();
+        let narrowed = |wide: &Row, previous: Option<&Arc<Row>>| {
+            let values: Vec<f64> = kept.iter().map(|column| wide.values.get(*column as usize)).collect();
+            row(wide.time, &values, previous, &self.left)
+        };
+        for wide in std::mem::take(&mut self.rows) {
+            self.rows.push(narrowed(&wide, self.rows.last()));
+        }
+        self.last = self.rows.last().cloned().unwrap_or_else(|| narrowed(&self.last, None));
     }
 
     fn close_frame(&mut self, members: &Members) {
@@ -242,10 +266,9 @@ impl TimeGroup {
 
 fn row(time: i64, values: &[f64], previous: Option<&Arc<Row>>, left: &BTreeMap<u32, i64>) -> Arc<Row> {
     let stale: Bits = (0..values.len()).filter(|column| is_stale(values[*column])).collect();
-    let states = (!left.is_empty() || !stale.is_empty()).then(|| {
-        let absent: Bits = left.keys().map(|column| *column as usize).collect();
-        Box::new(States { present: Bits::below(values.len()).without(&absent).without(&stale), stale })
-    });
+    let absent: Bits = left.iter().filter(|(_, last)| **last < time).map(|(column, _)| *column as usize).collect();
+    let states = (!absent.is_empty() || !stale.is_empty())
+        .then(|| Box::new(States { present: Bits::below(values.len()).without(&absent).without(&stale), stale }));
     let values = Values::new(values, previous.map(|row| &row.values));
     Arc::new(Row { time, values, states, histograms: Box::default(), starts: Starts::default() })
 }

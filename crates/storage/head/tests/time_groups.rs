@@ -129,6 +129,26 @@ fn a_group_in_the_future_takes_present_samples_after_a_rewind() {
     assert_eq!(shard.shipped.len(), 20);
 }
 
+#[test]
+fn a_group_frees_the_columns_of_ended_series_and_keeps_the_samples_of_the_others() {
+    let [alone, grouped] =
+        Shard::pair(HeadLimits { window_ms: 100, ..HeadLimits::default() }, true).map(|mut shard| {
+            for (time_ms, series) in [(10, 3000), (20, 3), (110, 3), (120, 3), (130, 2)] {
+                shard.scrape(time_ms, &containers(time_ms, series, [(0, 1)]));
+            }
+            let active = shard.head.view().active_series(&TenantId::default(), 100, None).unwrap();
+            assert_eq!(active.count(), 3);
+            shard.ship(100, 100);
+            shard.head = reloaded(&shard.head);
+            shard.scrape(140, &containers(140, 3, [(0, 1)]));
+            let mut used = MemoryUse::default();
+            shard.head.view().add_memory(&mut used);
+            assert!(BTreeMap::from(used.by_structure())["open_samples"] < 3000, "{used:?}");
+            shard.read(TimeRange::ALL)
+        });
+    assert_eq!(alone, grouped);
+}
+
 #[derive(Clone, Debug)]
 struct Step {
     /// The age of each container's samples, unless it is missing.

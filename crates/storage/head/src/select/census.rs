@@ -82,7 +82,8 @@ impl HeadView {
             let members = (0u32..).zip(target.members.series.iter().copied()).filter(|(_, id)| *id != NONE);
             // The series of a target that is down keep their places, since they are likely to return.
             let mut alive = members.clone().filter(|(member, _)| is_alive(target, *member)).peekable();
-            let is_down = alive.peek().is_some() && alive.all(|(_, id)| reports.contains(id));
+            let is_down =
+                target.alive_timed.is_empty() && alive.peek().is_some() && alive.all(|(_, id)| reports.contains(id));
             let grouped = in_recent_groups(target, since_ms);
             for (member, id) in members {
                 if is_here && (is_scraped && is_alive(target, member) || grouped.contains(member as usize))
@@ -157,8 +158,7 @@ fn in_recent_groups(target: &Target, since_ms: i64) -> Bits {
     // Members may have gone to another part since a row that was scraped before a split.
     let since_ms = target.parts_since.map_or(since_ms, |split_ms| since_ms.max(split_ms.saturating_add(MAX_AHEAD_MS)));
     let groups = target.time_groups.iter().filter(|group| group.last.time >= since_ms);
-    let present = groups.flat_map(|group| group.columns().filter(|(column, _)| group.last.is_plain(*column as usize)));
-    present.map(|(_, member)| member as usize).collect()
+    groups.flat_map(|group| group.alive()).map(|member| member as usize).collect()
 }
 
 fn is_marker(value: &Value) -> bool {
