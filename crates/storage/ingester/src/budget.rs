@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 /// A new series takes less at first. Counted by that, more series would be admitted than have room for their samples.
 const SERIES_BYTES: u64 = 600;
 /// A node has opened its replicas after this many measurements, which take five minutes.
-const MEASUREMENTS_AT_START: u32 = 60;
+pub(crate) const MEASUREMENTS_AT_START: u32 = 60;
 
 /// Decides whether new series are admitted. Cheap to clone.
 ///

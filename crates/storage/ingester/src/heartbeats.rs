@@ -19,7 +19,7 @@ use tokio::sync::watch;
 use transport::ErrorKind;
 
 use crate::bucket_status::BucketStatus;
-use crate::budget::MemoryBudget;
+use crate::budget::{MEASUREMENTS_AT_START, MemoryBudget};
 use crate::replica::report;
 use crate::replicas::Replicas;
 use crate::time::ClusterTime;
@@ -57,9 +57,11 @@ impl Heartbeats {
         let measured_bytes = AtomicU64::new(0);
         // A measurement takes longer as the heads grow, so no heartbeat waits for it.
         let measuring = async {
+            let mut left_at_start = MEASUREMENTS_AT_START;
             loop {
                 measured_bytes.store(self.measure(&replicas).await, Ordering::Relaxed);
-                until_next_measurement(&replicas).await;
+                left_at_start = left_at_start.saturating_sub(1);
+                until_next_measurement(&replicas, if left_at_start > 0 { 1 } else { MOST_INTERVALS }).await;
             }
         };
         tokio::select! {
@@ -73,6 +75,7 @@ impl Heartbeats {
         loop {
             let memory_bytes = measured_bytes.load(Ordering::Relaxed);
             let all = replicas.all();
+            self.budget.set_shards(all.len(), all.iter().filter(|replica| replica.leads()).count());
             let mut reports = join_all(all.iter().map(|replica| replica.report())).await;
             self.show(replicas, &reports, memory_bytes);
             note_damage(&mut reports, replicas.damage().all());
@@ -112,8 +115,6 @@ impl Heartbeats {
     /// Measures the memory of all heads, in bytes.
     async fn measure(&self, replicas: &Arc<Replicas>) -> u64 {
         let all = replicas.all();
-        let led = all.iter().filter(|replica| replica.group.status().role == RaftRole::Leader).count();
-        self.budget.set_shards(all.len(), led);
         let measured = join_all(all.into_iter().map(|replica| async move {
             let (applied_count, view) = replica.group.view().await;
             (replica, applied_count, view)
@@ -188,10 +189,10 @@ fn follower_lag(replicas: &Replicas) -> u64 {
     replicas.all().iter().map(|replica| lag(replica.group.status())).max().unwrap_or(0)
 }
 
-async fn until_next_measurement(replicas: &Replicas) {
+async fn until_next_measurement(replicas: &Replicas, most_intervals: i64) {
     let series = &replicas.metrics().series;
     let measured = series.get();
-    for _ in 0..(1 + measured / SERIES_PER_INTERVAL).min(MOST_INTERVALS) {
+    for _ in 0..(1 + measured / SERIES_PER_INTERVAL).min(most_intervals) {
         replicas.clock().sleep_about(MEASURE_INTERVAL).await;
         if (series.get() - measured).abs() > measured / 50 {
             return;
