@@ -1,9 +1,5 @@
 //! Time groups give the same answers, samples and blocks as standalone series, which lower feature levels use.
 
-#![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
-
-mod support;
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -13,7 +9,8 @@ use proptest::prelude::*;
 use proto::entry::{Rewind, Shipped};
 use record::{LayoutDefinition, ScrapeRow, TIME_GROUPS};
 use series::{Chunk, Samples, Series, Times};
-use support::{reloaded, row_of};
+
+use crate::support::{reloaded, row_of};
 
 const INTERVAL: i64 = 10;
 

@@ -1,14 +1,11 @@
 //! A head after a clock was a year ahead, or behind.
 
-#![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
-
-mod support;
-
 use head::{Head, HeadLimits};
 use model::{Labels, Matcher, TenantId, TimeRange, Timestamp, Value};
 use proto::entry::{Rewind, Shipped};
 use record::{LayoutDefinition, Outcome, PushOptions, PushedSeries, REWINDS};
-use support::{reloaded, row_of};
+
+use crate::support::{reloaded, row_of};
 
 const WINDOW: i64 = 7_200_000;
 const NOW: i64 = 10_000 * WINDOW;

@@ -1,0 +1,7 @@
+//! Scrapes through cuts, drops, snapshots and rewinds.
+
+#![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
+
+mod rewind;
+mod support;
+mod time_groups;
