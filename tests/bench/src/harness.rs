@@ -12,6 +12,8 @@ mod remote_write;
 mod server;
 mod system;
 mod table;
+mod traffic;
+mod web;
 mod writer;
 
 pub(crate) use client::{Client, escaped};
@@ -25,4 +27,6 @@ pub(crate) use remote_write::write_request;
 pub(crate) use server::{MIB, Memory, Server};
 pub(crate) use system::{LIFECYCLE, Layout, NO_RESULTS_CACHE, RECEIVER, Setup, System};
 pub(crate) use table::{Table, percentile};
+pub(crate) use traffic::Traffic;
+pub(crate) use web::{Reply, serve};
 pub(crate) use writer::{Writer, slot_of};

@@ -7,6 +7,7 @@
 )]
 
 mod access;
+mod cost;
 mod fleet;
 mod harness;
 mod history;
@@ -40,6 +41,7 @@ struct Flags {
 
 #[derive(clap::Subcommand)]
 enum Benchmark {
+    Cost(cost::Flags),
     Fleet(fleet::Flags),
     Memory(memory::Flags),
     Storage(storage::Flags),
@@ -61,6 +63,7 @@ fn main() -> ExitCode {
     let one_thread = |work| run(Builder::new_current_thread(), work);
     let all_cores = |work| run(Builder::new_multi_thread(), work);
     let outcome = match benchmark {
+        Benchmark::Cost(flags) => one_thread(Box::pin(cost::run(programs, flags))),
         Benchmark::Fleet(flags) => one_thread(Box::pin(fleet::run(programs, flags))),
         Benchmark::Memory(flags) => one_thread(Box::pin(memory::run(programs, flags))),
         Benchmark::Storage(flags) => one_thread(Box::pin(storage::run(programs, flags))),

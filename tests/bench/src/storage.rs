@@ -82,21 +82,8 @@ async fn measure(
         Contender::Replicas => ("Ringwood, 3 replicas", CLUSTER, "ingester-1/node/raft"),
         Contender::Tls => ("Ringwood, 3 with TLS", CLUSTER, "ingester-1/node/raft"),
     };
-    let certificates = tempfile::tempdir()?;
-    let path = |flag: &str, file: &str| format!("--{flag}={}", certificates.path().join(file).display());
-    let tls = [
-        path("cluster.tls-cert", "node.pem"),
-        path("cluster.tls-key", "node-key.pem"),
-        path("cluster.tls-ca", "ca.pem"),
-    ];
-    let mut ringwood_flags = vec![SHARDS];
-    if contender == Contender::Tls {
-        let command =
-            ["tool", "certificate", "ingester", "scraper", "querier", &path("authority", ""), &path("out", "node")];
-        programs.run_ringwood(&command).await?;
-        ringwood_flags.extend(tls.iter().map(String::as_str));
-    }
-    let system = System::start(programs, layout, Setup { ringwood_flags: &ringwood_flags, ..setup }).await?;
+    let setup = Setup { ringwood_flags: &[SHARDS], has_tls: contender == Contender::Tls, ..setup };
+    let system = System::start(programs, layout, setup).await?;
 
     let clock = Clock::system();
     clock.sleep(Duration::from_secs(flags.warmup)).await;

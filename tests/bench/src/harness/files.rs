@@ -10,7 +10,7 @@ use serde_json::Value;
 #[derive(Default)]
 pub(crate) struct Blocks {
     pub(crate) samples: u64,
-    bytes: u64,
+    pub(crate) bytes: u64,
 }
 
 impl Blocks {

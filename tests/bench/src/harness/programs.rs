@@ -18,9 +18,12 @@ pub(crate) struct Programs {
     /// The binary of Prometheus.
     #[arg(long, global = true, default_value = "target/tools/prometheus")]
     pub(super) prometheus: PathBuf,
-    /// The binary of VictoriaMetrics, for `fleet`, `memory`, `push`, `query` and `history`. It is omitted by default.
+    /// The binary of VictoriaMetrics, for `cost`, `fleet`, `memory`, `push`, `query` and `history`. It is omitted by default.
     #[arg(long, global = true)]
     pub(crate) victoria: Option<PathBuf>,
+    /// The binary of vmalert, which evaluates the rules of VictoriaMetrics in `cost`.
+    #[arg(long, global = true)]
+    pub(crate) vmalert: Option<PathBuf>,
 }
 
 impl Programs {
@@ -31,6 +34,19 @@ impl Programs {
         let output = [done.stdout, done.stderr].concat();
         ensure!(done.status.success(), "ringwood {}: {}", arguments.join(" "), String::from_utf8_lossy(&output));
         Ok(())
+    }
+
+    /// Makes an authority and one certificate for all roles in a folder. Returns the flags that use them.
+    pub(super) async fn certify(&self, folder: &Path) -> anyhow::Result<[String; 3]> {
+        const ROLES: &[&str] = &["ingester", "scraper", "querier", "ruler", "receiver", "compactor"];
+        let path = |flag: &str, file: &str| format!("--{flag}={}", folder.join(file).display());
+        let command = ["tool", "certificate", &path("authority", ""), &path("out", "node")];
+        self.run_ringwood(&[&command, ROLES].concat()).await?;
+        Ok([
+            path("cluster.tls-cert", "node.pem"),
+            path("cluster.tls-key", "node-key.pem"),
+            path("cluster.tls-ca", "ca.pem"),
+        ])
     }
 }
 

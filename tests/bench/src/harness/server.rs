@@ -1,11 +1,12 @@
 //! A process that serves HTTP, and its resource usage.
 
 use std::fs;
+use std::io;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use bytes::Bytes;
 use http_client::Method;
 use processes::Process;
@@ -56,6 +57,15 @@ impl Server {
         self.wait_until_ready().await
     }
 
+    /// Kills it, starts it again without one of its flags, and waits until it is ready.
+    pub(crate) async fn restart_without(&mut self, flag: &str) -> anyhow::Result<()> {
+        let mut command = Command::new(self.command.get_program());
+        command.args(self.command.get_args().filter(|argument| *argument != flag));
+        self.command = command;
+        self.process.kill();
+        self.restart().await
+    }
+
     async fn wait_until_ready(&mut self) -> anyhow::Result<()> {
         let client = self.client.with_timeout(Duration::from_secs(1));
         for _ in 0..600 {
@@ -81,16 +91,24 @@ impl Server {
         self.process.terminate().context("end a process")
     }
 
-    /// The total CPU time of all threads, user and system, in steps of 10 ms.
+    /// The total CPU time of all threads, user and system.
+    #[expect(unsafe_code, reason = "the standard library has no CPU clock, and `/proc` counts in steps of 10 ms")]
     pub(crate) fn cpu_ms(&self) -> anyhow::Result<f64> {
-        /// `getconf CLK_TCK`, which is the same on all supported Linux machines.
-        const TICKS_PER_SECOND: f64 = 100.0;
-        let stat = fs::read_to_string(format!("/proc/{}/stat", self.process.id()))?;
-        // The program name may contain spaces, but ends at the last parenthesis.
-        let fields: Vec<&str> = stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
-        let [user, system] = [11, 12].map(|at| fields.get(at).and_then(|field| field.parse::<f64>().ok()));
-        let ticks = user.zip(system).map(|(user, system)| user + system);
-        Ok(ticks.context("read the CPU time")? * 1000.0 / TICKS_PER_SECOND)
+        let id = self.process.id().try_into()?;
+        let mut clock = 0;
+        // SAFETY: the pointer is to a local variable, which outlives the call.
+        let code = unsafe { libc::clock_getcpuclockid(id, &raw mut clock) };
+        ensure!(code == 0, "find the CPU clock of {}: {}", self.name(), io::Error::from_raw_os_error(code));
+        let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+        // SAFETY: as above.
+        let code = unsafe { libc::clock_gettime(clock, &raw mut time) };
+        ensure!(code == 0, "read the CPU clock of {}: {}", self.name(), io::Error::last_os_error());
+        Ok(time.tv_sec as f64 * 1e3 + time.tv_nsec as f64 / 1e6)
+    }
+
+    /// Its name within its system, such as `ingester-1`.
+    pub(crate) fn name(&self) -> String {
+        self.folder.file_name().unwrap_or_default().display().to_string()
     }
 
     /// Waits until it is idle, so that earlier background work is not attributed to what is measured next.
@@ -114,7 +132,8 @@ impl Server {
         };
         let status = fs::read_to_string(format!("/proc/{}/status", self.process.id()))?;
         let kib = status.lines().find_map(|line| line.strip_prefix(field)?.split_whitespace().next());
-        Ok(kib.context("read the memory")?.parse::<f64>()? * 1024.0)
+        let kib = kib.with_context(|| format!("{} has exited:\n{}", self.name(), self.process.log_tail()))?;
+        Ok(kib.parse::<f64>()? * 1024.0)
     }
 
     /// Resets the peak of its memory to the resident bytes, and returns these.

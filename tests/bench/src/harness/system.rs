@@ -13,14 +13,15 @@ use super::{Client, Memory, Programs, Server};
 pub(crate) const RECEIVER: &str = "--web.enable-remote-write-receiver";
 pub(crate) const LIFECYCLE: &str = "--web.enable-lifecycle";
 pub(crate) const NO_RESULTS_CACHE: &str = "--query.results-cache-bytes=0";
-/// VictoriaMetrics evaluates each query, over all series and up to the newest sample.
-const VICTORIA_QUERIES: [&str; 3] =
-    ["-search.disableCache", "-search.maxUniqueTimeseries=100000000", "-search.latencyOffset=0s"];
+/// VictoriaMetrics evaluates queries over all series and up to the newest sample.
+const VICTORIA_QUERIES: [&str; 2] = ["-search.maxUniqueTimeseries=100000000", "-search.latencyOffset=0s"];
 
 /// The processes of a system.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Layout {
     Prometheus,
+    /// Prometheus in agent mode.
+    Agent,
     Victoria,
     /// Ringwood with all roles, and without gRPC.
     OneProcess,
@@ -46,6 +47,14 @@ pub(crate) struct Setup<'a> {
     pub(crate) ringwood_flags: &'a [&'a str],
     /// More flags for the ingesters of a cluster.
     pub(crate) ingester_flags: &'a [&'a str],
+    /// More flags for the processes of Ringwood that answer queries.
+    pub(crate) querier_flags: &'a [&'a str],
+    /// Whether the processes of a cluster use mutual TLS.
+    pub(crate) has_tls: bool,
+    /// Whether each ingester has a zone of its own and each scraper a buffer on disk, as in the Helm chart.
+    pub(crate) is_like_chart: bool,
+    /// Whether VictoriaMetrics caches the results of queries without the parameter `nocache=1`.
+    pub(crate) has_victoria_cache: bool,
 }
 
 /// The running processes of one system, which are killed on drop.
@@ -56,7 +65,7 @@ pub(crate) struct System<'a> {
     pub(crate) peers: Vec<String>,
     pub(crate) folder: PathBuf,
     programs: &'a Programs,
-    layout: Layout,
+    pub(crate) layout: Layout,
     cores: Option<String>,
     /// The flags of all processes.
     flags: Vec<String>,
@@ -69,6 +78,7 @@ impl Layout {
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Prometheus => "Prometheus",
+            Self::Agent => "Prometheus, agent",
             Self::Victoria => "VictoriaMetrics",
             Self::OneProcess => "Ringwood, one process",
             Self::Cluster(_) => "Ringwood, cluster",
@@ -79,6 +89,7 @@ impl Layout {
     pub(crate) fn folder_name(self) -> &'static str {
         match self {
             Self::Prometheus => "prometheus",
+            Self::Agent => "agent",
             Self::Victoria => "victoriametrics",
             Self::OneProcess | Self::Cluster(_) => "ringwood",
         }
@@ -90,7 +101,7 @@ impl<'a> System<'a> {
     pub(crate) async fn start(programs: &'a Programs, layout: Layout, setup: Setup<'_>) -> anyhow::Result<Self> {
         let temporary = tempfile::tempdir()?;
         let flags = match layout {
-            Layout::Prometheus => setup.prometheus_flags,
+            Layout::Prometheus | Layout::Agent => setup.prometheus_flags,
             Layout::Victoria => setup.victoria_flags,
             Layout::OneProcess | Layout::Cluster(_) => setup.ringwood_flags,
         };
@@ -104,32 +115,51 @@ impl<'a> System<'a> {
             flags: flags.iter().map(|flag| (*flag).to_owned()).collect(),
             _temporary: temporary,
         };
+        let own_flags = match layout {
+            Layout::Agent => &["--agent"],
+            Layout::Victoria if !setup.has_victoria_cache => &["-search.disableCache"],
+            Layout::OneProcess => setup.querier_flags,
+            _ => &[],
+        };
         system.servers = match layout {
             Layout::Cluster(roles) => system.start_cluster(roles, setup).await?,
-            _ => vec![system.start_process(layout.folder_name(), setup.configuration, &[]).await?],
+            _ => vec![system.start_process(layout.folder_name(), setup.configuration, own_flags).await?],
         };
         Ok(system)
     }
 
     async fn start_cluster(&mut self, roles: &[&str], setup: Setup<'_>) -> anyhow::Result<Vec<Server>> {
-        let count_ingesters = |roles: &[&str]| roles.iter().filter(|role| has_ingester(role)).count();
+        let count_ingesters = |roles: &[&str]| roles.iter().filter(|role| has_role(role, "ingester")).count();
         let count = u16::try_from(count_ingesters(roles))?;
         let first = setup.grpc_port.unwrap_or_else(|| free_range(count));
         self.peers = (first..first + count).map(|port| format!("127.0.0.1:{port}")).collect();
         self.flags.push(self.peers_flag());
         let local_bucket = [format!("--bucket.url=file://{}/bucket", self.folder.display())];
         self.flags.extend_from_slice(setup.bucket_flags.unwrap_or(&local_bucket));
+        if setup.has_tls {
+            let tls_flags = self.programs.certify(&self.folder).await?;
+            self.flags.extend(tls_flags);
+        }
 
         let start = async |at: usize| {
             let role = roles[at];
             let name = format!("{role}-{}", roles[..=at].iter().filter(|other| **other == role).count());
-            let role_flag = format!("--role={role}");
-            if !has_ingester(role) {
-                return self.start_process(&name, setup.configuration, &[&role_flag]).await;
+            let mut own = vec![format!("--role={role}")];
+            let mut flags = Vec::new();
+            if has_role(role, "ingester") {
+                own.push(format!("--grpc.listen-address={}", self.peers[count_ingesters(&roles[..at])]));
+                own.push(format!("--cluster.bootstrap-expect={count}"));
+                own.extend(setup.is_like_chart.then(|| format!("--cluster.zone=zone-{at}")));
+                flags.extend(setup.ingester_flags);
             }
-            let listen = format!("--grpc.listen-address={}", self.peers[count_ingesters(&roles[..at])]);
-            let own: [&str; 3] = [&role_flag, &listen, &format!("--cluster.bootstrap-expect={count}")];
-            self.start_process(&name, setup.configuration, &[&own, setup.ingester_flags].concat()).await
+            if has_role(role, "scraper") && setup.is_like_chart {
+                own.push(format!("--scrape.buffer-path={}/{name}-buffer", self.folder.display()));
+            }
+            if has_role(role, "querier") {
+                flags.extend(setup.querier_flags);
+            }
+            flags.extend(own.iter().map(String::as_str));
+            self.start_process(&name, setup.configuration, &flags).await
         };
         // None is ready before all ingesters have started.
         try_join_all((0..roles.len()).map(&start)).await
@@ -147,6 +177,7 @@ impl<'a> System<'a> {
         std::fs::write(&file, configuration).with_context(|| format!("write {}", file.display()))?;
         let (program, storage_flag) = match self.layout {
             Layout::Prometheus => (&self.programs.prometheus, "--storage.tsdb.path"),
+            Layout::Agent => (&self.programs.prometheus, "--storage.agent.path"),
             Layout::Victoria => (self.programs.victoria.as_ref().context("--victoria is missing")?, "-storageDataPath"),
             Layout::OneProcess | Layout::Cluster(_) => (&self.programs.ringwood, "--storage.path"),
         };
@@ -161,6 +192,27 @@ impl<'a> System<'a> {
             command.arg(format!("--config.file={}", file.display()));
         }
         Server::start(command, port, folder).await
+    }
+
+    /// Adds vmalert to VictoriaMetrics. It stores the results of its rules there, and sends no notifications.
+    pub(crate) async fn start_vmalert(&mut self, files: &[PathBuf], interval_seconds: u64) -> anyhow::Result<()> {
+        let program = self.programs.vmalert.as_ref().context("--vmalert is missing")?;
+        let port = free_range(1);
+        let url = &self.client().url;
+        let mut command = pinned(program, self.cores.as_deref());
+        command.args(files.iter().map(|file| format!("-rule={}", file.display())));
+        command.args([format!("-datasource.url={url}"), format!("-remoteWrite.url={url}")]);
+        command.args([format!("-evaluationInterval={interval_seconds}s"), format!("-httpListenAddr=127.0.0.1:{port}")]);
+        command.arg("-notifier.blackhole");
+        let server = Server::start(command, port, self.folder.join("vmalert")).await?;
+        self.servers.push(server);
+        Ok(())
+    }
+
+    /// The positions in `servers` of a cluster's processes with a role. In other layouts the first process has all roles.
+    pub(crate) fn with_role(&self, role: &str) -> Vec<usize> {
+        let Layout::Cluster(roles) = self.layout else { return vec![0] };
+        (0..roles.len()).filter(|at| has_role(roles[*at], role)).collect()
     }
 
     /// The client of the first process.
@@ -193,6 +245,6 @@ impl<'a> System<'a> {
     }
 }
 
-fn has_ingester(roles: &str) -> bool {
-    roles.split(',').any(|role| matches!(role, "ingester" | "all"))
+fn has_role(roles: &str, wanted: &str) -> bool {
+    roles.split(',').any(|role| role == wanted || role == "all")
 }

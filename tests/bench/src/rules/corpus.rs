@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
+use bytes::Bytes;
 use rules::{FileOptions, read_file};
 
 /// An alert that fires with new labels in each evaluation: its time in seconds.
@@ -31,7 +32,7 @@ pub(crate) struct Corpus {
     pub(crate) groups: usize,
     pub(crate) rules: usize,
     /// Pages by path.
-    pub(crate) pages: Arc<BTreeMap<String, Vec<u8>>>,
+    pub(crate) pages: Arc<BTreeMap<String, Bytes>>,
 }
 
 impl Corpus {
@@ -60,7 +61,7 @@ impl Corpus {
         let mut pages = BTreeMap::new();
         for path in files {
             let name = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-            pages.insert(format!("/{name}"), std::fs::read(&path)?);
+            pages.insert(format!("/{name}"), std::fs::read(&path)?.into());
         }
         if rules == 1 || pages.is_empty() {
             bail!("set RINGWOOD_SHARED to a folder with corpus/rules and corpus/expositions");

@@ -1,13 +1,14 @@
-//! A minimal HTTP server for pages and alerts.
+//! A server for pages and alerts.
 
 use std::collections::BTreeMap;
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{TcpListener, TcpStream};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use serde_json::Value;
 use stdx::Clock;
+
+use crate::harness::{Reply, serve};
 
 /// When alerts arrived.
 #[derive(Default)]
@@ -28,19 +29,15 @@ pub(crate) struct Web {
 
 impl Web {
     /// Serves these pages by path, and accepts alerts.
-    pub(crate) fn serve(pages: Arc<BTreeMap<String, Vec<u8>>>) -> std::io::Result<Self> {
-        let listener = TcpListener::bind("127.0.0.1:0")?;
-        let port = listener.local_addr()?.port();
+    pub(crate) fn serve(pages: Arc<BTreeMap<String, Bytes>>) -> std::io::Result<Self> {
         let delays = Delays::default();
         let received = delays.clone();
-        std::thread::spawn(move || {
-            for stream in listener.incoming().map_while(Result::ok) {
-                let pages = pages.clone();
-                let received = received.clone();
-                // A client that closes its connection is no error.
-                std::thread::spawn(move || drop(answer(stream, &pages, &received)));
+        let port = serve(move |path, body| {
+            if !body.is_empty() {
+                note_alerts(&serde_json::from_slice(body)?, &received);
             }
-        });
+            Ok(Reply::Plain(pages.get(path).cloned().unwrap_or_default()))
+        })?;
         Ok(Self { port, delays })
     }
 
@@ -54,37 +51,6 @@ impl Web {
         let mut delays: Vec<i64> = self.delays.lock().delays_ms.values().copied().collect();
         delays.sort_unstable();
         delays
-    }
-}
-
-/// Answers the requests of one connection until it is closed.
-fn answer(stream: TcpStream, pages: &BTreeMap<String, Vec<u8>>, delays: &Delays) -> std::io::Result<()> {
-    let mut writer = stream.try_clone()?;
-    let mut reader = BufReader::new(stream);
-    loop {
-        let mut first = String::new();
-        let mut length = 0;
-        if reader.read_line(&mut first)? == 0 {
-            return Ok(());
-        }
-        loop {
-            let mut line = String::new();
-            if reader.read_line(&mut line)? == 0 || line.trim().is_empty() {
-                break;
-            }
-            if let Some(value) = line.to_ascii_lowercase().strip_prefix("content-length:") {
-                length = value.trim().parse().map_err(std::io::Error::other)?;
-            }
-        }
-        let mut body = vec![0; length];
-        reader.read_exact(&mut body)?;
-        if length > 0 {
-            note_alerts(&serde_json::from_slice(&body)?, delays);
-        }
-        let page = first.split(' ').nth(1).and_then(|path| pages.get(path)).map_or(&[][..], Vec::as_slice);
-        let head = "HTTP/1.1 200 OK\r\nContent-Type: text/plain; version=0.0.4\r\nContent-Length:";
-        write!(writer, "{head} {}\r\n\r\n", page.len())?;
-        writer.write_all(page)?;
     }
 }
 
