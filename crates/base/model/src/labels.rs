@@ -1,6 +1,8 @@
 //! Label sets.
 
 mod borrowed;
+mod dictionary;
+mod filter;
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -10,6 +12,8 @@ use std::sync::Arc;
 use crate::{NameScheme, SeriesHash};
 
 pub use borrowed::{LabelsList, LabelsRef};
+pub use dictionary::PairDictionary;
+pub use filter::LabelFilter;
 
 /// The label that holds the metric name.
 pub const METRIC_NAME: &str = "__name__";
@@ -60,14 +64,6 @@ impl Labels {
             last = Some(name);
         }
         Self(text.into())
-    }
-
-    /// A set of these pairs, as [`Self::from_sorted`]. The content of `scratch` is overwritten; reusing it saves an allocation.
-    pub fn from_pair_texts<'a>(pairs: impl IntoIterator<Item = &'a PairText>, scratch: &mut String) -> Self {
-        scratch.clear();
-        pairs.into_iter().for_each(|pair| scratch.push_str(&pair.0));
-        debug_assert!(Self::from_canonical_bytes(scratch.as_bytes()).is_some(), "{scratch:?} is no set");
-        Self(scratch.as_str().into())
     }
 
     /// The pairs, in order of their names.
@@ -136,20 +132,6 @@ impl Labels {
     }
 }
 
-/// A label pair, encoded as in a set. Speeds up building many sets that share pairs.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PairText(Box<str>);
-
-impl PairText {
-    /// The pair of a name and a value, which must not be empty.
-    pub fn new(name: &str, value: &str) -> Self {
-        debug_assert!(!value.is_empty(), "{name:?} has no value");
-        let mut text = String::with_capacity(name.len() + value.len() + 2);
-        push_pair(&mut text, name, value);
-        Self(text.into())
-    }
-}
-
 /// Prometheus' hash of a label set, by which it samples series and orders exemplars: XXH64 over each name and value behind
 /// its length, which is one byte, or 255 and three bytes, lowest first. The labels come sorted by name.
 pub fn prometheus_hash<'a>(labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> u64 {
@@ -192,22 +174,28 @@ impl Ord for Labels {
         }
         // Sets that are compared often have their first labels in common, which are compared as bytes.
         let common = common_prefix(self.0.as_bytes(), other.0.as_bytes());
-        let mut rest = &*self.0;
-        loop {
-            let start = self.0.len() - rest.len();
-            let pair = take_pair(&mut rest);
-            if pair.is_none() || self.0.len() - rest.len() > common {
-                return pair.cmp(&take_pair(&mut &other.0[start..]));
-            }
+        let mut start = 0;
+        while let Some(pair) = PairBounds::at(&self.0, start).filter(|pair| pair.end <= common) {
+            start = pair.end;
         }
+        // Where both lengths are equal, the first byte that differs decides.
+        if PairBounds::at(&self.0, start).is_some_and(|pair| pair.name <= common) {
+            return self.0.as_bytes()[common].cmp(&other.0.as_bytes()[common]);
+        }
+        take_pair(&mut &self.0[start..]).cmp(&take_pair(&mut &other.0[start..]))
     }
 }
 
 /// How many bytes two texts begin with in common.
 fn common_prefix(one: &[u8], other: &[u8]) -> usize {
     const WORD: usize = size_of::<u128>();
-    let words = one.chunks_exact(WORD).zip(other.chunks_exact(WORD));
-    let start = WORD * words.take_while(|(one, other)| one == other).count();
+    let mut start = 0;
+    for (one, other) in one.as_chunks::<WORD>().0.iter().zip(other.as_chunks().0) {
+        match u128::from_le_bytes(*one) ^ u128::from_le_bytes(*other) {
+            0 => start += WORD,
+            bits => return start + bits.trailing_zeros() as usize / 8,
+        }
+    }
     start + one[start..].iter().zip(&other[start..]).take_while(|(one, other)| one == other).count()
 }
 
@@ -356,7 +344,26 @@ impl LabelsBuilder {
 
     /// The set.
     pub fn build(&self) -> Labels {
-        if self.changes.is_empty() { self.base.clone() } else { Labels::from_sorted(self.iter()) }
+        if self.changes.is_empty() {
+            return self.base.clone();
+        }
+        let base = &*self.base.0;
+        let mut text = String::with_capacity(base.len() + USUAL_BYTES);
+        let mut at = 0;
+        for (name, value) in &self.changes {
+            let start = at;
+            let next = |at| PairBounds::at(base, at).map(|pair| (&base[pair.name..pair.value], pair.end));
+            while let Some((_, end)) = next(at).filter(|(other, _)| borrowed::is_before(other, name)) {
+                at = end;
+            }
+            text.push_str(&base[start..at]);
+            at = next(at).filter(|(other, _)| **other == **name).map_or(at, |(_, end)| end);
+            if !value.is_empty() {
+                push_pair(&mut text, name, value);
+            }
+        }
+        text.push_str(&base[at..]);
+        Labels(text.into())
     }
 
     fn position(&self, name: &str) -> Result<usize, usize> {
@@ -444,136 +451,48 @@ fn take_length(rest: &mut &str) -> Option<usize> {
 
 #[inline]
 fn take_pair<'a>(rest: &mut &'a str) -> Option<(&'a str, &'a str)> {
-    // Nearly all names and values are short: both lengths are a byte.
-    if let [name_length, value_length, ..] = *rest.as_bytes()
-        && name_length.is_ascii()
-        && value_length.is_ascii()
-    {
-        let name_end = 2 + usize::from(name_length);
-        let end = name_end + usize::from(value_length);
-        let pair = (rest.get(2..name_end)?, rest.get(name_end..end)?);
-        *rest = &rest[end..];
-        return Some(pair);
-    }
-    take_long_pair(rest)
+    let PairBounds { name, value, end } = PairBounds::at(rest, 0)?;
+    let pair = (rest.get(name..value)?, rest.get(value..end)?);
+    *rest = &rest[end..];
+    Some(pair)
 }
 
-fn take_long_pair<'a>(rest: &mut &'a str) -> Option<(&'a str, &'a str)> {
-    let name_length = take_length(rest)?;
-    let value_length = take_length(rest)?;
-    let name = rest.get(..name_length)?;
-    let value = rest.get(name_length..name_length.checked_add(value_length)?)?;
-    *rest = &rest[name_length + value_length..];
-    Some((name, value))
+/// Where the name and the value of a pair begin, and where it ends, according to its lengths.
+#[derive(Clone, Copy)]
+struct PairBounds {
+    name: usize,
+    value: usize,
+    end: usize,
+}
+
+impl PairBounds {
+    #[inline(always)]
+    fn at(text: &str, start: usize) -> Option<Self> {
+        let of = |name, name_length: u8, value_length: usize| {
+            let value = name + usize::from(name_length);
+            Some(Self { name, value, end: value + value_length })
+        };
+        match text.as_bytes()[start..] {
+            [] => None,
+            [name @ ..0x80, value @ ..0x80, ..] => of(start + 2, name, value.into()),
+            // The length of a value such as the path of a cgroup is a character of two bytes.
+            [name @ ..0x80, high @ ..0xe0, low, ..] => {
+                of(start + 3, name, usize::from(high & 0x1f) << 6 | usize::from(low & 0x3f))
+            }
+            _ => Self::of_long(text, start),
+        }
+    }
+
+    #[cold]
+    fn of_long(text: &str, start: usize) -> Option<Self> {
+        let mut rest = &text[start..];
+        let name_length = take_length(&mut rest)?;
+        let value_length = take_length(&mut rest)?;
+        let name = text.len() - rest.len();
+        let value = name.checked_add(name_length)?;
+        Some(Self { name, value, end: value.checked_add(value_length)? })
+    }
 }
 
 #[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::*;
-
-    #[test]
-    fn pairs_are_sorted_the_last_wins_and_empty_values_are_removed() {
-        let labels = Labels::from_pairs([("b", "2"), ("a", "1"), ("c", ""), ("b", "3")]);
-        assert_eq!(labels.iter().collect::<Vec<_>>(), [("a", "1"), ("b", "3")]);
-        assert_eq!((labels.get("b"), labels.get("c"), labels.value("c")), (Some("3"), None, ""));
-        assert_eq!(labels.without(&["a"]).to_string(), r#"{b="3"}"#);
-        assert_eq!(labels.only(&["a", "z"]).to_string(), r#"{a="1"}"#);
-    }
-
-    #[test]
-    fn the_hash_is_that_of_the_real_prometheus() {
-        // `labels.FromStrings(…).Hash()` of 3.15.
-        assert_eq!(prometheus_hash([("trace", "t")]), 13_967_926_055_089_561_233);
-        let long = "x".repeat(300);
-        assert_eq!(prometheus_hash([("a", "b"), ("long", &long)]), 8_031_129_678_983_388_780);
-    }
-
-    #[test]
-    fn sets_are_formatted_like_in_prometheus() {
-        for (pairs, text) in [
-            (&[][..], "{}"),
-            (&[("__name__", "up")], "up"),
-            (&[("__name__", "up"), ("job", "a\"b")], r#"up{job="a\"b"}"#),
-            (&[("job", "x"), ("a.b", "y")], r#"{"a.b"="y", job="x"}"#),
-            (&[("__name__", "my.metric"), ("job", "x")], r#"{"my.metric", job="x"}"#),
-        ] {
-            assert_eq!(Labels::from_pairs(pairs.iter().copied()).to_string(), text);
-        }
-    }
-
-    #[test]
-    fn a_prefix_sorts_first_and_names_before_values() {
-        let sets = [&[][..], &[("a", "1")], &[("a", "1"), ("b", "1")], &[("a", "2")], &[("b", "0")]]
-            .map(|pairs| Labels::from_pairs(pairs.iter().copied()));
-        assert!(sets.is_sorted());
-    }
-
-    #[test]
-    fn the_series_hash_never_changes() {
-        let labels = Labels::from_pairs([("__name__", "up"), ("instance", "localhost:9090")]);
-        assert_eq!(labels.series_hash(), SeriesHash(14_946_683_345_297_323_357));
-    }
-
-    proptest! {
-        #[test]
-        fn a_set_is_the_map_of_its_pairs(map in prop::collection::btree_map(".{0,40}", ".{1,300}", 0..12)) {
-            let labels = Labels::from_pairs(map.iter().map(|(name, value)| (name.as_str(), value.as_str())));
-            let pairs: Vec<_> = labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-            prop_assert_eq!(&pairs, &map.clone().into_iter().collect::<Vec<_>>());
-            prop_assert_eq!(LabelsBuilder::from(&labels).build(), labels.clone());
-            prop_assert_eq!(Labels::from_canonical_bytes(labels.canonical_bytes()), Some(labels.clone()));
-            let texts: Vec<_> = map.iter().map(|(name, value)| PairText::new(name, value)).collect();
-            prop_assert_eq!(Labels::from_pair_texts(&texts, &mut "used".to_owned()), labels.clone());
-            for (name, value) in &map {
-                prop_assert_eq!(labels.get(name), Some(value.as_str()));
-            }
-        }
-
-        #[test]
-        fn a_builder_is_a_map(
-            start in prop::collection::btree_map("[a-e]", "[xy]", 0..5),
-            changes in prop::collection::vec(("[a-e]", "[xy]?"), 0..6),
-            refused in "[a-e]",
-        ) {
-            let mut map = start.clone();
-            let mut builder = LabelsBuilder::from(Labels::from_pairs(start.iter().map(|(n, v)| (n.as_str(), v.as_str()))));
-            for (name, value) in &changes {
-                builder.set(name, value);
-                map.insert(name.clone(), value.clone());
-                map.retain(|_, value| !value.is_empty());
-            }
-            builder.retain(|name, _| name != refused);
-            map.remove(&refused);
-            prop_assert_eq!(builder.is_empty(), map.is_empty());
-            prop_assert_eq!(builder.build(), Labels::from_pairs(map.iter().map(|(n, v)| (n.as_str(), v.as_str()))));
-            for name in ["a", "b", "c", "d", "e"] {
-                prop_assert_eq!(builder.get(name), map.get(name).map(String::as_str));
-            }
-        }
-
-        #[test]
-        fn order_is_that_of_the_pairs(
-            a in prop::collection::btree_map("[ab]{1,2}", "[ab]{1,2}", 0..4),
-            b in prop::collection::btree_map("[ab]{1,2}", "[ab]{1,2}", 0..4),
-        ) {
-            let [x, y] = [&a, &b].map(|map| Labels::from_pairs(map.iter().map(|(n, v)| (n.as_str(), v.as_str()))));
-            prop_assert_eq!(x.cmp(&y), a.into_iter().collect::<Vec<_>>().cmp(&b.into_iter().collect::<Vec<_>>()));
-        }
-
-        #[test]
-        fn arbitrary_bytes_are_rejected_or_decoded(bytes in prop::collection::vec(any::<u8>(), 0..64)) {
-            if let Some(labels) = Labels::from_canonical_bytes(&bytes) {
-                prop_assert_eq!(labels.canonical_bytes(), &bytes[..]);
-            }
-        }
-
-        #[test]
-        fn long_values_round_trip(length in 0usize..100_000) {
-            let value = "é".repeat(length / 2);
-            let labels = Labels::from_pairs([("a", value.as_str())]);
-            prop_assert_eq!(labels.value("a"), value);
-        }
-    }
-}
+mod tests;

@@ -25,7 +25,8 @@ pub use histogram::{
 };
 pub use id::{BlockId, LayoutHash, NodeId, RingName, SLOT_COUNT, SeriesHash, ShardId, Slot, TargetId, TenantId};
 pub use labels::{
-    BUCKET_LABEL, Labels, LabelsBuilder, LabelsList, LabelsRef, METRIC_NAME, PairText, QUANTILE_LABEL, prometheus_hash,
+    BUCKET_LABEL, LabelFilter, Labels, LabelsBuilder, LabelsList, LabelsRef, METRIC_NAME, PairDictionary,
+    QUANTILE_LABEL, prometheus_hash,
 };
 pub use matcher::{MatchOp, Matcher};
 pub use metadata::{Metadata, MetricType};

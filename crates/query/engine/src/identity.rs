@@ -1,7 +1,11 @@
 //! The identity of a series in an intermediate result.
 
+use std::hash::{BuildHasher, Hasher};
+use std::sync::LazyLock;
+
+use foldhash::fast::FixedState;
 use go_compat::quote;
-use model::{Labels, METRIC_NAME, is_legacy_label_name};
+use model::{LabelFilter, Labels, LabelsRef, METRIC_NAME, is_legacy_label_name};
 use series::PartialName;
 
 /// The labels that describe the metric. They are dropped when an operation changes what the series means.
@@ -9,6 +13,8 @@ pub(crate) const METADATA_LABELS: [&str; 3] = [METRIC_NAME, TYPE_LABEL, UNIT_LAB
 /// The label that holds the type of a metric.
 pub(crate) const TYPE_LABEL: &str = "__type__";
 const UNIT_LABEL: &str = "__unit__";
+
+static WITHOUT_METADATA: LazyLock<LabelFilter> = LazyLock::new(|| LabelFilter::without(METADATA_LABELS));
 
 /// When the metric name is dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,6 +85,11 @@ impl Identity {
         self.name == Name::ToDrop
     }
 
+    /// Whether the name is dropped already.
+    pub(crate) fn is_gone(&self) -> bool {
+        self.name == Name::Gone
+    }
+
     /// The labels, in order of their names.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         let is_gone = self.name == Name::Gone;
@@ -99,7 +110,7 @@ impl Identity {
     pub(crate) fn labels(&self) -> Labels {
         match self.name {
             Name::Kept | Name::ToDrop => self.labels.clone(),
-            Name::Gone => self.labels.without(&METADATA_LABELS),
+            Name::Gone => WITHOUT_METADATA.copy(&self.labels),
         }
     }
 
@@ -107,18 +118,79 @@ impl Identity {
     pub(crate) fn into_labels(self) -> Labels {
         match self.name {
             Name::Kept => self.labels,
-            Name::ToDrop | Name::Gone => self.labels.without(&METADATA_LABELS),
+            Name::ToDrop | Name::Gone => WITHOUT_METADATA.copy(&self.labels),
         }
     }
 
     /// The values of [`METADATA_LABELS`], which distinguish series that are equal without them.
     pub(crate) fn metadata(&self) -> [&str; 3] {
-        METADATA_LABELS.map(|name| self.labels.value(name))
+        let mut values = [""; 3];
+        for (name, value) in self.labels.borrowed().split_after(b'_')[0].iter() {
+            match name {
+                METRIC_NAME => values[0] = value,
+                TYPE_LABEL => values[1] = value,
+                UNIT_LABEL => values[2] = value,
+                _ => {}
+            }
+        }
+        values
+    }
+
+    /// A hash of [`Self::iter`].
+    pub(crate) fn hash(&self) -> u64 {
+        let mut hasher = FixedState::default().build_hasher();
+        let [first, rest] = self.labels.borrowed().split_after(b'_');
+        for (name, value) in first.iter().filter(|(name, _)| self.name != Name::Gone || !METADATA_LABELS.contains(name))
+        {
+            hasher.write(name.as_bytes());
+            hasher.write_u8(0xff);
+            hasher.write(value.as_bytes());
+            hasher.write_u8(0xfe);
+        }
+        hasher.write(rest.canonical_bytes());
+        hasher.finish()
+    }
+
+    /// The current labels as a new series, whose name is dropped at the end if `is_to_drop`.
+    pub(crate) fn remarked(&self, is_to_drop: bool) -> Self {
+        if self.name == Name::Gone && !is_to_drop { self.clone() } else { Self::marked(self.labels(), is_to_drop) }
     }
 
     /// The approximate size in memory.
     pub(crate) fn size_bytes(&self) -> usize {
         self.labels.size_bytes()
+    }
+}
+
+/// The labels that the series of a group have in common, in an aggregation or a join.
+#[derive(Debug)]
+pub(crate) struct GroupLabels {
+    filter: LabelFilter,
+    /// For series whose name is gone, if `filter` would keep it.
+    unnamed: Option<LabelFilter>,
+}
+
+impl GroupLabels {
+    /// These labels, or all others but the name.
+    pub(crate) fn new(names: &[String], are_kept: bool) -> Self {
+        let names = names.iter().map(String::as_str);
+        if !are_kept {
+            return Self { filter: LabelFilter::without(names.chain(METADATA_LABELS)), unnamed: None };
+        }
+        let is_other = |name: &&str| !METADATA_LABELS.contains(name);
+        let keeps_name = !names.clone().all(|name| is_other(&name));
+        let unnamed = keeps_name.then(|| LabelFilter::only(names.clone().filter(is_other)));
+        Self { filter: LabelFilter::only(names), unnamed }
+    }
+
+    /// The labels of a series' group, built in `scratch`.
+    pub(crate) fn in_scratch<'a>(&self, id: &Identity, scratch: &'a mut String) -> LabelsRef<'a> {
+        self.unnamed.as_ref().filter(|_| id.name == Name::Gone).unwrap_or(&self.filter).apply(&id.labels, scratch)
+    }
+
+    /// The labels of a series' group.
+    pub(crate) fn of(&self, id: &Identity) -> Labels {
+        self.in_scratch(id, &mut String::with_capacity(id.size_bytes())).to_labels()
     }
 }
 

@@ -33,6 +33,8 @@ pub(crate) struct JoinContext<'a> {
     pub(crate) naming: Naming,
     /// Whether the operands may have samples that are estimated from hourly aggregates.
     pub(crate) is_approximate: bool,
+    /// Whether an operand with two equal label sets at a step has failed the query before.
+    pub(crate) has_no_duplicates: bool,
     pub(crate) watch: &'a Watch,
 }
 

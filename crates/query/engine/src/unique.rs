@@ -1,7 +1,6 @@
 //! Detection of duplicate series: two series with the same labels at the same step.
 
 use std::collections::HashMap;
-use std::hash::{BuildHasher, Hasher};
 
 use foldhash::fast::FixedState;
 use series::QueryError;
@@ -106,7 +105,7 @@ impl Seen {
             row.present_steps().for_each(|step| words[step / 64] |= 1 << (step % 64));
             words.into_boxed_slice()
         });
-        Self { hash: hash_of(row.id), first: first as u32, last: last as u32, present }
+        Self { hash: row.id.hash(), first: first as u32, last: last as u32, present }
     }
 
     fn overlaps(&self, other: &Self) -> bool {
@@ -139,7 +138,7 @@ impl FirstOfDuplicates {
     pub(crate) fn keep(&mut self, table: &mut Table) -> bool {
         let mut has_removed = false;
         table.change(|row| {
-            let taken = self.taken.entry(hash_of(row.id)).or_insert_with(|| vec![0; self.words].into());
+            let taken = self.taken.entry(row.id.hash()).or_insert_with(|| vec![0; self.words].into());
             row.retain_steps(|step| {
                 let bit = 1 << (step % 64);
                 let is_taken = taken[step / 64] & bit != 0;
@@ -154,17 +153,6 @@ impl FirstOfDuplicates {
     pub(crate) fn size_bytes(&self) -> usize {
         self.taken.capacity() * size_of::<(u64, Box<[u64]>)>() + self.taken.len() * self.words * size_of::<u64>()
     }
-}
-
-fn hash_of(id: &Identity) -> u64 {
-    let mut hasher = FixedState::default().build_hasher();
-    for (name, value) in id.iter() {
-        hasher.write(name.as_bytes());
-        hasher.write_u8(0xff);
-        hasher.write(value.as_bytes());
-        hasher.write_u8(0xfe);
-    }
-    hasher.finish()
 }
 
 /// The error for two series with the same labels at the same step.

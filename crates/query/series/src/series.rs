@@ -30,6 +30,20 @@ pub enum Chunk {
         /// Its start timestamp, in ms; 0 if it is unknown.
         start_ms: i64,
     },
+    /// One float, without a start timestamp, at several times.
+    Constant {
+        /// The timestamps in ms, ascending.
+        times: Arc<[i64]>,
+        /// The value.
+        value: f64,
+    },
+    /// Floats without start timestamps.
+    Floats {
+        /// The timestamps in ms, ascending.
+        times: Arc<[i64]>,
+        /// A value for each of them.
+        values: Box<[f64]>,
+    },
     /// Decoded samples.
     Samples(Arc<Samples>),
     /// Encoded samples, as stored.
@@ -137,6 +151,7 @@ impl Chunk {
         };
         Ok(match self {
             Self::Float { time_ms, .. } => of(&[*time_ms]),
+            Self::Constant { times, .. } | Self::Floats { times, .. } => of(times),
             Self::Samples(samples) => of(&samples.float_times).union(of(&samples.histogram_times)),
             Self::Encoded { times, .. } => of(times.get()?),
             Self::Hourly(_) => TimeRange::ALL,
@@ -156,6 +171,16 @@ impl Chunk {
                 }
                 Ok(())
             }
+            Self::Constant { times, value } => {
+                append_times(times, range, samples);
+                samples.floats.resize(samples.float_times.len(), *value);
+                Ok(())
+            }
+            Self::Floats { times, values } => {
+                let wanted = append_times(times, range, samples);
+                samples.floats.extend_from_slice(&values[wanted]);
+                Ok(())
+            }
             Self::Samples(from) => {
                 append_samples(from, range, samples);
                 Ok(())
@@ -169,16 +194,40 @@ impl Chunk {
         }
     }
 
+    /// Whether it has only raw floats, and at most as many as a granule of a head.
+    pub fn is_few_floats(&self) -> bool {
+        const FEW: usize = 128;
+        match self {
+            Self::Float { .. } => true,
+            Self::Constant { times, .. } | Self::Floats { times, .. } => times.len() <= FEW,
+            Self::Samples(samples) => samples.histograms.is_empty() && samples.len() <= FEW,
+            Self::Encoded { bytes, .. } => chunk::Chunk::float_rows(bytes).is_some_and(|rows| rows <= FEW),
+            Self::Hourly(_) => false,
+        }
+    }
+
     /// The approximate size in memory, without the timestamp column.
     pub fn size_bytes(&self) -> usize {
         let held = match self {
             Self::Float { .. } => 0,
+            Self::Constant { times, .. } => times.len() * 8,
+            Self::Floats { times, .. } => times.len() * 16,
             Self::Samples(samples) => samples.floats.len() * 16 + samples.histograms.len() * 256,
             Self::Encoded { bytes, .. } => bytes.len(),
             Self::Hourly(hourly) => hourly.chunks.iter().map(Self::size_bytes).sum(),
         };
         held + size_of::<Self>()
     }
+}
+
+/// Adds the timestamps in a range, for floats without start timestamps. Returns their positions.
+fn append_times(times: &[i64], range: TimeRange, samples: &mut Samples) -> std::ops::Range<usize> {
+    let wanted = within(times, range);
+    samples.float_times.extend_from_slice(&times[wanted.clone()]);
+    if !samples.float_starts.is_empty() {
+        samples.float_starts.resize(samples.float_times.len(), 0);
+    }
+    wanted
 }
 
 fn append_samples(from: &Samples, range: TimeRange, samples: &mut Samples) {
@@ -243,6 +292,9 @@ fn append_histograms(
 
 /// The positions of the timestamps in a range.
 pub(crate) fn within(times: &[i64], range: TimeRange) -> std::ops::Range<usize> {
+    if [times.first(), times.last()].into_iter().flatten().all(|time| range.contains(Timestamp(*time))) {
+        return 0..times.len();
+    }
     let before = |end: Timestamp| times.partition_point(|time| *time < end.as_ms());
     before(range.start())..before(range.end())
 }

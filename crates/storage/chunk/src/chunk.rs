@@ -157,6 +157,13 @@ impl<'a> Chunk<'a> {
         Ok(Self { kind, presence, starts, values })
     }
 
+    /// The number of rows, if the bytes begin as a chunk of floats.
+    pub fn float_rows(bytes: &[u8]) -> Option<usize> {
+        let mut reader = Reader::new(WHAT, bytes);
+        reader.byte().ok().filter(|tag| tag & !(SOME_ABSENT | SOME_STARTS) == Kind::Floats as u8)?;
+        Some(reader.count("a chunk's number of rows", MAX_ROWS - 1).ok()? + 1)
+    }
+
     /// The type of its samples.
     pub fn kind(&self) -> Kind {
         self.kind

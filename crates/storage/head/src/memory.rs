@@ -58,8 +58,7 @@ impl Head {
         used.granule_lists += tables + in_cuts * size_of::<Granule>();
         used.exemplars += self.exemplars.size_bytes();
         for tenant in self.tenants.values() {
-            let postings = tenant.index.labels().flat_map(|(_, values)| values.map(|(_, series)| series.size_bytes()));
-            used.postings += postings.sum::<usize>();
+            used.postings += tenant.index.postings_bytes();
             used.label_texts += tenant.index.text_bytes();
             used.series += tenant.series.size_bytes() + tenant.pushed.size_bytes();
             used.series += tenant.elections.values().map(Election::size_bytes).sum::<usize>();

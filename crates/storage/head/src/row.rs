@@ -93,7 +93,12 @@ pub(crate) fn encode_column(
     let mut starts_of = StartsOf::new(series);
     // The values are in different cache lines. Without other work between them, the processor loads many at once.
     let plain = rows.iter().take_while(|row| row.is_plain(column)).count();
-    values.extend(rows[..plain].iter().map(|row| row.values.get(column)));
+    match &rows[..plain] {
+        [first, .., last] if last.values.is_constant_since(&first.values, column) => {
+            values.resize(plain, last.values.get(column));
+        }
+        rows => values.extend(rows.iter().map(|row| row.values.get(column))),
+    }
     presence.push(State::Present, plain);
     starts.push(0, plain);
     for row in &rows[plain..] {

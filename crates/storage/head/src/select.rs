@@ -220,7 +220,7 @@ impl HeadView {
     pub fn is_small_selection(&self, tenant: &TenantId, matchers: &[Matcher], range: TimeRange) -> bool {
         self.0.tenants.get(tenant).is_none_or(|head| {
             let is_recent = head.newest.is_none_or(|newest| newest.saturating_sub(range.start().as_ms()) <= RECENT_MS);
-            head.index.count_at_most(matchers) <= if is_recent { FEW_SERIES } else { 0 }
+            head.index.has_at_most(matchers, if is_recent { FEW_SERIES } else { 0 })
         })
     }
 
@@ -232,7 +232,7 @@ impl HeadView {
 
 /// The limits of a small selection. Older samples may have to be read from disk.
 const FEW_SERIES: u64 = 256;
-const RECENT_MS: i64 = 20 * 60_000;
+const RECENT_MS: i64 = 70 * 60_000;
 
 /// The values, ascending, if the only matcher is a list of values of the label `name`.
 fn listed_values<'a>(name: &str, matchers: &'a [Matcher]) -> Option<&'a [String]> {

@@ -7,52 +7,55 @@ use std::sync::Arc;
 pub(crate) struct Values {
     /// All values of this row, or of the earlier one.
     base: Arc<[f64]>,
-    /// One for every 64 columns; none if `base` is this row.
-    words: Box<[Word]>,
-    /// The values that `base` does not have.
-    own: Box<[f64]>,
+    /// Empty if `base` is this row. Otherwise, for every 64 columns, a bit for each that has differed from `base` in this row or
+    /// an earlier one, and the position of their values; then the bits of these values. One allocation saves a cache miss.
+    own: Box<[u64]>,
     len: usize,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Word {
-    /// A bit for each column with a value of its own.
-    changed: u64,
-    /// The number of such columns in the words before.
-    before: usize,
 }
 
 impl Values {
     /// The values of the row after `previous`.
     pub(crate) fn new(values: &[f64], previous: Option<&Self>) -> Self {
-        let whole = || Self { base: values.into(), words: Box::default(), own: Box::default(), len: values.len() };
-        previous.and_then(|previous| Self::difference(values, &previous.base)).unwrap_or_else(whole)
+        let whole = || Self { base: values.into(), own: Box::default(), len: values.len() };
+        previous.and_then(|previous| previous.followed_by(values)).unwrap_or_else(whole)
     }
 
     /// `None` if too many values differ.
-    fn difference(values: &[f64], base: &Arc<[f64]>) -> Option<Self> {
-        let mut count = 0;
+    fn followed_by(&self, values: &[f64]) -> Option<Self> {
         let word = |(at, some): (usize, &[f64])| {
-            let earlier = base.get(64 * at..).unwrap_or_default();
+            let earlier = self.base.get(64 * at..).unwrap_or_default();
             let bits = some.iter().zip(earlier).map(|(new, old)| u64::from(new.to_bits() == old.to_bits()));
             let same = bits.enumerate().fold(0, |same, (place, bit)| same | bit << place);
-            let word = Word { changed: !same & u64::MAX >> (64 - some.len()), before: count };
-            count += word.changed.count_ones() as usize;
-            word
+            (!same | self.changed(at)) & u64::MAX >> (64 - some.len())
         };
-        let words: Box<[Word]> = values.chunks(64).enumerate().map(word).collect();
-        if 3 * count >= 2 * values.len() {
+        let words: Vec<u64> = values.chunks(64).enumerate().map(word).collect();
+        let count: usize = words.iter().map(|word| word.count_ones() as usize).sum();
+        if 3 * count >= 2 * values.len() || values.len() < self.len {
             return None;
         }
-        let mut own = Vec::with_capacity(count);
-        for (word, some) in words.iter().zip(values.chunks(64)) {
-            let mut rest = word.changed;
+        let mut own = Vec::with_capacity(2 * words.len() + count);
+        own.resize(2 * words.len(), 0);
+        for (at, (mut rest, some)) in words.into_iter().zip(values.chunks(64)).enumerate() {
+            own[2 * at] = rest;
+            own[2 * at + 1] = own.len() as u64;
             while rest != 0 {
-                own.push(some[rest.trailing_zeros() as usize]);
+                own.push(some[rest.trailing_zeros() as usize].to_bits());
                 rest &= rest - 1;
             }
         }
-        Some(Self { base: base.clone(), words, own: own.into(), len: values.len() })
+        Some(Self { base: self.base.clone(), own: own.into(), len: values.len() })
+    }
+
+    /// The bits of the columns from `64 * word` on that have values of their own.
+    #[inline]
+    fn changed(&self, word: usize) -> u64 {
+        self.own.get(2 * word).copied().filter(|_| 64 * word < self.len).unwrap_or(0)
+    }
+
+    /// Whether a column is known to have one value in all rows from an `earlier` one to this one.
+    #[inline]
+    pub(crate) fn is_constant_since(&self, earlier: &Self, column: usize) -> bool {
+        Arc::ptr_eq(&self.base, &earlier.base) && self.changed(column / 64) >> (column % 64) & 1 == 0
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -63,10 +66,12 @@ impl Values {
     #[inline]
     pub(crate) fn get(&self, column: usize) -> f64 {
         let bit = 1u64 << (column % 64);
-        match self.words.get(column / 64).filter(|word| word.changed & bit != 0) {
-            Some(word) => self.own[word.before + (word.changed & (bit - 1)).count_ones() as usize],
-            None => self.base[column],
+        let changed = self.changed(column / 64);
+        if changed & bit == 0 {
+            return self.base[column];
         }
+        let first = self.own[2 * (column / 64) + 1] as usize;
+        f64::from_bits(self.own[first + (changed & (bit - 1)).count_ones() as usize])
     }
 
     pub(crate) fn to_vec(&self) -> Vec<f64> {
@@ -75,11 +80,7 @@ impl Values {
 
     /// Its memory, without what it shares with an earlier row.
     pub(crate) fn size_bytes(&self) -> usize {
-        if self.words.is_empty() {
-            size_of_val(&*self.base)
-        } else {
-            size_of_val(&*self.words) + size_of_val(&*self.own)
-        }
+        if self.own.is_empty() { size_of_val(&*self.base) } else { size_of_val(&*self.own) }
     }
 }
 

@@ -55,7 +55,7 @@ impl<'a> Additions<'a> {
 impl Run<'_> {
     fn end(&mut self, index: &mut Index) {
         if let Some((_, _, id)) = self.pair.take() {
-            index.postings_mut(id).insert_all(&self.series);
+            index.change_postings(id, |postings| postings.insert_all(&self.series));
             self.series.clear();
         }
     }

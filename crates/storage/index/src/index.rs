@@ -39,6 +39,7 @@ pub struct Index {
     hasher: RandomState,
     free: imbl::Vector<PairId>,
     text_bytes: usize,
+    postings_bytes: usize,
 }
 
 /// The values of one label.
@@ -93,7 +94,7 @@ impl Index {
     pub fn add(&mut self, series: u32, pairs: impl IntoIterator<Item = PairId>) {
         self.all.insert(series);
         for id in pairs {
-            self.postings_mut(id).insert(series);
+            self.change_postings(id, |postings| postings.insert(series));
         }
     }
 
@@ -101,9 +102,8 @@ impl Index {
     pub fn remove(&mut self, series: u32, pairs: impl IntoIterator<Item = PairId>) {
         self.all.remove(series);
         for id in pairs {
-            let postings = self.postings_mut(id);
-            postings.remove(series);
-            if postings.is_empty() {
+            self.change_postings(id, |postings| postings.remove(series));
+            if self.postings(id).is_empty() {
                 self.forget(id);
             }
         }
@@ -131,6 +131,11 @@ impl Index {
         self.text_bytes + self.pair_count() * PER_PAIR
     }
 
+    /// The approximate size in memory of the postings of all label pairs.
+    pub fn postings_bytes(&self) -> usize {
+        self.postings_bytes
+    }
+
     /// The label names with their values and postings, all ascending.
     pub fn labels(&self) -> impl Iterator<Item = (&str, impl Iterator<Item = (&str, &Postings)>)> {
         self.labels
@@ -143,8 +148,11 @@ impl Index {
         &self.postings[id.0 as usize]
     }
 
-    pub(crate) fn postings_mut(&mut self, id: PairId) -> &mut Postings {
-        self.postings.get_mut(id.0 as usize).expect("the id is in use")
+    pub(crate) fn change_postings(&mut self, id: PairId, change: impl FnOnce(&mut Postings)) {
+        let postings = self.postings.get_mut(id.0 as usize).expect("the id is in use");
+        self.postings_bytes -= postings.size_bytes();
+        change(postings);
+        self.postings_bytes += postings.size_bytes();
     }
 
     fn new_id(&mut self, pair: Pair) -> PairId {

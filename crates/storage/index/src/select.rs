@@ -2,7 +2,7 @@
 
 use arcstr::ArcStr;
 use model::{MatchOp, Matcher};
-use roaring::RoaringBitmap;
+use roaring::{MultiOps, RoaringBitmap};
 
 use crate::index::{Index, PairId, Values};
 use crate::postings::Postings;
@@ -73,9 +73,18 @@ impl Index {
         self.find(name, value).map_or(&Postings::None, |id| self.postings(id))
     }
 
-    /// An upper bound for the number of series that pass all matchers. It costs one lookup for each equality matcher.
-    pub fn count_at_most(&self, matchers: &[Matcher]) -> u64 {
-        required(matchers).map(|matcher| self.count(matcher)).min().unwrap_or_else(|| self.len())
+    /// Whether the equality matchers show within microseconds that at most `limit` series pass.
+    pub fn has_at_most(&self, matchers: &[Matcher], limit: u64) -> bool {
+        let mut lists: Vec<_> = required(matchers).map(|it| self.series_with(it.name(), it.value())).collect();
+        lists.sort_unstable_by_key(|list| list.len());
+        match lists[..] {
+            [] => self.len() <= limit,
+            [shortest, ..] if shortest.len() <= limit => true,
+            [Postings::Many(one), Postings::Many(other), ..] if one.len() <= limit * SERIES_PER_LOOKUP => {
+                one.intersection_len(other) <= limit
+            }
+            _ => false,
+        }
     }
 
     /// Whether the index has all label pairs that equality matchers require.
@@ -125,8 +134,10 @@ impl Index {
 }
 
 fn union(lists: &[&Postings]) -> RoaringBitmap {
-    let mut set = RoaringBitmap::new();
-    lists.iter().for_each(|list| list.add_to(&mut set));
+    // Merging many sorted lists one by one would copy the result again and again.
+    let sets = lists.iter().filter_map(|list| if let Postings::Many(set) = list { Some(&**set) } else { None });
+    let mut set = sets.union();
+    lists.iter().filter(|list| !matches!(list, Postings::Many(_))).for_each(|list| list.add_to(&mut set));
     set
 }
 

@@ -1,13 +1,14 @@
 //! Label sets without an allocation of their own, for paths that handle one set per sample.
 
+use std::cmp::Ordering;
 use std::fmt;
 
-use super::{Iter, Labels, take_pair};
+use super::{Iter, Labels, PairBounds, take_pair};
 use crate::SeriesHash;
 
 /// A borrowed [`Labels`].
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct LabelsRef<'a>(&'a str);
+pub struct LabelsRef<'a>(pub(super) &'a str);
 
 impl Labels {
     /// Borrows the set.
@@ -55,8 +56,16 @@ impl<'a> LabelsRef<'a> {
     /// See [`Labels::get`].
     #[inline]
     pub fn get(self, name: &str) -> Option<&'a str> {
-        let mut candidates = self.iter().take_while(|(other, _)| other.as_bytes().first() <= name.as_bytes().first());
-        candidates.find(|(candidate, _)| *candidate == name).map(|(_, value)| value)
+        let mut at = 0;
+        loop {
+            let pair = PairBounds::at(self.0, at)?;
+            let other = &self.0.as_bytes()[pair.name..pair.value];
+            match other.first().cmp(&name.as_bytes().first()) {
+                Ordering::Equal if other == name.as_bytes() => return Some(&self.0[pair.value..pair.end]),
+                Ordering::Greater => return None,
+                _ => at = pair.end,
+            }
+        }
     }
 
     /// See [`Labels::series_hash`].
@@ -70,6 +79,18 @@ impl<'a> LabelsRef<'a> {
         self.0.as_bytes()
     }
 
+    /// The labels whose names begin with a byte up to `initial`, and the others.
+    #[inline]
+    pub fn split_after(self, initial: u8) -> [Self; 2] {
+        let mut at = 0;
+        while let Some(pair) = PairBounds::at(self.0, at)
+            && self.0.as_bytes()[pair.name..pair.value].first() <= Some(&initial)
+        {
+            at = pair.end;
+        }
+        [Self(&self.0[..at]), Self(&self.0[at..])]
+    }
+
     /// Copies the set.
     pub fn to_labels(self) -> Labels {
         Labels(self.0.into())
@@ -78,7 +99,7 @@ impl<'a> LabelsRef<'a> {
 
 /// `one < other`. The first bytes of label names usually decide, which saves a call of `memcmp`.
 #[inline]
-fn is_before(one: &str, other: &str) -> bool {
+pub(super) fn is_before(one: &str, other: &str) -> bool {
     one.as_bytes().first() < other.as_bytes().first() || one < other
 }
 

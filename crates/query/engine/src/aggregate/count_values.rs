@@ -8,8 +8,8 @@ use model::{Labels, LabelsBuilder};
 use promql::ast::Grouping;
 use series::QueryError;
 
-use super::groups::{Columns, SortedGrouping};
-use crate::identity::Identity;
+use super::groups::Columns;
+use crate::identity::{GroupLabels, Identity};
 use crate::ledger::Record;
 use crate::sink::{Output, Sink};
 use crate::table::{ABSENT, Table};
@@ -20,7 +20,7 @@ const GROUP_BYTES: usize = 64;
 
 /// Counts the series that have each value.
 pub(super) struct CountValues {
-    grouping: SortedGrouping,
+    grouping: GroupLabels,
     label: String,
     numbers: HashMap<Labels, usize, RandomState>,
     groups: Vec<Labels>,
@@ -37,7 +37,7 @@ impl CountValues {
             grouping.labels.push(label.to_owned());
         }
         Self {
-            grouping: SortedGrouping::new(&grouping),
+            grouping: GroupLabels::new(&grouping.labels, !grouping.without),
             label: label.to_owned(),
             numbers: HashMap::default(),
             groups: Vec::new(),
@@ -52,7 +52,7 @@ impl CountValues {
     fn number_of(&mut self, id: &Identity, value: &str, memory: &mut Reservation) -> Result<usize, QueryError> {
         let mut labels = LabelsBuilder::from(id.labels());
         labels.set(&self.label, value);
-        let labels = self.grouping.labels_of(labels.iter());
+        let labels = self.grouping.of(&Identity::new(labels.build()));
         if let Some(number) = self.numbers.get(&labels) {
             return Ok(*number);
         }

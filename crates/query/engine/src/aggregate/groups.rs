@@ -1,27 +1,28 @@
 //! Grouping of series by labels.
 
+use std::borrow::Borrow;
 use std::collections::HashMap;
+use std::hash::{Hash, Hasher};
 
 use foldhash::fast::RandomState;
 use model::Labels;
 use promql::ast::Grouping;
 use series::{PartialGroup, PartialName};
 
-use crate::identity::{Identity, METADATA_LABELS};
+use crate::identity::{GroupLabels, Identity};
 use crate::table::{ABSENT, HistogramAt, Row, Table, is_present};
 
 /// The groups of an aggregation, numbered in order of appearance.
 #[derive(Debug)]
 pub(crate) struct Groups {
-    grouping: SortedGrouping,
+    grouping: GroupLabels,
     /// The number of steps of each column.
     steps: usize,
-    numbers: HashMap<Box<[u8]>, usize, RandomState>,
+    numbers: HashMap<ByBytes, usize, RandomState>,
     groups: Vec<Group>,
-    /// The key and index of the last series' group: the next series is often in the same one.
+    /// The index of the last series' group: the next series is often in the same one.
     last: Option<usize>,
-    last_key: Vec<u8>,
-    key: Vec<u8>,
+    scratch: String,
     label_bytes: usize,
     /// The first series of each group, kept only for partial aggregates.
     firsts: Option<Vec<(Labels, PartialName)>>,
@@ -36,74 +37,31 @@ struct Group {
     drops_name: bool,
 }
 
-/// A grouping with sorted labels.
-#[derive(Debug)]
-pub(super) struct SortedGrouping {
-    /// The labels to drop (those of the metric name included), or the labels to keep.
-    names: Vec<String>,
-    without: bool,
+/// Labels as a key that is found by their canonical bytes.
+#[derive(Debug, PartialEq, Eq)]
+struct ByBytes(Labels);
+
+impl Borrow<[u8]> for ByBytes {
+    fn borrow(&self) -> &[u8] {
+        self.0.canonical_bytes()
+    }
 }
 
-impl SortedGrouping {
-    pub(super) fn new(grouping: &Grouping) -> Self {
-        let mut names = grouping.labels.clone();
-        if grouping.without {
-            names.extend(METADATA_LABELS.map(str::to_owned));
-        }
-        names.sort_unstable();
-        names.dedup();
-        Self { names, without: grouping.without }
-    }
-
-    fn keeps(&self, name: &str) -> bool {
-        // Tests for equality mostly end at the length.
-        let is_named = match self.names.len() {
-            ..=8 => self.names.iter().any(|other| other == name),
-            _ => self.names.binary_search_by(|other| other.as_str().cmp(name)).is_ok(),
-        };
-        is_named != self.without
-    }
-
-    /// The labels of a series' group.
-    pub(super) fn labels_of<'a>(&self, pairs: impl Iterator<Item = (&'a str, &'a str)>) -> Labels {
-        Labels::from_sorted(pairs.filter(|(name, _)| self.keeps(name)))
-    }
-
-    /// Writes the key of a series' group. The separators are bytes that never occur in UTF-8 text.
-    fn write_key(&self, id: &Identity, key: &mut Vec<u8>) {
-        key.clear();
-        let mut add = |name: &str, value: &str| {
-            key.extend_from_slice(name.as_bytes());
-            key.push(0xfe);
-            key.extend_from_slice(value.as_bytes());
-            key.push(0xff);
-        };
-        if self.without {
-            return id.iter().filter(|(name, _)| self.keeps(name)).for_each(|(name, value)| add(name, value));
-        }
-        let mut labels = id.iter();
-        let mut missing = self.names.len();
-        while missing > 0
-            && let Some((name, value)) = labels.next()
-        {
-            if self.keeps(name) {
-                add(name, value);
-                missing -= 1;
-            }
-        }
+impl Hash for ByBytes {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.0.canonical_bytes().hash(state);
     }
 }
 
 impl Groups {
     pub(crate) fn new(grouping: &Grouping, steps: usize) -> Self {
         Self {
-            grouping: SortedGrouping::new(grouping),
+            grouping: GroupLabels::new(&grouping.labels, !grouping.without),
             steps,
             numbers: HashMap::default(),
             groups: Vec::new(),
             last: None,
-            last_key: Vec::new(),
-            key: Vec::new(),
+            scratch: String::new(),
             label_bytes: 0,
             firsts: None,
         }
@@ -124,11 +82,7 @@ impl Groups {
 
     /// The index of a series' group.
     pub(super) fn number_of(&mut self, row: Row<'_>) -> usize {
-        self.grouping.write_key(row.id, &mut self.key);
-        let number = match self.last {
-            Some(last) if self.last_key == self.key => last,
-            _ => self.find(row.id),
-        };
+        let number = self.find(row.id);
         let last_step = row.last_step();
         let is_to_drop = row.id.is_to_drop();
         let group = &mut self.groups[number];
@@ -149,13 +103,17 @@ impl Groups {
     }
 
     fn find(&mut self, id: &Identity) -> usize {
-        let number = match self.numbers.get(&*self.key) {
+        let key = self.grouping.in_scratch(id, &mut self.scratch);
+        if let Some(last) = self.last.filter(|last| self.groups[*last].labels.borrowed() == key) {
+            return last;
+        }
+        let number = match self.numbers.get(key.canonical_bytes()) {
             Some(number) => *number,
             None => {
                 let number = self.groups.len();
-                let labels = self.grouping.labels_of(id.iter());
-                self.label_bytes += labels.size_bytes() + self.key.len();
-                self.numbers.insert(self.key.as_slice().into(), number);
+                let labels = key.to_labels();
+                self.label_bytes += labels.size_bytes() + size_of::<(Labels, usize)>();
+                self.numbers.insert(ByBytes(labels.clone()), number);
                 self.groups.push(Group { labels, last_step: 0, drops_name: false });
                 if let Some(firsts) = &mut self.firsts {
                     self.label_bytes += id.size_bytes();
@@ -165,7 +123,6 @@ impl Groups {
             }
         };
         self.last = Some(number);
-        std::mem::swap(&mut self.last_key, &mut self.key);
         number
     }
 

@@ -9,12 +9,12 @@ use promql::ast::{Cardinality, Fill};
 use series::QueryError;
 
 use super::element::{Combined, Element, combine as combine_elements};
-use super::match_labels::{GroupNumbers, MatchLabels};
+use super::match_labels::{GroupNumbers, match_labels};
 use super::{Join, JoinContext};
 use crate::annotation::LastAnnotations;
 use crate::arithmetic::{arithmetic, changes_meaning};
 use crate::grid::Grid;
-use crate::identity::{Identity, METADATA_LABELS, Naming, in_braces};
+use crate::identity::{GroupLabels, Identity, Naming, in_braces};
 use crate::table::{ABSENT, NewRow, Row, Table, is_present};
 use crate::unique::Unique;
 use crate::watch::{Reservation, Watch};
@@ -37,7 +37,7 @@ pub(super) fn combine(
     // From here on the second vector is the "one" side.
     let is_swapped = join.matching.cardinality == Cardinality::OneToMany;
     let (many, one) = if is_swapped { (right, left) } else { (left, right) };
-    let labels = MatchLabels::new(&join.matching);
+    let labels = match_labels(&join.matching);
     let mut matcher = Matcher {
         join,
         many,
@@ -45,6 +45,7 @@ pub(super) fn combine(
         grid: context.grid,
         naming: context.naming,
         is_swapped,
+        stays_distinct: stays_distinct(join, many, context),
         is_approximate: context.is_approximate,
         groups: Groups::new(many, one, &labels, fill.is_some()),
         labels,
@@ -82,6 +83,17 @@ fn check_before(end: usize, mut result: Table) -> Result<(), QueryError> {
     unique.check()
 }
 
+/// Whether grouped matching can't give two series of the "many" side the same labels: they have one name, and no label that is
+/// replaced.
+fn stays_distinct(join: &Join, many: &Table, context: JoinContext<'_>) -> bool {
+    let name = many.rows().next().map(|row| (row.id.metadata(), row.id.is_gone()));
+    let is_distinct = |row: Row<'_>| {
+        Some((row.id.metadata(), row.id.is_gone())) == name
+            && join.matching.include.iter().all(|name| row.id.value(name).is_empty())
+    };
+    join.matching.cardinality != Cardinality::OneToOne && context.has_no_duplicates && many.rows().all(is_distinct)
+}
+
 struct Matcher<'a> {
     join: &'a Join,
     many: &'a Table,
@@ -89,9 +101,11 @@ struct Matcher<'a> {
     grid: Grid,
     naming: Naming,
     is_swapped: bool,
+    /// See [`stays_distinct`].
+    stays_distinct: bool,
     /// Whether a second result with the same labels is left out instead of being an error.
     is_approximate: bool,
-    labels: MatchLabels,
+    labels: GroupLabels,
     groups: Groups,
     annotations: &'a mut LastAnnotations,
     /// The first step known to fail: later steps need no evaluation.
@@ -130,7 +144,7 @@ struct Matched {
 }
 
 impl Groups {
-    fn new(many: &Table, one: &Table, labels: &MatchLabels, fills: bool) -> Self {
+    fn new(many: &Table, one: &Table, labels: &GroupLabels, fills: bool) -> Self {
         let mut numbers = GroupNumbers::default();
         let mut members: Vec<Members> = Vec::new();
         for (at, row) in one.rows().enumerate() {
@@ -196,9 +210,9 @@ impl Matcher<'_> {
         let Fill { left, right } = self.join.matching.fill;
         let (fill_many, fill_one) = if self.is_swapped { (right, left) } else { (left, right) };
         for at in 0..self.many.len() {
+            let Some(group) = self.groups.of_many[at] else { continue };
             watch.check()?;
             self.reserve()?;
-            let Some(group) = self.groups.of_many[at] else { continue };
             let row = self.many.row(at);
             if self.is_simple(group) {
                 self.match_simple(row, group);
@@ -230,13 +244,13 @@ impl Matcher<'_> {
         self.memory.set(self.result.size_bytes() + self.group_bytes)
     }
 
-    /// Whether a group has one series on each side, so that no conflict is possible.
+    /// Whether a group has one series on the "one" side, and no conflict is possible.
     fn is_simple(&self, group: usize) -> bool {
         let members = &self.groups.members[group];
-        !self.join.matching.fill.is_some() && members.one.len() == 1 && members.many_count == 1
+        !self.join.matching.fill.is_some() && members.one.len() == 1 && (members.many_count == 1 || self.stays_distinct)
     }
 
-    /// Matches the two series of a simple group.
+    /// Matches a series of a simple group.
     fn match_simple(&mut self, many: Row<'_>, group: usize) {
         let one = self.one.row(self.groups.members[group].one[0]);
         let id = self.result_identity(many.id, Some(one.id));
@@ -376,20 +390,21 @@ impl Matcher<'_> {
         let changes_labels =
             matching.cardinality == Cardinality::OneToOne && (matching.on || !matching.labels.is_empty());
         if !changes_labels && matching.include.is_empty() {
-            let mut id = Identity::marked(many.labels(), self.join.returns_bool && self.naming == Naming::Delayed);
+            let mut id = many.remarked(self.join.returns_bool && self.naming == Naming::Delayed);
             if drops_name {
                 id.drop_name(Naming::Eager);
             }
             return id;
         }
-        let mut labels = LabelsBuilder::from(many.labels());
+        let mut id = many.clone();
         if drops_name {
-            METADATA_LABELS.iter().for_each(|name| {
-                labels.remove(name);
-            });
+            id.drop_name(Naming::Eager);
         }
-        if matching.cardinality == Cardinality::OneToOne {
-            labels.retain(|name, _| matching.labels.iter().any(|label| label == name) == matching.on);
+        // `ignoring` leaves the name to a comparison, although its match group has none.
+        let is_group = changes_labels && (matching.on || drops_name);
+        let mut labels = LabelsBuilder::from(if is_group { self.labels.of(&id) } else { id.labels() });
+        if changes_labels && !is_group {
+            labels.retain(|name, _| matching.labels.iter().all(|label| label != name));
         }
         for name in &matching.include {
             labels.set(name, one.map_or("", |one| one.value(name)));

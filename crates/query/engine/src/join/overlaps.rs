@@ -5,14 +5,15 @@
 
 use promql::ast::{Cardinality, VectorMatching};
 
-use super::match_labels::{GroupNumbers, MatchLabels};
+use super::match_labels::{GroupNumbers, match_labels};
 use crate::grid::Grid;
+use crate::identity::GroupLabels;
 use crate::table::Table;
 
 /// Leaves one series of each match group at each step, on the sides that must be unique. The other side is sorted, because the first of
 /// its series wins where several give the same result.
 pub(super) fn remove(matching: &VectorMatching, left: &mut Table, right: &mut Table, grid: Grid) {
-    let labels = MatchLabels::new(matching);
+    let labels = match_labels(matching);
     for (table, as_many) in [(left, Cardinality::ManyToOne), (right, Cardinality::OneToMany)] {
         if matching.cardinality == as_many {
             table.sort_by(|a, b| a.id.iter().cmp(b.id.iter()));
@@ -23,7 +24,7 @@ pub(super) fn remove(matching: &VectorMatching, left: &mut Table, right: &mut Ta
 }
 
 /// The series with the lowest labels stays. That choice depends on no other step, so the slices of a query agree on it.
-fn remove_from(table: &mut Table, labels: &MatchLabels, grid: Grid) {
+fn remove_from(table: &mut Table, labels: &GroupLabels, grid: Grid) {
     let mut numbers = GroupNumbers::default();
     let mut groups: Vec<Vec<usize>> = Vec::new();
     for (at, row) in table.rows().enumerate() {

@@ -6,7 +6,7 @@ use foldhash::fast::RandomState;
 use model::Labels;
 use promql::BinaryOp;
 
-use super::match_labels::{GroupNumbers, MatchLabels};
+use super::match_labels::{GroupNumbers, match_labels};
 use super::{Join, JoinContext};
 use crate::grid::Grid;
 use crate::identity::{Identity, Naming};
@@ -42,7 +42,7 @@ impl Presence {
 /// `and` keeps the left series where the right vector has one of the same match group, `unless` where it has none; `or` adds
 /// the right series where the left vector has none.
 pub(super) fn combine(join: &Join, mut left: Table, mut right: Table, context: JoinContext<'_>) -> Table {
-    let labels = MatchLabels::new(&join.matching);
+    let labels = match_labels(&join.matching);
     let (filtering, filtered) = match join.op {
         BinaryOp::Or => (&left, &mut right),
         _ => (&right, &mut left),

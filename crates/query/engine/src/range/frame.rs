@@ -33,6 +33,8 @@ pub(super) struct Frame {
 #[derive(Debug, Default)]
 pub(crate) struct Frames {
     by_times: HashMap<(i64, i64, usize), Frame, RandomState>,
+    /// Frames that have left the cache, whose memory is used again.
+    spare: Vec<Frame>,
     size_bytes: usize,
 }
 
@@ -41,9 +43,9 @@ impl Frames {
     pub(super) fn of(&mut self, call: &RangeCall, grid: Grid, times: &[i64]) -> &Frame {
         let key = (times.first().copied().unwrap_or_default(), times.last().copied().unwrap_or_default(), times.len());
         if self.by_times.len() >= REMEMBERED && !self.by_times.contains_key(&key) {
-            *self = Self::default();
+            self.spare.extend(self.by_times.drain().map(|(_, frame)| frame));
         }
-        let frame = self.by_times.entry(key).or_default();
+        let frame = self.by_times.entry(key).or_insert_with(|| self.spare.pop().unwrap_or_default());
         if frame.from.is_empty() || frame.times != times {
             self.size_bytes -= frame.size_bytes();
             frame.set(call, grid, times);

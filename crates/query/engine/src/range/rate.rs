@@ -105,6 +105,17 @@ impl<'a> Rate<'a> {
     /// Writes the rates of a series for which [`Self::is_plain`] holds. Returns their number.
     pub(super) fn write_plain(&mut self, frame: &Frame, floats: &[f64], row: &mut [f64]) -> u64 {
         let mut written = 0;
+        // Most counters of a cluster never change.
+        if let [first, rest @ ..] = floats
+            && first.is_finite()
+            && rest.iter().rev().all(|value| value.to_bits() == first.to_bits())
+        {
+            for ((from, to), rate) in frame.from.iter().zip(&frame.to).zip(row) {
+                *rate = if to - from > 1 { 0.0 } else { *rate };
+                written += u64::from(to - from > 1);
+            }
+            return written;
+        }
         let windows = frame.from.iter().zip(&frame.to).zip(&frame.extrapolations);
         for (((from, to), extrapolation), rate) in windows.zip(row) {
             let [first, .., last] = floats[*from..*to] else { continue };

@@ -21,6 +21,11 @@ pub(super) fn read(
 ) -> Result<(), QueryError> {
     let grid = context.grid;
     let mut row = table.start_row(grid.len());
+    if what == Reading::Value && samples.histograms.is_empty() && context.hours.is_none() {
+        write_floats(samples, grid.times().map(|time| reference.time(time)), lookback, row.floats());
+        row.finish(id);
+        return Ok(());
+    }
     let mut float = 0;
     let mut histogram = 0;
     let mut hours = context.hours.filter(|_| context.is_approximate).unwrap_or_default();
@@ -71,6 +76,17 @@ pub(super) fn read(
     }
     row.finish(id);
     Ok(())
+}
+
+/// Writes the newest float up to each time. A staleness marker is written too, because it stands for no value.
+fn write_floats(samples: &Samples, times: impl Iterator<Item = i64>, lookback: i64, row: &mut [f64]) {
+    let mut end = 0;
+    for (value, time) in row.iter_mut().zip(times) {
+        end = advance(&samples.float_times, end, time);
+        if before(&samples.float_times, end, time.saturating_sub(lookback)).is_some() {
+            *value = samples.floats[end - 1];
+        }
+    }
 }
 
 /// The newest sample up to a time, if an aggregate has samples before and after it. Skips the aggregates that end earlier.

@@ -9,6 +9,7 @@ use series::{Budget, Charge, Hour, HourFields, PartialAggregate, QueryError, Sam
 use super::Run;
 use super::outputs::Charged;
 use super::stage::{Accumulator, Done, Piece, ReadyStage};
+use super::workload::SHORT;
 use crate::grid::Grid;
 use crate::identity::{Identity, Naming};
 use crate::info::Info;
@@ -24,10 +25,10 @@ use crate::watch::Watch;
 /// The number of series per batch: some milliseconds of work.
 const PIECE_SERIES: usize = 256;
 /// The same if only the newest sample of each series is read.
-const PIECE_NEWEST: usize = 2048;
+const PIECE_NEWEST: usize = 1024;
 /// A group of one step is not much larger than a series, so it takes this many series to show that groups don't pay.
 const TRIAL_SERIES_AT_ONE_STEP: usize = 16_384;
-/// The deadline and the memory are checked after this many series with a single sample.
+/// The deadline and the memory are checked after this many series with few samples.
 const SAMPLES_PER_CHECK: usize = 64;
 /// The number of batches that may be in progress or waiting to be merged.
 const PIECES_AHEAD: usize = 8;
@@ -113,13 +114,16 @@ impl Run {
                 let scan = scan.clone();
                 async move {
                     let piece = piece?;
-                    self.workload.add_series(&piece);
-                    self.workload.run(move || scan.evaluate(&piece)).await
+                    let cost = self.workload.add_series(&piece);
+                    self.workload
+                        .run_costing(cost, move || scan.evaluate(&piece, cost <= SHORT))
+                        .await
+                        .map(|done| (done, cost))
                 }
             })
             .buffered(PIECES_AHEAD);
         while let Some(evaluated) = evaluated.next().await {
-            let mut evaluated = evaluated?;
+            let (mut evaluated, cost) = evaluated?;
             if !evaluated.is_mergeable {
                 return Ok(None);
             }
@@ -129,7 +133,7 @@ impl Run {
             }
             hashes.append(&mut evaluated.hashes);
             charge.resize(hashes.capacity() as u64 * size_of::<u64>() as u64, || text.clone())?;
-            accumulators = self.workload.run(move || accumulate(accumulators, evaluated)).await?;
+            accumulators = self.workload.run_costing(cost, move || accumulate(accumulators, evaluated)).await?;
             let is_told = purpose == Purpose::Part && hashes.len() >= trial_series;
             if is_told && !accumulators.iter().all(|accumulator| accumulator.pays(hashes.len())) {
                 return Ok(None);
@@ -212,7 +216,7 @@ impl InfoRead {
 
 impl Scan {
     /// The results of each stage for these series.
-    fn evaluate(&self, piece: &[Series]) -> Result<Evaluated, QueryError> {
+    fn evaluate(&self, piece: &[Series], is_short: bool) -> Result<Evaluated, QueryError> {
         let mut pieces: Vec<Piece> = self.stages.iter().map(|stage| stage.start_piece(&self.watch)).collect();
         let mut samples = Samples::new();
         let mut hours = self.selection.hints.hourly.then(Vec::new);
@@ -222,7 +226,8 @@ impl Scan {
         let hour_range = Hour::around(self.selection.range);
         let hour_fields = self.stages.iter().fold(HourFields::LAST, |fields, stage| fields | stage.hour_fields());
         for (at, series) in piece.iter().enumerate() {
-            let is_checked = !self.selection.hints.newest_only || at % SAMPLES_PER_CHECK == 0 || at + 1 == piece.len();
+            let is_checked =
+                !(is_short || self.selection.hints.newest_only) || at % SAMPLES_PER_CHECK == 0 || at + 1 == piece.len();
             if is_checked {
                 self.watch.check()?;
             }

@@ -224,6 +224,7 @@ impl ReadyStage {
                     grid: stage.grid,
                     naming: self.plan.naming,
                     is_approximate: self.plan.is_approximate,
+                    has_no_duplicates: self.plan.naming == Naming::Eager && !self.plan.is_approximate,
                     watch,
                 };
                 piece.table = join.apply(first, second, context, record)?;

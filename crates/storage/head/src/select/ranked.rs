@@ -5,9 +5,12 @@ use std::ops::Range;
 
 use foldhash::fast::FixedState;
 use index::{Index, PairId};
-use model::{Labels, PairText};
+use model::{Labels, PairDictionary};
 
 use super::{ITEMS_PER_CHECK, IsWanted, sort_while};
+
+/// Few series have more labels.
+const USUAL_PAIRS: usize = 16;
 
 /// Series sorted by labels. The labels are built lazily.
 ///
@@ -16,11 +19,10 @@ use super::{ITEMS_PER_CHECK, IsWanted, sort_while};
 #[derive(Debug)]
 pub(super) struct Ranked {
     /// The pairs by rank.
-    pairs: Vec<PairText>,
+    pairs: PairDictionary,
     /// The ranks of the pairs of all series, one series after another. Those of a series ascend, and with them its names.
     ranks: Vec<u32>,
     series: std::vec::IntoIter<Place>,
-    scratch: String,
 }
 
 /// A series, and the range of its ranks.
@@ -40,7 +42,7 @@ impl Place {
 
 impl Ranked {
     pub(super) fn size_bytes(&self) -> usize {
-        size_of_val(&self.pairs[..]) + size_of_val(&self.ranks[..]) + size_of_val(self.series.as_slice())
+        self.pairs.size_bytes() + size_of_val(&self.ranks[..]) + size_of_val(self.series.as_slice())
     }
 
     /// Sorts series. `pairs_of` adds the pairs of a series to a list. `None` if the result is not wanted any more.
@@ -54,17 +56,28 @@ impl Ranked {
         let mut places = Vec::with_capacity(series.size_hint().0);
         let mut ranks = Vec::new();
         let mut pairs = Vec::new();
+        // Neighbors have most of their pairs in common, at the same positions.
+        let mut last: Vec<(PairId, u32)> = Vec::new();
         for series in series {
             if places.len() % ITEMS_PER_CHECK == 0 && !is_wanted() {
                 return None;
             }
             let start = ranks.len() as u32;
             pairs_of(series, &mut pairs);
-            ranks.extend(pairs.drain(..).map(|pair| numbering.number_of(pair)));
+            if places.is_empty() {
+                ranks.reserve(places.capacity() * pairs.len().min(USUAL_PAIRS));
+            }
+            last.resize(pairs.len(), (PairId(u32::MAX), 0));
+            ranks.extend(pairs.drain(..).zip(&mut last).map(|(pair, last)| {
+                if last.0 != pair {
+                    *last = (pair, numbering.number_of(pair));
+                }
+                last.1
+            }));
             places.push(Place { prefix: 0, series, ranks: start..ranks.len() as u32 });
         }
         let (pairs, rank_of) = numbering.rank(index, is_wanted)?;
-        let bits = u32::BITS - (pairs.len() as u32).leading_zeros();
+        let bits = u32::BITS - (rank_of.len() as u32).leading_zeros();
         for place in &mut places {
             let own = &mut ranks[place.ranks.start as usize..place.ranks.end as usize];
             own.iter_mut().for_each(|number| *number = rank_of[*number as usize]);
@@ -76,12 +89,12 @@ impl Ranked {
             one.prefix.cmp(&other.prefix).then_with(by_rest)
         };
         let series = sort_while(places, order, is_wanted)?.into_iter();
-        Some(Self { pairs, ranks, series, scratch: String::new() })
+        Some(Self { pairs, ranks, series })
     }
 
     /// No series.
     pub(super) fn none() -> Self {
-        Self { pairs: Vec::new(), ranks: Vec::new(), series: Vec::new().into_iter(), scratch: String::new() }
+        Self { pairs: PairDictionary::default(), ranks: Vec::new(), series: Vec::new().into_iter() }
     }
 
     /// The next series, and its place.
@@ -103,8 +116,7 @@ impl Ranked {
 
     /// The labels of a series.
     pub(super) fn labels(&mut self, place: &Place) -> Labels {
-        let ranks = place.of(&self.ranks);
-        Labels::from_pair_texts(ranks.iter().map(|rank| &self.pairs[*rank as usize]), &mut self.scratch)
+        self.pairs.labels(place.of(&self.ranks))
     }
 }
 
@@ -136,13 +148,40 @@ impl Numbering {
     }
 
     /// The pairs sorted by name and then value, and the rank of each number's pair among them.
-    fn rank(self, index: &Index, is_wanted: IsWanted<'_>) -> Option<(Vec<PairText>, Vec<u32>)> {
-        let texts = self.pairs.iter().map(|id| index.pair(*id)).map(|pair| (&*pair.name, &*pair.value)).zip(0u32..);
-        let sorted = sort_while(texts.collect(), Ord::cmp, is_wanted)?;
-        let mut rank_of = vec![0; sorted.len()];
-        for ((_, number), rank) in sorted.iter().zip(0..) {
-            rank_of[*number as usize] = rank;
+    fn rank(self, index: &Index, is_wanted: IsWanted<'_>) -> Option<(PairDictionary, Vec<u32>)> {
+        // The pairs of an index share the texts of their names, so their addresses tell them apart.
+        let mut by_name: HashMap<*const u8, (&str, Vec<Value<'_>>), FixedState> = HashMap::default();
+        for (pair, number) in self.pairs.iter().map(|id| index.pair(*id)).zip(0..) {
+            let (_, values) = by_name.entry(pair.name.as_ptr()).or_insert_with(|| (&pair.name, Vec::new()));
+            values.push(Value::new(&pair.value, number));
         }
-        Some((sorted.iter().map(|((name, value), _)| PairText::new(name, value)).collect(), rank_of))
+        let mut names: Vec<_> = by_name.into_values().collect();
+        names.sort_unstable_by_key(|(name, _)| *name);
+        debug_assert!(names.windows(2).all(|two| two[0].0 != two[1].0));
+        for (_, values) in &mut names {
+            *values = sort_while(std::mem::take(values), Ord::cmp, is_wanted)?;
+        }
+        let sorted = names.iter().flat_map(|(name, values)| values.iter().map(|value| (*name, value)));
+        let mut rank_of = vec![0; self.pairs.len()];
+        for ((_, value), rank) in sorted.clone().zip(0..) {
+            rank_of[value.number as usize] = rank;
+        }
+        Some((PairDictionary::new(sorted.map(|(name, value)| (name, value.text))), rank_of))
+    }
+}
+
+/// The value of a numbered pair, ordered as its text.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Value<'a> {
+    /// The first bytes, which decide many comparisons.
+    prefix: u64,
+    text: &'a str,
+    number: u32,
+}
+
+impl<'a> Value<'a> {
+    fn new(text: &'a str, number: u32) -> Self {
+        let first = std::array::from_fn(|at| text.as_bytes().get(at).copied().unwrap_or_default());
+        Self { prefix: u64::from_be_bytes(first), text, number }
     }
 }

@@ -29,7 +29,9 @@ pub(super) struct Reading {
     granules: Granules,
     range: TimeRange,
     /// The parts with rows in the range.
-    parts: HashMap<Source, Arc<[Part]>, FixedState>,
+    parts: Vec<Part>,
+    /// The positions of the parts of each source.
+    sources: HashMap<Source, Range<usize>, FixedState>,
     next_times_id: u64,
     /// Whether the newest sample of each series is enough.
     newest_only: bool,
@@ -63,22 +65,37 @@ pub(super) struct Column {
 enum Part {
     /// Encoded rows, parsed once for all series.
     Piece(Column, Box<OpenPiece>),
-    /// The positions of raw rows in their target, and their timestamp column.
-    Rows(Range<usize>, LazyColumn),
+    /// The positions of raw rows in their target, and what their series share.
+    Rows(Range<usize>, RawRows),
 }
 
-/// The timestamp column of raw rows, which is encoded only if a chunk is.
-pub(super) struct LazyColumn {
+/// What the series of some raw rows have in common.
+pub(super) struct RawRows {
     id: u64,
+    times: Arc<[i64]>,
+    /// The times are encoded only if a chunk is.
     column: OnceLock<Column>,
+    /// This many of the first columns have a value without a start timestamp in every row.
+    plain_columns: usize,
+    has_histograms: bool,
 }
 
-impl LazyColumn {
-    fn of(&self, rows: &[Arc<Row>]) -> &Column {
+impl RawRows {
+    fn new(id: u64, rows: &[Arc<Row>]) -> Self {
+        let plain = |row: &Arc<Row>| if row.states.is_none() && row.starts.is_empty() { row.values.len() } else { 0 };
+        Self {
+            id,
+            times: rows.iter().map(|row| row.time).collect(),
+            column: OnceLock::new(),
+            plain_columns: rows.iter().map(plain).min().unwrap_or(0),
+            has_histograms: rows.iter().any(|row| !row.histograms.is_empty()),
+        }
+    }
+
+    fn column(&self) -> &Column {
         self.column.get_or_init(|| {
-            let times: Vec<i64> = rows.iter().map(|row| row.time).collect();
             let mut encoded = Vec::new();
-            chunk::times::encode(&times, &mut encoded);
+            chunk::times::encode(&self.times, &mut encoded);
             Column { id: self.id, times: Arc::new(Times::new(encoded.into())) }
         })
     }
@@ -98,11 +115,11 @@ impl Part {
         if column != NONE {
             chunks.extend(C::of_rows(times, rows, series, column));
         }
-        if member != NONE && rows.iter().any(|row| !row.histograms.is_empty()) {
+        if member != NONE && times.has_histograms {
             let mut chunk = Vec::new();
             let encoded = encode_histograms(rows, series, member, &mut chunk);
             if encoded.expect("an accepted histogram is valid") {
-                chunks.push(C::encoded(times.of(rows), chunk.into()));
+                chunks.push(C::encoded(times.column(), chunk.into()));
             }
         }
     }
@@ -114,7 +131,7 @@ pub(super) trait ChunkForm: Sized {
     fn encoded(column: &Column, chunk: Bytes) -> Self;
 
     /// Converts the float column of a series in raw rows; `None` if no row has a value or a marker for it.
-    fn of_rows(times: &LazyColumn, rows: &[Arc<Row>], series: u32, column: u32) -> Option<Self>;
+    fn of_rows(times: &RawRows, rows: &[Arc<Row>], series: u32, column: u32) -> Option<Self>;
 
     /// Wraps floats of a standalone series, if this form can hold them without encoding.
     fn of_floats(_samples: &[Timed]) -> Option<Self> {
@@ -124,7 +141,9 @@ pub(super) trait ChunkForm: Sized {
     /// Converts the value or the marker of a series in one raw row.
     fn of_row(times: impl FnOnce() -> Column, row: &Arc<Row>, series: u32, column: u32) -> Option<Self> {
         let times = times();
-        Self::of_rows(&LazyColumn { id: times.id, column: times.into() }, std::slice::from_ref(row), series, column)
+        let rows = std::slice::from_ref(row);
+        let shared = RawRows::new(times.id, rows);
+        Self::of_rows(&RawRows { column: times.into(), ..shared }, rows, series, column)
     }
 }
 
@@ -134,11 +153,11 @@ impl ChunkForm for SelectedChunk {
         Self { times_id: column.id, times: column.times.encoded().clone(), chunk }
     }
 
-    fn of_rows(times: &LazyColumn, rows: &[Arc<Row>], series: u32, column: u32) -> Option<Self> {
+    fn of_rows(times: &RawRows, rows: &[Arc<Row>], series: u32, column: u32) -> Option<Self> {
         let mut values = Vec::with_capacity(rows.len());
         let mut chunk = Vec::with_capacity(16 + 2 * rows.len());
         encode_column(rows, series, column, &mut values, &mut chunk)
-            .then(|| Self::encoded(times.of(rows), chunk.into()))
+            .then(|| Self::encoded(times.column(), chunk.into()))
     }
 }
 
@@ -148,13 +167,19 @@ impl ChunkForm for Chunk {
         Self::Encoded { times: column.times.clone(), bytes: chunk }
     }
 
-    fn of_rows(_: &LazyColumn, rows: &[Arc<Row>], series: u32, column: u32) -> Option<Self> {
+    fn of_rows(shared: &RawRows, rows: &[Arc<Row>], series: u32, column: u32) -> Option<Self> {
+        let at = column as usize;
+        if at < shared.plain_columns || rows.iter().all(|row| row.is_plain(at)) {
+            let times = shared.times.clone();
+            let last = &rows.last()?.values;
+            return Some(match last.is_constant_since(&rows[0].values, at) {
+                true => Self::Constant { times, value: last.get(at) },
+                false => Self::Floats { times, values: rows.iter().map(|row| row.values.get(at)).collect() },
+            });
+        }
         let mut samples = room_for_floats(rows.len());
         let mut starts_of = StartsOf::new(series);
-        let (plain, others) = rows.split_at(rows.iter().take_while(|row| row.is_plain(column as usize)).count());
-        samples.floats.extend(plain.iter().map(|row| row.values.get(column as usize)));
-        samples.float_times.extend(plain.iter().map(|row| row.time));
-        for row in others {
+        for row in rows {
             if let Some((value, start_ms)) = float_of(row, column, &mut starts_of) {
                 samples.push(&Sample { timestamp: Timestamp(row.time), value: Value::Float(value) }, start_ms);
             }
@@ -210,7 +235,8 @@ impl Reading {
             head,
             granules,
             range,
-            parts: HashMap::default(),
+            parts: Vec::new(),
+            sources: HashMap::default(),
             next_times_id: 0,
             newest_only: false,
             row_times: HashMap::default(),
@@ -303,17 +329,17 @@ impl Reading {
         Ok(())
     }
 
-    fn parts_of(&mut self, source: Source, stored: &Stored<'_>) -> Result<Arc<[Part]>, SegmentError> {
-        if let Some(parts) = self.parts.get(&source) {
-            return Ok(parts.clone());
+    fn parts_of(&mut self, source: Source, stored: &Stored<'_>) -> Result<&[Part], SegmentError> {
+        if let Some(known) = self.sources.get(&source) {
+            return Ok(&self.parts[known.clone()]);
         }
         let range = self.range;
-        let mut parts = Vec::new();
+        let first = self.parts.len();
         for granule in stored.granules.iter().filter(|granule| granule.range().overlaps(range)) {
-            parts.push(self.open(&self.granules.bytes(*granule)?)?);
+            self.add_piece(&self.granules.bytes(*granule)?)?;
         }
         for frame in stored.frames.iter().filter(|frame| frame.range().overlaps(range)) {
-            parts.push(self.open(&frame.bytes)?);
+            self.add_piece(&frame.bytes)?;
         }
         // Only the rows in the range, because they are processed for each series. Most ranges end near the newest one.
         let after_last = |rows: &[Arc<Row>], time: Timestamp| {
@@ -323,12 +349,19 @@ impl Reading {
         let start = after_last(&stored.rows[..end], range.start());
         if start < end {
             self.next_times_id += 1;
-            parts.push(Part::Rows(start..end, LazyColumn { id: self.next_times_id, column: OnceLock::new() }));
+            self.parts.push(Part::Rows(start..end, RawRows::new(self.next_times_id, &stored.rows[start..end])));
         }
         for frame in stored.late.iter().filter(|frame| frame.range().overlaps(range)) {
-            parts.push(self.open(&frame.bytes)?);
+            self.add_piece(&frame.bytes)?;
         }
-        Ok(self.parts.entry(source).or_insert(parts.into()).clone())
+        self.sources.insert(source, first..self.parts.len());
+        Ok(&self.parts[first..])
+    }
+
+    fn add_piece(&mut self, bytes: &Bytes) -> Result<(), SegmentError> {
+        let part = self.open(bytes)?;
+        self.parts.push(part);
+        Ok(())
     }
 
     fn open(&mut self, bytes: &Bytes) -> Result<Part, SegmentError> {
