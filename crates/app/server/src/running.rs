@@ -62,7 +62,7 @@ async fn serve(flags: ServerFlags) -> Result<ExitCode> {
     // An ingester can wait long for its cluster, and process 1 of a container gets no signal without a handler.
     let mut stop = shutdown::StopSignals::listen()?;
     let running = tokio::select! {
-        running = Running::start(flags, Clock::system(), http) => running?,
+        running = Running::start(flags, Clock::system().aligned(), http) => running?,
         () = stop.next() => return Ok(ExitCode::SUCCESS),
     };
     node_exporter::watch(&running.process, &running.roles.settings);

@@ -27,8 +27,10 @@ struct Inner {
     began: OnceLock<Instant>,
 }
 
-/// The interval of the common wake-ups of [`Clock::sleep_about`].
-const GRID: Duration = Duration::from_millis(100);
+/// The intervals in ms of the common wake-ups of [`Clock::sleep_about`]. A sleep takes the longest one that fits into it.
+const GRIDS_MS: [u64; 4] = [100, 200, 600, 1000];
+/// A multiple of all of them.
+const CYCLE_MS: i64 = 3000;
 
 impl Clock {
     /// The machine's own time.
@@ -57,15 +59,27 @@ impl Clock {
         tokio::time::sleep(duration).await;
     }
 
-    /// Waits for `duration`, up to 50 ms more or less, so that many periodic tasks wake the processor at the same time.
-    /// Durations below 50 ms may take up to 100 ms, so that no loop runs without waiting.
+    /// Lets [`Self::sleep_about`] wake at the same wall times as in other processes, so that their periodic messages arrive
+    /// together. It has no effect after the first such sleep.
+    #[must_use]
+    pub fn aligned(self) -> Self {
+        let now = self.now();
+        let phase = Duration::from_millis(self.wall_ms().rem_euclid(CYCLE_MS).unsigned_abs());
+        self.0.began.get_or_init(|| now.checked_sub(phase).unwrap_or(now));
+        self
+    }
+
+    /// Waits for about `duration`, so that many periodic tasks wake the processor at the same time. The error is at most half of
+    /// it, and at most 500 ms.
     pub async fn sleep_about(&self, duration: Duration) {
         let now = self.now();
         let began = *self.0.began.get_or_init(|| now);
+        let grids = GRIDS_MS.map(Duration::from_millis);
+        let grid = grids.into_iter().rfind(|grid| *grid <= duration).unwrap_or(grids[0]);
         let wanted = now.duration_since(began) + duration;
-        let steps = (wanted + GRID / 2).as_millis() / GRID.as_millis();
-        let until = began + GRID * u32::try_from(steps).unwrap_or(u32::MAX);
-        self.sleep_until(if until > now { until } else { until + GRID }).await;
+        let steps = (wanted + grid / 2).as_millis() / grid.as_millis();
+        let until = began + grid * u32::try_from(steps).unwrap_or(u32::MAX);
+        self.sleep_until(if until > now { until } else { until + grid }).await;
     }
 
     /// Waits until `deadline`; returns at once when it has passed.
@@ -114,9 +128,9 @@ mod tests {
         };
         clock.sleep_about(Duration::ZERO).await;
         let others =
-            futures::future::join_all([(30, 1000), (49, 1000), (130, 900), (7, 1010)].map(|(a, d)| woken(a, d)));
-        assert_eq!(others.await, [1100, 1100, 1100, 1100], "a step of the grid after the first sleep");
-        assert_eq!(woken(13, 0).await, 1200, "later in any case");
+            futures::future::join_all([(30, 1000), (49, 1000), (130, 1100), (7, 1010)].map(|(a, d)| woken(a, d)));
+        assert_eq!(others.await, [1000; 4]);
+        assert_eq!(woken(13, 0).await, 1100, "later in any case");
         let mut woken_at = Vec::new();
         for _ in 0..3 {
             woken_at.push(woken(1, 200).await);

@@ -85,14 +85,20 @@ impl RaftGroup {
             let term = self.raft().metrics().borrow_watched().current_term;
             (now.duration_since(committed.of) <= bound && committed.term == term).then_some(committed.count)
         };
-        let usual = match self.led() {
-            Some(led) => self.quorum_age(&led).filter(|age| *age <= bound).and(led.committed_count),
-            None => recent(&known.replied),
+        let usual = match self.role() {
+            RaftRole::Leader => self.confirmed_read_index(bound),
+            _ => recent(&known.replied),
         };
         usual.or_else(|| {
             *known.asked.lock() = Some(now);
             recent(&known.committed)
         })
+    }
+
+    /// The number of committed entries, if this replica leads, and a quorum has acknowledged that within `bound`.
+    pub fn confirmed_read_index(&self, bound: Duration) -> Option<u64> {
+        let led = self.led()?;
+        self.quorum_age(&led).filter(|age| *age <= bound).and(led.committed_count)
     }
 
     /// Whether a bounded read has needed frequent heartbeats within `limit`.

@@ -282,6 +282,21 @@ impl RaftGroup {
         }
     }
 
+    /// Waits until [`Self::role`] and the term pass `condition`, and returns the term; `None` when the group stops before. Unlike
+    /// [`Self::wait_for`], it costs nearly nothing for each entry.
+    pub async fn wait_for_role(&self, condition: impl Fn(RaftRole, u64) -> bool) -> Option<u64> {
+        let mut metrics = self.raft.metrics();
+        loop {
+            let (role, term) = role_and_term(&metrics.borrow_watched());
+            if condition(role, term) {
+                return Some(term);
+            }
+            if role == RaftRole::Stopped || metrics.changed().await.is_err() {
+                return None;
+            }
+        }
+    }
+
     /// Waits until the group fails because of a disk error or a panic, and returns the reason. The replica's data must not be
     /// relied on after that. Never returns if the group does not fail.
     pub async fn failed(&self) -> String {
@@ -485,6 +500,10 @@ impl RaftGroup {
     pub(crate) fn installing(&self) -> &CpuPool {
         &self.shared.pools.installing
     }
+}
+
+fn role_and_term(metrics: &openraft::RaftMetrics<TypeConfig>) -> (RaftRole, u64) {
+    (role_of(metrics), metrics.current_term)
 }
 
 fn not_leader(id: ShardId, forward: &ForwardToLeader<TypeConfig>) -> ProposeError {

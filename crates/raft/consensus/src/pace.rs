@@ -33,10 +33,10 @@ impl Groups {
     /// share one message per node, and send few where coalesced heartbeats are answered. The timers of followers that have
     /// contact to their leader are off. A group without a leader uses its own timers.
     pub async fn pace(&self, heartbeat: Duration) {
-        loop {
+        for step in (0..STEPS_PER_HEARTBEAT).cycle() {
             self.clock().sleep_about(heartbeat).await;
             let groups = self.all();
-            let steps = join_all(groups.iter().map(|group| group.step_timer(heartbeat)));
+            let steps = join_all(groups.iter().map(|group| group.step_timer(heartbeat, step == 0)));
             // A group whose queue is full must not delay the heartbeats of the others.
             if self.clock().timeout(heartbeat, steps).await.is_none() {
                 tracing::warn!("a group did not accept its timer step in time: its queue is full");
@@ -45,18 +45,17 @@ impl Groups {
     }
 }
 
-/// Steps of the timer since the last contact to the leader and, on a leader, since its last heartbeat.
+/// Steps of the timer since the last contact to the leader.
 #[derive(Debug)]
 pub(crate) struct Pace {
     has_contact: AtomicBool,
     silent_steps: AtomicU32,
-    steps_led: AtomicU32,
 }
 
 impl Default for Pace {
     fn default() -> Self {
         let silent_steps = AtomicU32::new(SILENT_STEPS - STEPS_AT_FIRST);
-        Self { has_contact: AtomicBool::new(false), silent_steps, steps_led: AtomicU32::new(0) }
+        Self { has_contact: AtomicBool::new(false), silent_steps }
     }
 }
 
@@ -80,11 +79,6 @@ impl Pace {
         silent < SILENT_STEPS
     }
 
-    /// Takes a step as the leader. Returns whether a heartbeat is due even if all replicas answer coalesced ones.
-    fn step_as_leader(&self) -> bool {
-        self.steps_led.fetch_add(1, Ordering::Relaxed).is_multiple_of(STEPS_PER_HEARTBEAT)
-    }
-
     fn silent_steps(&self) -> u32 {
         self.silent_steps.load(Ordering::Relaxed)
     }
@@ -105,7 +99,7 @@ impl RaftGroup {
     }
 
     /// Takes a step of the node's timer. `length` is the time between two steps.
-    pub(crate) async fn step_timer(&self, length: Duration) {
+    pub(crate) async fn step_timer(&self, length: Duration, is_heartbeat_due: bool) {
         self.release_rejoin_guard().await;
         self.purge_log().await;
         let in_contact = self.pace().step();
@@ -113,7 +107,7 @@ impl RaftGroup {
         let leads = role == RaftRole::Leader;
         let sleeps = leads || (in_contact && matches!(role, RaftRole::Follower | RaftRole::Learner));
         self.set_own_timers(!sleeps);
-        if leads && (self.pace().step_as_leader() || !self.is_followed_by_all(length * STEPS_TO_ANSWER)) {
+        if leads && (is_heartbeat_due || !self.is_followed_by_all(length * STEPS_TO_ANSWER)) {
             self.send_heartbeat().await;
         }
     }
@@ -165,8 +159,5 @@ mod tests {
         assert!(heartbeat * STEPS_PER_HEARTBEAT * 2 <= election_timeout * 2);
         let silence = heartbeat * SILENT_STEPS;
         assert!((election_timeout..election_timeout * 2).contains(&silence), "{silence:?}");
-        let pace = Pace::default();
-        let due: Vec<bool> = (0..6).map(|_| pace.step_as_leader()).collect();
-        assert_eq!(due, [true, false, false, false, true, false]);
     }
 }

@@ -25,7 +25,7 @@ use crate::replicas::Replicas;
 use crate::time::ClusterTime;
 
 /// The interval of heartbeats.
-const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(600);
 /// The timeout of a heartbeat.
 const HEARTBEAT_LIMIT: Duration = Duration::from_secs(2);
 /// How often memory is measured, which walks over the heads.

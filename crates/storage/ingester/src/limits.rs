@@ -49,7 +49,7 @@ pub(crate) async fn keep_limits(
     let count_of = |state: &ClusterState| state.shard_map.as_ref().map_or(1, |map| map.shard_count());
     let mut states = client.watch();
     loop {
-        let Some(led) = replica.group.wait_for(|status| status.role == RaftRole::Leader).await else { return };
+        let Some(led) = replica.group.wait_for_role(|role, _| role == RaftRole::Leader).await else { return };
         let wanted = *max_exemplars.borrow_and_update();
         let shards = count_of(&client.state());
         if let Some(wanted) = wanted.map(|wanted| share(wanted, shards))
@@ -58,7 +58,7 @@ pub(crate) async fn keep_limits(
             replica.clock().sleep_about(PAUSE).await;
             continue;
         }
-        let left = replica.group.wait_for(|status| status.role != RaftRole::Leader || status.term != led.term);
+        let left = replica.group.wait_for_role(|role, term| role != RaftRole::Leader || term != led);
         let changed = async {
             if max_exemplars.changed().await.is_err() {
                 // The value is final, but this node has to write it again if it is elected again.

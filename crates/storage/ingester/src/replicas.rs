@@ -187,7 +187,7 @@ impl Replicas {
                 self.drop_rebuilt(map).await;
                 self.recover_forced(map).await;
             }
-            let next_check = self.clock().sleep(CHECK_INTERVAL);
+            let next_check = self.clock().sleep_about(CHECK_INTERVAL);
             tokio::select! {
                 changed = states.changed() => if changed.is_err() { return },
                 () = next_check => {}
@@ -453,8 +453,8 @@ async fn stop(replica: &Replica) {
 /// Transfers the leadership to the replica that the map prefers, so that leaders are spread as placement plans it.
 async fn prefer_leader(replica: Arc<Replica>, client: Client, own: NodeId) {
     loop {
-        let Some(led) = replica.group.wait_for(|status| status.role == RaftRole::Leader).await else { return };
-        let left = replica.group.wait_for(|status| status.role != RaftRole::Leader || status.term != led.term);
+        let Some(led) = replica.group.wait_for_role(|role, _| role == RaftRole::Leader).await else { return };
+        let left = replica.group.wait_for_role(|role, term| role != RaftRole::Leader || term != led);
         match replica.clock().timeout(STABLE_LEADERSHIP, left).await {
             Some(Some(_)) => continue,
             // A group that has panicked keeps its last status.

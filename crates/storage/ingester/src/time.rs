@@ -40,7 +40,7 @@ impl ClusterTime {
 
     /// A clock that returns this time.
     pub(crate) fn clock(&self) -> Clock {
-        Clock::new(self.clone())
+        Clock::new(self.clone()).aligned()
     }
 
     /// The node's own wall clock minus the cluster's time, in seconds.

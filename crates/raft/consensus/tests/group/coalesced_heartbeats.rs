@@ -74,9 +74,12 @@ async fn a_follower_with_late_or_no_heartbeats_has_no_bounded_read_index() {
     *cluster.wires.delay.lock() = Duration::ZERO;
     tokio::time::sleep(Duration::from_secs(1)).await;
     assert!(follower.group.bounded_read_index(BOUND).is_some());
+    let confirmed = || [leader, follower].map(|node| node.group.confirmed_read_index(BOUND).is_some());
+    assert_eq!(confirmed(), [true, false]);
     cluster.wires.set_down(leader.id, true);
     tokio::time::sleep(BOUND + Duration::from_millis(10)).await;
     assert_eq!((leader.group.bounded_read_index(BOUND), follower.group.bounded_read_index(BOUND)), (None, None));
+    assert_eq!(confirmed(), [false, false]);
 }
 
 #[tokio::test(start_paused = true)]
