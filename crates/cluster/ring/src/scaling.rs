@@ -12,8 +12,6 @@ use crate::{Shard, ShardMap};
 const FEWEST_AUTO: u64 = 4;
 /// ... and the most, which leaves four slots to each.
 const MOST_AUTO: u64 = 1024;
-/// With two shards for each node, every node leads some, and replicas can be balanced.
-const SHARDS_PER_NODE: u64 = 2;
 /// A replica of this size is copied to another node in about a minute.
 const SERIES_PER_SHARD: u64 = 1_000_000;
 /// How many slots of one shard move at once. For each of them, the shard walks over its series while their writers wait.
@@ -75,9 +73,10 @@ impl ShardCount {
         if is_valid { Ok(Self::Fixed(count)) } else { Err(InvalidShardCount(count.to_string())) }
     }
 
-    /// The number of shards for this many ingesters and series: a power of two.
+    /// The number of shards for this many ingesters and series: a power of two. Every node leads a shard, and each further one
+    /// adds an entry to every push.
     pub fn needed(nodes: usize, series: u64) -> u32 {
-        let needed = (SHARDS_PER_NODE * nodes as u64).max(series.div_ceil(SERIES_PER_SHARD));
+        let needed = (nodes as u64).max(series.div_ceil(SERIES_PER_SHARD));
         needed.clamp(FEWEST_AUTO, MOST_AUTO).next_power_of_two() as u32
     }
 }
@@ -288,7 +287,7 @@ mod tests {
     #[test]
     fn the_needed_number_follows_nodes_and_series() {
         let cases = [(1, 0), (3, 8_000_000), (3, 8_000_001), (200, 0), (200, u64::MAX)];
-        assert_eq!(cases.map(|(nodes, series)| ShardCount::needed(nodes, series)), [4, 8, 16, 512, 1024]);
+        assert_eq!(cases.map(|(nodes, series)| ShardCount::needed(nodes, series)), [4, 8, 16, 256, 1024]);
     }
 
     #[test]
