@@ -36,6 +36,8 @@ pub const TENANT_LIMITS: u32 = 5;
 /// Since this level meta keeps the settings that processes must agree on, one retention and its holds, and the history of adopted
 /// clusters. Manifests, imports and shards may use the fields that protect history.
 pub const PROTECTED_HISTORY: u32 = 6;
+/// The level from which a scraper with more than its share of the load releases tokens of the hash ring.
+pub const RELEASED_TOKENS: u32 = 6;
 /// The level from which stored rule groups have owners.
 pub const RULE_OWNERS: u32 = 6;
 /// The level from which the alerts of a large rule are saved without their labels.

@@ -30,13 +30,16 @@ pub struct ScraperMember {
     pub address: String,
     /// It is shutting down and owns no targets.
     pub is_leaving: bool,
+    /// The tokens that it leaves to others, because its targets cost more than theirs.
+    pub released: ring::Tokens,
 }
 
 impl ScraperMember {
     /// A scraper that asks for a lease.
     pub fn asked_for(request: &proto::meta::LeaseRequest) -> Self {
         let proto::meta::LeaseRequest { incarnation, address, leaving, .. } = request;
-        Self { incarnation: *incarnation, address: address.clone(), is_leaving: *leaving }
+        let released = request.released_tokens.iter().copied().collect();
+        Self { incarnation: *incarnation, address: address.clone(), is_leaving: *leaving, released }
     }
 }
 
@@ -53,7 +56,10 @@ impl Ring {
     /// The hash ring of the scrapers that are not leaving.
     pub fn hash_ring(&self) -> ScraperRing {
         let staying = self.members.iter().filter(|(_, member)| !member.is_leaving);
-        ScraperRing::new(self.epoch, staying.map(|(name, _)| name.as_str().into()))
+        ScraperRing::with_released(
+            self.epoch,
+            staying.map(|(name, member)| (name.as_str().into(), member.released.clone())),
+        )
     }
 }
 
@@ -158,7 +164,8 @@ mod tests {
 
     #[test]
     fn rings_change_independently_and_share_a_counter() {
-        let member = || Some(ScraperMember { incarnation: 1, address: String::new(), is_leaving: false });
+        let member =
+            || Some(ScraperMember { incarnation: 1, address: String::new(), is_leaving: false, released: [].into() });
         let mut scrapers = Scrapers::default();
         scrapers.set(id("", "a"), member());
         scrapers.set(id("east", "a"), member());

@@ -1,11 +1,12 @@
 //! The last membership on disk, with which a worker that can't reach the cluster after a restart goes on.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use model::RingName;
-use ring::ScraperRing;
+use ring::{ScraperRing, Tokens};
 use serde::{Deserialize, Serialize};
 use stdx::{CpuPool, Disk};
 use tokio::sync::watch;
@@ -31,6 +32,9 @@ struct Saved {
     epoch: u64,
     #[serde(rename = "scrapers")]
     members: Vec<String>,
+    /// By member.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    released_tokens: BTreeMap<Box<str>, Tokens>,
 }
 
 impl LastMembership {
@@ -47,8 +51,8 @@ impl LastMembership {
         };
         let saved: Saved = serde_json::from_slice(&bytes)
             .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, format!("{}: {error}", path.display())))?;
-        let members = saved.members.into_iter().map(String::into_boxed_str);
-        Ok((saved.ring == self.ring.as_str()).then(|| ScraperRing::new(saved.epoch, members)))
+        let members = saved.members.into_iter().map(|name| (name.into(), Tokens::new())).chain(saved.released_tokens);
+        Ok((saved.ring == self.ring.as_str()).then(|| ScraperRing::with_released(saved.epoch, members)))
     }
 
     /// Writes each new membership, until the worker stops.
@@ -56,12 +60,15 @@ impl LastMembership {
         let mut written = None;
         loop {
             // A worker that has left continues with the items that it had before.
-            let members =
-                Some(ownership.borrow_and_update().clone()).filter(|it| !it.is_leaving()).and_then(|it| it.members());
-            if let Some((epoch, members)) = members.filter(|(epoch, _)| written != Some(*epoch)) {
+            let ring = Some(ownership.borrow_and_update().clone()).filter(|it| !it.is_leaving()).and_then(|it| it.ring);
+            if let Some(ring) = ring.filter(|ring| written != Some(ring.epoch())) {
+                let epoch = ring.epoch();
+                let members = ring.members().map(str::to_owned).collect();
+                let released_tokens =
+                    ring.released().iter().filter(|(_, tokens)| !tokens.is_empty()).cloned().collect();
                 let disk = self.disk.clone();
                 let path = self.folder.join(FILE);
-                let saved = Saved { ring: self.ring.as_str().to_owned(), epoch, members };
+                let saved = Saved { ring: self.ring.as_str().to_owned(), epoch, members, released_tokens };
                 let written_file = cpu.run(move || {
                     let text = serde_json::to_vec(&saved).map_err(io::Error::other)?;
                     disk.write_atomic(&path, &[&text])

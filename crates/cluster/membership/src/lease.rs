@@ -15,12 +15,13 @@ use stdx::{Clock, Tasks};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use crate::balance::Balance;
 use crate::cluster::Cluster;
 use crate::ownership::{Ownership, without};
 use crate::worker::{Identity, LeaseEvent, ScraperReport, WorkReport, Worker};
 
 /// How often the lease is renewed.
-const RENEWAL: Duration = Duration::from_millis(500);
+const RENEWAL: Duration = Duration::from_millis(600);
 /// How often the discovered items are sent while those of other workers differ.
 const SENDING_ITEMS: Duration = Duration::from_secs(5);
 /// How long all workers must have discovered the same items before none stands in for an owner. Longer than it takes
@@ -87,6 +88,7 @@ pub struct LeaseKeeper {
     /// Whether it was logged that the cluster does not support rings with names yet.
     is_ring_refused: bool,
     skew: Skew,
+    balance: Balance,
 }
 
 /// The right to work for a limited time.
@@ -133,6 +135,7 @@ impl LeaseKeeper {
             resuming: None,
             is_ring_refused: false,
             skew: Skew::Fine,
+            balance: Balance::default(),
         };
         (keeper, watched)
     }
@@ -216,7 +219,7 @@ impl LeaseKeeper {
                 }
             }
             let pause = self.clock.clone();
-            self.meanwhile(async move { pause.sleep(RENEWAL).await }).await;
+            self.meanwhile(async move { pause.sleep_about(RENEWAL).await }).await;
         }
     }
 
@@ -230,7 +233,7 @@ impl LeaseKeeper {
                 tracing::warn!(ring = %self.identity.ring, why, "this process can't join its ring yet");
             }
             let pause = self.clock.clone();
-            self.meanwhile(async move { pause.sleep(RENEWAL).await }).await;
+            self.meanwhile(async move { pause.sleep_about(RENEWAL).await }).await;
         }
     }
 
@@ -243,7 +246,11 @@ impl LeaseKeeper {
         if sends_items {
             self.items_sent = Some(now);
         }
+        let hash_ring = self.ownership.borrow().ring.clone();
+        let load = hash_ring.map_or(0, |hash_ring| self.balance.load(&hash_ring, &name, now, || self.worker.costs()));
         LeaseRequest {
+            load: Some(load),
+            released_tokens: self.balance.released.iter().copied().collect(),
             name,
             incarnation,
             address,
@@ -351,6 +358,7 @@ impl LeaseKeeper {
         self.publish();
         self.settle(reply.settled_epoch);
         self.stand_in(reply);
+        self.balance.follow(reply.mean_load, self.known_since.1, now);
     }
 
     /// Takes the items whose owners have not discovered them.

@@ -18,6 +18,7 @@
 //!
 //! The messages and the state of meta call every worker a scraper, and every item a target.
 
+mod balance;
 mod cluster;
 mod last_membership;
 mod lease;

@@ -52,11 +52,6 @@ impl Ownership {
         self.ring.as_ref().map_or(0, ScraperRing::epoch)
     }
 
-    /// The membership version, and the workers on the ring; `None` unless this worker is a member.
-    pub(crate) fn members(&self) -> Option<(u64, Vec<String>)> {
-        self.ring.as_ref().map(|ring| (ring.epoch(), ring.members().map(str::to_owned).collect()))
-    }
-
     /// Whether this worker may work.
     pub fn is_member(&self) -> bool {
         self.ring.is_some()
@@ -121,7 +116,7 @@ impl Ownership {
 
 /// The ring without a member.
 pub(crate) fn without(ring: &ScraperRing, name: &str) -> ScraperRing {
-    ScraperRing::new(ring.epoch(), ring.members().filter(|member| *member != name).map(Box::from))
+    ScraperRing::with_released(ring.epoch(), ring.released().iter().filter(|(member, _)| **member != *name).cloned())
 }
 
 #[cfg(test)]

@@ -187,6 +187,7 @@ mod tests {
         assert_eq!(next_request(&cluster).await.acting_epoch, Some(0));
         member.begun(&items, &assignment);
         let expected = LeaseRequest {
+            load: Some(0),
             name: "a".to_owned(),
             incarnation: 7,
             address: "a:80".to_owned(),

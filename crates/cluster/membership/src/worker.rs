@@ -23,6 +23,11 @@ pub trait Worker: Send + Sync + 'static {
     /// All items that it knows, whichever worker owns them. Meta asks for them while the digests of a ring's workers differ.
     fn known_items(&self) -> Vec<TargetId>;
 
+    /// The costs of the items that it has worked on, in samples per minute. Without any, items are spread by their number.
+    fn costs(&self) -> Vec<(TargetId, u64)> {
+        Vec::new()
+    }
+
     /// Is called for each event of the lease, so that the worker can keep metrics.
     fn observe(&self, _: LeaseEvent) {}
 }

@@ -47,6 +47,8 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// every [`NODES_PER_MOVE`] nodes if that is more.
 const MOVES: usize = 4;
 const NODES_PER_MOVE: usize = 4;
+/// How long after its last contact to a quorum a leader renews leases without asking one. Its successor waits that much longer.
+pub(crate) const RENEWAL_GRACE: Duration = Duration::from_millis(400);
 /// A result for which all members of a group are visited is reused for this long for each of them. All members ask for it, so the
 /// work would otherwise grow with the square of their number.
 const REUSE_PER_MEMBER: Duration = Duration::from_micros(250);
@@ -159,7 +161,7 @@ impl Leader {
 
     async fn run_slots(&self) {
         loop {
-            self.clock.sleep(CHECK_INTERVAL).await;
+            self.clock.sleep_about(CHECK_INTERVAL).await;
             if self.group.status().role == RaftRole::Leader {
                 let state = self.group.view().await.1.into_state();
                 self.send_hot_slots(&state).await;
@@ -172,7 +174,7 @@ impl Leader {
 
     async fn run_nodes(&self) {
         loop {
-            self.clock.sleep(CHECK_INTERVAL).await;
+            self.clock.sleep_about(CHECK_INTERVAL).await;
             let leads = self.group.status().role == RaftRole::Leader;
             let since = {
                 let mut observed = self.observed.lock();

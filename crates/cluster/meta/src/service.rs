@@ -281,7 +281,11 @@ impl Meta for MetaService {
     async fn lease(&self, request: Request<meta::LeaseRequest>) -> Result<Response<meta::LeaseReply>, Status> {
         check_writer(request.extensions(), &request.get_ref().ring, "")?;
         // A deposed leader must not renew leases, since its successor may let them expire.
-        let replica = self.leading().await?;
+        let replica = self.replica()?;
+        match replica.group.confirmed_read_index(crate::leader::RENEWAL_GRACE) {
+            Some(count) => replica.group.applied(count).await,
+            None => _ = self.leading().await?,
+        }
         let request = request.into_inner();
         let state = replica.group.view().await.1.into_state();
         let id = scraper_id(&request.ring, &request.name)?;
@@ -305,6 +309,7 @@ impl Meta for MetaService {
         let bytes = |targets: Vec<TargetId>| targets.iter().flat_map(|target| target.0.to_be_bytes()).collect();
         Ok(Response::new(meta::LeaseReply {
             targets_differ,
+            mean_load: replica.leader.mean_load(&state, &id.ring),
             backlog_is_pending: asks_for_backlog && replica.leader.backlog_is_pending(&state),
             stand_in_targets: stand_in_targets.map(bytes),
             epoch: state.scrapers.epoch_of(&id.ring),
@@ -484,8 +489,8 @@ fn scraper_id(ring: &str, name: &str) -> Result<ScraperId, RpcError> {
 
 /// The fields of a lease request that are replicated: those that do not change with each renewal.
 fn replicated(request: &meta::LeaseRequest) -> meta::LeaseRequest {
-    let meta::LeaseRequest { name, incarnation, address, leaving, ring, .. } = request.clone();
-    meta::LeaseRequest { name, incarnation, address, leaving, ring, ..meta::LeaseRequest::default() }
+    let meta::LeaseRequest { name, incarnation, address, leaving, ring, released_tokens, .. } = request.clone();
+    meta::LeaseRequest { name, incarnation, address, leaving, ring, released_tokens, ..meta::LeaseRequest::default() }
 }
 
 fn status(state: &ClusterState, replica: &Replica, own: u64) -> meta::StatusReply {

@@ -12,7 +12,7 @@ mod tenant_slots;
 
 pub use place::{Host, place};
 pub use scaling::{InvalidShardCount, Scaling, ShardCount, Stage};
-pub use scrapers::ScraperRing;
+pub use scrapers::{ScraperRing, Tokens};
 pub use shard_map::{
     Phase, Shard, ShardMap, ShardMapError, SlotMove, part_of, slot_of_labels, slot_of_series, slot_of_target,
 };

@@ -1,5 +1,6 @@
 //! The assignment of targets to scrapers.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, Hash, Hasher};
 use std::sync::Arc;
 
@@ -7,9 +8,9 @@ use hashring::HashRing;
 use model::TargetId;
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
-/// Points of each scraper on the ring. With 256, the most loaded of a dozen scrapers has about an eighth more targets
-/// than the mean.
-const TOKENS: u32 = 256;
+/// Some of the 256 points that a scraper has on the ring. With so many, the most loaded of a dozen scrapers has about an eighth more
+/// targets than the mean.
+pub type Tokens = BTreeSet<u8>;
 
 /// The live scrapers on a consistent hash ring.
 ///
@@ -18,20 +19,24 @@ const TOKENS: u32 = 256;
 #[derive(Clone)]
 pub struct ScraperRing {
     epoch: u64,
-    members: Arc<[Box<str>]>,
+    /// With the tokens that they have released.
+    members: Arc<[(Box<str>, Tokens)]>,
     ring: Arc<HashRing<Token, Fixed>>,
 }
 
 impl ScraperRing {
     /// A ring of these scrapers, as of `epoch`. Duplicate names count once.
     pub fn new(epoch: u64, members: impl IntoIterator<Item = Box<str>>) -> Self {
-        let mut members: Vec<_> = members.into_iter().collect();
-        members.sort_unstable();
-        members.dedup();
+        Self::with_released(epoch, members.into_iter().map(|name| (name, Tokens::new())))
+    }
+
+    /// The same without some tokens of each scraper. The targets of such a token belong to the next one on the ring.
+    pub fn with_released(epoch: u64, members: impl IntoIterator<Item = (Box<str>, Tokens)>) -> Self {
+        let members = Vec::from_iter(BTreeMap::from_iter(members));
         let mut ring = HashRing::with_hasher(Fixed);
-        let tokens = (0u32..).zip(&members).flat_map(|(member, name)| {
+        let tokens = (0u32..).zip(&members).flat_map(|(member, (name, released))| {
             let name = xxh3_64(name.as_bytes());
-            (0..TOKENS).map(move |number| Token { name, number, member })
+            (0..=u8::MAX).filter(|number| !released.contains(number)).map(move |number| Token { name, number, member })
         });
         ring.batch_add(tokens.collect());
         Self { epoch, members: members.into(), ring: Arc::new(ring) }
@@ -44,13 +49,23 @@ impl ScraperRing {
 
     /// The names of the scrapers, ascending.
     pub fn members(&self) -> impl Iterator<Item = &str> {
-        self.members.iter().map(|name| &**name)
+        self.members.iter().map(|(name, _)| &**name)
+    }
+
+    /// The same, each with the tokens that it has released.
+    pub fn released(&self) -> &[(Box<str>, Tokens)] {
+        &self.members
     }
 
     /// The name of the scraper that owns a target; `None` when there are no scrapers.
     pub fn owner(&self, target: TargetId) -> Option<&str> {
+        self.token(target).map(|(name, _)| name)
+    }
+
+    /// The owner of a target, and the token through which it has that.
+    pub fn token(&self, target: TargetId) -> Option<(&str, u8)> {
         let token = self.ring.get(&Key(target))?;
-        self.members.get(token.member as usize).map(|name| &**name)
+        Some((&self.members.get(token.member as usize)?.0, token.number))
     }
 }
 
@@ -58,7 +73,7 @@ impl ScraperRing {
 #[derive(Clone, Copy, Debug)]
 struct Token {
     name: u64,
-    number: u32,
+    number: u8,
     /// The index of its scraper. Not part of its position.
     member: u32,
 }
@@ -67,7 +82,7 @@ impl Hash for Token {
     fn hash<H: Hasher>(&self, state: &mut H) {
         // Fixed bytes instead of the standard library's hash of a tuple, which may differ between versions.
         state.write(&self.name.to_le_bytes());
-        state.write(&self.number.to_le_bytes());
+        state.write(&u32::from(self.number).to_le_bytes());
     }
 }
 

@@ -41,6 +41,14 @@ impl Worker for ScrapeWorker {
         self.progress.jobs.lock().targets().copied().collect()
     }
 
+    fn costs(&self) -> Vec<(TargetId, u64)> {
+        let known = self.known_items();
+        let mut costs = self.progress.costs.lock();
+        let present: Vec<_> = known.into_iter().filter_map(|target| costs.remove_entry(&target)).collect();
+        *costs = present.iter().copied().collect();
+        present
+    }
+
     fn observe(&self, event: LeaseEvent) {
         self.metrics.observe_lease(event);
     }
@@ -55,6 +63,8 @@ pub(crate) struct Progress {
     /// The number of targets that this scraper owns, in all jobs.
     pub(crate) owned: AtomicU32,
     jobs: Mutex<Jobs>,
+    /// The cost of each target at its last successful scrape, in samples per minute.
+    costs: Mutex<BTreeMap<TargetId, u64>>,
 }
 
 #[derive(Debug, Default)]
@@ -80,6 +90,13 @@ impl Progress {
         let progress = |name: &String| before.get(name).cloned().unwrap_or_default();
         jobs.by_name = Some(names.map(|name| (name.clone(), progress(name))).collect());
         jobs.external_labels = external_labels;
+    }
+
+    /// Records the size of a target's page.
+    pub(crate) fn note_page(&self, target: TargetId, samples: u64, interval_ms: i64) {
+        /// A request costs as much as parsing this many samples.
+        const REQUEST_SAMPLES: u64 = 1000;
+        self.costs.lock().insert(target, (samples + REQUEST_SAMPLES) * 60_000 / interval_ms.unsigned_abs().max(1));
     }
 
     /// Removes a job without targets.

@@ -26,6 +26,7 @@ use crate::journal::Journal;
 use crate::metrics::Metrics;
 use crate::page::{Counts, Page, PageError, Pages, Report, Tools};
 use crate::pool::Pools;
+use crate::progress::Progress;
 use crate::schedule::Schedule;
 use crate::status::{Health, SharedStatus};
 use crate::target::Target;
@@ -46,6 +47,7 @@ pub(crate) struct Shared {
     /// Leads to the outbox.
     pub(crate) pacing: Pacing,
     pub(crate) pools: Pools,
+    pub(crate) progress: Arc<Progress>,
     pub(crate) clock: Clock,
     pub(crate) cpu: CpuPool,
     pub(crate) metrics: Metrics,
@@ -238,6 +240,9 @@ impl ScrapeLoop {
         let Outcomes { pages, rows, separate, counts, error, duration } = outcomes.await;
         self.pages = pages;
         self.shared.count_page(&self.pages, &rows, &separate, error.is_some());
+        if error.is_none() {
+            shared.progress.note_page(order.settings.target.id, counts.scraped as u64, schedule.interval_ms());
+        }
         self.report(&counts, error.as_ref(), wall_ms, duration);
         if !separate.is_empty() {
             self.push(&order.settings.target.tenant, separate);

@@ -148,6 +148,7 @@ impl Scraper {
             pacing: Pacing::new(outbox.clone(), delay_buffer, clock.clone(), &registry, &buffering),
             outbox,
             pools: Pools::default(),
+            progress: progress.clone(),
             clock,
             cpu,
             metrics,

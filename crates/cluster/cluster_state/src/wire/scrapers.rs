@@ -64,8 +64,9 @@ pub fn changed_scrapers(old: &Scrapers, changes: meta::ScraperChanges) -> Result
     for scraper in &changes.removed {
         ring_in(&mut rings, &scraper.ring)?.members.remove(&scraper.name);
     }
-    for meta::Scraper { name, incarnation, address, leaving: is_leaving, ring } in changes.scrapers {
-        ring_in(&mut rings, &ring)?.members.insert(name, ScraperMember { incarnation, address, is_leaving });
+    for meta::Scraper { name, incarnation, address, leaving: is_leaving, ring, released_tokens } in changes.scrapers {
+        let released = released_tokens.into_iter().collect();
+        ring_in(&mut rings, &ring)?.members.insert(name, ScraperMember { incarnation, address, is_leaving, released });
     }
     Ok(Scrapers::from_rings(changes.epoch, rings))
 }
@@ -80,6 +81,7 @@ fn member_to_proto(ring: &RingName, name: &str, member: &ScraperMember) -> meta:
         incarnation: member.incarnation,
         address: member.address.clone(),
         leaving: member.is_leaving,
+        released_tokens: member.released.iter().copied().collect(),
         ring: ring.as_str().to_owned(),
     }
 }
@@ -93,8 +95,12 @@ mod tests {
 
     fn set(scrapers: &mut Scrapers, ring: &str, number: u64, incarnation: Option<u64>) {
         let id = ScraperId { ring: RingName::new(ring).unwrap(), name: format!("scraper-{number}") };
-        let member =
-            |incarnation| ScraperMember { incarnation, address: format!("10.0.0.{number}"), is_leaving: false };
+        let member = |incarnation| ScraperMember {
+            incarnation,
+            address: format!("10.0.0.{number}"),
+            is_leaving: false,
+            released: [].into(),
+        };
         scrapers.set(id, incarnation.map(member));
     }
 

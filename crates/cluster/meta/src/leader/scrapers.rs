@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cluster_state::{ClusterState, ScraperId};
+use cluster_state::{ClusterState, RELEASED_TOKENS, ScraperId};
 use model::RingName;
 use proto::meta;
 use proto::meta::command::Command;
@@ -22,6 +22,8 @@ pub(super) struct RingObservations {
     pub(super) compared_at: Option<Instant>,
     /// Since when these differ.
     pub(super) differing_since: Option<Instant>,
+    /// The last answer of [`Leader::mean_load`], and its time.
+    mean_load: Option<(Option<u64>, Instant)>,
 }
 
 impl LeaderObservations {
@@ -96,9 +98,30 @@ impl Leader {
         Some(known.settled_epoch)
     }
 
+    /// See [`meta::LeaseReply::mean_load`].
+    pub(crate) fn mean_load(&self, state: &ClusterState, name: &RingName) -> Option<u64> {
+        let ring = state.scrapers.ring(name).filter(|_| state.feature_level >= RELEASED_TOKENS)?;
+        let now = self.clock.now();
+        let mut observed = self.observed.lock();
+        let LeaderObservations { leases, rings, .. } = &mut *observed;
+        let known = &mut rings.entry(name.clone()).or_default().mean_load;
+        if let Some((mean, _)) = known.filter(|(_, at)| is_reusable(*at, now, ring.members.len())) {
+            return mean;
+        }
+        let lease_of = |scraper: &String| leases.get(&ScraperId { ring: name.clone(), name: scraper.clone() });
+        let loads: Option<Vec<u64>> =
+            ring.members.keys().filter_map(lease_of).map(|lease| lease.request.load).collect();
+        let mean = loads.map(|loads| match loads.len() == ring.members.len() {
+            true => loads.iter().map(|load| load / loads.len() as u64).sum(),
+            false => 0,
+        });
+        known.insert((mean, now)).0
+    }
+
     /// Removes scrapers whose leases have expired. After a leader change every lease starts again.
     pub(super) async fn expire_leases(&self, state: &ClusterState, since: Instant) {
         let now = self.clock.now();
+        let since = since + super::RENEWAL_GRACE;
         for (id, member) in state.scrapers.iter() {
             let observed = self.observed.lock().leases.get(&id).cloned();
             let observed = observed.filter(|lease| lease.request.incarnation == member.incarnation);

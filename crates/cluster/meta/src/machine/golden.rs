@@ -46,6 +46,7 @@ fn golden() -> meta::State {
         resizing: Some(meta::Tenant { name: "team-b".to_owned(), resize: 4, slot_count: 1 }),
     };
     let scraper = |ring: &str| meta::Scraper {
+        released_tokens: Default::default(),
         name: "scraper-1".to_owned(),
         incarnation: 3,
         address: "host8:9095".to_owned(),

@@ -156,7 +156,7 @@ pub(super) async fn send_changes(
         };
         tokio::select! {
             is_running = changed => if !is_running { return },
-            () = clock.sleep(WATCH_INTERVAL) => {}
+            () = clock.sleep_about(WATCH_INTERVAL) => {}
             () = sender.closed() => return,
         }
     }
@@ -190,7 +190,8 @@ mod tests {
             let mut sent = Sent::default();
             let mut scrapers = Scrapers::default();
             for number in 0..3 {
-                let member = ScraperMember { incarnation: 1, address: String::new(), is_leaving: false };
+                let member =
+                    ScraperMember { incarnation: 1, address: String::new(), is_leaving: false, released: [].into() };
                 scrapers.set(ScraperId { name: number.to_string(), ..ScraperId::default() }, Some(member));
                 let reply = sent.reply([Change::Scrapers(Arc::new(scrapers.clone()))].into_iter(), &request);
                 let expected = if takes_scraper_changes && number > 0 { (0, Some(1)) } else { (1, None) };

@@ -52,7 +52,7 @@ impl Cluster for FakeCluster {
         async move {
             self.check()?;
             let LeaseRequest { name, incarnation, address, leaving, .. } = request;
-            self.set(&name, Some(ScraperMember { incarnation, address, is_leaving: leaving }));
+            self.set(&name, Some(ScraperMember { incarnation, address, is_leaving: leaving, released: [].into() }));
             let epoch = self.state.borrow().scrapers.epoch();
             Ok(LeaseReply { epoch, lease_ms: 2_000, settled_epoch: Some(epoch), ..LeaseReply::default() })
         }

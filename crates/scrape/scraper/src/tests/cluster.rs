@@ -61,7 +61,7 @@ impl FakeCluster {
 
     /// Adds another scraper.
     pub(crate) fn join(&self, name: &str, incarnation: u64) {
-        self.set(name, ScraperMember { incarnation, address: String::new(), is_leaving: false });
+        self.set(name, ScraperMember { incarnation, address: String::new(), is_leaving: false, released: [].into() });
     }
 
     fn set(&self, name: &str, member: ScraperMember) {
@@ -91,8 +91,12 @@ impl Cluster for FakeCluster {
                 self.clock.sleep(limit).await;
                 return Err(RpcError::new(ErrorKind::Unknown, "silence"));
             }
-            let member =
-                ScraperMember { incarnation: request.incarnation, address: String::new(), is_leaving: request.leaving };
+            let member = ScraperMember {
+                incarnation: request.incarnation,
+                address: String::new(),
+                is_leaving: request.leaving,
+                released: [].into(),
+            };
             self.set(&request.name, member);
             self.acting.lock().insert(request.name, request.acting_epoch.unwrap());
             let epoch = self.state.borrow().scrapers.epoch();
