@@ -193,6 +193,7 @@ impl Engine {
             meter: request.cost_limits.map(|limits| Arc::new(Meter::new(limits))),
             pushing,
             pushed: AtomicBool::new(false),
+            shared: request.shared.clone(),
         };
         (run, watch)
     }

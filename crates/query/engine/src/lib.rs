@@ -63,5 +63,6 @@ pub use push_down::evaluate_push_down;
 pub use query::{InvalidQuery, PushDown, Query, QueryRequest, QueryTimes};
 pub use resolution::{Resolution, UnknownResolution};
 pub use result::{MatrixSeries, QueryResult, Value, VectorSample};
+pub use run::{Repeated, SharedOperands};
 pub use slice::{QueryKey, SliceMerge, SliceResult, SliceSeries, SlicedQuery, Steps};
 pub use statistics::{Statistics, Timings};

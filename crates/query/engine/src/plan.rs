@@ -11,6 +11,7 @@ mod call;
 mod histogram;
 mod info;
 mod label;
+mod narrowing;
 mod push_down;
 mod range;
 mod scalar;
@@ -103,6 +104,8 @@ pub(crate) struct Stage {
     pub(crate) sink_node: Option<NodeId>,
     /// The stages that must finish first.
     pub(crate) needs: Vec<StageId>,
+    /// Matchers for its selection that are copied from the other operand of a join.
+    pub(crate) narrowing: Vec<Matcher>,
 }
 
 /// An operation on each series of a stage.

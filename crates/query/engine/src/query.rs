@@ -1,5 +1,6 @@
 //! Query requests.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use promql::ast::{DurationError, NumberLiteral};
@@ -7,7 +8,7 @@ use promql::{Descend, Expr, ParseError, ValueType};
 use series::{Budget, Cancel, Charge, QueryError};
 
 use crate::scalar::seconds;
-use crate::{CostLimits, Resolution};
+use crate::{CostLimits, Resolution, SharedOperands};
 
 /// A request to evaluate a query.
 #[derive(Clone, Debug)]
@@ -32,6 +33,10 @@ pub struct QueryRequest {
     pub push_down: PushDown,
     /// When it reads hourly aggregates.
     pub resolution: Resolution,
+    /// The operands that it has in common with other queries.
+    pub shared: Option<Arc<SharedOperands>>,
+    /// Whether results of earlier queries may answer a part of it.
+    pub uses_cache: bool,
 }
 
 /// Whether storage may run aggregations itself. Results are equal bit by bit, except that sums of floats in another
@@ -44,7 +49,7 @@ pub enum PushDown {
     #[default]
     Counted,
     /// Even if series have different numbers of samples: then the peak of samples in memory is not known exactly, and
-    /// its upper bound is reported.
+    /// its upper bound is reported. Series that can't match in a join may not be read.
     Uncounted,
 }
 
@@ -106,6 +111,8 @@ impl QueryRequest {
             text,
             times,
             lookback: None,
+            shared: None,
+            uses_cache: true,
             timeout: None,
             start_timestamps: None,
             cost_limits: None,

@@ -5,6 +5,7 @@ mod outputs;
 mod push_down;
 mod raw;
 mod scan;
+mod shared;
 mod stage;
 mod workload;
 
@@ -15,8 +16,10 @@ use std::sync::atomic::AtomicBool;
 use futures::future::{BoxFuture, try_join_all};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
-use series::{Budget, Charge, PartialAggregates, QueryError, Queryable, Series, SeriesStream};
+use model::Matcher;
+use series::{Budget, Charge, PartialAggregates, QueryError, Queryable, Restricted, Series, SeriesStream};
 
+use crate::PushDown;
 use crate::cost::Meter;
 use crate::ledger::Ledger;
 use crate::plan::{Plan, RawSamples, Root, Selection, Source};
@@ -30,6 +33,7 @@ use stage::{Done, ReadyStage};
 
 pub(crate) use finish::{QueryOutput, into_output};
 pub(crate) use push_down::Pushing;
+pub use shared::{Repeated, SharedOperands};
 pub(crate) use workload::Workload;
 
 /// A plan that is being executed.
@@ -46,6 +50,8 @@ pub(crate) struct Run {
     pub(crate) pushing: Option<Pushing>,
     /// Whether storage aggregated a stage.
     pub(crate) pushed: AtomicBool,
+    /// The operands that it has in common with other queries.
+    pub(crate) shared: Option<Arc<SharedOperands>>,
 }
 
 /// The value of the plan's root.
@@ -100,6 +106,8 @@ enum Selected {
     Partials(Option<PartialAggregates>),
     /// Series kept for several passes.
     Kept(Arc<Kept>),
+    /// The result of their only stage.
+    Done(Vec<Done>),
 }
 
 /// Series that are kept for several passes, with their budget charge.
@@ -116,7 +124,7 @@ impl Run {
     pub(crate) async fn execute(&self) -> Result<Executed, QueryError> {
         self.check_steps()?;
         let mut ledger = Ledger::new(&self.plan);
-        let all = (0..self.plan.selections.len()).map(|selection| self.obtain(selection));
+        let all = (0..self.plan.selections.len()).map(|selection| self.obtain_or_share(selection));
         let selected = try_join_all(all).await?;
         if let Root::Samples(raw) = &self.plan.root {
             return self.execute_raw(raw, selected, ledger).await;
@@ -222,6 +230,10 @@ impl Run {
                     stream::iter((0..kept.batches.len()).map(move |at| Ok(kept.batches[at].clone()))).boxed()
                 }
                 Selected::Partials(_) => continue,
+                Selected::Done(done) => {
+                    running.push(under(stages[0].id(), std::future::ready(Ok(std::mem::take(done)))));
+                    continue;
+                }
             };
             let id = stages.iter().map(ReadyStage::id).min().unwrap_or_default();
             running.push(under(id, self.scan(selection, stages, stream)));
@@ -255,10 +267,23 @@ impl Run {
 
     /// The series of a selection, or the partial aggregates from storage.
     async fn obtain(&self, selection: usize) -> Result<Selected, QueryError> {
-        Ok(match self.push_down(selection).await? {
+        let storage = match self.narrowing(selection) {
+            [] => self.storage.clone(),
+            matchers => Arc::new(Restricted::new(self.storage.clone(), matchers.into())),
+        };
+        Ok(match self.push_down(selection, &*storage).await? {
             Some(partials) => Selected::Partials(Some(partials)),
-            None => Selected::Stream(self.select(&self.plan.selections[selection]).await?),
+            None => Selected::Stream(storage.select(self.plan.selections[selection].question(), &self.budget).await?),
         })
+    }
+
+    /// Whether the query may read less than Prometheus would, because nobody sees its statistics.
+    fn is_uncounted(&self) -> bool {
+        self.pushing.as_ref().is_some_and(|pushing| pushing.allowed == PushDown::Uncounted)
+    }
+
+    fn narrowing(&self, selection: usize) -> &[Matcher] {
+        if self.is_uncounted() { self.plan.narrowing(selection) } else { &[] }
     }
 
     /// Keeps the series of selections that several stages read at different times.

@@ -1,5 +1,8 @@
 //! Our own test scripts, which also cover the engine if those of Prometheus are not available.
 
+#[path = "scripts/operands.rs"]
+mod operands;
+
 use promqltest::{MemoryBackend, Script};
 
 async fn check(script: &str) {

@@ -197,7 +197,12 @@ impl<'a> LateGroup<'a> {
     }
 
     fn tick(&self, tick_ms: i64) -> Tick {
-        Tick { at: at(&self.order.group, tick_ms), interval_ms: self.interval_ms, owner_epoch: self.order.owner_epoch }
+        Tick {
+            at: at(&self.order.group, tick_ms),
+            interval_ms: self.interval_ms,
+            owner_epoch: self.order.owner_epoch,
+            may_wait: Duration::ZERO,
+        }
     }
 }
 

@@ -195,6 +195,7 @@ impl GroupLoop {
                 at: at(&order.group, tick_ms),
                 interval_ms: schedule.interval_ms,
                 owner_epoch: order.owner_epoch,
+                may_wait: Duration::ZERO,
             };
             if order.work == Work::End {
                 self.end(&plan, &mut state, tick).await;
@@ -221,16 +222,11 @@ impl GroupLoop {
             let is_complete = self.evaluate(&plan, &mut state.rules, tick).await;
             restore::save(&plan, &order, &mut state.rules, tick, &self.shared).await;
             self.end_removed(&order, &mut state, tick).await;
-            let evaluating = clock.now().duration_since(started);
-            if is_complete {
-                self.wait_to_record(&state.progress, tick).await;
-            }
-            let recording = clock.now();
             if self.may_have_gaps(&order.group, &mut state.progress, is_complete, tick).await {
                 requests.send_replace(Some(Request { order: order.clone(), until_ms: tick_ms }));
             }
             // All waits for the cluster count. Otherwise an outage would look like a pause of this process, which forgets alerts.
-            let was_slow = evaluating + clock.now().duration_since(recording) > order.group.interval;
+            let was_slow = clock.now().duration_since(started) > order.group.interval;
             state.slow_in_a_row = if was_slow { state.slow_in_a_row.saturating_add(1) } else { 0 };
         }
     }
@@ -296,18 +292,6 @@ impl GroupLoop {
         recorded.unwrap_or(false)
     }
 
-    /// Waits until the evaluation of a tick is to be recorded.
-    async fn wait_to_record(&self, progress: &Progress, tick: Tick) {
-        let clock = &self.shared.clock;
-        let delay = progress.delay(tick, self.shared.clock.wall_ms());
-        if !self.shared.max_catch_up.is_zero() && !delay.is_zero() {
-            // The next owner of the group must find the record.
-            let mut orders = self.orders.clone();
-            let stopped = async move { drop(orders.wait_for(|order| order.work != Work::Evaluate).await) };
-            clock.timeout(delay, stopped).await;
-        }
-    }
-
     /// Evaluates all rules. Returns false if storage was unavailable for one of them.
     async fn evaluate(&self, plan: &Plan, states: &mut BTreeMap<TargetId, RuleState>, tick: Tick) -> bool {
         let shared = &self.shared;
@@ -321,7 +305,8 @@ impl GroupLoop {
         let failures = current.iter().filter(|state| !state.status.last_error.is_empty()).count();
         shared.metrics.evaluations.get_or_create(&labels).inc_by(current.len() as u64);
         shared.metrics.failures.get_or_create(&labels).inc_by(failures as u64);
-        let took = shared.clock.now().duration_since(started);
+        let ended = current.iter().filter_map(|state| state.ended).max();
+        let took = ended.map_or(Duration::ZERO, |ended| ended.duration_since(started));
         shared.metrics.evaluated(group, started_ms, took);
         let mut status = self.status.lock();
         *status = GroupStatus {
@@ -339,15 +324,19 @@ impl GroupLoop {
         let shared = &self.shared;
         let group = &plan.group;
         let mut is_complete = true;
-        let mut bounded = shared.storage.queries_for(Consistency::Bounded, plan.metrics.clone());
+        let mut bounded =
+            shared.storage.queries_for(Consistency::Bounded, plan.metrics.clone()).sharing(&plan.repeated);
         // Only a few rules of a group queue for the tenant's permits, so that a small group does not wait for all of a large one.
         let turns = Semaphore::new(shared.max_concurrency);
-        for stage in &plan.stages {
+        for (number, stage) in plan.stages.iter().enumerate() {
+            // The next stage waits for these results.
+            let is_last = number + 1 == plan.stages.len();
+            let tick = if is_last { tick.with_scrapes() } else { tick };
             // A strong read costs a round trip between replicas. Only rules that read results of this tick need one.
             let reads_results = |at: &usize| plan.inputs[*at].iter().any(|input| !states[*input].is_idle());
             let readers: BTreeSet<usize> = stage.iter().copied().filter(reads_results).collect();
             let metrics = rules::selected_metrics(readers.iter().map(|at| &group.rules[*at]));
-            let mut strong = shared.storage.queries_for(Consistency::Strong, metrics);
+            let mut strong = shared.storage.queries_for(Consistency::Strong, metrics).sharing(&plan.repeated);
             if !is_complete && shared.outage.cause().is_none() {
                 // These rules would store results that are based on those of the previous tick.
                 strong.outage =

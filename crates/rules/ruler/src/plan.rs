@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use engine::Repeated;
 use model::TargetId;
 use rules::{Group, needs};
 
@@ -14,6 +15,7 @@ pub(crate) struct Plan {
     pub(crate) ids: Vec<TargetId>,
     /// The metrics that the rules select.
     pub(crate) metrics: BTreeSet<String>,
+    pub(crate) repeated: Arc<Repeated>,
     /// For each rule, the earlier ones whose results it may read.
     pub(crate) inputs: Vec<Vec<usize>>,
     /// Rules that can be evaluated together, ascending. The results are those of evaluating one rule after the other.
@@ -36,6 +38,8 @@ impl Plan {
             stage_of.push(stage);
             inputs.push(own);
         }
-        Self { ids: ids_of(&group), metrics: rules::selected_metrics(rules), inputs, stages, group }
+        let see_alike = rules.windows(2).all(|two| two[0].restriction == two[1].restriction);
+        let repeated = Repeated::of(rules.iter().filter(|_| see_alike).map(|rule| (&*rule.query, &rule.expr))).into();
+        Self { ids: ids_of(&group), repeated, metrics: rules::selected_metrics(rules), inputs, stages, group }
     }
 }

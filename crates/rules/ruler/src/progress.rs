@@ -16,14 +16,12 @@ use crate::failure::Failure;
 use crate::group_loop::Shared;
 use crate::metrics::of_group;
 use crate::rule_state::{Tick, store};
-use crate::schedule::{Schedule, common_time};
+use crate::schedule::Schedule;
 
 /// The metric of finished evaluations.
 const EVALUATED: &str = "RULE_GROUP_EVALUATED";
 /// A group without an evaluation for this long counts as new.
 const KNOWN_FOR: Duration = Duration::from_secs(86_400);
-/// The longest time by which the record of an evaluation is delayed.
-const LONGEST_DELAY_MS: i64 = 4096;
 
 /// The finished evaluations of a group.
 #[derive(Debug)]
@@ -75,16 +73,6 @@ impl Progress {
         }
     }
 
-    /// How long to wait before a tick is recorded, so that the records of many groups share a log entry and its fsync. If the process
-    /// ends meanwhile, the tick is evaluated once more.
-    pub(crate) fn delay(&self, tick: Tick, now_ms: i64) -> Duration {
-        if self.history == History::Complete {
-            delay(tick.at.tick_ms, tick.interval_ms, now_ms)
-        } else {
-            Duration::ZERO
-        }
-    }
-
     /// Records that a tick was evaluated. Returns whether earlier ones may be missing.
     pub(crate) async fn record(&mut self, group: &Group, tick: Tick, shared: &Shared) -> Result<bool, Failure> {
         if self.history == History::Unknown {
@@ -106,6 +94,7 @@ impl Progress {
             History::None => shared.max_catch_up + group.interval,
             _ => group.interval.saturating_mul(self.skipped.saturating_add(1)),
         };
+        let tick = if self.history == History::Complete { tick.with_scrapes() } else { tick };
         self.store(group, tick, complete, shared).await?;
         self.skipped = 0;
         Ok(std::mem::replace(&mut self.history, History::Complete) == History::MayHaveGaps)
@@ -126,12 +115,6 @@ impl Progress {
         // The time of an evaluation is that of its tick, whatever the query offset of the group is.
         store(&mut self.series, vec![sample], tick.without_offset(), shared).await.map(drop)
     }
-}
-
-/// The time until one that other groups have in common; zero if the evaluation was slow.
-fn delay(tick_ms: i64, interval_ms: i64, now_ms: i64) -> Duration {
-    let delay_ms = common_time(now_ms, (interval_ms / 4).min(LONGEST_DELAY_MS)) - now_ms;
-    if now_ms - tick_ms > interval_ms / 4 { Duration::ZERO } else { Duration::from_millis(delay_ms.unsigned_abs()) }
 }
 
 fn labels(group: &Group) -> Labels {
@@ -207,17 +190,6 @@ mod tests {
         );
         check(&[(82_500, 3600.0)], &[]);
         check(&[(32_500, 3600.0), (82_500, 10.0)], &[(42_500, 72_500)]);
-    }
-
-    #[test]
-    fn records_wait_for_a_common_time_unless_the_evaluation_was_slow() {
-        let recorded_ms = |interval_ms, now_ms| now_ms + delay(41_000, interval_ms, now_ms).as_millis() as i64;
-        assert_eq!([41_010, 44_000, 45_056].map(|now_ms| recorded_ms(30_000, now_ms)), [45_056; 3]);
-        assert_eq!(
-            [3_600_000, 15_000, 1_000, 1].map(|interval_ms| recorded_ms(interval_ms, 41_010)),
-            [45_056, 43_008, 41_088, 41_010]
-        );
-        assert_eq!(recorded_ms(30_000, 50_000), 50_000);
     }
 
     #[test]

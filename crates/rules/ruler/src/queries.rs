@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use engine::{CostLimits, Engine, Matrix, PushDown, QueryRequest, Value};
+use engine::{CostLimits, Engine, Matrix, PushDown, QueryRequest, Repeated, SharedOperands, Value};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{Labels, LabelsBuilder};
@@ -22,6 +22,9 @@ use tokio::task::block_in_place;
 
 use crate::failure::Failure;
 use crate::outage::Outage;
+
+/// The most memory for the repeated operands of a group.
+const SHARED_BYTES: u64 = 8 << 20;
 
 /// The engine over the storage of one tenant.
 #[derive(Clone)]
@@ -41,6 +44,8 @@ pub(crate) struct EngineQueries {
     pub(crate) outage: Arc<Outage>,
     /// Whether the templates of the tenant must not occupy the threads of the runtime.
     pub(crate) isolates_templates: bool,
+    /// For the expressions of the rules of one group at one tick.
+    pub(crate) operands: Option<Arc<SharedOperands>>,
 }
 
 impl EngineQueries {
@@ -50,6 +55,12 @@ impl EngineQueries {
             self.storage = Arc::new(Restricted::new(self.storage, restriction.matchers().clone()));
         }
         self
+    }
+
+    /// The same for one tick of a group, whose rules evaluate these operands only once.
+    pub(crate) fn sharing(self, repeated: &Arc<Repeated>) -> Self {
+        let budget = self.engine.budget(SHARED_BYTES.min(self.memory.bytes()), Trace::default());
+        Self { operands: Some(Arc::new(SharedOperands::new(repeated.clone(), budget))), ..self }
     }
 
     /// Evaluates an expression with another lookback delta than the usual one.
@@ -140,6 +151,7 @@ pub(crate) struct RuleQueries<'a> {
     rule: &'a Rule,
     scope: &'a Labels,
     storage_failed: AtomicBool,
+    operands: Mutex<Option<Arc<SharedOperands>>>,
     charge: Arc<Mutex<Charge>>,
 }
 
@@ -163,7 +175,14 @@ impl<'a> RuleQueries<'a> {
             queries.storage = Arc::new(Scoped { all: queries.storage, scope: scope.clone() });
         }
         let charge = Arc::new(Mutex::new(queries.results.empty_charge()));
-        Self { queries, rule, scope, storage_failed: AtomicBool::new(false), charge }
+        Self {
+            operands: queries.operands.take().into(),
+            queries,
+            rule,
+            scope,
+            storage_failed: AtomicBool::new(false),
+            charge,
+        }
     }
 
     /// The same for results that replace those of a charge, and stay after the evaluation.
@@ -213,7 +232,10 @@ impl Queries for RuleQueries<'_> {
     fn query<'a>(&'a self, expression: &'a str, time_ms: i64) -> BoxFuture<'a, Result<Vec<Sample>, QueryFailure>> {
         async move {
             let parsed = (expression == self.rule.query).then_some(&self.rule.expr);
-            let found = self.queries.run(QueryRequest::instant(expression, time_ms), parsed).await.and_then(vector);
+            // Later queries are those of templates, which have another time.
+            let shared = self.operands.lock().take().filter(|_| parsed.is_some());
+            let request = QueryRequest { shared, ..QueryRequest::instant(expression, time_ms) };
+            let found = self.queries.run(request, parsed).await.and_then(vector);
             let found = found.inspect_err(|failure| {
                 self.storage_failed.fetch_or(failure.is_temporary, Ordering::Relaxed);
             })?;

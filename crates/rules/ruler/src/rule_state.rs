@@ -11,6 +11,7 @@ use row_writer::{ComputedSeries, ComputedTick, Stored};
 use rules::{Alerts, At, Group, Restriction, Rule};
 use series::Charge;
 use shared_state::StateError;
+use stdx::Instant;
 use tokio::sync::Semaphore;
 use xxhash_rust::xxh3::Xxh3;
 
@@ -42,6 +43,8 @@ pub(crate) struct RuleState {
     last_result_ms: Option<i64>,
     /// Whether this ruler has sent the rule's alerts before.
     has_notified: bool,
+    /// When the last evaluation ended, without the wait for the entries of scrapes.
+    pub(crate) ended: Option<Instant>,
     pub(crate) status: RuleStatus,
 }
 
@@ -51,9 +54,19 @@ pub(crate) struct Tick {
     pub(crate) at: At,
     pub(crate) interval_ms: i64,
     pub(crate) owner_epoch: u64,
+    /// How long its results may wait for other records.
+    pub(crate) may_wait: Duration,
 }
 
 impl Tick {
+    /// The same for results that nothing waits for. They share the log entries of scrapes.
+    pub(crate) fn with_scrapes(self) -> Self {
+        Self {
+            may_wait: Duration::from_millis(self.interval_ms.unsigned_abs() / 16).min(distributor::Config::PERIOD),
+            ..self
+        }
+    }
+
     /// The same for samples with the time of the tick itself.
     pub(crate) fn without_offset(self) -> Self {
         Self { at: At { time_ms: self.at.tick_ms, ..self.at }, ..self }
@@ -133,6 +146,7 @@ impl RuleState {
             alerts_tick_ms: i64::MIN,
             last_result_ms: None,
             has_notified: false,
+            ended: None,
             status: RuleStatus::default(),
         }
     }
@@ -250,6 +264,9 @@ impl RuleState {
         if !evaluated.as_ref().is_err_and(|error| error.is_temporary) {
             self.alerts_tick_ms = tick.at.tick_ms;
         }
+        let is_urgent = rule.alerting().is_some() && !(self.has_notified && self.saved.has_states_of(&self.alerts));
+        let tick = if is_urgent { Tick { may_wait: Duration::ZERO, ..tick } } else { tick };
+        self.ended = (!tick.may_wait.is_zero()).then(|| shared.clock.now());
         let outcome = match evaluated {
             Ok(series) => {
                 self.last_result_ms = (!series.is_empty()).then_some(tick.at.time_ms);
@@ -269,7 +286,7 @@ impl RuleState {
         let not_saved =
             |why| Failure::permanent(format!("the alerts are sent, but would not survive a restart: {why}"));
         let outcome = outcome.and(self.save_refusal.take().map(not_saved).map_or(Ok(()), Err));
-        self.status.evaluation_time = shared.clock.now().duration_since(started);
+        self.status.evaluation_time = self.ended.get_or_insert(shared.clock.now()).duration_since(started);
         shared.metrics.evaluation_seconds.observe(self.status.evaluation_time.as_secs_f64());
         self.show_alerts(rule);
         self.status.health = if outcome.is_ok() { Health::Good } else { Health::Bad };
@@ -331,7 +348,7 @@ impl RuleState {
         shared: &Shared,
     ) -> Result<(), Failure> {
         let mut storing = pin!(store(&mut self.series, series, tick, shared));
-        let answer = shared.clock.timeout(ANSWER_LIMIT, storing.as_mut()).await;
+        let answer = shared.clock.timeout(ANSWER_LIMIT + tick.may_wait, storing.as_mut()).await;
         // A ruler that takes over sends in any case: the former one may have ended between storing and sending.
         if !self.has_notified || !matches!(&answer, Some(Ok(stored)) if stored.is_of_other_writer) {
             notify(&mut self.alerts, rule, group, tick.at.tick_ms, shared);
@@ -394,7 +411,8 @@ pub(crate) async fn store(
         owner_epoch: tick.owner_epoch,
     };
     let limit = Duration::from_millis(tick.interval_ms.unsigned_abs());
-    let Some(stored) = shared.clock.timeout(limit, target.store(&shared.sink, at, series)).await else {
+    let Some(stored) = shared.clock.timeout(limit, target.store_within(&shared.sink, at, series, tick.may_wait)).await
+    else {
         target.forget();
         return Err(Failure::temporary(format!("storing the result took longer than {limit:?}")));
     };

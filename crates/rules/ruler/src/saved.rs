@@ -82,6 +82,11 @@ impl Saved {
         self.place.is_some()
     }
 
+    /// Whether only values and annotations have changed since the last save.
+    pub(crate) fn has_states_of(&self, alerts: &Alerts) -> bool {
+        self.essence == essence(alerts)
+    }
+
     /// Saves the alerts as of a tick, if that is needed.
     pub(crate) async fn save(
         &mut self,

@@ -43,7 +43,7 @@ impl Schedule {
 }
 
 /// The first time from `time_ms` on that is a multiple of the largest power of two up to `limit_ms`.
-pub(crate) fn common_time(time_ms: i64, limit_ms: i64) -> i64 {
+fn common_time(time_ms: i64, limit_ms: i64) -> i64 {
     time_ms + (-time_ms).rem_euclid(1 << limit_ms.max(1).ilog2())
 }
 

@@ -149,6 +149,7 @@ impl Storage {
             max_results: self.max_results,
             outage: self.outage.clone(),
             isolates_templates: self.isolates_templates,
+            operands: None,
         }
     }
 }

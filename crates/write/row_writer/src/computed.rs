@@ -7,6 +7,7 @@ mod buffered;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use chunk::histograms::MAX_CELLS;
 use distributor::Dropped;
@@ -16,7 +17,7 @@ use proto::entry::{Outcome, RecordAnswer};
 
 use crate::numbers::{Numbers, Stamp};
 use crate::row::{PartRow, Scratch};
-use crate::shipment::{Header, PartOrder, Shipment, Shipped, ship};
+use crate::shipment::{Header, PartOrder, Shipment, Shipped, ship, ship_within};
 use crate::sink::Sink;
 use crate::target_rows::{ResultSeries, TargetRows};
 
@@ -113,7 +114,21 @@ impl ComputedSeries {
         at: ComputedTick,
         series: Vec<(Labels, Value)>,
     ) -> Result<Stored, NotStored> {
-        let Some(sent) = self.send(sink, at, series)? else { return Ok(Stored::default()) };
+        self.store_within(sink, at, series, Duration::ZERO).await
+    }
+
+    /// Like [`Self::store`], but the result may wait for other records up to `limit`.
+    ///
+    /// # Errors
+    /// As [`Self::store`].
+    pub async fn store_within(
+        &mut self,
+        sink: &Arc<dyn Sink>,
+        at: ComputedTick,
+        series: Vec<(Labels, Value)>,
+        limit: Duration,
+    ) -> Result<Stored, NotStored> {
+        let Some(sent) = self.send(sink, at, series, limit)? else { return Ok(Stored::default()) };
         let shipped = sent.await;
         self.settle(shipped)
     }
@@ -146,6 +161,7 @@ impl ComputedSeries {
         sink: &Arc<dyn Sink>,
         at: ComputedTick,
         series: Vec<(Labels, Value)>,
+        limit: Duration,
     ) -> Result<Option<BoxFuture<'static, Vec<Shipped>>>, NotStored> {
         check_histograms(&series)?;
         let header = self.header(at);
@@ -162,7 +178,7 @@ impl ComputedSeries {
             let rows = self.rows(series, header.stamp);
             (Shipment::rows(&header, rows), self.layouts.part_order(at.tick_ms))
         };
-        Ok(Some(ship(sink.clone(), shipments, order)))
+        Ok(Some(ship_within(sink.clone(), shipments, order, limit)))
     }
 
     fn header(&self, at: ComputedTick) -> Header {

@@ -48,6 +48,7 @@ impl Builder {
         let node = self.node(NodeKind::Vector, vec![left_node, right.node], scope);
         let join = Join::new(binary);
         let right = self.close(right, SinkPlan::Collect, None);
+        self.narrow(binary, left, right);
         let source = Source::Join { left, right, join };
         Ok(Pipe::new(source, self.grid(scope), node))
     }

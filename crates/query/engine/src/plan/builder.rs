@@ -201,6 +201,7 @@ impl Builder {
             sink_grid,
             sink_node,
             needs,
+            narrowing: Vec::new(),
         });
         self.plan.stages.len() - 1
     }

@@ -11,10 +11,15 @@ impl Plan {
     /// The stage that storage can run over a selection's series: it must be the only user of the selection, and its
     /// partial results must be mergeable.
     pub(crate) fn pushable_stage(&self, selection: usize) -> Option<StageId> {
+        self.only_user(selection).filter(|id| self.stages[*id].can_be_pushed_down())
+    }
+
+    /// The stage that reads a selection, unless several do.
+    pub(crate) fn only_user(&self, selection: usize) -> Option<StageId> {
         let of_selection = |stage: &&Stage| stage.selection() == Some(selection);
         let mut users = self.stages.iter().enumerate().filter(|(_, stage)| of_selection(stage));
         match (users.next(), users.next()) {
-            (Some((id, stage)), None) => stage.can_be_pushed_down().then_some(id),
+            (Some((id, _)), None) => Some(id),
             _ => None,
         }
     }

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use model::Labels;
 use series::{
     CountParts, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup, PartialName, PushDownQuery,
-    QueryError, ShardResult, ShardWork, count_series,
+    QueryError, Queryable, ShardResult, ShardWork, count_series,
 };
 
 use super::Run;
@@ -27,7 +27,11 @@ pub(crate) struct Pushing {
 
 impl Run {
     /// Lets storage run the only stage of a selection, if both sides support it.
-    pub(super) async fn push_down(&self, selection: usize) -> Result<Option<PartialAggregates>, QueryError> {
+    pub(super) async fn push_down(
+        &self,
+        selection: usize,
+        storage: &dyn Queryable,
+    ) -> Result<Option<PartialAggregates>, QueryError> {
         let Some(Pushing { query, allowed }) = &self.pushing else { return Ok(None) };
         let Some(stage) = self.plan.pushable_stage(selection) else { return Ok(None) };
         let select = self.plan.selections[selection].question();
@@ -35,7 +39,7 @@ impl Run {
             && self.meter.is_none()
             && let Some(work) = self.plan.count_work(stage)
             && let Some(ShardResult::Count(CountParts { parts, charge })) =
-                self.storage.shard_work(select.clone(), work, &self.budget).await?
+                storage.shard_work(select.clone(), work, &self.budget).await?
         {
             self.workload.add_inputs(parts.iter().map(|part| part.groups.len() + part.series.len() / 32).sum());
             let counted = self.workload.run(move || partial_of_counts(count_series(parts))).await;
@@ -43,7 +47,7 @@ impl Run {
             return Ok(Some(PartialAggregates { parts: vec![counted], are_in_order: false, charge }));
         }
         let work = ShardWork::Aggregate(PushDownQuery { stage: stage as u32, ..query.clone() });
-        let Some(ShardResult::Aggregate(partials)) = self.storage.shard_work(select, work, &self.budget).await? else {
+        let Some(ShardResult::Aggregate(partials)) = storage.shard_work(select, work, &self.budget).await? else {
             return Ok(None);
         };
         // The hashes of series are only sorted.

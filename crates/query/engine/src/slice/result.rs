@@ -1,11 +1,14 @@
 //! The result of a slice.
 
+use std::collections::HashMap;
+use std::ops::Range;
 use std::sync::Arc;
 
+use foldhash::fast::RandomState;
 use model::{Histogram, Labels};
 
 use super::Steps;
-use crate::table::ABSENT;
+use crate::table::{ABSENT, is_present};
 use crate::{Matrix, MatrixSeries, SliceAnnotation, Statistics};
 
 /// The result of some steps of a query.
@@ -28,7 +31,7 @@ pub struct SliceResult {
 }
 
 /// A series of a slice. Steps are positions in the slice.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct SliceSeries {
     /// Its labels.
     pub labels: Labels,
@@ -67,6 +70,32 @@ impl SliceResult {
         self.steps == steps || self.annotations.is_empty() && self.steps.positions_of(steps).is_some()
     }
 
+    /// The result of `steps`: the last of them are those of `newer`, and this result [answers](Self::answers) the others. It has the
+    /// annotations and the totals of `newer`.
+    pub fn continued(&self, steps: Steps, newer: &Self) -> Self {
+        let count = steps.count - newer.steps.count;
+        let taken = self.steps.positions_of(steps.part(0..count)).expect("the result answers the steps");
+        let mut series: Vec<_> = self.series.iter().filter_map(|series| series.part(&taken)).collect();
+        let positions: HashMap<Labels, usize, RandomState> =
+            series.iter().map(|it| it.labels.clone()).zip(0..).collect();
+        for later in &newer.series {
+            let at = positions.get(&later.labels).copied().unwrap_or(series.len());
+            if at == series.len() {
+                series.push(SliceSeries { labels: later.labels.clone(), ..SliceSeries::default() });
+            }
+            series[at].append(count, later);
+        }
+        let samples_by_step =
+            self.samples_by_step.iter().take(taken.end).skip(taken.start).chain(&newer.samples_by_step);
+        Self {
+            steps,
+            series,
+            annotations: newer.annotations.clone(),
+            samples_by_step: samples_by_step.copied().collect(),
+            ..*newer
+        }
+    }
+
     /// The approximate size in memory.
     pub fn size_bytes(&self) -> usize {
         let annotations = self.annotations.iter().map(|it| size_of_val(it) + it.message.len() + it.position.len());
@@ -88,6 +117,29 @@ impl SliceSeries {
         }
         let histograms = series.histograms.into_iter().map(|(time_ms, histogram)| (step_at(time_ms), histogram));
         Self { labels: series.labels, first_step, floats, histograms: histograms.collect() }
+    }
+
+    /// The values of some steps, which are counted from the first of them; `None` if there are none.
+    fn part(&self, steps: &Range<usize>) -> Option<Self> {
+        let within = |step: usize| step.saturating_sub(self.first_step).min(self.floats.len());
+        let floats = self.floats[within(steps.start)..within(steps.end)].to_vec();
+        let histograms = self.histograms.iter().filter(|(step, _)| steps.contains(step));
+        let histograms: Vec<_> = histograms.map(|(step, histogram)| (step - steps.start, histogram.clone())).collect();
+        let has_values = !histograms.is_empty() || floats.iter().any(|value| is_present(*value));
+        let first_step = self.first_step.saturating_sub(steps.start).min(steps.len());
+        has_values.then(|| Self { labels: self.labels.clone(), first_step, floats, histograms })
+    }
+
+    /// Adds the values of a slice that begins at a later step.
+    fn append(&mut self, step: usize, later: &Self) {
+        if self.floats.is_empty() {
+            self.first_step = step + later.first_step;
+        }
+        let start = step + later.first_step - self.first_step;
+        self.floats.reserve_exact(start + later.floats.len() - self.floats.len());
+        self.floats.resize(start, ABSENT);
+        self.floats.extend_from_slice(&later.floats);
+        self.histograms.extend(later.histograms.iter().map(|(own, histogram)| (step + own, histogram.clone())));
     }
 
     fn size_bytes(&self) -> usize {

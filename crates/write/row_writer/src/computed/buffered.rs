@@ -1,6 +1,7 @@
 //! Computed series that go on while their shards are away, as scraped ones do.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use cluster_state::FEATURE_LEVEL;
 use futures::future::BoxFuture;
@@ -39,7 +40,7 @@ impl BufferedSeries {
         at: ComputedTick,
         series: Vec<(Labels, Value)>,
     ) -> Result<(), NotStored> {
-        if let Some(sent) = self.series.send(sink, at, series)? {
+        if let Some(sent) = self.series.send(sink, at, series, Duration::ZERO)? {
             self.under_way.push(deliver(sent, tasks));
         }
         Ok(())
