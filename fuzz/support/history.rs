@@ -84,6 +84,10 @@ impl History for Stored {
         Arc::new(self.clone())
     }
 
+    fn changes<'a>(&'a self, _: &'a series::DataVersion) -> QueryFuture<'a, Option<series::Changes>> {
+        series::unsupported()
+    }
+
     fn fingerprint(&self, _: TimeRange) -> QueryFuture<'_, u128> {
         Box::pin(async { Ok(0) })
     }

@@ -17,6 +17,7 @@ mod chaos;
 mod churn;
 mod cluster;
 mod compaction;
+mod costs;
 mod dist;
 mod elastic;
 mod export;

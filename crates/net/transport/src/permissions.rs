@@ -7,7 +7,7 @@ use crate::role::Role;
 use Role::{Compactor, Gateway, Ingester, Operator, Querier, Scraper};
 
 /// All gRPC methods, and the roles whose certificates allow them. A method that is missing here can't be called with a certificate.
-pub const METHODS: [(&str, &[Role]); 53] = [
+pub const METHODS: [(&str, &[Role]); 54] = [
     ("ringwood.meta.v1.Meta/Discover", &[Ingester]),
     ("ringwood.meta.v1.Meta/Form", &[Ingester]),
     ("ringwood.meta.v1.Meta/Register", &[Ingester]),
@@ -55,6 +55,7 @@ pub const METHODS: [(&str, &[Role]); 53] = [
     ("ringwood.select.v1.Select/LabelNames", &[Ingester, Querier, Operator]),
     ("ringwood.select.v1.Select/LabelValues", &[Ingester, Querier, Operator]),
     ("ringwood.select.v1.Select/Metadata", &[Ingester, Querier]),
+    ("ringwood.select.v1.Select/Changes", &[Ingester, Querier]),
     ("ringwood.select.v1.Select/Exemplars", &[Ingester, Querier]),
     ("ringwood.peer.v1.Peer/Read", &[Ingester, Querier, Scraper, Compactor]),
     ("ringwood.peer.v1.Peer/Evaluate", &[Ingester, Querier]),

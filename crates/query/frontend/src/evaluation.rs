@@ -17,7 +17,7 @@ use crate::split::Slice;
 use crate::{Frontend, Member};
 
 /// Results up to this size are merged in the task of the query.
-const SHORT_BYTES: u64 = 256 << 10;
+pub(crate) const SHORT_BYTES: u64 = 256 << 10;
 
 /// A query that is evaluated in slices.
 pub(crate) struct Evaluation<'a> {
@@ -35,7 +35,7 @@ pub(crate) struct Obtained {
     /// What is not in the trace of the query yet.
     pub(crate) work: Work,
     /// The charge of a result that the cache of this process does not hold.
-    _charge: Option<Charge>,
+    pub(crate) _charge: Option<Charge>,
 }
 
 impl Evaluation<'_> {
@@ -99,7 +99,9 @@ impl Evaluation<'_> {
     /// The queriers that get slices, and their lanes. This process is the first one, and the only lane if there are no others.
     fn lanes(&self, slices: &[Slice], pace: &Pace) -> (Vec<Member>, Vec<Lane>) {
         match (&self.frontend.sharing, &self.history) {
-            (Some(sharing), Some(history)) if !pace.is_serial() => {
+            (Some(sharing), Some(history))
+                if !pace.is_serial() && self.query.request().uses_cache && slices[0].period_ms > 0 =>
+            {
                 let members = sharing.members();
                 let lanes = lanes(slices, history.owner().1, &members);
                 (members, lanes)
@@ -133,10 +135,12 @@ impl Evaluation<'_> {
     /// The result of a slice, from the cache of this process if possible.
     pub(crate) async fn obtain_here(&self, slice: Slice) -> Result<Option<Obtained>, QueryError> {
         let Some(history) = self.history.as_deref().filter(|_| slice.is_history) else {
-            return self.evaluate(slice.steps, self.storage.clone()).await;
+            return self.refresh(slice).await;
         };
-        let Some(cache) = &self.frontend.cache else { return self.evaluate(slice.steps, history.storage()).await };
-        let key = Key::new(history, self.query, slice.period);
+        let Some(cache) = self.frontend.cache.as_ref().filter(|_| self.query.request().uses_cache) else {
+            return self.evaluate(slice.steps, history.storage()).await;
+        };
+        let key = Key::new(history, self.query, &slice);
         let reads = self.query.reads(slice.period)?;
         let fingerprints = || try_join_all(reads.iter().map(|range| history.fingerprint(*range)));
         let before = fingerprints().await?;
@@ -152,7 +156,11 @@ impl Evaluation<'_> {
         Ok(Some(obtained))
     }
 
-    async fn evaluate(&self, steps: Steps, storage: Arc<dyn Queryable>) -> Result<Option<Obtained>, QueryError> {
+    pub(crate) async fn evaluate(
+        &self,
+        steps: Steps,
+        storage: Arc<dyn Queryable>,
+    ) -> Result<Option<Obtained>, QueryError> {
         let budget = self.budget().part();
         let evaluated = self.query.evaluate(steps, storage, &budget).await?;
         self.frontend.metrics.slices.inc();
@@ -165,7 +173,7 @@ impl Evaluation<'_> {
         }))
     }
 
-    fn budget(&self) -> &Budget {
+    pub(crate) fn budget(&self) -> &Budget {
         &self.query.request().budget
     }
 }

@@ -3,18 +3,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::{Annotation, Engine, Query, QueryResult, Resolution, SlicedQuery, Timings};
-use series::{Budget, QueryError, Queryable};
+use engine::{Annotation, Engine, Query, QueryResult, QueryTimes, Resolution, SlicedQuery, Timings};
+use series::{Budget, HistoryEnd, QueryError, Queryable};
 use stdx::{Clock, CpuPool};
 use telemetry::Registry;
 
 use crate::FrontendConfig;
-use crate::cache::ResultsCache;
+use crate::cache::{Outlook, ResultsCache};
 use crate::dividing::Dividing;
 use crate::evaluation::Evaluation;
 use crate::metrics::Metrics;
+use crate::refresh::{MANY_SAMPLES, allows_refresh};
 use crate::sharing::Sharing;
-use crate::split::{period_ms, split, window_ms};
+use crate::split::{Slice, period_ms, split, window_ms};
 
 /// How often, and how long each time, a query waits for abandoned work to return its memory.
 const RELEASE_CHECKS: usize = 200;
@@ -82,7 +83,7 @@ impl Frontend {
         let dividing = Dividing::new(self, query.request(), &storage).map(Arc::new);
         let storage = dividing.clone().map_or(storage, |dividing| dividing);
         let Some((sliced, period_ms)) = self.slice(&query, slice_ms)? else {
-            return self.engine.run(query, storage).await;
+            return self.run_short(query, notice, storage).await;
         };
         let history = storage.history(None).await?;
         if let Some(dividing) = dividing
@@ -118,6 +119,52 @@ impl Frontend {
         result.statistics.timings =
             Timings { query_preparation, inner_eval, eval_total: total, exec_total: total, ..Timings::default() };
         Ok(result)
+    }
+
+    /// Evaluates a query without dividing its steps, with the help of its last result if that was expensive.
+    async fn run_short(
+        &self,
+        query: Query,
+        notice: Option<Annotation>,
+        storage: Arc<dyn Queryable>,
+    ) -> Result<QueryResult, QueryError> {
+        let request = query.request();
+        let may_refresh =
+            matches!(request.times, QueryTimes::Range { .. }) && allows_refresh(request) && notice.is_none();
+        let Some(cache) = self.cache.as_ref().filter(|_| may_refresh && self.slice_ms > 0) else {
+            return self.engine.run(query, storage).await;
+        };
+        let outlook = cache.outlook(&request.text).await;
+        if outlook == Some(Outlook::Refreshes)
+            && let Some(sliced) = self.engine.slice(&query)
+        {
+            match self.short_evaluation(&sliced, &storage).await?.run(&[Slice::whole(sliced.steps())]).await {
+                Ok(Some(result)) => return Ok(result),
+                // The whole query needs no second copy of its result, and may meet another error first.
+                Ok(None) | Err(QueryError::OverBudget { .. } | QueryError::Execution(_)) => {}
+                Err(error) => return Err(error),
+            }
+            cache.set_outlook(&request.text, Outlook::NeedsWhole).await;
+            return self.repeat(query, storage).await;
+        }
+        let result = self.engine.run(query.clone(), storage.clone()).await?;
+        if outlook.is_none()
+            && result.statistics.samples_read >= MANY_SAMPLES
+            && let Some(sliced) = self.engine.slice(&query)
+        {
+            self.short_evaluation(&sliced, &storage).await?.expect_refresh(Slice::whole(sliced.steps())).await?;
+            cache.set_outlook(&request.text, Outlook::Refreshes).await;
+        }
+        Ok(result)
+    }
+
+    async fn short_evaluation<'a>(
+        &'a self,
+        query: &'a SlicedQuery,
+        storage: &Arc<dyn Queryable>,
+    ) -> Result<Evaluation<'a>, QueryError> {
+        let history = storage.history(Some(HistoryEnd::EMPTY)).await?;
+        Ok(Evaluation { frontend: self, query, storage: storage.clone(), history })
     }
 
     /// A query that is evaluated in slices, with the length of their periods in ms.

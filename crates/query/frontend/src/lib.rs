@@ -23,6 +23,7 @@ mod lanes;
 mod messages;
 mod metrics;
 mod pace;
+mod refresh;
 mod serve;
 mod sharing;
 mod split;

@@ -15,13 +15,19 @@ pub(crate) struct Slice {
     pub(crate) steps: Steps,
     /// All steps that a longer query would have in the same period. Queries that start or end within a period share them.
     pub(crate) period: Steps,
-    /// The length of the period.
+    /// The length of the period; 0 for a [whole](Self::whole) query.
     pub(crate) period_ms: u64,
     /// Whether it reads only the history.
     pub(crate) is_history: bool,
 }
 
 impl Slice {
+    /// The only slice of a short query. Its period is the same wherever the query starts, and no other querier gets it.
+    pub(crate) fn whole(steps: Steps) -> Self {
+        let period = Steps { first_ms: steps.first_ms.rem_euclid(steps.step_ms), count: 1, ..steps };
+        Self { steps, period, period_ms: 0, is_history: false }
+    }
+
     /// The start of its period, in ms.
     pub(crate) fn period_start_ms(&self) -> i64 {
         self.steps.first_ms - self.steps.first_ms.rem_euclid(self.period_ms as i64)
@@ -52,7 +58,7 @@ pub(crate) fn split(
     history_end_ms: Option<i64>,
 ) -> Result<Vec<Slice>, QueryError> {
     let steps = query.steps();
-    let old = history_end_ms.map_or(Ok(0), |end_ms| count_in_history(query, end_ms))?;
+    let old = history_end_ms.map_or(Ok(0), |end_ms| count_in_history(query, steps, end_ms))?;
     let mut slices = Vec::new();
     if old > 0 {
         add_slices(&mut slices, steps.part(0..old), period_ms, true);
@@ -71,13 +77,13 @@ fn are_history(reads: &[TimeRange], history_end_ms: i64) -> bool {
     reads.iter().all(|range| range.end().as_ms() <= history_end_ms)
 }
 
-/// The number of first steps that read only the history.
-fn count_in_history(query: &SlicedQuery, end_ms: i64) -> Result<usize, QueryError> {
+/// The number of first steps that read only samples before a time.
+pub(crate) fn count_in_history(query: &SlicedQuery, steps: Steps, end_ms: i64) -> Result<usize, QueryError> {
     let mut least = 0;
-    let mut most = query.steps().count;
+    let mut most = steps.count;
     while least < most {
         let count = (least + most).div_ceil(2);
-        if are_history(&query.reads(query.steps().part(0..count))?, end_ms) {
+        if are_history(&query.reads(steps.part(0..count))?, end_ms) {
             least = count;
         } else {
             most = count - 1;

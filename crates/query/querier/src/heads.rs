@@ -3,11 +3,12 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use futures::FutureExt;
 use futures::future::try_join_all;
+use futures::{FutureExt, StreamExt, stream};
 use model::{METRIC_NAME, ShardId, TenantId};
 use series::{
-    Budget, Consistency, LabelQuery, LocalSelection, QueryError, Select, SeriesStream, ShardResult, ShardWork, Source,
+    Budget, Consistency, LabelQuery, LocalSelection, LocalShard, QueryError, Select, SeriesStream, ShardResult,
+    ShardWork, Source,
 };
 
 use crate::Querier;
@@ -21,6 +22,9 @@ use crate::shard_stream::{Held, ShardSelection, ShardStream};
 use crate::tenant_shards::Asked;
 use crate::timer::Timer;
 use crate::work::{self, Collector, Done, Exact, Stop};
+
+/// How many replicas in this process work for a query at once.
+const LOCAL_SHARDS: usize = 8;
 
 /// The response of the shards to a selection.
 pub(crate) struct Opened {
@@ -41,8 +45,10 @@ pub(crate) struct Heads {
 
 impl Heads {
     pub(crate) fn new(querier: &Querier, tenant: &TenantId, consistency: Consistency) -> Self {
+        let mut querier = querier.clone();
+        querier.shards.turn = Some(querier.shards.rng.u64());
         Self {
-            querier: querier.clone(),
+            querier,
             tenant: tenant.clone(),
             consistency,
             locations: MetricLocations::new(BTreeSet::new()),
@@ -115,13 +121,10 @@ impl Heads {
         let mut streams = Vec::new();
         for (shard, replica) in replicas.iter() {
             let timer = Timer::new(&self.querier.shards.clock, budget, Source::Shard(*shard));
-            let LocalSelection { held_from_ms, catalog_version, series } =
-                timer.wait(replica.select(&self.tenant, select)).await;
-            let deletions_version = replica.deletions_version();
-            let last_move = replica.last_move();
-            let held = Held { from_ms: held_from_ms, catalog_version, oldest_ms: None, deletions_version, last_move };
+            let found = timer.wait(replica.select(&self.tenant, select)).await;
+            let held = held_by(&**replica, &found);
             all_held.push((*shard, held));
-            streams.extend(series.map(|series| {
+            streams.extend(found.series.map(|series| {
                 let selection = self.selection(*shard, select, budget);
                 ShardStream::local(self.querier.shards.clone(), selection, held, series).into_series()
             }));
@@ -186,17 +189,21 @@ impl Heads {
     }
 
     async fn work_in(&self, asked: Asked, select: &Select, work: &ShardWork, budget: &Budget) -> Result<Done, Stop> {
-        // Counts need no request. Other work of a single query gains from requests, because they use several threads.
-        let is_count = matches!(work, ShardWork::Count { .. });
-        if (is_count || self.local.is_some())
+        // A query that reports its reads gets the time of each shard from its request.
+        let is_aggregate = matches!(work, ShardWork::Aggregate(_));
+        let is_direct = matches!(work, ShardWork::Count { .. }) || is_aggregate && !budget.trace().is_timed();
+        if (is_direct || self.local.is_some())
             && let Some(replicas) = self.local_replicas(&asked.shards).await
         {
-            // Nothing is sent that partial aggregates could make smaller.
-            return if is_count {
-                self.work_locally(&replicas, select, work, budget).await
-            } else {
-                Err(Stop::Declined)
-            };
+            // Most rules select so few series that one engine is cheaper than one for each shard.
+            if self.local.is_some() && !matches!(work, ShardWork::Count { .. }) {
+                return Err(Stop::Declined);
+            }
+            let done = self.work_locally(&replicas, select, work, budget).await;
+            if is_aggregate {
+                work::count_outcome(&self.querier.shards, &done, work);
+            }
+            return done;
         }
         let (selections, skipped) = self.selections(asked, select, budget).await?;
         let exact = Exact::new(&self.querier, &self.tenant, select, &skipped, &self.dropped)?;
@@ -213,11 +220,29 @@ impl Heads {
     ) -> Result<Done, Stop> {
         let exact = Exact::new(&self.querier, &self.tenant, select, &[], &self.dropped)?;
         let mut collector = Collector::new(budget)?;
-        for (shard, replica) in replicas {
-            let shard = exact.admit_local(*shard, &**replica)?;
-            let part = replica.work(&self.tenant, select, work, budget.limit()).await;
+        let mut parts = Vec::new();
+        for (at, (shard, replica)) in replicas.iter().enumerate() {
+            let found = replica.select(&self.tenant, select).await;
+            let shard = exact.admit(*shard, held_by(&**replica, &found))?;
+            // An aggregation needs at least one part.
+            if found.series.is_some() || parts.is_empty() && at + 1 == replicas.len() {
+                parts.push(replica.work(&self.tenant, select, work, budget.limit()).map(|part| (shard, part)).boxed());
+            }
+        }
+        let mut parts = stream::iter(parts).buffer_unordered(LOCAL_SHARDS).boxed();
+        while let Some((shard, part)) = parts.next().await {
             collector.add(shard, part.ok_or(Stop::Declined)?).await?;
         }
         Ok(exact.done(collector.finish(work)))
+    }
+}
+
+fn held_by(replica: &dyn LocalShard, found: &LocalSelection) -> Held {
+    Held {
+        from_ms: found.held_from_ms,
+        catalog_version: found.catalog_version,
+        oldest_ms: None,
+        deletions_version: replica.deletions_version(),
+        last_move: replica.last_move(),
     }
 }

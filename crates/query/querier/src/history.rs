@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use model::{ShardId, TenantId, TimeRange};
-use series::{Consistency, History, HistoryEnd, QueryError, QueryFuture, Queryable};
+use series::{Changes, Consistency, DataVersion, History, HistoryEnd, QueryError, QueryFuture, Queryable};
 
 use crate::heads::Heads;
 use crate::querier::{Querier, data_shards};
@@ -49,6 +49,7 @@ pub(crate) async fn history(
         cluster_id: state.cluster_id,
         tenant: tenant.clone(),
         end,
+        consistency,
         storage: Arc::new(Storage::of_bucket(Heads::new(querier, tenant, consistency), held.clone())),
         held,
     })))
@@ -66,6 +67,7 @@ struct BucketHistory {
     cluster_id: u128,
     tenant: TenantId,
     end: HistoryEnd,
+    consistency: Consistency,
     held: Vec<(ShardId, Held)>,
     storage: Arc<Storage>,
 }
@@ -88,6 +90,10 @@ impl History for BucketHistory {
             let state = self.querier.state_for(&self.held).await?;
             self.querier.content(&self.tenant, &state, range).await
         })
+    }
+
+    fn changes<'a>(&'a self, since: &'a DataVersion) -> QueryFuture<'a, Option<Changes>> {
+        Box::pin(self.querier.changes(&self.tenant, self.consistency, since))
     }
 }
 

@@ -11,6 +11,7 @@
 
 mod batches;
 mod blocks;
+mod changes;
 mod content;
 mod days;
 mod deleted;

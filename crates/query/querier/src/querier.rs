@@ -61,7 +61,7 @@ impl Querier {
         let manifests = Manifests::new(bucket.with_deadline(DEADLINE));
         let blocks = Blocks::new(bucket, cache, clock.clone(), &registry);
         Self {
-            shards: Shards { client, nodes, clock, rng, metrics: Metrics::new(&registry), zone: "".into() },
+            shards: Shards { client, nodes, clock, rng, metrics: Metrics::new(&registry), zone: "".into(), turn: None },
             local,
             tenant_shards: TenantShards::default(),
             blocks,

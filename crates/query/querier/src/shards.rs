@@ -42,6 +42,8 @@ pub(crate) struct Shards {
     pub(crate) metrics: Metrics,
     /// The availability zone of this process; empty if it has none.
     pub(crate) zone: Arc<str>,
+    /// Chooses the first replica for all requests of a query, so that concurrent ones share packets. `None`: each is random.
+    pub(crate) turn: Option<u64>,
 }
 
 /// Why a replica did not respond successfully.
@@ -124,7 +126,8 @@ impl Shards {
                     "shard {shard} was removed while it was read: retry the query"
                 )));
             }
-            for node in self.candidates(&self.client.state(), shard, consistency) {
+            // The node whose turn it is may just have failed.
+            for node in self.candidates(&self.client.state(), shard, consistency, None) {
                 let Some(connection) = self.nodes.short_client(node) else { continue };
                 // A replica that hangs must leave time for others, and for a newer shard map.
                 let limit = deadline.saturating_duration_since(self.clock.now()) / 2;
@@ -155,7 +158,7 @@ impl Shards {
         let state = self.client.state();
         let mut grouped = BTreeMap::<NodeId, Vec<ShardId>>::new();
         for shard in shards {
-            let candidates = self.candidates(&state, *shard, consistency);
+            let candidates = self.candidates(&state, *shard, consistency, self.turn);
             let Some(first) = candidates.first() else { continue };
             let is_as_near = |node: &&NodeId| self.is_in_zone(&state, **node) == self.is_in_zone(&state, *first);
             let mut alike = candidates.iter().filter(|_| consistency != Consistency::Strong).filter(is_as_near);
@@ -171,10 +174,17 @@ impl Shards {
 
     /// The replicas of a shard in the order in which they are tried: for strong reads the leader first, which needs no
     /// other replica to respond; then those in the zone of this process; otherwise in random order, to spread the load.
-    fn candidates(&self, state: &ClusterState, shard: ShardId, consistency: Consistency) -> Vec<NodeId> {
+    fn candidates(
+        &self,
+        state: &ClusterState,
+        shard: ShardId,
+        consistency: Consistency,
+        turn: Option<u64>,
+    ) -> Vec<NodeId> {
         let mut replicas = state.shard_map.as_ref().map_or_else(Vec::new, |map| map.replicas(shard).to_vec());
         if !replicas.is_empty() {
-            let first = self.rng.below(replicas.len() as u64) as usize;
+            let first = (turn.unwrap_or_else(|| self.rng.u64()) % replicas.len() as u64) as usize;
+            replicas.sort_unstable();
             replicas.rotate_left(first);
         }
         replicas.sort_by_key(|node| !self.is_in_zone(state, *node));

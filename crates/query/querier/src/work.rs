@@ -77,13 +77,18 @@ pub(crate) async fn run(
 ) -> Result<ShardResult, Stop> {
     let budget = &selections.first().ok_or(Stop::Declined)?.budget;
     let result = Reader { shards, work, exact, budget }.result(selections).await;
-    match (&result, work) {
+    count_outcome(shards, &result, work);
+    result
+}
+
+/// Updates the metrics of push-downs.
+pub(crate) fn count_outcome<T>(shards: &Shards, result: &Result<T, Stop>, work: &ShardWork) {
+    match (result, work) {
         (Ok(_), _) => _ = shards.metrics.pushdowns.inc(),
         // A count that is declined is tried again as an aggregation.
         (Err(Stop::Declined), ShardWork::Aggregate(_)) => _ = shards.metrics.pushdowns_declined.inc(),
         (Err(_), _) => {}
     }
-    result
 }
 
 /// Requests work, and reads the responses.

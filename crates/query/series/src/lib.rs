@@ -33,7 +33,7 @@ pub use budget::{Budget, Cancel, Charge};
 pub use consistency::Consistency;
 pub use count::{CountPart, CountParts, CountedSeries, count_series};
 pub use error::QueryError;
-pub use history::{History, HistoryEnd};
+pub use history::{Changes, DataVersion, History, HistoryEnd};
 pub use hours::{Aggregated, Covered, Edge, HOUR_MS, Hour, HourColumn, HourEncoder, HourFields, Hourly};
 pub use keys::{DivideRequest, Division, KeyRange, KeySample};
 pub use local::{LocalSelection, LocalShard, LocalShards};

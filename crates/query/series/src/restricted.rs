@@ -5,8 +5,8 @@ use std::sync::Arc;
 use model::{METRIC_NAME, MatchOp, Matcher, TenantId, TimeRange};
 
 use crate::{
-    Aggregated, Budget, DivideRequest, Division, ExemplarQuery, History, HistoryEnd, LabelQuery, QueryFuture,
-    Queryable, Select, SeriesExemplars, SeriesStream, ShardResult, ShardWork, Texts,
+    Aggregated, Budget, Changes, DataVersion, DivideRequest, Division, ExemplarQuery, History, HistoryEnd, LabelQuery,
+    QueryFuture, Queryable, Select, SeriesExemplars, SeriesStream, ShardResult, ShardWork, Texts,
 };
 
 /// The series of a storage that pass some matchers. Unlike those of [`Scoped`](crate::Scoped), they keep all their labels.
@@ -107,5 +107,9 @@ impl History for RestrictedHistory {
 
     fn fingerprint(&self, range: TimeRange) -> QueryFuture<'_, u128> {
         self.inner.fingerprint(range)
+    }
+
+    fn changes<'a>(&'a self, since: &'a DataVersion) -> QueryFuture<'a, Option<Changes>> {
+        self.inner.changes(since)
     }
 }

@@ -13,6 +13,7 @@ use crate::slots::SlotState;
 use crate::standalone::{Bounds, Fingerprint};
 use crate::tenant::TenantHead;
 use crate::view::HeadView;
+use crate::writes::LogPosition;
 use record::{BACKLOG_MS, BACKLOGS, Outcome, PushOptions, PushedRef, RecordResult, Rejected, ScrapeRow, SentExemplar};
 
 /// The limits of a head. Part of the replicated state, so that all replicas decide alike.
@@ -111,6 +112,7 @@ pub struct Head {
     pub(crate) resizes_over: u64,
     /// How many series were dropped since this head was created or loaded. It is not saved, so only metrics may depend on it.
     pub(crate) removed_series: u64,
+    pub(crate) position: LogPosition,
 }
 
 /// The contents of a cut: the granules of each tenant, and the end of the cut.
@@ -271,6 +273,7 @@ impl Head {
         let head = Arc::make_mut(self.tenants.entry(tenant.clone()).or_default());
         let result = change(head, &mut closed);
         head.uncut.extend(closed.into_added());
+        head.writes.finish(self.position.applied);
         result
     }
 

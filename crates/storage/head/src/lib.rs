@@ -36,6 +36,7 @@ mod ticks;
 mod time_group;
 mod values;
 mod view;
+mod writes;
 
 pub use head::{Head, HeadLimits, HeadStats};
 pub use memory::MemoryUse;

@@ -24,6 +24,7 @@ use crate::row;
 use crate::standalone::{Appended, Fingerprint, StandaloneTable, Timed};
 use crate::target::{Families, Target};
 use crate::time_group::TimeGroup;
+use crate::writes::Writes;
 pub(crate) use places::{Place, Places};
 use record::{PARTS_ARE_KEPT, PushOptions, PushedRef, RecordResult, SUMMED_DELTAS, ScrapeKind, ScrapeRow};
 use rejections::Rejections;
@@ -58,6 +59,7 @@ pub(crate) struct TenantHead {
     /// The pushed series that are sums of deltas, by place.
     pub(crate) deltas: OrdMap<u32, Arc<CountedDeltas>>,
     pub(crate) future: FutureSamples,
+    pub(crate) writes: Writes,
 }
 
 /// The owner of a granule.
@@ -97,6 +99,7 @@ impl TenantHead {
             ScrapeKind::Reservation => scrape.reserve().unwrap_or_else(|answer| answer),
             ScrapeKind::Row => scrape.append().unwrap_or_else(|answer| answer),
         };
+        self.writes.note(row.timestamp_ms);
         if self.oldest.is_none_or(|oldest| row.timestamp_ms < oldest) {
             self.oldest = self.oldest.into_iter().chain(target.first_time()).min();
         }
@@ -259,6 +262,7 @@ impl TenantHead {
     }
 
     fn note_stored(&mut self, time: i64) {
+        self.writes.note(time);
         self.newest = self.newest.max(Some(time));
         self.oldest = Some(self.oldest.map_or(time, |oldest| oldest.min(time)));
     }

@@ -38,7 +38,7 @@ use crate::replica::{BOUND, Consistency, Replica};
 use crate::replicas::Replicas;
 
 /// The small selections of this many shards are read in the task of their request.
-const SHORT_SHARDS: usize = 2;
+const SHORT_SHARDS: usize = 4;
 /// So are this many small matchers compiled.
 const QUICK_MATCHERS: usize = 32;
 
@@ -89,7 +89,11 @@ impl Select for SelectService {
             true => merged::select(replicas, request, scope, sender).boxed(),
             false => select(replicas, request, scope, sender).boxed(),
         };
-        self.0.tasks().spawn_until_stopped("select", account.run(answering));
+        // A small answer is complete at once, and leaves in one piece.
+        let mut answering = account.run(answering).boxed();
+        if futures::poll!(&mut answering).is_pending() {
+            self.0.tasks().spawn_until_stopped("select", answering);
+        }
         Ok(Response::new(Box::pin(frames.map(Ok))))
     }
 
@@ -149,6 +153,23 @@ impl Select for SelectService {
             })
         });
         memory.respond(select::MetadataReply { families: families.collect() })
+    }
+
+    async fn changes(
+        &self,
+        request: Request<select::ChangesRequest>,
+    ) -> Result<Response<select::ChangesReply>, Status> {
+        let request = request.into_inner();
+        let consistency = consistency_of(request.consistency());
+        let tenant = &tenant(&request.tenant)?;
+        let shards = request.since.iter().map(|since| async move {
+            let (applied_count, view) = self.view(ShardId(since.shard), consistency).await?;
+            let is_ahead = applied_count > since.applied_count;
+            let unchanged_before_ms =
+                if is_ahead { view.unchanged_before_ms(tenant, since.applied_count) } else { i64::MAX };
+            Ok::<_, RpcError>(select::ShardChanges { applied_count, unchanged_before_ms })
+        });
+        Ok(Response::new(select::ChangesReply { shards: future::try_join_all(shards).await? }))
     }
 
     async fn exemplars(

@@ -122,6 +122,9 @@ impl ShardMachine {
     }
 
     fn command(&mut self, log_index: u64, command: &Command) -> Vec<entry::RecordAnswer> {
+        let only_appends =
+            matches!(command, Command::Batch(_) | Command::Digest(_) | Command::Collect(_) | Command::Grant(_));
+        self.head.begin_entry(log_index, only_appends);
         let changed = match command {
             Command::Batch(batch) => return self.batch(batch),
             Command::Fence(fence) => match slot_of(fence.slot) {

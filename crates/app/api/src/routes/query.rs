@@ -86,7 +86,7 @@ pub(crate) fn routes() -> Vec<Route> {
             .get_or_post(range)
             .origin(Origin::Prometheus)
             .parameters([&range_query[..], &options, &[unlisted, reads], &costs].concat())
-            .note("Ringwood also takes `columns=true`: series may then have a column with a number for each step.")
+            .note("Ringwood also takes `columns=true`: series may then have a column with a number for each step. `nocache=1` bypasses the results cache.")
             .returns_json("The result type, which is matrix, and the result."),
         estimate("/api/v1/query_cost", "Estimate the cost of an instant query, if the server has this enabled.")
             .get_or_post(cost::of_instant)
@@ -167,6 +167,7 @@ async fn answer(
         (true, false) => PushDown::Uncounted,
         (true, true) => PushDown::Counted,
     };
+    request.uses_cache = !matches!(params.first("nocache"), "1" | "true");
     let logged = LoggedQuery { text: request.text.clone(), times };
     let trace = request.budget.trace().clone();
     let query = app.engine.prepare_in_pool(request).await?;

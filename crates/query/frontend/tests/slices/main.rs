@@ -6,6 +6,7 @@ mod answers;
 mod cache;
 mod key_ranges;
 mod pace;
+mod refresh;
 mod restricted;
 mod setup;
 mod sharing;

@@ -10,9 +10,9 @@ use futures::{StreamExt, TryStreamExt};
 use model::{Labels, TenantId, TimeRange};
 use promqltest::{MemoryBackend, MemoryStorage, Script};
 use series::{
-    Aggregated, Budget, Consistency, DivideRequest, Division, ExemplarQuery, History, HistoryEnd, KeyRange, KeySample,
-    LabelQuery, QueryError, QueryFuture, Queryable, Samples, Select, SeriesExemplars, SeriesStream, ShardResult,
-    ShardWork, Texts, Work, unsupported,
+    Aggregated, Budget, Changes, Consistency, DataVersion, DivideRequest, Division, ExemplarQuery, History, HistoryEnd,
+    KeyRange, KeySample, LabelQuery, QueryError, QueryFuture, Queryable, Samples, Select, SeriesExemplars,
+    SeriesStream, ShardResult, ShardWork, Texts, Work, unsupported,
 };
 use stdx::{Clock, CpuPool};
 use telemetry::Registry;
@@ -131,6 +131,13 @@ impl History for Storage {
         let days = range.start().as_ms().div_euclid(DAY)..=(range.end().as_ms() - 1).div_euclid(DAY);
         let changes = self.changes.lock().unwrap().iter().filter(|time| days.contains(&time.div_euclid(DAY))).count();
         Box::pin(async move { Ok(changes as u128) })
+    }
+
+    fn changes<'a>(&'a self, since: &'a DataVersion) -> QueryFuture<'a, Option<Changes>> {
+        let all = self.changes.lock().unwrap().clone();
+        let unchanged_before_ms = all[since.state as usize..].iter().copied().min().unwrap_or(i64::MAX);
+        let version = DataVersion { state: all.len() as u64, ..DataVersion::default() };
+        Box::pin(async move { Ok(Some(Changes { version, unchanged_before_ms })) })
     }
 }
 

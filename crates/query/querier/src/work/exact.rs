@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use model::{ShardId, TenantId};
-use series::{LocalShard, Select, ShardResult};
+use series::{Select, ShardResult};
 
 use super::Stop;
 use crate::Querier;
@@ -56,22 +56,13 @@ impl<'a> Exact<'a> {
     }
 
     /// Checks what a replica has reported.
-    pub(super) fn admit(&self, shard: ShardId, held: Held) -> Result<Admitted, Stop> {
+    pub(crate) fn admit(&self, shard: ShardId, held: Held) -> Result<Admitted, Stop> {
         if held.from_ms > self.start_ms {
             self.dropped.note(held.from_ms);
             return Err(Stop::Declined);
         }
-        self.admit_at(shard, held.deletions_version, held.last_move)
-    }
-
-    /// Checks a replica in this process, which declines by itself if it has dropped samples.
-    pub(crate) fn admit_local(&self, shard: ShardId, replica: &dyn LocalShard) -> Result<Admitted, Stop> {
-        self.admit_at(shard, replica.deletions_version(), replica.last_move())
-    }
-
-    fn admit_at(&self, shard: ShardId, deletions_version: u64, last_move: u64) -> Result<Admitted, Stop> {
-        self.last_move.fetch_max(last_move, Ordering::Relaxed);
-        if deletions_version > self.state_version { Err(Stop::Declined) } else { Ok(Admitted(shard)) }
+        self.last_move.fetch_max(held.last_move, Ordering::Relaxed);
+        if held.deletions_version > self.state_version { Err(Stop::Declined) } else { Ok(Admitted(shard)) }
     }
 
     pub(crate) fn done(self, result: ShardResult) -> Done {

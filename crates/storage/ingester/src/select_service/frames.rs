@@ -1,7 +1,6 @@
 //! The frames of a response, which count for the memory of their tenant until the connection takes them.
 
 use futures::{Stream, StreamExt};
-use prost::Message;
 use proto::select as wire;
 use proto::select::select_frame::Frame;
 use proto::select::shard_error::Kind;
@@ -10,7 +9,9 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
 /// The most frames that are queued for the connection.
-const QUEUED: usize = 4;
+const QUEUED: usize = 16;
+/// A larger frame waits until at most three others are queued.
+const SMALL_BYTES: usize = 64 << 10;
 
 /// Sends the frames of one response.
 pub(super) struct Frames {
@@ -39,7 +40,11 @@ impl Frames {
 
     /// Sends a frame, or an error if there is no memory for its series. Returns whether the response goes on.
     pub(super) async fn send(&self, shard: u32, frame: Frame) -> bool {
-        let bytes = if let Frame::Series(series) = &frame { series.encoded_len() } else { 0 };
+        let size_bytes = frame.encoded_len();
+        let bytes = if matches!(frame, Frame::Series(_)) { size_bytes } else { 0 };
+        if size_bytes > SMALL_BYTES && self.sender.reserve_many(QUEUED - 3).await.is_err() {
+            return false;
+        }
         let queue = |frame, charge| self.sender.send((wire::SelectFrame { shard, frame: Some(frame) }, charge));
         match self.charge(bytes) {
             Ok(charge) => queue(frame, charge).await.is_ok(),
