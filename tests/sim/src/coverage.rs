@@ -74,6 +74,8 @@ pub enum Event {
     PushAnswered,
     /// A scrape of a ring behind a gateway was found in the cluster.
     RemoteScrapeRead,
+    /// The series of a page with timestamps and changing lines were compared with the model.
+    PageCompared,
     /// A write was acknowledged.
     Acknowledged,
     /// The outcome of a write is unknown.

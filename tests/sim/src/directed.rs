@@ -96,6 +96,7 @@ impl Bug {
             _ => Plan {
                 has_remote_ring: false,
                 has_direct_ring: false,
+                has_changing_pages: false,
                 has_rulers: false,
                 has_batch_jobs: false,
                 has_compaction: false,
@@ -131,6 +132,7 @@ fn plan(seed: u64, lasts_seconds: u64, faults: impl IntoIterator<Item = Planned>
         local_retention: Duration::ZERO,
         has_remote_ring: false,
         has_direct_ring: false,
+        has_changing_pages: false,
         has_rulers: false,
         has_batch_jobs: false,
         has_compaction: false,

@@ -6,6 +6,7 @@ mod batch_jobs;
 mod bucket;
 mod bugs;
 mod campaign;
+mod changing_pages;
 mod cluster;
 mod compactors;
 mod coverage;

@@ -95,6 +95,9 @@ pub struct Plan {
     /// Whether a ring in the cluster's network scrapes targets that move.
     #[serde(default)]
     pub has_direct_ring: bool,
+    /// Whether pages with timestamps and with changing lines are scraped.
+    #[serde(default)]
+    pub has_changing_pages: bool,
     /// Whether rulers evaluate rules.
     #[serde(default)]
     pub has_rulers: bool,
@@ -213,6 +216,7 @@ impl Plan {
             local_retention,
             has_remote_ring,
             has_direct_ring,
+            has_changing_pages: seed % 4 == 1,
             has_rulers,
             has_batch_jobs: seed.is_multiple_of(7),
             has_compaction,

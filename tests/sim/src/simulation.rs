@@ -14,6 +14,7 @@ use stdx::{Clock, Rng, Tasks};
 use tokio::runtime::{Builder, RngSeed};
 
 use crate::batch_jobs::BatchJobs;
+use crate::changing_pages::ChangingPages;
 use crate::cluster::Cluster;
 use crate::direct_ring::DirectRing;
 use crate::invariants::Watcher;
@@ -156,8 +157,18 @@ async fn run_cluster(shared: &Shared, cluster: Arc<Cluster>, plan: Plan) {
     let direct = OptionFuture::from(plan.has_direct_ring.then(|| DirectRing::run_until(shared, until)));
     let queries = OptionFuture::from(plan.has_compaction.then(|| LongQueries::run_until(shared, until, &tasks)));
     let lifecycle = OptionFuture::from(plan.has_lifecycle.then(|| Lifecycle::run_until(shared, until, &tasks)));
-    let ((), (), remote, direct, rulers, jobs, queries, lifecycle) =
-        futures::join!(writing.run_until(until), nemesis.run(&plan), remote, direct, rulers, jobs, queries, lifecycle);
+    let pages = OptionFuture::from(plan.has_changing_pages.then(|| ChangingPages::run_until(shared, until)));
+    let ((), (), remote, direct, rulers, jobs, queries, lifecycle, pages) = futures::join!(
+        writing.run_until(until),
+        nemesis.run(&plan),
+        remote,
+        direct,
+        rulers,
+        jobs,
+        queries,
+        lifecycle,
+        pages
+    );
     shared.trace.note("all faults are over");
     join_all((0..plan.machines).map(|machine| cluster.heal(machine))).await;
     if !shared.is_over() {
@@ -165,6 +176,7 @@ async fn run_cluster(shared: &Shared, cluster: Arc<Cluster>, plan: Plan) {
     }
     join_all(rulers.into_iter().map(Rulers::finish)).await;
     OptionFuture::from(jobs.map(BatchJobs::finish)).await;
+    OptionFuture::from(pages.map(ChangingPages::finish)).await;
     if let Some(remote) = remote {
         remote.finish().await;
     }

@@ -95,7 +95,7 @@ fn the_first_seeds_pass() {
         Event::SeriesDeleted,
         Event::RawDropped,
     ];
-    let events = of_compaction.into_iter().chain([Event::ShardAdded, Event::ShardRemoved]);
+    let events = of_compaction.into_iter().chain([Event::ShardAdded, Event::ShardRemoved, Event::PageCompared]);
     assert!(events.into_iter().all(|event| tally.events.contains_key(&event)), "{:?}", tally.events);
 }
 
