@@ -383,13 +383,18 @@ prometheus:
     # Names of ConfigMaps that they find in /etc/prometheus/configmaps.
     configMaps: []
 
-# Alerts and recording rules for Kubernetes and for Ringwood itself.
+# Alerts and recording rules for Kubernetes and for Ringwood itself. docs/kubernetes-rules.md has the further values.
 defaultRules:
   create: true
-  # Alerts to leave out: {PodNotReady: true}.
+  # The alerts about Kubernetes:
+  # - standard: those with the names of kube-prometheus-stack. The default of a new release.
+  # - legacy: the 15 of the previous chart. The default of a release that it installed.
+  # - both: the default where Helm can't see the cluster, as under Argo CD.
+  alerts: ""
+  # Alerts to leave out: {KubePodNotReady: true}.
   disabled: {}
   additionalRuleLabels: {}
-# Changes to default alerts: {PodNotReady: {for: 30m, severity: info}}.
+# Changes to default alerts: {KubePodNotReady: {for: 30m, severity: info}}.
 customRules: {}
 # Rule files by name: {my-rules: {groups: [...]}}.
 additionalPrometheusRulesMap: {}
@@ -402,7 +407,7 @@ alertmanager:
   config:
     route: {receiver: "null", group_by: [namespace], group_wait: 30s, group_interval: 5m, repeat_interval: 12h}
     receivers: [{name: "null"}]
-    # An alert mutes the same alert of a lower severity. InfoInhibitor is an alert of kube-prometheus-stack's rules.
+    # An alert mutes the same alert of a lower severity. InfoInhibitor mutes info alerts that fire alone.
     inhibit_rules:
       - {source_matchers: [severity="critical"], target_matchers: [severity=~"warning|info"], equal: [cluster, namespace, alertname]}
       - {source_matchers: [severity="warning"], target_matchers: [severity="info"], equal: [cluster, namespace, alertname]}

@@ -23,6 +23,7 @@ fn alertmanager_gets_its_secrets() {
 #[test]
 fn a_configuration_inherits_templates_inhibit_rules_and_the_null_receiver() {
     let values = "
+defaultRules: {alerts: legacy}
 alertmanager:
   templateFiles: {chat.tmpl: '{{ define \"title\" }}a{{ end }}'}
   config:

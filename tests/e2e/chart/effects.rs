@@ -16,7 +16,7 @@ fn paths(section: &str) -> Vec<&str> {
 fn values_without_effect_are_listed_at_any_depth() {
     let values = "
 additionalPrometheusRulesMap: {mine: {groups: [], additionalLabels: {team: a}}}
-defaultRules: {disabled: {KubeJobFailed: true, JobFailed: true}}
+defaultRules: {disabled: {PrometheusBadConfig: true, JobFailed: true}}
 grafana: {persistence: {enabled: true, inMemory: {enabled: true}}}
 ingester: {resources: {limits: {memory: 2Gi}}, persistentVolume: {annotations: {backup: daily}}}
 kube-state-metrics: {collectors: [pods, verticalpodautoscalers]}
@@ -33,7 +33,7 @@ prometheus:
     let Some(release) = Release::new(values) else { return };
     let expected = [
         "additionalPrometheusRulesMap.mine.additionalLabels.team",
-        "defaultRules.disabled.KubeJobFailed",
+        "defaultRules.disabled.PrometheusBadConfig",
         "grafana.persistence.inMemory.enabled",
         "ingester.persistentVolume.annotations.backup",
         "kube-state-metrics.collectors[verticalpodautoscalers]",

@@ -108,3 +108,12 @@ fn the_resource_has_no_field_that_is_false_for_not_set() {
         json!([null, null, 7])
     );
 }
+
+#[test]
+fn ended_containers_go_stale_and_kube_state_metrics_can_report_on_itself() {
+    let Some(release) = Release::new("kube-state-metrics: {selfMonitor: {enabled: true}}") else { return };
+    let jobs = jobs(&release);
+    assert_eq!(with(&jobs, "job_name", "kubelet-cadvisor")["track_timestamps_staleness"], true);
+    let relabelings = &with(&jobs, "job_name", "kube-state-metrics")["relabel_configs"];
+    assert_eq!(with(relabelings, "action", "keep")["regex"], "http|telemetry");
+}

@@ -99,3 +99,11 @@ fn the_notes_tell_an_empty_class_from_the_default_one() {
         assert!(release.notes.contains(line), "{}", release.notes);
     }
 }
+
+#[test]
+fn the_notes_say_when_samples_are_kept_for_ever() {
+    for (values, is_said) in [("", true), ("prometheus: {prometheusSpec: {retention: 10d}}", false)] {
+        let Some(release) = Release::new(values) else { return };
+        assert_eq!(release.notes.contains("No retention is set"), is_said, "{values}");
+    }
+}

@@ -14,7 +14,7 @@ first:
   coreDns: &switch [enabled]
   crds: *switch
   customRules.*: [for, severity]
-  defaultRules: [additionalRuleLabels, create, disabled]
+  defaultRules: [additionalRuleLabels, alerts, create, disabled]
   global: [imagePullSecrets, imageRegistry, nodeSelector, tolerations]
   grafana: [adminPassword, affinity, defaultDashboardsEnabled, defaultDashboardsTimezone, enabled, nodeSelector, priorityClassName,
     resources, tolerations]
@@ -77,9 +77,17 @@ second:
   alertmanager.serviceMonitor: [selfMonitor]
   coreDns: [endpoints]
   coreDns.service: &targets [port, selector, targetPort]
-  defaultRules: [additionalRuleAnnotations, keepFiringFor]
-  defaultRules.additionalRuleGroupAnnotations: &groups [general, kubeApiserverSlos, kubeStateMetrics, kubernetesApps, kubernetesStorage,
-    kubernetesSystem, nodeExporterAlerting, prometheus]
+  defaultRules: [additionalAggregationLabels, additionalRuleAnnotations, annotations, appNamespacesOperator, appNamespacesTarget,
+    keepFiringFor, labels, runbookUrl]
+  defaultRules.kubeletClientCertificateExpiration: [critical, warning]
+  defaultRules.kubeletServerCertificateExpiration: [critical, warning]
+  defaultRules.node: [fsSelector]
+  defaultRules.additionalRuleGroupAnnotations: &groups [alertmanager, configReloaders, etcd, general, k8sContainerCpuUsageSecondsTotal,
+    k8sContainerMemoryCache, k8sContainerMemoryRss, k8sContainerMemorySwap, k8sContainerMemoryWorkingSetBytes, k8sContainerResource,
+    k8sPodOwner, kubeApiserverAvailability, kubeApiserverBurnrate, kubeApiserverHistogram, kubeApiserverSlos, kubeControllerManager,
+    kubePrometheusGeneral, kubePrometheusNodeRecording, kubeProxy, kubeSchedulerAlerting, kubeSchedulerRecording, kubeStateMetrics,
+    kubelet, kubernetesApps, kubernetesResources, kubernetesStorage, kubernetesSystem, network, node, nodeExporterAlerting,
+    nodeExporterRecording, prometheus, prometheusOperator]
   defaultRules.additionalRuleGroupLabels: *groups
   defaultRules.rules: *groups
   grafana: [additionalDataSources, additionalDataSourcesString, adminUser, alerting, annotations, datasources, deleteDatasources, dnsConfig,
@@ -102,6 +110,7 @@ second:
   kube-state-metrics: [affinity, collectors, collectorsExclude, collectorsExtra, customResourceState, dnsConfig, dnsPolicy, extraArgs,
     imagePullSecrets, metricAllowlist, metricAnnotationsAllowList, metricDenylist, metricLabelsAllowlist, namespaces, namespacesDenylist,
     nodeSelector, podAnnotations, podLabels, priorityClassName, releaseNamespace, resources, tolerations, volumeMounts, volumes]
+  kube-state-metrics.selfMonitor: *switch
   kube-state-metrics.rbac: [extraRules]
   kubeApiServer.tlsConfig: [insecureSkipVerify, serverName]
   kubeControllerManager: [endpoints]

@@ -1,4 +1,4 @@
-# Recording rules and alerts for Kubernetes clusters, their nodes and workloads: docs/kubernetes-alerts.md. They expect the jobs
+# The legacy rules for Kubernetes, which those in the folder kubernetes replace: docs/kubernetes-alerts.md. They expect the jobs
 # kubelet, node-exporter, kube-state-metrics and apiserver. The label `cluster`, where series have it, is kept.
 groups:
   - name: kubernetes-owners

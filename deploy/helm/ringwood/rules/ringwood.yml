@@ -145,7 +145,7 @@ groups:
           summary: "The shared state {{ $labels.space }} uses {{ $value | humanizePercentage }} of a limit; at 100 % it can't grow."
           runbook: docs/runbooks/RingwoodSharedStateFilling.md
       - alert: RingwoodSeriesRefused
-        expr: sum(increase(ringwood_target_scrapes_refused_series_total{job="ringwood"}[5m])) > 0
+        expr: sum by (cluster) (increase(ringwood_target_scrapes_refused_series_total{job="ringwood"}[5m])) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -225,7 +225,7 @@ groups:
           summary: "The scrape buffer of {{ $labels.instance }} is {{ $value | humanizePercentage }} full; at 100 % the oldest scrapes are dropped."
           runbook: docs/runbooks/RingwoodScrapeBufferFilling.md
       - alert: RingwoodScrapesMissed
-        expr: sum by (instance) (rate(ringwood_scraper_missed_scrapes_total{job="ringwood"}[5m])) > 0
+        expr: sum by (cluster, instance) (rate(ringwood_scraper_missed_scrapes_total{job="ringwood"}[5m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -246,7 +246,7 @@ groups:
           summary: "Ring {{ $labels.ring }} has no scraper: none of its targets is scraped."
           runbook: docs/runbooks/RingwoodRingSilent.md
       - alert: RingwoodTargetsDiffer
-        expr: sum by (instance) (ringwood_scraper_stand_in_targets{job="ringwood"}) > 0
+        expr: sum by (cluster, instance) (ringwood_scraper_stand_in_targets{job="ringwood"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:

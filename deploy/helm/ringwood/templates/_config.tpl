@@ -48,6 +48,7 @@
 {{- $_ := set $files (printf "rules-%s.yml" $name) (toYaml $file) -}}
 {{- $_ := set $querying "rule_files" (append ($querying.rule_files | default list) "/etc/ringwood/rules-*.yml" | uniq) -}}
 {{- end -}}
+{{- if .defaultRules.standard }}{{ $_ := set $querying "rule_files" (append ($querying.rule_files | default list) "/etc/ringwood-rules/*.yml") }}{{ end -}}
 {{- $alertmanagers := include "ringwood.alertmanagers" . | fromYamlArray -}}
 {{- if or $alertmanagers $spec.additionalAlertRelabelConfigs -}}
 {{- $querying = merge $querying (dict "alerting" (dict "alertmanagers" $alertmanagers "alert_relabel_configs" ($spec.additionalAlertRelabelConfigs | default list))) -}}
@@ -71,7 +72,7 @@ Arguments: root, and sections, whose Secrets and ConfigMaps are mounted in addit
 {{- $spec := .root.Values.prometheus.prometheusSpec -}}
 {{- $name := printf "%s-config" (include "ringwood.fullname" .root) -}}
 {{- $config := include "ringwood.configIsSecret" .root | empty | ternary (dict "configMap" (dict "name" $name)) (dict "secret" (dict "secretName" $name)) -}}
-{{- $taken := list "bucket" "buffer" "config" "monitors" "tls" "tmp" -}}
+{{- $taken := list "bucket" "buffer" "config" "default-rules" "monitors" "tls" "tmp" -}}
 {{- $theirs := include "ringwood.renameVolumes" (dict "volumes" $spec.volumes "mounts" $spec.volumeMounts "taken" $taken) | fromYaml -}}
 {{- $volumes := prepend $theirs.volumes (set $config "name" "config") -}}
 {{- $mounts := prepend $theirs.mounts (dict "name" "config" "mountPath" "/etc/ringwood" "readOnly" true) -}}

@@ -52,10 +52,10 @@
 {{- $_ := set $reasons (printf "grafana.sidecar.datasources.%s" .) "there is no ConfigMap for other Grafanas; see grafana.forceDeployDatasources" -}}
 {{- end -}}
 {{- end -}}
-{{- $rules := (.Files.Glob "rules/*.yml").AsConfig | fromYaml | values | join "" -}}
+{{- include "ringwood.loadDefaultRules" . -}}
 {{- range $path, $alerts := dict "defaultRules.disabled" $values.defaultRules.disabled "customRules" $values.customRules -}}
 {{- range $alert, $_ := $alerts -}}
-{{- if not (contains (printf "alert: %s\n" $alert) $rules) }}{{ $_ := set $reasons (printf "%s.%s" $path $alert) "no default alert has this name" }}{{ end -}}
+{{- if not (hasKey $.defaultRules.alerts $alert) }}{{ $_ := set $reasons (printf "%s.%s" $path $alert) "no default alert of this release has this name" }}{{ end -}}
 {{- end -}}
 {{- end -}}
 {{- $idle := dict -}}

@@ -93,7 +93,8 @@ relabel_configs:
 - job_name: kube-state-metrics
   monitor: {{ omit (merge (deepCopy ($monitor.http | default dict)) $monitor) "enabled" | toJson }}
   honor_labels: true
-  {{- include "ringwood.ownTargets" (dict "root" . "components" "kube-state-metrics" "portName" "http" "isBare" true) | nindent 2 }}
+  {{- $ports := ((get .Values "kube-state-metrics" | default dict).selfMonitor).enabled | empty | ternary "http" "http|telemetry" }}
+  {{- include "ringwood.ownTargets" (dict "root" . "components" "kube-state-metrics" "portName" $ports "isBare" true) | nindent 2 }}
 {{- end }}
 {{- end -}}
 
@@ -116,6 +117,10 @@ relabel_configs:
   monitor: {{ toJson $own }}
   metrics_path: {{ quote .path }}
   honor_labels: true
+  {{- if has .key (list "cAdvisor" "resource") }}
+  # These samples have timestamps, so an ended container would count for five more minutes.
+  track_timestamps_staleness: true
+  {{- end }}
   {{- if include "ringwood.isOn" $monitor.https }}
   {{- include "ringwood.withToken" (pick $monitor "insecureSkipVerify") | nindent 2 }}
   {{- end }}
@@ -191,6 +196,7 @@ relabel_configs:
 - job_name: apiserver
   monitor: {{ .Values.kubeApiServer.serviceMonitor | default dict | toJson }}
   {{- $tls := .Values.kubeApiServer.tlsConfig | default dict }}
+  {{- if eq (include "ringwood.origin" .) "current" }}{{ $tls = merge (dict) $tls (dict "insecureSkipVerify" false) }}{{ end }}
   {{- include "ringwood.withToken" (merge (pick $tls "insecureSkipVerify" "serverName") (empty $tls | ternary dict (dict "serverName" "kubernetes"))) | nindent 2 }}
   {{- include "ringwood.apiServerTargets" . | nindent 2 }}
     - {source_labels: [__meta_kubernetes_namespace], target_label: namespace}

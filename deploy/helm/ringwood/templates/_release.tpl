@@ -45,3 +45,23 @@ it does not get it, because that would change the labels of its alerts and of th
 {{- end -}}
 {{- end -}}
 {{- end -}}
+
+{{/*
+Which chart installed the release: "current", "previous" (one without this record), or "unknown" if Helm can't see the cluster, as
+under Argo CD. Defaults that would change what an existing release does apply only to "current". It is looked up once.
+*/}}
+{{- define "ringwood.origin" -}}
+{{- if not (hasKey . "origin") -}}
+{{- $namespace := include "ringwood.namespace" . -}}
+{{- $record := lookup "v1" "ConfigMap" $namespace (printf "%s-monitors" (include "ringwood.fullname" .)) -}}
+{{- $origin := "unknown" -}}
+{{- if $record -}}
+{{- $origin = dig "metadata" "annotations" "ringwood/origin" "previous" $record -}}
+{{- /* Every namespace has this ConfigMap. With --create-namespace, the namespace does not exist yet. */ -}}
+{{- else if or (lookup "v1" "ConfigMap" $namespace "kube-root-ca.crt") (and .Values.defaultClusterLabel (lookup "v1" "Namespace" "" "kube-system")) -}}
+{{- $origin = or .Release.IsUpgrade .Values.earlierRelease | empty | ternary "current" "previous" -}}
+{{- end -}}
+{{- $_ := set . "origin" $origin -}}
+{{- end -}}
+{{- .origin -}}
+{{- end -}}

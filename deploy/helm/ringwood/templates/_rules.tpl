@@ -16,44 +16,13 @@
 {{- join "," $pairs -}}
 {{- end -}}
 
-{{/* A default alert with the changes of the values, or nothing if it is disabled. Arguments: root, rule. */}}
-{{- define "ringwood.defaultAlert" -}}
-{{- $values := .root.Values.defaultRules -}}
-{{- $alert := .rule.alert -}}
-{{- $group := "" -}}
-{{- range $name, $pattern := .root.Files.Get "known/rule-groups.yaml" | fromYaml }}{{ if regexMatch $pattern $alert }}{{ $group = $name }}{{ end }}{{ end -}}
-{{- if and (not (get ($values.disabled | default dict) $alert)) (include "ringwood.isOn" (get ($values.rules | default dict) $group)) -}}
-{{- $custom := get (.root.Values.customRules | default dict) $alert | default dict -}}
-{{- $changes := pick $custom "for" -}}
-{{- range $key, $kind := dict "labels" "Labels" "annotations" "Annotations" -}}
-{{- $ofGroup := get (get $values (printf "additionalRuleGroup%s" $kind) | default dict) $group | default dict -}}
-{{- $_ := set $changes $key (merge (dict) $ofGroup (get $values (printf "additionalRule%s" $kind) | default dict)) -}}
-{{- end -}}
-{{- with $custom.severity }}{{ $_ := set $changes.labels "severity" . }}{{ end -}}
-{{- with $values.keepFiringFor }}{{ $_ := set $changes "keep_firing_for" . }}{{ end -}}
-{{- merge $changes .rule | toYaml -}}
-{{- end -}}
-{{- end -}}
-
 {{/* Rule files by name. Those of the values come first, and a name that is taken gets a number. */}}
 {{- define "ringwood.ruleFiles" -}}
 {{- $all := list -}}
 {{- range $name, $file := .Values.additionalPrometheusRulesMap }}{{ $all = append $all (dict "name" $name "groups" ($file).groups) }}{{ end -}}
 {{- range .Values.additionalPrometheusRules }}{{ $all = append $all . }}{{ end -}}
-{{- if include "ringwood.isOn" .Values.defaultRules.create -}}
-{{- range $path, $text := .Files.Glob "rules/*.yml" -}}
-{{- $groups := (toString $text | fromYaml).groups -}}
-{{- range $group := $groups -}}
-{{- $rules := list -}}
-{{- range $rule := $group.rules -}}
-{{- if $rule.alert }}{{ $rule = include "ringwood.defaultAlert" (dict "root" $ "rule" $rule) | fromYaml }}{{ end -}}
-{{- with $rule }}{{ $rules = append $rules . }}{{ end -}}
-{{- end -}}
-{{- $_ := set $group "rules" $rules -}}
-{{- end -}}
-{{- $all = append $all (dict "name" (trimSuffix ".yml" (base $path)) "groups" $groups) -}}
-{{- end -}}
-{{- end -}}
+{{- include "ringwood.loadDefaultRules" . -}}
+{{- range $name, $groups := .defaultRules.inConfig }}{{ $all = append $all (dict "name" $name "groups" $groups) }}{{ end -}}
 {{- $files := dict -}}
 {{- range $file := $all -}}
 {{- $wanted := regexReplaceAll "[^A-Za-z0-9_.-]" (toString $file.name) "-" -}}

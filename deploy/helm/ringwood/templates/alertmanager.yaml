@@ -28,6 +28,8 @@
   "cluster.gossip-interval" $spec.clusterGossipInterval
   "cluster.peer-timeout" $spec.clusterPeerTimeout
   "cluster.pushpull-interval" $spec.clusterPushpullInterval }}
+{{- /* By default, the address of a replaced pod is a failed peer for six hours. */}}
+{{- if gt (int $spec.replicas) 1 }}{{ $_ := set $flags "cluster.reconnect-timeout" "5m" }}{{ end }}
 {{- range $spec.additionalArgs }}{{ $_ := unset $flags .name }}{{ end }}
 {{- $account := $own.serviceAccount | default dict }}
 {{- $hasAccount := or $account.name $account.annotations }}

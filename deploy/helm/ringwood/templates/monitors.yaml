@@ -5,6 +5,7 @@ metadata:
   {{- include "ringwood.metadata" (dict "root" . "component" "config" "name" (printf "%s-monitors" (include "ringwood.fullname" .))) | nindent 2 }}
   annotations:
     ringwood/installed-by-generation: {{ include "ringwood.isEarlier" . | empty | ternary "2" "1" | quote }}
+    ringwood/origin: {{ include "ringwood.origin" . }}
 {{- $files := dict }}
 {{- range $kind := list "ServiceMonitor" "PodMonitor" }}
 {{- range get $.Values.prometheus (printf "additional%ss" $kind) | default list }}

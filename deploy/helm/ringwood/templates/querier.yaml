@@ -52,7 +52,13 @@
 {{- if not $spec.externalUrl }}
 {{- $_ := set $defaults "WEB_EXTERNAL_URL" (include "ringwood.entranceUrl" (dict "root" . "values" .Values.prometheus "prefix" $prefix)) }}
 {{- end }}
-{{- $process := merge (dict "args" $args "defaults" $defaults "usesBucket" true "checksum" (include "ringwood.configFiles" .) "prefix" $prefix) $files $object }}
+{{- $checksum := include "ringwood.configFiles" . }}
+{{- with .defaultRules.standard }}
+{{- $checksum = cat $checksum (toJson .) }}
+{{- $_ := set $files "volumes" (append $files.volumes (dict "name" "default-rules" "configMap" (dict "name" (printf "%s-rules" (include "ringwood.fullname" $))))) }}
+{{- $_ := set $files "mounts" (append $files.mounts (dict "name" "default-rules" "mountPath" "/etc/ringwood-rules" "readOnly" true)) }}
+{{- end }}
+{{- $process := merge (dict "args" $args "defaults" $defaults "usesBucket" true "checksum" $checksum "prefix" $prefix) $files $object }}
 {{- if include "ringwood.metricsApis" . }}
 {{- range $key, $items := include "ringwood.metricsApiPod" . | fromYaml }}{{ $_ := set $process $key (concat (get $process $key | default list) $items) }}{{ end }}
 {{- /* Invalid rules stop the rollout, instead of the next restart. */}}

@@ -1,0 +1,476 @@
+# Alerts about workloads, resources and volumes. Their tests are in tests/e2e/chart/scenes/workloads.yml.
+groups:
+  - name: kubernetesApps
+    rules:
+      # A container leaves this state for each attempt. The alert ends as soon as the pod is deleted.
+      - alert: KubePodCrashLooping
+        expr: |
+          max by (cluster, job, namespace, pod, container, reason) (
+            max_over_time(kube_pod_container_status_waiting_reason{job="kube-state-metrics", namespace=~".*", reason="CrashLoopBackOff"}[5m]) > 0
+              unless on (cluster, namespace, pod, uid)
+            (present_over_time(kube_pod_info{job="kube-state-metrics"}[6m]) unless on (cluster, namespace, pod, uid) kube_pod_info)
+          )
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A container keeps crashing.
+          description: "Container {{ $labels.container }} of pod {{ $labels.namespace }}/{{ $labels.pod }} exits after each restart."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubepodcrashlooping
+      - alert: KubeContainerWaiting
+        expr: |
+          max by (cluster, job, namespace, pod, container, reason) (
+            kube_pod_container_status_waiting_reason{job="kube-state-metrics", namespace=~".*", reason!="CrashLoopBackOff"}
+          ) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: A container has not started for an hour.
+          description: "Container {{ $labels.container }} of pod {{ $labels.namespace }}/{{ $labels.pod }} waits with the reason {{ $labels.reason }}."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubecontainerwaiting
+      - alert: KubePodNotReady
+        expr: |
+          group by (cluster, job, namespace, pod) (
+            kube_pod_status_phase{job="kube-state-metrics", namespace=~".*", phase=~"Pending|Unknown"} == 1
+              or
+            kube_pod_status_phase{job="kube-state-metrics", namespace=~".*", phase="Running"} == 1
+              and on (cluster, namespace, pod, uid)
+            kube_pod_status_ready{job="kube-state-metrics", condition="true"} == 0
+          )
+            unless on (cluster, namespace, pod)
+          kube_pod_owner{job="kube-state-metrics", owner_kind="Job"}
+            unless on (cluster, namespace, pod)
+          kube_pod_status_reason{job="kube-state-metrics", reason="SchedulingGated"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A pod is not ready.
+          description: "Pod {{ $labels.namespace }}/{{ $labels.pod }} is pending, or fails its readiness check."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubepodnotready
+      - alert: KubeDeploymentGenerationMismatch
+        expr: |
+          max by (cluster, job, namespace, deployment) (
+            kube_deployment_metadata_generation{job="kube-state-metrics", namespace=~".*"}
+              -
+            kube_deployment_status_observed_generation{job="kube-state-metrics", namespace=~".*"}
+          ) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A change of a Deployment is not processed.
+          description: "The controller has not acted on the latest spec of Deployment {{ $labels.namespace }}/{{ $labels.deployment }}."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubedeploymentgenerationmismatch
+      - alert: KubeDeploymentReplicasMismatch
+        expr: |
+          max by (cluster, job, namespace, deployment) (
+            kube_deployment_spec_replicas{job="kube-state-metrics", namespace=~".*"}
+              -
+            kube_deployment_status_replicas_available{job="kube-state-metrics", namespace=~".*"} > 0
+          )
+            unless
+          max by (cluster, job, namespace, deployment) (
+            changes(kube_deployment_status_replicas_updated{job="kube-state-metrics", namespace=~".*"}[10m])
+          ) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A Deployment lacks pods, and no rollout is in progress.
+          description: "Deployment {{ $labels.namespace }}/{{ $labels.deployment }} lacks {{ $value | humanize }} ready pods."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubedeploymentreplicasmismatch
+      - alert: KubeDeploymentRolloutStuck
+        expr: |
+          max by (cluster, job, namespace, deployment, condition, status) (
+            kube_deployment_status_condition{job="kube-state-metrics", namespace=~".*", condition="Progressing", status="false"}
+          ) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A rollout has passed its deadline.
+          description: "Deployment {{ $labels.namespace }}/{{ $labels.deployment }} made no progress within its progressDeadlineSeconds."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubedeploymentrolloutstuck
+      - alert: KubeStatefulSetGenerationMismatch
+        expr: |
+          max by (cluster, job, namespace, statefulset) (
+            kube_statefulset_metadata_generation{job="kube-state-metrics", namespace=~".*"}
+              -
+            kube_statefulset_status_observed_generation{job="kube-state-metrics", namespace=~".*"}
+          ) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A change of a StatefulSet is not processed.
+          description: "The controller has not acted on the latest spec of StatefulSet {{ $labels.namespace }}/{{ $labels.statefulset }}."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubestatefulsetgenerationmismatch
+      - alert: KubeStatefulSetReplicasMismatch
+        expr: |
+          max by (cluster, job, namespace, statefulset) (
+            kube_statefulset_replicas{job="kube-state-metrics", namespace=~".*"}
+              -
+            kube_statefulset_status_replicas_ready{job="kube-state-metrics", namespace=~".*"} > 0
+          )
+            unless
+          max by (cluster, job, namespace, statefulset) (
+            changes(kube_statefulset_status_replicas_updated{job="kube-state-metrics", namespace=~".*"}[10m])
+          ) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A StatefulSet lacks pods, and no rollout is in progress.
+          description: "StatefulSet {{ $labels.namespace }}/{{ $labels.statefulset }} lacks {{ $value | humanize }} ready pods."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubestatefulsetreplicasmismatch
+      - alert: KubeStatefulSetUpdateNotRolledOut
+        expr: |
+          max by (cluster, job, namespace, statefulset) (
+            kube_statefulset_replicas{job="kube-state-metrics", namespace=~".*"}
+              -
+            kube_statefulset_status_replicas_updated{job="kube-state-metrics", namespace=~".*"} > 0
+              and on (cluster, namespace, statefulset)
+            (
+              kube_statefulset_status_update_revision{job="kube-state-metrics", namespace=~".*"}
+                unless
+              kube_statefulset_status_current_revision{job="kube-state-metrics", namespace=~".*"}
+            )
+          )
+            unless
+          max by (cluster, job, namespace, statefulset) (
+            changes(kube_statefulset_status_replicas_updated{job="kube-state-metrics", namespace=~".*"}[10m])
+          ) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The update of a StatefulSet has stopped.
+          description: "{{ $value | humanize }} pods of StatefulSet {{ $labels.namespace }}/{{ $labels.statefulset }} still have the previous revision."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubestatefulsetupdatenotrolledout
+      - alert: KubeDaemonSetRolloutStuck
+        expr: |
+          max by (cluster, job, namespace, daemonset) (
+            kube_daemonset_status_desired_number_scheduled{job="kube-state-metrics", namespace=~".*"}
+              -
+            kube_daemonset_status_number_available{job="kube-state-metrics", namespace=~".*"} > 0
+              or
+            kube_daemonset_status_desired_number_scheduled{job="kube-state-metrics", namespace=~".*"}
+              -
+            kube_daemonset_status_updated_number_scheduled{job="kube-state-metrics", namespace=~".*"} > 0
+          )
+            unless
+          max by (cluster, job, namespace, daemonset) (
+            changes(kube_daemonset_status_updated_number_scheduled{job="kube-state-metrics", namespace=~".*"}[10m])
+          ) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A DaemonSet has pods that stay old or unavailable.
+          description: "DaemonSet {{ $labels.namespace }}/{{ $labels.daemonset }} lacks an updated, available pod on {{ $value | humanize }} nodes."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubedaemonsetrolloutstuck
+      - alert: KubeDaemonSetNotScheduled
+        expr: |
+          max by (cluster, job, namespace, daemonset) (
+            kube_daemonset_status_desired_number_scheduled{job="kube-state-metrics", namespace=~".*"}
+              -
+            kube_daemonset_status_current_number_scheduled{job="kube-state-metrics", namespace=~".*"} > 0
+          )
+            unless
+          max by (cluster, job, namespace, daemonset) (
+            changes(kube_daemonset_status_updated_number_scheduled{job="kube-state-metrics", namespace=~".*"}[5m])
+          ) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A DaemonSet has no pod on some nodes.
+          description: "DaemonSet {{ $labels.namespace }}/{{ $labels.daemonset }} has no pod on {{ $value | humanize }} nodes that should run one."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubedaemonsetnotscheduled
+      - alert: KubeDaemonSetMisScheduled
+        expr: |
+          max by (cluster, job, namespace, daemonset) (
+            kube_daemonset_status_number_misscheduled{job="kube-state-metrics", namespace=~".*"}
+          ) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A DaemonSet runs on nodes that it does not select.
+          description: "DaemonSet {{ $labels.namespace }}/{{ $labels.daemonset }} has {{ $value | humanize }} pods on nodes that should not run one."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubedaemonsetmisscheduled
+      - alert: KubeJobNotCompleted
+        expr: |
+          max by (cluster, job, namespace, job_name) (
+            time() - kube_job_status_start_time{job="kube-state-metrics", namespace=~".*"} > 12 * 3600
+              and
+            kube_job_status_active{job="kube-state-metrics", namespace=~".*"} > 0
+          )
+        labels: {severity: warning}
+        annotations:
+          summary: A Job has run for over 12 hours.
+          description: "Job {{ $labels.namespace }}/{{ $labels.job_name }} has been active for {{ $value | humanizeDuration }}."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubejobnotcompleted
+      - alert: KubeJobFailed
+        expr: |
+          max by (cluster, job, namespace, job_name, condition) (
+            kube_job_failed{job="kube-state-metrics", namespace=~".*", condition="true"}
+          ) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A Job has failed.
+          description: "Job {{ $labels.namespace }}/{{ $labels.job_name }} has used up its retries or its time."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubejobfailed
+      - alert: KubeHpaReplicasMismatch
+        expr: |
+          max by (cluster, job, namespace, horizontalpodautoscaler) (
+            kube_horizontalpodautoscaler_status_current_replicas{job="kube-state-metrics", namespace=~".*"}
+              !=
+            kube_horizontalpodautoscaler_status_desired_replicas{job="kube-state-metrics", namespace=~".*"}
+              >
+            kube_horizontalpodautoscaler_spec_min_replicas{job="kube-state-metrics", namespace=~".*"}
+              <
+            kube_horizontalpodautoscaler_spec_max_replicas{job="kube-state-metrics", namespace=~".*"}
+          )
+            unless
+          max by (cluster, job, namespace, horizontalpodautoscaler) (
+            changes(kube_horizontalpodautoscaler_status_current_replicas{job="kube-state-metrics", namespace=~".*"}[15m])
+          ) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: An autoscaler does not get the replicas that it wants.
+          description: "Autoscaler {{ $labels.namespace }}/{{ $labels.horizontalpodautoscaler }} stays at {{ $value | humanize }} replicas although it wants another number."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubehpareplicasmismatch
+      - alert: KubeHpaMaxedOut
+        expr: |
+          max by (cluster, job, namespace, horizontalpodautoscaler) (
+            kube_horizontalpodautoscaler_spec_max_replicas{job="kube-state-metrics", namespace=~".*"}
+              <=
+            kube_horizontalpodautoscaler_status_current_replicas{job="kube-state-metrics", namespace=~".*"}
+              >
+            kube_horizontalpodautoscaler_spec_min_replicas{job="kube-state-metrics", namespace=~".*"}
+          )
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: An autoscaler is at its maximum.
+          description: "Autoscaler {{ $labels.namespace }}/{{ $labels.horizontalpodautoscaler }} cannot add to its {{ $value | humanize }} replicas."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubehpamaxedout
+      - alert: KubePdbNotEnoughHealthyPods
+        expr: |
+          max by (cluster, job, namespace, poddisruptionbudget) (
+            kube_poddisruptionbudget_status_desired_healthy{job="kube-state-metrics", namespace=~".*"}
+              -
+            kube_poddisruptionbudget_status_current_healthy{job="kube-state-metrics", namespace=~".*"}
+          ) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A disruption budget is not met.
+          description: "Budget {{ $labels.namespace }}/{{ $labels.poddisruptionbudget }} lacks {{ $value | humanize }} healthy pods."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubepdbnotenoughhealthypods
+
+  - name: kubernetesResources
+    rules:
+      # A cluster with one node cannot survive its loss, so it needs no reserve.
+      - alert: KubeCPUOvercommit
+        expr: |
+          sum by (cluster) (namespace_cpu:kube_pod_container_resource_requests:sum)
+            -
+          sum by (cluster) (max by (cluster, node) (kube_node_status_allocatable{job="kube-state-metrics", resource="cpu"}))
+            +
+          max by (cluster) (kube_node_status_allocatable{job="kube-state-metrics", resource="cpu"})
+            *
+          (count by (cluster) (max by (cluster, node) (kube_node_status_allocatable{job="kube-state-metrics", resource="cpu"})) > bool 1)
+            > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The cluster has too little CPU to lose a node.
+          description: "Without the largest node, the requests of pods exceed the allocatable CPU by {{ $value | humanize }} cores."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubecpuovercommit
+      - alert: KubeCPUQuotaOvercommit
+        expr: |
+          sum by (cluster) (
+            min by (cluster, namespace) (kube_resourcequota{job="kube-state-metrics", type="hard", resource=~"(requests[.])?cpu"})
+          )
+            /
+          sum by (cluster) (max by (cluster, node) (kube_node_status_allocatable{job="kube-state-metrics", resource="cpu"}))
+            > 1.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Quotas promise much more CPU than the cluster has.
+          description: "The CPU quotas of all namespaces add up to {{ $value | humanizePercentage }} of what the nodes offer."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubecpuquotaovercommit
+      - alert: KubeMemoryOvercommit
+        expr: |
+          sum by (cluster) (namespace_memory:kube_pod_container_resource_requests:sum)
+            -
+          sum by (cluster) (max by (cluster, node) (kube_node_status_allocatable{job="kube-state-metrics", resource="memory"}))
+            +
+          max by (cluster) (kube_node_status_allocatable{job="kube-state-metrics", resource="memory"})
+            *
+          (count by (cluster) (max by (cluster, node) (kube_node_status_allocatable{job="kube-state-metrics", resource="memory"})) > bool 1)
+            > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The cluster has too little memory to lose a node.
+          description: "Without the largest node, the requests of pods exceed the allocatable memory by {{ $value | humanize }} bytes."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubememoryovercommit
+      - alert: KubeMemoryQuotaOvercommit
+        expr: |
+          sum by (cluster) (
+            min by (cluster, namespace) (
+              kube_resourcequota{job="kube-state-metrics", type="hard", resource=~"(requests[.])?memory"}
+            )
+          )
+            /
+          sum by (cluster) (max by (cluster, node) (kube_node_status_allocatable{job="kube-state-metrics", resource="memory"}))
+            > 1.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Quotas promise much more memory than the cluster has.
+          description: "The memory quotas of all namespaces add up to {{ $value | humanizePercentage }} of what the nodes offer."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubememoryquotaovercommit
+      - alert: KubeQuotaAlmostFull
+        expr: |
+          max by (cluster, job, namespace, resourcequota, resource) (kube_resourcequota{job="kube-state-metrics", type="used"})
+            /
+          (max by (cluster, job, namespace, resourcequota, resource) (kube_resourcequota{job="kube-state-metrics", type="hard"}) > 0)
+            > 0.9 < 1
+        for: 15m
+        labels: {severity: info}
+        annotations:
+          summary: A quota is over 90 % used.
+          description: "Namespace {{ $labels.namespace }} uses {{ $value | humanizePercentage }} of {{ $labels.resource }} in quota {{ $labels.resourcequota }}."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubequotaalmostfull
+      - alert: KubeQuotaFullyUsed
+        expr: |
+          max by (cluster, job, namespace, resourcequota, resource) (kube_resourcequota{job="kube-state-metrics", type="used"})
+            /
+          (max by (cluster, job, namespace, resourcequota, resource) (kube_resourcequota{job="kube-state-metrics", type="hard"}) > 0)
+            == 1
+        for: 15m
+        labels: {severity: info}
+        annotations:
+          summary: A quota is used up.
+          description: "Namespace {{ $labels.namespace }} uses {{ $value | humanizePercentage }} of {{ $labels.resource }} in quota {{ $labels.resourcequota }}."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubequotafullyused
+      - alert: KubeQuotaExceeded
+        expr: |
+          max by (cluster, job, namespace, resourcequota, resource) (kube_resourcequota{job="kube-state-metrics", type="used"})
+            /
+          (max by (cluster, job, namespace, resourcequota, resource) (kube_resourcequota{job="kube-state-metrics", type="hard"}) > 0)
+            > 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A quota is exceeded.
+          description: "Namespace {{ $labels.namespace }} uses {{ $value | humanizePercentage }} of {{ $labels.resource }} in quota {{ $labels.resourcequota }}."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubequotaexceeded
+      - alert: CPUThrottlingHigh
+        expr: |
+          sum by (cluster, job, metrics_path, node, instance, namespace, pod, container) (
+            rate(container_cpu_cfs_throttled_periods_total{job="kubelet", metrics_path="/metrics/cadvisor", container!~"|POD"}[5m])
+          )
+            /
+          sum by (cluster, job, metrics_path, node, instance, namespace, pod, container) (
+            rate(container_cpu_cfs_periods_total{job="kubelet", metrics_path="/metrics/cadvisor", container!~"|POD"}[5m])
+          )
+            > 0.25
+        for: 15m
+        labels: {severity: info}
+        annotations:
+          summary: A container often reaches its CPU limit.
+          description: "Container {{ $labels.container }} of pod {{ $labels.namespace }}/{{ $labels.pod }} is throttled in {{ $value | humanizePercentage }} of its periods."
+          runbook: docs/kubernetes-runbooks/workloads.md#cputhrottlinghigh
+
+  - name: kubernetesStorage
+    rules:
+      # A claim that several nodes mount gives one alert.
+      - alert: KubePersistentVolumeFillingUp
+        expr: |
+          min by (cluster, job, namespace, persistentvolumeclaim) (
+            kubelet_volume_stats_available_bytes{job="kubelet", namespace=~".*"}
+              /
+            kubelet_volume_stats_capacity_bytes{job="kubelet", namespace=~".*"} < 0.03
+              unless
+            kubelet_volume_stats_used_bytes{job="kubelet", namespace=~".*"} == 0
+              unless on (cluster, namespace, persistentvolumeclaim)
+            kube_persistentvolumeclaim_access_mode{access_mode="ReadOnlyMany"}
+              unless on (cluster, namespace, persistentvolumeclaim)
+            kube_persistentvolumeclaim_labels{label_excluded_from_alerts="true"}
+          )
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A volume is running out of space.
+          description: "Claim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} of its space left."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubepersistentvolumefillingup
+      - alert: KubePersistentVolumeFillingUp
+        expr: |
+          min by (cluster, job, namespace, persistentvolumeclaim) (
+            kubelet_volume_stats_available_bytes{job="kubelet", namespace=~".*"}
+              /
+            kubelet_volume_stats_capacity_bytes{job="kubelet", namespace=~".*"} < 0.15
+              and
+            predict_linear(kubelet_volume_stats_available_bytes{job="kubelet", namespace=~".*"}[6h], 4 * 86400) < 0
+              unless
+            kubelet_volume_stats_used_bytes{job="kubelet", namespace=~".*"} == 0
+              unless on (cluster, namespace, persistentvolumeclaim)
+            kube_persistentvolumeclaim_access_mode{access_mode="ReadOnlyMany"}
+              unless on (cluster, namespace, persistentvolumeclaim)
+            kube_persistentvolumeclaim_labels{label_excluded_from_alerts="true"}
+          )
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: A volume is running out of space.
+          description: "Claim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} of its space left."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubepersistentvolumefillingup
+      - alert: KubePersistentVolumeInodesFillingUp
+        expr: |
+          min by (cluster, job, namespace, persistentvolumeclaim) (
+            kubelet_volume_stats_inodes_free{job="kubelet", namespace=~".*"}
+              /
+            kubelet_volume_stats_inodes{job="kubelet", namespace=~".*"} < 0.03
+              unless
+            kubelet_volume_stats_inodes_used{job="kubelet", namespace=~".*"} == 0
+              unless on (cluster, namespace, persistentvolumeclaim)
+            kube_persistentvolumeclaim_access_mode{access_mode="ReadOnlyMany"}
+              unless on (cluster, namespace, persistentvolumeclaim)
+            kube_persistentvolumeclaim_labels{label_excluded_from_alerts="true"}
+          )
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A volume is running out of inodes.
+          description: "Claim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} of its inodes left."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubepersistentvolumeinodesfillingup
+      - alert: KubePersistentVolumeInodesFillingUp
+        expr: |
+          min by (cluster, job, namespace, persistentvolumeclaim) (
+            kubelet_volume_stats_inodes_free{job="kubelet", namespace=~".*"}
+              /
+            kubelet_volume_stats_inodes{job="kubelet", namespace=~".*"} < 0.15
+              and
+            predict_linear(kubelet_volume_stats_inodes_free{job="kubelet", namespace=~".*"}[6h], 4 * 86400) < 0
+              unless
+            kubelet_volume_stats_inodes_used{job="kubelet", namespace=~".*"} == 0
+              unless on (cluster, namespace, persistentvolumeclaim)
+            kube_persistentvolumeclaim_access_mode{access_mode="ReadOnlyMany"}
+              unless on (cluster, namespace, persistentvolumeclaim)
+            kube_persistentvolumeclaim_labels{label_excluded_from_alerts="true"}
+          )
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: A volume is running out of inodes.
+          description: "Claim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} of its inodes left."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubepersistentvolumeinodesfillingup
+      - alert: KubePersistentVolumeErrors
+        expr: |
+          max by (cluster, job, persistentvolume, phase) (
+            kube_persistentvolume_status_phase{job="kube-state-metrics", phase=~"Pending|Failed"}
+          ) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A volume cannot be provisioned or reclaimed.
+          description: "Volume {{ $labels.persistentvolume }} is in the phase {{ $labels.phase }}."
+          runbook: docs/kubernetes-runbooks/workloads.md#kubepersistentvolumeerrors

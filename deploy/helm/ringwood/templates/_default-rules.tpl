@@ -1,0 +1,118 @@
+{{/* The default rules: docs/kubernetes-rules.md. These templates change rules in place, since YAML for each rule would be slow. */}}
+
+{{/* The alerts about Kubernetes: standard, legacy or both. */}}
+{{- define "ringwood.alertSet" -}}
+{{- .Values.defaultRules.alerts | default (get (dict "current" "standard" "previous" "legacy" "unknown" "both") (include "ringwood.origin" .)) -}}
+{{- end -}}
+
+{{/* Applies the values to an alert, or prints "disabled". Arguments: root, known, key (of its group), rule. */}}
+{{- define "ringwood.changeAlert" -}}
+{{- $values := .root.Values.defaultRules -}}
+{{- $rule := .rule -}}
+{{- $legacyName := get .known.legacyNames $rule.alert -}}
+{{- $disabled := $values.disabled | default dict -}}
+{{- if dig $rule.alert (get $disabled $legacyName) $disabled }}disabled{{ end -}}
+{{- $customs := .root.Values.customRules | default dict -}}
+{{- $custom := get $customs $rule.alert | default (get $customs $legacyName) | default dict -}}
+{{- $_ := mergeOverwrite $rule (pick $custom "for") -}}
+{{- with $values.keepFiringFor }}{{ $_ := set $rule "keep_firing_for" . }}{{ end -}}
+{{- $_ := mergeOverwrite $rule.labels ($values.additionalRuleLabels | default dict) (get ($values.additionalRuleGroupLabels | default dict) .key | default dict) -}}
+{{- with $custom.severity }}{{ $_ := set $rule.labels "severity" . }}{{ end -}}
+{{- with $values.runbookUrl -}}
+{{- $folder := get $.known.runbookFolders $.key | default "kubernetes" -}}
+{{- $_ := set $rule.annotations "runbook_url" (printf "%s/%s/%s" (trimSuffix "/" .) $folder (lower $rule.alert)) -}}
+{{- end -}}
+{{- /* A text is for all alerts, and a map for the alert of that name. */ -}}
+{{- $ofAlert := dict -}}
+{{- range $name, $value := $values.additionalRuleAnnotations -}}
+{{- if not (kindIs "map" $value) }}{{ $_ := set $rule.annotations $name $value }}{{ else if eq $name $rule.alert }}{{ $ofAlert = $value }}{{ end -}}
+{{- end -}}
+{{- $_ := mergeOverwrite $rule.annotations (get ($values.additionalRuleGroupAnnotations | default dict) .key | default dict) $ofAlert -}}
+{{- end -}}
+
+{{/* The texts in the expressions of rules/kubernetes that values replace, with their replacements. */}}
+{{- define "ringwood.expressionChanges" -}}
+{{- $values := .Values.defaultRules -}}
+{{- $changes := dict "data-ringwood-store-0" (printf "data-%s-store-0" (include "ringwood.fullname" .)) -}}
+{{- $_ := set $changes `namespace=~".*"` (printf `namespace%s"%s"` ($values.appNamespacesOperator | default "=~") ($values.appNamespacesTarget | default ".*")) -}}
+{{- with ($values.node).fsSelector }}{{ $_ := set $changes `fstype!=""` . }}{{ end -}}
+{{- range $side := list "client" "server" -}}
+{{- $limits := get $values (printf "kubelet%sCertificateExpiration" (title $side)) | default dict -}}
+{{- $comparison := printf `%s_ttl_seconds{job="kubelet"}) <` $side -}}
+{{- range $severity, $default := dict "warning" 604800 "critical" 86400 -}}
+{{- /* The parentheses keep one replacement from matching the other one's result. */ -}}
+{{- if hasKey $limits $severity }}{{ $_ := set $changes (cat $comparison $default) (printf "%s (%v)" $comparison (get $limits $severity)) }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- with without ($values.additionalAggregationLabels | default list) "cluster" -}}
+{{- $labels := join ", " . -}}
+{{- range list "by (cluster" "on (cluster" }}{{ $_ := set $changes . (printf "%s, %s" . $labels) }}{{ end -}}
+{{- end -}}
+{{- toYaml $changes -}}
+{{- end -}}
+
+{{/* The standard alerts that would be wrong in this release. */}}
+{{- define "ringwood.needlessAlerts" -}}
+{{- if .Values.objectStorage.url }}
+- RingwoodStoreFilling
+{{- end }}
+{{- $absent := include "ringwood.absentParts" . | fromYamlArray }}
+{{- range $part, $alert := dict "kubeApiServer" "KubeAPIDown" "kubelet" "KubeletDown" }}
+{{- if or (has $part $absent) (not (include "ringwood.isOn" ((get $.Values $part).serviceMonitor).enabled)) }}
+- {{ $alert }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{/*
+Sets `defaultRules` of the root, once: {standard, inConfig} with the groups by file, and `alerts` with the names that values may use.
+Of a name that both sets have, the first file that keeps it wins.
+*/}}
+{{- define "ringwood.loadDefaultRules" -}}
+{{- if not (hasKey . "defaultRules") -}}
+{{- $loaded := dict "standard" dict "inConfig" dict "alerts" dict -}}
+{{- $values := .Values.defaultRules -}}
+{{- $set := include "ringwood.alertSet" . -}}
+{{- $known := .Files.Get "known/rule-groups.yaml" | fromYaml -}}
+{{- $changes := include "ringwood.expressionChanges" . | fromYaml -}}
+{{- $needless := include "ringwood.needlessAlerts" . | fromYamlArray -}}
+{{- $paths := list "rules/ringwood.yml" -}}
+{{- if eq $set "legacy" }}{{ $paths = append $paths "rules/kubernetes.yml" }}{{ end -}}
+{{- range $path, $_ := .Files.Glob "rules/kubernetes/*.yml" }}{{ $paths = append $paths $path }}{{ end -}}
+{{- if eq $set "both" }}{{ $paths = append $paths "rules/kubernetes.yml" }}{{ end -}}
+{{- if not (and (eq .Values.mode "cluster") (include "ringwood.isOn" $values.create)) }}{{ $paths = list }}{{ end -}}
+{{- $off := list -}}
+{{- range $key, $value := $values.rules }}{{ if not (include "ringwood.isOn" $value) }}{{ $off = append $off $key }}{{ end }}{{ end -}}
+{{- $owners := dict -}}
+{{- range $path := $paths -}}
+{{- $isStandard := hasPrefix "rules/kubernetes/" $path -}}
+{{- $groups := list -}}
+{{- range $group := required (printf "%s is no rule file" $path) ($.Files.Get $path | fromYaml).groups -}}
+{{- $rules := list -}}
+{{- range $rule := $group.rules -}}
+{{- $name := $rule.alert | default $rule.record -}}
+{{- $key := splitList "." $group.name | first -}}
+{{- if $isStandard -}}
+{{- if and $rule.alert (eq $set "legacy") }}{{ continue }}{{ end -}}
+{{- range $old, $new := $changes }}{{ $_ := set $rule "expr" (replace $old $new $rule.expr) }}{{ end -}}
+{{- else -}}
+{{- range $candidate, $pattern := $known.groups }}{{ if regexMatch $pattern $name }}{{ $key = $candidate }}{{ end }}{{ end -}}
+{{- end -}}
+{{- if $rule.alert -}}
+{{- $_ := set $loaded.alerts $name true -}}
+{{- with get $known.legacyNames $name }}{{ $_ := set $loaded.alerts . true }}{{ end -}}
+{{- if include "ringwood.changeAlert" (dict "root" $ "known" $known "key" $key "rule" $rule) }}{{ continue }}{{ end -}}
+{{- else -}}
+{{- with get ($values.additionalRuleGroupLabels | default dict) $key }}{{ $_ := set $rule "labels" (merge (dict) ($rule.labels | default dict) .) }}{{ end -}}
+{{- end -}}
+{{- if or (has $key $off) (has $name $needless) (ne (dig $name $path $owners) $path) }}{{ continue }}{{ end -}}
+{{- $_ := set $owners $name $path -}}
+{{- $rules = append $rules $rule -}}
+{{- end -}}
+{{- with $rules }}{{ $groups = append $groups (set $group "rules" .) }}{{ end -}}
+{{- end -}}
+{{- with $groups }}{{ $_ := set (ternary $loaded.standard $loaded.inConfig $isStandard) (base $path | trimSuffix ".yml") . }}{{ end -}}
+{{- end -}}
+{{- $_ := set . "defaultRules" $loaded -}}
+{{- end -}}
+{{- end -}}

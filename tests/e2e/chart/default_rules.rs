@@ -1,0 +1,168 @@
+//! The files in `rules/kubernetes`, and what the values make of them.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use crate::release::{Release, chart, items, parse, with};
+
+pub(crate) fn read(path: &Path) -> Value {
+    parse(&fs::read_to_string(path).unwrap())
+}
+
+pub(crate) fn rules_of(file: &Value) -> Vec<Value> {
+    items(&file["groups"]).flat_map(|group| items(&group["rules"])).cloned().collect()
+}
+
+pub(crate) fn standard_rules() -> Vec<Value> {
+    let files = fs::read_dir(chart().join("rules/kubernetes")).unwrap();
+    let paths: BTreeSet<_> = files.map(|file| file.unwrap().path()).collect();
+    paths.iter().flat_map(|path| rules_of(&read(path))).collect()
+}
+
+pub(crate) fn name(rule: &Value) -> &str {
+    rule["alert"].as_str().or(rule["record"].as_str()).unwrap()
+}
+
+/// The list of all rules of a release. Ringwood must accept them, and find no rule twice.
+pub(crate) fn loaded(release: &Release) -> Value {
+    let config = release.object("ConfigMap", "-config")["data"].as_object().unwrap();
+    let standard = release.object("ConfigMap", "-rules")["data"].as_object().unwrap();
+    let files = config.iter().filter(|(name, _)| name.starts_with("rules-")).chain(standard);
+    let files: Vec<_> = files.map(|(_, text)| parse(text.as_str().unwrap())).collect();
+    let groups: Vec<_> = files.iter().flat_map(|file| items(&file["groups"])).collect();
+    let all = json!({"groups": groups});
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, all.to_string()).unwrap();
+    let arguments = ["tool", "check-rules", "--lint-fatal", "--warnings-fatal"];
+    let run = Command::new(env!("CARGO_BIN_EXE_ringwood")).args(arguments).arg(file.path()).output().unwrap();
+    assert!(run.status.success(), "{run:?}");
+    rules_of(&all).into()
+}
+
+fn count(rules: &Value, wanted: &str) -> usize {
+    items(rules).filter(|rule| name(rule) == wanted).count()
+}
+
+#[test]
+fn each_alert_has_a_runbook() {
+    for rule in standard_rules().iter().filter(|rule| rule["alert"].is_string()) {
+        let (page, anchor) = rule["annotations"]["runbook"].as_str().unwrap().split_once('#').unwrap();
+        let text = fs::read_to_string(testkit::workspace_root().join(page)).unwrap();
+        assert!(text.contains(&format!("\n## {}\n", name(rule))), "{}", name(rule));
+        assert_eq!(anchor, name(rule).to_lowercase());
+    }
+}
+
+#[test]
+fn no_rule_mixes_clusters() {
+    // KubeClusterSilent matches rings, and its scenes cover that.
+    for rule in standard_rules().iter().filter(|rule| name(rule) != "KubeClusterSilent") {
+        let expression = rule["expr"].as_str().unwrap();
+        let pieces: Vec<_> = expression.split('(').collect();
+        for pair in pieces.windows(2) {
+            let mixes = match pair[0].split_whitespace().next_back() {
+                Some("by" | "on") => !pair[1].starts_with("cluster"),
+                Some("sum" | "avg" | "min" | "max" | "count" | "group" | "topk" | "absent" | "scalar") => true,
+                _ => false,
+            };
+            assert!(!mixes, "{expression}");
+        }
+    }
+}
+
+#[test]
+fn names_severities_and_durations_are_those_of_kube_prometheus_stack() {
+    let interface = |rule: &Value| {
+        let duration = rule["for"].as_str().unwrap_or("0s");
+        format!("{} {} {duration}", name(rule), rule["labels"]["severity"])
+    };
+    let ours: BTreeSet<_> = standard_rules().iter().map(interface).collect();
+    for path in testkit::shared_files("corpus/rules/kube-prometheus-stack", ".yaml") {
+        let file = read(&path);
+        let theirs = rules_of(file.get("spec").unwrap_or(&file));
+        assert!(!theirs.is_empty(), "{}", path.display());
+        for rule in theirs.iter().map(interface) {
+            // That warning selects no integration, so that it never fires.
+            let exempt = ["Prometheus", "windows", "AlertmanagerClusterFailedToSendAlerts \"warning\""];
+            assert!(ours.contains(&rule) || exempt.iter().any(|part| rule.contains(part)), "{rule}");
+        }
+    }
+}
+
+#[test]
+fn a_value_chooses_the_alerts() {
+    for (set, standard, legacy) in [("standard", 1, 0), ("legacy", 0, 1), ("''", 1, 1)] {
+        let Some(release) = Release::new(&format!("defaultRules: {{alerts: {set}}}")) else { return };
+        let rules = loaded(&release);
+        let counts = ["KubePodNotReady", "PodNotReady", "Watchdog", "count:up0"].map(|name| count(&rules, name));
+        assert_eq!(counts, [standard, legacy, 1, 1], "{set}");
+        assert_eq!(release.notes.contains("some failures give two alerts"), set == "''");
+        assert_eq!(release.volume_at("", "/etc/ringwood-rules")["configMap"]["name"], "r-ringwood-rules");
+        if set == "legacy" {
+            assert_eq!(parse(&release.file("rules-kubernetes.yml")), read(&chart().join("rules/kubernetes.yml")));
+        }
+    }
+}
+
+#[test]
+fn each_group_can_be_switched_off() {
+    let upstream = read(&chart().join("known/kube-prometheus-stack.yaml"));
+    let keys = upstream["defaultRules"]["rules"].as_object().unwrap().keys();
+    let off: Value = keys.map(|key| (key, false)).collect();
+    let values = json!({"defaultRules": {"alerts": "standard", "rules": off}});
+    let Some(release) = Release::new(&values.to_string()) else { return };
+    assert!(items(&loaded(&release)).all(|rule| rule["alert"].is_null()));
+    let files = release.object("ConfigMap", "-rules")["data"].as_object().unwrap();
+    assert_eq!(files.keys().filter(|file| file.starts_with("record-")).collect::<Vec<_>>(), ["record-targets.yml"]);
+}
+
+#[test]
+fn values_change_the_rules() {
+    let values = r#"
+kubeApiServer: {enabled: false}
+customRules: {PodNotReady: {for: 47m, severity: ticket}}
+defaultRules:
+  alerts: standard
+  disabled: {JobFailed: true, etcdNoLeader: true, NodeClockWrong: true, NodeClockSkewDetected: false}
+  labels: {owner: ops}
+  keepFiringFor: 3m
+  runbookUrl: https://example.org/books
+  appNamespacesOperator: "!~"
+  appNamespacesTarget: test-.*
+  node: {fsSelector: 'fstype="xfs"'}
+  kubeletClientCertificateExpiration: {warning: 86400, critical: 3600}
+  additionalAggregationLabels: [region]
+  additionalRuleLabels: {team: all, stage: live}
+  additionalRuleGroupLabels: {kubernetesApps: {team: apps}, kubePrometheusGeneral: {origin: chart}}
+  additionalRuleAnnotations: {chat: ops, KubePodNotReady: {summary: mine}}
+  additionalRuleGroupAnnotations: {kubernetesApps: {summary: of apps}}"#;
+    let Some(release) = Release::new(values) else { return };
+    assert!(!release.notes.contains("defaultRules."), "{}", release.notes);
+    assert_eq!(release.object("ConfigMap", "-rules")["metadata"]["labels"]["owner"], "ops");
+    let rules = loaded(&release);
+    let names = ["KubeJobFailed", "etcdNoLeader", "KubeAPIDown", "NodeClockSkewDetected"];
+    assert_eq!(names.map(|name| count(&rules, name)), [0, 0, 0, 1]);
+    assert_eq!(with(&rules, "record", "count:up0")["labels"], json!({"origin": "chart"}));
+    let alert = |name| with(&rules, "alert", name);
+    assert_eq!(alert("KubePodNotReady")["labels"], json!({"severity": "ticket", "stage": "live", "team": "apps"}));
+    for (name, field, part) in [
+        ("KubePodNotReady", "/for", "47m"),
+        ("KubePodNotReady", "/keep_firing_for", "3m"),
+        ("KubePodNotReady", "/annotations/summary", "mine"),
+        ("KubePodNotReady", "/expr", r#"namespace!~"test-.*""#),
+        ("KubeHpaMaxedOut", "/annotations/summary", "of apps"),
+        ("KubeletDown", "/annotations/chat", "ops"),
+        ("KubeletDown", "/expr", "by (cluster, region)"),
+        ("KubeletClientCertificateExpiration", "/expr", "< (86400)"),
+        ("NodeRAIDDegraded", "/annotations/runbook_url", "https://example.org/books/node/noderaiddegraded"),
+        ("NodeFilesystemAlmostOutOfFiles", "/expr", r#"fstype="xfs""#),
+        ("RingwoodStoreFilling", "/expr", "data-r-ringwood-store-0"),
+    ] {
+        let text = alert(name).pointer(field).unwrap().as_str().unwrap();
+        assert!(text.contains(part), "{name}{field}: {text}");
+    }
+}
