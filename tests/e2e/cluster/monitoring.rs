@@ -30,6 +30,9 @@ fn dashboard_queries() -> Vec<(String, String)> {
         let dashboard: Value = serde_json::from_slice(&fs::read(file.unwrap().path()).unwrap()).unwrap();
         for panel in dashboard["panels"].as_array().unwrap() {
             let place = format!("{}, {}", dashboard["title"], panel["title"]);
+            if panel["type"] == "row" {
+                continue;
+            }
             for target in panel["targets"].as_array().unwrap() {
                 let query = target["expr"].as_str().unwrap();
                 let query = query.replace("$__rate_interval", "1m").replace("$job", "ringwood");
@@ -70,6 +73,14 @@ pub(crate) fn check_metrics(cluster: &Cluster, has_rulers: bool) {
     let is_about_rules = |word: &str| word.starts_with("ringwood_rule_") || word.starts_with("ringwood_notifications_");
     let mut names = used_metrics();
     names.retain(|name| !name.starts_with(OF_TENANTS) && is_about_rules(name) == has_rulers);
+    // These need pushes, an endpoint or a flag. The tests in `deploy/dashboards` have them.
+    let optional = [
+        "ringwood_api_received_samples_",
+        "ringwood_api_rejected_samples_",
+        "ringwood_bucket_disk_cache_",
+        "ringwood_remote_storage_",
+    ];
+    names.retain(|name| !optional.iter().any(|prefix| name.starts_with(*prefix)));
     assert!(names.len() > if has_rulers { 2 } else { 50 }, "{names:?}");
     for name in names {
         let has = |page: &String| {
