@@ -145,11 +145,20 @@ services:
     restart: unless-stopped
     environment:
       GF_AUTH_ANONYMOUS_ENABLED: "true"
-      GF_AUTH_ANONYMOUS_ORG_ROLE: Admin
+      GF_AUTH_ANONYMOUS_ORG_ROLE: Viewer
+      GF_SECURITY_ADMIN_PASSWORD: ${GRAFANA_ADMIN_PASSWORD:-admin}
     volumes:
       - ./deploy/grafana/provisioning:/etc/grafana/provisioning:ro
-      - ./deploy/helm/ringwood/dashboards:/etc/grafana/dashboards:ro
-    ports: ["3000:3000"]
+      # The other dashboards need Kubernetes.
+      - ./deploy/helm/ringwood/dashboards/consensus.json:/etc/grafana/dashboards/consensus.json:ro
+      - ./deploy/helm/ringwood/dashboards/ingest.json:/etc/grafana/dashboards/ingest.json:ro
+      - ./deploy/helm/ringwood/dashboards/overview.json:/etc/grafana/dashboards/overview.json:ro
+      - ./deploy/helm/ringwood/dashboards/queries.json:/etc/grafana/dashboards/queries.json:ro
+      - ./deploy/helm/ringwood/dashboards/storage.json:/etc/grafana/dashboards/storage.json:ro
+      - ./deploy/helm/ringwood/dashboards/tenants.json:/etc/grafana/dashboards/tenants.json:ro
+      - ./deploy/helm/ringwood/dashboards/kubernetes-nodes.json:/etc/grafana/dashboards/kubernetes-nodes.json:ro
+    # Set GRAFANA_ADMIN_PASSWORD before you choose another address.
+    ports: ["${GRAFANA_ADDRESS:-127.0.0.1}:3000:3000"]
 
 volumes:
   ingester-1:
