@@ -15,7 +15,7 @@ GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -ldflags=-s -gcflags=all=-dw
 
 .DEFAULT_GOAL := help
 .PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages deny lint test-binaries kubernetes-short unit nextest test-neon \
-	screenshots release s3-server alertmanager real-parts tools \
+	dashboards dashboard-packages test-dashboards screenshots release s3-server alertmanager real-parts tools \
 	bench bench-memory bench-storage bench-history bench-tenants bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-scale sim-bugs sim-mistakes chaos careless overload upgrade figures soak
 
 # A line `##@ Title` begins a section, and a target with a comment `## Text` is listed in it.
@@ -44,6 +44,12 @@ dist: packages ## Build with profile-guided optimization, write a tarball, a Deb
 	deploy/dist pack $${CARGO_TARGET_DIR:-target}/optimized/ringwood dist
 	deploy/dist try dist
 
+dashboards: dashboard-packages ## Generate the Grafana dashboards of the chart from deploy/dashboards.
+	cd deploy/dashboards && npm run --silent generate
+
+dashboard-packages:
+	@cd deploy/dashboards && { [ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --ignore-scripts; }
+
 ##@ Test
 
 packages:
@@ -53,7 +59,7 @@ packages:
 test: export RINGWOOD_SKIPPED = $(CURDIR)/target/skipped.txt
 test: packages ## Check everything that CI checks, and list what had to be skipped.
 	@mkdir -p target && rm -f $(RINGWOOD_SKIPPED)
-	@$(MAKE) --no-print-directory deny lint kubernetes-short unit
+	@$(MAKE) --no-print-directory deny lint test-dashboards kubernetes-short unit
 	@tests/support/report-skipped $(RINGWOOD_SKIPPED)
 
 # $(call skip,REASON)
@@ -82,6 +88,10 @@ lint: packages web-packages
 
 test-binaries: packages web-packages
 	cargo test --workspace --quiet --lib --bins --tests --examples --no-run
+
+test-dashboards: export RINGWOOD_BINARY = $(abspath $(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/debug/ringwood))
+test-dashboards: $(if $(BINARY),,test-binaries) dashboard-packages ## Check that the dashboards are up to date, and replay their queries: make test-dashboards BINARY=PATH.
+	cd deploy/dashboards && npm run --silent check && npm run --silent test
 
 nextest:
 	@tests/support/tools/install-nextest $(CURDIR)/target/tools/nextest
