@@ -10,8 +10,8 @@ import { PanelBuilder as Graph } from "@grafana/grafana-foundation-sdk/timeserie
 import { quantile } from "./promql.ts";
 
 export type Panel = Stat | Table | Graph;
-export type Unit = "short" | "percentunit" | "s" | "bytes" | "binBps" | "cps" | "reqps" | "pps" | "suffix: cores";
-export const CORES = "suffix: cores";
+export type Unit = "short" | "percentunit" | "s" | "bytes" | "binBps" | "cps" | "reqps" | "pps" | "suffix:cores";
+export const CORES = "suffix:cores";
 export const DATA_SOURCE = { type: "prometheus", uid: "${datasource}" };
 
 /** The values from which a number is orange and red. */
