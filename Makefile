@@ -243,8 +243,9 @@ bench-programs: build-packages
 
 .PHONY: bench-programs
 
-bench: bench-programs tools ## Compare scraping a million series, and dashboard queries over them, with Prometheus: make bench WITH=--victoria=PATH.
-	$(BENCH) fleet $(WITH)
+bench: bench-programs tools ## Compare the costs of a Kubernetes cluster and of a synthetic fleet with Prometheus: make bench WITH='--victoria=PATH --vmalert=PATH' COST=--nodes=30 FLEET=--intervals=4.
+	$(BENCH) cost $(WITH) $(COST)
+	$(BENCH) fleet $(WITH) $(FLEET)
 
 bench-memory: bench-programs ## Measure the memory per series in the steady state, with scaled time: make bench-memory WITH='--push --victoria=PATH'.
 	$(BENCH) memory $(WITH)
