@@ -17,7 +17,7 @@ use futures::future::{BoxFuture, try_join_all};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use model::Matcher;
-use series::{Budget, Charge, PartialAggregates, QueryError, Queryable, Restricted, Series, SeriesStream};
+use series::{Budget, Charge, HistoryEnd, PartialAggregates, QueryError, Queryable, Restricted, Series, SeriesStream};
 
 use crate::PushDown;
 use crate::cost::Meter;
@@ -269,6 +269,8 @@ impl Run {
     async fn obtain(&self, selection: usize) -> Result<Selected, QueryError> {
         let storage = match self.narrowing(selection) {
             [] => self.storage.clone(),
+            // Only the cluster's own storage has a history. With remote read, a further matcher can select more series.
+            _ if self.storage.history(Some(HistoryEnd::EMPTY)).await?.is_none() => self.storage.clone(),
             matchers => Arc::new(Restricted::new(self.storage.clone(), matchers.into())),
         };
         Ok(match self.push_down(selection, &*storage).await? {

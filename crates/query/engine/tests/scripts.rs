@@ -1,8 +1,5 @@
 //! Our own test scripts, which also cover the engine if those of Prometheus are not available.
 
-#[path = "scripts/operands.rs"]
-mod operands;
-
 use promqltest::{MemoryBackend, Script};
 
 async fn check(script: &str) {

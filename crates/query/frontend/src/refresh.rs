@@ -93,7 +93,7 @@ impl Evaluation<'_> {
     ) -> Result<Option<Obtained>, QueryError> {
         // Annotations do not say at which steps they occurred.
         let first = earlier.steps.positions_of(steps.part(0..1)).filter(|_| earlier.annotations.is_empty());
-        // The last steps are always evaluated, as a range. That reports an outage, and applies the present limits.
+        // The last steps are always evaluated, as a range. That reports an outage.
         let common = first.map_or(0, |first| earlier.steps.count - first.start).min(steps.count.saturating_sub(2));
         let kept = count_in_history(self.query, Steps { count: common, ..steps }, unchanged_before_ms)?;
         let Some(newer) = self.evaluate(steps.part(kept..steps.count), self.storage.clone()).await? else {
@@ -102,6 +102,12 @@ impl Evaluation<'_> {
         if kept == 0 {
             self.frontend.metrics.cache_misses.inc();
             return Ok(Some(newer));
+        }
+        // The totals grow with each refresh. Only an evaluation of all steps has the exact ones.
+        if !self.query.start_merge()?.allows([earlier, &newer.result]) {
+            drop(newer);
+            self.frontend.metrics.cache_misses.inc();
+            return self.evaluate(steps, self.storage.clone()).await;
         }
         self.frontend.metrics.cache_hits.inc();
         let bytes = (earlier.size_bytes() + newer.result.size_bytes()) as u64;

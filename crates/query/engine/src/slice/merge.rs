@@ -73,6 +73,12 @@ impl SliceMerge {
         Ok(Some(self))
     }
 
+    /// Whether the totals of these results together are within the limits of the query.
+    pub fn allows(mut self, results: [&SliceResult; 2]) -> bool {
+        results.into_iter().for_each(|result| self.add_counts(result, 0..0, 0));
+        !self.may_exceed_limits()
+    }
+
     /// The result, once all steps are added. It has no timings.
     ///
     /// # Errors

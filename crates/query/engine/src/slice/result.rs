@@ -71,7 +71,7 @@ impl SliceResult {
     }
 
     /// The result of `steps`: the last of them are those of `newer`, and this result [answers](Self::answers) the others. It has the
-    /// annotations and the totals of `newer`.
+    /// annotations of `newer`. Its totals are the sums of both, and thus upper bounds.
     pub fn continued(&self, steps: Steps, newer: &Self) -> Self {
         let count = steps.count - newer.steps.count;
         let taken = self.steps.positions_of(steps.part(0..count)).expect("the result answers the steps");
@@ -92,7 +92,9 @@ impl SliceResult {
             series,
             annotations: newer.annotations.clone(),
             samples_by_step: samples_by_step.copied().collect(),
-            ..*newer
+            samples_read: self.samples_read + newer.samples_read,
+            series_touched: self.series_touched + newer.series_touched,
+            peak_samples: self.peak_samples + newer.peak_samples,
         }
     }
 

@@ -5,6 +5,7 @@
 mod answers;
 mod cache;
 mod key_ranges;
+mod operands;
 mod pace;
 mod refresh;
 mod restricted;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use engine::{PushDown, QueryRequest};
+use engine::{CostLimits, PushDown, QueryRequest};
 use stdx::Clock;
 
 use crate::setup::{Setup, Storage, answer};
@@ -25,12 +25,12 @@ fn request(minute: i64) -> QueryRequest {
 }
 
 /// Checks the answer, and returns about how many steps were evaluated for it.
-async fn evaluated_steps(setup: &Setup, request: QueryRequest, storage: &Storage) -> u64 {
+async fn evaluated_steps(setup: &Setup, request: QueryRequest, storage: &Storage) -> i64 {
     Clock::system().sleep(Duration::from_secs(5)).await;
     let whole = setup.engine.run(setup.engine.prepare(request.clone()).unwrap(), storage.series.clone()).await.unwrap();
     let result = setup.run(request, storage).await.unwrap();
     assert_eq!(answer(&result), answer(&whole));
-    result.statistics.samples_read / 150
+    *storage.selected_ms.lock().unwrap() / MINUTE
 }
 
 #[tokio::test(start_paused = true)]
@@ -51,4 +51,15 @@ async fn a_refresh_evaluates_the_new_steps_and_those_after_a_late_sample() {
     }
     assert!(evaluated_steps(&setup, request(11), &after).await < 10);
     assert!(evaluated_steps(&setup, request(5), &after).await > 600);
+}
+
+#[tokio::test(start_paused = true)]
+async fn limits_count_the_steps_of_the_last_result() {
+    let setup = Setup::new();
+    let storage = storage("1").await;
+    let limited = |samples| QueryRequest { cost_limits: Some(CostLimits { series: 0, samples }), ..request(0) };
+    for is_continued in [false, false, true] {
+        assert_eq!(evaluated_steps(&setup, limited(1_000_000), &storage).await < 10, is_continued);
+    }
+    assert!(setup.compare(limited(50_000), &storage).await.is_err());
 }

@@ -35,6 +35,8 @@ pub(crate) struct Storage {
     /// The memory of a selection for each day that it touches, if it begins before a time.
     pub(crate) day_bytes: (u64, i64),
     pub(crate) selections: Arc<AtomicUsize>,
+    /// The length of the last selection.
+    pub(crate) selected_ms: Arc<Mutex<i64>>,
     pub(crate) is_unavailable: bool,
 }
 
@@ -61,6 +63,7 @@ impl Queryable for Storage {
             }
             let start_ms = select.range.start().as_ms();
             let end_ms = select.range.end().as_ms();
+            *self.selected_ms.lock().unwrap() = end_ms.saturating_sub(start_ms);
             let days = if start_ms < self.day_bytes.1 { end_ms.abs_diff(start_ms).div_ceil(DAY as u64) } else { 0 };
             let charge = budget.charge(days * self.day_bytes.0, || "blocks".to_owned())?;
             Clock::system().sleep(self.latency).await;

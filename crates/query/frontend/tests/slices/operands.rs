@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use engine::{Engine, EngineOptions, PushDown, QueryRequest, Repeated, SharedOperands};
-use promqltest::{MemoryBackend, MemoryStorage, Script};
-use series::Budget;
+use series::{Budget, Queryable};
 use stdx::{Clock, CpuPool};
+
+use crate::setup::Storage;
 
 const SERIES: &str = r#"load 1m
   a{ns="x",pod="1"} 1+1x5
@@ -18,10 +19,8 @@ const SERIES: &str = r#"load 1m
   c{ns="y",pod="1",node="n"} 8x5
 "#;
 
-async fn setup() -> (Engine, Arc<MemoryStorage>) {
-    let mut backend = MemoryBackend::default();
-    assert!(Script::parse(SERIES).expect("the script is valid").run(&mut backend).await.failures.is_empty());
-    (Engine::new(EngineOptions::default(), Clock::system(), CpuPool::inline()), backend.storage())
+async fn setup() -> (Engine, Arc<dyn Queryable>) {
+    (Engine::new(EngineOptions::default(), Clock::system(), CpuPool::inline()), Arc::new(Storage::of(SERIES).await))
 }
 
 fn request(text: &str, push_down: PushDown) -> QueryRequest {
@@ -29,7 +28,7 @@ fn request(text: &str, push_down: PushDown) -> QueryRequest {
 }
 
 /// The value or the error, and the samples that were read.
-async fn run((engine, storage): &(Engine, Arc<MemoryStorage>), request: QueryRequest) -> (String, u64) {
+async fn run((engine, storage): &(Engine, Arc<dyn Queryable>), request: QueryRequest) -> (String, u64) {
     match engine.run(engine.prepare(request).expect("the query is valid"), storage.clone()).await {
         Ok(result) => (format!("{:?}", result.value), result.statistics.queryable_samples),
         Err(error) => (error.to_string(), 0),
@@ -73,6 +72,10 @@ async fn copied_matchers_change_no_result_and_hide_no_error() {
         }
     }
     assert!(narrowed.contains(&format!("({}) {} ({})", operands[1], joins[3], operands[12])), "{narrowed:?}");
+    // Storage without a history may include remote read.
+    let other = (setup.0, Storage::of(SERIES).await.series as _);
+    let counted = run(&other, request(&narrowed[0], PushDown::Counted)).await;
+    assert_eq!(run(&other, request(&narrowed[0], PushDown::Uncounted)).await, counted);
 }
 
 #[tokio::test]
