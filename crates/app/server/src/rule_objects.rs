@@ -88,7 +88,7 @@ fn apply(objects: &[Arc<PrometheusRule>], settings: &Settings, flags: &ServerFla
         return;
     }
     let name = |object: &Arc<PrometheusRule>| object.metadata.key().to_string();
-    let files = objects.iter().map(|object| (name(object), object.spec.to_string())).collect();
+    let files = objects.iter().map(|object| (name(object), rule_file(&object.spec))).collect();
     let global =
         objects.iter().filter(|object| object.metadata.annotations.get(SCOPE).is_some_and(|scope| scope == "global"));
     let rules = RingRules { files, global: global.map(name).collect(), ..RingRules::default() };
@@ -105,7 +105,7 @@ fn by_tenant(objects: &[Arc<PrometheusRule>], flags: &ServerFlags) -> Offers {
         let tenant = flags.rules.namespace_tenants.iter().find_map(|rule| rule.of(&object.metadata.namespace));
         match tenant.unwrap_or_else(|| Ok(own.clone())) {
             Ok(tenant) => {
-                let source = Source::File { name, text: object.spec.to_string().into(), scope: Labels::empty() };
+                let source = Source::File { name, text: rule_file(&object.spec).into(), scope: Labels::empty() };
                 offers.entry(tenant).or_default().sources.push(source);
             }
             Err(why) => {
@@ -115,4 +115,43 @@ fn by_tenant(objects: &[Arc<PrometheusRule>], flags: &ServerFlags) -> Offers {
         }
     }
     offers
+}
+
+/// The rule file of an object. Like prometheus-operator with its definition, this drops empty fields and those that Prometheus lacks,
+/// such as Thanos' `partial_response_strategy`.
+fn rule_file(spec: &Value) -> String {
+    let mut file = spec.clone();
+    keep_fields(&mut file, &["groups"]);
+    for group in items(&mut file, "groups") {
+        keep_fields(group, &["name", "interval", "query_offset", "limit", "labels", "rules"]);
+        for rule in items(group, "rules") {
+            keep_fields(rule, &["record", "alert", "expr", "for", "keep_firing_for", "labels", "annotations"]);
+        }
+    }
+    file.to_string()
+}
+
+fn keep_fields(object: &mut Value, names: &[&str]) {
+    if let Value::Object(fields) = object {
+        fields.retain(|name, value| names.contains(&name.as_str()) && !value.is_null() && *value != "");
+    }
+}
+
+fn items<'a>(object: &'a mut Value, name: &str) -> impl Iterator<Item = &'a mut Value> + use<'a> {
+    object.get_mut(name).and_then(Value::as_array_mut).into_iter().flatten()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::rule_file;
+
+    #[test]
+    fn empty_fields_and_those_of_thanos_are_dropped() {
+        let rule = json!({"alert": "A", "expr": 1, "for": "", "labels": {"team": ""}, "record": ""});
+        let group = json!({"interval": "", "name": "a", "partial_response_strategy": "warn", "rules": [rule]});
+        let expected = r#"{"groups":[{"name":"a","rules":[{"alert":"A","expr":1,"labels":{"team":""}}]}]}"#;
+        assert_eq!(rule_file(&json!({"groups": [group]})), expected);
+    }
 }
