@@ -415,6 +415,16 @@ alertmanager:
       - {target_matchers: [alertname="InfoInhibitor"]}
   # Files beside the configuration. Those named *.tmpl are loaded, unless it has its own `templates`.
   templateFiles: {}
+  # AlertmanagerConfig objects: see docs/operate/alertmanager-configs.md.
+  configObjects:
+    # Default: on in a new release, and if alertmanagerSpec has values for such objects.
+    enabled: null
+    # The clusters whose alerts the objects of a namespace get, such as {ops: ".*"}. The key "*" is for all others. Default: this cluster.
+    clusters: {}
+    # The same for tenants. Default: the tenant of the namespace's rules.
+    tenants: {}
+    resources:
+      requests: {cpu: 5m, memory: 32Mi}
   alertmanagerSpec:
     replicas: 2
     retention: 120h

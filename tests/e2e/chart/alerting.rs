@@ -102,3 +102,31 @@ fn settings_for_groups_of_default_rules_reach_their_alerts() {
     assert!(with(rules, "alert", "NodeNotReady")["labels"]["team"].is_null());
     assert!(items(rules).all(|rule| rule["alert"] != "VolumeFilling"));
 }
+
+#[test]
+fn values_for_alertmanager_configs_start_the_sidecar() {
+    let values = "
+clusterName: home
+alertmanager:
+  configObjects: {clusters: {ops: .*}}
+  alertmanagerSpec:
+    routePrefix: /alerts
+    alertmanagerConfigSelector: {matchExpressions: [{key: team, operator: In, values: [a, b]}]}
+    alertmanagerConfigNamespaceSelector: null
+    alertmanagerConfigMatcherStrategy: {type: None}
+    alertmanagerConfiguration: {name: '{{ .Release.Name }}'}";
+    let Some(release) = Release::new(values) else { return };
+    let arguments = &with(&release.pod("-alertmanager")["containers"], "name", "config-objects")["args"];
+    let flag = |name| items(arguments).find_map(|argument| argument.as_str().unwrap().strip_prefix(name)).unwrap();
+    assert_eq!(flag("--reload-url="), "http://127.0.0.1:9093/alerts/-/reload");
+    let expected = json!({
+        "namespace": "default", "selector": "team in (a,b)", "namespaceSelector": "kubernetes.io/metadata.name=default",
+        "strategy": "None", "root": {"name": "r"}, "cluster": "home", "clusters": {"ops": ".*"},
+        "tenant": "anonymous", "tenants": {}, "namespaceTenants": [],
+    });
+    assert_eq!(parse(flag("--settings=")), expected);
+    assert!(items(&release.container("-alertmanager")["volumeMounts"]).all(|mount| mount["name"] != "kube-api-access"));
+
+    // Without the cluster, the release may be an existing one.
+    assert!(Release::new("").unwrap().pod("-alertmanager")["initContainers"].is_null());
+}

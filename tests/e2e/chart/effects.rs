@@ -76,6 +76,7 @@ fn all_defaults_of_the_chart_are_applied() {
 fn a_new_release_is_refused_what_an_earlier_one_is_warned_of() {
     let values = "
 alertmanager:
+  configObjects: {enabled: false}
   networkPolicy: {enabled: true}
   alertmanagerSpec: {alertmanagerConfiguration: {name: routes}, useExistingSecret: true}
 grafana: {alerting: {rules.yaml: {file: rules.yaml}}}

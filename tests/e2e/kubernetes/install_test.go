@@ -43,6 +43,8 @@ func TestShort(t *testing.T) {
 	r.upgrade(t, "scraper.replicas=2")
 	r.Do(t, "helm", "test", "ringwood", "--logs")
 	load.check(t, start, tolerance{missedScrapes: 1})
+	t.Run("alertmanager_configs", r.checkAlertmanagerConfigs)
+	t.Run("default_alerts", r.checkDefaultAlerts)
 }
 
 func (r *release) checkTargets(t *testing.T) {

@@ -8,8 +8,8 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::flags::{Tool, ToolCommand};
 use crate::{
-    backfill_rules, certificate, check_cluster, check_files, check_rules, export, import, kubernetes_certificates,
-    kubernetes_metrics_api, kubernetes_upgrade, promqltest, query, test_rules, web_config,
+    backfill_rules, certificate, check_cluster, check_files, check_rules, export, import, kubernetes_alertmanager,
+    kubernetes_certificates, kubernetes_metrics_api, kubernetes_upgrade, promqltest, query, test_rules, web_config,
 };
 
 /// All commands of `ringwood tool`. Those listed here have their flags beside their code.
@@ -39,6 +39,8 @@ pub(crate) enum Command {
     CheckCluster(check_cluster::Options),
     /// Prepare a release of the Helm chart for new values: enlarge its volumes, and copy its blocks to a new bucket. Runs in a pod.
     KubernetesUpgrade(kubernetes_upgrade::Options),
+    /// Add the AlertmanagerConfig objects of a cluster to the configuration of an Alertmanager. Runs in its pod.
+    KubernetesAlertmanager(kubernetes_alertmanager::Options),
     #[command(flatten)]
     Other(ToolCommand),
 }
@@ -61,6 +63,9 @@ pub fn run(tool: Tool) -> Result<ExitCode> {
         Command::CheckCluster(options) => return runtime.block_on(until_terminated(check_cluster::run(&options))),
         Command::KubernetesUpgrade(options) => {
             return runtime.block_on(until_terminated(kubernetes_upgrade::run(&options)));
+        }
+        Command::KubernetesAlertmanager(options) => {
+            return runtime.block_on(until_terminated(kubernetes_alertmanager::run(options)));
         }
         Command::Other(command) => command,
     };

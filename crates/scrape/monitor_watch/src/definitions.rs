@@ -21,6 +21,7 @@ pub(crate) async fn create_missing(requests: Requests, clock: Clock) {
         of::<Probe>("prb"),
         of::<ScrapeConfig>("scfg"),
         definition("PrometheusRule", "v1", "prometheusrules", "promrule"),
+        definition("AlertmanagerConfig", "v1alpha1", "alertmanagerconfigs", "amcfg"),
     ];
     for definition in all {
         let name = definition["metadata"]["name"].as_str();

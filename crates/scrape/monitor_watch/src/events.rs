@@ -18,7 +18,7 @@ const NAME_LENGTH: usize = 200;
 
 /// The object that an event is about.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Subject {
+pub struct Subject {
     kind: &'static str,
     version: &'static str,
     namespace: String,
@@ -28,19 +28,27 @@ pub(crate) struct Subject {
 
 impl Subject {
     pub(crate) fn new<R: Resource>(metadata: &Metadata) -> Self {
+        Self::of_kind(R::KIND, R::VERSION, metadata)
+    }
+
+    /// An object of any kind of prometheus-operator.
+    pub fn of_kind(kind: &'static str, version: &'static str, metadata: &Metadata) -> Self {
         let namespace = metadata.namespace.clone();
         let name = metadata.name.clone();
         let uid = metadata.uid.clone();
-        Self { kind: R::KIND, version: R::VERSION, namespace, name, uid }
+        Self { kind, version, namespace, name, uid }
     }
 }
 
 /// A warning about an object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Event {
-    pub(crate) subject: Subject,
-    pub(crate) reason: &'static str,
-    pub(crate) message: String,
+pub struct Event {
+    /// The object.
+    pub subject: Subject,
+    /// The kind of the warning, as one word.
+    pub reason: &'static str,
+    /// What is wrong.
+    pub message: String,
 }
 
 impl Event {
@@ -68,7 +76,7 @@ impl Event {
 }
 
 /// Keeps an event in the API server for each current warning.
-pub(crate) async fn write(mut warnings: watch::Receiver<BTreeSet<Event>>, requests: Requests, clock: Clock) {
+pub async fn write(mut warnings: watch::Receiver<BTreeSet<Event>>, requests: Requests, clock: Clock) {
     let mut tried = BTreeSet::new();
     let mut renewal = clock.now() + RENEWAL;
     loop {

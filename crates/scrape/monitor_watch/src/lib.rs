@@ -16,4 +16,5 @@ mod resources;
 mod source;
 mod watches;
 
+pub use events::{Event, Subject, write as write_events};
 pub use source::{Config, Monitored, PrometheusSource, Rejected, start};

@@ -7,7 +7,7 @@ first:
     metricsApi, mode, nameOverride, namespaceOverride, networkPolicy, objectStorage, openshift, platform, querier, scraper, serviceAccount, tls,
     upgradeJob, additionalPrometheusRules, downsampling, import, access]
   additionalPrometheusRulesMap.*: [groups]
-  alertmanager: [affinity, config, enabled, image, nodeSelector, priorityClassName, resources, templateFiles, tolerations]
+  alertmanager: [affinity, config, configObjects, enabled, image, nodeSelector, priorityClassName, resources, templateFiles, tolerations]
   alertmanager.alertmanagerSpec: [externalUrl, replicas, resources, retention, routePrefix]
   alertmanager.alertmanagerSpec.storage.volumeClaimTemplate: [spec]
   alertmanager.ingress: &ingress [annotations, enabled, hosts, ingressClassName, labels, path, pathType, paths, tls]
@@ -64,7 +64,8 @@ resource: [apiserverConfig, arbitraryFSAccessThroughSMs, bodySizeLimit, convertC
 # Applied from the second generation on. The notes of an upgrade from the first one list those that are set.
 second:
   alertmanager: [enableFeatures, extraSecret, stringConfig, tplConfig]
-  alertmanager.alertmanagerSpec: [additionalArgs, additionalPeers, affinity, clusterGossipInterval, clusterLabel, clusterPeerTimeout,
+  alertmanager.alertmanagerSpec: [additionalArgs, additionalPeers, affinity, alertmanagerConfigMatcherStrategy,
+    alertmanagerConfigNamespaceSelector, alertmanagerConfigSelector, alertmanagerConfiguration, clusterGossipInterval, clusterLabel, clusterPeerTimeout,
     clusterPushpullInterval, configMaps, configSecret, dnsConfig, dnsPolicy, forceEnableClusterMode, hostAliases, image, imagePullSecrets,
     logFormat, logLevel, nodeSelector, podAntiAffinity, podAntiAffinityTopologyKey, podMetadata, priorityClassName, schedulerName, secrets,
     tolerations, topologySpreadConstraints, useExistingSecret, volumeMounts, volumes]

@@ -15,11 +15,6 @@ withoutBucket:
 others:
   alertmanager.alertmanagerSpec.additionalConfig: &fields these settings would be missing. Write them directly into the spec
   alertmanager.alertmanagerSpec.additionalConfigString: *fields
-  alertmanager.alertmanagerSpec.alertmanagerConfiguration: &objects >-
-    AlertmanagerConfig objects are not read, so their receivers would get nothing. Use alertmanager.config or alertmanagerSpec.configSecret
-  alertmanager.alertmanagerSpec.alertmanagerConfigSelector: *objects
-  alertmanager.alertmanagerSpec.alertmanagerConfigNamespaceSelector: *objects
-  alertmanager.alertmanagerSpec.alertmanagerConfigMatcherStrategy: *objects
   alertmanager.alertmanagerSpec.clusterTLS: Alertmanagers would accept any peer. Restrict port 9094 with a NetworkPolicy in extraManifests
   alertmanager.alertmanagerSpec.listenLocal: its port would be open to all pods. Restrict it with a NetworkPolicy in extraManifests
   alertmanager.alertmanagerSpec.web.tlsConfig: Alertmanager would serve plain HTTP. Use alertmanager.ingress.tls
@@ -51,6 +46,12 @@ others:
   prometheus.prometheusSpec.alerting: these Alertmanagers would get no alerts. Use alertingEndpoints
   thanosRuler.enabled: its rules might not be evaluated. Queriers evaluate those that prometheus.prometheusSpec.ruleSelector selects
   windowsMonitoring.enabled: Windows nodes would not be scraped. Install the chart prometheus-windows-exporter, whose monitor is found
+withoutConfigObjects:
+  alertmanager.alertmanagerSpec.alertmanagerConfiguration: &objects >-
+    AlertmanagerConfig objects are not read, so their receivers would get nothing. Set alertmanager.configObjects.enabled
+  alertmanager.alertmanagerSpec.alertmanagerConfigSelector: *objects
+  alertmanager.alertmanagerSpec.alertmanagerConfigNamespaceSelector: *objects
+  alertmanager.alertmanagerSpec.alertmanagerConfigMatcherStrategy: *objects
 inEdgeMode:
   additionalPrometheusRules: &rules with mode edge, these rules would not be evaluated. Make them PrometheusRule objects
   additionalPrometheusRulesMap: *rules

@@ -161,3 +161,20 @@ fsGroupChangePolicy: OnRootMismatch
 {{- with $spec.retentionSize }}{{ $args = append $args (printf "--storage.tsdb.retention.size=%s" .) }}{{ end -}}
 {{- toYaml $args -}}
 {{- end -}}
+
+{{/* A ClusterRole, bound to one service account. Arguments: root, component, name, rules; optional: account, namespace. */}}
+{{- define "ringwood.clusterRights" -}}
+{{- $namespace := include "ringwood.namespace" .root -}}
+{{- $metadata := dict "name" (printf "%s-%s" $namespace .name) "labels" (include "ringwood.labels" . | fromYaml) -}}
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {{ toJson $metadata }}
+rules: {{ toJson .rules }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {{ toJson $metadata }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $metadata.name }}}
+subjects:
+  - {kind: ServiceAccount, name: {{ .account | default .name }}, namespace: {{ .namespace | default $namespace }}}
+{{- end -}}

@@ -2,13 +2,14 @@
 {{- define "ringwood.ruleLabels" -}}
 {{- $spec := .Values.prometheus.prometheusSpec -}}
 {{- $selector := include "ringwood.expand" (list . ($spec.ruleSelector | default dict)) | fromYaml -}}
-{{- $labels := $selector.matchLabels -}}
-{{- if and (not $labels) (not $selector.matchExpressions) $spec.ruleSelectorNilUsesHelmValues -}}
-{{- $labels = dict "release" .Release.Name -}}
+{{- include "ringwood.selectorText" $selector | default (and $spec.ruleSelectorNilUsesHelmValues (printf "release=%s" .Release.Name)) | default "" -}}
 {{- end -}}
+
+{{/* A label selector as the API server takes it in a query. */}}
+{{- define "ringwood.selectorText" -}}
 {{- $pairs := list -}}
-{{- range $name, $value := $labels }}{{ $pairs = append $pairs (printf "%s=%s" $name $value) }}{{ end -}}
-{{- range $selector.matchExpressions -}}
+{{- range $name, $value := .matchLabels }}{{ $pairs = append $pairs (printf "%s=%v" $name $value) }}{{ end -}}
+{{- range .matchExpressions -}}
 {{- $values := .values | default list | join "," -}}
 {{- $forms := dict "In" (printf "%s in (%s)" .key $values) "NotIn" (printf "%s notin (%s)" .key $values) "Exists" .key "DoesNotExist" (printf "!%s" .key) -}}
 {{- $pairs = append $pairs (get $forms .operator) -}}

@@ -32,7 +32,20 @@
 {{- if gt (int $spec.replicas) 1 }}{{ $_ := set $flags "cluster.reconnect-timeout" "5m" }}{{ end }}
 {{- range $spec.additionalArgs }}{{ $_ := unset $flags .name }}{{ end }}
 {{- $account := $own.serviceAccount | default dict }}
-{{- $hasAccount := or $account.name $account.annotations }}
+{{- $readsObjects := include "ringwood.readsConfigObjects" . }}
+{{- $hasAccount := or $account.name $account.annotations $readsObjects }}
+{{- if $readsObjects }}
+{{- if not (or $account.name (include "ringwood.isOn" $account.create)) }}
+{{- fail "alertmanager.serviceAccount: AlertmanagerConfig objects need an account that may read Secrets. Set its name, or create: true" }}
+{{- end }}
+{{- $rules := list
+  (dict "apiGroups" (list "monitoring.coreos.com") "resources" (list "alertmanagerconfigs") "verbs" (list "list" "watch"))
+  (dict "apiGroups" (list "") "resources" (list "namespaces") "verbs" (list "list" "watch"))
+  (dict "apiGroups" (list "") "resources" (list "secrets" "configmaps") "verbs" (list "get"))
+  (dict "apiGroups" (list "") "resources" (list "events") "verbs" (list "create")) }}
+{{ include "ringwood.clusterRights" (merge (dict "account" $account.name "rules" $rules) $object) }}
+---
+{{- end }}
 {{- if and $hasAccount (include "ringwood.isOn" $account.create) }}
 apiVersion: v1
 kind: ServiceAccount
@@ -89,11 +102,16 @@ spec:
       securityContext:
         {{- include "ringwood.podSecurity" (dict "root" . "user" 65534) | nindent 8 }}
       {{- include "ringwood.scheduling" $object | indent 6 }}
+      {{- if $readsObjects }}
+      enableServiceLinks: false
+      initContainers:
+        {{- include "ringwood.configObjectContainer" (dict "root" .) | nindent 8 }}
+      {{- end }}
       containers:
         - name: alertmanager
           {{- include "ringwood.alertmanagerImage" . | nindent 10 }}
           args:
-            - --config.file=/etc/alertmanager/config/alertmanager.yaml
+            - --config.file=/etc/alertmanager/{{ if $readsObjects }}generated{{ else }}config{{ end }}/alertmanager.yaml
             - --storage.path=/alertmanager
             {{- range $flag, $value := $flags }}
             {{- with $value }}
@@ -129,7 +147,10 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /alertmanager}
             {{- toYaml $files.mounts | nindent 12 }}
-        {{- if $spec.configSecret }}
+        {{- if $readsObjects }}
+            - {name: ringwood-generated, mountPath: /etc/alertmanager/generated, readOnly: true}
+        {{- include "ringwood.configObjectContainer" (dict "root" . "reloadUrl" (printf "http://127.0.0.1:9093%s/-/reload" $prefix)) | nindent 8 }}
+        {{- else if $spec.configSecret }}
         # The Secret changes without an upgrade. A reload that fails is repeated.
         - name: reloader
           {{- include "ringwood.alertmanagerImage" . | nindent 10 }}
@@ -152,6 +173,16 @@ spec:
         {{- end }}
       volumes:
         {{- toYaml $files.volumes | nindent 8 }}
+        {{- if $readsObjects }}
+        - {name: ringwood-generated, emptyDir: {medium: Memory}}
+        # Only the sidecar gets the token, since a receiver can send a file of Alertmanager anywhere.
+        - name: kube-api-access
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt}
+              - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+        {{- end }}
         {{- if not $hasClaim }}
         - {name: data, emptyDir: {}}
         {{- end }}

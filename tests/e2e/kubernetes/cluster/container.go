@@ -25,17 +25,20 @@ type mount struct {
 	IsReadOnly     bool
 }
 
-func (w *worker) startContainer() (*exec.Cmd, error) {
-	image, _, _ := strings.Cut(w.container.Image, ":")
+func (w *worker) startContainer(container container) (*exec.Cmd, error) {
+	if container.Command != nil {
+		panic(w.pod.Name + ": the test's nodes run a container only with the entry point of its image")
+	}
+	image, _, _ := strings.Cut(container.Image, ":")
 	entry, found := w.images[image]
 	if !found {
 		return nil, fmt.Errorf("the test has no program for the image %s", image)
 	}
-	volumes, err := w.mounts()
+	volumes, err := w.mounts(container)
 	if err != nil {
 		return nil, err
 	}
-	variables, err := w.environment()
+	variables, err := w.environment(container)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +50,7 @@ func (w *worker) startContainer() (*exec.Cmd, error) {
 		Mounts: append(volumes, mount{must(exec.LookPath(entry[0])), program, true}),
 		User:   security.RunAsUser, Group: security.RunAsGroup, VolumeGroup: security.FsGroup,
 	}
-	for _, argument := range slices.Concat([]string{program}, entry[1:], w.container.Args) {
+	for _, argument := range slices.Concat([]string{program}, entry[1:], container.Args) {
 		l.Arguments = append(l.Arguments, expand(argument, variables))
 	}
 	for name, value := range variables {
@@ -82,9 +85,9 @@ func (c *Cluster) Exec(t *testing.T, pod Pod, arguments ...string) string {
 	return string(output)
 }
 
-func (w *worker) environment() (map[string]string, error) {
+func (w *worker) environment(container container) (map[string]string, error) {
 	variables := map[string]string{"KUBERNETES_SERVICE_HOST": w.ip(serviceNet, 1), "KUBERNETES_SERVICE_PORT": "443"}
-	for _, source := range w.container.EnvFrom {
+	for _, source := range container.EnvFrom {
 		secret, found := w.secrets.get(w.pod.Namespace, source.SecretRef.Name)
 		if !found {
 			return nil, fmt.Errorf("there is no Secret %s", source.SecretRef.Name)
@@ -94,7 +97,7 @@ func (w *worker) environment() (map[string]string, error) {
 		}
 	}
 	fields := map[string]string{"metadata.name": w.pod.Name, "spec.nodeName": w.pod.Spec.NodeName, "status.podIP": w.podIP}
-	for _, variable := range w.container.Env {
+	for _, variable := range container.Env {
 		value := expand(variable.Value, variables)
 		if variable.ValueFrom != nil {
 			if value = fields[variable.ValueFrom.FieldRef.FieldPath]; value == "" {

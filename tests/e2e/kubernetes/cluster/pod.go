@@ -23,15 +23,13 @@ type worker struct {
 	phase           string
 	state           Object
 	restarts        int
+	sidecars        []*exec.Cmd
 	isReady         atomic.Bool
 	reported, token string
 }
 
 // runPod returns when the pod is deleted, or its node is lost.
 func (c *Cluster) runPod(pod Pod, hostIP string) {
-	if len(pod.Spec.Containers) != 1 || len(pod.Spec.InitContainers) != 0 || pod.Spec.Containers[0].Command != nil {
-		panic(pod.Name + ": the test's nodes run one container for each pod, with the entry point of its image")
-	}
 	w := &worker{Cluster: c, pod: pod, container: pod.Spec.Containers[0], podIP: hostIP, hostIP: hostIP, phase: "Pending"}
 	if !pod.Spec.HostNetwork {
 		w.podIP = c.newPodAddress()
@@ -42,11 +40,13 @@ func (c *Cluster) runPod(pod Pod, hostIP string) {
 		if w.phase == "Succeeded" || w.phase == "Failed" {
 			w.reportStatus()
 			sleep(c.ctx, tick)
-		} else if command, err := w.startContainer(); err != nil {
+		} else if command, err := w.startContainers(); err != nil {
 			c.log.Printf("%s can't start yet: %v", pod.Name, err)
 			sleep(c.ctx, time.Second)
 		} else {
-			w.ended(w.supervise(command))
+			code := w.supervise(command)
+			w.stopSidecars()
+			w.ended(code)
 		}
 	}
 	for ; w.refresh(); sleep(c.ctx, tick) {
@@ -56,6 +56,40 @@ func (c *Cluster) runPod(pod Pod, hostIP string) {
 		}
 	}
 	c.report(os.RemoveAll(c.file("pods", pod.UID)))
+}
+
+// startContainers runs the init containers, and starts the others. Only the first is supervised: the rest start and end with it.
+func (w *worker) startContainers() (*exec.Cmd, error) {
+	for _, container := range w.pod.Spec.InitContainers {
+		command, err := w.startContainer(container)
+		if err != nil {
+			return nil, err
+		}
+		if err := command.Wait(); err != nil {
+			return nil, fmt.Errorf("%s: %w", container.Name, err)
+		}
+	}
+	for _, container := range w.pod.Spec.Containers[1:] {
+		command, err := w.startContainer(container)
+		if err != nil {
+			w.stopSidecars()
+			return nil, err
+		}
+		w.sidecars = append(w.sidecars, command)
+	}
+	command, err := w.startContainer(w.container)
+	if err != nil {
+		w.stopSidecars()
+	}
+	return command, err
+}
+
+func (w *worker) stopSidecars() {
+	for _, command := range w.sidecars {
+		w.report(command.Process.Kill())
+		w.log.Printf("a sidecar of %s has ended: %v", w.pod.Name, command.Wait())
+	}
+	w.sidecars = nil
 }
 
 // refresh reads the pod from the cache. It returns false if the pod or its node is gone.

@@ -38,14 +38,14 @@ func (c *Cluster) provision() error {
 }
 
 // mounts prepares the volumes of the container. Their files are those of this moment: later changes do not reach them.
-func (w *worker) mounts() (all []mount, err error) {
+func (w *worker) mounts(container container) (all []mount, err error) {
 	folders := map[string]string{}
 	for _, volume := range w.pod.Spec.Volumes {
 		if folders[volume.Name], err = w.prepare(volume); err != nil {
 			return nil, err
 		}
 	}
-	for _, wanted := range w.container.VolumeMounts {
+	for _, wanted := range container.VolumeMounts {
 		source := filepath.Join(folders[wanted.Name], wanted.SubPath)
 		if wanted.SubPath != "" {
 			w.makeFolder(source, 0o775)
@@ -60,8 +60,11 @@ func (w *worker) prepare(volume volume) (string, error) {
 	folder, namespace := w.file("pods", w.pod.UID, "volumes", volume.Name), w.pod.Namespace
 	w.makeFolder(folder, 0o777)
 	write := func(name string, content []byte, mode uint32) {
-		check(os.WriteFile(filepath.Join(folder, name), content, os.FileMode(mode)))
-		check(os.Chown(filepath.Join(folder, name), 0, w.pod.Spec.SecurityContext.FsGroup))
+		// Another container of the pod may be reading the file.
+		aside := folder + ".new"
+		check(os.WriteFile(aside, content, os.FileMode(mode)))
+		check(os.Chown(aside, 0, w.pod.Spec.SecurityContext.FsGroup))
+		check(os.Rename(aside, filepath.Join(folder, name)))
 	}
 	switch {
 	case volume.HostPath != nil && (volume.HostPath.Path == "/proc" || volume.HostPath.Path == "/sys"):
