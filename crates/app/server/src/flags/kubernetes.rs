@@ -26,7 +26,7 @@ pub(crate) struct KubernetesFlags {
     /// Directory with further ServiceMonitors, PodMonitors, Probes and ScrapeConfigs as YAML files.
     #[arg(long = "kubernetes.monitors-path", env = "RINGWOOD_KUBERNETES_MONITORS_PATH")]
     monitors_path: Option<PathBuf>,
-    /// Create the CustomResourceDefinitions of monitors and of PrometheusRule that the cluster lacks. Existing ones are never changed.
+    /// Create the CustomResourceDefinitions of monitors, PrometheusRule and AlertmanagerConfig that the cluster lacks. Existing ones are never changed.
     #[arg(long = "kubernetes.create-definitions", env = "RINGWOOD_KUBERNETES_CREATE_DEFINITIONS")]
     create_definitions: bool,
     /// Evaluate the rules of PrometheusRule objects with these labels, such as release=x, in addition to `rule_files`. Without a value:
