@@ -103,6 +103,6 @@ fn values_are_converted() {
 
 #[test]
 fn all_images_are_listed() {
-    let Some(release) = Release::new("") else { return };
+    let Some(release) = Release::new("prometheus-node-exporter: {kubeRBACProxy: {enabled: true}}") else { return };
     assert_eq!(images(&release.manifest), include_str!("../../../deploy/helm/ringwood/images.txt").lines().collect());
 }

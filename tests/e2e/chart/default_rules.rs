@@ -166,3 +166,13 @@ defaultRules:
         assert!(text.contains(part), "{name}{field}: {text}");
     }
 }
+
+#[test]
+fn rules_of_the_values_may_have_the_fields_of_an_object() {
+    let values = "
+additionalPrometheusRulesMap:
+  - {groups: [{name: a, interval: '', partial_response_strategy: warn, rules: [{alert: A, expr: up == 0, for: ''}]}]}";
+    let Some(release) = Release::new(values) else { return };
+    assert_eq!(*with(&loaded(&release), "alert", "A"), json!({"alert": "A", "expr": "up == 0"}));
+    assert!(!release.notes.contains("no effect"), "{}", release.notes);
+}

@@ -92,3 +92,23 @@ fn values_may_use_the_templates_of_the_chart_of_grafana() {
     let Some(release) = Release::with(values, &["--namespace", "a"]) else { return };
     assert_eq!(release.variable("-grafana", "A"), "r-ringwood-grafana.a");
 }
+
+#[test]
+fn a_sidecar_loads_labelled_data_sources() {
+    let values = "grafana: {admin: {existingSecret: login}, sidecar: {datasources: {enabled: true, resource: both, label: mine}}}";
+    let Some(release) = Release::new(values) else { return };
+    let sidecar = with(&release.pod("-grafana")["containers"], "name", "watch-datasources");
+    let variable = |name| with(&sidecar["env"], "name", name);
+    assert_eq!(variable("LABEL")["value"], "mine");
+    assert_eq!(variable("REQ_PASSWORD")["valueFrom"]["secretKeyRef"]["name"], "login");
+    let folder = variable("FOLDER")["value"].as_str().unwrap();
+    assert_eq!(
+        release.volume_at("-grafana", folder)["name"],
+        with(&sidecar["volumeMounts"], "mountPath", folder)["name"]
+    );
+    assert_eq!(release.object("Role", "-grafana")["rules"][0]["resources"][0], "secrets");
+    assert!(!release.notes.contains("no effect"), "{}", release.notes);
+
+    // An earlier release has a labelled ConfigMap with its default data source.
+    assert!(Release::with(values, UPGRADE).unwrap().pod("-grafana")["initContainers"].is_null());
+}

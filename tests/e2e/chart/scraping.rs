@@ -117,3 +117,20 @@ fn ended_containers_go_stale_and_kube_state_metrics_can_report_on_itself() {
     let relabelings = &with(&jobs, "job_name", "kube-state-metrics")["relabel_configs"];
     assert_eq!(with(relabelings, "action", "keep")["regex"], "http|telemetry");
 }
+
+#[test]
+fn node_exporter_can_be_behind_a_proxy() {
+    let values = "prometheus-node-exporter: {namespaceOverride: privileged, kubeRBACProxy: {enabled: true}}";
+    let Some(release) = Release::new(values) else { return };
+    let exporter = release.container("-node-exporter");
+    assert_eq!(exporter["args"][0], "--web.listen-address=127.0.0.1:8100");
+    assert!(exporter["ports"].is_null());
+    let proxy = with(&release.pod("-node-exporter")["containers"], "name", "kube-rbac-proxy");
+    assert_eq!(proxy["args"], json!(["--secure-listen-address=:9100", "--upstream=http://127.0.0.1:8100/"]));
+    let account = json!({"kind": "ServiceAccount", "name": "r-ringwood-node-exporter", "namespace": "privileged"});
+    assert!(release.objects.iter().any(|object| object["subjects"][0] == account));
+    let jobs = jobs(&release);
+    let job = with(&jobs, "job_name", "node-exporter");
+    assert_eq!(job["scheme"], "https");
+    assert!(job["authorization"]["credentials_file"].is_string());
+}

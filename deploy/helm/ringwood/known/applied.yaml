@@ -107,7 +107,7 @@ second:
   grafana.sidecar.dashboards.provider: [allowUiUpdates, folder, folderUid, foldersFromFilesStructure]
   grafana.sidecar.datasources: [alertmanager, annotations, customQueryParameters, defaultDatasourceEnabled,
     defaultDatasourceScrapeInterval, exemplarTraceIdDestinations, extraJsonData, httpMethod, isDefaultDatasource, label, labelValue, name,
-    timeout, uid, url]
+    timeout, uid, url, enabled, initDatasources, reloadURL, resource, searchNamespace, skipReload]
   kube-state-metrics: [affinity, collectors, collectorsExclude, collectorsExtra, customResourceState, dnsConfig, dnsPolicy, extraArgs,
     imagePullSecrets, metricAllowlist, metricAnnotationsAllowList, metricDenylist, metricLabelsAllowlist, namespaces, namespacesDenylist,
     nodeSelector, podAnnotations, podLabels, priorityClassName, releaseNamespace, resources, tolerations, volumeMounts, volumes]
@@ -134,6 +134,7 @@ second:
   prometheus-node-exporter: [affinity, configmaps, containerSecurityContext, dnsConfig, dnsPolicy, env, extraArgs, extraHostVolumeMounts,
     extraVolumeMounts, extraVolumes, hostNetwork, hostPID, hostRootFsMount, imagePullSecrets, namespaceOverride, nodeSelector,
     podAnnotations, podLabels, priorityClassName, resources, secrets, securityContext, tolerations]
+  prometheus-node-exporter.kubeRBACProxy: [containerSecurityContext, enabled, env, extraArgs, extraVolumeMounts, image, port, resources]
   prometheus-node-exporter.service: [listenOnAllInterfaces, port]
   prometheus.ingress: [extraPaths]
   prometheus.prometheusSpec: [affinity, disableAlerting, dnsConfig, dnsPolicy, hostAliases, imagePullSecrets, nodeSelector, otlp,
@@ -160,7 +161,6 @@ instead:
   alertmanager.ingressPerReplica: see alertmanager.ingress
   grafana.dashboards: put dashboards into ConfigMaps with the label grafana_dashboard
   grafana.replicas: there is one pod
-  grafana.sidecar.datasources.enabled: labelled data sources of other charts are not loaded; see grafana.additionalDataSources
   kube-state-metrics.image: see kubeStateMetrics.image
   prometheus-node-exporter.image: see nodeExporter.image
   prometheus.agentMode: "samples are stored here; see mode: edge"

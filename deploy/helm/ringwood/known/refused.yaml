@@ -33,8 +33,8 @@ others:
   kube-state-metrics.networkPolicy.enabled: *policy
   kubeDns.enabled: kube-dns would not be scraped. Use prometheus.additionalPodMonitors
   prometheus-node-exporter.endpoints: these hosts would not be scraped. Use prometheus.prometheusSpec.additionalScrapeConfigs
-  prometheus-node-exporter.kubeRBACProxy.enabled: >-
-    its port would be open on all nodes. Set nodeExporter.enabled to false, and install that chart beside this one
+  prometheus-node-exporter.kubeRBACProxy.tls.enabled: >-
+    the proxy would have a self-signed certificate. Set nodeExporter.enabled to false, and install that chart beside this one
   prometheus-node-exporter.networkPolicy.enabled: *policy
   prometheus-node-exporter.sidecars: >-
     their metrics would be missing. Set nodeExporter.enabled to false, and install that chart beside this one

@@ -48,8 +48,13 @@
 {{- $_ := set $reasons (printf "%s.prometheus.monitor.enabled" .) "an exporter of this release is always scraped" -}}
 {{- end -}}
 {{- if not (include "ringwood.sharedDataSource" .) -}}
-{{- range list "annotations" "label" "labelValue" -}}
+{{- range include "ringwood.hasDataSourceSidecar" . | empty | ternary (list "annotations" "label" "labelValue") (list "annotations") -}}
 {{- $_ := set $reasons (printf "grafana.sidecar.datasources.%s" .) "there is no ConfigMap for other Grafanas; see grafana.forceDeployDatasources" -}}
+{{- end -}}
+{{- end -}}
+{{- if not (include "ringwood.hasDataSourceSidecar" .) -}}
+{{- range list "initDatasources" "reloadURL" "resource" "searchNamespace" "skipReload" -}}
+{{- $_ := set $reasons (printf "grafana.sidecar.datasources.%s" .) "no sidecar loads data sources" -}}
 {{- end -}}
 {{- end -}}
 {{- include "ringwood.loadDefaultRules" . -}}
@@ -94,6 +99,8 @@ it by default) and new (applied from the second generation on). Arguments: known
 {{- else if $generation -}}
 {{- if and $isSet (not $isDefault) (eq $generation "second") }}{{ $_ := set .found.new .path true }}{{ end -}}
 {{- range $path, $why := $known.overridden }}{{ if hasPrefix (printf "%s." $.path) $path }}{{ $_ := set $.found.idle $path $why }}{{ end }}{{ end -}}
+{{- /* Both charts also take a list of rule files here. */ -}}
+{{- else if and (eq .path "additionalPrometheusRulesMap") (kindIs "slice" .value) -}}
 {{- else if kindIs "map" .value -}}
 {{- /* The settings of something that is switched off, here as in kube-prometheus-stack, are no loss. */ -}}
 {{- $upstream := kindIs "map" .upstream | ternary .upstream dict -}}

@@ -148,6 +148,69 @@ yes
 {{- include "ringwood.inherits" (dict "root" . "enabled" $sidecar.enabled "configured" $sidecar) -}}
 {{- end -}}
 
+{{/* Whether a sidecar loads labelled data sources. It would also find the release's own, which Grafana must not get twice. */}}
+{{- define "ringwood.hasDataSourceSidecar" -}}
+{{- if and (include "ringwood.hasGrafana" .) (not (include "ringwood.sharedDataSource" .)) -}}
+{{- $enabled := ((.Values.grafana.sidecar).datasources).enabled -}}
+{{- if and (not (kindIs "bool" $enabled)) (eq (include "ringwood.origin" .) "current") -}}
+{{- $enabled = true -}}
+{{- /* Beside kube-prometheus-stack, Grafana would get two defaults, and not start. */ -}}
+{{- range (lookup "v1" "ConfigMap" (include "ringwood.namespace" .) "").items -}}
+{{- if and (.metadata.labels).grafana_datasource (eq (toString .metadata.labels.app) "kube-prometheus-stack-grafana") }}{{ $enabled = false }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- if $enabled }}yes{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* What Grafana's sidecars have in common. */}}
+{{- define "ringwood.grafanaSidecar" -}}
+{{- $sidecar := .Values.grafana.sidecar | default dict -}}
+{{- $image := merge (deepCopy ($sidecar.image | default dict)) (dict "repository" "kiwigrid/k8s-sidecar") -}}
+image: {{ include "ringwood.image" (dict "root" . "image" $image "tag" "2.5.0" "registry" (regexMatch "^[^/]*[.:]" $image.repository | ternary "" "quay.io")) }}
+securityContext:
+  {{- include "ringwood.containerSecurity" . | nindent 2 }}
+resources:
+  {{- $sidecar.resources | default (dict "requests" (dict "cpu" "10m" "memory" "80Mi")) | toYaml | nindent 2 }}
+{{- end -}}
+
+{{/* A container that copies labelled data sources: once with the method LIST, or on each change with WATCH. Arguments: root, method. */}}
+{{- define "ringwood.dataSourceContainer" -}}
+{{- $own := .root.Values.grafana -}}
+{{- $sidecar := ($own.sidecar).datasources | default dict -}}
+- name: {{ lower .method }}-datasources
+  {{- include "ringwood.grafanaSidecar" .root | nindent 2 }}
+  volumeMounts:
+    - {name: ringwood-tmp, mountPath: /tmp}
+    - {name: ringwood-datasources, mountPath: /etc/grafana/provisioning/datasources}
+  env:
+    - {name: METHOD, value: {{ .method }}}
+    - {name: FOLDER, value: /etc/grafana/provisioning/datasources}
+    - {name: RESOURCE, value: {{ $sidecar.resource | default "configmap" }}}
+    - {name: NAMESPACE, value: {{ include "ringwood.grafanaText" (list .root ($sidecar.searchNamespace | default (include "ringwood.namespace" .root) | join ",")) | quote }}}
+    - {name: LABEL, value: {{ $sidecar.label | default "grafana_datasource" | quote }}}
+    {{- with hasKey $sidecar "labelValue" | ternary $sidecar.labelValue "1" }}
+    - {name: LABEL_VALUE, value: {{ quote . }}}
+    {{- end }}
+    - {name: UNIQUE_FILENAMES, value: "true"}
+    # The sidecar for dashboards has the default port.
+    - {name: HEALTH_PORT, value: "8081"}
+    {{- if and (eq .method "WATCH") (not $sidecar.skipReload) }}
+    {{- $port := ((get $own "grafana.ini" | default dict).server).http_port | default 3000 | int }}
+    {{- $url := printf "%s://localhost:%d/api/admin/provisioning/datasources/reload" (include "ringwood.grafanaScheme" .root) $port }}
+    - {name: REQ_URL, value: {{ $sidecar.reloadURL | default $url | quote }}}
+    - {name: REQ_METHOD, value: POST}
+    {{- if not $sidecar.reloadURL }}
+    - {name: REQ_SKIP_TLS_VERIFY, value: "true"}
+    {{- end }}
+    {{- $variables := dict }}
+    {{- range (include "ringwood.grafanaEnvironment" .root | fromYaml).env }}{{ $_ := set $variables .name . }}{{ end }}
+    {{- range $name, $source := dict "REQ_USERNAME" "GF_SECURITY_ADMIN_USER" "REQ_PASSWORD" "GF_SECURITY_ADMIN_PASSWORD" }}
+    - {{ set (get $variables $source | default (dict "value" "admin")) "name" $name | toJson }}
+    {{- end }}
+    {{- end }}
+{{- end -}}
+
 {{/* The label by which sidecars find ConfigMaps. Arguments: sidecar, and the default label. */}}
 {{- define "ringwood.sidecarLabel" -}}
 {{- dict ((.sidecar).label | default .label) ((.sidecar).labelValue | default "1" | toString) | toYaml -}}

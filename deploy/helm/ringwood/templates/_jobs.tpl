@@ -86,6 +86,9 @@ relabel_configs:
 {{- $theirs := get .Values "prometheus-node-exporter" | default dict }}
 - job_name: node-exporter
   monitor: {{ omit (($theirs.prometheus).monitor | default .Values.nodeExporter.serviceMonitor | default dict) "enabled" | toJson }}
+  {{- if ($theirs.kubeRBACProxy).enabled }}
+  {{- include "ringwood.withToken" dict | nindent 2 }}
+  {{- end }}
   {{- include "ringwood.ownTargets" (dict "root" . "components" "node-exporter" "portName" "http-metrics" "namespace" $theirs.namespaceOverride) | nindent 2 }}
 {{- end }}
 {{- if .Values.kubeStateMetrics.enabled }}

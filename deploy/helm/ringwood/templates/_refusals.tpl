@@ -30,6 +30,7 @@ The values that are set, can't be applied, and without whose effect data would b
 {{- if not .Values.objectStorage.url }}{{ $always = merge $always $known.withoutBucket }}{{ end -}}
 {{- $reasons := merge (dict) $always $known.others (eq .Values.mode "edge" | ternary $known.inEdgeMode dict) -}}
 {{- if not (include "ringwood.readsConfigObjects" .) }}{{ $reasons = merge $reasons $known.withoutConfigObjects }}{{ end -}}
+{{- if not ((get .Values "prometheus-node-exporter" | default dict).kubeRBACProxy).enabled }}{{ $_ := unset $reasons "prometheus-node-exporter.kubeRBACProxy.tls.enabled" }}{{ end -}}
 {{- $found := dict -}}
 {{- range $path, $why := $reasons -}}
 {{- if (include "ringwood.valueAt" (list $ $path) | fromYaml).value }}{{ $_ := set $found $path $why }}{{ end -}}

@@ -17,11 +17,23 @@
 {{- join "," $pairs -}}
 {{- end -}}
 
+{{/* Removes empty and unknown fields, as for a PrometheusRule. The argument is the list of a map and the known names. */}}
+{{- define "ringwood.keepFields" -}}
+{{- range $name, $value := first . }}{{ if or (not (has $name (rest $))) (eq (toString $value) "") }}{{ $_ := unset (first $) $name }}{{ end }}{{ end -}}
+{{- end -}}
+
 {{/* Rule files by name. Those of the values come first, and a name that is taken gets a number. */}}
 {{- define "ringwood.ruleFiles" -}}
 {{- $all := list -}}
 {{- range $name, $file := .Values.additionalPrometheusRulesMap }}{{ $all = append $all (dict "name" $name "groups" ($file).groups) }}{{ end -}}
 {{- range .Values.additionalPrometheusRules }}{{ $all = append $all . }}{{ end -}}
+{{- $all = deepCopy $all -}}
+{{- range $all -}}
+{{- range .groups -}}
+{{- include "ringwood.keepFields" (list . "name" "interval" "query_offset" "limit" "labels" "rules") -}}
+{{- range .rules }}{{ include "ringwood.keepFields" (list . "record" "alert" "expr" "for" "keep_firing_for" "labels" "annotations") }}{{ end -}}
+{{- end -}}
+{{- end -}}
 {{- include "ringwood.loadDefaultRules" . -}}
 {{- range $name, $groups := .defaultRules.inConfig }}{{ $all = append $all (dict "name" $name "groups" $groups) }}{{ end -}}
 {{- $files := dict -}}

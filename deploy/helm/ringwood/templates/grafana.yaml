@@ -10,6 +10,9 @@
 {{- $extra := include "ringwood.grafanaVolumes" . | fromYaml }}
 {{- $hasSidecar := include "ringwood.hasDashboardSidecar" . }}
 {{- $sidecar := ($own.sidecar).dashboards | default dict }}
+{{- $loadsSources := include "ringwood.hasDataSourceSidecar" . }}
+{{- $sources := ($own.sidecar).datasources | default dict }}
+{{- $hasSecretSources := and $loadsSources (has $sources.resource (list "secret" "both")) }}
 {{- $files := include "ringwood.grafanaFiles" . | fromYaml }}
 {{- $secret := dict }}
 {{- range $path, $text := $files }}{{ $_ := set $secret (replace "/" "_" $path) $text }}{{ end }}
@@ -48,26 +51,27 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   {{- include "ringwood.metadata" (merge (dict "extra" (pick ($own.serviceAccount | default dict) "annotations" "labels")) $object) | nindent 2 }}
-{{- if $hasSidecar }}
+{{- if or $hasSidecar $loadsSources }}
+{{- $readsSecrets := or (and $hasSidecar (has $sidecar.resource (list "secret" "both"))) (and $hasSecretSources $sources.searchNamespace) }}
+{{- $kinds := empty $readsSecrets | ternary (list "configmaps") (list "configmaps" "secrets") }}
+{{- $rule := dict "apiGroups" (list "") "resources" $kinds "verbs" (list "get" "list" "watch") }}
+---
+{{ include "ringwood.clusterRights" (merge (dict "rules" (list $rule)) $object) }}
+{{- end }}
+{{- if $hasSecretSources }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
+kind: Role
 metadata:
-  name: {{ $namespace }}-{{ $name }}
-  labels:
-    {{- include "ringwood.labels" $object | nindent 4 }}
+  {{- include "ringwood.metadata" $object | nindent 2 }}
 rules:
-  - apiGroups: [""]
-    resources: [configmaps{{ if has $sidecar.resource (list "secret" "both") }}, secrets{{ end }}]
-    verbs: [get, list, watch]
+  - {apiGroups: [""], resources: [secrets], verbs: [get, list, watch]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
+kind: RoleBinding
 metadata:
-  name: {{ $namespace }}-{{ $name }}
-  labels:
-    {{- include "ringwood.labels" $object | nindent 4 }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $namespace }}-{{ $name }}}
+  {{- include "ringwood.metadata" $object | nindent 2 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ $namespace }}}
 {{- end }}
@@ -89,10 +93,15 @@ spec:
       {{- include "ringwood.podMetadata" (merge (dict "checksum" (toYaml $secret)) $object) | nindent 6 }}
     spec:
       serviceAccountName: {{ $name }}
-      automountServiceAccountToken: {{ not (empty $hasSidecar) }}
+      automountServiceAccountToken: {{ not (empty (or $hasSidecar $loadsSources)) }}
       securityContext:
         {{- include "ringwood.podSecurity" (dict "root" . "user" 472) | nindent 8 }}
       {{- include "ringwood.scheduling" $object | indent 6 }}
+      {{- if $loadsSources }}
+      # A reload needs the password of the admin, who may have changed it. A start does not.
+      initContainers:
+        {{- include "ringwood.dataSourceContainer" (dict "root" . "method" "LIST") | nindent 8 }}
+      {{- end }}
       containers:
         - name: grafana
           image: {{ include "ringwood.image" (dict "root" . "image" $own.image "tag" "12.3.0") }}
@@ -117,6 +126,9 @@ spec:
             {{- end }}
             - {name: ringwood-search, mountPath: /var/lib/grafana-search}
             - {name: ringwood-dashboards, mountPath: /etc/grafana/dashboards}
+            {{- if $loadsSources }}
+            - {name: ringwood-datasources, mountPath: /etc/grafana/provisioning/datasources}
+            {{- end }}
             {{- range $path, $_ := $files }}
             - {name: ringwood-config, mountPath: /etc/grafana/{{ $path }}, subPath: {{ replace "/" "_" $path }}}
             {{- end }}
@@ -124,9 +136,8 @@ spec:
             - {{ toJson . }}
             {{- end }}
         {{- if $hasSidecar }}
-        {{- $image := merge (deepCopy (($own.sidecar).image | default dict)) (dict "repository" "kiwigrid/k8s-sidecar") }}
         - name: dashboards
-          image: {{ include "ringwood.image" (dict "root" . "image" $image "tag" "2.5.0" "registry" (regexMatch "^[^/]*[.:]" $image.repository | ternary "" "quay.io")) }}
+          {{- include "ringwood.grafanaSidecar" . | nindent 10 }}
           env:
             - {name: METHOD, value: WATCH}
             - {name: FOLDER, value: /etc/grafana/dashboards}
@@ -141,15 +152,17 @@ spec:
             {{- end }}
             # ConfigMaps of different charts have files of the same name.
             - {name: UNIQUE_FILENAMES, value: "true"}
-          securityContext:
-            {{- include "ringwood.containerSecurity" . | nindent 12 }}
-          resources:
-            {{- ($own.sidecar).resources | default (dict "requests" (dict "cpu" "10m" "memory" "80Mi")) | toYaml | nindent 12 }}
           volumeMounts:
             - {name: ringwood-tmp, mountPath: /tmp}
             - {name: ringwood-dashboards, mountPath: /etc/grafana/dashboards}
         {{- end }}
+        {{- if $loadsSources }}
+        {{- include "ringwood.dataSourceContainer" (dict "root" . "method" "WATCH") | nindent 8 }}
+        {{- end }}
       volumes:
+        {{- if $loadsSources }}
+        - {name: ringwood-datasources, emptyDir: {}}
+        {{- end }}
         - name: data
           {{- if $claim }}
           persistentVolumeClaim: {claimName: {{ $claim }}}

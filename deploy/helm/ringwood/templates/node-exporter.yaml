@@ -11,7 +11,10 @@
 {{- $port := eq (int $own.port) 9100 | ternary (($theirs.service).port | default 9100) $own.port | int }}
 {{- $host := include "ringwood.isOn" ($theirs.service).listenOnAllInterfaces | empty | ternary (include "ringwood.podHost" .) "" }}
 {{- $hasRoot := include "ringwood.isOn" ($theirs.hostRootFsMount).enabled }}
-{{- $defaults := list (printf "--web.listen-address=%s:%d" $host $port) "--path.procfs=/host/proc" "--path.sysfs=/host/sys" }}
+{{- $proxy := and ($theirs.kubeRBACProxy).enabled $theirs.kubeRBACProxy }}
+{{- $address := printf "%s:%d" $host $port }}
+{{- with $proxy }}{{ $address = printf "127.0.0.1:%d" (int (.port | default 8100)) }}{{ end }}
+{{- $defaults := list (printf "--web.listen-address=%s" $address) "--path.procfs=/host/proc" "--path.sysfs=/host/sys" }}
 {{- if $hasRoot }}{{ $defaults = concat $defaults (list "--path.rootfs=/host/root" "--path.udev.data=/host/root/run/udev/data") }}{{ end }}
 {{- /* node-exporter refuses a flag twice, and two filters of one collector. */}}
 {{- $extra := $theirs.extraArgs | default list }}
@@ -32,6 +35,18 @@
 {{- range $key := list "extraHostVolumeMounts" "configmaps" "secrets" }}
 {{- range get $theirs $key | default list }}{{ $mounts = append $mounts (pick . "name" "mountPath" "readOnly" "mountPropagation") }}{{ end }}
 {{- end }}
+{{- if $proxy }}
+{{- $rules := list
+  (dict "apiGroups" (list "authentication.k8s.io") "resources" (list "tokenreviews") "verbs" (list "create"))
+  (dict "apiGroups" (list "authorization.k8s.io") "resources" (list "subjectaccessreviews") "verbs" (list "create")) }}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  {{- include "ringwood.metadata" $object | nindent 2 }}
+---
+{{ include "ringwood.clusterRights" (merge (dict "rules" $rules) $object) }}
+---
+{{- end }}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -46,7 +61,10 @@ spec:
     metadata:
       {{- include "ringwood.podMetadata" $object | nindent 6 }}
     spec:
-      automountServiceAccountToken: false
+      {{- if $proxy }}
+      serviceAccountName: {{ $name }}
+      {{- end }}
+      automountServiceAccountToken: {{ not (empty $proxy) }}
       hostNetwork: {{ ne (toString $theirs.hostNetwork) "false" }}
       hostPID: {{ ne (toString $theirs.hostPID) "false" }}
       securityContext:
@@ -64,10 +82,12 @@ spec:
             {{- range $variable, $value := $theirs.env }}
             - {name: {{ $variable }}, value: {{ quote $value }}}
             {{- end }}
+          {{- if not $proxy }}
           ports:
             - {name: http-metrics, containerPort: {{ $port }}}
           readinessProbe:
             httpGet: {path: /, port: http-metrics}
+          {{- end }}
           securityContext:
             {{- $security := include "ringwood.containerSecurity" . | fromYaml }}
             {{- if ($theirs.containerSecurityContext).privileged }}{{ $security = omit $security "allowPrivilegeEscalation" }}{{ end }}
@@ -83,6 +103,33 @@ spec:
             {{- range $mounts }}
             - {{ toJson . }}
             {{- end }}
+        {{- with $proxy }}
+        {{- $image := merge (deepCopy (.image | default dict)) (dict "repository" "brancz/kube-rbac-proxy" "pullPolicy" "IfNotPresent") }}
+        - name: kube-rbac-proxy
+          image: {{ include "ringwood.image" (dict "root" $ "image" $image "tag" "v0.22.1" "registry" (regexMatch "^[^/]*[.:]" $image.repository | ternary "" "quay.io")) }}
+          imagePullPolicy: {{ $image.pullPolicy }}
+          args:
+            - --secure-listen-address={{ $host }}:{{ $port }}
+            - --upstream=http://{{ $address }}/
+            {{- range .extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            {{- range $variable, $value := .env }}
+            - {name: {{ $variable }}, value: {{ quote $value }}}
+            {{- end }}
+          ports:
+            - {name: http-metrics, containerPort: {{ $port }}}
+          readinessProbe:
+            tcpSocket: {port: http-metrics}
+          securityContext:
+            {{- mergeOverwrite (include "ringwood.containerSecurity" $ | fromYaml) (.containerSecurityContext | default dict) | toYaml | nindent 12 }}
+          resources:
+            {{- .resources | default (dict "requests" (dict "cpu" "5m" "memory" "24Mi")) | toYaml | nindent 12 }}
+          volumeMounts: {{ .extraVolumeMounts | default list | toJson }}
+        {{- end }}
       volumes:
         - {name: proc, hostPath: {path: /proc}}
         - {name: sys, hostPath: {path: /sys}}
