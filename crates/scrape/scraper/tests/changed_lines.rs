@@ -21,7 +21,7 @@ fn page(changed: usize, generation: usize) -> String {
 }
 
 #[test]
-fn bytes_and_allocations_grow_with_the_changed_lines_and_not_with_the_page() {
+fn bytes_and_allocations_grow_with_the_changed_lines() {
     for changed in [10, 200] {
         let mut pipeline = Pipeline::new();
         for generation in 0..4 {
@@ -33,7 +33,8 @@ fn bytes_and_allocations_grow_with_the_changed_lines_and_not_with_the_page() {
         let allocations = region.change().allocations;
         let bytes: usize = records.iter().map(Message::encoded_len).sum();
         let costs = format!("{changed} lines: {} records, {bytes} bytes, {allocations} allocations", records.len());
-        assert!(bytes <= 400 * records.len() + 60 * changed, "{costs}");
+        // An unchanged value takes a bit.
+        assert!(bytes <= LINES / 8 + 200 * records.len() + 60 * changed, "{costs}");
         assert!(allocations <= 100 * records.len() + 15 * changed, "{costs}");
         assert!(records.len() <= LINES / 1000, "{costs}");
     }

@@ -285,6 +285,9 @@ fn the_messages_of_a_machine_grow_no_faster_than_the_cluster() {
         // At these sizes most processes watch at the leader of meta, and only the larger cluster has relays.
         let is_exempt = machine.ends_with("ingester") && !["steady", "new tenants"].contains(&phase.name);
         assert!(is_exempt || ratios.packets < 2.5 && ratios.bytes < 2.5, "{}, {machine}:\n{growth}", phase.name);
+        // An idle process renews its lease, and no renewal causes further messages.
+        let idle_packets = if machine == "median scraper" { 10.0 } else { 10.0 * (12.0 + 40.0) };
+        assert!(phase.name != "steady" || rates.packets < idle_packets, "{machine}:\n{growth}");
         // A scraper gets the whole map, which has tens of kilobytes, only when it starts.
         let is_starting = phase.name.contains("restart");
         assert!(machine != "median scraper" || is_starting || rates.bytes < 3_000.0, "{}:\n{growth}", phase.name);

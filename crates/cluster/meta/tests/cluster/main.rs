@@ -182,9 +182,14 @@ async fn a_membership_change_is_settled_once_all_scrapers_have_applied_it() {
     let nodes = world.start_all(3).await;
     let client = &nodes[0].client;
     assert_eq!(client.status(SOON).await.unwrap().feature_level, FEATURE_LEVEL, "a new cluster begins with it");
+    let ask = async |request| {
+        // The leader reuses its last answer for up to a millisecond.
+        tokio::time::sleep(Duration::from_millis(2)).await;
+        client.lease(request, SOON).await.unwrap()
+    };
     let renew = async |name: &str, acting: Option<u64>, leaving: bool| {
         let request = wire::LeaseRequest { acting_epoch: acting, leaving, ..lease(name, 1) };
-        let reply = client.lease(request, SOON).await.unwrap();
+        let reply = ask(request).await;
         (reply.epoch, reply.settled_epoch)
     };
     assert_eq!(renew("one", Some(0), false).await, (1, Some(0)));
@@ -204,7 +209,7 @@ async fn a_membership_change_is_settled_once_all_scrapers_have_applied_it() {
     // Another ring takes its versions from the same counter, and does not wait for this one.
     let east = wire::LeaseRequest { ring: "east".to_owned(), acting_epoch: Some(0), ..lease("one", 1) };
     assert_eq!(client.lease(east.clone(), SOON).await.unwrap().epoch, 5);
-    let applied = client.lease(wire::LeaseRequest { acting_epoch: Some(5), ..east }, SOON).await.unwrap();
+    let applied = ask(wire::LeaseRequest { acting_epoch: Some(5), ..east }).await;
     assert_eq!((applied.epoch, applied.settled_epoch), (5, Some(5)));
     assert_eq!(renew("one", Some(4), false).await, (4, Some(4)));
     // A scraper of an older version does not report its epoch.
