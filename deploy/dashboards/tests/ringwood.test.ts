@@ -58,6 +58,8 @@ test("each query about Ringwood has data", async (context) => {
   const filled = new Set<string>();
   await eventually(async () => {
     await push(own, team);
+    // One process sends requests to its own shards only for a query that reports its reads.
+    await own.query("query", { query: "sum(last_over_time(up[3s]))", reads: "true" });
     const empty = [];
     for (const { uid } of tagged("ringwood")) {
       const view = await open(uid);
