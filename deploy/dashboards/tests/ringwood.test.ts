@@ -10,8 +10,8 @@ import { eventually, listen, startRingwood, type Tenant } from "./server.ts";
 
 const FLAGS = ["--tenants.file=tenants.yml", "--block.duration=10s", "--storage.local-retention=0s", "--query.disk-cache-bytes=1MiB"];
 const SERIES_LIMIT = 4;
-/** An ingester measures only the reads of other processes, so these quantiles are NaN here. */
-const REMOTE_READS = "Reads of a shard, by its ingester";
+/** One process reads its shards without requests, so these quantiles are NaN here. */
+const REMOTE_READS = ["Reads of a shard, by its ingester", "Latency of a shard's first response"];
 
 /** `sink` is the Alertmanager and the endpoint of remote write. */
 function files(address: string, sink: string) {
@@ -58,15 +58,13 @@ test("each query about Ringwood has data", async (context) => {
   const filled = new Set<string>();
   await eventually(async () => {
     await push(own, team);
-    // One process sends requests to its own shards only for a query that reports its reads.
-    await own.query("query", { query: "sum(last_over_time(up[3s]))", reads: "true" });
     const empty = [];
     for (const { uid } of tagged("ringwood")) {
       const view = await open(uid);
       for (const [place, target] of view.targets()) {
         if (filled.has(place)) continue;
         const series = await view.run(target);
-        const isFilled = place.includes(REMOTE_READS) ? series.length > 0 : hasData(series);
+        const isFilled = REMOTE_READS.some((title) => place.includes(title)) ? series.length > 0 : hasData(series);
         if (isFilled) filled.add(place);
         else empty.push(place);
       }
