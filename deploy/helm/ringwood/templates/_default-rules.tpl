@@ -38,7 +38,7 @@
 {{- with ($values.node).fsSelector }}{{ $_ := set $changes `fstype!=""` . }}{{ end -}}
 {{- range $side := list "client" "server" -}}
 {{- $limits := get $values (printf "kubelet%sCertificateExpiration" (title $side)) | default dict -}}
-{{- $comparison := printf `%s_ttl_seconds{job="kubelet"}) <` $side -}}
+{{- $comparison := printf `%s_ttl_seconds{job="kubelet"} <` $side -}}
 {{- range $severity, $default := dict "warning" 604800 "critical" 86400 -}}
 {{- /* The parentheses keep one replacement from matching the other one's result. */ -}}
 {{- if hasKey $limits $severity }}{{ $_ := set $changes (cat $comparison $default) (printf "%s (%v)" $comparison (get $limits $severity)) }}{{ end -}}

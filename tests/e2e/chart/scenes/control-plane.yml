@@ -140,7 +140,7 @@
 
 - alert: etcdMembersDown
   minutes: 26
-  labels: {job: kube-etcd}
+  labels: {job: kube-etcd, namespace: kube-system, service: etcd}
   series:
     - 'up{instance="a"} 1'
     - 'up{instance="b"} 1 | 0'
@@ -149,14 +149,14 @@
 # The member has no target.
 - alert: etcdMembersDown
   minutes: 25
-  labels: {job: kube-etcd}
+  labels: {job: kube-etcd, namespace: kube-system, service: etcd}
   series:
     - 'etcd_network_peer_sent_failures_total{To="b"} 5 | +10'
   fires: [{severity: warning}]
 
 - alert: etcdInsufficientMembers
   minutes: 9
-  labels: {job: kube-etcd}
+  labels: {job: kube-etcd, namespace: kube-system, service: etcd}
   series:
     - 'up{instance="a"} 1'
     - 'up{instance="b"} 1 | 0'
@@ -165,21 +165,21 @@
 
 - alert: etcdHighNumberOfLeaderChanges
   minutes: 11
-  labels: {job: kube-etcd}
+  labels: {job: kube-etcd, namespace: kube-system, service: etcd}
   series:
     - 'etcd_server_leader_changes_seen_total 9 | +1'
   fires: [{severity: warning}]
 
 - alert: etcdNoLeader
   minutes: 7
-  labels: {job: kube-etcd, instance: a}
+  labels: {job: kube-etcd, instance: a, service: etcd}
   series:
     - 'etcd_server_has_leader 1 | 0'
   fires: [{severity: critical}]
 
 - alert: etcdHighNumberOfFailedGRPCRequests
   minutes: 16
-  labels: {job: kube-etcd, instance: a}
+  labels: {job: kube-etcd, instance: a, service: etcd}
   series:
     - 'grpc_server_handled_total{grpc_method="Txn", grpc_code="OK"} +1000'
     - 'grpc_server_handled_total{grpc_method="Txn", grpc_code="Unavailable"} +5 | +60'
@@ -189,7 +189,7 @@
 
 - alert: etcdGRPCRequestsSlow
   minutes: 16
-  labels: {job: kube-etcd, instance: a}
+  labels: {job: kube-etcd, instance: a, service: etcd}
   series:
     - 'grpc_server_handling_seconds_bucket{grpc_type="unary", grpc_method="Txn", le="0.1"} +60 | 0'
     - 'grpc_server_handling_seconds_bucket{grpc_type="unary", grpc_method="Txn", le="0.2"} +60'
@@ -198,7 +198,7 @@
 
 - alert: etcdMemberCommunicationSlow
   minutes: 16
-  labels: {job: kube-etcd, instance: a}
+  labels: {job: kube-etcd, instance: a, service: etcd}
   series:
     - 'etcd_network_peer_round_trip_time_seconds_bucket{To="b", le="0.1"} +60 | 0'
     - 'etcd_network_peer_round_trip_time_seconds_bucket{To="b", le="0.2"} +60'
@@ -207,14 +207,14 @@
 
 - alert: etcdHighNumberOfFailedProposals
   minutes: 21
-  labels: {job: kube-etcd, instance: a}
+  labels: {job: kube-etcd, instance: a, service: etcd}
   series:
     - 'etcd_server_proposals_failed_total +240 | +3000'
   fires: [{severity: warning}]
 
 - alert: etcdHighFsyncDurations
   minutes: 16
-  labels: {job: kube-etcd, instance: a}
+  labels: {job: kube-etcd, instance: a, service: etcd}
   series:
     - 'etcd_disk_wal_fsync_duration_seconds_bucket{le="0.4"} +60 | 0'
     - 'etcd_disk_wal_fsync_duration_seconds_bucket{le="2"} +60'
@@ -225,7 +225,7 @@
 
 - alert: etcdHighCommitDurations
   minutes: 16
-  labels: {job: kube-etcd, instance: a}
+  labels: {job: kube-etcd, instance: a, service: etcd}
   series:
     - 'etcd_disk_backend_commit_duration_seconds_bucket{le="0.2"} +60 | 0'
     - 'etcd_disk_backend_commit_duration_seconds_bucket{le="0.5"} +60'
@@ -234,7 +234,7 @@
 
 - alert: etcdDatabaseQuotaLowSpace
   minutes: 16
-  labels: {job: kube-etcd, instance: a}
+  labels: {job: kube-etcd, instance: a, service: etcd}
   series:
     - 'etcd_mvcc_db_total_size_in_bytes 94 | 96'
     - 'etcd_server_quota_backend_bytes 100'
@@ -242,7 +242,7 @@
 
 - alert: etcdExcessiveDatabaseGrowth
   minutes: 16
-  labels: {job: kube-etcd, instance: a}
+  labels: {job: kube-etcd, instance: a, service: etcd}
   series:
     - 'etcd_mvcc_db_total_size_in_bytes +1 | +5'
     - 'etcd_server_quota_backend_bytes 1000'
@@ -250,8 +250,18 @@
 
 - alert: etcdDatabaseHighFragmentationRatio
   minutes: 16
-  labels: {job: kube-etcd, instance: a}
+  labels: {job: kube-etcd, instance: a, service: etcd}
   series:
     - 'etcd_mvcc_db_total_size_in_use_in_bytes 1e7 | 2e8'
     - 'etcd_mvcc_db_total_size_in_bytes 1e9'
   fires: [{severity: warning}]
+
+# A healthy etcd in another namespace does not hide the loss of a majority.
+- alert: etcdInsufficientMembers
+  minutes: 9
+  labels: {job: etcd, namespace: shop}
+  series:
+    - 'up{instance="a"} 1 | 1 0x9'
+    - 'up{instance="b", namespace="bank"} 1'
+    - 'up{instance="c", namespace="bank"} 1'
+  fires: [{severity: critical}]

@@ -76,7 +76,7 @@
 
 - alert: KubeletClientCertificateExpiration
   minutes: 6
-  labels: {job: kubelet, node: a, instance: a}
+  labels: {job: kubelet, node: a, instance: a, namespace: kube-system, service: kubelet, metrics_path: /metrics}
   series:
     - 'kubelet_certificate_manager_client_ttl_seconds 700000 | 80000'
   fires:
@@ -85,14 +85,14 @@
 
 - alert: KubeletClientCertificateRenewalErrors
   minutes: 21
-  labels: {job: kubelet, node: a, instance: a}
+  labels: {job: kubelet, node: a, instance: a, namespace: kube-system, service: kubelet, metrics_path: /metrics}
   series:
     - 'kubelet_certificate_manager_client_expiration_renew_errors 2 | +1'
   fires: [{severity: warning}]
 
 - alert: KubeletServerCertificateExpiration
   minutes: 6
-  labels: {job: kubelet, node: a, instance: a}
+  labels: {job: kubelet, node: a, instance: a, namespace: kube-system, service: kubelet, metrics_path: /metrics}
   series:
     - 'kubelet_certificate_manager_server_ttl_seconds 700000 | 80000'
   fires:
@@ -101,7 +101,7 @@
 
 - alert: KubeletServerCertificateRenewalErrors
   minutes: 21
-  labels: {job: kubelet, node: a, instance: a}
+  labels: {job: kubelet, node: a, instance: a, namespace: kube-system, service: kubelet, metrics_path: /metrics}
   series:
     - 'kubelet_server_expiration_renew_errors 2 | +1'
   fires: [{severity: warning}]
@@ -116,8 +116,9 @@
 
 - alert: KubeletInstanceUnreachable
   minutes: 21
-  labels: {job: kubelet, instance: a}
+  labels: {job: kubelet, instance: a, namespace: kube-system, service: kubelet, metrics_path: /metrics}
   series:
     - 'up 1 | 0'
+    - 'up{metrics_path="/metrics/probes"} 1'
     - 'up{instance="b"} 1'
   fires: [{severity: warning}]

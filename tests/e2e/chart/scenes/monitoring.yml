@@ -167,7 +167,7 @@
   series:
     - 'alertmanager_notifications_total{integration="slack"} +100'
     - 'alertmanager_notifications_failed_total{integration="slack", reason="other"} 0 | +2'
-  fires: [{severity: warning, integration: slack}]
+  fires: [{severity: warning, integration: slack, reason: other}]
 
 - alert: AlertmanagerClusterFailedToSendAlerts
   minutes: 11

@@ -224,7 +224,7 @@
 
 - alert: KubePersistentVolumeFillingUp
   minutes: 66
-  labels: {job: kubelet, namespace: shop, persistentvolumeclaim: data}
+  labels: {job: kubelet, namespace: shop, persistentvolumeclaim: data, node: a, instance: a}
   series:
     - 'kubelet_volume_stats_capacity_bytes 10000'
     - 'kubelet_volume_stats_used_bytes 9000'
@@ -235,7 +235,7 @@
 
 - alert: KubePersistentVolumeInodesFillingUp
   minutes: 66
-  labels: {job: kubelet, namespace: shop, persistentvolumeclaim: data}
+  labels: {job: kubelet, namespace: shop, persistentvolumeclaim: data, node: a, instance: a}
   series:
     - 'kubelet_volume_stats_inodes 10000'
     - 'kubelet_volume_stats_inodes_used 9000'
@@ -247,7 +247,7 @@
 # A read-only volume may be full.
 - alert: KubePersistentVolumeFillingUp
   minutes: 5
-  labels: {job: kubelet, namespace: shop, persistentvolumeclaim: data}
+  labels: {job: kubelet, namespace: shop, persistentvolumeclaim: data, node: a, instance: a}
   series:
     - 'kubelet_volume_stats_capacity_bytes 100'
     - 'kubelet_volume_stats_used_bytes 100'

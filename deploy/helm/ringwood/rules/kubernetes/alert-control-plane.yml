@@ -233,12 +233,12 @@ groups:
     rules:
       - alert: etcdMembersDown
         expr: |
-          count by (cluster, job) (up{job=~".*etcd.*"} == 0)
+          count by (cluster, job, namespace, service) (up{job=~".*etcd.*"} == 0)
             and on (cluster, job)
           cluster_job:up:last_success_timestamp_seconds
             or
-          count by (cluster, job) (
-            sum by (cluster, job, To) (rate(etcd_network_peer_sent_failures_total{job=~".*etcd.*"}[2m])) > 0.01
+          count by (cluster, job, namespace, service) (
+            sum by (cluster, job, namespace, service, To) (rate(etcd_network_peer_sent_failures_total{job=~".*etcd.*"}[2m])) > 0.01
           )
         for: 20m
         labels: {severity: warning}
@@ -248,7 +248,7 @@ groups:
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdmembersdown
       - alert: etcdInsufficientMembers
         expr: |
-          avg by (cluster, job) (up{job=~".*etcd.*"}) <= 0.5
+          avg by (cluster, job, namespace, service, endpoint) (up{job=~".*etcd.*"}) <= 0.5
             and on (cluster, job)
           cluster_job:up:last_success_timestamp_seconds
         for: 3m
@@ -258,7 +258,7 @@ groups:
           description: "Only {{ $value | humanizePercentage }} of the members of {{ $labels.job }} respond."
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdinsufficientmembers
       - alert: etcdHighNumberOfLeaderChanges
-        expr: max by (cluster, job) (increase(etcd_server_leader_changes_seen_total{job=~".*etcd.*"}[15m])) >= 4
+        expr: max by (cluster, job, namespace, service, endpoint) (increase(etcd_server_leader_changes_seen_total{job=~".*etcd.*"}[15m])) >= 4
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -275,13 +275,13 @@ groups:
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdnoleader
       - alert: etcdHighNumberOfFailedGRPCRequests
         expr: |
-          sum by (cluster, job, namespace, pod, instance, grpc_service, grpc_method) (
+          sum by (cluster, job, namespace, service, endpoint, pod, instance, grpc_service, grpc_method) (
             rate(grpc_server_handled_total{
               job=~".*etcd.*", grpc_code=~"DataLoss|DeadlineExceeded|FailedPrecondition|Internal|ResourceExhausted|Unavailable|Unknown"
             }[5m])
           )
             /
-          sum by (cluster, job, namespace, pod, instance, grpc_service, grpc_method) (
+          sum by (cluster, job, namespace, service, endpoint, pod, instance, grpc_service, grpc_method) (
             rate(grpc_server_handled_total{job=~".*etcd.*"}[5m])
           )
             > 0.01
@@ -293,13 +293,13 @@ groups:
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdhighnumberoffailedgrpcrequests
       - alert: etcdHighNumberOfFailedGRPCRequests
         expr: |
-          sum by (cluster, job, namespace, pod, instance, grpc_service, grpc_method) (
+          sum by (cluster, job, namespace, service, endpoint, pod, instance, grpc_service, grpc_method) (
             rate(grpc_server_handled_total{
               job=~".*etcd.*", grpc_code=~"DataLoss|DeadlineExceeded|FailedPrecondition|Internal|ResourceExhausted|Unavailable|Unknown"
             }[5m])
           )
             /
-          sum by (cluster, job, namespace, pod, instance, grpc_service, grpc_method) (
+          sum by (cluster, job, namespace, service, endpoint, pod, instance, grpc_service, grpc_method) (
             rate(grpc_server_handled_total{job=~".*etcd.*"}[5m])
           )
             > 0.05
@@ -311,7 +311,7 @@ groups:
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdhighnumberoffailedgrpcrequests
       - alert: etcdGRPCRequestsSlow
         expr: |
-          histogram_quantile(0.99, sum by (cluster, job, namespace, pod, instance, grpc_service, grpc_method, le) (
+          histogram_quantile(0.99, sum by (cluster, job, namespace, service, endpoint, pod, instance, grpc_service, grpc_method, le) (
             rate(grpc_server_handling_seconds_bucket{job=~".*etcd.*", grpc_type="unary", grpc_method!="Defragment"}[5m])
           )) > 0.15
         for: 10m
@@ -322,7 +322,7 @@ groups:
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdgrpcrequestsslow
       - alert: etcdMemberCommunicationSlow
         expr: |
-          histogram_quantile(0.99, sum by (cluster, job, namespace, pod, instance, To, le) (
+          histogram_quantile(0.99, sum by (cluster, job, namespace, service, endpoint, pod, instance, To, le) (
             rate(etcd_network_peer_round_trip_time_seconds_bucket{job=~".*etcd.*"}[5m])
           )) > 0.15
         for: 10m
@@ -341,7 +341,7 @@ groups:
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdhighnumberoffailedproposals
       - alert: etcdHighFsyncDurations
         expr: |
-          histogram_quantile(0.99, sum by (cluster, job, namespace, pod, instance, le) (
+          histogram_quantile(0.99, sum by (cluster, job, namespace, service, endpoint, pod, instance, le) (
             rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*etcd.*"}[5m])
           )) > 0.5
         for: 10m
@@ -352,7 +352,7 @@ groups:
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdhighfsyncdurations
       - alert: etcdHighFsyncDurations
         expr: |
-          histogram_quantile(0.99, sum by (cluster, job, namespace, pod, instance, le) (
+          histogram_quantile(0.99, sum by (cluster, job, namespace, service, endpoint, pod, instance, le) (
             rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*etcd.*"}[5m])
           )) > 1
         for: 10m
@@ -363,7 +363,7 @@ groups:
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdhighfsyncdurations
       - alert: etcdHighCommitDurations
         expr: |
-          histogram_quantile(0.99, sum by (cluster, job, namespace, pod, instance, le) (
+          histogram_quantile(0.99, sum by (cluster, job, namespace, service, endpoint, pod, instance, le) (
             rate(etcd_disk_backend_commit_duration_seconds_bucket{job=~".*etcd.*"}[5m])
           )) > 0.25
         for: 10m

@@ -107,24 +107,21 @@ groups:
           description: "The 99th percentile of pod syncs on node {{ $labels.node }} is {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletpodstartuplatencyhigh
       - alert: KubeletClientCertificateExpiration
-        expr: min by (cluster, job, node, instance) (kubelet_certificate_manager_client_ttl_seconds{job="kubelet"}) < 604800
+        expr: kubelet_certificate_manager_client_ttl_seconds{job="kubelet"} < 604800
         labels: {severity: warning}
         annotations:
           summary: The client certificate of a kubelet expires soon.
           description: "The client certificate of node {{ $labels.node }} is valid for another {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletclientcertificateexpiration
       - alert: KubeletClientCertificateExpiration
-        expr: min by (cluster, job, node, instance) (kubelet_certificate_manager_client_ttl_seconds{job="kubelet"}) < 86400
+        expr: kubelet_certificate_manager_client_ttl_seconds{job="kubelet"} < 86400
         labels: {severity: critical}
         annotations:
           summary: The client certificate of a kubelet expires soon.
           description: "The client certificate of node {{ $labels.node }} is valid for another {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletclientcertificateexpiration
       - alert: KubeletClientCertificateRenewalErrors
-        expr: |
-          max by (cluster, job, node, instance) (
-            increase(kubelet_certificate_manager_client_expiration_renew_errors{job="kubelet"}[5m])
-          ) > 0
+        expr: increase(kubelet_certificate_manager_client_expiration_renew_errors{job="kubelet"}[5m]) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -132,21 +129,21 @@ groups:
           description: "Renewals of the client certificate of node {{ $labels.node }} keep failing."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletclientcertificaterenewalerrors
       - alert: KubeletServerCertificateExpiration
-        expr: min by (cluster, job, node, instance) (kubelet_certificate_manager_server_ttl_seconds{job="kubelet"}) < 604800
+        expr: kubelet_certificate_manager_server_ttl_seconds{job="kubelet"} < 604800
         labels: {severity: warning}
         annotations:
           summary: The server certificate of a kubelet expires soon.
           description: "The server certificate of node {{ $labels.node }} is valid for another {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletservercertificateexpiration
       - alert: KubeletServerCertificateExpiration
-        expr: min by (cluster, job, node, instance) (kubelet_certificate_manager_server_ttl_seconds{job="kubelet"}) < 86400
+        expr: kubelet_certificate_manager_server_ttl_seconds{job="kubelet"} < 86400
         labels: {severity: critical}
         annotations:
           summary: The server certificate of a kubelet expires soon.
           description: "The server certificate of node {{ $labels.node }} is valid for another {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletservercertificateexpiration
       - alert: KubeletServerCertificateRenewalErrors
-        expr: max by (cluster, job, node, instance) (increase(kubelet_server_expiration_renew_errors{job="kubelet"}[5m])) > 0
+        expr: increase(kubelet_server_expiration_renew_errors{job="kubelet"}[5m]) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -165,7 +162,7 @@ groups:
           description: "Job kubelet has no target that responds, while the cluster still sends samples."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletdown
       - alert: KubeletInstanceUnreachable
-        expr: max by (cluster, job, node, instance) (up{job="kubelet"}) == 0 and on (cluster) up{job="kubelet"} == 1
+        expr: up{job="kubelet", metrics_path="/metrics"} == 0 and on (cluster) up{job="kubelet"} == 1
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -147,13 +147,9 @@ groups:
           runbook: docs/kubernetes-runbooks/monitoring.md#alertmanagerclusterfailedpeers
       - alert: AlertmanagerFailedToSendAlerts
         expr: |
-          sum by (cluster, job, namespace, service, pod, instance, integration) (
-            rate(alertmanager_notifications_failed_total{job=~".*alertmanager"}[15m])
-          )
-            /
-          (sum by (cluster, job, namespace, service, pod, instance, integration) (
-            rate(alertmanager_notifications_total{job=~".*alertmanager"}[15m])
-          ) > 0)
+          rate(alertmanager_notifications_failed_total{job=~".*alertmanager"}[15m])
+            / ignoring (reason) group_left ()
+          (rate(alertmanager_notifications_total{job=~".*alertmanager"}[15m]) > 0)
             > 0.01
         for: 5m
         labels: {severity: warning}

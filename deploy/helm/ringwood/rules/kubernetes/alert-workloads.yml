@@ -365,11 +365,11 @@ groups:
           runbook: docs/kubernetes-runbooks/workloads.md#kubequotaexceeded
       - alert: CPUThrottlingHigh
         expr: |
-          sum by (cluster, job, metrics_path, node, instance, namespace, pod, container) (
+          sum by (cluster, job, service, metrics_path, node, instance, namespace, pod, container) (
             rate(container_cpu_cfs_throttled_periods_total{job="kubelet", metrics_path="/metrics/cadvisor", container!~"|POD"}[5m])
           )
             /
-          sum by (cluster, job, metrics_path, node, instance, namespace, pod, container) (
+          sum by (cluster, job, service, metrics_path, node, instance, namespace, pod, container) (
             rate(container_cpu_cfs_periods_total{job="kubelet", metrics_path="/metrics/cadvisor", container!~"|POD"}[5m])
           )
             > 0.25
@@ -385,7 +385,7 @@ groups:
       # A claim that several nodes mount gives one alert.
       - alert: KubePersistentVolumeFillingUp
         expr: |
-          min by (cluster, job, namespace, persistentvolumeclaim) (
+          min by (cluster, job, service, endpoint, metrics_path, node, instance, namespace, persistentvolumeclaim) (
             kubelet_volume_stats_available_bytes{job="kubelet", namespace=~".*"}
               /
             kubelet_volume_stats_capacity_bytes{job="kubelet", namespace=~".*"} < 0.03
@@ -404,7 +404,7 @@ groups:
           runbook: docs/kubernetes-runbooks/workloads.md#kubepersistentvolumefillingup
       - alert: KubePersistentVolumeFillingUp
         expr: |
-          min by (cluster, job, namespace, persistentvolumeclaim) (
+          min by (cluster, job, service, endpoint, metrics_path, node, instance, namespace, persistentvolumeclaim) (
             kubelet_volume_stats_available_bytes{job="kubelet", namespace=~".*"}
               /
             kubelet_volume_stats_capacity_bytes{job="kubelet", namespace=~".*"} < 0.15
@@ -425,7 +425,7 @@ groups:
           runbook: docs/kubernetes-runbooks/workloads.md#kubepersistentvolumefillingup
       - alert: KubePersistentVolumeInodesFillingUp
         expr: |
-          min by (cluster, job, namespace, persistentvolumeclaim) (
+          min by (cluster, job, service, endpoint, metrics_path, node, instance, namespace, persistentvolumeclaim) (
             kubelet_volume_stats_inodes_free{job="kubelet", namespace=~".*"}
               /
             kubelet_volume_stats_inodes{job="kubelet", namespace=~".*"} < 0.03
@@ -444,7 +444,7 @@ groups:
           runbook: docs/kubernetes-runbooks/workloads.md#kubepersistentvolumeinodesfillingup
       - alert: KubePersistentVolumeInodesFillingUp
         expr: |
-          min by (cluster, job, namespace, persistentvolumeclaim) (
+          min by (cluster, job, service, endpoint, metrics_path, node, instance, namespace, persistentvolumeclaim) (
             kubelet_volume_stats_inodes_free{job="kubelet", namespace=~".*"}
               /
             kubelet_volume_stats_inodes{job="kubelet", namespace=~".*"} < 0.15
