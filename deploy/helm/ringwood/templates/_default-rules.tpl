@@ -53,6 +53,10 @@
 
 {{/* The standard alerts that would be wrong in this release. */}}
 {{- define "ringwood.needlessAlerts" -}}
+{{- /* It would mute the info alerts of an existing release that has not asked for the standard alerts. */}}
+{{- if and (not .Values.defaultRules.alerts) (eq (include "ringwood.origin" .) "unknown") }}
+- InfoInhibitor
+{{- end }}
 {{- if .Values.objectStorage.url }}
 - RingwoodStoreFilling
 {{- end }}
