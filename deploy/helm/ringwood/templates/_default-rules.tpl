@@ -44,7 +44,8 @@
 {{- if hasKey $limits $severity }}{{ $_ := set $changes (cat $comparison $default) (printf "%s (%v)" $comparison (get $limits $severity)) }}{{ end -}}
 {{- end -}}
 {{- end -}}
-{{- with without ($values.additionalAggregationLabels | default list) "cluster" -}}
+{{- /* Labels that differ within a cluster would break the joins between its jobs. */ -}}
+{{- with without ($values.additionalAggregationLabels | default list) "cluster" "job" "instance" "node" "namespace" "service" "endpoint" "pod" "container" "workload" -}}
 {{- $labels := join ", " . -}}
 {{- range list "by (cluster" "on (cluster" }}{{ $_ := set $changes . (printf "%s, %s" . $labels) }}{{ end -}}
 {{- end -}}
