@@ -409,9 +409,9 @@ alertmanager:
     receivers: [{name: "null"}]
     # An alert mutes the same alert of a lower severity. InfoInhibitor mutes info alerts that fire alone.
     inhibit_rules:
-      - {source_matchers: [severity="critical"], target_matchers: [severity=~"warning|info"], equal: [cluster, namespace, alertname]}
-      - {source_matchers: [severity="warning"], target_matchers: [severity="info"], equal: [cluster, namespace, alertname]}
-      - {source_matchers: [alertname="InfoInhibitor"], target_matchers: [severity="info"], equal: [cluster, namespace]}
+      - {source_matchers: [severity="critical"], target_matchers: [severity=~"warning|info"], equal: [__tenant_id__, cluster, namespace, alertname]}
+      - {source_matchers: [severity="warning"], target_matchers: [severity="info"], equal: [__tenant_id__, cluster, namespace, alertname]}
+      - {source_matchers: [alertname="InfoInhibitor"], target_matchers: [severity="info"], equal: [__tenant_id__, cluster, namespace]}
       - {target_matchers: [alertname="InfoInhibitor"]}
   # Files beside the configuration. Those named *.tmpl are loaded, unless it has its own `templates`.
   templateFiles: {}
