@@ -176,3 +176,18 @@ additionalPrometheusRulesMap:
     assert_eq!(*with(&loaded(&release), "alert", "A"), json!({"alert": "A", "expr": "up == 0"}));
     assert!(!release.notes.contains("no effect"), "{}", release.notes);
 }
+
+#[test]
+fn info_alerts_are_not_muted_until_a_value_chooses() {
+    for (set, expected) in [("''", 0), ("both", 1)] {
+        let Some(release) = Release::new(&format!("defaultRules: {{alerts: {set}}}")) else { return };
+        assert_eq!(count(&loaded(&release), "InfoInhibitor"), expected, "{set}");
+    }
+}
+
+#[test]
+fn labels_of_targets_do_not_change_the_joins() {
+    let Some(plain) = Release::new("defaultRules: {additionalAggregationLabels: []}") else { return };
+    let changed = Release::new("defaultRules: {additionalAggregationLabels: [node, namespace]}").unwrap();
+    assert_eq!(loaded(&changed), loaded(&plain));
+}
