@@ -90,9 +90,10 @@ impl Loader {
     /// Tries everything, and then one change at a time, so that unchanged objects keep their routes.
     async fn search(&mut self, base: &Base, parts: &Parts) -> Result<Refusals, LoadError> {
         let mut refusals = Refusals::default();
-        if self.offer(base.clone(), parts.clone()).await? == Verdict::Accepted {
+        let Verdict::Refused(message) = self.offer(base.clone(), parts.clone()).await? else {
             return Ok(refusals);
-        }
+        };
+        self.offer_without_named(base, parts.clone(), message).await?;
         self.parts.retain(|key, _| parts.contains_key(key));
         if *base != self.base && self.offer(base.clone(), self.parts.clone()).await? != Verdict::Accepted {
             // An object may need a global setting that the new base lacks.
@@ -114,6 +115,27 @@ impl Loader {
         match self.offer(self.base.clone(), self.parts.clone()).await? {
             Verdict::Accepted => Ok(refusals),
             Verdict::Refused(_) => Err(LoadError::NoLongerValid),
+        }
+    }
+
+    /// Tries all but the new objects whose receivers or time intervals a refusal names. After a start, all objects are new, and
+    /// adding them one at a time would meanwhile send their alerts to the receivers of the base.
+    async fn offer_without_named(
+        &mut self,
+        base: &Base,
+        mut parts: Parts,
+        mut message: String,
+    ) -> Result<(), LoadError> {
+        loop {
+            let count = parts.len();
+            parts.retain(|key, _| self.parts.contains_key(key) || !message.contains(&format!("\"{key}/")));
+            if parts.len() == count {
+                return Ok(());
+            }
+            match self.offer(base.clone(), parts.clone()).await? {
+                Verdict::Accepted => return Ok(()),
+                Verdict::Refused(next) => message = next,
+            }
         }
     }
 

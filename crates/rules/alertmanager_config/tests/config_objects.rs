@@ -225,6 +225,19 @@ async fn what_alertmanager_refuses_is_left_out_alone() {
 }
 
 #[tokio::test]
+async fn valid_objects_are_loaded_together_beside_one_with_an_unknown_receiver() {
+    let Some(mut server) = Alertmanager::start().await else { return };
+    let mut objects = ["a", "b", "c", "d", "e", "f"].map(|name| ("shop", name, VALID));
+    objects[0].2 = "{route: {receiver: typo}, receivers: [{name: r}]}";
+    let parts = parts(&objects, &Settings::default(), &References::default());
+    let refusals = server.loader.load(&server.base, &parts).await.unwrap();
+    assert!(refusals.parts["shop/a"].contains("typo"), "{refusals:?}");
+    let log = fs::read_to_string(server.folder.path().join("log")).unwrap();
+    // The valid objects, and the same after the invalid one was tried.
+    assert_eq!(log.matches("Completed loading of configuration file").count(), 2, "{log}");
+}
+
+#[tokio::test]
 async fn an_object_can_replace_the_file() {
     let Some(mut server) = Alertmanager::start().await else { return };
     let root = "{name: main, templates: [{secret: {name: keys, key: text}}],
