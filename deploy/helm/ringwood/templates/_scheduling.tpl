@@ -89,6 +89,11 @@ Arguments: own, theirs, and the cpu and memory that values.yaml requests.
 {{- and $isDefault .theirs | default .own | default dict | toYaml -}}
 {{- end -}}
 
+{{/* The YAML of resources without null quantities. The API server drops those from the operator's objects, but reads them as 0 in a pod. */}}
+{{- define "ringwood.withoutNulls" -}}
+{{- regexReplaceAll `\n +\S+: null` . "" -}}
+{{- end -}}
+
 {{- define "ringwood.ingesterResources" -}}
 {{- include "ringwood.resources" (dict "own" .Values.ingester.resources "theirs" .Values.prometheus.prometheusSpec.resources "cpu" "200m" "memory" "768Mi") -}}
 {{- end -}}

@@ -143,7 +143,7 @@ spec:
           securityContext:
             {{- include "ringwood.containerSecurity" . | nindent 12 }}
           resources:
-            {{- toYaml ($spec.resources | default $own.resources) | nindent 12 }}
+            {{- toYaml ($spec.resources | default $own.resources) | include "ringwood.withoutNulls" | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /alertmanager}
             {{- toYaml $files.mounts | nindent 12 }}

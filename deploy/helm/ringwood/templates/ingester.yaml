@@ -29,7 +29,7 @@
 {{- if not (include "ringwood.isNominal" $size) }}
 {{- $_ := set $defaults "STORAGE_DISK_LIMIT" (include "ringwood.shareOf" (dict "quantity" $size "share" 0.8)) }}
 {{- end }}
-{{- $resources := include "ringwood.ingesterResources" . | fromYaml }}
+{{- $resources := include "ringwood.ingesterResources" . | include "ringwood.withoutNulls" | fromYaml }}
 {{- with ($resources.limits).memory }}
 {{- $_ := set $defaults "STORAGE_MEMORY_LIMIT" (include "ringwood.shareOf" (dict "quantity" . "share" 0.5)) }}
 {{- end }}
