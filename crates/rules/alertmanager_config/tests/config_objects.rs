@@ -1,4 +1,4 @@
-//! Objects, translated and loaded into a real Alertmanager.
+//! Objects, compared with prometheus-operator's output and loaded into a real Alertmanager.
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
 use std::fs::{self, File};
@@ -63,7 +63,7 @@ fn objects_are_confined_and_come_before_the_base() {
     for (path, expected) in [
         ("/route/routes/0/matchers", r#"['pod=~"web-\\d+\""', namespace="shop", cluster="", __tenant_id__=""]"#),
         ("/route/routes/0/routes/1", "active_time_intervals: [shop/all/night]"),
-        ("/route/routes/1/receiver", "base"),
+        ("/route/routes/2/receiver", "base"),
         ("/inhibit_rules/0/source_matchers/1", r#"namespace="bank""#),
         ("/inhibit_rules/0/target_matchers/1", r#"namespace="bank""#),
         ("/inhibit_rules/0/equal", "[alertname, cluster, __tenant_id__]"),
@@ -73,6 +73,50 @@ fn objects_are_confined_and_come_before_the_base() {
     ] {
         assert_eq!(config.pointer(path), Some(&parse(expected)), "{path}");
     }
+}
+
+/// The paths and values of a configuration.
+fn lines(path: &str, value: &Value) -> Vec<String> {
+    match value {
+        Value::Array(items) => {
+            items.iter().enumerate().flat_map(|(at, it)| lines(&format!("{path}/{at}"), it)).collect()
+        }
+        Value::Object(fields) => fields.iter().flat_map(|(name, it)| lines(&format!("{path}/{name}"), it)).collect(),
+        _ => vec![format!("{path} {value}")],
+    }
+}
+
+#[test]
+fn the_recorded_output_is_that_of_the_operator() {
+    let Some(program) = testkit::tool("operator-config") else {
+        return testkit::skip("a comparison with prometheus-operator", "`make tools` builds operator-config");
+    };
+    let run = Command::new(program).args(["alertmanager", "tests/objects.yaml"]).output().unwrap();
+    assert!(run.status.success(), "{run:?}");
+    testkit::check_generated(
+        "crates/rules/alertmanager_config/tests/operator.yaml",
+        str::from_utf8(&run.stdout).unwrap(),
+    );
+}
+
+#[test]
+fn objects_are_translated_as_by_the_operator() {
+    let (base, parts) = all_kinds_of_receivers();
+    let mut ours = lines("", &parse(&base.text(&Vec::from_iter(parts.values()))));
+    ours.retain(|line| !line.contains("cluster") && !line.contains("__tenant_id__"));
+    let theirs = lines("", &parse(include_str!("operator.yaml")));
+    let added = ours.iter().filter(|line| !theirs.contains(line)).map(|line| format!("+{line}"));
+    let missing = theirs.iter().filter(|line| !ours.contains(line)).map(|line| format!("-{line}"));
+    let mut differences: Vec<_> = added.chain(missing).collect();
+    differences.sort();
+    // The operator loses two fields of the object, and writes two defaults.
+    let expected = [
+        "+/receivers/1/pushover_configs/0/sound \"sound\"",
+        "+/receivers/1/sns_configs/0/sigv4/use_fips_sts_endpoint true",
+        "-/receivers/1/rocketchat_configs/0/actions/0/is_webview false",
+        "-/receivers/1/rocketchat_configs/0/actions/0/msg_in_chat_window false",
+    ];
+    assert_eq!(differences, expected);
 }
 
 #[test]

@@ -4,7 +4,7 @@ base: |
   receivers: [{name: base}]
 secret:
   metadata: {namespace: shop, name: keys}
-  stringData: {token: sesame, user: robin, url: "https://example.org/secret\n"}
+  stringData: {token: sesame, user: robin, hook: "https://example.org/secret", url: "https://example.org/secret\n"}
 objects:
   - metadata: {namespace: bank, name: without-route}
     spec:
@@ -46,9 +46,9 @@ objects:
               hello: hello, html: html, requireTLS: true, sendResolved: true, smarthost: 'mail.example.org:25',
               text: text, threading: {threadByDate: Daily}, to: to}
           msteamsConfigs:
-            - {sendResolved: true, summary: summary, text: text, title: title, webhookUrl: {key: url, name: keys}}
+            - {sendResolved: true, summary: summary, text: text, title: title, webhookUrl: {key: hook, name: keys}}
           msteamsv2Configs:
-            - {sendResolved: true, text: text, title: title, webhookURL: {key: url, name: keys}}
+            - {sendResolved: true, text: text, title: title, webhookURL: {key: hook, name: keys}}
           opsgenieConfigs:
             - {actions: actions, apiKey: {key: token, name: keys}, apiURL: 'https://example.org/apiURL', description: description,
               details: [{key: Key, value: value}], entity: entity, message: message, note: note, priority: priority,
@@ -100,7 +100,26 @@ objects:
                 noProxy: a, proxyConnectHeader: {A: [{key: token, name: keys}]}, proxyUrl: 'http://proxy.example.org',
                 tlsConfig: {ca: {}, insecureSkipVerify: true, maxVersion: TLS13, minVersion: TLS12, serverName: a}},
               maxAlerts: 7, payload: '{}', sendResolved: true, timeout: 5s, url: 'https://example.org/url', urlSecret: {
-                key: url, name: keys}}
+                key: hook, name: keys}}
           wechatConfigs:
             - {agentID: agentID, apiSecret: {key: token, name: keys}, apiURL: 'https://example.org/apiURL', corpID: corpID,
               message: message, messageType: text, sendResolved: true, toParty: toParty, toTag: toTag, toUser: toUser}
+  # Older and shorter spellings.
+  - metadata: {namespace: shop, name: spellings}
+    spec:
+      route:
+        receiver: mail
+        continue: false
+        groupBy: ["..."]
+        matchers: [{name: a, value: "b|c", regex: true}, {name: d, value: "é\n"}, {name: namespace, value: bank}]
+        routes: [{groupBy: [], matchers: [{name: a, value: b, matchType: "!~"}], routes: [{receiver: "null"}]}]
+      inhibitRules:
+        - {sourceMatch: [{name: a, value: "b.*", regex: true}], targetMatch: [{name: a, value: c}]}
+      receivers:
+        - name: "null"
+        - name: mail
+          emailConfigs:
+            - {to: a@example.org, from: b@example.org, smarthost: "mail.example.org:25", html: "", requireTLS: false,
+              headers: [{key: subject, value: a}], authPassword: {key: url, name: keys}}
+          webhookConfigs: [{url: "https://example.org", sendResolved: false, payload: '{"text": "{{ .Status }}"}'}]
+          telegramConfigs: [{botToken: {key: url, name: keys}, chatID: -1001234567890}]

@@ -1,7 +1,7 @@
 // Operator-config prints the Prometheus configurations that the real prometheus-operator generates.
 //
 // It reads requests from its standard input and writes answers to its standard output, one JSON object a line. See the types
-// below for the fields. It ends with its input.
+// below for the fields. It ends with its input. With the arguments `alertmanager FILE`, see printAlertmanager.
 package main
 
 import (
@@ -57,6 +57,12 @@ type world struct {
 }
 
 func main() {
+	if len(os.Args) == 3 && os.Args[1] == "alertmanager" {
+		if err := printAlertmanager(os.Args[2]); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
 	decoder := json.NewDecoder(bufio.NewReaderSize(os.Stdin, 1<<20))
 	out := bufio.NewWriter(os.Stdout)
 	encoder := json.NewEncoder(out)
