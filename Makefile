@@ -47,6 +47,14 @@ dist: packages ## Build with profile-guided optimization, write a tarball, a Deb
 dashboards: dashboard-packages ## Generate the Grafana dashboards of the chart from deploy/dashboards.
 	cd deploy/dashboards && npm run --silent generate
 
+MDBOOK ?= target/tools/mdbook/bin/mdbook
+
+.PHONY: book
+book: ## Build the manual into a site with search in target/book/site, and check its links (needs Python, and micromamba or MDBOOK=PATH).
+	@command -v $(MDBOOK) >/dev/null || \
+		micromamba create --yes --quiet --prefix $(CURDIR)/target/tools/mdbook --override-channels --channel conda-forge mdbook=0.5
+	python3 xtask/book.py $(MDBOOK)
+
 dashboard-packages:
 	@cd deploy/dashboards && { [ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --ignore-scripts; }
 
