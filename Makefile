@@ -67,7 +67,7 @@ packages:
 test: export RINGWOOD_SKIPPED = $(CURDIR)/target/skipped.txt
 test: packages ## Check everything that CI checks, and list what had to be skipped.
 	@mkdir -p target && rm -f $(RINGWOOD_SKIPPED)
-	@$(MAKE) --no-print-directory deny lint test-dashboards kubernetes-short unit
+	@$(MAKE) --no-print-directory deny lint test-dashboards manual-short kubernetes-short unit
 	@tests/support/report-skipped $(RINGWOOD_SKIPPED)
 
 # $(call skip,REASON)
@@ -100,6 +100,15 @@ test-binaries: packages web-packages
 test-dashboards: export RINGWOOD_BINARY = $(abspath $(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/debug/ringwood))
 test-dashboards: $(if $(BINARY),,test-binaries) dashboard-packages ## Check that the dashboards are up to date, and replay their queries: make test-dashboards BINARY=PATH.
 	cd deploy/dashboards && npm run --silent check && npm run --silent test
+
+.PHONY: test-manual manual-short
+test-manual: $(if $(BINARY),,test-binaries) ## Lose disks, shards and blocks, and recover with the manual's commands (needs Python): make test-manual BINARY=PATH ONLY=blocks.
+	python3 -B tests/e2e/manual/recovery.py $(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/debug/ringwood) $(if $(ONLY),--only $(ONLY))
+
+# The other scenarios wait for half a minute, or need seven processes.
+manual-short:
+	@if command -v python3 >/dev/null; then $(MAKE) --no-print-directory test-manual ONLY='one_ingester blocks bucket'; \
+		else $(call skip,it needs Python); fi
 
 nextest:
 	@tests/support/tools/install-nextest $(CURDIR)/target/tools/nextest
