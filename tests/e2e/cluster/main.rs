@@ -30,6 +30,7 @@ mod hardware;
 mod hot;
 mod http;
 mod import;
+mod joining;
 mod journal;
 mod lifecycle;
 mod long_queries;

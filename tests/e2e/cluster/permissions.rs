@@ -15,7 +15,7 @@ use crate::http::get;
 use crate::rings::certificate;
 use crate::running::Running;
 
-const PERMISSION_DENIED: u32 = 7;
+pub(crate) const PERMISSION_DENIED: u32 = 7;
 /// The flag for compression and the length, before each message.
 const GRPC_PREFIX_BYTES: usize = 5;
 
@@ -45,6 +45,11 @@ fn call_for_reply(
                 .unwrap();
         net = Arc::new(TlsNet::new(net, tls, stdx::Clock::system()));
     }
+    call_over(&*net, port, method, message)
+}
+
+/// The status and the first reply of a call over a new connection; `None` if that is refused.
+pub(crate) fn call_over(net: &dyn Net, port: u16, method: &str, message: &[u8]) -> Option<(u32, Bytes)> {
     let calling = async {
         let address = format!("127.0.0.1:{port}");
         let (sender, connection) = h2::client::handshake(net.connect(&address).await.ok()?).await.ok()?;

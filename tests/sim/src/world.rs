@@ -145,6 +145,7 @@ impl World {
             zone: name.to_owned(),
             peers: self.names.clone(),
             directory: Default::default(),
+            authority: None,
             expect: if self.names.iter().any(|first| first == name) { self.names.len() as u32 } else { 0 },
             params: self.params,
             folder: PathBuf::from(name),

@@ -159,7 +159,12 @@ pub(crate) enum CtlCommand {
     },
     /// Raise the cluster's feature level at once, if all processes support the next one. Older binaries are refused from then on.
     Finalize,
-    /// Remove a ring whose scrapers were stopped for good. Its samples are kept.
+    /// Invite, list and remove the clusters whose scrapers send samples to this one.
+    Clusters {
+        #[command(subcommand)]
+        command: crate::edge_clusters::ClustersCommand,
+    },
+    /// Remove a ring whose scrapers were stopped for good. Its samples are kept, and it may return: `clusters remove` also revokes it.
     RemoveRing {
         /// Name of the ring.
         #[arg(value_parser = ring)]

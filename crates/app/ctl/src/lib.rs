@@ -9,6 +9,7 @@ mod cluster;
 mod combiner;
 mod commands;
 mod deletions;
+mod edge_clusters;
 mod flags;
 mod hand_over;
 mod interrupt;

@@ -194,7 +194,7 @@ fn silence(since_heartbeat_ms: i64) -> String {
     if since_heartbeat_ms >= 0 { format!("{since_heartbeat_ms} ms") } else { "-".to_owned() }
 }
 
-fn mebibytes(bytes: u64) -> String {
+pub(crate) fn mebibytes(bytes: u64) -> String {
     // A head with few series is not empty.
     let decimals = if (1..1 << 20).contains(&bytes) { 3 } else { 1 };
     format!("{:.decimals$} MiB", bytes as f64 / 1_048_576.0)
@@ -302,7 +302,7 @@ fn reported(status: &ClusterStatus, number: u32) -> String {
     if status.is_stale { plain("") } else { number.to_string() }
 }
 
-fn plain(text: &str) -> String {
+pub(crate) fn plain(text: &str) -> String {
     if text.is_empty() { "-".to_owned() } else { text.to_owned() }
 }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
+use cluster_state::Client;
 use http_security::WebSecurity;
 use model::Timestamp;
 use stdx::{Clock, CpuPool, Instant, Tasks, error_chain};
@@ -42,6 +43,23 @@ pub(crate) fn watch(tls: Option<Arc<ClusterTls>>, registry: &Registry, clock: Cl
             let flag = if first_s == certificate_s { "--cluster.tls-cert" } else { "--cluster.tls-ca" };
             warn_of_expiry(flag, first_s, &clock, &mut next_warning);
             clock.sleep_about(CHECK_INTERVAL).await;
+        }
+    });
+}
+
+/// Refuses the rings that meta has revoked, and closes their connections at once.
+pub(crate) fn follow_revocations(tls: Option<Arc<ClusterTls>>, client: &Client, tasks: &Tasks) {
+    let Some(tls) = tls else { return };
+    let mut states = client.watch();
+    tasks.spawn_until_stopped("revocations", async move {
+        let thread = CpuPool::new(1);
+        let mut known = Vec::new();
+        while let Ok(rings) = states.wait_for(|it| it.edge_rings.revoked != known).await.map(|it| it.edge_rings.clone())
+        {
+            known.clone_from(&rings.revoked);
+            tls.set_revoked_rings(known.iter().cloned().collect());
+            let checked = tls.clone();
+            thread.run(move || checked.check_again()).await;
         }
     });
 }

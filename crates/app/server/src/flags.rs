@@ -3,6 +3,7 @@
 mod cluster;
 mod compaction;
 mod effective;
+mod join;
 mod kubernetes;
 mod listen;
 mod metrics_api;
@@ -28,6 +29,7 @@ use transport::Role;
 use self::cluster::ClusterFlags;
 use self::compaction::CompactionFlags;
 pub(crate) use self::effective::ShownRetention;
+use self::join::JoinFlags;
 use self::kubernetes::KubernetesFlags;
 use self::metrics_api::MetricsApiFlags;
 use self::query::QueryFlags;
@@ -101,6 +103,8 @@ pub struct ServerFlags {
     pub(crate) cluster: ClusterFlags,
     #[command(flatten, next_help_heading = "TLS between processes")]
     pub(crate) tls: ClusterTlsFlags,
+    #[command(flatten, next_help_heading = "Join tokens")]
+    pub(crate) join: JoinFlags,
     #[command(flatten, next_help_heading = "Shards and placement")]
     pub(crate) shards: ShardFlags,
     /// All flags by name, as they were given. [`Self::effective`] has what `/api/v1/status/flags` shows.

@@ -115,6 +115,7 @@ impl Roles {
         let security = certificates::load_patiently(&process.clock, || addresses::web_security(&process.flags)).await?;
         certificates::watch_web(security.clone(), &process.registry, process.clock.clone(), &process.tasks);
         let services = Services::start(process, &needed, ingester.as_ref().map(|role| &*role.ingester))?;
+        certificates::follow_revocations(process.nodes.net().tls(), &services.client, &process.tasks);
         let gateway = if has(Role::Gateway) { Some(GatewayRole::start(process, &services).await?) } else { None };
         if has(Role::Compactor) && !has(Role::Ingester) {
             compactor::start(process, &services)?;

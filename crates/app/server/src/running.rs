@@ -47,6 +47,14 @@ fn check_flags(flags: &ServerFlags) -> Result<()> {
     if flags.cluster.gateway.is_some() && flags.role != [RoleFlag::One(Role::Scraper)] {
         bail!("--cluster.gateway: only a process with --role=scraper can connect through a gateway");
     }
+    if flags.join.authority_key.is_some() && (!flags.has(Role::Ingester) || flags.is_single_process()) {
+        bail!("--join.authority-key: only an ingester with --cluster.peers may have the key of the authority");
+    }
+    if flags.join.authority_key.is_some() && !flags.tls.is_required() {
+        tracing::warn!(
+            "--join.authority-key is not used without --cluster.tls=required, because anybody could make join tokens"
+        );
+    }
     if flags.tenants_file.is_some() && !flags.has(Role::Ingester) {
         bail!("--tenants.file: set it on the ingesters, from which all other processes get the settings");
     }

@@ -52,3 +52,13 @@ pub fn name_in_namespace(text: &str) -> Result<(String, String)> {
         _ => Err(anyhow!("is not of the form NAMESPACE/NAME")),
     }
 }
+
+/// Reads `HOST:PORT`.
+pub fn host_and_port(text: &str) -> Result<String> {
+    let is_host =
+        |host: &str| !host.is_empty() && host.chars().all(|it| it.is_ascii_alphanumeric() || "-_.:[]".contains(it));
+    match text.rsplit_once(':') {
+        Some((host, port)) if is_host(host) && port.parse::<u16>().is_ok() => Ok(text.to_owned()),
+        _ => Err(anyhow!("is not of the form HOST:PORT")),
+    }
+}

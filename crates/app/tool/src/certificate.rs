@@ -5,15 +5,14 @@ use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use rcgen::{
-    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
-    SanType,
+    BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose, SanType,
 };
 use stdx::Clock;
-use transport::{Certified, RULERS, Role};
+use transport::{Certified, RULERS, Role, certificate_params, process_params};
 use x509_parser::extensions::GeneralName;
 
 use crate::flags::Certificate;
@@ -116,12 +115,7 @@ pub(crate) fn issue(authority: &Pair, name: &str, uris: &[String], days: u32) ->
 }
 
 fn params_of_process(name: &str, uris: &[String], days: u32) -> Result<CertificateParams> {
-    let mut params = params_of(name, days);
-    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-    for uri in uris {
-        params.subject_alt_names.push(SanType::URI(uri.as_str().try_into().map_err(failed)?));
-    }
-    Ok(params)
+    process_params(params_of(name, days), uris).map_err(failed)
 }
 
 /// Makes a certificate for a server with this DNS name.
@@ -144,13 +138,7 @@ fn sign_key(authority: &Pair, params: &CertificateParams, key: &KeyPair) -> Resu
 }
 
 fn params_of(name: &str, days: u32) -> CertificateParams {
-    let mut params = CertificateParams::default();
-    params.distinguished_name.push(DnType::CommonName, name);
-    // Clocks may differ.
-    let now = SystemTime::UNIX_EPOCH + Duration::from_millis(Clock::system().wall_ms().unsigned_abs());
-    params.not_before = (now - Duration::from_secs(3600)).into();
-    params.not_after = (now + Duration::from_secs(u64::from(days) * 24 * 3600)).into();
-    params
+    certificate_params(name, Clock::system().wall_ms(), Duration::from_secs(u64::from(days) * 24 * 3600))
 }
 
 fn with_ending(path: &Path, ending: &str) -> PathBuf {

@@ -41,6 +41,8 @@ pub(crate) enum Command {
     KubernetesUpgrade(kubernetes_upgrade::Options),
     /// Add the AlertmanagerConfig objects of a cluster to the configuration of an Alertmanager. Runs in its pod.
     KubernetesAlertmanager(kubernetes_alertmanager::Options),
+    /// Join a central cluster with a join token, and keep renewing the certificate of the ring's scrapers. Runs until it is stopped.
+    Join(crate::joining::Options),
     #[command(flatten)]
     Other(ToolCommand),
 }
@@ -67,6 +69,7 @@ pub fn run(tool: Tool) -> Result<ExitCode> {
         Command::KubernetesAlertmanager(options) => {
             return runtime.block_on(until_terminated(kubernetes_alertmanager::run(options)));
         }
+        Command::Join(options) => return runtime.block_on(until_terminated(crate::joining::run(&options))),
         Command::Other(command) => command,
     };
     match command {

@@ -17,7 +17,7 @@ use crate::certificate::{Pair, authority, issue};
 use crate::flags::KubernetesCertificates;
 
 /// How often the certificates are checked.
-const INTERVAL: Duration = Duration::from_secs(3600);
+const INTERVAL: Duration = Duration::from_secs(60);
 /// The pause after a failure.
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
 
@@ -41,7 +41,7 @@ pub(crate) async fn run(options: &KubernetesCertificates) -> Result<ExitCode> {
 }
 
 async fn keep(options: &KubernetesCertificates, secrets: &Secrets, clock: &Clock) -> Result<()> {
-    let issuer = secrets.authority().await?;
+    let Authority { issuer, trusted } = &secrets.authority().await?;
     let ring_of = |role| if role == Role::Scraper { options.ring.as_str() } else { "" };
     let own = options.roles.iter().map(|role| (role.to_string(), *role, ring_of(*role)));
     let edges = options.edge_rings.iter().map(|ring| (format!("ring-{ring}"), Role::Scraper, ring.as_str()));
@@ -56,16 +56,16 @@ async fn keep(options: &KubernetesCertificates, secrets: &Secrets, clock: &Clock
             _ => vec![role],
         };
         let uris = Certified::uris(&roles, ring, &[]);
-        if known.as_ref().is_some_and(|known| is_fresh(known, &issuer, &uris, clock)) {
+        if known.as_ref().is_some_and(|known| is_fresh(known, issuer, trusted, &uris, clock)) {
             continue;
         }
-        let made = issue(&issuer, &role.to_string(), &uris, options.days)?;
-        secrets.write(&name, known.as_ref(), &made, &issuer.certificate).await?;
+        let made = issue(issuer, &role.to_string(), &uris, options.days)?;
+        secrets.write(&name, known.as_ref(), &made, trusted).await?;
     }
     Ok(())
 }
 
-fn field(secret: &Value, key: &str) -> Option<String> {
+pub(crate) fn field(secret: &Value, key: &str) -> Option<String> {
     String::from_utf8(STANDARD.decode(secret["data"][key].as_str()?).ok()?).ok()
 }
 
@@ -74,21 +74,30 @@ fn pair_of(secret: &Value) -> Option<Pair> {
 }
 
 /// Whether a certificate is of this authority and has these URIs, and more than a third of its time is left.
-pub(crate) fn is_fresh(secret: &Value, issuer: &Pair, uris: &[String], clock: &Clock) -> bool {
-    let has_issuer = field(secret, "ca.crt").as_ref() == Some(&issuer.certificate);
-    let (Some(own), true) = (pair_of(secret), has_issuer) else { return false };
+pub(crate) fn is_fresh(secret: &Value, issuer: &Pair, trusted: &str, uris: &[String], clock: &Clock) -> bool {
+    let has_authorities = field(secret, "ca.crt").as_deref() == Some(trusted);
+    let (Some(own), true) = (pair_of(secret), has_authorities) else { return false };
     let Ok((_, pem)) = parse_x509_pem(own.certificate.as_bytes()) else { return false };
     let Ok(certificate) = pem.parse_x509() else { return false };
     let names = certificate.subject_alternative_name().ok().flatten();
     let names = names.map_or(&[][..], |names| &names.value.general_names);
     let has_uri = |uri: &String| names.iter().any(|name| matches!(name, GeneralName::URI(own) if own == uri));
-    if !uris.iter().all(has_uri) {
+    let Ok((_, issuer)) = parse_x509_pem(issuer.certificate.as_bytes()) else { return false };
+    let has_issuer = issuer.parse_x509().is_ok_and(|it| certificate.verify_signature(Some(it.public_key())).is_ok());
+    if !has_issuer || !uris.iter().all(has_uri) {
         return false;
     }
     let validity = certificate.validity();
     let begin = validity.not_before.timestamp();
     let end = validity.not_after.timestamp();
     (end - clock.wall_ms() / 1000) * 3 > end - begin
+}
+
+/// The content of an authority's Secret.
+pub(crate) struct Authority {
+    pub(crate) issuer: Pair,
+    /// The certificate of the issuer, and that of the former or next one while it is being replaced.
+    pub(crate) trusted: String,
 }
 
 /// The Secrets of a namespace.
@@ -105,7 +114,7 @@ impl Secrets {
     }
 
     /// The authority, which is made if it is missing.
-    pub(crate) async fn authority(&self) -> Result<Pair> {
+    pub(crate) async fn authority(&self) -> Result<Authority> {
         let name = format!("{}-authority", self.prefix);
         let mut known = self.read(&name).await?;
         if known.is_none() {
@@ -115,7 +124,9 @@ impl Secrets {
             known = self.read(&name).await?;
         }
         let known = known.with_context(|| format!("Secret {name} was removed"))?;
-        pair_of(&known).with_context(|| format!("Secret {name} has no tls.crt and tls.key"))
+        let issuer = pair_of(&known).with_context(|| format!("Secret {name} has no tls.crt and tls.key"))?;
+        let bundle = field(&known, "ca.crt").filter(|bundle| bundle.contains(issuer.certificate.trim()));
+        Ok(Authority { trusted: bundle.unwrap_or_else(|| issuer.certificate.clone()), issuer })
     }
 
     pub(crate) async fn read(&self, name: &str) -> Result<Option<Value>> {
@@ -125,21 +136,27 @@ impl Secrets {
 
     /// Creates a Secret, or replaces the `known` one. Does nothing if another process was faster.
     pub(crate) async fn write(&self, name: &str, known: Option<&Value>, pair: &Pair, issuer: &str) -> Result<()> {
+        let data = json!({"tls.crt": pair.certificate, "tls.key": pair.key, "ca.crt": issuer});
+        if self.put(name, known, "kubernetes.io/tls", data).await? {
+            println!("made the certificate in Secret {name}");
+        }
+        Ok(())
+    }
+
+    /// The same for any content. Returns false if another process was faster.
+    pub(crate) async fn put(&self, name: &str, known: Option<&Value>, kind: &str, data: Value) -> Result<bool> {
         let version = known.map_or(Value::Null, |known| known["metadata"]["resourceVersion"].clone());
         let secret = json!({
             "apiVersion": "v1",
             "kind": "Secret",
-            "type": "kubernetes.io/tls",
+            "type": kind,
             "metadata": {"name": name, "resourceVersion": version, "labels": {"app.kubernetes.io/part-of": "ringwood"}},
-            "stringData": {"tls.crt": pair.certificate, "tls.key": pair.key, "ca.crt": issuer},
+            "stringData": data,
         });
         let written = match known {
             Some(_) => self.requests.replace(&format!("{}/{name}", self.path), &secret).await,
             None => self.requests.create(&self.path, &secret).await,
         };
-        if written.with_context(|| format!("write Secret {name}"))? {
-            println!("made the certificate in Secret {name}");
-        }
-        Ok(())
+        written.with_context(|| format!("write Secret {name}"))
     }
 }

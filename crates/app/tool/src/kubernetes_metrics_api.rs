@@ -59,10 +59,10 @@ pub(crate) async fn run(options: &KubernetesMetricsApi) -> Result<ExitCode> {
 /// Returns the certificate of the authority.
 async fn keep_certificate(options: &KubernetesMetricsApi, secrets: &Secrets, clock: &Clock) -> Result<String> {
     let (namespace, service) = &options.service;
-    let issuer = secrets.authority().await?;
+    let issuer = secrets.authority().await?.issuer;
     let name = format!("{service}-tls");
     let known = secrets.read(&name).await?;
-    if !known.as_ref().is_some_and(|known| is_fresh(known, &issuer, &[], clock)) {
+    if !known.as_ref().is_some_and(|known| is_fresh(known, &issuer, &issuer.certificate, &[], clock)) {
         let made = issue_for_host(&issuer, &format!("{service}.{namespace}.svc"), DAYS)?;
         secrets.write(&name, known.as_ref(), &made, &issuer.certificate).await?;
     }

@@ -12,6 +12,7 @@ mod commands;
 mod export;
 mod flags;
 mod import;
+mod joining;
 mod kubernetes_alertmanager;
 mod kubernetes_certificates;
 mod kubernetes_metrics_api;

@@ -44,6 +44,8 @@ pub const RULE_OWNERS: u32 = 6;
 pub const BRIEF_ALERTS: u32 = 6;
 /// The level from which a shard that adopts a slot also takes over the fences of resized tenants.
 pub const INHERITED_FENCES: u32 = 6;
+/// The level from which edge clusters join with tokens, and meta keeps revoked rings and the last report of each ring.
+pub const JOIN_TOKENS: u32 = 6;
 /// Since this level a new cluster begins with the highest level that its founders support. Older founders can't read that.
 const LEVEL_AT_BIRTH: u32 = 3;
 /// The level of binaries and states that have no levels and report 0.

@@ -47,7 +47,7 @@ impl Recent {
 
     /// Removes the earlier map or membership. These are large, and a watcher that is behind needs only the newest one.
     fn forget_replaced(&mut self, new: &Change) {
-        if !matches!(new, Change::ShardMap(_) | Change::Scrapers(_)) {
+        if !matches!(new, Change::ShardMap(_) | Change::Scrapers(_) | Change::EdgeRings(_)) {
             return;
         }
         let is_replaced = |old: &Change| discriminant(old) == discriminant(new);

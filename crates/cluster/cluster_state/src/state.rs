@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use model::{BlockId, NodeId, ShardId, TenantId, TimeRange};
+use proto::join::EdgeRings;
 use ring::ShardMap;
 
 use crate::catalog::Catalog;
@@ -108,6 +109,8 @@ pub struct ClusterState {
     pub shard_map: Option<Arc<ShardMap>>,
     /// The scrapers with a lease.
     pub scrapers: Arc<Scrapers>,
+    /// The rights of the rings that have joined with a token, and the revoked rings.
+    pub edge_rings: Arc<EdgeRings>,
     /// The catalog of blocks that are not merged yet: a block exists if and only if it is listed here.
     pub blocks: Catalog,
     /// The rest of the catalog: the runs into which blocks were merged.
@@ -141,6 +144,8 @@ pub enum Change {
     ShardMap(Arc<ShardMap>),
     /// The scrapers' membership has changed.
     Scrapers(Arc<Scrapers>),
+    /// A ring has joined with a token, or was revoked.
+    EdgeRings(Arc<EdgeRings>),
     /// A block was added.
     Block(BlockId, Arc<Block>),
     /// A block was removed.
@@ -202,6 +207,7 @@ impl ClusterState {
                 }
                 Change::ShardMap(map) => self.shard_map = Some(map),
                 Change::Scrapers(scrapers) => self.scrapers = scrapers,
+                Change::EdgeRings(rings) => self.edge_rings = rings,
                 Change::Block(id, block) => self.blocks.insert(id, block),
                 Change::RemovedBlock(id) => self.blocks.remove(&id),
                 Change::Manifest(manifest) => {
@@ -233,6 +239,7 @@ impl ClusterState {
         // Binaries without feature levels must not receive the first one.
         changes.extend((self.feature_level > 0).then_some(Change::FeatureLevel(self.feature_level)));
         changes.extend(self.retention_limits.map(Change::RetentionLimits));
+        changes.extend((*self.edge_rings != EdgeRings::default()).then(|| Change::EdgeRings(self.edge_rings.clone())));
         if catalog && (self.runs.history.sequence > 0 || self.lifecycle.retention.is_some()) {
             changes.push(Change::RunHistory(self.runs.history.clone()));
             changes.push(Change::Lifecycle(self.lifecycle.clone()));

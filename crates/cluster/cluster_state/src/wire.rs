@@ -175,6 +175,7 @@ pub fn change_to_proto(change: &Change) -> meta::Change {
         }
         Change::RunHistory(history) => Wire::RunHistory(history_to_proto(history)),
         Change::Lifecycle(lifecycle) => Wire::Lifecycle(lifecycle_to_proto(lifecycle)),
+        Change::EdgeRings(rings) => Wire::EdgeRings(rings.as_ref().clone()),
         Change::RetentionLimits(limits) => Wire::RetentionLimits(retention::limits_to_proto(*limits)),
         Change::Adopted(before_ms) => Wire::AdoptedBeforeMs(*before_ms),
         Change::FeatureLevel(level) => Wire::FeatureLevel(*level),
@@ -208,6 +209,7 @@ pub fn change_from_proto(message: meta::Change) -> Result<Change, WireError> {
         Wire::RemovedManifest(period) => Change::RemovedManifest(tenant_from_proto(&period.tenant)?, period.number),
         Wire::RunHistory(history) => Change::RunHistory(Arc::new(history_from_proto(&history)?)),
         Wire::Lifecycle(lifecycle) => Change::Lifecycle(Arc::new(lifecycle_from_proto(&lifecycle)?)),
+        Wire::EdgeRings(rings) => Change::EdgeRings(Arc::new(rings)),
         Wire::RetentionLimits(limits) => Change::RetentionLimits(retention::limits_from_proto(limits)),
         Wire::AdoptedBeforeMs(before_ms) => Change::Adopted(before_ms),
         Wire::FeatureLevel(level) => Change::FeatureLevel(level),

@@ -8,7 +8,7 @@ mod status;
 mod tenants;
 
 pub use compaction::{CompactionStatus, CompactionWorker};
-pub use rings::RingStatus;
+pub use rings::{RingReport, RingStatus};
 pub use states::{NodeState, ShardStage};
 pub use status::{Blocks, ClusterStatus, NodeStatus, ReplicaStatus, ScraperStatus, ShardStatus, SlotMove};
 pub use tenants::TenantStatus;

@@ -20,6 +20,43 @@ pub struct RingStatus {
     pub tenants: BTreeSet<String>,
     /// The external labels that are stored with its series; several sets while a new configuration is loaded.
     pub external_labels: BTreeSet<String>,
+    /// What its scrapers have reported last; `None` if that is not known.
+    pub last_report: Option<RingReport>,
+}
+
+/// What the scrapers of a ring have reported at their last contact.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct RingReport {
+    /// The time of that contact.
+    pub contact_ms: i64,
+    /// Whether samples waited for shards.
+    pub has_backlog: bool,
+    /// Their size; 0 from an earlier release.
+    pub backlog_bytes: u64,
+    /// The number of targets.
+    pub targets: u32,
+    /// The series on their pages; `None` from an earlier release.
+    pub series: Option<u64>,
+    /// The versions of the scrapers; none from an earlier release.
+    pub versions: Vec<String>,
+    /// When the first of their certificates expires.
+    pub certificate_expires_ms: Option<i64>,
+}
+
+impl RingReport {
+    /// `None` if the ring never had contact.
+    pub(crate) fn from_proto(report: &proto::meta::RingReport) -> Option<Self> {
+        Some(Self {
+            contact_ms: report.contact_ms?,
+            has_backlog: report.has_backlog,
+            backlog_bytes: report.backlog_bytes,
+            targets: report.targets,
+            series: report.series_count,
+            versions: report.versions.clone(),
+            certificate_expires_ms: report.certificate_expires_ms,
+        })
+    }
 }
 
 /// Counts the scrapers of each ring. Rings without scrapers are those of `names`.
@@ -44,7 +81,7 @@ pub(crate) fn warnings_of(rings: &[RingStatus], scrapers: &[ScraperStatus]) -> V
         let name = &ring.name;
         warnings.push(format!(
             "{} has no scraper, so none of its targets is scraped; run `ringwood ctl remove-ring {name}` if it was stopped \
-             for good",
+             for good, or `ringwood ctl clusters remove {name}` to revoke it, too",
             shown(name)
         ));
     }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::CompactionStatus;
-use crate::rings::{RingStatus, rings_of, warnings_of};
+use crate::rings::{RingReport, RingStatus, rings_of, warnings_of};
 use crate::states::{NodeState, ShardStage};
 use crate::tenants::{TenantStatus, tenants_of};
 
@@ -239,8 +239,12 @@ impl From<&StatusReply> for ClusterStatus {
             .filter(|member| matches!(WorkerRing::of(&member.ring), None | Some(WorkerRing::Rulers)))
             .partition(|member| WorkerRing::of(&member.ring) == Some(WorkerRing::Rulers));
         let named = reply.scrapers.iter().flat_map(|scrapers| &scrapers.rings).map(|ring| ring.name.clone());
-        let named = named.filter(|name| WorkerRing::of(name).is_none());
-        let rings = rings_of(named, &scrapers);
+        let reports = reply.ring_reports.clone().unwrap_or_default().rings;
+        let named = named.chain(reports.keys().filter(|name| !name.is_empty()).cloned());
+        let mut rings = rings_of(named.filter(|name| WorkerRing::of(name).is_none()), &scrapers);
+        for ring in &mut rings {
+            ring.last_report = reports.get(&ring.name).and_then(RingReport::from_proto);
+        }
         let findings = reply.findings.clone().unwrap_or_default();
         let status = Self {
             cluster_id: cluster_id.map(|byte| format!("{byte:02x}")).collect(),

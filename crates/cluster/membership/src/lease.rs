@@ -24,6 +24,8 @@ use crate::worker::{Identity, LeaseEvent, ScraperReport, WorkReport, Worker};
 const RENEWAL: Duration = Duration::from_millis(600);
 /// How often the discovered items are sent while those of other workers differ.
 const SENDING_ITEMS: Duration = Duration::from_secs(5);
+/// How often the series of all items are counted.
+const COUNTING_SERIES: Duration = Duration::from_secs(5);
 /// How long all workers must have discovered the same items before none stands in for an owner. Longer than it takes
 /// meta to notice a difference, for example after workers have returned.
 const AGREEMENT: Duration = Duration::from_secs(30);
@@ -89,6 +91,8 @@ pub struct LeaseKeeper {
     is_ring_refused: bool,
     skew: Skew,
     balance: Balance,
+    /// The last result of [`Worker::series_count`], and its time.
+    series_count: Option<(Option<u64>, Instant)>,
 }
 
 /// The right to work for a limited time.
@@ -136,6 +140,7 @@ impl LeaseKeeper {
             is_ring_refused: false,
             skew: Skew::Fine,
             balance: Balance::default(),
+            series_count: None,
         };
         (keeper, watched)
     }
@@ -249,6 +254,7 @@ impl LeaseKeeper {
         let hash_ring = self.ownership.borrow().ring.clone();
         let load = hash_ring.map_or(0, |hash_ring| self.balance.load(&hash_ring, &name, now, || self.worker.costs()));
         LeaseRequest {
+            series_count: self.series_count(now),
             load: Some(load),
             released_tokens: self.balance.released.iter().copied().collect(),
             name,
@@ -268,7 +274,16 @@ impl LeaseKeeper {
             has_backlog,
             asks_for_backlog: self.backlog.receiver_count() > 0,
             feature_level: FEATURE_LEVEL,
+            ..LeaseRequest::default()
         }
+    }
+
+    fn series_count(&mut self, now: Instant) -> Option<u64> {
+        if let Some((count, _)) = self.series_count.filter(|(_, at)| now.duration_since(*at) < COUNTING_SERIES) {
+            return count;
+        }
+        let ownership = self.ownership.borrow().clone();
+        self.series_count.insert((self.worker.series_count(&|item| ownership.owns(item)), now)).0
     }
 
     fn publish_backlog(&self, backlog: Backlog) {

@@ -28,6 +28,11 @@ pub trait Worker: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// The number of series of the items that it `owns`; `None` unless it is a scraper.
+    fn series_count(&self, _owns: &dyn Fn(TargetId) -> bool) -> Option<u64> {
+        None
+    }
+
     /// Is called for each event of the lease, so that the worker can keep metrics.
     fn observe(&self, _: LeaseEvent) {}
 }

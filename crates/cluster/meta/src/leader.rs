@@ -7,6 +7,7 @@ mod orders;
 mod ownership;
 mod quarantine;
 mod reshard;
+mod ring_reports;
 mod scrapers;
 mod shared_state;
 mod slots;
@@ -121,6 +122,7 @@ struct LeaderObservations {
     known_since: BTreeMap<NodeId, Instant>,
     leases: BTreeMap<ScraperId, Lease>,
     rings: BTreeMap<RingName, scrapers::RingObservations>,
+    ring_reports: ring_reports::Observed,
     /// The feature level that all processes support, and since when.
     supported_by_all: Option<(u32, Instant)>,
 }
@@ -187,6 +189,7 @@ impl Leader {
             let state = self.group.view().await.1.into_state();
             self.drop_gone_nodes(&state);
             self.observed.lock().ingesters = state.nodes.values().filter(|node| node.state != NodeState::Gone).count();
+            self.keep_ring_reports().await;
             self.expire_leases(&state, since).await;
             self.observed.lock().drop_former_scrapers(&state, self.clock.now());
             self.remove_dead_nodes(&state).await;

@@ -2,6 +2,7 @@
 
 mod catalog;
 mod claim;
+pub(crate) mod edge_rings;
 pub(crate) mod lifecycle;
 mod reshard;
 
@@ -22,7 +23,7 @@ use proto::meta::command::Command;
 use proto::meta::place_request::Order;
 use proto::ownership::Claim;
 use ring::{Host, Shard, ShardMap, place};
-use shared_state::Table;
+use shared_state::{Space, Table};
 use transport::without_tenant;
 
 use crate::placement::{self, META_VOTERS};
@@ -40,6 +41,8 @@ pub struct MetaMachine {
     recent: Recent,
     /// The incarnations that are recorded in the bucket. Watchers do not receive them.
     claim: Option<Claim>,
+    /// What rings have reported last, for the next leader. Watchers do not receive it.
+    ring_reports: Option<Arc<meta::RingReports>>,
 }
 
 /// The state, and the changes that led to it.
@@ -60,6 +63,11 @@ impl MetaView {
     /// The state that other processes share; `None` below its feature level.
     pub fn into_shared_state(self) -> Option<Table> {
         self.0.shared_state
+    }
+
+    /// The saved reports of rings.
+    pub(crate) fn ring_reports(&self) -> Arc<meta::RingReports> {
+        self.0.ring_reports.clone().unwrap_or_default()
     }
 
     /// The changes after `version`, without those that a later one replaces; `None` if some of them are not kept any more.
@@ -156,7 +164,13 @@ impl MetaMachine {
             }
             Command::SharedState(change) => {
                 let table = self.shared_state.as_mut().ok_or(Refusal::NoSharedState)?;
+                let before = table.version_of(Space::EdgeClusters);
                 answer.swapped = Some(table.apply(change)?);
+                let has_changed = table.version_of(Space::EdgeClusters) != before;
+                Ok((if has_changed { self.follow_registry()? } else { Vec::new() }, None))
+            }
+            Command::RingReports(reports) => {
+                self.ring_reports = Some(Arc::new(reports));
                 Ok((Vec::new(), None))
             }
             Command::MoveSlot(request) => self.move_slot(&request),
@@ -341,6 +355,9 @@ impl MetaMachine {
     fn scraper_join(&self, request: meta::LeaseRequest) -> Decision {
         let member = ScraperMember::asked_for(&request);
         let id = scraper_id(&request.ring, request.name)?;
+        if self.state.edge_rings.revoked.contains(&request.ring) {
+            return Err(join::JoinError::Revoked(id.ring).into());
+        }
         if self.state.scrapers.get(&id) == Some(&member) {
             return Ok((Vec::new(), None));
         }
@@ -383,7 +400,7 @@ impl MetaMachine {
     /// `first_table` makes the shared state that the cluster begins with, if the level has some.
     fn raise_feature_level(&mut self, level: u32, first_table: fn() -> Table) -> Vec<Change> {
         if level >= SHARED_STATE {
-            self.shared_state.get_or_insert_with(first_table);
+            self.shared_state.get_or_insert_with(|| first_table().at_level(level));
         }
         if level <= self.state.feature_level { Vec::new() } else { vec![Change::FeatureLevel(level)] }
     }
@@ -427,6 +444,8 @@ impl MetaMachine {
             blocks: state.blocks.iter().map(|(id, block)| wire::block_to_proto(*id, block)).collect(),
             shipped: shipped.collect(),
             claim: self.claim,
+            ring_reports: self.ring_reports.as_deref().cloned(),
+            edge_rings: Some(state.edge_rings.as_ref().clone()).filter(|rings| rings.encoded_len() > 0),
             adopted_before_ms: state.adopted_before_ms,
             feature_level: state.feature_level,
             shared_state: self.shared_state.as_ref().map(Table::to_proto),
@@ -442,6 +461,7 @@ impl MetaMachine {
         let wires = wires.chain(message.nodes.into_iter().map(Wire::Node));
         let wires = wires.chain(message.shard_map.map(Wire::ShardMap));
         let wires = wires.chain(message.scrapers.map(Wire::Scrapers));
+        let wires = wires.chain(message.edge_rings.map(Wire::EdgeRings));
         let wires = wires.chain(message.blocks.into_iter().map(Wire::Block));
         let wires = wires.chain(message.manifests.into_iter().map(Wire::Manifest));
         let wires = wires.chain(message.run_history.map(Wire::RunHistory));
@@ -455,7 +475,15 @@ impl MetaMachine {
         let shared_state = message.shared_state.map(Table::from_proto).transpose().map_err(damaged)?;
         let next_node_id = message.next_node_id;
         let recent = Recent::after(message.version);
-        Ok(Self { state, next_node_id, shipped: shipped.collect(), shared_state, recent, claim: message.claim })
+        Ok(Self {
+            state,
+            next_node_id,
+            shipped: shipped.collect(),
+            shared_state,
+            recent,
+            claim: message.claim,
+            ring_reports: message.ring_reports.map(Arc::new),
+        })
     }
 }
 

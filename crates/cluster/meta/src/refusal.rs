@@ -15,6 +15,8 @@ pub(crate) enum Refusal {
     SharedState(#[from] TableError),
     #[error(transparent)]
     Policy(#[from] InvalidPolicy),
+    #[error(transparent)]
+    Join(#[from] join::JoinError),
 
     // The message is invalid, or of a later release.
     #[error("the command does not decode: {0}")]

@@ -1,6 +1,7 @@
 //! The gRPC service of the metadata group.
 
 mod contact;
+mod joining;
 mod relays;
 mod shared_state;
 mod source;
@@ -286,9 +287,17 @@ impl Meta for MetaService {
             Some(count) => replica.group.applied(count).await,
             None => _ = self.leading().await?,
         }
-        let request = request.into_inner();
+        let mut request = request.into_inner();
         let state = replica.group.view().await.1.into_state();
         let id = scraper_id(&request.ring, &request.name)?;
+        // What would be refused does not take room in the log. The state machine checks again.
+        if state.edge_rings.revoked.contains(&request.ring) {
+            return Err(RpcError::from(join::JoinError::Revoked(id.ring)).into());
+        }
+        // The tenant of a lease decides whose series the rules of its ring read.
+        if let Some(rights) = state.edge_rings.joined.get(&request.ring) {
+            request.tenant.clone_from(&rights.tenant);
+        }
         let level = request.feature_level.saturating_add(request.behind_gateway.into());
         check_level(&state, format_args!("scraper {id}"), level)?;
         if request.leaving && state.feature_level < LEAVING_SCRAPERS {
@@ -477,8 +486,9 @@ impl Meta for MetaService {
             return Ok(Response::new(cluster_state::status_without_leader(&state, replica.contact.age())));
         }
         let replica = self.leading().await?;
-        let state = replica.group.view().await.1.into_state();
-        Ok(Response::new(status(&state, replica, self.0.identity.get().map_or(0, |identity| identity.node.0))))
+        let view = replica.group.view().await.1;
+        let status = status(view.state(), replica, self.0.identity.get().map_or(0, |identity| identity.node.0));
+        Ok(Response::new(meta::StatusReply { ring_reports: Some(replica.leader.ring_reports(&view)), ..status }))
     }
 }
 

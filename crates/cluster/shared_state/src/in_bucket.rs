@@ -186,6 +186,7 @@ impl InBucket {
             Space::Schedules => Some(self.settings.prefix() + "silence-schedules"),
             Space::TenantSettings => Some(self.settings.prefix() + "tenant-settings"),
             Space::RuleGroups => Some(self.settings.prefix() + "rule-groups"),
+            Space::EdgeClusters => Some(self.settings.prefix() + "edge-clusters"),
             Space::Alerts | Space::MetricUsage => None,
         }
     }
@@ -194,7 +195,9 @@ impl InBucket {
 /// What stands between the name and the version of an object; `None` if it has no version.
 fn separator(space: Space) -> Option<char> {
     match space {
-        Space::BatchJobs | Space::RingRules | Space::TenantSettings | Space::RuleGroups => Some('/'),
+        Space::BatchJobs | Space::RingRules | Space::TenantSettings | Space::RuleGroups | Space::EdgeClusters => {
+            Some('/')
+        }
         Space::RemoteWrite => Some('-'),
         Space::Schedules | Space::Alerts | Space::MetricUsage => None,
     }

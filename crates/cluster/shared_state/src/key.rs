@@ -2,13 +2,14 @@
 
 use std::fmt;
 
+use cluster_state::{JOIN_TOKENS, SHARED_STATE};
 use model::TenantId;
 use proto::state;
 pub use proto::state::Space;
 use transport::{QUERIERS, RECEIVERS, RULERS, SENDERS};
 
 /// All spaces.
-pub(crate) const SPACES: [Space; 8] = [
+pub(crate) const SPACES: [Space; 9] = [
     Space::BatchJobs,
     Space::RemoteWrite,
     Space::RingRules,
@@ -17,9 +18,11 @@ pub(crate) const SPACES: [Space; 8] = [
     Space::MetricUsage,
     Space::TenantSettings,
     Space::RuleGroups,
+    Space::EdgeClusters,
 ];
 /// The spaces with what users have set. They are also saved in the bucket, and outlive the cluster.
-pub(crate) const SETTINGS: [Space; 3] = [Space::Schedules, Space::TenantSettings, Space::RuleGroups];
+pub(crate) const SETTINGS: [Space; 4] =
+    [Space::Schedules, Space::TenantSettings, Space::RuleGroups, Space::EdgeClusters];
 /// The maximum length of a name.
 const MAX_NAME_BYTES: usize = 256;
 
@@ -64,6 +67,7 @@ pub fn purpose(space: Space) -> &'static str {
         Space::MetricUsage => "counts of queried metrics",
         Space::TenantSettings => "settings of tenants",
         Space::RuleGroups => "rule groups of tenants",
+        Space::EdgeClusters => "lists of edge clusters",
     }
 }
 
@@ -78,6 +82,7 @@ pub fn label_of(space: Space) -> &'static str {
         Space::MetricUsage => "metric_usage",
         Space::TenantSettings => "tenant_settings",
         Space::RuleGroups => "rule_groups",
+        Space::EdgeClusters => "edge_clusters",
     }
 }
 
@@ -88,6 +93,11 @@ pub fn ring_of(space: Space) -> Option<&'static str> {
         Space::RemoteWrite => Some(SENDERS),
         Space::RingRules | Space::Schedules | Space::Alerts | Space::RuleGroups => Some(RULERS),
         Space::MetricUsage => Some(QUERIERS),
-        Space::TenantSettings => None,
+        Space::TenantSettings | Space::EdgeClusters => None,
     }
+}
+
+/// The feature level from which meta has a space.
+pub fn first_level_of(space: Space) -> u32 {
+    if space == Space::EdgeClusters { JOIN_TOKENS } else { SHARED_STATE }
 }

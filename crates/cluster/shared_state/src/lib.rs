@@ -18,10 +18,10 @@ mod value;
 
 pub use in_bucket::SettingsFolder;
 pub use keeper::{Keeper, Leader};
-pub use key::{Key, Space, label_of, purpose, ring_of};
+pub use key::{Key, Space, first_level_of, label_of, purpose, ring_of};
 pub use memory::MemoryMeta;
 pub use meta::Meta;
 pub use state::{Entry, Found, Listing, SharedState, StateError, Version};
 pub use table::{MESSAGE_BYTES, Table};
 pub use table_error::TableError;
-pub use value::{MAX_PLAIN_BYTES, rewrite_value};
+pub use value::{MAX_PLAIN_BYTES, compress, decompress, rewrite_value};

@@ -9,7 +9,7 @@ use proto::state::change::Change;
 use proto::state::{self, GetReply, GetRequest, ListReply, ListRequest, SwapReply, SwapRequest};
 use stdx::ByteSize;
 
-use crate::key::{Key, SETTINGS, SPACES, Space};
+use crate::key::{Key, SETTINGS, SPACES, Space, first_level_of};
 use crate::table_error::TableError;
 use crate::value::{MAX_WEIGHT, plain_bytes, weight};
 
@@ -72,6 +72,12 @@ impl Table {
         Self { pending: SPACES.into_iter().collect(), upgraded_ms: Some(0), ..Self::at_version(1) }
     }
 
+    /// Takes over only the spaces of a feature level. Binaries of that level can't read a table that names others.
+    #[must_use]
+    pub fn at_level(self, level: u32) -> Self {
+        Self { pending: self.pending.into_iter().filter(|space| first_level_of(*space) <= level).collect(), ..self }
+    }
+
     fn at_version(last_version: u64) -> Self {
         Self { last_version, spaces: [(0, last_version); SPACES.len()], ..Self::default() }
     }
@@ -86,7 +92,7 @@ impl Table {
     }
 
     /// A number that changes with each change of a space.
-    pub(crate) fn version_of(&self, space: Space) -> u64 {
+    pub fn version_of(&self, space: Space) -> u64 {
         self.spaces[space as usize].1
     }
 
@@ -216,6 +222,12 @@ impl Table {
             reply.answered += 1;
         }
         reply
+    }
+
+    /// The version of a value, and its compressed content.
+    pub fn value(&self, key: &Key) -> Option<(u64, &Bytes)> {
+        let place = Place { space: key.space, tenant: key.tenant.as_str().to_owned(), name: key.name.clone() };
+        self.entries.get(&place).map(|stored| (stored.version, &stored.value))
     }
 
     /// A page of the keys of those tenants that `is_allowed` accepts.

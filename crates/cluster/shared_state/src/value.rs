@@ -12,12 +12,13 @@ pub const MAX_PLAIN_BYTES: u64 = MAX_WEIGHT * PLAIN_FRACTION;
 /// The plain size of the largest value that is read. Earlier releases wrote larger ones than the limit allows.
 pub(crate) const MAX_READ_BYTES: u64 = 1 << 30;
 
-pub(crate) fn compress(plain: &[u8]) -> Bytes {
+/// A value as the table has it.
+pub fn compress(plain: &[u8]) -> Bytes {
     zstd::bulk::compress(plain, 3).expect("zstd compresses any bytes").into()
 }
 
 /// `None` if the value is damaged.
-pub(crate) fn decompress(value: &[u8]) -> Option<Bytes> {
+pub fn decompress(value: &[u8]) -> Option<Bytes> {
     zstd::bulk::decompress(value, plain_bytes(value)? as usize).ok().map(Bytes::from)
 }
 

@@ -34,6 +34,8 @@ messages! {
     gateway = "ringwood.gateway.v1";
     /// How samples reach the leaders of shards.
     ingest = "ringwood.ingest.v1";
+    /// How edge clusters join.
+    join = "ringwood.join.v1";
     /// Deletions of series, and retention policies.
     lifecycle = "ringwood.lifecycle.v1";
     /// What everyone asks of meta.

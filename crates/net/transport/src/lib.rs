@@ -23,8 +23,8 @@ pub use error::{ErrorKind, RpcError, deadline};
 pub use forbidden::Forbidden;
 pub use net::{Io, Listener, MemoryNet, Net};
 pub use peer::{
-    CertificateError, Certified, Peer, certificate_of, check_reader, check_writer, is_ingester_or_operator,
-    is_operator, may_share_state,
+    CertificateError, Certified, Peer, certificate_expiry_s, certificate_of, check_reader, check_writer,
+    is_ingester_or_operator, is_operator, may_share_state,
 };
 pub use permissions::METHODS;
 pub use request_identity::{RequestIdentity, sender_of};
@@ -32,6 +32,6 @@ pub use role::{Role, UnknownRole};
 pub use server::{ServerLimits, serve, serve_within};
 pub use socket::Socket;
 pub use tcp::TcpNet;
-pub use tls::{ClusterTls, Expiry, TlsFileError, TlsFiles, TlsNet};
+pub use tls::{ClusterTls, Expiry, JoiningNet, TlsFileError, TlsFiles, TlsNet, certificate_params, process_params};
 pub use web_port::{SharedPort, WebPort};
 pub use worker_rings::{QUERIERS, RECEIVERS, RULERS, SENDERS, without_tenant};

@@ -44,6 +44,8 @@ pub enum CertificateError {
 pub struct Certified {
     /// The subject and the serial number of the certificate.
     name: String,
+    /// When it expires, in seconds since the epoch.
+    expiry_s: Option<i64>,
     /// Only roles that have permissions of their own: see [`grants`].
     roles: BTreeSet<Role>,
     /// What a scraper may write.
@@ -97,6 +99,15 @@ impl Certified {
     #[must_use]
     pub fn named(self, name: String) -> Self {
         Self { name, ..self }
+    }
+
+    pub(crate) fn expiring(self, expiry_s: i64) -> Self {
+        Self { expiry_s: Some(expiry_s), ..self }
+    }
+
+    /// Whether the client has no certificate, and has connected to ask for one.
+    pub(crate) fn is_joining(&self) -> bool {
+        self.roles.is_empty()
     }
 
     /// The URIs for a process with these roles, in a form that release 0.2.0 accepts with the same permissions. `ring` is that of a
@@ -181,7 +192,7 @@ pub enum Peer {
     /// The connection is plain text, which `--cluster.tls=required` refuses.
     #[default]
     Unknown,
-    /// It has a certificate of the cluster's authority.
+    /// It has a certificate of the cluster's authority. A client that asks a gateway for one counts as certified for no role.
     Certified(Arc<Certified>),
 }
 
@@ -223,6 +234,14 @@ pub fn check_reader(extensions: &Extensions, ring: Option<&str>, tenant: &str) -
 pub fn certificate_of(extensions: &Extensions) -> Option<&str> {
     match extensions.get::<Peer>()? {
         Peer::Certified(certified) => Some(&certified.name),
+        Peer::Unknown => None,
+    }
+}
+
+/// When the certificate of the sender of a request expires, in seconds since the epoch; `None` if it has none.
+pub fn certificate_expiry_s(extensions: &Extensions) -> Option<i64> {
+    match extensions.get::<Peer>()? {
+        Peer::Certified(certified) => certified.expiry_s,
         Peer::Unknown => None,
     }
 }

@@ -7,7 +7,7 @@ use crate::role::Role;
 use Role::{Compactor, Gateway, Ingester, Operator, Querier, Scraper};
 
 /// All gRPC methods, and the roles whose certificates allow them. A method that is missing here can't be called with a certificate.
-pub const METHODS: [(&str, &[Role]); 54] = [
+pub const METHODS: [(&str, &[Role]); 57] = [
     ("ringwood.meta.v1.Meta/Discover", &[Ingester]),
     ("ringwood.meta.v1.Meta/Form", &[Ingester]),
     ("ringwood.meta.v1.Meta/Register", &[Ingester]),
@@ -27,6 +27,9 @@ pub const METHODS: [(&str, &[Role]); 54] = [
     ("ringwood.meta.v1.Meta/Finalize", &[Operator]),
     ("ringwood.meta.v1.Meta/RemoveRing", &[Operator]),
     ("ringwood.meta.v1.Meta/Status", &[Ingester, Querier, Scraper, Gateway, Compactor, Operator]),
+    ("ringwood.join.v1.Join/Invite", &[Operator]),
+    (CERTIFY, &[Gateway]),
+    ("ringwood.join.v1.Join/Revoke", &[Operator]),
     ("ringwood.ownership.v1.Owner/Check", &[Ingester, Querier, Compactor, Operator]),
     ("ringwood.ownership.v1.Owner/HandOver", &[Operator]),
     ("ringwood.ownership.v1.Owner/Report", &[Ingester, Querier, Scraper, Compactor]),
@@ -66,6 +69,8 @@ pub const METHODS: [(&str, &[Role]); 54] = [
 
 /// The method that only scrapers of other networks call, at a gateway.
 const SERVE: &str = "ringwood.gateway.v1.Gateway/Serve";
+/// The only method for clients that ask a gateway for a certificate.
+const CERTIFY: &str = "ringwood.join.v1.Join/Certify";
 
 /// Refuses a request whose sender has a certificate that does not allow the method.
 pub(crate) fn check(path: &str, peer: Option<&Peer>) -> Result<(), Status> {
@@ -75,6 +80,8 @@ pub(crate) fn check(path: &str, peer: Option<&Peer>) -> Result<(), Status> {
     let allowed = found.or((method == SERVE).then_some(&[Scraper]));
     match allowed {
         Some(roles) if certified.is_any(roles) => Ok(()),
+        _ if certified.is_joining() && method == CERTIFY => Ok(()),
+        _ if certified.is_joining() => Err(Status::permission_denied(format!("{method} needs a certificate"))),
         _ => {
             Err(Status::permission_denied(format!("the certificate is for a {certified}, which may not call {method}")))
         }

@@ -3,11 +3,14 @@
 //! All certificates are of one authority, and their URIs say what the processes may be: see [`Certified`](crate::Certified). The
 //! names in certificates are not compared with addresses, which change whenever a pod is replaced.
 
+mod joining;
 mod loaded;
 mod net;
+mod params;
 mod revoked;
 mod verify;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -16,15 +19,19 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::Acceptor;
 use stdx::{Classified, ErrorClass};
-use tokio_rustls::{TlsAcceptor, TlsConnector};
+use tokio_rustls::{LazyConfigAcceptor, TlsConnector};
 use tokio_util::sync::CancellationToken;
 use tower::BoxError;
 
+pub use joining::JoiningNet;
 pub use net::TlsNet;
+pub use params::{certificate_params, process_params};
 
 use crate::net::Io;
 use crate::peer::{Certified, Peer};
+use joining::JoiningClients;
 use loaded::{Loaded, Side};
 
 /// How long a handshake may take.
@@ -91,6 +98,9 @@ pub struct ClusterTls {
     /// Whether the last attempt to read the files has failed.
     is_outdated: AtomicBool,
     connections: Mutex<Vec<Open>>,
+    /// The rings that meta has revoked, in addition to those of the file.
+    revoked_rings: Mutex<BTreeSet<String>>,
+    joining: JoiningClients,
 }
 
 /// A connection whose other process was verified.
@@ -112,7 +122,48 @@ impl ClusterTls {
     /// If one can't be read or used; the message names it.
     pub fn load(files: TlsFiles, is_required: bool) -> Result<Self, TlsFileError> {
         let loaded = Mutex::new(Loaded::read(&files, None)?);
-        Ok(Self { files, is_required, loaded, is_outdated: AtomicBool::new(false), connections: Mutex::default() })
+        Ok(Self {
+            files,
+            is_required,
+            loaded,
+            is_outdated: AtomicBool::new(false),
+            connections: Mutex::default(),
+            revoked_rings: Mutex::default(),
+            joining: JoiningClients::default(),
+        })
+    }
+
+    /// Refuses the certificates of these rings, in addition to those of the file. [`Self::check_again`] closes their connections.
+    pub fn set_revoked_rings(&self, rings: BTreeSet<String>) {
+        *self.revoked_rings.lock() = rings;
+    }
+
+    /// When the certificates in use expire.
+    pub fn expiry(&self) -> Expiry {
+        self.loaded.lock().expiry
+    }
+
+    /// The certificates of the trusted authorities.
+    pub fn authorities(&self) -> Vec<CertificateDer<'static>> {
+        self.current().authorities.clone()
+    }
+
+    /// Checks certificates as the handshake of a client would.
+    ///
+    /// # Errors
+    /// Why they are refused.
+    pub fn check_client(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
+        self.owner_of(&self.current(), chain, Side::Client).map(drop)
+    }
+
+    fn owner_of(&self, loaded: &Loaded, chain: &[CertificateDer<'_>], side: Side) -> Result<Certified, rustls::Error> {
+        let owner = loaded.owner_of(chain, side)?;
+        if self.has_revoked_ring(&owner) { Err(rustls::CertificateError::Revoked.into()) } else { Ok(owner) }
+    }
+
+    fn has_revoked_ring(&self, owner: &Certified) -> bool {
+        let revoked = self.revoked_rings.lock();
+        owner.rings().any(|ring| revoked.contains(ring))
     }
 
     /// Reads the files again, and closes the connections that a handshake would refuse. It blocks.
@@ -122,15 +173,19 @@ impl ClusterTls {
         // Handshakes go on meanwhile.
         let mut connections = std::mem::take(&mut *self.connections.lock());
         connections.retain(|open| !open.severed.is_cancelled());
-        for open in connections.iter_mut().filter(|it| !Arc::ptr_eq(&it.verified_by, &loaded) || now_s > it.expiry_s) {
+        let is_due = |it: &Open| {
+            !Arc::ptr_eq(&it.verified_by, &loaded) || now_s > it.expiry_s || self.has_revoked_ring(&it.owner)
+        };
+        for open in connections.iter_mut().filter(|it| is_due(it)) {
             open.verified_by = loaded.clone();
-            if let Err(error) = loaded.owner_of(&open.chain, open.side) {
+            if let Err(error) = self.owner_of(&loaded, &open.chain, open.side) {
                 let certificate = open.owner.certificate_name();
                 tracing::warn!(certificate, %error, "closing a connection, because its certificate is not accepted any more");
                 open.severed.cancel();
             }
         }
         self.connections.lock().append(&mut connections);
+        self.joining.close_overdue();
         loaded.expiry
     }
 
@@ -156,19 +211,29 @@ impl ClusterTls {
 
     /// The handshake of a server; `None` if it fails.
     pub(crate) async fn accept(&self, connection: Io) -> Option<Io> {
-        let stream = TlsAcceptor::from(self.current().server.clone()).accept(connection).await;
-        let admitted = stream.and_then(|stream| {
-            let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
-            self.admit(Io::new(stream), chain, Side::Client)
-        });
+        let admitted = self.handshake(connection).await;
         admitted.inspect_err(|error| tracing::warn!(%error, "a TLS handshake with another process failed")).ok()
+    }
+
+    async fn handshake(&self, connection: Io) -> io::Result<Io> {
+        let begun = LazyConfigAcceptor::new(Acceptor::default(), connection).await?;
+        let loaded = self.current();
+        let is_joining =
+            begun.client_hello().alpn().is_some_and(|mut offered| offered.any(|it| it == joining::PROTOCOL));
+        if let Some(config) = loaded.for_joining.clone().filter(|_| is_joining) {
+            return Ok(self.joining.admit(Io::new(begun.into_stream(config).await?)));
+        }
+        let stream = begun.into_stream(loaded.server.clone()).await?;
+        let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
+        self.admit(Io::new(stream), chain, Side::Client)
     }
 
     /// Checks the other process after a handshake, which verifies nothing if it resumes a session.
     fn admit(&self, connection: Io, chain: Vec<CertificateDer<'static>>, side: Side) -> io::Result<Io> {
         let verified_by = self.loaded.lock().clone();
-        let owner =
-            verified_by.owner_of(&chain, side).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+        let owner = self
+            .owner_of(&verified_by, &chain, side)
+            .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
         let owner = Arc::new(owner);
         let severed = CancellationToken::new();
         let connection = connection.with_peer(Peer::Certified(owner.clone()));

@@ -4,7 +4,7 @@ mod fetch;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::Labels;
+use model::{Labels, RingName};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_128;
@@ -27,6 +27,16 @@ impl RingRules {
     pub fn scope_of(&self, object: &str) -> Labels {
         let labels = self.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         if self.global.contains(object) { Labels::empty() } else { Labels::from_pairs(labels) }
+    }
+
+    /// Removes the objects whose rules would see the series of other rings, and returns their names. A ring chooses its labels, so
+    /// these must name it.
+    fn remove_global(&mut self, ring: &RingName) -> Vec<String> {
+        let has_own_label = self.labels.get("cluster").is_some_and(|cluster| cluster == ring.as_str());
+        self.files
+            .extract_if(.., |name, _| !has_own_label || self.global.contains(name))
+            .map(|(name, _)| name)
+            .collect()
     }
 
     fn to_json(&self) -> String {
@@ -87,6 +97,18 @@ impl Offering {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn rules_are_global_unless_their_labels_name_their_ring() {
+        for (labels, removed) in
+            [(r#"{"cluster":"east"}"#, "a"), (r#"{"cluster":"west"}"#, "ab"), (r#"{"env":"prod"}"#, "ab"), ("{}", "ab")]
+        {
+            let json = format!(r#"{{"labels":{labels},"files":{{"a":"","b":""}},"global":["a"]}}"#);
+            let mut rules: RingRules = serde_json::from_str(&json).unwrap();
+            assert_eq!(rules.remove_global(&RingName::new("east").unwrap()).concat(), removed);
+            assert_eq!(rules.files.len(), 2 - removed.len());
+        }
+    }
 
     #[test]
     fn the_format_is_stable_and_known_rules_are_not_sent_again() {

@@ -43,10 +43,22 @@ impl Worker for ScrapeWorker {
 
     fn costs(&self) -> Vec<(TargetId, u64)> {
         let known = self.known_items();
-        let mut costs = self.progress.costs.lock();
-        let present: Vec<_> = known.into_iter().filter_map(|target| costs.remove_entry(&target)).collect();
-        *costs = present.iter().copied().collect();
-        present
+        let mut pages = self.progress.pages.lock();
+        let present: Vec<_> = known.into_iter().filter_map(|target| pages.remove_entry(&target)).collect();
+        *pages = present.iter().copied().collect();
+        present.into_iter().map(|(target, page)| (target, page.cost)).collect()
+    }
+
+    fn series_count(&self, owns: &dyn Fn(TargetId) -> bool) -> Option<u64> {
+        let known = self.known_items();
+        let pages = self.progress.pages.lock();
+        Some(
+            known
+                .into_iter()
+                .filter_map(|target| pages.get(&target).filter(|_| owns(target)))
+                .map(|page| page.samples)
+                .sum(),
+        )
     }
 
     fn observe(&self, event: LeaseEvent) {
@@ -63,8 +75,15 @@ pub(crate) struct Progress {
     /// The number of targets that this scraper owns, in all jobs.
     pub(crate) owned: AtomicU32,
     jobs: Mutex<Jobs>,
-    /// The cost of each target at its last successful scrape, in samples per minute.
-    costs: Mutex<BTreeMap<TargetId, u64>>,
+    /// The page of each target at its last successful scrape.
+    pages: Mutex<BTreeMap<TargetId, PageSize>>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct PageSize {
+    samples: u64,
+    /// In samples per minute.
+    cost: u64,
 }
 
 #[derive(Debug, Default)]
@@ -96,7 +115,8 @@ impl Progress {
     pub(crate) fn note_page(&self, target: TargetId, samples: u64, interval_ms: i64) {
         /// A request costs as much as parsing this many samples.
         const REQUEST_SAMPLES: u64 = 1000;
-        self.costs.lock().insert(target, (samples + REQUEST_SAMPLES) * 60_000 / interval_ms.unsigned_abs().max(1));
+        let cost = (samples + REQUEST_SAMPLES) * 60_000 / interval_ms.unsigned_abs().max(1);
+        self.pages.lock().insert(target, PageSize { samples, cost });
     }
 
     /// Removes a job without targets.

@@ -6,7 +6,7 @@ use bucket::ErrorKind;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::TenantId;
-use shared_state::{Key, Listing, Space, StateError, Version};
+use shared_state::{Key, Listing, Space, StateError, Version, first_level_of};
 
 use crate::{BackupError, Env};
 
@@ -20,7 +20,7 @@ const CONCURRENCY: usize = 16;
 /// Settings of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Settings {
-    /// Schedules of silences, groups of batch jobs, settings of tenants and their rule groups, as the shared state has them.
+    /// Schedules of silences, groups of batch jobs, settings and rule groups of tenants, and edge clusters, as the shared state has them.
     pub values: BTreeMap<Key, Bytes>,
     /// Short links by their ids.
     pub links: BTreeMap<String, Bytes>,
@@ -28,7 +28,8 @@ pub struct Settings {
 
 impl Settings {
     /// The spaces of the shared state that a backup has. The others describe the progress of one cluster's processes.
-    pub const SPACES: [Space; 4] = [Space::Schedules, Space::BatchJobs, Space::TenantSettings, Space::RuleGroups];
+    pub const SPACES: [Space; 5] =
+        [Space::Schedules, Space::BatchJobs, Space::TenantSettings, Space::RuleGroups, Space::EdgeClusters];
 
     /// The number of values in a space.
     pub fn count(&self, space: Space) -> usize {
@@ -52,7 +53,9 @@ impl Settings {
     pub(crate) fn of_tenants(&self, tenants: &BTreeSet<TenantId>) -> Self {
         let mut wanted = self.clone();
         if !tenants.is_empty() {
-            wanted.values.retain(|key, _| key.space != Space::TenantSettings && tenants.contains(&key.tenant));
+            wanted.values.retain(|key, _| {
+                !matches!(key.space, Space::TenantSettings | Space::EdgeClusters) && tenants.contains(&key.tenant)
+            });
             wanted.links.clear();
         }
         wanted
@@ -95,7 +98,9 @@ impl Settings {
 
 async fn keys(env: &Env) -> Result<Vec<Key>, BackupError> {
     let mut keys = Vec::new();
-    for space in Settings::SPACES {
+    // Below the level of shared state, its spaces are in the bucket.
+    let level = env.shared_state().feature_level().await?.max(cluster_state::SHARED_STATE);
+    for space in Settings::SPACES.into_iter().filter(|space| first_level_of(*space) <= level) {
         let mut listing = Listing::default();
         env.shared_state().list(space, None, &mut listing).await?;
         keys.extend(listing.versions.into_keys());

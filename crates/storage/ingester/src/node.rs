@@ -113,6 +113,8 @@ pub struct IngesterConfig {
     pub move_bytes_per_second: Option<NonZeroU64>,
     /// The heartbeat and election timeouts of Raft.
     pub timing: Timing,
+    /// Signs the certificates of edge clusters while this node leads meta.
+    pub authority: Option<join::Authority>,
 }
 
 /// The environment of an ingester.
@@ -194,6 +196,7 @@ impl Ingester {
         let routes = Routes::new(RaftService::new(groups.clone(), losses))
             .add_service(service.clone().into_server())
             .add_service(service.shared_state_server(tenant_settings::for_receiver))
+            .add_service(service.join_server(config.authority.clone()))
             .add_service(compaction_server.clone())
             .add_service(ingest_server.clone())
             .add_service(owner_server.clone())

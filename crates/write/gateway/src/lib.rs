@@ -7,6 +7,7 @@
 //! Processes of the cluster can't connect to such scrapers. They read their pages through the gateway: see [`ScraperPages`].
 
 mod append;
+mod joining;
 mod meta_service;
 mod pages;
 
@@ -17,6 +18,7 @@ use cluster_state::{Client, GATEWAY};
 use distributor::Relay;
 use proto::gateway::gateway_server::GatewayServer;
 use proto::ingest::ingest_server::IngestServer;
+use proto::join::join_server::JoinServer;
 use proto::meta::meta_server::MetaServer;
 use stdx::{Clock, Rng, Tasks};
 use tonic::service::Routes;
@@ -25,6 +27,7 @@ use transport::{Listener, Nodes, RequestIdentity};
 pub use pages::{AnswerPage, PageError, ScraperPages, scraper_key, serve_pages};
 
 use append::AppendService;
+use joining::JoinService;
 use meta_service::MetaService;
 
 /// The largest message: a batch of records, or the targets of a scraper.
@@ -59,6 +62,9 @@ impl Gateway {
         let append = AppendService { relay, tasks: tasks.clone() };
         let routes = Routes::new(MetaServer::new(meta).max_decoding_message_size(MESSAGE_BYTES))
             .add_service(IngestServer::new(append).max_decoding_message_size(MESSAGE_BYTES))
+            .add_service(
+                JoinServer::new(JoinService::new(client.clone())).max_decoding_message_size(joining::REQUEST_BYTES),
+            )
             .add_service(GatewayServer::new(pages.clone()).max_decoding_message_size(MESSAGE_BYTES));
         let identity = RequestIdentity::new();
         transport::serve(listener, routes, identity.clone(), &clock, &tasks);

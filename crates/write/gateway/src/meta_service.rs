@@ -13,7 +13,7 @@ use stdx::{Clock, Tasks};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
-use transport::{ErrorKind, RpcError, check_writer};
+use transport::{ErrorKind, RpcError, certificate_expiry_s, check_writer};
 
 use crate::pages::page_address;
 use crate::refused;
@@ -46,7 +46,10 @@ impl Meta for MetaService {
     {
         Box::pin(async move {
             check_writer(request.extensions(), &request.get_ref().ring, "")?;
-            let request = request.into_inner();
+            let (_, scraper, mut request) = request.into_parts();
+            // A scraper of an earlier release does not report its certificate.
+            let of_connection = certificate_expiry_s(&scraper).map(|expiry_s| expiry_s * 1000);
+            request.certificate_expires_ms = request.certificate_expires_ms.or(of_connection);
             let address = page_address(&self.http_address, &request.ring, &request.name);
             let request = LeaseRequest { address, behind_gateway: true, ..request };
             Ok(Response::new(self.client.lease(request, LIMIT).await?))

@@ -143,7 +143,7 @@ fn policy_outcome(outcome: PolicyOutcome) -> (&'static str, &'static str) {
 
 /// The values that limit tenants or send alerts. The others have only numbers as names.
 fn names_of(settings: &Settings) -> impl Iterator<Item = String> {
-    let is_named = |key: &Key| matches!(key.space, Space::TenantSettings | Space::RuleGroups);
+    let is_named = |key: &Key| matches!(key.space, Space::TenantSettings | Space::RuleGroups | Space::EdgeClusters);
     settings.values.iter().filter(move |(key, _)| is_named(key)).map(|(key, value)| name_of(key, value))
 }
 

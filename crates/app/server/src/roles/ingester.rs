@@ -3,7 +3,7 @@
 //! Needs the data directory, the bucket and `--grpc.listen-address`. Starts the Raft log, the replicas of this node, the
 //! measurement of their files, and the import of a former Prometheus.
 
-mod disk_usage;
+pub(super) mod disk_usage;
 mod location;
 mod scaling;
 mod tenants_file;
@@ -154,6 +154,7 @@ async fn join_cluster(
         move_bytes_per_second: NonZeroU64::new(flags.shards.copy_rate_limit.bytes()),
         finalize_after: flags.cluster.finalize_after,
         timing: Timing::default(),
+        authority: flags.join.authority(process.nodes.net().tls()).filter(|_| flags.tls.is_required()),
     };
     let env = IngesterEnv {
         nodes: process.nodes.clone(),

@@ -3,6 +3,7 @@
 //! Needs the distributor and service discovery. Starts the scraper, and a discovery for each job of the configuration.
 
 mod polls;
+mod reporting;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -37,7 +38,6 @@ pub(crate) struct ScraperRole {
 
 impl ScraperRole {
     pub(super) fn start(process: &Process, services: &Services) -> Result<Arc<Self>> {
-        let client = &services.client;
         let distributor = services.distributor();
         let flags = &process.flags;
         let clock = &process.clock;
@@ -61,7 +61,7 @@ impl ScraperRole {
             delay_buffer: stdx::ByteSize(process.sizes.scrape_buffer.bytes() / 2),
         };
         let environment = Environment {
-            cluster: Arc::new(client.clone()),
+            cluster: reporting::ReportingCluster::start(process, services),
             sink: distributor.clone(),
             make_client: Arc::new(HttpClient::new),
             clock: clock.clone(),

@@ -1,9 +1,10 @@
 //! The gRPC service for the state that several processes change.
 
+use cluster_state::{SHARED_STATE, how_to_raise};
 use proto::state::change::Change;
 use proto::state::shared_state_server::{SharedState, SharedStateServer};
 use proto::state::{GetReply, GetRequest, ListReply, ListRequest, SwapReply, SwapRequest};
-use shared_state::{MESSAGE_BYTES, Space, Table, purpose, rewrite_value, ring_of};
+use shared_state::{MESSAGE_BYTES, Space, Table, first_level_of, purpose, rewrite_value, ring_of};
 use tonic::{Extensions, Request, Response, Status};
 use transport::{ErrorKind, QUERIERS, RECEIVERS, RpcError, is_ingester_or_operator, may_share_state};
 
@@ -30,12 +31,20 @@ impl MetaService {
         if !may_read(client, space, tenant) {
             let message = match ring_of(space) {
                 Some(ring) => format!("the {what} need a certificate for the ring {ring} and the tenant {tenant:?}"),
+                None if space == Space::EdgeClusters => {
+                    format!("the {what} need the certificate of a querier or an operator")
+                }
                 None => format!("the {what} need the certificate of a querier or a receiver"),
             };
             return Err(RpcError::new(ErrorKind::Rejected, message));
         }
         let replica = self.leading().await?;
-        let table = replica.group.view().await.1.into_shared_state().filter(|table| !table.is_pending(space));
+        let view = replica.group.view().await.1;
+        // Replicas of an earlier release would refuse a change that the others apply.
+        if (SHARED_STATE..first_level_of(space)).contains(&view.state().feature_level) {
+            return Err(RpcError::new(ErrorKind::Rejected, how_to_raise(view.state(), first_level_of(space))));
+        }
+        let table = view.into_shared_state().filter(|table| !table.is_pending(space));
         let pending =
             || RpcError::new(ErrorKind::Unavailable, format!("the {what} are being taken over from the bucket"));
         Ok((replica, table.ok_or_else(pending)?))
@@ -45,6 +54,8 @@ impl MetaService {
 fn may_read(client: &Extensions, space: Space, tenant: &str) -> bool {
     match ring_of(space) {
         Some(ring) => may_share_state(client, ring, tenant),
+        // Queriers make backups.
+        None if space == Space::EdgeClusters => may_share_state(client, QUERIERS, ""),
         None => [QUERIERS, RECEIVERS].iter().any(|ring| may_share_state(client, ring, "")),
     }
 }

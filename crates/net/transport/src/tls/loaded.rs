@@ -12,14 +12,17 @@ use tower::BoxError;
 
 use super::revoked::Revoked;
 use super::verify::{self, ClientsOfCluster, NodesOfCluster};
-use super::{Expiry, TlsFileError, TlsFiles, server_name};
-use crate::Certified;
+use super::{Expiry, TlsFileError, TlsFiles, joining, server_name};
+use crate::{Certified, Role};
 
 pub(super) struct Loaded {
     texts: [Vec<u8>; 4],
     pub(super) server: Arc<ServerConfig>,
     pub(super) client: Arc<ClientConfig>,
     pub(super) expiry: Expiry,
+    /// The settings for clients that ask for a certificate, if this process is a gateway.
+    pub(super) for_joining: Option<Arc<ServerConfig>>,
+    pub(super) authorities: Vec<CertificateDer<'static>>,
     clients: Arc<ClientsOfCluster>,
     nodes: Arc<NodesOfCluster>,
     revoked: Revoked,
@@ -45,16 +48,18 @@ impl Loaded {
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&texts[0]).collect();
         let chain = chain.map_err(|error| invalid(certificate, error))?;
         let own = chain.first().ok_or_else(|| TlsFileError::NoCertificate(certificate.clone()))?;
-        verify::certified(own).map_err(|error| invalid(certificate, error))?;
+        let owner = verify::certified(own).map_err(|error| invalid(certificate, error))?;
         let private = || PrivateKeyDer::from_pem_slice(&texts[1]).map_err(|error| invalid(key, error));
         let parse = |file: &PathBuf| Revoked::parse(&texts[3]).map_err(|error| invalid(file, error));
         let revoked = revoked.as_ref().map(parse).transpose()?.unwrap_or_default();
         let mut expiry = Expiry { certificate_s: verify::expiry_s(&chain), authority_s: i64::MIN };
         let mut roots = RootCertStore::empty();
+        let mut authorities = Vec::new();
         for root in CertificateDer::pem_slice_iter(&texts[2]) {
             let added = root.map_err(|error| invalid(authority, error))?;
             // A bundle may keep a former authority beside the new one.
             expiry.authority_s = expiry.authority_s.max(verify::expiry_s(std::slice::from_ref(&added)));
+            authorities.push(added.clone());
             roots.add(added).map_err(|error| invalid(authority, error))?;
         }
         if roots.is_empty() {
@@ -67,6 +72,9 @@ impl Loaded {
             ClientsOfCluster::new(roots.clone(), &provider).map(Arc::new).map_err(|error| invalid(authority, error))?;
         let server = ServerConfig::builder_with_provider(provider.clone());
         let server = server.with_safe_default_protocol_versions().map_err(wrong)?;
+        let mut for_joining =
+            server.clone().with_no_client_auth().with_single_cert(chain.clone(), private()?).map_err(wrong)?;
+        for_joining.alpn_protocols = vec![joining::PROTOCOL.to_vec()];
         let server = server.with_client_cert_verifier(clients.clone());
         let mut server = server.with_single_cert(chain.clone(), private()?).map_err(wrong)?;
         let nodes = NodesOfCluster::new(roots, &provider).map(Arc::new).map_err(|error| invalid(authority, error))?;
@@ -81,6 +89,8 @@ impl Loaded {
             server: Arc::new(server),
             client: Arc::new(client),
             expiry,
+            for_joining: owner.is_any(&[Role::Gateway]).then(|| Arc::new(for_joining)),
+            authorities,
             clients,
             nodes,
             revoked,

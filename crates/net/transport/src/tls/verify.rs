@@ -29,7 +29,8 @@ pub(super) fn certified(certificate: &CertificateDer<'_>) -> Result<Certified, p
         GeneralName::URI(uri) => Some(*uri),
         _ => None,
     });
-    Ok(Certified::from_uris(uris)?.named(format!("{}, serial {}", parsed.subject(), parsed.raw_serial_as_string())))
+    let name = format!("{}, serial {}", parsed.subject(), parsed.raw_serial_as_string());
+    Ok(Certified::from_uris(uris)?.named(name).expiring(parsed.validity().not_after.timestamp()))
 }
 
 /// When the first of some certificates expires, in seconds since the epoch.

@@ -65,6 +65,8 @@ struct Known {
     needs_saving: bool,
     /// Why the offered rules are not evaluated.
     refusal: Option<Refusal>,
+    /// The offered objects that need a join token with global rules.
+    forbidden: Vec<String>,
 }
 
 /// Why the rules of a ring are not evaluated by a ruler of this tenant.
@@ -157,6 +159,11 @@ impl RingRulesFetcher {
         }
         let updates = rings.iter_mut().map(|(name, known)| async move {
             let why = match self.update(name, known).await {
+                Ok(()) if !known.forbidden.is_empty() => format!(
+                    "its join token allows no global rules, so an object needs the external label cluster=\"{name}\" and must not have \
+                     the scope global. These are not evaluated: {}",
+                    known.forbidden.join(", ")
+                ),
                 Ok(()) => known.refusal.as_ref()?.to_string(),
                 Err(error) => error.to_string(),
             };
@@ -245,6 +252,8 @@ impl RingRulesFetcher {
         if known.refusal.is_some() {
             rules = RingRules::default();
         }
+        let is_confined = state.edge_rings.joined.get(name.as_str()).is_some_and(|rights| !rights.global_rules);
+        known.forbidden = if is_confined { rules.remove_global(name) } else { Vec::new() };
         known.needs_saving |= !known.is_loaded || *known.rules != rules || known.tenant != tenant;
         known.rules = Arc::new(rules);
         known.tenant = tenant;

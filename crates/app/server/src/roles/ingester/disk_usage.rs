@@ -40,7 +40,7 @@ pub(super) fn watch(process: &Process, ingester: &Arc<Ingester>) {
 }
 
 /// The size of a file, or of all files below a folder. What is deleted meanwhile counts as empty.
-fn bytes_at(path: &Path) -> io::Result<u64> {
+pub(crate) fn bytes_at(path: &Path) -> io::Result<u64> {
     let size = fs::metadata(path).and_then(|found| match found.is_dir() {
         true => fs::read_dir(path)?.map(|entry| bytes_at(&entry?.path())).sum(),
         false => Ok(found.len()),

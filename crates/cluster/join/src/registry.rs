@@ -1,0 +1,198 @@
+//! The join tokens of a cluster, and the rings that have joined or were revoked.
+
+use model::{RingName, TenantId};
+use prost::Message;
+use proto::join::{self, EdgeRings, Invitation, InviteRequest, JoinedRing, Rights};
+
+use crate::pattern::edge_ring;
+use crate::{Applicant, JoinError, RingPattern};
+
+/// How long an expired token is kept, so that its users are told why it is refused.
+const KEEP_EXPIRED_MS: i64 = 30 * 24 * 3_600_000;
+
+/// The join tokens, and the rings that have joined or were revoked. All changes are idempotent.
+///
+/// The argument `exists` of its methods says whether meta has a ring, which may have a certificate from elsewhere.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Registry(join::Registry);
+
+impl Registry {
+    /// Reads a stored registry.
+    ///
+    /// # Errors
+    /// [`JoinError::DamagedRegistry`].
+    pub fn decode(bytes: &[u8]) -> Result<Self, JoinError> {
+        join::Registry::decode(bytes).map(Self).map_err(|_| JoinError::DamagedRegistry)
+    }
+
+    /// The stored form.
+    pub fn encode(&self) -> Vec<u8> {
+        self.0.encode_to_vec()
+    }
+
+    /// What all processes need to know.
+    pub fn into_edge_rings(self) -> EdgeRings {
+        let joined = self.0.joined.into_iter().map(|(name, ring)| (name, ring.rights.unwrap_or_default()));
+        EdgeRings { joined: joined.collect(), revoked: self.0.revoked }
+    }
+
+    /// Adds a token, and returns when it expires.
+    ///
+    /// # Errors
+    /// If no ring could join with it.
+    pub fn invite(
+        &mut self,
+        request: &InviteRequest,
+        now_ms: i64,
+        exists: impl Fn(&RingName) -> bool,
+    ) -> Result<i64, JoinError> {
+        let terms = request.terms.clone().unwrap_or_default();
+        let tenant = terms.rights.clone().unwrap_or_default().tenant;
+        TenantId::new(&tenant).ok_or(JoinError::InvalidTenant(tenant))?;
+        if terms.ring_limit == 0 || request.valid_for_ms == 0 {
+            return Err(JoinError::UselessToken);
+        }
+        if let Some(ring) = terms.rings.parse::<RingPattern>()?.only_ring() {
+            self.check_free(&ring, exists)?;
+        }
+        self.0.invitations.retain(|_, invitation| invitation.expires_ms > now_ms - KEEP_EXPIRED_MS);
+        let expires_ms = now_ms.saturating_add_unsigned(request.valid_for_ms);
+        let invitation = Invitation { terms: Some(terms), expires_ms, ring_count: 0 };
+        Ok(self.0.invitations.entry(request.token_hash.clone()).or_insert(invitation).expires_ms)
+    }
+
+    /// Binds a ring to the applicant's key, unless it is bound to it already.
+    ///
+    /// # Errors
+    /// Why the applicant gets no certificate. Without a valid token, it learns nothing about rings with other keys.
+    pub fn admit(
+        &mut self,
+        applicant: &Applicant,
+        now_ms: i64,
+        exists: impl Fn(&RingName) -> bool,
+    ) -> Result<(), JoinError> {
+        let ring = &applicant.ring;
+        let key_hash = applicant.key_hash();
+        if let Some(joined) = self.0.joined.get(ring.as_str()).filter(|joined| joined.key_hash == key_hash) {
+            self.check_not_revoked(ring)?;
+            return check_tenant(applicant, joined.rights.as_ref());
+        }
+        let token_hash = applicant.token_hash.as_ref().ok_or(JoinError::NoToken)?;
+        let mut invitation = self.0.invitations.get(token_hash).cloned().ok_or(JoinError::UnknownToken)?;
+        if now_ms >= invitation.expires_ms {
+            return Err(JoinError::Expired { ago_ms: now_ms - invitation.expires_ms });
+        }
+        let terms = invitation.terms.clone().unwrap_or_default();
+        if !terms.rings.parse::<RingPattern>()?.matches(ring) {
+            return Err(JoinError::OtherRing { ring: ring.clone(), allowed: terms.rings });
+        }
+        check_tenant(applicant, terms.rights.as_ref())?;
+        self.check_free(ring, exists)?;
+        if invitation.ring_count >= terms.ring_limit {
+            return Err(JoinError::RingLimit(terms.ring_limit));
+        }
+        invitation.ring_count += 1;
+        self.0.invitations.insert(token_hash.clone(), invitation);
+        self.0.joined.insert(ring.as_str().to_owned(), JoinedRing { key_hash, rights: terms.rights });
+        Ok(())
+    }
+
+    /// Revokes a ring for good.
+    ///
+    /// # Errors
+    /// If there is no such ring.
+    pub fn revoke_ring(&mut self, name: &str, exists: impl Fn(&RingName) -> bool) -> Result<(), JoinError> {
+        let ring = edge_ring(name)?;
+        let Err(at) = self.0.revoked.binary_search_by_key(&name, String::as_str) else { return Ok(()) };
+        if !self.0.joined.contains_key(name) && !exists(&ring) {
+            return Err(JoinError::UnknownRing(ring));
+        }
+        self.0.revoked.insert(at, name.to_owned());
+        Ok(())
+    }
+
+    /// Lets a token expire at once. The rings that have joined with it stay.
+    ///
+    /// # Errors
+    /// If there is no such token.
+    pub fn revoke_token(&mut self, token_hash: &str, now_ms: i64) -> Result<(), JoinError> {
+        let invitation = self.0.invitations.get_mut(token_hash).ok_or(JoinError::UnknownToken)?;
+        invitation.expires_ms = invitation.expires_ms.min(now_ms);
+        Ok(())
+    }
+
+    fn check_not_revoked(&self, ring: &RingName) -> Result<(), JoinError> {
+        if self.0.revoked.iter().any(|name| name == ring.as_str()) {
+            Err(JoinError::Revoked(ring.clone()))
+        } else {
+            Ok(())
+        }
+    }
+
+    fn check_free(&self, ring: &RingName, exists: impl Fn(&RingName) -> bool) -> Result<(), JoinError> {
+        self.check_not_revoked(ring)?;
+        if self.0.joined.contains_key(ring.as_str()) || exists(ring) {
+            Err(JoinError::RingExists(ring.clone()))
+        } else {
+            Ok(())
+        }
+    }
+}
+
+fn check_tenant(applicant: &Applicant, rights: Option<&Rights>) -> Result<(), JoinError> {
+    let allowed = rights.map_or("", |rights| &rights.tenant);
+    if allowed == applicant.tenant.as_str() {
+        return Ok(());
+    }
+    Err(JoinError::OtherTenant {
+        ring: applicant.ring.clone(),
+        allowed: allowed.to_owned(),
+        asked: applicant.tenant.to_string(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use proto::join::Terms;
+
+    use super::*;
+    use crate::{JoinToken, RingKey};
+
+    #[test]
+    fn the_format_is_stable() {
+        let golden = b"\x0a\x10\x0a\x01h\x12\x0b\x0a\x05\x0a\x01*\x10\x02\x10\x09\x18\x01\
+            \x12\x0f\x0a\x01a\x12\x0a\x0a\x01k\x12\x05\x0a\x01t\x10\x01\x1a\x01b";
+        let terms = Some(Terms { rings: "*".into(), ring_limit: 2, rights: None });
+        let rights = Some(Rights { tenant: "t".into(), global_rules: true });
+        let registry = Registry(join::Registry {
+            invitations: [("h".into(), Invitation { terms, expires_ms: 9, ring_count: 1 })].into(),
+            joined: [("a".into(), JoinedRing { key_hash: "k".into(), rights })].into(),
+            revoked: vec!["b".into()],
+        });
+        assert_eq!(registry.encode(), golden);
+    }
+
+    #[test]
+    fn a_key_outlives_its_token_and_a_repeated_request_counts_once() {
+        let token = JoinToken::generate().unwrap();
+        let [first, second] = ["a", "b"].map(|ring| {
+            let key = RingKey::from_pem(&RingKey::generate_pem().unwrap()).unwrap();
+            Applicant::new(&key.request(&edge_ring(ring).unwrap(), &TenantId::default(), Some(&token)).unwrap())
+                .unwrap()
+        });
+        let rights = Some(Rights { tenant: TenantId::DEFAULT.into(), global_rules: false });
+        let terms = Some(Terms { rings: "*".into(), ring_limit: 1, rights });
+        let request = InviteRequest { token_hash: token.hash(), terms, valid_for_ms: 10 };
+        let mut registry = Registry::default();
+        for now_ms in [0, 9] {
+            assert_eq!(registry.invite(&request, now_ms, |_| false).unwrap(), 10);
+            registry.admit(&first, now_ms, |_| false).unwrap();
+            assert!(matches!(registry.admit(&second, now_ms, |_| false), Err(JoinError::RingLimit(1))));
+        }
+        assert!(matches!(registry.admit(&second, 10, |_| false), Err(JoinError::Expired { .. })));
+        let later = 10 + KEEP_EXPIRED_MS;
+        registry.invite(&InviteRequest { token_hash: "other".into(), ..request }, later, |_| false).unwrap();
+        assert!(matches!(registry.admit(&second, later, |_| false), Err(JoinError::UnknownToken)));
+        registry.admit(&first, later, |_| true).unwrap();
+    }
+}

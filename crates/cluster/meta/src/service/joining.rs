@@ -1,0 +1,114 @@
+//! The gRPC service for join tokens and the certificates of edge clusters.
+
+use cluster_state::{JOIN_TOKENS, how_to_raise};
+use join::{Applicant, Authority, JoinError, Registry};
+use model::RingName;
+use proto::join::join_server::{Join, JoinServer};
+use proto::join::revoke_request::Subject;
+use proto::join::{CertifyReply, CertifyRequest, InviteReply, InviteRequest, RevokeReply, RevokeRequest};
+use proto::state::SwapRequest;
+use proto::state::change::Change;
+use shared_state::{Space, compress};
+use tokio::sync::Mutex;
+use tonic::{Request, Response, Status};
+use transport::{ErrorKind, RpcError};
+
+use super::{MetaService, audit};
+use crate::machine::edge_rings::{registry_key, registry_of};
+
+struct JoinService {
+    meta: MetaService,
+    authority: Option<Authority>,
+    /// Held during a change, so that rings that join at the same time do not conflict.
+    changing: Mutex<()>,
+}
+
+/// Whether meta has a ring.
+type Exists<'a> = &'a dyn Fn(&RingName) -> bool;
+
+impl MetaService {
+    /// The service for edge clusters, to be added to a server. Without an authority, it only revokes.
+    pub fn join_server(&self, authority: Option<Authority>) -> JoinServer<impl Join + use<>> {
+        JoinServer::new(JoinService { meta: self.clone(), authority, changing: Mutex::default() })
+    }
+}
+
+impl JoinService {
+    fn authority(&self) -> Result<&Authority, JoinError> {
+        self.authority.as_ref().ok_or(JoinError::NoAuthority)
+    }
+
+    /// Calls `edit` with the registry and the cluster's time in ms, and returns its result once its changes are committed.
+    async fn change<T>(
+        &self,
+        edit: impl FnOnce(&mut Registry, i64, Exists<'_>) -> Result<T, JoinError>,
+    ) -> Result<T, RpcError> {
+        let replica = self.meta.leading().await?;
+        let _changing = self.changing.lock().await;
+        let view = replica.group.view().await.1;
+        let state = view.state().clone();
+        let unavailable = |why| RpcError::new(ErrorKind::Unavailable, why);
+        if state.params.is_some() && state.feature_level < JOIN_TOKENS {
+            return Err(RpcError::new(ErrorKind::Rejected, how_to_raise(&state, JOIN_TOKENS)));
+        }
+        let table = view.into_shared_state().filter(|table| !table.is_pending(Space::EdgeClusters));
+        let table = table.ok_or_else(|| unavailable("the edge clusters are being taken over from the bucket"))?;
+        let (expected_version, before) = registry_of(&table)?;
+        let mut registry = before.clone();
+        let result =
+            edit(&mut registry, replica.leader.time_for_shared_state(), &|ring| state.scrapers.ring(ring).is_some())?;
+        if registry != before {
+            let value = compress(&registry.encode());
+            let swap = SwapRequest { key: Some(registry_key().to_proto()), expected_version, value, keep_for_ms: 0 };
+            if replica.leader.change_shared_state(Change::Swap(swap)).await?.is_conflict {
+                return Err(unavailable("another request has changed the edge clusters"));
+            }
+        }
+        Ok(result)
+    }
+}
+
+#[tonic::async_trait]
+impl Join for JoinService {
+    async fn invite(&self, request: Request<InviteRequest>) -> Result<Response<InviteReply>, Status> {
+        let (_, client, request) = request.into_parts();
+        let terms = request.terms.clone().unwrap_or_default();
+        let invited = self.change(|registry, now_ms, exists| {
+            let authorities = self.authority()?.pins_for(&terms.rings.parse()?, now_ms)?;
+            Ok(InviteReply { authorities, expires_ms: registry.invite(&request, now_ms, exists)? })
+        });
+        let reply = invited.await?;
+        audit(&client, &format!("a join token for {}", terms.rings));
+        Ok(Response::new(reply))
+    }
+
+    async fn certify(&self, request: Request<CertifyRequest>) -> Result<Response<CertifyReply>, Status> {
+        let (_, client, request) = request.into_parts();
+        let applicant = Applicant::new(&request).map_err(RpcError::from)?;
+        let certified = self.change(|registry, now_ms, exists| {
+            registry.admit(&applicant, now_ms, exists)?;
+            self.authority()?.issue(&applicant, now_ms)
+        });
+        let reply = certified.await?;
+        audit(&client, &format!("a certificate for ring {} and tenant {}", request.ring, request.tenant));
+        Ok(Response::new(reply))
+    }
+
+    async fn revoke(&self, request: Request<RevokeRequest>) -> Result<Response<RevokeReply>, Status> {
+        let (_, client, request) = request.into_parts();
+        match request
+            .subject
+            .ok_or_else(|| RpcError::new(ErrorKind::Rejected, "the request names nothing to revoke"))?
+        {
+            Subject::Ring(ring) => {
+                self.change(|registry, _, exists| registry.revoke_ring(&ring, exists)).await?;
+                audit(&client, &format!("revoke ring {ring}"));
+            }
+            Subject::TokenHash(hash) => {
+                self.change(|registry, now_ms, _| registry.revoke_token(&hash, now_ms)).await?;
+                audit(&client, "revoke a join token");
+            }
+        }
+        Ok(Response::new(RevokeReply {}))
+    }
+}
