@@ -7,6 +7,7 @@ import { Failure, State } from "../parts/basics.tsx";
 import { Blocks } from "../parts/blocks.tsx";
 import { Compaction, type CompactionStatus } from "../parts/compaction.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
+import { type Ring, Rings } from "../parts/rings.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { Deletions } from "../storage/deletions.tsx";
 import { roughDuration } from "../text/duration.ts";
@@ -73,7 +74,7 @@ interface Status {
   wantedShards: string;
   isResharding: boolean;
   slotMoves: { slot: number; from: number; to: number }[];
-  rings: { name: string; scrapers: number; targets: number; externalLabels: string[]; tenants: string[] }[];
+  rings: Ring[];
   scrapers: Member[];
   rulers: Member[];
   blocks: { count: number; bytes: number };
@@ -172,18 +173,7 @@ function Overview({ status }: { status: Status }) {
       />
       {status.slotMoves.length > 0 && <p>{count(status.slotMoves.length, "slot")} moving to other shards.</p>}
       <h2>Rings</h2>
-      <GrowingTable
-        label="Rings"
-        rows={status.rings}
-        name={(ring) => ring.name}
-        columns={[
-          { title: "Ring", order: (ring) => ring.name, cell: (ring) => ring.name || "without a name" },
-          { title: "Scrapers", isNumber: true, order: (ring) => ring.scrapers, cell: (ring) => (ring.scrapers ? whole(ring.scrapers) : <State kind="bad">none</State>) },
-          { title: "Targets", isNumber: true, order: (ring) => ring.targets, cell: (ring) => reported(whole(ring.targets)) },
-          { title: "External labels", cell: (ring) => <code>{ring.externalLabels.join(" ")}</code> },
-          { title: "Tenants", cell: (ring) => ring.tenants.join(", ") },
-        ]}
-      />
+      <Rings rings={status.rings} isStale={status.isStale} />
       <Members title="Scrapers" members={status.scrapers} what="Targets" isStale={status.isStale} />
       <Members title="Rulers" members={status.rulers} what="Groups" isStale={status.isStale} />
     </>

@@ -99,6 +99,21 @@ test("compaction has its backlog, failures and workers", () =>
     await show(null, "Not known: meta has no leader");
   }));
 
+test("a silent cluster has its last report", () =>
+  open("cluster", async (page) => {
+    await sees(page, "Certificate ends");
+    const { data } = await (await page.request.get(`${base}api/v1/status/cluster`)).json();
+    const times = { contactMs: Date.now() - 7_200_000, certificateExpiresMs: Date.UTC(2020, 5, 15) };
+    const lastReport = { ...times, hasBacklog: true, backlogBytes: 3 << 20, targets: 12, series: 34_000, versions: ["1.2.3"] };
+    data.rings = [{ name: "eu-west-1", scrapers: 0, targets: 0, externalLabels: [], tenants: [], lastReport }];
+    await page.route("**/api/v1/status/cluster*", (route) => route.fulfill({ json: { status: "success", data } }));
+    await page.evaluate(() => dispatchEvent(new Event("ready")));
+    await sees(page, "eu-west-1");
+    const cells = await page.getByRole("table", { name: "Rings" }).locator("td").allTextContents();
+    assert.match(cells.join(";"), /^eu-west-1;none;2h.* ago;3 MiB;12;34,000;1\.2\.3;2020-06-1/);
+    await isReadable(page);
+  }));
+
 test("a running query is ended", () =>
   open("queries", async (page) => {
     let isEnded = false;
