@@ -61,7 +61,13 @@ edge:
   gateway: ""
   # Size of the volume that keeps samples while the gateway is not reachable.
   bufferSize: 10Gi
-  # Secret with tls.crt, tls.key and ca.crt for connections to the gateway: see gateway.rings.
+  # The join token that `ringwood ctl clusters invite` prints. With it, this cluster gets and renews its certificate by itself.
+  joinToken: ""
+  # Instead of joinToken: a Secret that has it in the key `token`.
+  joinTokenSecret: ""
+  # Tenant of the samples, which must be that of the join token. Default: anonymous.
+  tenant: ""
+  # Instead of a join token: a Secret with tls.crt, tls.key and ca.crt for connections to the gateway: see gateway.rings.
   tlsSecret: ""
 
 # Certificates for the connections between Ringwood's processes.
@@ -302,7 +308,10 @@ compactor:
 # The address for scrapers of other clusters.
 gateway:
   enabled: false
-  # The clusterName of each other cluster. Its certificate is kept in the Secret <release>-tls-ring-<name>.
+  # Whether edge clusters can join with tokens, for which ingesters get the Secret <release>-authority with tls.crt and tls.key.
+  # Default: true with the tls.provider ringwood or cert-manager.
+  joinTokens: null
+  # The clusterName of each edge cluster without a join token. Its certificate is kept in the Secret <release>-tls-ring-<name>.
   rings: []
   replicas: 2
   resources:

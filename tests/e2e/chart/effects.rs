@@ -150,6 +150,10 @@ fn mistakes_in_values_are_named() {
         ("ingester.resources.limits.memory=4GB", "4GB is not a size"),
         ("scraper.buffer.size=1Mi", "needs at least 64Mi"),
         ("mode=edge", "mode: edge needs edge.gateway"),
+        ("edge.joinToken=abc", "joinToken"),
+        ("edge.joinTokenSecret=a", "a join token needs mode: edge"),
+        ("edge.joinTokenSecret=a,edge.tlsSecret=b", "set only one of"),
+        ("gateway.joinTokens=true,tls.provider=none", "gateway.joinTokens needs certificates"),
         ("prometheus.prometheusSpec.additionalScrapeConfigs=a: [", "not valid YAML"),
     ] {
         let Some(rendered) = Release::render("", &["--set", values], "0.1.0") else { return };

@@ -10,6 +10,7 @@ mod default_rules;
 mod effects;
 mod grafana;
 mod history;
+mod joining;
 mod packaging;
 mod pods;
 mod release;

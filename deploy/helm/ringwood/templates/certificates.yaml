@@ -3,7 +3,8 @@
 {{- $roles = append $roles "gateway" }}
 {{- end }}
 {{- $rings := .Values.gateway.rings | default list }}
-{{- if and (eq .Values.tls.provider "ringwood") (eq .Values.mode "cluster") }}
+{{- $joins := include "ringwood.joins" . }}
+{{- if or $joins (and (eq .Values.tls.provider "ringwood") (eq .Values.mode "cluster")) }}
 {{- $full := include "ringwood.fullname" . }}
 {{- $namespace := include "ringwood.namespace" . }}
 {{- $name := printf "%s-certificates" $full }}
@@ -14,6 +15,18 @@
 {{- end }}
 {{- range $rings }}
 {{- $secrets = append $secrets (printf "%s-tls-ring-%s" $full .) }}
+{{- end }}
+{{- if $joins }}
+{{- $secrets = list (printf "%s-ring-key" $full) (printf "%s-tls-edge" $full) }}
+{{- end }}
+{{- with .Values.edge.joinToken }}
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "ringwood.metadata" (merge (dict "name" (printf "%s-join-token" $full)) $object) | nindent 2 }}
+data:
+  token: {{ b64enc . }}
+---
 {{- end }}
 apiVersion: v1
 kind: ServiceAccount
@@ -65,19 +78,34 @@ spec:
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             - tool
+            {{- if $joins }}
+            - join
+            - {{ printf "--gateway=%s" .Values.edge.gateway | quote }}
+            - {{ printf "--tenant=%s" (.Values.edge.tenant | default "anonymous") | quote }}
+            - --token-file=/join/token
+            {{- else }}
             - kubernetes-certificates
             {{- range $roles }}
             - {{ . }}
             {{- end }}
-            - --secrets={{ $namespace }}/{{ $full }}
-            - --ring={{ .Values.clusterName }}
             {{- range $rings }}
             - --edge-ring={{ . }}
             {{- end }}
+            {{- end }}
+            - --secrets={{ $namespace }}/{{ $full }}
+            - --ring={{ .Values.clusterName }}
           securityContext:
             {{- include "ringwood.containerSecurity" . | nindent 12 }}
           resources:
             requests: {cpu: 10m, memory: 16Mi}
+      {{- if $joins }}
+          volumeMounts:
+            - {name: join, mountPath: /join, readOnly: true}
+      volumes:
+        # Renewals need no token.
+        - name: join
+          secret: {secretName: {{ .Values.edge.joinTokenSecret | default (printf "%s-join-token" $full) }}, optional: true, defaultMode: 288}
+      {{- end }}
 {{- end }}
 {{- if and (eq .Values.tls.provider "cert-manager") (eq .Values.mode "cluster") }}
 {{- $name := include "ringwood.fullname" . }}

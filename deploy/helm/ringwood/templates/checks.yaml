@@ -10,6 +10,20 @@
 {{- if and (eq .Values.mode "edge") (or (not .Values.edge.gateway) (not .Values.clusterName)) }}
 {{- fail "mode: edge needs edge.gateway, the address of the gateway, and clusterName, which tells the clusters apart" }}
 {{- end }}
+{{- if gt (list .Values.edge.joinToken .Values.edge.joinTokenSecret .Values.edge.tlsSecret | compact | len) 1 }}
+{{- fail "edge: set only one of joinToken, joinTokenSecret and tlsSecret" }}
+{{- end }}
+{{- if and (ne .Values.mode "edge") (or .Values.edge.joinToken .Values.edge.joinTokenSecret) }}
+{{- fail "edge: a join token needs mode: edge" }}
+{{- end }}
+{{- if and (eq .Values.mode "edge") (not .Values.edge.tlsSecret) (not (include "ringwood.joins" .)) .Release.IsUpgrade }}
+{{- if lookup "v1" "Secret" (include "ringwood.namespace" .) (printf "%s-ring-key" (include "ringwood.fullname" .)) }}
+{{- fail "edge: this cluster has joined with a token, and would lose its certificate. Keep edge.joinToken or edge.joinTokenSecret, even if the token has expired" }}
+{{- end }}
+{{- end }}
+{{- if and .Values.gateway.joinTokens (eq .Values.tls.provider "none") }}
+{{- fail "gateway.joinTokens needs certificates: choose another tls.provider" }}
+{{- end }}
 {{- if gt (int .Values.ingester.shards) 4096 }}
 {{- fail "ingester.shards: there are only 4096 slots" }}
 {{- end }}

@@ -36,6 +36,11 @@
 {{- $tenants := printf "%s-tenants" (include "ringwood.fullname" .) }}
 {{- $volumes := list (dict "name" "tenants" "secret" (dict "secretName" $tenants)) }}
 {{- $mounts := list (dict "name" "data" "mountPath" "/data") (dict "name" "tenants" "mountPath" "/etc/tenants" "readOnly" true) }}
+{{- if include "ringwood.takesJoinTokens" . }}
+{{- $volumes = append $volumes (dict "name" "authority" "secret" (dict "secretName" (printf "%s-authority" (include "ringwood.fullname" .)) "defaultMode" 288)) }}
+{{- $mounts = append $mounts (dict "name" "authority" "mountPath" "/authority" "readOnly" true) }}
+{{- $defaults = merge $defaults (dict "JOIN_AUTHORITY_CERT" "/authority/tls.crt" "JOIN_AUTHORITY_KEY" "/authority/tls.key" "INVITE_SET_STRING" (include "ringwood.imageValues" .)) }}
+{{- end }}
 {{- $process := merge (dict "args" $args "env" $env "defaults" $defaults "resources" $resources "usesBucket" true "volumes" $volumes "mounts" $mounts) $object }}
 # The URLs of Alertmanagers may have passwords.
 apiVersion: v1

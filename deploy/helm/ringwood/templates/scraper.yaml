@@ -36,7 +36,8 @@
 {{- if $isEdge }}
 {{- $args = append $args (printf "--cluster.gateway=%s" .Values.edge.gateway) }}
 {{- $args = append $args (printf "--kubernetes.rules=%s" (include "ringwood.ruleLabels" .)) }}
-{{- with .Values.edge.tlsSecret }}
+{{- $_ := set $defaults "SCRAPE_TENANT" .Values.edge.tenant }}
+{{- with .Values.edge.tlsSecret | default (and (include "ringwood.joins" .) (printf "%s-tls-edge" (include "ringwood.fullname" .))) }}
 {{- $volumes = append $volumes (dict "name" "tls" "secret" (dict "secretName" . "defaultMode" 288)) }}
 {{- $mounts = append $mounts (dict "name" "tls" "mountPath" "/tls" "readOnly" true) }}
 {{- $env = include "ringwood.tlsEnv" $ | fromYamlArray }}

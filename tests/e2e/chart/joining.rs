@@ -1,0 +1,49 @@
+//! The values for join tokens.
+
+use serde_json::json;
+
+use crate::release::{Release, items};
+
+fn edge(values: &str) -> String {
+    format!("{{mode: edge, clusterName: east, edge: {{gateway: 'a:1', {values}}}}}")
+}
+
+#[test]
+fn only_ingesters_get_the_key_of_the_authority() {
+    for (values, has_key) in [
+        ("gateway: {enabled: false}", false),
+        ("gateway: {enabled: true}", true),
+        ("gateway: {enabled: true, joinTokens: false}", false),
+        ("gateway: {enabled: true}, tls: {provider: cert-manager}", true),
+        ("gateway: {enabled: true}, tls: {provider: secrets}", false),
+        ("gateway: {enabled: true, joinTokens: true}, tls: {provider: secrets}", true),
+    ] {
+        let Some(release) = Release::new(&format!("{{image: {{registry: r, tag: t}}, {values}}}")) else { return };
+        let mounts_key = |ending| release.pod(ending).to_string().contains("-authority");
+        assert_eq!(mounts_key("-ingester"), has_key, "{values}");
+        if has_key {
+            assert!(!["", "-gateway", "-scraper", "-compactor"].into_iter().any(mounts_key), "{values}");
+            let image = release.variable("-ingester", "RINGWOOD_INVITE_SET_STRING");
+            assert_eq!(image, "image.registry=r,image.repository=ringwood,image.tag=t");
+        }
+    }
+}
+
+#[test]
+fn an_edge_cluster_makes_its_own_secrets_and_another_token_restarts_no_scraper() {
+    let Some(release) = Release::new(&edge("tenant: team, joinToken: ringwood-join-1.abc")) else { return };
+    let certificate = &release.volume_at("-scraper", "/tls")["secret"]["secretName"];
+    assert_eq!(release.object("Role", "-certificates")["rules"][1]["resourceNames"][1], *certificate);
+    assert!(release.find("Secret", "-tls-edge").is_none() && release.find("Secret", "-ring-key").is_none());
+    assert_eq!(release.variable("-scraper", "RINGWOOD_SCRAPE_TENANT"), "team");
+    assert!(items(&release.container("-certificates")["args"]).any(|flag| flag == "--tenant=team"));
+
+    let of_git = Release::new(&edge("tenant: team, joinTokenSecret: sealed")).unwrap();
+    let token = &of_git.volume_at("-certificates", "/join")["secret"];
+    assert_eq!(*token, json!({"secretName": "sealed", "optional": true, "defaultMode": 288}));
+    assert_eq!(of_git.object("StatefulSet", "-scraper"), release.object("StatefulSet", "-scraper"));
+
+    let copied = Release::new(&edge("tlsSecret: copied")).unwrap();
+    assert_eq!(copied.volume_at("-scraper", "/tls")["secret"]["secretName"], "copied");
+    assert!(copied.find("Deployment", "-certificates").is_none());
+}
