@@ -15,8 +15,8 @@ GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -ldflags=-s -gcflags=all=-dw
 
 .DEFAULT_GOAL := help
 .PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages deny lint test-binaries kubernetes-short unit nextest test-neon \
-	dashboards dashboard-packages test-dashboards screenshots release s3-server alertmanager real-parts tools \
-	bench bench-memory bench-storage bench-history bench-tenants bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-scale sim-bugs sim-mistakes chaos careless overload upgrade figures soak
+	dashboards dashboard-packages test-dashboards screenshots release s3-server alertmanager kube-state-metrics real-parts tools \
+	bench bench-memory bench-storage bench-history bench-tenants bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-scale sim-bugs sim-mistakes chaos careless overload many-clusters upgrade figures soak
 
 # A line `##@ Title` begins a section, and a target with a comment `## Text` is listed in it.
 help:
@@ -181,8 +181,13 @@ kubernetes-short: test-binaries real-parts
 		then $(call kubernetes-test,debug) -run Short; \
 		else $(call skip,it needs Go and micromamba and must run as root); fi
 
-kubernetes: release packages real-parts ## Install, scale and upgrade the Helm chart on a real control plane: make kubernetes ONLY=Operations/edge.
-	$(call kubernetes-test,release) -run "$${ONLY:-Install|Operations|Upgrade|Autoscaling}"
+# Without optimization, it compiles faster.
+kube-state-metrics:
+	@[ -x target/tools/kube-state-metrics ] || \
+		GOGC=400 GOBIN=$(CURDIR)/target/tools go install -ldflags=-s '-gcflags=all=-dwarf=false -N -l' k8s.io/kube-state-metrics/v2@v2.19.1
+
+kubernetes: release packages real-parts kube-state-metrics dashboard-packages ## Install, scale and upgrade the Helm chart on a real control plane: make kubernetes ONLY=Operations/edge.
+	$(call kubernetes-test,release) -run "$${ONLY:-Install|Operations|Upgrade|Autoscaling|Join}"
 
 upgrade: ## Test a rolling upgrade from the previous version, with both versions in one cluster.
 	tests/e2e/upgrade/build
@@ -216,6 +221,11 @@ overload: release s3-server ## Let one tenant overload a cluster with 1 GiB per 
 	ulimit -n $$(ulimit -Hn) && OVERLOAD_SECONDS=$$((60 * $${MINUTES:-30})) OVERLOAD_PERCENT=100 \
 		OVERLOAD_BINARY=$(abspath $(or $(CARGO_TARGET_DIR),target))/release/ringwood \
 		cargo test --workspace --test cluster overload:: -- --nocapture
+
+many-clusters: $(if $(BINARY),,release) ## Join small rings by token, with certificates of 30 seconds and an outage of the centre: make many-clusters RINGS=100.
+	ulimit -n $$(ulimit -Hn) && JOIN_RINGS=$${RINGS:-100} JOIN_LIFETIME_SECONDS=30 \
+		JOIN_BINARY=$(abspath $(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/release/ringwood)) \
+		cargo test --workspace --test cluster joining::trial:: -- --nocapture
 
 fuzz: ## Fuzz one parser for a minute: make fuzz TARGET=chunk (needs nightly Rust and cargo-fuzz; `ls fuzz/targets`).
 	cargo +nightly fuzz run --fuzz-dir fuzz --features libfuzzer $(TARGET) -- -max_total_time=$${SECONDS_PER_TARGET:-60}

@@ -160,7 +160,7 @@ func (r *release) nameBucket(t *testing.T) {
 		"--bucket.setting=aws_endpoint=http://s3.default.svc:9000", "--url=http://localhost:9090")
 }
 
-// addEdge follows the README of the chart.
+// addEdge follows the manual for a cluster without a join token.
 func (r *release) addEdge(t *testing.T) {
 	r.upgrade(t, "gateway.enabled=true,gateway.rings={east}")
 	edge := newCluster(t, "a")

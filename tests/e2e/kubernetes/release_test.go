@@ -103,7 +103,11 @@ type release struct {
 }
 
 func newCluster(t *testing.T, zones ...string) *release {
-	c := cluster.Start(t, absolute(filepath.Join(*output, t.Name())))
+	return newClusterWith(t, t.Name(), images, zones...)
+}
+
+func newClusterWith(t *testing.T, folder string, images map[string][]string, zones ...string) *release {
+	c := cluster.Start(t, absolute(filepath.Join(*output, folder)))
 	t.Logf("logs are in %s/logs", c.Folder)
 	c.StartNodes(t, zones, images)
 	c.Do(t, "kubectl", "create", "namespace", "monitoring")

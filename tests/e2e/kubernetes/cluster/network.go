@@ -17,6 +17,9 @@ const (
 
 func (c *Cluster) ip(net, host int) string { return fmt.Sprintf("10.%d.%d.%d", c.number, net, host) }
 
+// ControlPlane is the address of the control plane. Pods also reach servers of the test there.
+func (c *Cluster) ControlPlane() string { return c.address() }
+
 func (c *Cluster) address() string { return c.ip(controlNet, 1) }
 
 func (c *Cluster) dnsAddress() string { return c.ip(serviceNet, 10) }

@@ -26,7 +26,8 @@ var addons string
 // Images maps the names of images, without their tags, to a program and its first arguments.
 func (c *Cluster) StartNodes(t *testing.T, zones []string, images map[string][]string) {
 	c.images = images
-	flags := []string{"--kubeconfig=kubeconfig", "--leader-elect=false", "--secure-port=0"}
+	flags := []string{"--kubeconfig=kubeconfig", "--leader-elect=false", "--bind-address=" + c.address(),
+		"--tls-cert-file=tls.crt", "--tls-private-key-file=tls.key", "--authorization-always-allow-paths=/metrics"}
 	c.Run("kube-scheduler", flags...)
 	c.Run("kube-controller-manager", append(flags, "--root-ca-file=ca.crt", "--flex-volume-plugin-dir=plugins")...)
 	c.pods.follow(c, "/api/v1/pods")
@@ -100,6 +101,9 @@ func (c *Cluster) serveKubelets() {
 			return
 		}
 		fmt.Fprintln(w, "kubelet_running_pods", len(c.Pods()))
+		if r.URL.Path == "/metrics" && c.hasUsage.Load() {
+			c.writeVolumes(w)
+		}
 		if r.URL.Path == "/metrics/cadvisor" && c.hasUsage.Load() {
 			address, _, _ := strings.Cut(r.Host, ":")
 			c.writeUsage(w, "node-"+address[strings.LastIndex(address, ".")+1:])
@@ -111,26 +115,6 @@ func (c *Cluster) serveKubelets() {
 	server := &http.Server{Addr: fmt.Sprint(c.address(), ":", kubeletPort), Handler: routes, ErrorLog: c.log}
 	context.AfterFunc(c.ctx, func() { c.report(server.Close()) })
 	c.tasks.Go(func() { c.report(server.ListenAndServeTLS(c.file("tls.crt"), c.file("tls.key"))) })
-}
-
-// ReportUsage makes the kubelets report that each node uses 500m and 1Gi, and each container 50m and 32Mi.
-func (c *Cluster) ReportUsage() { c.hasUsage.Store(true) }
-
-func (c *Cluster) writeUsage(w http.ResponseWriter, node string) {
-	write := func(labels string, cores float64, bytes int) {
-		// Like cAdvisor's, the samples have the time of their measurement.
-		at := time.Now().UnixMilli()
-		fmt.Fprintf(w, "container_cpu_usage_seconds_total{%s} %f %d\n", labels, cores*float64(at)/1000, at)
-		fmt.Fprintf(w, "container_memory_working_set_bytes{%s} %d %d\n", labels, bytes, at)
-	}
-	write(`id="/"`, 0.5, 1<<30)
-	for _, pod := range c.Pods() {
-		if pod.Spec.NodeName == node {
-			labels := fmt.Sprintf("id=%q,namespace=%q,pod=%q", "/kubepods/"+pod.UID, pod.Namespace, pod.Name)
-			write(labels, 0.05, 32<<20)
-			write(fmt.Sprintf("%s,container=%q", labels, pod.Spec.Containers[0].Name), 0.05, 32<<20)
-		}
-	}
 }
 
 // mayReadMetrics asks the API server what kubelet asks it.

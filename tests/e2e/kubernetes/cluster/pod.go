@@ -22,6 +22,7 @@ type worker struct {
 	podIP, hostIP   string
 	phase           string
 	state           Object
+	lastState       Object
 	restarts        int
 	sidecars        []*exec.Cmd
 	isReady         atomic.Bool
@@ -138,7 +139,8 @@ func (w *worker) supervise(command *exec.Cmd) int {
 
 func (w *worker) ended(code int) {
 	w.isReady.Store(false)
-	w.state = Object{"terminated": Object{"exitCode": code, "finishedAt": now()}}
+	reason := map[bool]string{true: "Completed", false: "Error"}[code == 0]
+	w.state = Object{"terminated": Object{"exitCode": code, "reason": reason, "finishedAt": now()}}
 	if !w.refresh() {
 		return
 	}
@@ -147,6 +149,8 @@ func (w *worker) ended(code int) {
 	switch {
 	case !isOver:
 		w.restarts++
+		w.lastState = w.state
+		w.state = Object{"waiting": Object{"reason": "CrashLoopBackOff"}}
 		defer sleep(w.ctx, restartPause)
 	case code == 0:
 		w.phase = "Succeeded"
@@ -171,6 +175,7 @@ func (w *worker) reportStatus() {
 			"conditions": []Object{{"type": "Ready", "status": ready, "lastTransitionTime": now()}},
 			"containerStatuses": []Object{{
 				"name": w.container.Name, "image": w.container.Image, "ready": isReady, "restartCount": w.restarts, "state": w.state,
+				"lastState": w.lastState,
 			}},
 		},
 	}, nil)
