@@ -172,8 +172,13 @@ impl Outsider {
         record: &entry::Record,
     ) -> Option<entry::RecordAnswer> {
         let mut client = IngestClient::new(self.nodes.client(node)?);
-        let request =
-            ingest::AppendRequest { sequence: 1, shard: shard.0, map_epoch: 1, records: vec![record.clone()] };
+        let request = ingest::AppendRequest {
+            sequence: 1,
+            shard: shard.0,
+            map_epoch: 1,
+            records: vec![record.clone()],
+            ..Default::default()
+        };
         let answered = async {
             let mut replies = client.append(tokio_stream::iter([request])).await.ok()?.into_inner();
             match replies.message().await.ok()??.reply? {

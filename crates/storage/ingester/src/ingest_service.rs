@@ -138,7 +138,7 @@ async fn append(
     while open || !under_way.is_empty() {
         tokio::select! {
             request = requests.message(), if open => match request {
-                Ok(Some(mut request)) => match Forbidden::take(&mut request.records, &writer, |it| (&it.ring, &it.tenant)) {
+                Ok(Some(mut request)) => match admit(&mut request, &writer) {
                     Ok(forbidden) => under_way.push(append_one(&replicas, request, forbidden)),
                     Err(refused) => {
                         drop(replies.send(Err(refused)).await);
@@ -150,6 +150,7 @@ async fn append(
             },
             Some(mut reply) = under_way.next() => {
                 reply.window_bytes = std::mem::take(&mut window_bytes);
+                reply.takes_compressed = reply.window_bytes > 0;
                 if replies.send(Ok(reply)).await.is_err() {
                     return;
                 }
@@ -158,8 +159,14 @@ async fn append(
     }
 }
 
+/// Decompresses a request, and takes out the records that its writer may not send.
+fn admit(request: &mut ingest::AppendRequest, writer: &Extensions) -> Result<Forbidden, Status> {
+    record::decompress(request).map_err(|error| Status::invalid_argument(error.to_string()))?;
+    Forbidden::take(&mut request.records, writer, |it| (&it.ring, &it.tenant))
+}
+
 async fn append_one(replicas: &Replicas, request: ingest::AppendRequest, forbidden: Forbidden) -> ingest::AppendReply {
-    let ingest::AppendRequest { sequence, shard, map_epoch, mut records } = request;
+    let ingest::AppendRequest { sequence, shard, map_epoch, mut records, .. } = request;
     let bytes = records.iter().map(Message::encoded_len).sum();
     let started = replicas.clock().now();
     let outcome = match replicas.get(ShardId(shard)) {
@@ -182,7 +189,7 @@ async fn append_one(replicas: &Replicas, request: ingest::AppendRequest, forbidd
         Outcome::Unknown => Reply::Unknown(ingest::Unknown {}),
         Outcome::Busy => Reply::Busy(ingest::Busy { reason: format!("the queue of shard {shard} is full") }),
     };
-    ingest::AppendReply { sequence, reply: Some(reply), window_bytes: 0 }
+    ingest::AppendReply { sequence, reply: Some(reply), ..Default::default() }
 }
 
 fn refusal(reason: String) -> RecordAnswer {

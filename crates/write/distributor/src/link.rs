@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use model::{NodeId, ShardId};
 use parking_lot::Mutex;
@@ -49,6 +50,7 @@ struct Link {
     /// Bounded by the window.
     requests: mpsc::UnboundedSender<AppendRequest>,
     window: Window,
+    takes_compressed: AtomicBool,
     replies: Mutex<Replies>,
 }
 
@@ -76,7 +78,16 @@ impl Links {
         let link = self.link(node).ok_or(Failure::Lost)?;
         let room = link.window.room(bytes as u64).await.ok_or(Failure::Lost)?;
         let (awaited, reply) = Awaited::new(&link).ok_or(Failure::Lost)?;
-        let request = AppendRequest { sequence: awaited.sequence, shard: shard.0, map_epoch, records };
+        let mut request = AppendRequest {
+            sequence: awaited.sequence,
+            shard: shard.0,
+            map_epoch,
+            records,
+            ..AppendRequest::default()
+        };
+        if link.takes_compressed.load(Ordering::Relaxed) {
+            record::compress(&mut request);
+        }
         link.requests.send(request).map_err(|_| Failure::Lost)?;
         let reply = self.clock.timeout(self.config.deadline, reply).await;
         drop((awaited, room));
@@ -97,7 +108,12 @@ impl Links {
         let client = self.nodes.short_client(node)?;
         let (requests, outgoing) = mpsc::unbounded_channel();
         let replies = Replies { next_sequence: 1, awaited: Some(BTreeMap::new()) };
-        let link = Arc::new(Link { requests, window: Window::new(FIRST_WINDOW), replies: Mutex::new(replies) });
+        let link = Arc::new(Link {
+            requests,
+            window: Window::new(FIRST_WINDOW),
+            takes_compressed: AtomicBool::new(false),
+            replies: Mutex::new(replies),
+        });
         open.insert(node, link.clone());
         let links = self.clone();
         let opened = link.clone();
@@ -126,6 +142,7 @@ impl Link {
     fn take(&self, reply: AppendReply) {
         if reply.window_bytes != 0 {
             self.window.set_limit(reply.window_bytes);
+            self.takes_compressed.fetch_or(reply.takes_compressed, Ordering::Relaxed);
         }
         let Some(content) = reply.reply else { return };
         let awaited = self.replies.lock().awaited.as_mut().and_then(|awaited| awaited.remove(&reply.sequence));

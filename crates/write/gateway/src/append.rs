@@ -73,7 +73,7 @@ async fn pass_on(
     while is_open || !under_way.is_empty() {
         tokio::select! {
             request = requests.message(), if is_open => match request {
-                Ok(Some(mut request)) => match Forbidden::take(&mut request.records, &writer, |it| (&it.ring, &it.tenant)) {
+                Ok(Some(mut request)) => match admit(&mut request, &writer) {
                     Ok(forbidden) => under_way.push(pass_on_one(&relay, request, forbidden)),
                     Err(refused) => {
                         drop(replies.send(Err(refused)).await);
@@ -85,7 +85,8 @@ async fn pass_on(
             },
             Some((sequence, reply)) = under_way.next() => {
                 let window_bytes = std::mem::take(&mut window_bytes);
-                if replies.send(Ok(AppendReply { sequence, reply: Some(reply), window_bytes })).await.is_err() {
+                let reply = AppendReply { sequence, reply: Some(reply), window_bytes, takes_compressed: window_bytes > 0 };
+                if replies.send(Ok(reply)).await.is_err() {
                     return;
                 }
             }
@@ -93,9 +94,15 @@ async fn pass_on(
     }
 }
 
+/// Decompresses a request, and takes out the records that its writer may not send.
+fn admit(request: &mut AppendRequest, writer: &Extensions) -> Result<Forbidden, Status> {
+    record::decompress(request).map_err(|error| Status::invalid_argument(error.to_string()))?;
+    Forbidden::take(&mut request.records, writer, |it| (&it.ring, &it.tenant))
+}
+
 /// The sequence number of a batch, and the reply to it.
 async fn pass_on_one(relay: &Relay, request: AppendRequest, forbidden: Forbidden) -> (u64, Reply) {
-    let AppendRequest { sequence, shard, map_epoch, records } = request;
+    let AppendRequest { sequence, shard, map_epoch, records, .. } = request;
     let refusal = |reason| RecordAnswer { outcome: Outcome::Malformed.into(), reason, ..RecordAnswer::default() };
     let allowed = match records.is_empty() {
         true => Reply::Answer(Answer::default()),

@@ -59,7 +59,7 @@ pub fn encode_series(series: &[LabelsRef<'_>]) -> entry::LayoutDefinition {
     entry::LayoutDefinition { series_count: series.len() as u32, series: compressed(&joined), ..Default::default() }
 }
 
-fn compressed(bytes: &[u8]) -> Bytes {
+pub(crate) fn compressed(bytes: &[u8]) -> Bytes {
     if bytes.is_empty() {
         return Bytes::new();
     }

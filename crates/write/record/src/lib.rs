@@ -4,6 +4,7 @@
 //! ([`LayoutDefinition`]) and then referred to by its hash; one that is similar to another is sent as a delta. Pushed samples
 //! are sent as [`PushedSeries`]. The messages are defined in `entry.proto`: see docs/formats/entry.md.
 
+mod compression;
 mod decode;
 mod definition;
 mod limits;
@@ -12,6 +13,7 @@ mod routing;
 mod row;
 mod times;
 
+pub use compression::{compress, decompress};
 pub use decode::{Malformed, decode_samples, decode_scrape, decode_target, needed_level};
 pub use definition::{
     DefinitionError, decode_definition, decode_family, encode_definition, encode_family, encode_series,

@@ -119,7 +119,7 @@ impl FakeNode {
         replies: mpsc::UnboundedSender<Result<AppendReply, Status>>,
     ) {
         let window = self.world.lock().window;
-        let first = AppendReply { sequence: 0, reply: None, window_bytes: window };
+        let first = AppendReply { window_bytes: window, ..AppendReply::default() };
         let _ = replies.send(Ok(first));
         while let Some(Ok(request)) = requests.next().await {
             let bytes: u64 = request.records.iter().map(prost_len).sum();
@@ -142,7 +142,8 @@ impl FakeNode {
                     self.tasks.spawn_until_stopped("reply", async move {
                         node.clock.sleep(pause).await;
                         node.world.lock().give(node.id, bytes);
-                        let reply = AppendReply { sequence: request.sequence, reply: Some(reply), window_bytes: 0 };
+                        let reply =
+                            AppendReply { sequence: request.sequence, reply: Some(reply), ..AppendReply::default() };
                         let _ = replies.send(Ok(reply));
                     });
                 }
