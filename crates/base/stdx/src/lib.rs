@@ -15,6 +15,7 @@ mod driven;
 mod erased;
 mod error_chain;
 mod error_class;
+pub mod event;
 mod machine;
 mod paged_vec;
 mod real_disk;

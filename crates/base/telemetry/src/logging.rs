@@ -1,16 +1,34 @@
 //! Structured logs.
 
-use std::str::FromStr;
+mod events;
+mod fields;
+mod level;
+mod logfmt;
+mod recent;
+mod repeats;
 
-use tracing_subscriber::EnvFilter;
+use std::str::FromStr;
+use std::sync::OnceLock;
+
+use tracing_subscriber::filter::FilterExt;
+use tracing_subscriber::fmt::writer::MakeWriterExt;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::{SubscriberInitExt, TryInitError};
+use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
+
+pub use self::events::{Event, take_events};
+pub use self::recent::recent_log;
+pub use self::repeats::log_repeats;
+
+static LEVEL: OnceLock<reload::Handle<EnvFilter, Registry>> = OnceLock::new();
 
 /// The format of log lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum LogFormat {
     /// Text for people: time, level, module, message, fields.
     #[default]
+    Text,
+    /// Pairs of key and value.
     Logfmt,
     /// One JSON object per line.
     Json,
@@ -18,14 +36,15 @@ pub enum LogFormat {
 
 /// A text that names no [`LogFormat`].
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[error("unknown log format {0:?}: expected logfmt or json")]
+#[error("unknown log format {0:?}: expected text, logfmt or json")]
 pub struct UnknownLogFormat(String);
 
 impl FromStr for LogFormat {
     type Err = UnknownLogFormat;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        match text {
+        match text.trim().to_ascii_lowercase().as_str() {
+            "text" => Ok(Self::Text),
             "logfmt" => Ok(Self::Logfmt),
             "json" => Ok(Self::Json),
             _ => Err(UnknownLogFormat(text.to_owned())),
@@ -49,15 +68,43 @@ pub enum LogLevelError {
 /// # Errors
 /// If `level` is invalid, or a logger is already installed.
 pub fn init_logging(level: &str, format: LogFormat) -> Result<(), LogLevelError> {
-    // openraft logs the details of each election at info; `consensus` logs what is relevant to operators.
-    let filter = EnvFilter::builder()
-        .parse(format!("openraft=error,{level}"))
-        .map_err(|_| LogLevelError::Level(level.to_owned()))?;
-    let registry = tracing_subscriber::registry().with(filter);
-    let layer = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
-    match format {
-        LogFormat::Logfmt => registry.with(layer.with_ansi(false)).try_init()?,
-        LogFormat::Json => registry.with(layer.json()).try_init()?,
+    // Earlier releases have started with any word.
+    let is_known = level::is_known(level);
+    let (filter, handle) = reload::Layer::new(level::filter(level)?);
+    let lines = tracing_subscriber::fmt::layer().with_ansi(false).with_writer(std::io::stderr.and(|| recent::Writer));
+    let lines = match format {
+        LogFormat::Text => lines.boxed(),
+        LogFormat::Logfmt => lines.fmt_fields(logfmt::Logfmt).event_format(logfmt::Logfmt).boxed(),
+        LogFormat::Json => lines.json().boxed(),
+    };
+    let lines = lines.with_filter(filter.or(level::errors()).and(repeats::Bound));
+    tracing_subscriber::registry().with(lines).with(events::layer()).try_init()?;
+    LEVEL.get_or_init(|| handle);
+    if !is_known {
+        tracing::warn!(
+            given = level,
+            "the log level is none of debug, info, warn and error, so it is taken for the name of a module"
+        );
     }
     Ok(())
+}
+
+/// Changes the level of the installed logger, if there is one.
+///
+/// # Errors
+/// If `level` is invalid.
+pub fn set_log_level(level: &str) -> Result<(), LogLevelError> {
+    let filter = level::filter(level)?;
+    if let Some(handle) = LEVEL.get() {
+        handle.reload(filter).expect("the logger lives as long as the process");
+    }
+    Ok(())
+}
+
+/// Checks that a text has only levels, such as `info`, and levels of modules, such as `shard=debug`.
+///
+/// # Errors
+/// If it has anything else, or nothing.
+pub fn check_log_level(level: &str) -> Result<(), LogLevelError> {
+    if level::is_known(level) { level::filter(level).map(drop) } else { Err(LogLevelError::Level(level.to_owned())) }
 }

@@ -1,0 +1,40 @@
+//! Which lines a level lets through.
+
+use tracing::{Level, Metadata};
+use tracing_subscriber::EnvFilter;
+use tracing_subscriber::filter::{FilterFn, LevelFilter, filter_fn};
+
+use super::LogLevelError;
+
+/// Logs an error for each message to a group that has stopped. The cause of a stop is logged elsewhere.
+const RAFT_HANDLE: &str = "openraft::raft::";
+
+/// The filter of a level. Modules that it does not name log from `info` up.
+pub(super) fn filter(level: &str) -> Result<EnvFilter, LogLevelError> {
+    let parts: Vec<String> = level.split(',').map(normalized).filter(|part| !part.is_empty()).collect();
+    // openraft logs the details of each election at info.
+    let directives = format!("info,openraft=error,{RAFT_HANDLE}=off,{}", parts.join(","));
+    EnvFilter::builder().parse(directives).map_err(|_| LogLevelError::Level(level.to_owned()))
+}
+
+/// Whether each part names a level.
+pub(super) fn is_known(level: &str) -> bool {
+    let names_level = |part: String| part.contains('=') || !part.is_empty() && part.parse::<LevelFilter>().is_ok();
+    level.split(',').map(normalized).all(names_level)
+}
+
+/// Errors are logged at any level.
+pub(super) fn errors() -> FilterFn<impl Fn(&Metadata<'_>) -> bool> {
+    filter_fn(|line| *line.level() == Level::ERROR && !line.target().starts_with(RAFT_HANDLE))
+        .with_max_level_hint(Level::ERROR)
+}
+
+/// Replaces the levels of other programs.
+fn normalized(part: &str) -> String {
+    match part.trim().to_ascii_lowercase().as_str() {
+        "warning" => "warn",
+        "err" | "fatal" | "critical" | "crit" | "panic" | "none" => "error",
+        _ => part.trim(),
+    }
+    .to_owned()
+}
