@@ -136,7 +136,10 @@ impl From<Status> for RpcError {
             (None, Code::ResourceExhausted | Code::Unimplemented | Code::FailedPrecondition) => ErrorKind::Unavailable,
             (None, _) => ErrorKind::Unknown,
         };
-        Self { kind, message: status.message().to_owned(), status: Some(Arc::new(status)) }
+        // tonic gives this code to the HTTP/2 error INADEQUATE_SECURITY. A status that a server has sent has no source.
+        let needs_tls = status.code() == Code::PermissionDenied && status.source().is_some();
+        let message = if needs_tls { "the server requires TLS" } else { status.message() };
+        Self { kind, message: message.to_owned(), status: Some(Arc::new(status)) }
     }
 }
 

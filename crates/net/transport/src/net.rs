@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::io;
+use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -40,7 +41,11 @@ pub trait Listener: Send {
 }
 
 /// Both directions of a connection.
-pub struct Io(Pin<Box<dyn Stream>>, Peer);
+pub struct Io {
+    stream: Pin<Box<dyn Stream>>,
+    peer: Peer,
+    client: Option<IpAddr>,
+}
 
 trait Stream: AsyncRead + AsyncWrite + Send {}
 impl<T: AsyncRead + AsyncWrite + Send> Stream for T {}
@@ -48,23 +53,32 @@ impl<T: AsyncRead + AsyncWrite + Send> Stream for T {}
 impl Io {
     /// A connection over any byte stream.
     pub fn new(stream: impl AsyncRead + AsyncWrite + Send + 'static) -> Self {
-        Self(Box::pin(stream), Peer::Unknown)
+        Self { stream: Box::pin(stream), peer: Peer::Unknown, client: None }
     }
 
     /// Sets what is known of the process at the other end.
     #[must_use]
     pub fn with_peer(self, peer: Peer) -> Self {
-        Self(self.0, peer)
+        Self { peer, ..self }
+    }
+
+    pub(crate) fn with_client(self, client: Option<IpAddr>) -> Self {
+        Self { client, ..self }
+    }
+
+    /// The address from which a TCP connection was accepted.
+    pub fn client(&self) -> Option<IpAddr> {
+        self.client
     }
 
     /// What is known of the process at the other end.
     pub fn peer(&self) -> &Peer {
-        &self.1
+        &self.peer
     }
 
     /// The same connection, on which reading fails once `severed` is canceled. It keeps `guard` until it is dropped.
     pub(crate) fn severable(self, severed: CancellationToken, guard: impl Send + 'static) -> Self {
-        let peer = self.1.clone();
+        let peer = self.peer.clone();
         let severed = Box::pin(severed.cancelled_owned());
         Self::new(Severable { io: self, severed, _guard: Box::new(guard) }).with_peer(peer)
     }
@@ -72,28 +86,28 @@ impl Io {
     /// Waits for the next byte. Returns it, and the connection, from which it is read again.
     pub(crate) async fn peek(mut self) -> io::Result<(u8, Self)> {
         let first = self.read_u8().await?;
-        let peer = self.1.clone();
+        let peer = self.peer.clone();
         Ok((first, Self::new(Begun { first: Some(first), rest: self }).with_peer(peer)))
     }
 }
 
 impl AsyncRead for Io {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        self.0.as_mut().poll_read(cx, buffer)
+        self.stream.as_mut().poll_read(cx, buffer)
     }
 }
 
 impl AsyncWrite for Io {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        self.0.as_mut().poll_write(cx, bytes)
+        self.stream.as_mut().poll_write(cx, bytes)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.0.as_mut().poll_flush(cx)
+        self.stream.as_mut().poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.0.as_mut().poll_shutdown(cx)
+        self.stream.as_mut().poll_shutdown(cx)
     }
 
     fn poll_write_vectored(
@@ -101,11 +115,11 @@ impl AsyncWrite for Io {
         cx: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.0.as_mut().poll_write_vectored(cx, slices)
+        self.stream.as_mut().poll_write_vectored(cx, slices)
     }
 
     fn is_write_vectored(&self) -> bool {
-        self.0.is_write_vectored()
+        self.stream.is_write_vectored()
     }
 }
 

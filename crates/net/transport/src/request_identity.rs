@@ -86,7 +86,7 @@ impl RequestIdentity {
     }
 }
 
-/// Adds the identity to a request. Part of [`Client`](crate::Client).
+/// Adds the identity and the running trace to a request. Part of [`Client`](crate::Client).
 #[derive(Clone, Debug)]
 pub struct Address {
     sender: RequestIdentity,
@@ -103,6 +103,9 @@ impl Interceptor for Address {
             if let Some(node) = node {
                 request.metadata_mut().insert(name, MetadataValue::from(node.0));
             }
+        }
+        if let Some(parent) = telemetry::trace_parent().and_then(|it| it.parse().ok()) {
+            request.metadata_mut().insert(telemetry::TRACE_PARENT, parent);
         }
         Ok(request)
     }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures::Stream;
 use stdx::{Clock, Tasks};
+use telemetry::{Span, TRACE_PARENT};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use tonic::metadata::MetadataMap;
@@ -155,7 +156,12 @@ where
     fn call(&mut self, request: http::Request<B>) -> Self::Future {
         let allowed = permissions::check(request.uri().path(), request.extensions().get::<Peer>());
         match allowed.and_then(|()| self.identity.check(&MetadataMap::from_headers(request.headers().clone()))) {
-            Ok(()) => Box::pin(self.inner.call(request)),
+            Ok(()) => {
+                let parent = request.headers().get(TRACE_PARENT).and_then(|it| it.to_str().ok());
+                let method = request.uri().path().trim_start_matches('/');
+                let span = if parent.is_some() { Span::root(method, parent) } else { Span::default() };
+                Box::pin(span.run(self.inner.call(request)))
+            }
             Err(status) => Box::pin(async move { Ok(status.into_http()) }),
         }
     }

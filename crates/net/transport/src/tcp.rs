@@ -62,7 +62,10 @@ impl Listener for Accepting {
     fn accept(&mut self) -> BoxFuture<'_, io::Result<Io>> {
         async move {
             loop {
-                let error = match self.socket.accept().await.and_then(|(stream, _)| configured(stream)) {
+                let accepted = self.socket.accept().await;
+                let error = match accepted
+                    .and_then(|(stream, from)| Ok(configured(stream)?.with_client(Some(from.ip().to_canonical()))))
+                {
                     Ok(connection) => return Ok(connection),
                     Err(error) => error,
                 };

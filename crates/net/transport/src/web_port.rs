@@ -194,7 +194,8 @@ impl Listener for HttpListener {
     fn accept(&mut self) -> BoxFuture<'_, io::Result<Io>> {
         async move {
             let connection = self.inner.accept().await?;
-            Ok(Io::new(Diverting { connection, diverted: Some(self.diverted.clone()) }))
+            let client = connection.client();
+            Ok(Io::new(Diverting { connection, diverted: Some(self.diverted.clone()) }).with_client(client))
         }
         .boxed()
     }

@@ -7,6 +7,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use stdx::Clock;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::{ClusterTls, HANDSHAKE_LIMIT};
 use crate::net::{Io, Listener, Net};
@@ -106,14 +107,22 @@ impl Listener for TlsListener {
     }
 }
 
+/// Two frames of HTTP/2: empty SETTINGS, and GOAWAY with INADEQUATE_SECURITY and a text.
+const TLS_IS_REQUIRED: &[u8] = b"\0\0\0\x04\0\0\0\0\0\0\0\x17\x07\0\0\0\0\0\0\0\0\0\0\0\0\x0cTLS is required";
+
 /// Finishes the handshake of an accepted connection; `None` if it is refused.
 async fn open(tls: &ClusterTls, connection: Io) -> Option<Io> {
-    let (first, connection) = connection.peek().await.ok()?;
+    let client = connection.client().map(tracing::field::display);
+    let (first, mut connection) = connection.peek().await.ok()?;
     if first == TLS_HANDSHAKE {
         return tls.accept(connection).await;
     }
     if tls.is_required {
-        tracing::warn!("refused a connection in plain text, because of --cluster.tls=required");
+        tracing::warn!(client, "refused a connection in plain text, because of --cluster.tls=required");
+        connection.write_all(TLS_IS_REQUIRED).await.ok()?;
+        connection.shutdown().await.ok()?;
+        // Closing with unread bytes would reset the connection before the client has read the reason.
+        tokio::io::copy(&mut connection.take(1 << 20), &mut tokio::io::sink()).await.ok()?;
         return None;
     }
     Some(connection)
