@@ -55,6 +55,8 @@ pub(crate) struct Network {
     route: Route,
     /// The plain connections, which do not need the TLS settings.
     plain: Pool,
+    /// For gRPC without TLS, which speaks HTTP/2 without negotiating it.
+    plain_grpc: std::sync::OnceLock<Pool>,
     secure: Mutex<Option<Arc<Secure>>>,
 }
 
@@ -76,7 +78,15 @@ impl Network {
         let proxies = Arc::new(Proxies::new(proxy)?);
         let route = Route::Network(proxies.clone(), resolver);
         let plain = pool(Connector { route: route.clone(), security: None });
-        let network = Self { tls: tls.clone(), enable_http2, proxies, route, plain, secure: Mutex::new(None) };
+        let network = Self {
+            tls: tls.clone(),
+            enable_http2,
+            proxies,
+            route,
+            plain,
+            plain_grpc: Default::default(),
+            secure: Mutex::new(None),
+        };
         versions(tls)?;
         // Only what can be built without files, the system's among them, which a client for plain requests never reads.
         if (tls.ca.is_some() || tls.insecure_skip_verify) && !has_files(tls) {
@@ -124,7 +134,12 @@ impl Network {
                 request.headers_mut().insert(PROXY_AUTHORIZATION, authorization.clone());
             }
             let needs_tls = proxy.is_some_and(|proxy| proxy.uri().scheme() == Some(&Scheme::HTTPS));
-            if is_plain && !needs_tls { self.plain.clone() } else { self.secure().await?.pool.clone() }
+            let is_grpc = request.headers().get(http::header::CONTENT_TYPE).is_some_and(|it| it == "application/grpc");
+            match is_plain && !needs_tls {
+                true if is_grpc => self.grpc_pool(),
+                true => self.plain.clone(),
+                false => self.secure().await?.pool.clone(),
+            }
         };
         if let Some(host) = request.uri().host().and_then(without_zone) {
             // A zone is only valid on the local machine (RFC 6874).
@@ -133,6 +148,11 @@ impl Network {
         }
         let response = repeat::send(&pool, request).await.map_err(|error| explain(&server, error))?;
         Ok(response.map(|body| body.map_err(move |error| HttpError::exchange(&server, error)).boxed_unsync()))
+    }
+
+    fn grpc_pool(&self) -> Pool {
+        let connector = Connector { route: self.route.clone(), security: None };
+        self.plain_grpc.get_or_init(|| pool_builder().http2_only(true).build(connector)).clone()
     }
 
     /// A pool for one request to a Unix socket. Connecting is cheap, and a shared pool would have to distinguish sockets with
@@ -165,6 +185,10 @@ impl fmt::Debug for Network {
 }
 
 fn pool(connector: Connector) -> Pool {
+    pool_builder().build(connector)
+}
+
+fn pool_builder() -> hyper_util::client::legacy::Builder {
     Client::builder(TokioExecutor::new())
         .pool_timer(TokioTimer::new())
         .timer(TokioTimer::new())
@@ -176,7 +200,7 @@ fn pool(connector: Connector) -> Pool {
         .http1_allow_obsolete_multiline_headers_in_responses(true)
         .http1_allow_spaces_after_header_name_in_responses(true)
         .http1_ignore_invalid_headers_in_responses(true)
-        .build(connector)
+        .clone()
 }
 
 /// The error of the connector if that is what failed.

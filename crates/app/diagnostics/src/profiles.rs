@@ -1,0 +1,100 @@
+//! Profiles of CPU time and of the heap in the format of pprof, with the names of functions.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use jemalloc_pprof::{PROF_CTL, StackProfile, WeightedStack};
+use pprof::{ProfilerGuard, ProfilerGuardBuilder};
+use stdx::{Clock, CpuPool};
+
+/// Samples per second of CPU time. It does not divide the intervals of timers.
+const FREQUENCY: i32 = 99;
+
+/// Why there is no profile.
+#[derive(Debug, thiserror::Error)]
+pub enum ProfileError {
+    /// A process has one timer for CPU profiles.
+    #[error("another CPU profile is being recorded")]
+    Busy,
+    /// The sampler has failed.
+    #[error("record a CPU profile")]
+    Cpu(#[from] pprof::Error),
+    /// The allocator does not sample.
+    #[error("heap profiles are off: start the process with _RJEM_MALLOC_CONF=prof:true")]
+    HeapIsOff,
+    /// The allocator has not written its samples.
+    #[error("record a heap profile")]
+    Heap(#[source] anyhow::Error),
+    /// Both kinds need a temporary file.
+    #[error("create a temporary file for the profile: set TMPDIR to a folder that can be written")]
+    File(#[from] std::io::Error),
+}
+
+/// Records profiles of this process.
+pub struct Profiler {
+    folder: PathBuf,
+    thread: CpuPool,
+    clock: Clock,
+}
+
+impl Profiler {
+    /// `folder` takes the temporary files if the usual one is read-only.
+    pub fn new(folder: PathBuf, clock: Clock) -> Self {
+        Self { folder, thread: CpuPool::new(1), clock }
+    }
+
+    /// Samples all threads for some time.
+    ///
+    /// # Errors
+    /// See [`ProfileError`].
+    pub async fn cpu(&self, duration: Duration) -> Result<Vec<u8>, ProfileError> {
+        self.choose_folder()?;
+        let sampler = self.thread.run(start_sampler).await.map_err(|error| match error {
+            pprof::Error::Running => ProfileError::Busy,
+            error => error.into(),
+        })?;
+        self.clock.sleep(duration).await;
+        self.thread.run(move || finish(sampler)).await
+    }
+
+    /// The memory in use, by where it was allocated.
+    ///
+    /// # Errors
+    /// See [`ProfileError`].
+    pub async fn heap(&self) -> Result<Vec<u8>, ProfileError> {
+        self.choose_folder()?;
+        let mut allocator = PROF_CTL.as_ref().ok_or(ProfileError::HeapIsOff)?.lock().await;
+        self.thread.run(move || allocator.dump_pprof()).await.map_err(ProfileError::Heap)
+    }
+
+    fn choose_folder(&self) -> std::io::Result<()> {
+        if tempfile::tempfile().is_err() {
+            tempfile::tempfile_in(&self.folder)?;
+            // It fails only if it was set before.
+            drop(tempfile::env::override_temp_dir(&self.folder));
+        }
+        Ok(())
+    }
+}
+
+#[expect(unsafe_code, reason = "no safe function sends a signal to the calling thread")]
+fn start_sampler() -> pprof::Result<ProfilerGuard<'static>> {
+    // The unwinder allocates its tables at the first signal, which therefore must not interrupt the allocator.
+    let slow = ProfilerGuardBuilder::default().frequency(1).build()?;
+    // SAFETY: `slow` has installed the handler of this signal.
+    unsafe { libc::raise(libc::SIGPROF) };
+    drop(slow);
+    // The handler calls into libgcc, which is not reentrant.
+    ProfilerGuardBuilder::default().frequency(FREQUENCY).blocklist(&["libgcc"]).build()
+}
+
+fn finish(sampler: ProfilerGuard<'static>) -> Result<Vec<u8>, ProfileError> {
+    let report = sampler.report().build_unresolved()?;
+    drop(sampler);
+    let mut profile = StackProfile::default();
+    for (stack, count) in report.data {
+        let addrs = stack.frames.iter().rev().map(|frame| frame.ip).filter(|address| *address != 0).collect();
+        profile.push_stack(WeightedStack { addrs, weight: count as f64 * 1e9 / f64::from(FREQUENCY) }, None);
+    }
+    Ok(profile.to_pprof(("cpu", "nanoseconds"), ("cpu", "nanoseconds"), None))
+}
