@@ -286,6 +286,7 @@ impl Bucket {
         if path.as_ref() != key || key.is_empty() && operation != Operation::List {
             return Err(self.error(operation, key, Failure::Key));
         }
+        let _span = telemetry::Span::child(format_args!("bucket {operation:?}")).with("key", key);
         let mut too_late = clock.now() + timeouts.total;
         let mut backoff = Backoff::new(SHORTEST_PAUSE, LONGEST_PAUSE, rng.fork());
         let mut refused_since = None;

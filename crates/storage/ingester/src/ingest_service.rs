@@ -13,6 +13,7 @@ use proto::entry::RecordAnswer;
 use proto::ingest;
 use proto::ingest::append_reply::Reply;
 use proto::ingest::ingest_server::Ingest;
+use telemetry::Span;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Extensions, Request, Response, Status, Streaming};
@@ -166,7 +167,9 @@ fn admit(request: &mut ingest::AppendRequest, writer: &Extensions) -> Result<For
 }
 
 async fn append_one(replicas: &Replicas, request: ingest::AppendRequest, forbidden: Forbidden) -> ingest::AppendReply {
-    let ingest::AppendRequest { sequence, shard, map_epoch, mut records, .. } = request;
+    let ingest::AppendRequest { sequence, shard, map_epoch, mut records, trace_parents, .. } = request;
+    let span = |parent: &String| Span::root("commit to a shard", Some(parent)).with("shard", shard);
+    let _spans: Vec<Span> = trace_parents.iter().take(records.len()).map(span).collect();
     let bytes = records.iter().map(Message::encoded_len).sum();
     let started = replicas.clock().now();
     let outcome = match replicas.get(ShardId(shard)) {

@@ -26,6 +26,7 @@ use proto::select::shard_error::Kind;
 use select_wire::{keys_of_wire, work_of_wire};
 use series::{Charge, KeyRange, ShardWork, Texts};
 use shard::ShardView;
+use telemetry::Span;
 use tonic::{Request, Response, Status};
 use transport::{ErrorKind, RpcError};
 
@@ -85,12 +86,13 @@ impl Select for SelectService {
         let replicas = self.0.clone();
         let scope = Arc::new(scope);
         let account = self.0.quotas().account(&scope.tenant).asked_by(request.is_heavy);
+        let span = Span::child("read shards").with("shards", format_args!("{:?}", request.shards));
         let answering = match request.merges {
             true => merged::select(replicas, request, scope, sender).boxed(),
             false => select(replicas, request, scope, sender).boxed(),
         };
         // A small answer is complete at once, and leaves in one piece.
-        let mut answering = account.run(answering).boxed();
+        let mut answering = span.run(account.run(answering)).boxed();
         if futures::poll!(&mut answering).is_pending() {
             self.0.tasks().spawn_until_stopped("select", answering);
         }

@@ -1,10 +1,12 @@
 //! Records in delivery, and their outcome.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use model::Slot;
+use model::{ShardId, Slot};
 use prost::Message;
 use proto::entry::{Outcome, Record, RecordAnswer, Scrape, record};
+use proto::ingest::AppendRequest;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
@@ -89,6 +91,7 @@ pub(crate) struct Waiting {
     pub(crate) since: Instant,
     /// When it is sent at the latest, unless a batch of its shard is in flight.
     pub(crate) due: Instant,
+    trace_parent: Option<String>,
     answer: oneshot::Sender<Delivery>,
 }
 
@@ -102,7 +105,11 @@ impl Waiting {
     ) -> (Self, oneshot::Receiver<Delivery>) {
         let (answer, delivery) = oneshot::channel();
         let bytes = record.encoded_len();
-        (Self { routed, record, samples, repair: None, bytes, first_bytes: bytes, since, due, answer }, delivery)
+        let trace_parent = telemetry::trace_parent();
+        (
+            Self { routed, record, samples, repair: None, bytes, first_bytes: bytes, since, due, trace_parent, answer },
+            delivery,
+        )
     }
 
     /// Its approximate size in memory.
@@ -159,8 +166,16 @@ impl Batch {
     }
 
     /// The records to send. Their payloads are shared, not copied.
-    pub(crate) fn to_records(&self) -> Vec<Record> {
-        self.records.iter().map(|waiting| waiting.record.clone()).collect()
+    pub(crate) fn to_request(&self, shard: ShardId, map_epoch: u64) -> AppendRequest {
+        let records = self.records.iter().map(|waiting| waiting.record.clone()).collect();
+        let traced: BTreeSet<_> = self.records.iter().filter_map(|waiting| waiting.trace_parent.clone()).collect();
+        AppendRequest {
+            shard: shard.0,
+            map_epoch,
+            records,
+            trace_parents: Vec::from_iter(traced),
+            ..AppendRequest::default()
+        }
     }
 
     /// Removes the records that are not finished by their outcomes, and their answers.

@@ -102,8 +102,7 @@ impl Sender {
                 continue;
             };
             let map_epoch = map.map_or(0, |map| map.epoch);
-            let failure = match shared.links.append(node, self.shard, map_epoch, batch.bytes, batch.to_records()).await
-            {
+            let failure = match shared.links.append(node, batch.bytes, batch.to_request(self.shard, map_epoch)).await {
                 Ok(answers) => {
                     self.backoff.reset();
                     self.round.restart();

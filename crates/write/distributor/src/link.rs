@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use model::{NodeId, ShardId};
+use model::NodeId;
 use parking_lot::Mutex;
-use proto::entry::{Record, RecordAnswer};
+use proto::entry::RecordAnswer;
 use proto::ingest::append_reply::Reply;
 use proto::ingest::ingest_client::IngestClient;
 use proto::ingest::{AppendReply, AppendRequest};
@@ -70,21 +70,13 @@ impl Links {
     pub(crate) async fn append(
         self: &Arc<Self>,
         node: NodeId,
-        shard: ShardId,
-        map_epoch: u64,
         bytes: usize,
-        records: Vec<Record>,
+        mut request: AppendRequest,
     ) -> Result<Vec<RecordAnswer>, Failure> {
         let link = self.link(node).ok_or(Failure::Lost)?;
         let room = link.window.room(bytes as u64).await.ok_or(Failure::Lost)?;
         let (awaited, reply) = Awaited::new(&link).ok_or(Failure::Lost)?;
-        let mut request = AppendRequest {
-            sequence: awaited.sequence,
-            shard: shard.0,
-            map_epoch,
-            records,
-            ..AppendRequest::default()
-        };
+        request.sequence = awaited.sequence;
         if link.takes_compressed.load(Ordering::Relaxed) {
             record::compress(&mut request);
         }

@@ -9,7 +9,7 @@ use model::ShardId;
 use prost::Message;
 use proto::entry::{Answer, Outcome, Record, RecordAnswer};
 use proto::ingest::append_reply::Reply;
-use proto::ingest::{Busy, Unknown};
+use proto::ingest::{AppendRequest, Busy, Unknown};
 use ring::ShardMap;
 use stdx::{Backoff, Clock, Rng, Tasks};
 use transport::Nodes;
@@ -91,7 +91,9 @@ impl Relay {
                 continue;
             };
             let is_hint = self.routes.leader_hint(shard) == Some(node);
-            match self.links.append(node, shard, map_epoch, bytes, records.clone()).await {
+            let request =
+                AppendRequest { shard: shard.0, map_epoch, records: records.clone(), ..AppendRequest::default() };
+            match self.links.append(node, bytes, request).await {
                 Ok(records) => {
                     if !is_hint {
                         self.routes.set_leader_hint(shard, Some(node));
