@@ -81,7 +81,8 @@ impl Rule {
         uses.filter_map(|rest| rest.split(|letter: char| !letter.is_alphanumeric() && letter != '_').next()).collect()
     }
 
-    /// The selectors that are expected to match series: not those of alerts, nor those in `absent`.
+    /// The selectors that are expected to match series: not those of alerts, nor those in `absent`. A rule about Ringwood has none,
+    /// since many of its metrics exist only with a feature or after a failure.
     pub fn expected_selectors(&self) -> Vec<&[Matcher]> {
         let is_absent = |expr: &&Expr| matches!(expr, Expr::Call(call) if call.function.name.starts_with("absent"));
         let mut selectors = Vec::new();
@@ -95,7 +96,8 @@ impl Rule {
             }
             Descend::Into
         });
-        selectors
+        let is_own = |matcher: &Matcher| matcher.name() == METRIC_NAME && matcher.value().starts_with("ringwood_");
+        if selectors.iter().copied().flatten().any(is_own) { Vec::new() } else { selectors }
     }
 
     /// What is wrong with the templates of an alert, if they are expanded for a series that could fire it.
