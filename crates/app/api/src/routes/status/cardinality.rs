@@ -70,8 +70,8 @@ async fn status(State(app): State<Arc<App>>, caller: Caller, params: Params) -> 
     let is_whole = matchers.is_none() && past.is_none() && caller.matchers().is_empty();
     let counts = app.in_time(count(&*storage, matchers, range, &budget)).await?;
     let counted = past.unwrap_or(TimeRange::inclusive(range.start(), app.now()));
-    let heads = if is_whole { heads(&app, &caller).await? } else { None };
-    let head = head_stats(&caller, heads, counts.0.series, counted);
+    let heads = if is_whole { heads(&app, &caller, counts.0.series).await? } else { None };
+    let head = head_stats(heads, counts.0.series, counted);
     let mut annotations = Annotations::default();
     budget.trace().warnings().into_iter().for_each(|warning| annotations.warn(warning));
     Ok(success_with(Shown { head, counts, limit }, &annotations))
@@ -97,17 +97,24 @@ fn day(date: &str, now: Timestamp) -> Result<TimeRange, ApiError> {
     Ok(TimeRange::new(Timestamp(start_ms), Timestamp(start_ms + DAY_SECONDS * 1000)))
 }
 
-/// The size of the heads: for all tenants if the caller is an operator.
-async fn heads(app: &App, caller: &Caller) -> Result<Option<HeadStats>, QueryError> {
+/// The size of the heads: for all tenants if the caller is an operator. `counted` is the number of the caller's distinct series.
+async fn heads(app: &App, caller: &Caller, counted: u64) -> Result<Option<HeadStats>, QueryError> {
     let tenants = [std::slice::from_ref(&caller.tenant), &caller.others].concat();
-    app.in_time(app.backend.head_stats((!caller.is_operator).then_some(&tenants))).await
+    let Some(own) = app.in_time(app.backend.head_stats(Some(&tenants))).await? else { return Ok(None) };
+    if !caller.is_operator {
+        return Ok(Some(HeadStats { series: counted, ..own }));
+    }
+    // A series that has moved is in two heads for some hours.
+    let surplus = own.series.saturating_sub(counted);
+    let all = app.in_time(app.backend.head_stats(None)).await?;
+    Ok(all.map(|all| HeadStats { series: all.series.saturating_sub(surplus), ..all }))
 }
 
 /// The member `headStats`. The series that were counted in a range stand in for what the heads do not report.
-fn head_stats(caller: &Caller, heads: Option<HeadStats>, series: u64, range: TimeRange) -> HeadStats {
-    let series = heads.filter(|_| caller.is_operator).map_or(series, |heads| heads.series);
+fn head_stats(heads: Option<HeadStats>, series: u64, range: TimeRange) -> HeadStats {
+    let series = heads.map_or(series, |heads| heads.series);
     match heads.filter(|heads| heads.min_time.is_some() || series == 0) {
-        Some(heads) => HeadStats { series, ..heads },
+        Some(heads) => heads,
         None => HeadStats {
             series,
             chunks: series,
