@@ -111,6 +111,7 @@ impl Rulers {
             cluster: client,
             sink: Arc::new(sink),
             engine: Box::new(move |_| engine.clone()),
+            query_log: tokio::sync::watch::channel(None).1,
             query_memory: ByteSize(64 << 20),
             result_memory: ByteSize(64 << 20),
             settings: tenant_settings::Tenants::default(),

@@ -1,5 +1,6 @@
 //! The request headers that apply to all queries.
 
+mod http_request;
 mod limits;
 pub(crate) mod tenants;
 
@@ -17,6 +18,7 @@ use series::{Budget, Charge, Consistency, QueryError, Queryable, Restricted, Tra
 use sha2::{Digest, Sha256};
 use usage::Owner;
 
+pub use self::http_request::HttpRequest;
 use self::limits::Limits;
 use self::tenants::ManyTenants;
 use crate::app::App;
@@ -47,6 +49,8 @@ pub(crate) struct Caller {
     pub(crate) slices: bool,
     /// Whether rates use start timestamps, as sent by the client; empty for the server's default.
     pub(crate) start_timestamps: String,
+    /// For the query log and the list of queries.
+    pub(crate) request: HttpRequest,
     /// `None` without access control.
     permit: Option<Permit>,
 }
@@ -88,6 +92,7 @@ impl<S: Sync> FromRequestParts<S> for Caller {
             push_down,
             slices,
             start_timestamps,
+            request: HttpRequest::of(parts),
             permit: parts.extensions.get().cloned(),
         })
     }
@@ -104,6 +109,7 @@ impl Caller {
             push_down: true,
             slices: true,
             start_timestamps: String::new(),
+            request: HttpRequest::default(),
             permit: None,
         }
     }
@@ -154,16 +160,11 @@ impl Caller {
 
     /// Whose this caller's queries are in the list of queries.
     pub(crate) fn asker(&self) -> Asker {
-        Asker { owner: self.owner(), matchers: self.matchers().to_vec() }
-    }
-
-    /// Tells whether this caller may see the queries of another. A user with matchers sees those of users with the same ones.
-    pub(crate) fn sees(&self) -> impl Fn(&Asker) -> bool {
-        let own = self.owner();
-        move |Asker { owner, matchers }| match owner {
-            _ if !self.matchers().is_empty() && self.matchers() != matchers => false,
-            Owner::One(tenant) => *tenant == self.tenant || self.others.binary_search(tenant).is_ok(),
-            Owner::Several(..) => *owner == own,
+        Asker {
+            owner: self.owner(),
+            matchers: self.matchers().iter().map(Matcher::to_string).collect(),
+            user: self.user().map_or_else(|| self.request.grafana_user.clone(), str::to_owned),
+            dashboard: self.request.dashboard.clone(),
         }
     }
 

@@ -50,6 +50,10 @@ pub struct ApiConfig {
     pub remote_read_frame_bytes: usize,
     /// The web application; without it, there is a small page for queries.
     pub assets: &'static [Asset],
+    /// The id of the first query. Those of two queriers must not overlap.
+    pub first_query_id: u64,
+    /// The pages of the manual.
+    pub manual: &'static [ManualPage],
     /// Whether `/write` accepts samples.
     pub remote_write_is_enabled: bool,
     /// Whether `/otlp/v1/metrics` accepts samples.
@@ -79,6 +83,15 @@ pub struct ServeConfig {
     pub grace: Duration,
 }
 
+/// A page of the manual.
+#[derive(Clone, Copy, Debug)]
+pub struct ManualPage {
+    /// Its path below `docs`.
+    pub path: &'static str,
+    /// Its content.
+    pub html: &'static str,
+}
+
 impl Default for ApiConfig {
     fn default() -> Self {
         Self {
@@ -102,6 +115,8 @@ impl Default for ApiConfig {
             remote_read_sample_limit: 50_000_000,
             remote_read_frame_bytes: 1 << 20,
             assets: &[],
+            first_query_id: 0,
+            manual: &[],
             remote_write_is_enabled: false,
             otlp_is_enabled: false,
             pushgateway_is_enabled: false,

@@ -18,6 +18,48 @@ use crate::json::{Json, ToJson, to_bytes};
 pub(crate) struct ApiError {
     kind: ErrorKind,
     pub(crate) message: String,
+    id: Option<ErrorId>,
+}
+
+/// The stable id of an error that Prometheus does not have. Each is a heading in docs/reference/errors.md.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ErrorId {
+    QueryMemory,
+    ProcessMemory,
+    BucketBytes,
+    TenantQueryLimit,
+    StorageUnavailable,
+    DamagedData,
+    PushBusy,
+    PushRate,
+}
+
+impl ErrorId {
+    /// A message with this id at its end.
+    pub(crate) fn after(self, message: &str) -> String {
+        let name = match self {
+            Self::QueryMemory => "query-memory",
+            Self::ProcessMemory => "process-memory",
+            Self::BucketBytes => "bucket-bytes",
+            Self::TenantQueryLimit => "tenant-query-limit",
+            Self::StorageUnavailable => "storage-unavailable",
+            Self::DamagedData => "damaged-data",
+            Self::PushBusy => "push-busy",
+            Self::PushRate => "push-rate",
+        };
+        format!("{message} (err-ringwood-{name})")
+    }
+
+    fn of(error: &QueryError) -> Option<Self> {
+        match error {
+            QueryError::OverBudget { .. } => Some(Self::QueryMemory),
+            QueryError::OutOfMemory { .. } => Some(Self::ProcessMemory),
+            QueryError::OverBucketLimit { .. } => Some(Self::BucketBytes),
+            QueryError::Unavailable(_) => Some(Self::StorageUnavailable),
+            QueryError::Corrupt(_) => Some(Self::DamagedData),
+            _ => None,
+        }
+    }
 }
 
 /// The error types that clients distinguish.
@@ -42,7 +84,11 @@ pub(crate) enum ErrorKind {
 
 impl ApiError {
     pub(crate) fn new(kind: ErrorKind, message: impl Display) -> Self {
-        Self { kind, message: message.to_string() }
+        Self { kind, message: message.to_string(), id: None }
+    }
+
+    pub(crate) fn with_id(self, id: ErrorId) -> Self {
+        Self { id: Some(id), ..self }
     }
 
     /// The request is invalid.
@@ -110,7 +156,7 @@ impl From<QueryError> for ApiError {
             QueryError::TooManySeries | QueryError::TooManySamplesRead => ErrorKind::CostLimit,
             QueryError::Unavailable(_) | QueryError::Corrupt(_) => ErrorKind::Internal,
         };
-        Self::new(kind, error)
+        Self { id: ErrorId::of(&error), ..Self::new(kind, error) }
     }
 }
 
@@ -125,7 +171,7 @@ impl ToJson for ApiError {
         json.object(|json| {
             json.member("status", "error");
             json.member("errorType", self.kind.as_str());
-            json.member("error", &self.message);
+            json.member("error", self.id.map_or_else(|| self.message.clone(), |id| id.after(&self.message)));
         });
     }
 }

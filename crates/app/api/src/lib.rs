@@ -54,10 +54,13 @@ mod serve;
 mod time;
 
 pub use backend::*;
-pub use config::{ApiConfig, Asset, ServeConfig};
+pub use caller::HttpRequest;
+pub use config::{ApiConfig, Asset, ManualPage, ServeConfig};
 pub use router::{InvalidApiConfig, Routers, router, routers};
 pub use routes::pages::links::MAX_LINK_BYTES;
+pub use routes::query::list::QueryLists;
+pub use routes::query::log::{LoggedQuery, Sender};
 pub use routes::query::slice::Slices;
 pub use routes::targets::gateway::answer_to;
-pub use serve::{serve, serve_with_certificates};
+pub use serve::{Client, serve, serve_clients};
 pub use time::{InvalidTime, parse_time, rfc3339};

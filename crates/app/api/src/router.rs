@@ -18,7 +18,7 @@ use axum::routing::get;
 use engine::Engine;
 use frontend::Frontend;
 use stdx::{Clock, CpuPool, Rng};
-use telemetry::Registry;
+use telemetry::{Registry, Span, TRACE_PARENT};
 use tower_http::CompressionLevel;
 use tower_http::compression::CompressionLayer;
 use usage::Usage;
@@ -36,6 +36,7 @@ use crate::backend::Backend;
 use crate::config::{ApiConfig, is_valid_prefix};
 use crate::description::API;
 use crate::error::{method_not_allowed, not_found};
+use crate::routes::query::list::QueryLists;
 use crate::routes::query::slice::Slices;
 use crate::routes::{self, pages, write};
 
@@ -64,6 +65,8 @@ pub struct Routers {
     pub otlp_grpc: Router,
     /// For the calls of other queriers.
     pub slices: Slices,
+    /// Likewise.
+    pub queries: QueryLists,
 }
 
 /// Creates the API of a process.
@@ -112,7 +115,7 @@ pub fn routers(
         read_gate: Gate::new(config.max_concurrent_remote_reads),
         list_gate: Gate::new(lists),
         own_list_gate: Gate::new(lists),
-        queries: Queries::default(),
+        queries: Queries::new(config.first_query_id),
         usage: backend.usage().unwrap_or_else(|| Usage::new(None, clock.clone(), Rng::from_entropy())),
         receiving: Receiving::new(config.receiving_memory.bytes()),
         delta_totals: receiver::DeltaTotals::default(),
@@ -140,7 +143,12 @@ pub fn routers(
     // The supported methods are known only outside of the inner router's layers.
     let api_root: Arc<str> = if prefix.is_empty() { API.into() } else { format!("/{prefix}{API}").into() };
     let by_methods = Router::new().fallback_service(all.with_state(app.clone())).layer(from_fn(methods));
-    Ok(Routers { http: by_methods.layer(from_fn_with_state(api_root, clean_path)), otlp_grpc, slices: Slices(app) })
+    Ok(Routers {
+        http: by_methods.layer(from_fn_with_state(api_root, clean_path)),
+        otlp_grpc,
+        queries: QueryLists(app.clone()),
+        slices: Slices(app),
+    })
 }
 
 /// Nests all routes below the prefix, if there is one.
@@ -154,13 +162,18 @@ fn below(prefix: &str, routes: Router<Arc<App>>) -> Router<Arc<App>> {
         .nest(&format!("/{prefix}"), routes)
 }
 
-/// Counts requests by their route pattern.
+/// Counts and traces requests by their route pattern.
 async fn count(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     let start = app.clock.now();
     let path = request.extensions().get::<MatchedPath>().cloned();
-    let response = next.run(request).await;
-    let took = app.clock.now().saturating_duration_since(start);
     let handler = path.as_ref().map_or("none", MatchedPath::as_str);
+    let parent = request.headers().get(TRACE_PARENT).and_then(|it| it.to_str().ok());
+    let span = Span::root(format_args!("{} {handler}", request.method()), parent).with("http.route", handler);
+    let response = span.run(next.run(request)).await;
+    if response.status().is_server_error() {
+        span.fail(&response.status());
+    }
+    let took = app.clock.now().saturating_duration_since(start);
     app.metrics.answered(handler, response.status().as_u16(), took);
     response
 }

@@ -21,7 +21,7 @@ type Declare = fn() -> Vec<Route>;
 
 /// The subjects, in the order of the reference.
 const SUBJECTS: [(&str, &[Declare]); 9] = [
-    ("Queries", &[query::routes, query::exemplars::routes, query::expression::routes]),
+    ("Queries", &[query::routes, query::list::routes, query::exemplars::routes, query::expression::routes]),
     ("Series, labels and metadata", &[series::labels::routes, series::search::routes, series::metadata::routes]),
     ("Reads by other servers", &[read::remote_read::routes, read::federate::routes]),
     ("Writes", &[write::remote_write::routes, write::otlp::routes, write::pushgateway::routes, write::influx::routes]),
@@ -40,7 +40,7 @@ const SUBJECTS: [(&str, &[Declare]); 9] = [
             status::openapi::routes,
         ],
     ),
-    ("The process", &[process::routes, process::self_metrics::routes]),
+    ("The process", &[process::routes, process::self_metrics::routes, process::debug::routes]),
     ("Web pages", &[pages::routes, pages::links::routes, pages::login::routes]),
 ];
 

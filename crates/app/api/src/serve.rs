@@ -48,13 +48,22 @@ pub fn serve<C>(
 ) where
     C: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    serve_with_certificates(connections, |_| None, router, config, clock, tasks);
+    serve_clients(connections, |_| Client::default(), router, config, clock, tasks);
 }
 
-/// Like [`serve`], for connections whose clients may have certificates. `names_of` is called after the first bytes were read.
-pub fn serve_with_certificates<C>(
+/// What a connection shows of its client. Both become extensions of its requests.
+#[derive(Default)]
+pub struct Client {
+    /// Its IP address.
+    pub address: Option<std::net::IpAddr>,
+    /// The names in its verified certificate.
+    pub certificate: Option<CertificateNames>,
+}
+
+/// Like [`serve`], for connections that know their clients. `client_of` is called after the first bytes were read.
+pub fn serve_clients<C>(
     connections: impl Stream<Item = C> + Send + 'static,
-    names_of: fn(&C) -> Option<CertificateNames>,
+    client_of: fn(&C) -> Client,
     router: Router,
     config: ServeConfig,
     clock: &Clock,
@@ -63,17 +72,17 @@ pub fn serve_with_certificates<C>(
     C: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let connections = connections.map(|connection| Box::new(connection) as Box<dyn Connection>);
-    let names_of =
-        move |connection: &dyn Any| names_of(connection.downcast_ref().expect("all connections have one type"));
-    start(connections.boxed(), Arc::new(names_of), router, config, clock, tasks);
+    let client_of =
+        move |connection: &dyn Any| client_of(connection.downcast_ref().expect("all connections have one type"));
+    start(connections.boxed(), Arc::new(client_of), router, config, clock, tasks);
 }
 
 type Connections = BoxStream<'static, Box<dyn Connection>>;
-type NamesOf = Arc<dyn Fn(&dyn Any) -> Option<CertificateNames> + Send + Sync>;
+type ClientOf = Arc<dyn Fn(&dyn Any) -> Client + Send + Sync>;
 
 fn start(
     connections: Connections,
-    names_of: NamesOf,
+    client_of: ClientOf,
     router: Router,
     config: ServeConfig,
     clock: &Clock,
@@ -86,14 +95,14 @@ fn start(
         .layer(RequestBodyTimeoutLayer::new(config.read_timeout))
         .layer(map_response(move |response| std::future::ready(end_stalled(response))))
         .layer(from_fn(occupy));
-    let server = Server { router, names_of, config, clock: clock.clone(), tasks: tasks.clone() };
+    let server = Server { router, client_of, config, clock: clock.clone(), tasks: tasks.clone() };
     tasks.spawn_until_stopped("http-server", server.take_in(connections));
 }
 
 #[derive(Clone)]
 struct Server {
     router: Router,
-    names_of: NamesOf,
+    client_of: ClientOf,
     config: ServeConfig,
     clock: Clock,
     tasks: Tasks,
@@ -123,11 +132,14 @@ impl Server {
         if !matches!(has_begun, Some(Ok(true))) {
             return tracing::debug!("a client sent no request");
         }
-        let certificate = (self.names_of)(connection.inner());
+        let client = (self.client_of)(connection.inner());
         let service = MapRequest::new(self.router, move |request| {
             let mut request = long.attach(request);
             request.extensions_mut().insert(place.clone());
-            if let Some(names) = &certificate {
+            if let Some(address) = client.address {
+                request.extensions_mut().insert(address);
+            }
+            if let Some(names) = &client.certificate {
                 request.extensions_mut().insert(names.clone());
             }
             request

@@ -7,13 +7,18 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use ctl::Ctl;
-use server::ServerFlags;
+use server::{Build, ServerFlags};
 use stdx::error_chain;
 use tool::Tool;
 
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (revision ", env!("RINGWOOD_REVISION"), ")");
+/// What `build.rs` has found.
+const BUILD: Build =
+    Build { revision: env!("RINGWOOD_REVISION"), manual: include!(concat!(env!("OUT_DIR"), "/manual.rs")) };
+
 /// A horizontally sharded metrics cluster that is compatible with Prometheus. Without a command, it runs the server.
 #[derive(Debug, Parser)]
-#[command(name = "ringwood", version, args_conflicts_with_subcommands = true)]
+#[command(name = "ringwood", version = VERSION, args_conflicts_with_subcommands = true)]
 struct Cli {
     #[command(subcommand)]
     command: Option<Command>,
@@ -47,6 +52,14 @@ enum Command {
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
+/// One arena for each processor, instead of four: what queries free is used again, or given back within a second or two. Without
+/// a number of arenas jemalloc gives that up where a process may not use all processors, as in many containers. Heap profiles
+/// have one sample for every 2 MiB.
+#[expect(unsafe_code, reason = "jemalloc reads its settings from a C string with this name")]
+#[unsafe(export_name = "_rjem_malloc_conf")]
+static ALLOCATOR_SETTINGS: &u8 =
+    &b"percpu_arena:percpu,narenas:1024,dirty_decay_ms:1000,prof:true,lg_prof_sample:21\0"[0];
+
 fn main() -> ExitCode {
     let cli = server::read_command_line(std::env::args_os(), |cli: &mut Cli| &mut cli.server);
     let cli = cli.unwrap_or_else(|error| error.exit());
@@ -54,7 +67,7 @@ fn main() -> ExitCode {
         eprintln!("ringwood: can't raise the limit for open files: {error}");
     }
     let outcome = match cli.command {
-        None => server::run(cli.server),
+        None => server::run(cli.server, BUILD),
         Some(Command::CheckConfig { file, syntax_only, enable_feature }) => {
             server::check_config(&file, syntax_only, &enable_feature)
         }

@@ -140,6 +140,12 @@ pub(crate) async fn env_of(cluster: &Cluster, bucket: Bucket, output: Output) ->
 /// Makes a backup, and prunes older ones.
 pub(crate) async fn create(place: &Place, options: &BackupOptions, output: Output) -> Result<CommandOutput> {
     let cluster = Cluster::with_catalog(place).await?;
+    let outcome = back_up(&cluster, options, output).await;
+    crate::events::note_backup(&cluster, &outcome).await;
+    outcome
+}
+
+async fn back_up(cluster: &Cluster, options: &BackupOptions, output: Output) -> Result<CommandOutput> {
     let url = options.place.url()?;
     let bucket = cluster.bucket(&options.bucket).await?;
     if options.place.is_in(&bucket)? {
@@ -152,8 +158,8 @@ pub(crate) async fn create(place: &Place, options: &BackupOptions, output: Outpu
         std::fs::create_dir_all(folder).with_context(|| format!("create {}", folder.display()))?;
     }
     let repository = options.place.open()?;
-    check_not_outdated(&cluster, &bucket, &repository, options).await?;
-    let (env, _scratch) = env_of(&cluster, bucket, output).await?;
+    check_not_outdated(cluster, &bucket, &repository, options).await?;
+    let (env, _scratch) = env_of(cluster, bucket, output).await?;
     let creating = async { Ok(backup::create(&env, &repository).await?) };
     let Created { id, backup, new_files, new_bytes } = until_interrupted(creating).await?;
     let text = format!(

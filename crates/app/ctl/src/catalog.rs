@@ -12,7 +12,7 @@ use stdx::{Clock, Rng};
 use telemetry::Registry;
 
 use crate::cluster::{Cluster, ORDER_LIMIT, failed};
-use crate::flags::{BucketPlace, BucketSettings};
+use crate::flags::{BucketChoice, BucketSettings};
 use crate::hand_over::HandOver;
 use crate::output::{CommandOutput, Consent, Output, REPEAT, confirm, with_advice};
 use crate::saved_lifecycle::{LifecyclePlan, warning_of_deleted};
@@ -118,15 +118,15 @@ fn is_own(state: &ClusterState, cluster_id: u128) -> bool {
 /// Makes the catalog match the blocks in the bucket, and the cluster their owner, or shows what that would change.
 pub(crate) async fn rebuild(
     cluster: &Cluster,
-    place: &BucketPlace,
+    place: &BucketChoice,
     consent: Consent,
     output: Output,
 ) -> Result<CommandOutput> {
     let Consent { dry_run, yes } = consent;
-    let unguarded = open(&place.url, &place.settings)?;
+    let unguarded = cluster.unguarded_bucket(place).await?;
     let hand_over = HandOver::prepare(cluster, &unguarded, output).await?;
     // The cluster only reads until the catalog is repaired, so that it never acts on its outdated state.
-    let bucket = if hand_over.is_some() { unguarded } else { cluster.guarded(&unguarded) };
+    let bucket = if hand_over.is_some() { unguarded.clone() } else { cluster.guarded(&unguarded) };
     // A block is in the bucket before it is in the catalog, so the catalog has to be read first.
     let state = cluster.state().await?;
     let saved = SavedCatalog::newest(&bucket, state.cluster_id).await?;
@@ -156,7 +156,10 @@ pub(crate) async fn rebuild(
     runs.add_unlisted(&bucket, &objects, |cluster_id, key| is_own(cluster_id) && !replaced.contains(key)).await?;
     let listed = state.blocks.len() as u64 + state.runs.file_count();
     if blocks.is_empty() && runs.is_empty() && listed > 0 {
-        confirm(yes, &format!("{} has no blocks, and the catalog has {listed}: is it the right bucket?", place.url))?;
+        confirm(
+            yes,
+            &format!("{} has no blocks, and the catalog has {listed}: is it the right bucket?", unguarded.url()),
+        )?;
     }
     let difference = Difference::of(&repaired, &blocks, |block| objects.contains_key(&block.key));
     let lifecycle = later.as_ref().map(|saved| LifecyclePlan::of_later(&state.lifecycle, &saved.lifecycle));

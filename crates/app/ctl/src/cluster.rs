@@ -10,7 +10,7 @@ use cluster_status::{ClusterStatus, NodeState};
 use ownership::Guard;
 use peers::{ApiClient, PeerError};
 use querier::{CacheLimits, Querier, QuerierEnv};
-use stdx::{Clock, Rng, Tasks};
+use stdx::{Classified, Clock, ErrorClass, Rng, Tasks};
 use telemetry::Registry;
 use transport::{Net, Nodes, RequestIdentity, RpcError, Socket};
 
@@ -98,12 +98,16 @@ impl Cluster {
     /// # Errors
     /// If meta does not tell its URL, or it can't be opened.
     pub async fn bucket(&self, choice: &BucketChoice) -> Result<Bucket> {
+        Ok(self.guarded(&self.unguarded_bucket(choice).await?))
+    }
+
+    pub(crate) async fn unguarded_bucket(&self, choice: &BucketChoice) -> Result<Bucket> {
         if let Some(url) = &choice.url {
-            return Ok(self.guarded(&crate::open(url, &choice.settings)?));
+            return crate::open(url, &choice.settings);
         }
         let storage =
             compactor::storage(&self.client, "").await.map_err(|error| failed("ask for the bucket", &error))?;
-        crate::open(&storage.bucket_url, &choice.settings).map(|bucket| self.guarded(&bucket)).map_err(|error| {
+        crate::open(&storage.bucket_url, &choice.settings).map_err(|error| {
             with_advice(error, "This is the bucket of the ingesters: set --bucket.url if it has another URL here")
         })
     }
@@ -191,7 +195,7 @@ async fn status_at_url(place: &Place) -> Result<ClusterStatus> {
     })
 }
 
-fn url_of(place: &Place) -> &str {
+pub(crate) fn url_of(place: &Place) -> &str {
     place.url.as_deref().unwrap_or(DEFAULT_URL)
 }
 
@@ -217,6 +221,10 @@ async fn socket_of(place: &Place) -> Result<Socket> {
 pub(crate) fn failed(what: &str, error: &RpcError) -> anyhow::Error {
     match error.kind {
         transport::ErrorKind::Rejected => anyhow!("{what}: {error}"),
+        _ if error.class() == ErrorClass::Setup => anyhow!(
+            "{what}: {error}. Set --cluster.tls-cert and --cluster.tls-key to a valid certificate for an operator, and \
+             --cluster.tls-ca to the authority of the cluster"
+        ),
         _ if error.is_unimplemented() => anyhow!("{what}: not supported by meta, whose nodes run an older version"),
         _ => anyhow!(
             "{what}: {error}. Meta answers as long as most of its nodes run and reach each other: see shard 0 in \

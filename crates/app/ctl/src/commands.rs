@@ -47,6 +47,8 @@ async fn execute(ctl: Ctl) -> Result<CommandOutput> {
             let is_good = !wait || status.leaderless().is_empty();
             Ok(CommandOutput { data: status.to_json(), text, is_good }.failed_if_stale(&status))
         }
+        CtlCommand::Doctor { bundle } => crate::doctor::run(&place, bundle.as_deref()).await,
+        CtlCommand::Events(options) => crate::events::list(&place, &options).await,
         CtlCommand::Nodes => {
             let status = cluster::status(&place).await?;
             let text = status::staleness_text(&status) + &status::nodes_text(&status);

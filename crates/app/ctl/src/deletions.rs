@@ -34,11 +34,11 @@ pub(crate) struct DeleteSeries {
     /// Tenant of the series.
     #[arg(long, default_value = TenantId::DEFAULT, value_parser = tenant)]
     tenant: TenantId,
-    /// Time of the first sample to delete, as RFC 3339 or Unix seconds. Default: no limit.
-    #[arg(long, value_parser = api::parse_time)]
+    /// Time of the first sample to delete, as a date, RFC 3339 or Unix seconds. Default: no limit.
+    #[arg(long, value_parser = shared_flags::time)]
     start: Option<Timestamp>,
     /// Time of the last sample to delete. Default: no limit. Samples that are scraped or pushed later stay.
-    #[arg(long, value_parser = api::parse_time)]
+    #[arg(long, value_parser = shared_flags::time)]
     end: Option<Timestamp>,
     #[command(flatten)]
     consent: Consent,

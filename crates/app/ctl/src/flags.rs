@@ -53,18 +53,6 @@ impl Place {
     }
 }
 
-/// The bucket.
-#[derive(Clone, Debug, Args)]
-pub struct BucketPlace {
-    /// Object storage of the blocks: file:///directory, s3://bucket/prefix, gs://…, az://….
-    // `url` is the id of --url.
-    #[arg(id = "bucket_url", long = "bucket.url", env = "RINGWOOD_BUCKET_URL", hide_env_values = true)]
-    pub url: String,
-    /// The settings of its client.
-    #[command(flatten)]
-    pub settings: BucketSettings,
-}
-
 /// The bucket of a cluster, if this machine reaches it under another URL than the ingesters do.
 #[derive(Clone, Debug, Args)]
 pub struct BucketChoice {
@@ -94,6 +82,14 @@ pub(crate) enum CtlCommand {
         #[arg(long)]
         wait: bool,
     },
+    /// Check the cluster, and print its problems: causes first, each with the next command. The exit code is 1 if there are any.
+    Doctor {
+        /// Also write the state, and the metrics, flags and recent logs of all processes to this new file, as a .tar.gz.
+        #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = "ringwood-bundle.tar.gz")]
+        bundle: Option<std::path::PathBuf>,
+    },
+    /// List what has happened in the cluster, the oldest first.
+    Events(crate::events::EventOptions),
     /// List the nodes.
     Nodes,
     /// List the shards with their replicas, leaders and replication lag.
@@ -229,7 +225,7 @@ pub(crate) enum CatalogCommand {
     /// copy or an outdated state of the cluster the owner of its data, unless the owner runs.
     Rebuild {
         #[command(flatten)]
-        bucket: BucketPlace,
+        bucket: BucketChoice,
         #[command(flatten)]
         consent: Consent,
     },
@@ -285,7 +281,7 @@ pub(crate) enum RecoverCommand {
     /// time ranges are lost, and asks for confirmation.
     Bucket {
         #[command(flatten)]
-        bucket: BucketPlace,
+        bucket: BucketChoice,
         /// Id of the lost cluster. Needed if the bucket has the history of several: the command then lists them.
         #[arg(long, value_name = "ID", value_parser = crate::adoption::cluster_id)]
         cluster: Option<u128>,

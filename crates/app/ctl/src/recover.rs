@@ -16,10 +16,10 @@ use runs::SavedCatalog;
 use serde_json::{Value, json};
 
 use crate::adoption::{Adoption, add_settings};
-use crate::catalog::{blocks_of, drop_removed, drop_replaced, entry_of, objects_of, open, repair_catalog};
+use crate::catalog::{blocks_of, drop_removed, drop_replaced, entry_of, objects_of, repair_catalog};
 use crate::cluster::{Cluster, ORDER_LIMIT, failed};
 use crate::combiner::LeftOut;
-use crate::flags::BucketPlace;
+use crate::flags::BucketChoice;
 use crate::output::{CommandOutput, Consent, Output, confirm, progress};
 use crate::saved_lifecycle::LifecyclePlan;
 use crate::saved_runs::{FoundRuns, end_adoption};
@@ -41,13 +41,13 @@ struct Kept {
 /// Adopts the blocks, the runs and the settings of a cluster whose ingesters are all lost.
 pub(crate) async fn bucket(
     cluster: &Cluster,
-    place: &BucketPlace,
+    place: &BucketChoice,
     named: Option<u128>,
     consent: Consent,
     output: Output,
 ) -> Result<CommandOutput> {
-    let unguarded = open(&place.url, &place.settings)?;
-    cluster.guard(&unguarded).confirm().await.with_context(|| format!("adopt history in {}", place.url))?;
+    let unguarded = cluster.unguarded_bucket(place).await?;
+    cluster.guard(&unguarded).confirm().await.with_context(|| format!("adopt history in {}", unguarded.url()))?;
     let store = cluster.guarded(&unguarded);
     let Some(adoption) = Adoption::prepare(cluster, &store, named, output).await? else {
         let data = json!({"blocks": 0, "shards": [], "unreadable": []});

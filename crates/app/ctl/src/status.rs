@@ -131,11 +131,11 @@ fn bucket_text(status: &ClusterStatus) -> String {
 /// The shards in a few lines; `ctl shards` has a row for each replica.
 fn summary_of_shards(status: &ClusterStatus) -> String {
     const NAMED: usize = 10;
+    let count = status.shards.iter().filter(|shard| shard.shard != model::ShardId::META.0).count();
     if status.is_stale {
         let lost = status.shards.iter().filter(|shard| !status.has_majority(shard)).count();
-        let count = status.shards.len();
         return format!(
-            "shards: {count}, {lost} of them without a majority of replicas; their leaders are not known\n"
+            "shards: {count} and meta, {lost} of them without a majority of replicas; their leaders are not known\n"
         );
     }
     let leaderless = status.leaderless();
@@ -144,8 +144,7 @@ fn summary_of_shards(status: &ClusterStatus) -> String {
         |shard: &&ShardStatus| [&shard.joining, &shard.leaving, &shard.rebuilding].iter().any(|it| !it.is_empty());
     let reports = status.nodes.iter().flat_map(|node| &node.replicas);
     let mut text = format!(
-        "shards: {}, {} of them without a leader; {} replicas, {} of them damaged; {} shards change replicas\n",
-        status.shards.len(),
+        "shards: {count} and meta, {} of them without a leader; {} replicas, {} of them damaged; {} shards change replicas\n",
         leaderless.len(),
         replicas,
         reports.filter(|replica| !replica.damage.is_empty()).count(),
@@ -177,7 +176,10 @@ pub(crate) fn nodes_text(status: &ClusterStatus) -> String {
             row.extend([plain(""), plain(""), placed.to_string(), plain("")]);
         } else {
             let leads = node.replicas.iter().filter(|replica| replica.is_leader).count();
-            row.extend([mebibytes(node.memory_bytes), mebibytes(node.received_bytes)]);
+            row.extend([
+                node.process_memory_bytes.map_or_else(|| plain(""), mebibytes),
+                mebibytes(node.received_bytes),
+            ]);
             row.extend([node.replicas.len().to_string(), leads.to_string()]);
         }
         table.row(row);
@@ -195,7 +197,7 @@ fn silence(since_heartbeat_ms: i64) -> String {
 }
 
 pub(crate) fn mebibytes(bytes: u64) -> String {
-    // A head with few series is not empty.
+    // A small size must not look like 0.
     let decimals = if (1..1 << 20).contains(&bytes) { 3 } else { 1 };
     format!("{:.decimals$} MiB", bytes as f64 / 1_048_576.0)
 }
@@ -376,7 +378,7 @@ mod tests {
         let mut status = status();
         let text = text_of(&status);
         assert!(
-            text.contains("shards: 2, 1 of them without a leader; 3 replicas, 0 of them damaged; 1 shards"),
+            text.contains("shards: 1 and meta, 1 of them without a leader; 3 replicas, 0 of them damaged; 1 shards"),
             "{text}"
         );
         assert!(text.contains("without a leader: 2. ") && text.ends_with("catalog: 2 blocks, 30 bytes\n"), "{text}");

@@ -210,6 +210,15 @@ impl<C: AsyncRead + AsyncWrite + Unpin> Connection<C> {
         Some(CertificateNames(user_names_of(stream.get_ref().1.peer_certificates()?.first()?).into()))
     }
 
+    /// The connection below TLS, while it is open.
+    pub fn inner(&self) -> Option<&C> {
+        match self {
+            Self::Plain(inner) => Some(inner),
+            Self::Tls(stream, _) => Some(stream.get_ref().0),
+            Self::Handshake(..) | Self::Refused(..) | Self::Closed => None,
+        }
+    }
+
     /// Finishes the handshake.
     fn poll_open(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         loop {

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster_status::ClusterStatus;
+use cluster_status::{ClusterStatus, Event};
 use config::RealFiles;
 use http::{StatusCode, Uri};
 use http_body_util::{BodyExt, Limited};
@@ -54,14 +54,31 @@ impl ApiClient {
     /// # Errors
     /// If the process does not answer, or does not show it.
     pub async fn data_directory(&self, address: &str) -> Result<PathBuf, PeerError> {
-        let working_directory = PathBuf::deserialize(&self.status(address, "runtimeinfo").await?["CWD"])?;
-        let path = PathBuf::deserialize(&self.status(address, "flags").await?["storage.path"])?;
+        let shown = |value: &Value| value.as_str().map(PathBuf::from).ok_or(PeerError::NotAdmin);
+        let working_directory = shown(&self.status(address, "runtimeinfo").await?["CWD"])?;
+        let path = shown(&self.status(address, "flags").await?["storage.path"])?;
         Ok(working_directory.join(path))
     }
 
+    /// The events of the cluster that a process belongs to.
+    ///
+    /// # Errors
+    /// If the request fails, or the response is invalid.
+    pub async fn events(&self, address: &str) -> Result<Vec<Event>, PeerError> {
+        Ok(serde_json::from_value(self.status(address, "events").await?)?)
+    }
+
+    /// The content at a path of a process.
+    ///
+    /// # Errors
+    /// If the request fails.
+    pub async fn get(&self, address: &str, path: &str) -> Result<Bytes, PeerError> {
+        self.send(Request::get(url_of(address, path)?, LIMIT)).await
+    }
+
     async fn status(&self, address: &str, page: &str) -> Result<Value, PeerError> {
-        let request = Request::get(url_of(address, &format!("/api/v1/status/{page}"))?, LIMIT);
-        let response: Response<Value> = serde_json::from_slice(&self.send(request).await?)?;
+        let response: Response<Value> =
+            serde_json::from_slice(&self.get(address, &format!("/api/v1/status/{page}")).await?)?;
         Ok(response.data)
     }
 

@@ -142,6 +142,23 @@ impl Peers {
         })
     }
 
+    /// Lists the queries of a querier, or cancels one. The HTTP API can't do that for another user.
+    pub fn queries(
+        &self,
+        querier: Callee,
+        request: peer::QueriesRequest,
+    ) -> BoxFuture<'_, Result<peer::QueriesReply, PeerError>> {
+        Box::pin(async move {
+            let call = |client: PeerClient<Client>| async move {
+                client.max_decoding_message_size(ANSWER_BYTES).queries(request).await
+            };
+            match self.attempt(&querier, call).await? {
+                Attempt::Answered(reply) => Ok(reply),
+                Attempt::OverHttp(_) => Err(PeerError::NoGrpc),
+            }
+        })
+    }
+
     async fn read<'a>(
         &'a self,
         callee: &'a Callee,

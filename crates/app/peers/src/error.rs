@@ -20,6 +20,12 @@ pub enum PeerError {
     /// The gRPC call failed.
     #[error(transparent)]
     Rpc(#[from] RpcError),
+    /// The call has no counterpart in the HTTP API.
+    #[error("it is down, runs an earlier release, or has users but no --cluster.tls-cert")]
+    NoGrpc,
+    /// The process shows this only to operators.
+    #[error("this command needs a user with the right admin for all tenants: see --http.config.file")]
+    NotAdmin,
     /// The reply lacks a field, or has an invalid one.
     #[error("the reply is malformed")]
     Malformed,
@@ -49,7 +55,7 @@ pub enum PeerError {
 impl Classified for PeerError {
     fn class(&self) -> ErrorClass {
         match self {
-            Self::Address { .. } => ErrorClass::Setup,
+            Self::Address { .. } | Self::NoGrpc | Self::NotAdmin => ErrorClass::Setup,
             Self::Rpc(error) => error.class(),
             Self::Malformed | Self::Json(_) => ErrorClass::Protocol,
             Self::Http(error) => error.class(),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::{Backend, NotReady, Scope, Slices, TargetStates};
+use api::{Backend, NotReady, QueryLists, Scope, Slices, TargetStates};
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt};
 use gateway::{AnswerPage, PageError, ScraperPages};
@@ -10,7 +10,7 @@ use model::{RingName, TenantId};
 use proto::gateway::{PageReply, PageRequest};
 use proto::peer::peer_server::{Peer, PeerServer};
 use proto::peer::read_request::Subject;
-use proto::peer::{EvaluateReply, EvaluateRequest, ReadReply, ReadRequest};
+use proto::peer::{EvaluateReply, EvaluateRequest, QueriesReply, QueriesRequest, ReadReply, ReadRequest};
 use ruler::Offering;
 use tenant_settings::Activity;
 use tonic::service::Routes;
@@ -30,6 +30,8 @@ pub struct PeerService {
     pub backend: Arc<dyn Backend>,
     /// Evaluates slices and key ranges.
     pub slices: Slices,
+    /// The queries of this process.
+    pub queries: QueryLists,
     /// The ring of its scraper.
     pub ring: RingName,
     /// The PrometheusRule objects of that ring.
@@ -129,13 +131,17 @@ impl Peer for PeerService {
         }
     }
 
+    async fn queries(&self, request: Request<QueriesRequest>) -> Result<Response<QueriesReply>, Status> {
+        Ok(Response::new(self.queries.answer(request.get_ref())))
+    }
+
     async fn evaluate(&self, request: Request<EvaluateRequest>) -> Result<Response<Self::EvaluateStream>, Status> {
         self.check_readiness()?;
         let EvaluateRequest { tenant, request } = request.into_inner();
         let tenant = tenant_of(&tenant)?;
         let evaluation = self.slices.evaluate(tenant.clone(), &request);
         let evaluation = evaluation.ok_or_else(|| rejected("the request is not for a part of a valid query"))?;
-        let evaluation = self.charge(&tenant, evaluation);
+        let evaluation = telemetry::Span::child("evaluate a part of a query").run(self.charge(&tenant, evaluation));
         let reply = async move { Ok(EvaluateReply { reply: evaluation.await.map_err(unavailable)? }) };
         Ok(Response::new(reply.into_stream().boxed()))
     }

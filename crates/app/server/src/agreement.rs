@@ -14,13 +14,14 @@ use crate::process::Process;
 /// The name of the retention, which is no single flag.
 const RETENTION: &str = "retention";
 
-/// Reports the bucket and the settings of this process to the leader of meta. `node` is its ingester.
-pub(crate) fn report(process: &Process, client: &Client, node: Option<NodeId>) {
+/// The reporter of the bucket, the settings and the health of this process. `node` is its ingester.
+pub(crate) fn reporter(
+    process: &Process,
+    client: &Client,
+    node: Option<NodeId>,
+    health: Box<dyn Fn() -> proto::health::Process + Send + Sync>,
+) -> Reporter {
     let flags = &process.flags;
-    // Scrapers of other networks have configurations of their own.
-    if flags.cluster.gateway.is_some() {
-        return;
-    }
     let uses_bucket =
         [Role::Ingester, Role::Querier, Role::Ruler, Role::Compactor].into_iter().any(|role| flags.has(role));
     let of_flags = if node.is_some() { of_ingester(flags) } else { Settings::new() };
@@ -31,7 +32,8 @@ pub(crate) fn report(process: &Process, client: &Client, node: Option<NodeId>) {
         settings.extend(limits.map(|limits| (RETENTION.to_owned(), ShownRetention::of(limits).to_string())));
         settings
     };
-    let reporter = Reporter {
+    Reporter {
+        health,
         client: client.clone(),
         process: http_address(flags),
         node,
@@ -39,8 +41,7 @@ pub(crate) fn report(process: &Process, client: &Client, node: Option<NodeId>) {
         settings: Box::new(settings),
         in_effect: process.agreed_settings.clone(),
         clock: process.clock.clone(),
-    };
-    process.tasks.spawn_until_stopped("settings-report", reporter.run());
+    }
 }
 
 /// Replaces the flags of this process, as pages show them, by those in effect where they differ.

@@ -56,6 +56,7 @@ pub(crate) struct ProcessBackend {
     /// The scraper of this process, if it has one.
     pub(crate) scraper: ScraperId,
     pub(crate) registry: Registry,
+    pub(crate) profiler: diagnostics::Profiler,
     pub(crate) clock: stdx::Clock,
     pub(crate) started: Timestamp,
     /// Whether the process is shutting down.
@@ -64,7 +65,7 @@ pub(crate) struct ProcessBackend {
 }
 
 impl ProcessBackend {
-    /// Queries other scrapers or rulers. Returns the answers, and which did not answer and why.
+    /// Queries other scrapers, rulers or queriers. Returns the answers, and which did not answer and why.
     async fn ask_others<T, F>(
         &self,
         is_other: impl Fn(&ScraperId) -> bool,
@@ -75,10 +76,10 @@ impl ProcessBackend {
     {
         let state = self.client.state();
         let others = state.scrapers.iter().filter(|(id, _)| is_other(id)).map(|(id, member)| {
-            let what = if WorkerRing::of(id.ring.as_str()) == Some(WorkerRing::Rulers) {
-                format!("ruler {}", id.name)
-            } else {
-                format!("scraper {id}")
+            let what = match WorkerRing::of(id.ring.as_str()) {
+                Some(WorkerRing::Rulers) => format!("ruler {}", id.name),
+                Some(WorkerRing::Queriers) => format!("querier {}", id.name),
+                _ => format!("scraper {id}"),
             };
             let silent = move |error| format!("{what} at {} did not answer: {error}", member.address);
             ask(Callee { ring: id.ring.clone(), address: member.address.clone() }).map_err(silent)

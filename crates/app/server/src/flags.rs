@@ -58,11 +58,12 @@ pub struct ServerFlags {
     /// openmetrics2 and zstd-scrape (scrapers), otlp-deltatocumulative or otlp-native-delta-ingestion (receivers).
     #[arg(long = "enable-feature", env = "RINGWOOD_ENABLE_FEATURE", value_delimiter = ',')]
     pub(crate) enable_feature: Vec<String>,
-    /// Only log messages with this severity or above: debug, info, warn or error.
+    /// Only log messages with this severity or above: debug, info, warn or error. `runtime.log_level` of the configuration
+    /// overrides it.
     #[arg(long = "log.level", env = "RINGWOOD_LOG_LEVEL", default_value = "info")]
     pub(crate) log_level: String,
-    /// Format of log messages: logfmt or json.
-    #[arg(long = "log.format", env = "RINGWOOD_LOG_FORMAT", default_value = "logfmt")]
+    /// Format of log messages: text, logfmt or json.
+    #[arg(long = "log.format", env = "RINGWOOD_LOG_FORMAT", default_value = "text")]
     pub(crate) log_format: String,
     /// File with the limits and other settings of tenants, which is read again when it changes. Set on ingesters.
     #[arg(long = "tenants.file", env = "RINGWOOD_TENANTS_FILE", value_name = "FILE")]
@@ -113,6 +114,8 @@ pub struct ServerFlags {
     /// What is logged about flags of Prometheus that have no effect.
     #[arg(skip)]
     pub(crate) warnings: Vec<String>,
+    #[arg(skip)]
+    pub(crate) build: crate::build::Build,
 }
 
 /// A duration as Prometheus writes it.
@@ -132,6 +135,11 @@ impl ServerFlags {
     /// Whether the process has a role. The flag of a protocol makes any process a receiver.
     pub(crate) fn has(&self, role: Role) -> bool {
         self.role.iter().any(|own| own.includes(role)) || role == Role::Receiver && self.receiver.has_protocol()
+    }
+
+    /// The value of `--role`.
+    pub(crate) fn role_names(&self) -> String {
+        self.shown.get("role").cloned().unwrap_or_default()
     }
 
     /// Whether a feature flag of Prometheus is set.

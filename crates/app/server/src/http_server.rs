@@ -35,11 +35,12 @@ pub(crate) async fn start(
     let clock = process.clock.clone();
     let working = process.pools.evaluating.clone();
     let engine = roles.services.engine.clone();
-    let api::Routers { http: router, otlp_grpc, slices } =
+    let api::Routers { http: router, otlp_grpc, slices, queries } =
         api::routers(config, backend.clone(), engine, clock, working, &process.registry)?;
     let service = PeerService {
         backend: backend.clone(),
         slices,
+        queries,
         ring: flags.scrape.ring.clone(),
         offering: roles.settings.offering.clone(),
         discovery: roles.services.discovery.clone(),
@@ -68,15 +69,21 @@ pub(crate) async fn start(
     }
     for (listener, router) in otlp.into_iter().chain(listeners.into_iter().map(|http| (http, router.clone()))) {
         match roles.security.clone() {
-            None => api::serve(connections(listener), router, serving, &process.clock, &process.tasks),
+            None => {
+                let client = |it: &Io| api::Client { address: it.client(), certificate: None };
+                api::serve_clients(connections(listener), client, router, serving, &process.clock, &process.tasks);
+            }
             Some(security) => {
                 let router = router.layer(match roles.settings.access {
                     Some(_) => Authenticate::before_access_control(security.clone()),
                     None => Authenticate::new(security.clone()),
                 });
                 let connections = connections(listener).map(move |connection| security.accept(connection));
-                let names = Connection::certificate_names;
-                api::serve_with_certificates(connections, names, router, serving, &process.clock, &process.tasks);
+                let client = |it: &Connection<Io>| api::Client {
+                    address: it.inner().and_then(Io::client),
+                    certificate: it.certificate_names(),
+                };
+                api::serve_clients(connections, client, router, serving, &process.clock, &process.tasks);
             }
         }
     }
@@ -127,6 +134,7 @@ fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Re
         stored_rules: StoredRules::start(process, services, roles.settings.access.clone()),
         scraper: ScraperId { ring: flags.scrape.ring.clone(), name: member_name(flags) },
         registry: process.registry.clone(),
+        profiler: diagnostics::Profiler::new(flags.storage.path.clone(), process.clock.clone()),
         clock: process.clock.clone(),
         started: process.started,
         is_stopping,
@@ -162,6 +170,9 @@ fn api_config(process: &Process, roles: &Roles, external_path: String) -> ApiCon
         remote_read_sample_limit: flags.remote.read_sample_limit,
         remote_read_frame_bytes: flags.remote.read_max_bytes_in_frame,
         assets: web::ASSETS,
+        manual: flags.build.manual,
+        // Numbers in JavaScript have 53 bits.
+        first_query_id: process.rng.u64() >> 12,
         remote_write_is_enabled: flags.receiver.enable_remote_write,
         otlp_is_enabled: flags.receiver.enable_otlp,
         pushgateway_is_enabled: flags.receiver.enable_pushgateway,
@@ -172,7 +183,7 @@ fn api_config(process: &Process, roles: &Roles, external_path: String) -> ApiCon
             true => Labels::empty(),
             false => roles.settings.current().config.global.external_labels(),
         },
-        build: BuildInfo::default(),
+        build: BuildInfo { revision: flags.build.revision.to_owned(), ..BuildInfo::default() },
     }
 }
 

@@ -55,9 +55,10 @@ impl Process {
         let sizes = Sizes::of(&flags);
         sizes.show_in(&mut flags);
         let rng = Rng::from_entropy();
-        let registry = prometheus_metrics::registry();
+        let registry = prometheus_metrics::registry(flags.build.revision);
         let tasks = Tasks::new();
         registry.register_process();
+        tasks.spawn_until_stopped("log-repeats", log_repeats(clock.clone()));
         let started = Timestamp(clock.wall_ms());
         let net: Arc<dyn Net> = match (flags.is_single_process(), flags.tls.is_on()) {
             (true, _) => Arc::new(MemoryNet::default()),
@@ -145,6 +146,14 @@ impl Pools {
             ["pool"],
             depths,
         );
+    }
+}
+
+/// The bounds for repeated log lines apply to each minute.
+async fn log_repeats(clock: Clock) {
+    loop {
+        clock.sleep_about(std::time::Duration::from_secs(60)).await;
+        telemetry::log_repeats();
     }
 }
 

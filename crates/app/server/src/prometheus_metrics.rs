@@ -55,10 +55,13 @@ const fn same(name: &'static str) -> (&'static str, &'static str) {
 }
 
 /// The registry of a process. It has `prometheus_build_info`, by which dashboards find their instances.
-pub(crate) fn registry() -> Registry {
+pub(crate) fn registry(revision: &str) -> Registry {
     let registry = Registry::with_aliases(ALIASES);
-    let labels =
-        [("version", BuildInfo::default().version), ("ringwood_version", env!("CARGO_PKG_VERSION").to_owned())];
+    let labels = [
+        ("version", BuildInfo::default().version),
+        ("ringwood_version", env!("CARGO_PKG_VERSION").to_owned()),
+        ("revision", revision.to_owned()),
+    ];
     let help = "Always 1. The label version names the Prometheus with the same API.";
     let names = labels.each_ref().map(|(name, _)| *name);
     let info: Family<_, Gauge> = registry.of_prometheus().register_family("build_info", help, names, Family::default());

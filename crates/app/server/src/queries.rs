@@ -6,8 +6,8 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use api::QueryLog;
-use model::TenantId;
+use api::{LoggedQuery, QueryLog, Sender};
+use model::{TenantId, Timestamp};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use stdx::Clock;
@@ -103,6 +103,14 @@ impl QueryLogFile {
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
         let file = OpenOptions::new().create(true).append(true).open(path)?;
         Ok(Self { path: path.to_owned(), file: Mutex::new(file) })
+    }
+
+    /// The same log for a ruler.
+    pub(crate) fn of_rules(self: Arc<Self>, clock: Clock) -> ruler::QueryLog {
+        Arc::new(move |ruler::EndedQuery { tenant, group, text, times, outcome }| {
+            let sender = Sender::RuleGroup { file: &group.file, name: &group.name };
+            self.write(&LoggedQuery { text, times, tenant, sender, outcome }.into_line(Timestamp(clock.wall_ms())));
+        })
     }
 }
 

@@ -15,11 +15,12 @@ use parking_lot::Mutex;
 use retention::Limits;
 use ruler::Offering;
 use scraper::Scraper;
-use stdx::{ByteSize, Clock, error_chain};
+use stdx::{ByteSize, Clock, error_chain, event};
 use telemetry::FloatGauge;
 use tokio::sync::watch;
 
 use crate::access_control;
+use crate::diagnosing::Diagnosing;
 use crate::jobs::stored_external_labels;
 use crate::monitors;
 use crate::process::Process;
@@ -43,6 +44,7 @@ pub(crate) struct Settings {
     roles: ReloadedRoles,
     /// The PrometheusRule objects for the rulers of other processes.
     pub(crate) offering: Arc<Offering>,
+    diagnosing: Diagnosing,
     exemplars: ExemplarStorage,
     retention: RetentionSettings,
     last_success: FloatGauge,
@@ -143,6 +145,7 @@ impl Settings {
             activating: Mutex::default(),
             roles,
             offering: Arc::default(),
+            diagnosing: Diagnosing::new(process),
             exemplars: ExemplarStorage {
                 is_on: flags.enables("exemplar-storage"),
                 limit: process.max_exemplars.clone(),
@@ -248,11 +251,11 @@ impl Settings {
                 let now = Timestamp(self.clock.wall_ms());
                 self.state.lock().since = now;
                 self.last_success_time.set(now.as_ms() as f64 / 1000.0);
-                tracing::info!(file, "configuration loaded");
+                tracing::info!(name: event::RELOAD, file, "configuration loaded");
             }
             Err(error) => {
                 let why = error_chain(error.as_ref());
-                tracing::error!(file, why, "can't load a file of the configuration; its previous content stays active")
+                tracing::error!(name: event::RELOAD, file, why, "can't load a file of the configuration; its previous content stays active")
             }
         }
         outcome
@@ -287,12 +290,13 @@ impl Settings {
         self.activate(loaded.clone())?;
         if let Some((ruler, files)) = self.ruler().zip(rule_files) {
             ruler.apply(files, &loaded)?;
+            ruler.query_log.send_replace(query_log.clone().map(|log| log.of_rules(self.clock.clone())));
         }
         if let Some((remote, endpoints)) = self.remote().zip(endpoints) {
             remote.apply(endpoints);
         }
         self.state.lock().query_log = query_log;
-        Ok(())
+        self.diagnosing.apply(&loaded.config)
     }
 
     /// Applies a configuration together with the scrape configurations for monitors.

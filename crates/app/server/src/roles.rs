@@ -24,10 +24,11 @@ use self::querier::QuerierRole;
 use self::receiver::ReceiverRole;
 use self::ruler::RulerRole;
 use self::scraper::ScraperRole;
+use crate::health::Health;
 use crate::process::Process;
 use crate::reload::{ReloadedRoles, Settings};
 use crate::services::{Service, Services};
-use crate::{addresses, agreement, certificates, monitors, rule_objects};
+use crate::{addresses, certificates, monitors, rule_objects};
 
 /// A value of `--role`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,6 +99,7 @@ pub(crate) struct Roles {
     pub(crate) settings: Arc<Settings>,
     /// The TLS settings and users of the HTTP server.
     pub(crate) security: Option<WebSecurity>,
+    pub(crate) health: Option<Arc<Health>>,
 }
 
 impl Roles {
@@ -128,14 +130,15 @@ impl Roles {
         let remote = querier.as_ref().map(|role| role.remote.clone());
         let reloaded = ReloadedRoles { scraper: scraper.clone(), ruler: ruler.clone(), remote };
         let settings = Arc::new(Settings::load(process, security.as_ref(), reloaded)?);
-        agreement::report(process, &services.client, ingester.as_ref().map(|role| role.ingester.identity().node));
+        let node = ingester.as_ref().map(|role| role.ingester.identity().node);
+        let health = Health::start(process, &services.client, node, settings.clone());
         monitors::follow(process, &settings)?;
         rule_objects::follow(process, &settings)?;
         ruler::ring_rules::follow(process, &services.client, &settings);
         querier::autoscaling::serve(process, &services, &settings).await?;
 
         let receiver = has(Role::Receiver).then(|| ReceiverRole::start(process, &services, &settings));
-        Ok(Self { ingester, gateway, scraper, ruler, querier, receiver, services, settings, security })
+        Ok(Self { ingester, gateway, scraper, ruler, querier, receiver, services, settings, security, health })
     }
 
     /// Stops each role before what it depends on: those that produce and send samples, the distributor, the ingester.
@@ -146,6 +149,7 @@ impl Roles {
             OptionFuture::from(self.ruler.as_ref().map(|role| role.ruler.drain(limit))),
             OptionFuture::from(self.receiver.as_ref().map(|role| role.drain(limit))),
             OptionFuture::from(self.querier.as_ref().map(|role| role.drain(limit))),
+            OptionFuture::from(self.health.as_deref().map(Health::report_stop)),
         );
         if let Some(distributor) = &self.services.distributor {
             distributor.drain(limit).await;

@@ -9,10 +9,11 @@ use std::sync::atomic::AtomicBool;
 use anyhow::{Context, Result, bail};
 use distributor::Distributor;
 use ingester::Ingester;
-use stdx::Clock;
+use stdx::{Clock, event};
 use telemetry::init_logging;
 use transport::{Listener, Net, Role, TcpNet};
 
+use crate::build::Build;
 use crate::flags::ServerFlags;
 use crate::process::Process;
 use crate::roles::{RoleFlag, Roles};
@@ -22,9 +23,11 @@ use crate::{http_server, node_exporter, pressure, settings};
 ///
 /// # Errors
 /// If the server can't start, or has failed.
-pub fn run(flags: ServerFlags) -> Result<ExitCode> {
+pub fn run(flags: ServerFlags, build: Build) -> Result<ExitCode> {
+    let flags = ServerFlags { build, ..flags };
     let format = flags.log_format.parse().context("--log.format")?;
     init_logging(&flags.log_level, format).context("--log.level")?;
+    tracing::info!(version = env!("CARGO_PKG_VERSION"), revision = build.revision, "starting Ringwood");
     flags.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     check_flags(&flags)?;
     if let Some(file) = &flags.config_file {
@@ -75,7 +78,7 @@ async fn serve(flags: ServerFlags) -> Result<ExitCode> {
     };
     node_exporter::watch(&running.process, &running.roles.settings);
     let flags = &running.process.flags;
-    tracing::info!(address = %flags.web.listen_address(), roles = flags.shown.get("role"), "serving");
+    tracing::info!(name: event::NODE, address = %flags.web.listen_address(), roles = flags.shown.get("role"), version = flags.build.version(), "serving");
     running.run_until_stopped(stop).await
 }
 

@@ -6,4 +6,4 @@ mod values;
 
 pub use cluster_tls::ClusterTlsFlags;
 pub use secrets::{without_credentials, without_passwords};
-pub use values::{duration, host_and_port, name_in_namespace, ring, scrape_ring, setting, tenant};
+pub use values::{duration, host_and_port, name_in_namespace, ring, scrape_ring, setting, tenant, time};

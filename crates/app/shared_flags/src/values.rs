@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
 use membership::WorkerRing;
-use model::{RingName, TenantId};
+use model::{RingName, TenantId, Timestamp};
 
 /// Reads a duration as Prometheus writes it, such as `1h30m`.
 pub fn duration(text: &str) -> Result<Duration> {
@@ -51,6 +51,16 @@ pub fn name_in_namespace(text: &str) -> Result<(String, String)> {
         }
         _ => Err(anyhow!("is not of the form NAMESPACE/NAME")),
     }
+}
+
+/// A time as the HTTP API takes it, or a date, which stands for its first moment in UTC.
+///
+/// # Errors
+/// If the text is neither.
+pub fn time(text: &str) -> Result<Timestamp> {
+    let parsed =
+        api::parse_time(text).or_else(|error| api::parse_time(&format!("{text}T00:00:00Z")).map_err(|_| error));
+    parsed.map_err(|error| anyhow!("{error}: expected 2026-12-01, 2026-12-01T08:00:00Z or seconds since 1970"))
 }
 
 /// Reads `HOST:PORT`.

@@ -10,9 +10,9 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use api::{parse_time, rfc3339};
+use api::rfc3339;
 use clap::Args;
-use ctl::{BucketChoice, BucketPlace, Cluster, Place};
+use ctl::{BucketChoice, Cluster, Place};
 use import::{REVIVAL_NOTE, reasons_of};
 use model::{Labels, NameScheme, TenantId, Timestamp};
 use promql::ParseOptions;
@@ -40,10 +40,10 @@ pub(crate) struct Options {
     /// The rule files.
     #[arg(required = true)]
     files: Vec<PathBuf>,
-    /// Time of the first evaluation (RFC3339 or Unix timestamp).
+    /// Time of the first evaluation (a date, RFC3339 or Unix timestamp).
     #[arg(long)]
     start: String,
-    /// Time of the last evaluation (RFC3339 or Unix timestamp). Default: now.
+    /// Time of the last evaluation (a date, RFC3339 or Unix timestamp). Default: now.
     #[arg(long)]
     end: Option<String>,
     /// Interval of groups without one of their own.
@@ -61,7 +61,7 @@ pub(crate) struct Options {
     #[command(flatten)]
     place: Place,
     #[command(flatten)]
-    bucket: BucketPlace,
+    bucket: BucketChoice,
 }
 
 /// Evaluates the rules, and adds blocks with their results to the cluster. The exit code is 1 if a query does not return all.
@@ -88,8 +88,8 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     headers.push(("X-Scope-OrgID".to_owned(), options.tenant.as_str().to_owned()));
     let client = Client::new(url, &headers, options.place.http_config.as_deref())?;
     let cluster = Cluster::with_catalog(&options.place).await?;
-    let choice = BucketChoice { url: Some(options.bucket.url.clone()), settings: options.bucket.settings.clone() };
-    let target = crate::import::target(&cluster, &choice, &clock, &Rng::from_entropy()).await?;
+
+    let target = crate::import::target(&cluster, &options.bucket, &clock, &Rng::from_entropy()).await?;
     let store = Store { cluster, target, tenant: options.tenant.clone(), cpu: CpuPool::new(1) };
     let destination = Destination { client, store, clock };
     let mut written = Written::default();
@@ -113,7 +113,7 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
 }
 
 fn range(options: &Options, now_ms: i64) -> Result<(i64, i64)> {
-    let parse = |name: &str, text: &str| parse_time(text).with_context(|| format!("--{name}"));
+    let parse = |name: &str, text: &str| shared_flags::time(text).with_context(|| format!("--{name}"));
     let start = parse("start", &options.start)?;
     let end = options.end.as_deref().map_or(Ok(Timestamp(now_ms)), |text| parse("end", text))?;
     check_order(start, end)?;

@@ -23,8 +23,11 @@ const RETRY_PAUSE: Duration = Duration::from_secs(3);
 #[derive(Debug, Args)]
 pub(crate) struct Options {
     /// HTTP URL of a process with the role querier.
-    #[arg(long, env = "RINGWOOD_SERVER", default_value = "http://localhost:9090")]
-    server: String,
+    #[arg(long, env = "RINGWOOD_URL", hide_env_values = true, default_value = "http://localhost:9090")]
+    url: String,
+    /// The same as --url, which it overrides.
+    #[arg(long, env = "RINGWOOD_SERVER", hide_env_values = true)]
+    server: Option<String>,
     /// HTTP client configuration file, as `promtool` takes it: credentials and TLS settings.
     #[arg(long = "http.config.file", env = "RINGWOOD_HTTP_CONFIG_FILE")]
     http_config: Option<PathBuf>,
@@ -56,7 +59,7 @@ type Finding = Result<String>;
 
 /// Prints a line for each check.
 pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
-    let client = Client::new(&options.server, &[], options.http_config.as_deref())?;
+    let client = Client::new(options.server.as_ref().unwrap_or(&options.url), &[], options.http_config.as_deref())?;
     let clock = Clock::system();
     let deadline = clock.now() + options.wait;
     let mut findings = loop {

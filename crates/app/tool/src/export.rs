@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
-use api::parse_time;
 use clap::{Args, ValueEnum};
 use ctl::{BucketChoice, Cluster, Place, until_interrupted};
 use export::{BlockOptions, Export, ExportError, Progress, Summary, days_within};
@@ -35,10 +34,10 @@ pub(crate) struct Options {
     /// The format. Default: parquet for a destination that ends with .parquet; openmetrics for .om, .txt and -; otherwise blocks.
     #[arg(long, value_enum)]
     format: Option<Format>,
-    /// Time of the first sample (RFC3339 or Unix timestamp). Default: the oldest one.
+    /// Time of the first sample (a date, RFC3339 or Unix timestamp). Default: the oldest one.
     #[arg(long)]
     start: Option<String>,
-    /// Time of the last sample (RFC3339 or Unix timestamp). Default: the newest one.
+    /// Time of the last sample (a date, RFC3339 or Unix timestamp). Default: the newest one.
     #[arg(long)]
     end: Option<String>,
     /// Series selector. Can be specified multiple times. Default: all series.
@@ -107,7 +106,7 @@ impl Options {
 
     fn range(&self) -> Result<TimeRange> {
         let parse = |name: &str, text: &Option<String>, default| {
-            text.as_deref().map_or(Ok(default), parse_time).with_context(|| format!("--{name}"))
+            text.as_deref().map_or(Ok(default), shared_flags::time).with_context(|| format!("--{name}"))
         };
         let start = parse("start", &self.start, Timestamp::MIN)?;
         let end = parse("end", &self.end, Timestamp::MAX)?;

@@ -7,6 +7,8 @@ use clap::{Args, Parser, Subcommand};
 use ctl::Output;
 use shared_flags::{duration, name_in_namespace, ring, scrape_ring, setting, tenant};
 
+use crate::client::Client;
+
 /// The arguments of `ringwood tool`.
 #[derive(Debug, Parser)]
 pub struct Tool {
@@ -51,8 +53,8 @@ pub(crate) enum ToolCommand {
     Query {
         /// PromQL expression.
         expression: String,
-        /// Query evaluation time (RFC3339 or Unix timestamp). Default: now.
-        #[arg(long)]
+        /// Query evaluation time (a date, RFC3339 or Unix timestamp). Default: now.
+        #[arg(long, value_parser = api_time)]
         time: Option<String>,
         #[command(flatten)]
         server: Server,
@@ -195,8 +197,14 @@ pub(crate) struct Promqltest {
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Server {
     /// HTTP URL of a process with the role querier, or of a Prometheus server.
-    #[arg(long = "server", env = "RINGWOOD_SERVER", default_value = "http://localhost:9090")]
-    pub(crate) url: String,
+    #[arg(long, env = "RINGWOOD_URL", hide_env_values = true, default_value = "http://localhost:9090")]
+    url: String,
+    /// The same as --url, which it overrides.
+    #[arg(long, env = "RINGWOOD_SERVER", hide_env_values = true)]
+    server: Option<String>,
+    /// Tenant to query. Default: that of the user, or else anonymous.
+    #[arg(long, value_parser = tenant)]
+    tenant: Option<model::TenantId>,
     /// HTTP client configuration file, as `promtool` takes it: credentials and TLS settings.
     #[arg(long = "http.config.file", env = "RINGWOOD_HTTP_CONFIG_FILE")]
     pub(crate) http_config: Option<PathBuf>,
@@ -208,13 +216,26 @@ pub(crate) struct Server {
     pub(crate) output: Output,
 }
 
+impl Server {
+    pub(crate) fn client(&self) -> anyhow::Result<Client> {
+        let mut headers = self.headers.clone();
+        headers.extend(self.tenant.as_ref().map(|tenant| ("X-Scope-OrgID".to_owned(), tenant.to_string())));
+        Client::new(self.server.as_ref().unwrap_or(&self.url), &headers, self.http_config.as_deref())
+    }
+}
+
 /// A time range.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Span {
-    /// Start time (RFC3339 or Unix timestamp). Default: five minutes before the end for range queries, else no limit.
-    #[arg(long)]
+    /// Start time (a date, RFC3339 or Unix timestamp). Default: five minutes before the end for range queries, else no limit.
+    #[arg(long, value_parser = api_time)]
     pub(crate) start: Option<String>,
-    /// End time (RFC3339 or Unix timestamp). Default: now.
-    #[arg(long)]
+    /// End time (a date, RFC3339 or Unix timestamp). Default: now.
+    #[arg(long, value_parser = api_time)]
     pub(crate) end: Option<String>,
+}
+
+/// Turns a date into a time that the HTTP API takes.
+fn api_time(text: &str) -> anyhow::Result<String> {
+    if api::parse_time(text).is_ok() { Ok(text.to_owned()) } else { shared_flags::time(text).map(api::rfc3339) }
 }

@@ -8,7 +8,6 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, anyhow};
-use api::parse_time;
 use clap::Args;
 use compactor::Destination;
 use ctl::{BucketChoice, Cluster, Place};
@@ -30,11 +29,11 @@ pub(crate) struct Options {
     /// directory); the URL of remote read or of VictoriaMetrics; or a file in OpenMetrics or from VictoriaMetrics' export.
     #[arg(required = true, value_name = "SOURCE")]
     sources: Vec<String>,
-    /// Time of the first sample (RFC3339 or Unix timestamp). Remote read needs it. Default: the beginning of the source.
-    #[arg(long, value_parser = parse_time)]
+    /// Time of the first sample (a date, RFC3339 or Unix timestamp). Remote read needs it. Default: the beginning of the source.
+    #[arg(long, value_parser = shared_flags::time)]
     start: Option<Timestamp>,
-    /// Time of the last sample (RFC3339 or Unix timestamp). Default: the end of the source.
-    #[arg(long, value_parser = parse_time)]
+    /// Time of the last sample (a date, RFC3339 or Unix timestamp). Default: the end of the source.
+    #[arg(long, value_parser = shared_flags::time)]
     end: Option<Timestamp>,
     /// Selector of the series to import, such as '{job="node"}'. Can be specified multiple times. Default: all series.
     #[arg(long = "match", value_name = "SELECTOR", value_parser = selector)]

@@ -51,11 +51,7 @@ pub(crate) async fn run(question: ToolCommand) -> Result<ExitCode> {
                 None => ask(&server, "/api/v1/labels", &form).await?,
                 Some(name) => {
                     let path = format!("/api/v1/label/{}/values", percent_encoded(&escaped(&name)));
-                    answer_of(
-                        Client::new(&server.url, &server.headers, server.http_config.as_deref())?
-                            .get_with(&path, &form)
-                            .await?,
-                    )?
+                    answer_of(server.client()?.get_with(&path, &form).await?)?
                 }
             };
             (server, data)
@@ -71,6 +67,13 @@ pub(crate) async fn run(question: ToolCommand) -> Result<ExitCode> {
             bail!("this command does not query a server");
         }
     };
+    let is_empty = |list: &Json| list.as_array().is_some_and(Vec::is_empty);
+    if is_empty(&data) || is_empty(&data["result"]) {
+        // The hint is optional, so a failure of its request is no failure of the command.
+        if ask(&server, "/api/v1/labels", &[("limit", "1")]).await.is_ok_and(|names| is_empty(&names)) {
+            eprintln!("note: this tenant has no series at all; --tenant chooses another one");
+        }
+    }
     match server.output {
         Output::Json => println!("{data}"),
         Output::Table => print!("{}", shown::to_text(&data)),
@@ -79,7 +82,7 @@ pub(crate) async fn run(question: ToolCommand) -> Result<ExitCode> {
 }
 
 async fn ask(server: &Server, path: &str, form: &[(&str, &str)]) -> Result<Json> {
-    answer_of(Client::new(&server.url, &server.headers, server.http_config.as_deref())?.post(path, form).await?)
+    answer_of(server.client()?.post(path, form).await?)
 }
 
 /// The data of a response. Its warnings and infos are printed to stderr.
@@ -105,7 +108,7 @@ fn answer_of(mut answer: Json) -> Result<Json> {
 
 /// The start, end and step parameters of a range query.
 fn range(span: &Span, step: Option<&str>, now_ms: i64) -> Result<[String; 3]> {
-    let parse = |name: &str, text: &String| api::parse_time(text).with_context(|| format!("--{name}"));
+    let parse = |name: &str, text: &String| shared_flags::time(text).with_context(|| format!("--{name}"));
     let end = span.end.as_ref().map_or(Ok(Timestamp(now_ms)), |text| parse("end", text))?.as_ms();
     let earlier = Ok(Timestamp(end.saturating_sub(DEFAULT_SPAN_MS)));
     let start = span.start.as_ref().map_or(earlier, |text| parse("start", text))?.as_ms();

@@ -66,6 +66,8 @@ pub struct Client {
     /// `None` unless this process is a relay.
     relayed: Arc<RwLock<Option<Relayed>>>,
     accepts_last_known: Arc<AtomicBool>,
+    /// What was logged since the last current state arrived.
+    logged_causes: Arc<RwLock<Vec<stdx::ErrorClass>>>,
 }
 
 impl Client {
@@ -80,6 +82,7 @@ impl Client {
             received_at: Arc::default(),
             relayed: Arc::default(),
             accepts_last_known: Arc::default(),
+            logged_causes: Arc::default(),
         };
         tasks.spawn_until_stopped("meta-client", client.clone().follow(sender));
         client
@@ -93,6 +96,11 @@ impl Client {
     /// The latest known state; version 0 until the first one is received.
     pub fn state(&self) -> Arc<ClusterState> {
         self.state.borrow().clone()
+    }
+
+    /// The clock of this process.
+    pub fn clock(&self) -> &Clock {
+        &self.config.clock
     }
 
     /// A watch on the state.

@@ -1,13 +1,18 @@
 //! The status of a cluster, as `/api/v1/status/cluster` and `ctl --output=json` show it, and as `ctl` reads it.
 
+mod checks;
 mod compaction;
+mod events;
 mod liveness;
+mod problems;
 mod rings;
 mod states;
 mod status;
 mod tenants;
 
 pub use compaction::{CompactionStatus, CompactionWorker};
+pub use events::{Event, add_events};
+pub use problems::{Problem, ProcessStatus};
 pub use rings::{RingReport, RingStatus};
 pub use states::{NodeState, ShardStage};
 pub use status::{Blocks, ClusterStatus, NodeStatus, ReplicaStatus, ScraperStatus, ShardStatus, SlotMove};

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use cluster_state::{Client, KnownStatus, RUNS};
 use meta::LEASE;
+use proto::meta::StatusReply;
+use stdx::{Classified, ErrorClass};
 use transport::{ErrorKind, RpcError};
 
 use crate::states::NodeState;
@@ -19,21 +21,32 @@ impl ClusterStatus {
     /// # Errors
     /// If the request is rejected, or nothing is known.
     pub async fn load(client: &Client, limit: Duration) -> Result<Self, RpcError> {
+        let examined = |status: Self, reply: StatusReply| {
+            Ok(status.examined(&reply.findings.unwrap_or_default(), client.clock().wall_ms()))
+        };
         match client.known_status(limit).await? {
-            KnownStatus::Current(reply) if reply.feature_level < RUNS => Ok(Self::from(&reply)),
+            KnownStatus::Current(reply) if reply.feature_level < RUNS => examined(Self::from(&reply), reply),
             KnownStatus::Current(reply) => {
                 // The leader may have changed just now, and the rest of the status is still worth showing.
                 let compaction = compactor::status(client, limit.min(COMPACTION_LIMIT)).await.ok().map(Into::into);
-                Ok(Self { compaction, ..Self::from(&reply) })
+                examined(Self { compaction, ..Self::from(&reply) }, reply)
             }
-            KnownStatus::WithoutLeader { newest: Some(reply), answers } => Ok(Self::from(&reply).stale(&answers)),
+            KnownStatus::WithoutLeader { newest: Some(reply), answers } => {
+                examined(Self::from(&reply).stale(&answers), reply)
+            }
             KnownStatus::WithoutLeader { newest: None, answers } => {
-                let each = answers.iter().map(|(address, has_answered)| match has_answered {
-                    true => format!("; {address} answers, but does not have it"),
-                    false => format!("; {address} does not answer"),
+                let each = answers.iter().map(|(address, answer)| match answer {
+                    Ok(()) => format!("; {address} answers, but does not have it"),
+                    Err(error) if error.class() == ErrorClass::Setup => {
+                        format!("; {address} refuses the connection ({error})")
+                    }
+                    Err(error) => format!("; {address} does not answer ({error})"),
                 });
                 let message = format!("no ingester has sent the state of the cluster{}", each.collect::<String>());
-                Err(RpcError::new(ErrorKind::Unavailable, message))
+                let refusal = answers.into_values().filter_map(Result::err).find(|it| it.class() == ErrorClass::Setup);
+                let mut error = refusal.unwrap_or_else(|| RpcError::new(ErrorKind::Unavailable, ""));
+                error.message = message;
+                Err(error)
             }
         }
     }
@@ -58,10 +71,10 @@ impl ClusterStatus {
     }
 
     /// Marks a state that no leader has confirmed. `answers` says which addresses answer.
-    fn stale(mut self, answers: &BTreeMap<String, bool>) -> Self {
+    fn stale(mut self, answers: &BTreeMap<String, Result<(), RpcError>>) -> Self {
         self.is_stale = true;
         for node in self.nodes.iter_mut().filter(|node| node.state != NodeState::Gone) {
-            node.is_silent = answers.get(&node.address) == Some(&false);
+            node.is_silent = answers.get(&node.address).is_some_and(Result::is_err);
         }
         self.warnings.splice(..0, self.staleness());
         self

@@ -10,10 +10,10 @@ use proto::meta::{self as wire, StatusReply};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::CompactionStatus;
 use crate::rings::{RingReport, RingStatus, rings_of, warnings_of};
 use crate::states::{NodeState, ShardStage};
 use crate::tenants::{TenantStatus, tenants_of};
+use crate::{CompactionStatus, Problem, ProcessStatus};
 
 /// Lists whose objects have a field that was renamed: the list, the name and the former name, which stays as an alias.
 const RENAMED: [(&str, &str, &str); 4] = [
@@ -49,6 +49,10 @@ pub struct ClusterStatus {
     pub history_warnings: Vec<String>,
     /// The values in effect of the settings that all processes must agree on, by name.
     pub settings: BTreeMap<String, String>,
+    /// The checks that have failed, causes first; `None` from an earlier release, which has no checks.
+    pub problems: Option<Vec<Problem>>,
+    /// All processes but the scrapers behind gateways.
+    pub processes: Vec<ProcessStatus>,
     /// The ingesters.
     pub nodes: Vec<NodeStatus>,
     /// The shards; shard 0 is meta.
@@ -93,6 +97,8 @@ pub struct NodeStatus {
     pub since_heartbeat_ms: i64,
     /// The memory of its heads.
     pub memory_bytes: u64,
+    /// The memory of its process, once that has reported it.
+    pub process_memory_bytes: Option<u64>,
     /// Bytes of snapshots received from other nodes.
     pub received_bytes: u64,
     /// The limit of these bytes per second; 0: none.
@@ -246,6 +252,8 @@ impl From<&StatusReply> for ClusterStatus {
             ring.last_report = reports.get(&ring.name).and_then(RingReport::from_proto);
         }
         let findings = reply.findings.clone().unwrap_or_default();
+        let history_warnings: Vec<String> = findings.problems.into_iter().map(|problem| problem.text).collect();
+        let memory: BTreeMap<u64, u64> = findings.processes.iter().map(|it| (it.node_id, it.memory_bytes)).collect();
         let status = Self {
             cluster_id: cluster_id.map(|byte| format!("{byte:02x}")).collect(),
             version: reply.version,
@@ -255,10 +263,12 @@ impl From<&StatusReply> for ClusterStatus {
             feature_level: reply.feature_level,
             supported_level: reply.supported_level,
             raised_in_ms: reply.raised_in_ms,
-            warnings: [findings.warnings.clone(), warnings_of(&rings, &scrapers)].concat(),
-            history_warnings: findings.warnings,
+            warnings: [history_warnings.clone(), warnings_of(&rings, &scrapers)].concat(),
+            history_warnings,
+            problems: None,
+            processes: findings.processes.into_iter().map(Into::into).collect(),
             settings: findings.settings,
-            nodes: reply.nodes.iter().filter_map(node_of).collect(),
+            nodes: reply.nodes.iter().filter_map(|node| node_of(node, &memory)).collect(),
             shards: shards.collect(),
             // Meta has checked the number.
             wanted_shards: shard_count_from_proto(&scaling.wanted.unwrap_or_default()).unwrap_or_default().to_string(),
@@ -276,7 +286,7 @@ impl From<&StatusReply> for ClusterStatus {
     }
 }
 
-fn node_of(status: &wire::NodeStatus) -> Option<NodeStatus> {
+fn node_of(status: &wire::NodeStatus, process_memory: &BTreeMap<u64, u64>) -> Option<NodeStatus> {
     let node = status.node.as_ref()?;
     Some(NodeStatus {
         id: node.node_id,
@@ -286,6 +296,7 @@ fn node_of(status: &wire::NodeStatus) -> Option<NodeStatus> {
         is_silent: false,
         since_heartbeat_ms: status.silent_ms,
         memory_bytes: status.memory_bytes,
+        process_memory_bytes: process_memory.get(&node.node_id).copied(),
         received_bytes: status.received_bytes,
         receives_bytes_per_second: status.receives_bytes_per_second,
         bucket: status.bucket.clone(),

@@ -1,10 +1,12 @@
 //! The background work of the metadata group's leader.
 
+mod events;
 mod heartbeats;
 mod level;
 mod lifecycle;
 mod orders;
 mod ownership;
+mod processes;
 mod quarantine;
 mod reshard;
 mod ring_reports;
@@ -28,7 +30,7 @@ use prost::Message;
 use proto::meta;
 use proto::meta::command::Command;
 use ring::{Phase, Shard};
-use stdx::Clock;
+use stdx::{Clock, event};
 use tokio::time::Instant;
 use transport::{ErrorKind, RpcError};
 
@@ -95,12 +97,14 @@ pub struct Leader {
     placing: tokio::sync::Mutex<()>,
     /// The last known cluster time, and when it was determined.
     time: Mutex<Option<(Instant, i64)>>,
+    unsaved: events::Unsaved,
 }
 
 #[derive(Default)]
 struct LeaderObservations {
     /// What was found about the bucket and the settings of processes.
     findings: proto::ownership::Findings,
+    seen: processes::Seen,
     /// The number of ingesters.
     ingesters: usize,
     /// When this node became the leader.
@@ -152,6 +156,7 @@ impl Leader {
             observed: Mutex::default(),
             placing: tokio::sync::Mutex::default(),
             time: Mutex::default(),
+            unsaved: events::Unsaved::default(),
         }
     }
 
@@ -188,6 +193,7 @@ impl Leader {
             };
             let state = self.group.view().await.1.into_state();
             self.drop_gone_nodes(&state);
+            self.log_changes(&state);
             self.observed.lock().ingesters = state.nodes.values().filter(|node| node.state != NodeState::Gone).count();
             self.keep_ring_reports().await;
             self.expire_leases(&state, since).await;
@@ -253,11 +259,11 @@ impl Leader {
         let observed: BTreeSet<NodeId> =
             state.nodes_in_service().map(|(node, _)| node).filter(|node| silence(node) < LEASE).collect();
         let takes_part = |node: &Node| node.state != NodeState::Gone;
-        for (lost, _) in state.nodes.iter().filter(|(id, node)| takes_part(node) && silence(id) > limit) {
+        for (lost, node) in state.nodes.iter().filter(|(id, node)| takes_part(node) && silence(id) > limit) {
             if placement::can_do_without(state, *lost, &observed) {
                 let silent = silence(lost);
                 if self.try_propose(Command::NodeGone(lost.0)).await {
-                    tracing::warn!(node = %lost, ?silent, "a node is unreachable; replacing its replicas");
+                    tracing::warn!(name: event::NODE, node = %lost, address = node.address, ?silent, "a node is unreachable; replacing its replicas");
                 }
             }
         }
@@ -275,7 +281,7 @@ impl Leader {
         for (id, shard) in &changes {
             // The new replicas must see the map before the leader contacts them, so the first step is taken at the next check.
             if self.set_replicas(*id, &map.shards[id], shard).await {
-                tracing::info!(shard = %id, from = ?ids(&shard.replicas), to = ?ids(&shard.wanted()), "moving the replicas of a shard");
+                tracing::info!(name: event::MOVE, shard = %id, from = ?ids(&shard.replicas), to = ?ids(&shard.wanted()), "moving the replicas of a shard");
             }
         }
         for (id, shard) in map.shards.iter().filter(|(id, _)| !changes.contains_key(id)) {
@@ -331,7 +337,7 @@ impl Leader {
             Ok(Step::Done) => {
                 let done = Shard { replicas: wanted, joining: Vec::new(), leaving: Vec::new(), ..shard.clone() };
                 if self.set_replicas(id, shard, &done).await {
-                    tracing::info!(shard = %id, replicas = ?ids(&done.replicas), "replicas have changed");
+                    tracing::info!(name: event::MOVE, shard = %id, replicas = ?ids(&done.replicas), "replicas have changed");
                 }
             }
             Ok(Step::Waiting(what)) => tracing::debug!(shard = %id, what, "replicas are changing"),
@@ -346,7 +352,7 @@ impl Leader {
             heartbeat.as_ref().and_then(|it| it.report(id)).is_some_and(|it| it.is_leader && it.voters == [node.0])
         });
         if leads && self.set_replicas(id, shard, &Shard { forced: false, ..shard.clone() }).await {
-            tracing::warn!(shard = %id, "a shard was recovered from one of its replicas");
+            tracing::warn!(name: event::MOVE, shard = %id, "a shard was recovered from one of its replicas");
         }
     }
 
@@ -360,7 +366,7 @@ impl Leader {
         let rebuilding = shard.rebuilding.iter().copied().filter(|node| !joining.contains(node)).collect();
         let back = Shard { joining, rebuilding, ..shard.clone() };
         if self.set_replicas(id, shard, &back).await {
-            tracing::info!(shard = %id, nodes = ?ids(&back.joining), "rebuilding replicas");
+            tracing::info!(name: event::MOVE, shard = %id, nodes = ?ids(&back.joining), "rebuilding replicas");
         }
     }
 

@@ -1,6 +1,7 @@
 //! The gRPC service of the metadata group.
 
 mod contact;
+mod events;
 mod joining;
 mod relays;
 mod shared_state;
@@ -25,7 +26,7 @@ use proto::lifecycle::change::Change as Lifecycle;
 use proto::meta::command::Command;
 use proto::meta::meta_server::{Meta, MetaServer};
 use proto::{lifecycle, meta};
-use stdx::{Clock, Tasks};
+use stdx::{Clock, Tasks, event};
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
@@ -213,7 +214,7 @@ type Stream_<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 /// Logs who asks for a change. The HTTP API logs its users itself.
 fn audit(client: &tonic::Extensions, change: &str) {
     let certificate = transport::certificate_of(client).unwrap_or("none");
-    tracing::info!(target: "audit", certificate, change, "a client has requested a change");
+    tracing::info!(name: event::CHANGE, target: "audit", certificate, change, "a client has requested a change");
 }
 
 #[tonic::async_trait]
@@ -338,9 +339,10 @@ impl Meta for MetaService {
         Ok(Response::new(meta::LeaveReply {}))
     }
 
-    async fn finalize(&self, _: Request<meta::FinalizeRequest>) -> Result<Response<meta::FinalizeReply>, Status> {
+    async fn finalize(&self, request: Request<meta::FinalizeRequest>) -> Result<Response<meta::FinalizeReply>, Status> {
         let replica = self.leading().await?;
         let state = replica.group.view().await.1.into_state();
+        audit(request.extensions(), "raise the feature level");
         Ok(Response::new(meta::FinalizeReply { feature_level: replica.leader.finalize(&state).await? }))
     }
 
@@ -353,6 +355,7 @@ impl Meta for MetaService {
         if state.feature_level < NAMED_RINGS {
             return Err(RpcError::new(ErrorKind::Rejected, how_to_raise(&state, NAMED_RINGS)).into());
         }
+        audit(request.extensions(), &format!("remove ring {}", request.get_ref().ring));
         replica.leader.propose(Command::RemoveRing(request.into_inner().ring)).await?;
         Ok(Response::new(meta::RemoveRingReply {}))
     }
@@ -436,13 +439,16 @@ impl Meta for MetaService {
     }
 
     async fn drain(&self, request: Request<meta::DrainRequest>) -> Result<Response<meta::DrainReply>, Status> {
-        self.leading().await?.leader.propose(Command::Drain(request.into_inner())).await?;
+        let leader = &self.leading().await?.leader;
+        let what = if request.get_ref().cancel { "stop draining" } else { "drain" };
+        audit(request.extensions(), &format!("{what} node {}", request.get_ref().node_id));
+        leader.propose(Command::Drain(request.into_inner())).await?;
         Ok(Response::new(meta::DrainReply {}))
     }
 
     async fn remove(&self, request: Request<meta::RemoveRequest>) -> Result<Response<meta::RemoveReply>, Status> {
         let replica = self.leading().await?;
-        let request = request.into_inner();
+        let (_, client, request) = request.into_parts();
         let state = replica.group.view().await.1.into_state();
         let node = NodeId(request.node_id);
         let held = state.replicas_on(node);
@@ -450,6 +456,7 @@ impl Meta for MetaService {
             let message = format!("node {node} holds {held} replicas: drain it first");
             return Err(RpcError::new(ErrorKind::Rejected, message).into());
         }
+        audit(&client, &format!("remove node {node}"));
         replica.leader.propose(Command::NodeGone(request.node_id)).await?;
         Ok(Response::new(meta::RemoveReply {}))
     }
@@ -457,6 +464,7 @@ impl Meta for MetaService {
     async fn place(&self, request: Request<meta::PlaceRequest>) -> Result<Response<meta::PlaceReply>, Status> {
         let replica = self.leading().await?;
         let state = replica.group.view().await.1.into_state();
+        audit(request.extensions(), &format!("the placement of shard {}", request.get_ref().shard));
         Ok(Response::new(replica.leader.place(&state, request.into_inner()).await?))
     }
 
@@ -466,6 +474,7 @@ impl Meta for MetaService {
     ) -> Result<Response<meta::MoveSlotReply>, Status> {
         let replica = self.leading().await?;
         let state = replica.group.view().await.1.into_state();
+        audit(request.extensions(), &format!("move slot {}", request.get_ref().slot));
         Ok(Response::new(replica.leader.move_slot(&state, request.into_inner()).await?))
     }
 
@@ -475,6 +484,7 @@ impl Meta for MetaService {
     ) -> Result<Response<meta::SetShardCountReply>, Status> {
         let replica = self.leading().await?;
         let state = replica.group.view().await.1.into_state();
+        audit(request.extensions(), "the number of shards");
         let version = replica.leader.set_shard_count(&state, request.into_inner()).await?;
         Ok(Response::new(meta::SetShardCountReply { version }))
     }
@@ -486,9 +496,14 @@ impl Meta for MetaService {
             return Ok(Response::new(cluster_state::status_without_leader(&state, replica.contact.age())));
         }
         let replica = self.leading().await?;
+        let findings = Some(replica.leader.findings().await);
         let view = replica.group.view().await.1;
         let status = status(view.state(), replica, self.0.identity.get().map_or(0, |identity| identity.node.0));
-        Ok(Response::new(meta::StatusReply { ring_reports: Some(replica.leader.ring_reports(&view)), ..status }))
+        Ok(Response::new(meta::StatusReply {
+            findings,
+            ring_reports: Some(replica.leader.ring_reports(&view)),
+            ..status
+        }))
     }
 }
 
@@ -538,7 +553,7 @@ fn status(state: &ClusterState, replica: &Replica, own: u64) -> meta::StatusRepl
         leader: own,
         nodes: nodes.collect(),
         scraper_status: scrapers.collect(),
-        findings: Some(replica.leader.findings()),
+
         supported_level: replica.leader.supported_level(state),
         raised_in_ms: replica.leader.raised_in(state).map(|left| left.as_millis() as i64),
         ..cluster_state::status_without_leader(state, None)

@@ -187,7 +187,7 @@ impl InBucket {
             Space::TenantSettings => Some(self.settings.prefix() + "tenant-settings"),
             Space::RuleGroups => Some(self.settings.prefix() + "rule-groups"),
             Space::EdgeClusters => Some(self.settings.prefix() + "edge-clusters"),
-            Space::Alerts | Space::MetricUsage => None,
+            Space::Alerts | Space::MetricUsage | Space::Events => None,
         }
     }
 }
@@ -199,6 +199,6 @@ fn separator(space: Space) -> Option<char> {
             Some('/')
         }
         Space::RemoteWrite => Some('-'),
-        Space::Schedules | Space::Alerts | Space::MetricUsage => None,
+        Space::Schedules | Space::Alerts | Space::MetricUsage | Space::Events => None,
     }
 }

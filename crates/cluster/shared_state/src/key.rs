@@ -2,14 +2,14 @@
 
 use std::fmt;
 
-use cluster_state::{JOIN_TOKENS, SHARED_STATE};
+use cluster_state::{JOIN_TOKENS, PROTECTED_HISTORY, SHARED_STATE};
 use model::TenantId;
 use proto::state;
 pub use proto::state::Space;
 use transport::{QUERIERS, RECEIVERS, RULERS, SENDERS};
 
 /// All spaces.
-pub(crate) const SPACES: [Space; 9] = [
+pub(crate) const SPACES: [Space; 10] = [
     Space::BatchJobs,
     Space::RemoteWrite,
     Space::RingRules,
@@ -19,6 +19,7 @@ pub(crate) const SPACES: [Space; 9] = [
     Space::TenantSettings,
     Space::RuleGroups,
     Space::EdgeClusters,
+    Space::Events,
 ];
 /// The spaces with what users have set. They are also saved in the bucket, and outlive the cluster.
 pub(crate) const SETTINGS: [Space; 4] =
@@ -68,6 +69,7 @@ pub fn purpose(space: Space) -> &'static str {
         Space::TenantSettings => "settings of tenants",
         Space::RuleGroups => "rule groups of tenants",
         Space::EdgeClusters => "lists of edge clusters",
+        Space::Events => "events",
     }
 }
 
@@ -83,6 +85,7 @@ pub fn label_of(space: Space) -> &'static str {
         Space::TenantSettings => "tenant_settings",
         Space::RuleGroups => "rule_groups",
         Space::EdgeClusters => "edge_clusters",
+        Space::Events => "events",
     }
 }
 
@@ -93,11 +96,15 @@ pub fn ring_of(space: Space) -> Option<&'static str> {
         Space::RemoteWrite => Some(SENDERS),
         Space::RingRules | Space::Schedules | Space::Alerts | Space::RuleGroups => Some(RULERS),
         Space::MetricUsage => Some(QUERIERS),
-        Space::TenantSettings | Space::EdgeClusters => None,
+        Space::TenantSettings | Space::EdgeClusters | Space::Events => None,
     }
 }
 
 /// The feature level from which meta has a space.
 pub fn first_level_of(space: Space) -> u32 {
-    if space == Space::EdgeClusters { JOIN_TOKENS } else { SHARED_STATE }
+    match space {
+        Space::EdgeClusters => JOIN_TOKENS,
+        Space::Events => PROTECTED_HISTORY,
+        _ => SHARED_STATE,
+    }
 }

@@ -32,13 +32,12 @@ impl fmt::Display for Notice {
 const INACTIVE: &[&str] = &[
     "global.scrape_failure_log_file",
     "scrape_configs.scrape_failure_log_file",
-    "runtime",
+    "runtime.gogc",
     "alerting.alertmanagers.*_sd_configs",
     "alerting.alertmanagers.sigv4",
     "storage.tsdb.chunk_encoding",
     "storage.tsdb.retention.percentage",
     "storage.tsdb.stale_series_compaction_threshold",
-    "tracing",
     "scrape_configs.*_sd_configs",
     // References to secrets in a secret manager.
     "**_ref",

@@ -30,6 +30,8 @@ messages! {
     entry = "ringwood.entry.v1";
     /// What a snapshot of a shard has beside its segment files.
     head = "ringwood.head.v1";
+    /// The problems of processes, and the events of the cluster.
+    health = "ringwood.health.v1";
     /// What gateways offer to scrapers of other networks.
     gateway = "ringwood.gateway.v1";
     /// How samples reach the leaders of shards.

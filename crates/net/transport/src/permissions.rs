@@ -7,7 +7,7 @@ use crate::role::Role;
 use Role::{Compactor, Gateway, Ingester, Operator, Querier, Scraper};
 
 /// All gRPC methods, and the roles whose certificates allow them. A method that is missing here can't be called with a certificate.
-pub const METHODS: [(&str, &[Role]); 57] = [
+pub const METHODS: [(&str, &[Role]); 60] = [
     ("ringwood.meta.v1.Meta/Discover", &[Ingester]),
     ("ringwood.meta.v1.Meta/Form", &[Ingester]),
     ("ringwood.meta.v1.Meta/Register", &[Ingester]),
@@ -32,7 +32,9 @@ pub const METHODS: [(&str, &[Role]); 57] = [
     ("ringwood.join.v1.Join/Revoke", &[Operator]),
     ("ringwood.ownership.v1.Owner/Check", &[Ingester, Querier, Compactor, Operator]),
     ("ringwood.ownership.v1.Owner/HandOver", &[Operator]),
-    ("ringwood.ownership.v1.Owner/Report", &[Ingester, Querier, Scraper, Compactor]),
+    ("ringwood.ownership.v1.Owner/Report", &[Ingester, Querier, Scraper, Gateway, Compactor]),
+    ("ringwood.health.v1.EventLog/Add", &[Ingester, Querier, Scraper, Gateway, Compactor, Operator]),
+    ("ringwood.health.v1.EventLog/List", &[Ingester, Querier, Operator]),
     ("ringwood.state.v1.SharedState/Get", &[Ingester, Querier, Scraper, Operator]),
     ("ringwood.state.v1.SharedState/List", &[Ingester, Querier, Scraper, Operator]),
     ("ringwood.state.v1.SharedState/Swap", &[Ingester, Querier, Scraper, Operator]),
@@ -62,6 +64,7 @@ pub const METHODS: [(&str, &[Role]); 57] = [
     ("ringwood.select.v1.Select/Exemplars", &[Ingester, Querier]),
     ("ringwood.peer.v1.Peer/Read", &[Ingester, Querier, Scraper, Compactor]),
     ("ringwood.peer.v1.Peer/Evaluate", &[Ingester, Querier]),
+    ("ringwood.peer.v1.Peer/Queries", &[Ingester, Querier]),
     ("ringwood.raft.v1.Raft/Exchange", &[Ingester]),
     ("ringwood.raft.v1.Raft/Append", &[Ingester]),
     ("ringwood.raft.v1.Raft/InstallSnapshot", &[Ingester]),

@@ -158,7 +158,7 @@ impl RaftGroup {
     }
 
     /// The node of this replica.
-    pub(crate) fn own_id(&self) -> NodeId {
+    pub fn own_id(&self) -> NodeId {
         NodeId(*self.raft.node_id())
     }
 

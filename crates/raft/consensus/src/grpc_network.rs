@@ -31,12 +31,19 @@ pub struct RaftNetwork {
     clock: Clock,
     tasks: Tasks,
     exchanges: Mutex<BTreeMap<NodeId, Arc<Exchange>>>,
+    on_failure: Box<dyn Fn(NodeId) + Send + Sync>,
 }
 
 impl RaftNetwork {
     /// A network over the connections of `nodes`.
     pub fn new(nodes: Nodes, clock: Clock, tasks: Tasks) -> Self {
-        Self { nodes, clock, tasks, exchanges: Mutex::default() }
+        Self { nodes, clock, tasks, exchanges: Mutex::default(), on_failure: Box::new(drop) }
+    }
+
+    /// Calls a function for each vote or heartbeat that a node does not answer in time.
+    #[must_use]
+    pub fn on_failure(self, on_failure: Box<dyn Fn(NodeId) + Send + Sync>) -> Self {
+        Self { on_failure, ..self }
     }
 
     fn client(&self, to: NodeId) -> Result<RaftClient<Client>, Unreachable> {
@@ -61,7 +68,8 @@ impl Network for RaftNetwork {
         let exchange = self.exchange(to);
         async move {
             let reply = self.clock.timeout(limit, exchange.call(call)).await;
-            reply.unwrap_or_else(|| Err(Unreachable(format!("no reply from node {to} within {limit:?}"))))
+            let reply = reply.unwrap_or_else(|| Err(Unreachable(format!("no reply from node {to} within {limit:?}"))));
+            reply.inspect_err(|_| (self.on_failure)(to))
         }
         .boxed()
     }

@@ -13,6 +13,7 @@ use rules::{Context, Group, Restoring, Rule};
 use series::Consistency;
 use shared_state::SharedState;
 use stdx::Clock;
+use telemetry::Span;
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use crate::catch_up::{self, CaughtUp, Request, at};
@@ -325,7 +326,7 @@ impl GroupLoop {
         let group = &plan.group;
         let mut is_complete = true;
         let mut bounded =
-            shared.storage.queries_for(Consistency::Bounded, plan.metrics.clone()).sharing(&plan.repeated);
+            shared.storage.queries_of_group(group, Consistency::Bounded, plan.metrics.clone()).sharing(&plan.repeated);
         // Only a few rules of a group queue for the tenant's permits, so that a small group does not wait for all of a large one.
         let turns = Semaphore::new(shared.max_concurrency);
         for (number, stage) in plan.stages.iter().enumerate() {
@@ -336,7 +337,8 @@ impl GroupLoop {
             let reads_results = |at: &usize| plan.inputs[*at].iter().any(|input| !states[*input].is_idle());
             let readers: BTreeSet<usize> = stage.iter().copied().filter(reads_results).collect();
             let metrics = rules::selected_metrics(readers.iter().map(|at| &group.rules[*at]));
-            let mut strong = shared.storage.queries_for(Consistency::Strong, metrics).sharing(&plan.repeated);
+            let mut strong =
+                shared.storage.queries_of_group(group, Consistency::Strong, metrics).sharing(&plan.repeated);
             if !is_complete && shared.outage.cause().is_none() {
                 // These rules would store results that are based on those of the previous tick.
                 strong.outage =
@@ -346,7 +348,9 @@ impl GroupLoop {
             let work = states.iter_mut().enumerate().filter(|(at, _)| stage.binary_search(at).is_ok());
             let work = work.map(|(at, state)| {
                 let queries = if readers.contains(&at) { &strong } else { &bounded };
-                state.evaluate(&group.rules[at], group, tick, shared, queries, &turns)
+                let rule = &group.rules[at];
+                let span = Span::root("rule", None).with("name", &rule.name).with("group", &group.name);
+                span.with("tenant", &shared.tenant).run(state.evaluate(rule, group, tick, shared, queries, &turns))
             });
             is_complete &= join_all(work).await.into_iter().all(|is_complete| is_complete);
         }

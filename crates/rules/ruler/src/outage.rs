@@ -154,8 +154,14 @@ fn send(shared: &Shared, BuiltIn { name, summary }: BuiltIn, cause: &Failure, st
         "The ruler {} can't read the storage: {cause}. Alerts that fired before are still sent, but new ones are not noticed.",
         shared.name
     );
-    let annotations = Labels::from_pairs([("summary", summary), ("description", description.as_str())]);
-    let generator_url = shared.context.lock().external_url.clone() + "/rules";
+    let external_url = shared.context.lock().external_url.clone();
+    let runbook = format!("{external_url}/docs/runbooks/{name}.md");
+    let annotations = Labels::from_pairs([
+        ("summary", summary),
+        ("description", description.as_str()),
+        ("runbook_url", runbook.as_str()),
+    ]);
+    let generator_url = external_url + "/rules";
     let is_firing = ends_at_ms > shared.clock.wall_ms();
     notifier.send(vec![notifier::Alert { labels, annotations, starts_at_ms, ends_at_ms, is_firing, generator_url }]);
 }

@@ -22,6 +22,7 @@ use tokio::task::block_in_place;
 
 use crate::failure::Failure;
 use crate::outage::Outage;
+use crate::query_log::{EndedQuery, GroupLog};
 
 /// The most memory for the repeated operands of a group.
 const SHARED_BYTES: u64 = 8 << 20;
@@ -46,6 +47,7 @@ pub(crate) struct EngineQueries {
     pub(crate) isolates_templates: bool,
     /// For the expressions of the rules of one group at one tick.
     pub(crate) operands: Option<Arc<SharedOperands>>,
+    pub(crate) log: Option<GroupLog>,
 }
 
 impl EngineQueries {
@@ -107,13 +109,18 @@ impl EngineQueries {
         request.budget = self.engine.budget(own_memory.unwrap_or(self.memory.bytes()), trace);
         let series = self.settings.max_fetched_series_per_query;
         request.cost_limits = (series > 0).then_some(CostLimits { series, samples: 0 });
-        request.push_down = PushDown::Uncounted;
+        request.push_down = if self.log.is_some() { PushDown::Counted } else { PushDown::Uncounted };
+        let logged = self.log.as_ref().map(|log| (log, request.clone()));
         let query = match parsed {
             Some(expr) => Engine::prepare_parsed(request, expr.clone()),
             None => self.engine.prepare_in_pool(request).await,
         };
         let query = query.map_err(|error| Failure::permanent(error.to_string()))?;
         let result = self.account.clone().run(self.engine.run(query, self.storage.clone())).await;
+        if let Some((GroupLog { write, tenant, group }, request)) = logged {
+            let outcome = result.as_ref().map(|result| (&result.statistics, request.budget.trace().work()));
+            write(EndedQuery { tenant, group, text: &request.text, times: request.times, outcome });
+        }
         let result = result.map_err(|error| match error {
             QueryError::Unavailable(_) => Failure::temporary(error.to_string()),
             QueryError::TooManySeries => {

@@ -25,6 +25,7 @@ use crate::configured::{Configured, note_renames};
 use crate::group_loop::{GroupLoop, Order, Shared, Work};
 use crate::metrics::Metrics;
 use crate::outage::watch as watch_outage;
+use crate::query_log::QueryLog;
 use crate::rule_state::{derived_id, group_id};
 use crate::status::GroupStatus;
 use crate::tenant::{Common, EngineOf, SeriesOf};
@@ -84,6 +85,8 @@ pub struct Environment {
     pub engine: EngineOf,
     /// The memory limit of an expression.
     pub query_memory: ByteSize,
+    /// The query log, while there is one.
+    pub query_log: watch::Receiver<Option<QueryLog>>,
     /// The limit for the labels and annotations of the last results of all rules.
     pub result_memory: ByteSize,
     /// The limits of tenants for their queries, and their accounts.
@@ -153,6 +156,7 @@ impl Ruler {
             state,
             engine,
             query_memory,
+            query_log,
             result_memory,
             settings,
             storage,
@@ -171,6 +175,7 @@ impl Ruler {
             state,
             engine,
             query_memory,
+            query_log,
             results: series::Budget::new(result_memory.bytes()),
             settings,
             series: storage,

@@ -8,11 +8,12 @@ use model::{RingName, TenantId};
 use notifier::Notifiers;
 use parking_lot::Mutex;
 use row_writer::Sink;
+use rules::Group;
 use series::{Consistency, Queryable};
 use shared_state::SharedState;
 use stdx::{ByteSize, Clock};
 use tenant_settings::{Activity, Tenants};
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::backlog::BacklogWait;
@@ -20,6 +21,7 @@ use crate::group_loop::Shared;
 use crate::metrics::Metrics;
 use crate::outage::Outage;
 use crate::queries::EngineQueries;
+use crate::query_log::{GroupLog, QueryLog};
 use crate::ruler::Config;
 
 /// The metrics that a batch of queries is known to select. `None`: each query needs the consistency by itself.
@@ -38,6 +40,7 @@ pub(crate) struct Common {
     pub(crate) state: SharedState,
     pub(crate) engine: EngineOf,
     pub(crate) query_memory: ByteSize,
+    pub(crate) query_log: watch::Receiver<Option<QueryLog>>,
     /// For the last results of the rules of all tenants.
     pub(crate) results: series::Budget,
     pub(crate) settings: Tenants,
@@ -72,6 +75,7 @@ impl Common {
                 settings: self.settings.clone(),
                 max_results: config.max_results,
                 series: self.series.clone(),
+                query_log: self.query_log.clone(),
                 outage: outage.clone(),
                 isolates_templates: config.has_other_tenants,
             },
@@ -123,6 +127,7 @@ pub(crate) struct Storage {
     settings: Tenants,
     max_results: usize,
     series: SeriesOf,
+    query_log: watch::Receiver<Option<QueryLog>>,
     outage: Arc<Outage>,
     isolates_templates: bool,
 }
@@ -138,6 +143,18 @@ impl Storage {
         self.engine_queries(consistency, Some(metrics))
     }
 
+    /// The same with lines in the query log.
+    pub(crate) fn queries_of_group(
+        &self,
+        group: &Arc<Group>,
+        consistency: Consistency,
+        metrics: BTreeSet<String>,
+    ) -> EngineQueries {
+        let write = self.query_log.borrow().clone();
+        let log = write.map(|write| GroupLog { write, tenant: self.tenant.clone(), group: group.clone() });
+        EngineQueries { log, ..self.queries_for(consistency, metrics) }
+    }
+
     fn engine_queries(&self, consistency: Consistency, batch: Batch) -> EngineQueries {
         EngineQueries {
             engine: self.engine.clone(),
@@ -150,6 +167,7 @@ impl Storage {
             outage: self.outage.clone(),
             isolates_templates: self.isolates_templates,
             operands: None,
+            log: None,
         }
     }
 }

@@ -18,7 +18,7 @@ use model::{BlockId, TimeRange};
 use parking_lot::Mutex;
 use proto::compaction as wire;
 use runs::{Editor, LeaderCatalog, RemovedRecords, RunsError};
-use stdx::{Clock, CpuPool, Instant, Rng};
+use stdx::{Clock, CpuPool, Instant, Rng, event};
 use telemetry::Registry;
 use tokio::sync::{Notify, watch};
 use transport::{ErrorKind, RpcError};
@@ -204,7 +204,7 @@ impl Scheduler {
                 tracing::info!(%job, "merged into runs");
                 if let Some(change) = edit.aggregates.as_ref().filter(|change| !change.dropped_days.is_empty()) {
                     let raw_days = change.dropped_days.len();
-                    tracing::info!(tenant = %job.tenant, raw_days, "removed what the retention policy does not keep");
+                    tracing::info!(name: event::REMOVAL, tenant = %job.tenant, raw_days, "removed what the retention policy does not keep");
                 }
                 let blocks = job.inputs.iter().filter(|input| matches!(input, Input::Block(..)));
                 self.metrics.merged_blocks.inc_by(blocks.count() as u64);

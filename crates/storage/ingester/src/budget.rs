@@ -5,6 +5,7 @@ use std::mem;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use stdx::event;
 
 /// The estimated memory of a series: its labels, its index entry, and its samples until they are in a file.
 ///
@@ -122,10 +123,10 @@ impl MemoryBudget {
         let refusals = &mut self.0.lock().refusals;
         match refusal {
             Some(why) if refusals.insert(resource, why.clone()).is_none() => {
-                tracing::warn!(why, "new series are refused")
+                tracing::warn!(name: event::LIMIT, why, "new series are refused")
             }
             None if refusals.remove(&resource).is_some() && refusals.is_empty() => {
-                tracing::info!("new series are accepted again");
+                tracing::info!(name: event::LIMIT, "new series are accepted again");
             }
             _ => {}
         }

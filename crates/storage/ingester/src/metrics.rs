@@ -46,6 +46,16 @@ pub(crate) struct TsdbMetrics {
     block_bytes: Gauge,
 }
 
+/// Returns a function that counts a call which a node has not answered.
+pub(crate) fn unanswered_calls(registry: &Registry) -> Box<dyn Fn(model::NodeId) + Send + Sync> {
+    let help = "Votes and heartbeats of Raft that another ingester has not answered in time, by its node id.";
+    let calls: Family<[(&'static str, String); 1], Counter> =
+        registry.register("ingester_unanswered_calls", help, Family::default());
+    Box::new(move |node| {
+        calls.get_or_create(&[("peer", node.0.to_string())]).inc();
+    })
+}
+
 impl Metrics {
     pub(crate) fn new(registry: &Registry) -> Self {
         let counter = |name, help| registry.register(name, help, Counter::default());

@@ -195,6 +195,7 @@ impl Ingester {
         let select_server = Deferred::new();
         let routes = Routes::new(RaftService::new(groups.clone(), losses))
             .add_service(service.clone().into_server())
+            .add_service(service.event_server())
             .add_service(service.shared_state_server(tenant_settings::for_receiver))
             .add_service(service.join_server(config.authority.clone()))
             .add_service(compaction_server.clone())
@@ -459,13 +460,14 @@ fn start_heartbeats(groups: &Groups, env: &GroupEnv) {
 
 fn group_env(config: &IngesterConfig, env: &IngesterEnv, node: NodeId) -> GroupEnv {
     let receiving = Throttle::new(env.clock.clone(), config.move_bytes_per_second);
+    let network = RaftNetwork::new(env.nodes.clone(), env.clock.clone(), env.tasks.clone());
     GroupEnv {
         node,
         timing: config.timing,
         log_tail: config.log_tail,
         log: env.log.clone(),
         disk: env.disk.clone(),
-        network: Arc::new(RaftNetwork::new(env.nodes.clone(), env.clock.clone(), env.tasks.clone())),
+        network: Arc::new(network.on_failure(crate::metrics::unanswered_calls(&env.registry))),
         clock: env.clock.clone(),
         tasks: env.tasks.clone(),
         applying: env.applying.clone(),

@@ -22,6 +22,7 @@ const REPORT_BYTES: usize = 16 << 10;
 /// Answers guards, reporters and operators, if this node leads meta.
 pub(crate) struct OwnerService {
     meta: MetaService,
+    leader: Arc<Leader>,
     keeper: Arc<Keeper>,
     auditor: Arc<Auditor>,
 }
@@ -35,7 +36,7 @@ impl OwnerService {
         config: &IngesterConfig,
         env: &IngesterEnv,
     ) -> Self {
-        let replica = Arc::new(Replica { meta: meta.clone(), leader });
+        let replica = Arc::new(Replica { meta: meta.clone(), leader: leader.clone() });
         let keeper =
             Arc::new(Keeper::new(replica, &env.bucket, config.directory.clone(), env.clock.clone(), env.rng.fork()));
         let auditor = Arc::new(Auditor::new(keeper.clone(), node, &env.registry));
@@ -43,7 +44,7 @@ impl OwnerService {
         env.tasks.spawn_until_stopped("ownership", async move { keeping.run().await });
         let auditing = auditor.clone();
         env.tasks.spawn_until_stopped("ownership-findings", async move { auditing.run().await });
-        Self { meta, keeper, auditor }
+        Self { meta, leader, keeper, auditor }
     }
 
     pub(crate) fn keeper(&self) -> Arc<Keeper> {
@@ -69,9 +70,12 @@ impl Owner for OwnerService {
 
     async fn report(&self, request: Request<wire::ReportRequest>) -> Result<Response<wire::ReportReply>, Status> {
         self.meta.leader_state().await?;
-        let report = request.into_inner();
+        let mut report = request.into_inner();
         if report.encoded_len() > REPORT_BYTES {
             return Err(RpcError::new(ErrorKind::Rejected, format!("the report exceeds {REPORT_BYTES} bytes")).into());
+        }
+        if let Some(health) = report.health.take() {
+            self.leader.note_process(health);
         }
         Ok(Response::new(self.auditor.report(report)))
     }

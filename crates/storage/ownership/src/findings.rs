@@ -7,6 +7,7 @@ use std::time::Duration;
 use cluster_state::ClusterState;
 use model::NodeId;
 use parking_lot::Mutex;
+use proto::health::{Check, Problem};
 use proto::ownership::{Findings, ReportReply, ReportRequest};
 use runs::RunsError;
 use stdx::Instant;
@@ -112,34 +113,39 @@ impl Auditor {
     }
 
     pub(crate) fn findings(&self) -> Findings {
-        let mut warnings = Vec::new();
+        let problem = |check: Check, text| Problem { check: check.into(), text };
+        let mut problems = Vec::new();
         if let Ownership::ReadOnly(reason) = self.keeper.ownership() {
-            warnings.push(reason.to_string());
+            problems.push(problem(Check::BucketNotOwned, reason.to_string()));
         }
-        self.metrics.read_only.set(warnings.len() as i64);
+        self.metrics.read_only.set(problems.len() as i64);
 
         let abandoned = self.abandoned.lock();
         self.metrics.abandoned_clusters.set(abandoned.len() as i64);
-        warnings.extend(abandoned.iter().map(|history| {
-            format!(
+        problems.extend(abandoned.iter().map(|history| {
+            let text = format!(
                 "the bucket has abandoned history, which queries do not read ({history}): `ringwood ctl recover bucket` adopts it"
-            )
+            );
+            problem(Check::AbandonedHistory, text)
         }));
 
         let mut reports = self.reports.lock();
         reports.expire(self.keeper.clock.now());
-        let mut differences: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+        let mut differences: BTreeMap<(Check, String), Vec<&str>> = BTreeMap::new();
         for report in reports.all() {
-            for difference in other_bucket(report).into_iter().chain(reports.other_settings(report)) {
+            let of_bucket = other_bucket(report).map(|text| (Check::BucketsDiffer, text));
+            for difference in reports.other_settings(report).map(|text| (Check::SettingsDiffer, text)).chain(of_bucket)
+            {
                 differences.entry(difference).or_default().push(&report.process);
             }
         }
-        warnings
-            .extend(differences.iter().map(|(difference, processes)| format!("{} {difference}", subject(processes))));
+        for ((check, difference), processes) in differences {
+            problems.push(problem(check, format!("{} {difference}", subject(&processes))));
+        }
         self.metrics.other_buckets.set(reports.all().filter_map(other_bucket).count() as i64);
         let with_other_settings = reports.all().filter(|report| reports.other_settings(report).next().is_some());
         self.metrics.other_settings.set(with_other_settings.count() as i64);
-        Findings { warnings, settings: reports.in_effect.clone() }
+        Findings { problems, settings: reports.in_effect.clone(), ..Findings::default() }
     }
 
     async fn follow_neighbors(&self) {

@@ -1,14 +1,15 @@
-//! Reports the bucket and the settings of a process to the leader of meta.
+//! Reports the bucket, the settings and the health of a process to the leader of meta.
 
 use std::time::Duration;
 
 use bucket::Bucket;
 use cluster_state::{Client, PROTECTED_HISTORY};
 use model::NodeId;
-use proto::ownership::ReportRequest;
 use proto::ownership::owner_client::OwnerClient;
+use proto::ownership::{ReportReply, ReportRequest};
 use stdx::Clock;
 use tokio::sync::watch;
+use transport::RpcError;
 
 use crate::reports::REPORT_INTERVAL;
 use crate::{Guard, NotOwner, Ownership, OwnershipError, Settings};
@@ -30,6 +31,8 @@ pub struct Reporter {
     pub bucket: Option<Bucket>,
     /// Returns its settings, which a reload may change.
     pub settings: Box<dyn Fn() -> Settings + Send + Sync>,
+    /// Examines the process.
+    pub health: Box<dyn Fn() -> proto::health::Process + Send + Sync>,
     /// Receives the settings in effect.
     pub in_effect: watch::Sender<Settings>,
     /// The clock.
@@ -38,7 +41,7 @@ pub struct Reporter {
 
 impl Reporter {
     /// Never returns.
-    pub async fn run(self) {
+    pub async fn run(&self) {
         if self.client.watch().wait_for(|state| state.feature_level >= PROTECTED_HISTORY).await.is_err() {
             return;
         }
@@ -69,20 +72,32 @@ impl Reporter {
         }
     }
 
+    /// Reports once more before an orderly stop.
+    ///
+    /// # Errors
+    /// If no leader answers within `limit`.
+    pub async fn report_last(&self, limit: Duration) -> Result<(), RpcError> {
+        self.send(String::new(), limit).await.map(drop)
+    }
+
+    async fn send(&self, other_bucket_url: String, limit: Duration) -> Result<ReportReply, RpcError> {
+        let request = &ReportRequest {
+            process: self.process.clone(),
+            node_id: self.node.map_or(0, |node| node.0),
+            other_bucket_url,
+            settings: (self.settings)(),
+            health: Some((self.health)()),
+        };
+        self.client
+            .ask_leader(limit, |leader| async move { OwnerClient::new(leader).report(request.clone()).await })
+            .await
+    }
+
     async fn report(&self, mut other_bucket_url: watch::Receiver<String>) {
         let mut logged = Vec::new();
         loop {
-            let request = ReportRequest {
-                process: self.process.clone(),
-                node_id: self.node.map_or(0, |node| node.0),
-                other_bucket_url: other_bucket_url.borrow_and_update().clone(),
-                settings: (self.settings)(),
-            };
-            let ask = |leader| {
-                let request = request.clone();
-                async move { OwnerClient::new(leader).report(request).await }
-            };
-            match self.client.ask_leader(REQUEST_LIMIT, ask).await {
+            let url = other_bucket_url.borrow_and_update().clone();
+            match self.send(url, REQUEST_LIMIT).await {
                 // A new leader has not received its own report yet.
                 Ok(reply) if reply.settings.is_empty() => {}
                 Ok(reply) => {

@@ -238,10 +238,10 @@ async fn history_is_reported_from_the_end_of_its_cluster_until_it_is_adopted() {
     let stored = Stored::new(2);
     let process = Process::start(&stored, &bucket, Directory::Original, 3);
     assert_eq!(process.settled().await, Ownership::Owner);
-    assert_eq!(process.auditor.findings().warnings, [""; 0]);
+    assert_eq!(warnings_of(&process), [""; 0]);
     drop(neighbor);
     process.settled().await;
-    let warnings = process.auditor.findings().warnings;
+    let warnings = warnings_of(&process);
     assert!(warnings[0].contains("abandoned") && warnings[0].contains("to 1970-01-01T00:00:01Z"), "{warnings:?}");
 
     Records::read(&bucket, 1).await.unwrap().write_adoption(&bucket, 2).await.unwrap();
@@ -249,7 +249,7 @@ async fn history_is_reported_from_the_end_of_its_cluster_until_it_is_adopted() {
     stored.add_run(&bucket).await;
     let returned = Process::start(&lost, &bucket, Directory::Original, 4);
     assert_eq!(returned.settled().await, Ownership::ReadOnly(NotOwner::Adopted(2)));
-    assert_eq!(process.auditor.findings().warnings, [""; 0]);
+    assert_eq!(warnings_of(&process), [""; 0]);
     let histories = History::find(&bucket, &Stored::new(3).state()).await.unwrap();
     let [history] = &histories[..] else { panic!("{histories:?}") };
     assert_eq!((history.cluster_id, &history.lineage, history.size_bytes), (2, &[1, 2].into(), 6));
@@ -261,20 +261,21 @@ async fn processes_that_differ_from_the_leader_are_reported_until_they_end() {
     let report = |process: &str, node_id, retention: &str, url: &str| ReportRequest {
         process: process.to_owned(),
         node_id,
+        health: None,
         other_bucket_url: url.to_owned(),
         settings: [("retention".to_owned(), retention.to_owned())].into(),
     };
     assert_eq!(process.auditor.report(report("a", 1, "1y", "")).differences, [""; 0]);
     assert_eq!(process.auditor.report(report("b", 0, "2d", "")).settings["retention"], "1y");
     process.auditor.report(report("c", 2, "1y", "file:///c"));
-    let warnings = process.auditor.findings().warnings;
+    let warnings = warnings_of(&process);
     assert!(warnings[0].starts_with("the process at c has another bucket"), "{warnings:?}");
     assert!(
         warnings[1].starts_with("the process at b has retention 2d, but the leader of meta has 1y"),
         "{warnings:?}"
     );
     process.settled().await;
-    assert_eq!(process.auditor.findings().warnings, [""; 0]);
+    assert_eq!(warnings_of(&process), [""; 0]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -307,4 +308,8 @@ async fn a_clone_is_recognized_below_the_feature_level_of_incarnations() {
     cloned.0.lock().0.feature_level = PROTECTED_HISTORY;
     assert_eq!(clone.settled().await, Ownership::ReadOnly(NotOwner::Copy));
     assert_eq!(original.keeper.ownership(), Ownership::Owner);
+}
+
+fn warnings_of(process: &Process) -> Vec<String> {
+    process.auditor.findings().problems.into_iter().map(|problem| problem.text).collect()
 }

@@ -1,32 +1,31 @@
 //! The queries that run, and the slowest ones of the past.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::Arc;
 use std::time::Duration;
 
-use model::Matcher;
 use parking_lot::Mutex;
+use proto::peer::{ListedQuery, QueriesReply, QueriesRequest};
+use sha2::{Digest, Sha256};
 use stdx::{Clock, Instant};
 use tokio::sync::oneshot;
 use usage::Owner;
 
-use crate::json::{Json, ToJson};
-
 /// The number of past queries that are kept, and that of those listed.
 const MAX_PAST: usize = 1000;
-const MAX_LISTED: usize = 50;
+pub(crate) const MAX_LISTED: usize = 50;
 /// Longer queries are only listed while they run.
 const MAX_PAST_BYTES: usize = 16 << 10;
 
 /// The queries of a process.
-#[derive(Default)]
 pub(crate) struct Queries(Mutex<State>);
 
-/// Who has sent a query, as far as it matters for who may see its text.
+/// Who has sent a query.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Asker {
     pub(crate) owner: Owner,
-    pub(crate) matchers: Vec<Matcher>,
+    pub(crate) matchers: Vec<String>,
+    pub(crate) user: String,
+    pub(crate) dashboard: String,
 }
 
 #[derive(Default)]
@@ -63,6 +62,11 @@ pub(crate) struct Listed<'a> {
 }
 
 impl Queries {
+    /// Ids count up from `first_id`.
+    pub(crate) fn new(first_id: u64) -> Self {
+        Self(Mutex::new(State { next_id: first_id, ..State::default() }))
+    }
+
     pub(crate) fn add<'a>(&'a self, text: &str, owner: Asker, clock: &'a Clock) -> Listed<'a> {
         let (keep, canceled) = oneshot::channel();
         let mut state = self.0.lock();
@@ -73,36 +77,49 @@ impl Queries {
         Listed { queries: self, clock, id, canceled, is_kept: true }
     }
 
-    /// Cancels a query whose asker passes `sees`. Returns whether it was running.
-    pub(crate) fn cancel(&self, id: u64, sees: &dyn Fn(&Asker) -> bool) -> bool {
+    /// Lists the queries that a user may see as of `now`, or cancels one of them.
+    pub(crate) fn answer(&self, request: &QueriesRequest, now: Instant) -> QueriesReply {
+        let sees = sees(request);
         let mut state = self.0.lock();
-        let is_own = state.running.get(&id).is_some_and(|query| sees(&query.owner));
-        is_own && state.running.remove(&id).is_some()
-    }
-
-    /// The queries whose askers pass `sees`, as of `now`. `names` is shown as the tenant of queries over several tenants.
-    pub(crate) fn list(&self, sees: &dyn Fn(&Asker) -> bool, names: &str, now: Instant) -> impl ToJson + use<> {
-        let names = Arc::<str>::from(names);
-        let name_of = |asker: &Asker| match &asker.owner {
-            Owner::One(tenant) => tenant.as_str().into(),
-            Owner::Several(..) => names.clone(),
-        };
-        let state = self.0.lock();
-        let own = state.running.iter().filter(|(_, query)| sees(&query.owner));
-        let running = own.map(|(id, query)| RunningRow {
-            id: *id,
-            text: query.text.clone(),
-            tenant: name_of(&query.owner),
-            seconds: now.saturating_duration_since(query.since).as_secs_f64(),
+        if let Some(id) = request.cancel {
+            let is_own = state.running.get(&id).is_some_and(|query| sees(&query.owner));
+            return QueriesReply {
+                has_canceled: is_own && state.running.remove(&id).is_some(),
+                ..QueriesReply::default()
+            };
+        }
+        let running = state.running.iter().filter(|(_, query)| sees(&query.owner)).map(|(id, query)| {
+            let took = now.saturating_duration_since(query.since);
+            ListedQuery { id: *id, ..listed(&query.owner, &query.text, Past { count: 1, total: took, longest: took }) }
         });
-        let past = state.past.iter().filter(|((owner, _), _)| sees(owner));
-        let past =
-            past.map(|((owner, text), past)| PastRow { tenant: name_of(owner), text: text.clone(), past: *past });
-        let running = running.collect();
-        let mut slowest = past.collect::<Vec<_>>();
-        slowest.sort_by(|a, b| b.past.longest.cmp(&a.past.longest).then_with(|| a.text.cmp(&b.text)));
-        slowest.truncate(MAX_LISTED);
-        List { running, slowest }
+        let mut past: Vec<_> = state.past.iter().filter(|((asker, _), _)| sees(asker)).collect();
+        past.sort_by_key(|((_, text), past)| (std::cmp::Reverse(past.longest), text));
+        let slowest = past.into_iter().take(MAX_LISTED).map(|((asker, text), past)| listed(asker, text, *past));
+        QueriesReply { running: running.collect(), slowest: slowest.collect(), has_canceled: false }
+    }
+}
+
+/// Whose queries a user may see. The text of a query over several tenants may tell of any of them, and that of a user with other
+/// matchers of other series.
+fn sees(user: &QueriesRequest) -> impl Fn(&Asker) -> bool {
+    let of_all: [u8; 32] = Sha256::digest(user.tenants.join("|")).into();
+    move |asker| match &asker.owner {
+        _ if !user.matchers.is_empty() && user.matchers != asker.matchers => false,
+        Owner::One(tenant) => user.tenants.binary_search_by_key(&tenant.as_str(), String::as_str).is_ok(),
+        Owner::Several(_, hash) => *hash == of_all,
+    }
+}
+
+fn listed(asker: &Asker, text: &str, past: Past) -> ListedQuery {
+    ListedQuery {
+        id: 0,
+        text: text.to_owned(),
+        tenant: if let Owner::One(tenant) = &asker.owner { tenant.to_string() } else { String::new() },
+        user: asker.user.clone(),
+        dashboard: asker.dashboard.clone(),
+        count: past.count,
+        total_seconds: past.total.as_secs_f64(),
+        max_seconds: past.longest.as_secs_f64(),
     }
 }
 
@@ -143,63 +160,20 @@ impl Drop for Listed<'_> {
     }
 }
 
-struct List {
-    running: Vec<RunningRow>,
-    slowest: Vec<PastRow>,
-}
-
-struct PastRow {
-    tenant: Arc<str>,
-    text: String,
-    past: Past,
-}
-
-struct RunningRow {
-    id: u64,
-    text: String,
-    tenant: Arc<str>,
-    seconds: f64,
-}
-
-impl ToJson for List {
-    fn write(&self, json: &mut Json) {
-        json.object(|json| {
-            json.key("running").list(&self.running);
-            json.key("slowest").open_array();
-            for PastRow { tenant, text, past } in &self.slowest {
-                json.object(|json| {
-                    json.member("query", text);
-                    json.member("tenant", &**tenant);
-                    json.member("count", past.count);
-                    json.member("totalSeconds", past.total.as_secs_f64());
-                    json.member("maxSeconds", past.longest.as_secs_f64());
-                });
-            }
-            json.close_array();
-        });
-    }
-}
-
-impl ToJson for RunningRow {
-    fn write(&self, json: &mut Json) {
-        json.object(|json| {
-            json.member("id", self.id);
-            json.member("query", &self.text);
-            json.member("tenant", &*self.tenant);
-            json.member("seconds", self.seconds);
-        });
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
     async fn the_slowest_queries_are_kept() {
-        let queries = Queries::default();
+        let queries = Queries::new(0);
         let clock = Clock::system();
-        let tenant = Asker { owner: Owner::One(model::TenantId::default()), matchers: Vec::new() };
+        let tenant = Asker {
+            owner: Owner::One(model::TenantId::default()),
+            matchers: Vec::new(),
+            user: String::new(),
+            dashboard: String::new(),
+        };
         for number in 0..=MAX_PAST {
             let listed = queries.add(&number.to_string(), tenant.clone(), &clock);
             clock.sleep(Duration::from_millis(number as u64)).await;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use model::{Metadata, TenantId};
+use proto::peer::{QueriesReply, QueriesRequest};
 use series::{Consistency, QueryError, Queryable};
 use stdx::{Account, Classified, ErrorClass};
 use tenant_settings::{Activity, Settings};
@@ -15,6 +16,14 @@ use super::error::BackendError;
 
 /// What the routes for queries need of a process.
 pub trait QueryBackend {
+    /// The replies of the other queriers, and which did not answer and why.
+    fn queries_of_others<'a>(
+        &'a self,
+        _request: &'a QueriesRequest,
+    ) -> BoxFuture<'a, (Vec<QueriesReply>, Vec<String>)> {
+        Box::pin(async { Default::default() })
+    }
+
     /// The storage of a tenant.
     fn queryable(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable>;
 

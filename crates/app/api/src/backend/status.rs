@@ -77,6 +77,30 @@ pub trait StatusBackend {
     /// # Errors
     /// The nodes that did not respond.
     fn cluster_status(&self) -> BoxFuture<'_, Result<String, QueryError>>;
+
+    /// The events of the cluster as a JSON list, the oldest first.
+    fn events(&self) -> BoxFuture<'_, Result<String, QueryError>> {
+        Box::pin(async { Ok("[]".to_owned()) })
+    }
+
+    /// The end of the log, without secrets.
+    fn recent_log(&self) -> String {
+        String::new()
+    }
+
+    /// A profile in the format of pprof.
+    fn profile(&self, _kind: Profile) -> BoxFuture<'_, Result<Vec<u8>, BackendError>> {
+        Box::pin(async { Err(BackendError::setup("this process has no profiler")) })
+    }
+}
+
+/// What a profile measures.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Profile {
+    /// The CPU time during this period.
+    Cpu(std::time::Duration),
+    /// The memory in use.
+    Heap,
 }
 
 /// The size of the heads.
@@ -164,6 +188,8 @@ impl Default for BuildInfo {
 pub struct BlockSize {
     /// The time of its last sample, in ms.
     pub last_ms: i64,
+    /// The time from its first sample to that one.
+    pub length_ms: i64,
     /// Its size.
     pub bytes: u64,
     /// The number of its samples.

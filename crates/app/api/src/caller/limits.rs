@@ -9,7 +9,7 @@ use series::{Budget, MemoryPool, QueryError, Trace};
 use tenant_settings::{BlockedQuery, Settings};
 
 use crate::app::App;
-use crate::error::{ApiError, ErrorKind};
+use crate::error::{ApiError, ErrorId, ErrorKind};
 
 /// The limits of a request: for each, the lowest one of its tenants.
 pub(crate) struct Limits {
@@ -65,7 +65,7 @@ impl Limits {
         if let Some(BlockedQuery { pattern, reason, .. }) = blocked.find(|blocked| blocks(blocked, query)) {
             let reason = if reason.is_empty() { String::new() } else { format!(": {reason}") };
             let message = format!("the pattern {pattern:?} in the tenant's blocked_queries blocks this query{reason}");
-            return Err(ApiError::new(ErrorKind::Execution, message));
+            return Err(ApiError::new(ErrorKind::Execution, message).with_id(ErrorId::TenantQueryLimit));
         }
         let Some(limit_ms) = self.lowest(|it| it.max_total_query_length.as_millis() as u64) else { return Ok(()) };
         let (start, end) = query.request().times.bounds();
@@ -77,7 +77,7 @@ impl Limits {
             let length = format_duration(length_ms);
             let message =
                 format!("the tenant's limit max_total_query_length is {limit}, but the query covers {length}");
-            return Err(ApiError::new(ErrorKind::Execution, message));
+            return Err(ApiError::new(ErrorKind::Execution, message).with_id(ErrorId::TenantQueryLimit));
         }
         Ok(())
     }
@@ -97,6 +97,7 @@ impl Limits {
         let mut error = ApiError::from(error);
         if let Some((setting, limit)) = hit {
             error.message += &format!(" (the tenant's limit {setting} is {limit})");
+            error = error.with_id(ErrorId::TenantQueryLimit);
         }
         error
     }

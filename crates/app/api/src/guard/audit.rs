@@ -5,6 +5,7 @@ use std::sync::Arc;
 use access::User;
 use http::request::Parts;
 use http::{Method, StatusCode};
+use stdx::event;
 use tracing::Span;
 
 use crate::caller::TENANT_HEADER;
@@ -46,6 +47,7 @@ impl Change {
 impl Drop for Change {
     fn drop(&mut self) {
         tracing::info!(
+            name: event::REQUEST,
             target: "audit",
             user = self.user.name,
             credentials = self.user.method.name(),

@@ -3,6 +3,7 @@
 mod assets;
 pub(crate) mod links;
 pub(super) mod login;
+mod manual;
 mod redirect;
 mod small;
 
@@ -46,6 +47,9 @@ pub(crate) fn routes() -> Vec<Route> {
     let others = [
         Route::public("/", "Redirect to `/query`.").get(home),
         Route::public("/graph", "Redirect to `/query`, with the same parameters.").get(graph),
+        Route::public("/docs/{*page}", "Show a page of the manual, such as a runbook.")
+            .get(manual::page)
+            .parameters([Parameter::in_path("page", "Its path, such as `runbooks/RingwoodDown.md`.")]),
         Route::public("/assets/{name}", "Get a file of the web pages.")
             .get(assets::asset)
             .parameters([Parameter::in_path("name", "The name of the file.")]),

@@ -1,5 +1,6 @@
 //! Readiness, health, reloading, and the process' own metrics.
 
+pub(super) mod debug;
 pub(super) mod self_metrics;
 
 use std::sync::Arc;

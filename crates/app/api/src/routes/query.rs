@@ -3,7 +3,8 @@
 mod cost;
 pub(super) mod exemplars;
 pub(super) mod expression;
-mod log;
+pub(crate) mod list;
+pub(crate) mod log;
 mod request;
 mod result;
 pub(crate) mod slice;
@@ -13,23 +14,23 @@ mod usage;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::{Path, State};
-use axum::response::{IntoResponse, Response};
+use axum::extract::State;
+use axum::response::Response;
 use engine::{PushDown, Query, QueryRequest, QueryResult, Value};
 use futures::FutureExt;
-use http::StatusCode;
 use series::QueryError;
+use telemetry::Span;
 
-use crate::answer::{Annotations, success, success_in_pieces};
+use crate::answer::{Annotations, success_in_pieces};
 use crate::app::App;
 use crate::app::metrics::GaugeGuard;
 use crate::caller::Caller;
 use crate::description::{Origin, Parameter};
-use crate::error::{ApiError, ErrorKind};
+use crate::error::ApiError;
 use crate::params::{FormParams, Params};
 use crate::route::Route;
 use cost::Comparison;
-use log::{LoggedQuery, log_line};
+use log::{LoggedQuery, Sender};
 use request::{EXECUTION, instant_request, range_request, set_options, warn_of_statistics};
 use result::QueryData;
 use statistics::Shown;
@@ -98,16 +99,6 @@ pub(crate) fn routes() -> Vec<Route> {
             .post(slice::evaluate)
             .note("Queriers use it if they can't call each other by gRPC.")
             .returns(slice::MEDIA_TYPE, "The result, or why there is none."),
-        Route::of_tenant("/api/v1/status/queries", "List the queries of this process.")
-            .applying_matchers()
-            .get(list)
-            .returns_json("Those that run, and the slowest ones."),
-        Route::of_tenant("/api/v1/status/queries/{id}", "Cancel a query.")
-            .applying_matchers()
-            .delete(cancel)
-            .changing()
-            .parameters([Parameter::ID])
-            .returns_nothing("The query is canceled."),
         Route::of_tenant("/api/v1/status/metric_usage", "List the metrics that were queried.")
             .get(usage::metric_usage)
             .returns_json("The number of queries and the time of the last one, by metric and by pattern of names."),
@@ -136,19 +127,6 @@ async fn range(
     answer(&app, &caller, &params, request, limit).await
 }
 
-/// `GET /status/queries`: an extension of Prometheus' API.
-async fn list(State(app): State<Arc<App>>, caller: Caller) -> Response {
-    success(app.queries.list(&caller.sees(), &caller.names(), app.clock.now()))
-}
-
-/// `DELETE /status/queries/{id}`
-async fn cancel(State(app): State<Arc<App>>, caller: Caller, Path(id): Path<u64>) -> Result<Response, ApiError> {
-    if app.queries.cancel(id, &caller.sees()) {
-        return Ok(StatusCode::NO_CONTENT.into_response());
-    }
-    Err(ApiError::new(ErrorKind::NotFound, format!("query {id} is not running")))
-}
-
 async fn answer(
     app: &App,
     caller: &Caller,
@@ -168,7 +146,6 @@ async fn answer(
         (true, true) => PushDown::Counted,
     };
     request.uses_cache = !matches!(params.first("nocache"), "1" | "true");
-    let logged = LoggedQuery { text: request.text.clone(), times };
     let trace = request.budget.trace().clone();
     let query = app.engine.prepare_in_pool(request).await?;
     let _matchers = caller.charge_waiting(app, &query)?;
@@ -180,7 +157,7 @@ async fn answer(
     let start = app.clock.now();
     let estimate = if compares_costs { Some(cost::estimate(app, caller, &query, longest).await) } else { None };
     let left = longest.saturating_sub(app.clock.now().saturating_duration_since(start));
-    let mut result = evaluate(app, caller, logged, query, left, is_unlisted).await?;
+    let mut result = evaluate(app, caller, query, left, is_unlisted).await?;
     let mut annotations = Annotations::new(std::mem::take(&mut result.annotations));
     trace.warnings().into_iter().for_each(|warning| annotations.warn(warning));
     if limit > 0 && truncate(&mut result.value, limit) {
@@ -211,7 +188,6 @@ async fn answer(
 async fn evaluate(
     app: &App,
     caller: &Caller,
-    logged: LoggedQuery,
     query: Query,
     limit: Duration,
     is_unlisted: bool,
@@ -222,17 +198,20 @@ async fn evaluate(
     let _counted = GaugeGuard::of(&app.engine_metrics.queries);
     let limits = caller.limits(app);
     let costs = query.request().cost_limits;
+    let text = query.request().text.clone();
+    let times = query.request().times;
     let (turn, waited) = app.gate.enter(&caller.tenant, limits.concurrency(), &app.clock, limit, &app.metrics).await?;
-    let running = app.backend.query_began(&logged.text, &caller.tenant);
-    let mut listed = app.queries.add(&logged.text, caller.asker(), &app.clock);
+    let running = app.backend.query_began(&text, &caller.tenant);
+    let mut listed = app.queries.add(&text, caller.asker(), &app.clock);
     listed.is_kept = !is_unlisted;
     let storage = caller.storage_with_remote(app);
     let trace = query.request().budget.trace().clone();
     let left = limit.saturating_sub(waited);
     let evaluation =
         if caller.slices { app.frontend.run(query, storage).boxed() } else { app.engine.run(query, storage).boxed() };
+    let span = Span::child("evaluate a query").with("query", &text).with("tenant", &caller.tenant);
     let result = tokio::select! {
-        result = app.clock.timeout(left, evaluation) => result,
+        result = app.clock.timeout(left, span.run(evaluation)) => result,
         () = listed.canceled() => Some(Err(QueryError::Canceled { during: EVALUATION })),
     };
     drop((turn, running, listed));
@@ -243,15 +222,15 @@ async fn evaluate(
             result.statistics.timings.exec_total += waited;
             app.engine_metrics.observe(&result.statistics.timings);
         }
-        Err(error) => app.metrics.failed(error),
+        Err(error) => {
+            span.fail(error);
+            app.metrics.failed(error);
+        }
     }
     if let Some(log) = app.backend.query_log() {
-        log.write(&log_line(
-            &logged,
-            caller,
-            result.as_ref().map(|result| (&result.statistics, trace.work())),
-            app.now(),
-        ));
+        let sender = Sender::Client { request: &caller.request, user: caller.user() };
+        let outcome = result.as_ref().map(|result| (&result.statistics, trace.work()));
+        log.write(&LoggedQuery { text: &text, times, tenant: &caller.tenant, sender, outcome }.into_line(app.now()));
     }
     result.map_err(|error| limits.explain(error, costs))
 }

@@ -41,6 +41,9 @@ pub(crate) fn routes() -> Vec<Route> {
             .get(cluster)
             .also_unready()
             .returns_json("The state of the cluster."),
+        Route::of_cluster("/api/v1/status/events", "List the events of the cluster.")
+            .get(events)
+            .returns_json("The last 100 events of each kind, the oldest first."),
         Route::of_cluster("/api/v1/status/config", "Get the configuration.")
             .get(config)
             .origin(Origin::Prometheus)
@@ -136,6 +139,10 @@ async fn wal_replay() -> Response {
 async fn cluster(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
     let status = app.backend.cluster_status().await?;
     Ok(success(Raw(&status)))
+}
+
+async fn events(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
+    Ok(success(Raw(&app.backend.events().await?)))
 }
 
 /// `/notifications`

@@ -6,9 +6,12 @@ mod snapshots;
 use std::sync::Arc;
 
 use api::{BackendError, MetadataByMetric, QueryBackend, QueryCeilings, QueryLog, Snapshot, SnapshotError};
+use cluster_state::ScraperId;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use membership::WorkerRing;
 use model::TenantId;
+use proto::peer::{QueriesReply, QueriesRequest};
 use series::{Consistency, QueryError, Queryable};
 
 pub(crate) use self::snapshots::Snapshots;
@@ -63,6 +66,11 @@ impl QueryBackend for ProcessBackend {
             Some(active) => active.began(text, tenant),
             None => Box::new(()),
         }
+    }
+
+    fn queries_of_others<'a>(&'a self, request: &'a QueriesRequest) -> BoxFuture<'a, (Vec<QueriesReply>, Vec<String>)> {
+        let is_other = |id: &ScraperId| id.ring == WorkerRing::Queriers.name() && id.name != self.scraper.name;
+        self.ask_others(is_other, |querier| self.peers.queries(querier, request.clone())).boxed()
     }
 
     fn usage(&self) -> Option<usage::Usage> {

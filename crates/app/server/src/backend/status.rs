@@ -8,7 +8,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use api::{
-    BackendError, BlockSize, Features, HeadStats, NotReady, Notice, RuntimeInfo, StatusBackend, Stored, StoredMetric,
+    BackendError, BlockSize, Features, HeadStats, NotReady, Notice, Profile, RuntimeInfo, StatusBackend, Stored,
+    StoredMetric,
 };
 use cluster_state::{ClusterState, day_of};
 use cluster_status::ClusterStatus;
@@ -70,8 +71,12 @@ impl StatusBackend for ProcessBackend {
             let manifests =
                 self.querier.as_ref().map_or_else(|| Manifests::new(self.bucket.clone()), Querier::manifests);
             let runs = manifests.runs(&state, tenant, TimeRange::ALL).await?;
-            let size =
-                |range: TimeRange, bytes, samples| BlockSize { last_ms: range.end().as_ms() - 1, bytes, samples };
+            let size = |range: TimeRange, bytes, samples| BlockSize {
+                last_ms: range.end().as_ms() - 1,
+                length_ms: range.end().as_ms().saturating_sub(range.start().as_ms()) - 1,
+                bytes,
+                samples,
+            };
             let files = runs.iter().flat_map(|run| &run.files).map(|it| size(it.range, it.size_bytes, it.sample_count));
             let blocks = state.blocks.overlapping(tenant, TimeRange::ALL);
             Ok(files.chain(blocks.map(|(_, it)| size(it.range, it.size_bytes, it.sample_count))).collect())
@@ -135,6 +140,30 @@ impl StatusBackend for ProcessBackend {
 
     fn metrics_text(&self) -> String {
         self.registry.encode().expect("writing into a string can't fail")
+    }
+
+    fn events(&self) -> BoxFuture<'_, Result<String, QueryError>> {
+        async {
+            let events = cluster_status::Event::load(&self.client, STATUS_LIMIT).await;
+            let events = events.map_err(|error| QueryError::Unavailable(format!("meta: {error}")))?;
+            Ok(serde_json::json!(events).to_string())
+        }
+        .boxed()
+    }
+
+    fn recent_log(&self) -> String {
+        shared_flags::without_passwords(&telemetry::recent_log())
+    }
+
+    fn profile(&self, kind: Profile) -> BoxFuture<'_, Result<Vec<u8>, BackendError>> {
+        async move {
+            let profile = match kind {
+                Profile::Cpu(duration) => self.profiler.cpu(duration).await,
+                Profile::Heap => self.profiler.heap().await,
+            };
+            profile.map_err(BackendError::setup)
+        }
+        .boxed()
     }
 
     fn cluster_status(&self) -> BoxFuture<'_, Result<String, QueryError>> {

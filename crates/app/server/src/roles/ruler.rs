@@ -40,6 +40,7 @@ use crate::services::Services;
 
 /// A running ruler, with its Alertmanagers.
 pub(crate) struct RulerRole {
+    pub(crate) query_log: watch::Sender<Option<ruler::QueryLog>>,
     pub(crate) ruler: Arc<Ruler>,
     pub(crate) rules: Arc<TenantRules>,
     pub(crate) notifiers: Notifiers,
@@ -97,7 +98,9 @@ impl RulerRole {
         let state = process.shared_state(client);
         let querier = services.querier().clone();
         let silences = Silences::new(process, notifiers.clone(), state.clone());
+        let query_log = watch::Sender::new(None);
         let environment = ruler::Environment {
+            query_log: query_log.subscribe(),
             cluster: Arc::new(client.clone()),
             sink: services.distributor().clone(),
             state: state.clone(),
@@ -122,6 +125,7 @@ impl RulerRole {
         in_meta::follow_settings(process, services, of_tenants.clone());
         in_meta::follow_groups(process, services, of_tenants.clone());
         Arc::new(Self {
+            query_log,
             ruler,
             rules: of_tenants,
             notifiers,

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 
 use anyhow::{Context, Result};
 use ingester::{FatalError, Ingester};
+use stdx::event;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::Running;
@@ -29,11 +30,16 @@ impl Running {
                     break Ok(ExitCode::SUCCESS);
                 }
                 why = ended(self.ingester()) => {
+                    let error = stdx::error_chain(&why);
+                    tracing::error!(name: event::NODE, error, "the ingester has failed");
+                    if let Some(health) = &self.roles.health {
+                        health.note_failure(&error);
+                    }
                     break Err(why.into());
                 }
             }
         };
-        tracing::info!("stopping");
+        tracing::info!(name: event::NODE, "stopping");
         self.end().await;
         outcome
     }

@@ -8,6 +8,7 @@ use model::{NodeId, ShardId};
 use proto::meta::meta_client::MetaClient;
 use proto::meta::{self, WatchRoute};
 use ring::ShardMap;
+use stdx::Classified;
 use tokio::sync::watch;
 use transport::{Client as Connection, ErrorKind, RpcError, deadline};
 
@@ -84,8 +85,8 @@ impl Client {
                     Err(error) => {
                         failures += 1;
                         // A rejection is permanent, for example because this binary is too old.
-                        if failures.is_multiple_of(20) || failures == 1 && error.kind == ErrorKind::Rejected {
-                            tracing::warn!(%error, "can't follow the cluster's state");
+                        if failures >= 20 || error.kind == ErrorKind::Rejected {
+                            self.log_outage(&error);
                         }
                     }
                 }
@@ -97,6 +98,15 @@ impl Client {
                 self.take_last_known(&sender).await;
             }
             self.config.clock.sleep(backoff.next_pause()).await;
+        }
+    }
+
+    /// Logs each class of cause once during an outage.
+    fn log_outage(&self, error: &RpcError) {
+        let mut logged = self.logged_causes.write();
+        if !logged.contains(&error.class()) {
+            logged.push(error.class());
+            tracing::warn!(%error, peers = self.config.seeds.join(","), "can't follow the cluster's state");
         }
     }
 
@@ -196,6 +206,9 @@ impl Client {
         }
         if !earlier.is_last_known {
             *self.received_at.write() = Some(self.config.clock.now());
+            if !std::mem::take(&mut *self.logged_causes.write()).is_empty() {
+                tracing::info!("following the cluster's state again");
+            }
         }
         let old = self.state();
         if reply.version < old.version {

@@ -27,8 +27,8 @@ pub enum KnownStatus {
     WithoutLeader {
         /// The newest state that this process or a node has, without what nodes report to the leader; `None` if there is none.
         newest: Option<StatusReply>,
-        /// Whether each ingester answers, by address. Empty behind a gateway, where they can't be asked.
-        answers: BTreeMap<String, bool>,
+        /// Whether each ingester answers or why not, by address. Empty behind a gateway, where they can't be asked.
+        answers: BTreeMap<String, Result<(), RpcError>>,
     },
 }
 
@@ -92,8 +92,8 @@ impl Client {
             let replies = join_all(addresses.iter().map(|address| self.status_at(address))).await;
             for (address, reply) in addresses.into_iter().zip(replies) {
                 // A node without a replica of meta, or with an older binary, says that it does not lead.
-                let has_answered = !matches!(reply, Err(RpcError { kind: ErrorKind::Unknown, .. }));
-                answers.insert(address, has_answered);
+                let failure = reply.as_ref().err().filter(|error| error.kind == ErrorKind::Unknown);
+                answers.insert(address, failure.cloned().map_or(Ok(()), Err));
                 match reply {
                     Ok(reply) if reply.leader != 0 => return Ok(KnownStatus::Current(reply)),
                     Ok(reply) if reply.shard_map.is_some() && is_newer(&reply, newest.as_ref()) => newest = Some(reply),

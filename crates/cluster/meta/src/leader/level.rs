@@ -5,6 +5,7 @@ use std::time::Duration;
 use cluster_state::{ClusterState, FEATURE_LEVEL, NodeState, level_of};
 use proto::meta;
 use proto::meta::command::Command;
+use stdx::event;
 use transport::{ErrorKind, RpcError};
 
 use super::{LEASE, Leader};
@@ -34,7 +35,7 @@ impl Leader {
 
     async fn raise_to(&self, level: u32) {
         if self.try_propose(Command::RaiseFeatureLevel(level)).await {
-            tracing::info!(level, "raised the cluster's feature level");
+            tracing::info!(name: event::CHANGE, level, "raised the cluster's feature level");
         }
     }
 

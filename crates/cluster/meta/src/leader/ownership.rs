@@ -4,9 +4,13 @@ use cluster_state::{ClusterState, PROTECTED_HISTORY, how_to_raise};
 use consensus::RaftRole;
 use proto::meta::command::Command;
 use proto::ownership::{Claim, ClaimChange, Findings};
+use stdx::event;
 use transport::{ErrorKind, RpcError};
 
 use super::Leader;
+
+/// Enough to see the longest pause of a weekly pattern of daily backups.
+const SHOWN_BACKUPS: usize = 8;
 
 impl Leader {
     /// The newest state and its claim, if this node is the leader of a cluster that is formed.
@@ -38,7 +42,10 @@ impl Leader {
         self.observed.lock().findings = findings;
     }
 
-    pub(crate) fn findings(&self) -> Findings {
-        self.observed.lock().findings.clone()
+    pub(crate) async fn findings(&self) -> Findings {
+        let mut backups = self.events(event::kind(event::BACKUP)).await;
+        backups.drain(..backups.len().saturating_sub(SHOWN_BACKUPS));
+        let processes = self.processes();
+        Findings { processes, backups, ..self.observed.lock().findings.clone() }
     }
 }

@@ -7,6 +7,7 @@ use model::{NodeId, ShardId};
 use proto::meta;
 use proto::meta::place_request::Order;
 use ring::Shard;
+use stdx::event;
 
 use super::Leader;
 use crate::digests::{Digest, different};
@@ -29,7 +30,7 @@ impl Leader {
             match self.place(state, request).await {
                 Ok(_) => {
                     left -= 1;
-                    tracing::error!(%shard, %node, why, "a replica is unreliable; rebuilding it");
+                    tracing::error!(name: event::MOVE, %shard, %node, why, "a replica is unreliable; rebuilding it");
                 }
                 // It is retried at the next check.
                 Err(error) => tracing::debug!(%shard, %node, why, %error, "an unreliable replica can't be rebuilt yet"),

@@ -8,6 +8,7 @@ use proto::meta;
 use proto::meta::command::Command;
 use proto::meta::reshard::{Configured, Remove, ShardIds, SlotOrders, Step};
 use ring::{ShardCount, ShardMap, Stage};
+use stdx::event;
 use transport::{ErrorKind, RpcError};
 
 use super::slots::SLOT_MOVES;
@@ -44,15 +45,19 @@ impl Leader {
             return;
         }
         match step {
-            Step::Resize(to) => tracing::info!(from = map.shard_count(), to, "changing the number of shards"),
+            Step::Resize(to) => {
+                tracing::info!(name: event::MOVE, from = map.shard_count(), to, "changing the number of shards")
+            }
             Step::Configured(Configured { count: Some(count), is_new: false })
                 if count.count.is_some() && map.scaling.configured.is_none() && !map.scaling.is_new =>
             {
                 tracing::info!("--shards may be left over from an earlier release; it applies when it changes");
             }
-            Step::Balance(moves) if moves.orders.is_empty() => tracing::info!("the slots are spread over the shards"),
+            Step::Balance(moves) if moves.orders.is_empty() => {
+                tracing::info!(name: event::MOVE, "the slots are spread over the shards")
+            }
             Step::Remove(it) => {
-                tracing::info!(shard = it.shard, "a retired shard has shipped its samples and is removed")
+                tracing::info!(name: event::MOVE, shard = it.shard, "a retired shard has shipped its samples and is removed")
             }
             _ => {}
         }

@@ -6,6 +6,7 @@ use cluster_state::{ClusterState, RELEASED_TOKENS, ScraperId};
 use model::RingName;
 use proto::meta;
 use proto::meta::command::Command;
+use stdx::event;
 use tokio::time::Instant;
 
 use super::stand_ins::known_targets;
@@ -130,7 +131,7 @@ impl Leader {
                 let ring = id.ring.as_str().to_owned();
                 let leave = meta::LeaveRequest { name: id.name.clone(), incarnation: member.incarnation, ring };
                 if self.try_propose(Command::ScraperLeave(leave)).await {
-                    tracing::info!(scraper = %id, "the lease of a scraper has expired");
+                    tracing::warn!(name: event::NODE, scraper = %id, address = member.address, "the lease of a scraper has expired");
                 }
             }
         }

@@ -14,6 +14,7 @@ use proto::meta;
 use proto::meta::command::Command;
 use proto::meta::reshard::{SlotsMoved, Step};
 use ring::{ShardMap, SlotMove};
+use stdx::event;
 use transport::{ErrorKind, RpcError};
 
 use super::{LEASE, Leader};
@@ -84,7 +85,7 @@ impl Leader {
             if let Some((slot, to)) = placement::slot_to_move(map, &loads, from, self.wall_ms()) {
                 let request = meta::MoveSlotRequest { slot: u32::from(slot.0), to: to.0 };
                 if self.try_propose(Command::MoveSlot(request)).await {
-                    tracing::info!(%slot, %from, %to, "a hot slot is to move");
+                    tracing::info!(name: event::MOVE, %slot, %from, %to, "a hot slot is to move");
                 }
                 // Other shards are checked again with the new map.
                 return;

@@ -89,6 +89,8 @@ fn golden() -> meta::State {
         shipped: vec![meta::ShippedCut { shard: 1, cut: 3, version: 40 }],
         adopted_before_ms: Some(1_600_000_000_000),
         claim: None,
+        edge_rings: None,
+        ring_reports: None,
         feature_level: 5,
         shared_state: Some(golden_shared_state()),
         manifests: vec![meta::ManifestRef {

@@ -31,7 +31,7 @@ impl MetaService {
         if !may_read(client, space, tenant) {
             let message = match ring_of(space) {
                 Some(ring) => format!("the {what} need a certificate for the ring {ring} and the tenant {tenant:?}"),
-                None if space == Space::EdgeClusters => {
+                None if space != Space::TenantSettings => {
                     format!("the {what} need the certificate of a querier or an operator")
                 }
                 None => format!("the {what} need the certificate of a querier or a receiver"),
@@ -55,7 +55,7 @@ fn may_read(client: &Extensions, space: Space, tenant: &str) -> bool {
     match ring_of(space) {
         Some(ring) => may_share_state(client, ring, tenant),
         // Queriers make backups.
-        None if space == Space::EdgeClusters => may_share_state(client, QUERIERS, ""),
+        None if space != Space::TenantSettings => may_share_state(client, QUERIERS, ""),
         None => [QUERIERS, RECEIVERS].iter().any(|ring| may_share_state(client, ring, "")),
     }
 }

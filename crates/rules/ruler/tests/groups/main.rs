@@ -133,6 +133,7 @@ impl World {
             sink: self.storage.clone(),
             state: SharedState::new(self.meta.clone(), &self.bucket, CpuPool::inline(), clock.clone()),
             engine: Box::new(move |_| engine.clone()),
+            query_log: tokio::sync::watch::channel(None).1,
             query_memory: ByteSize(64 << 20),
             result_memory: ByteSize::mib(10),
             settings: settings.clone(),

@@ -9,6 +9,7 @@ use cluster_state::{
 };
 use model::TenantId;
 use runs::RunsError;
+use stdx::event;
 use transport::ErrorKind;
 
 use super::{Retention, RetentionError};
@@ -145,7 +146,7 @@ impl Retention {
         }
         let known = state.lifecycle.retention.clone().unwrap_or_default();
         if known.configured != new.configured {
-            tracing::info!(%limits, policies_of_file = of_file.len(), "the configured retention is in effect");
+            tracing::info!(name: event::CHANGE, %limits, policies_of_file = of_file.len(), "the configured retention is in effect");
         }
         for hold in known.holds.difference(&new.holds) {
             tracing::info!(hold = hold.name(), "a hold of retention has ended");

@@ -7,6 +7,7 @@ use bucket::Listed;
 use cluster_state::{ClusterState, Deletion, LifecycleChange};
 use runs::{RunFile, RunsError};
 use series::QueryError;
+use stdx::event;
 
 use super::{Retention, RetentionError};
 use crate::deletions::{Stage, progress};
@@ -84,7 +85,7 @@ impl Retention {
         if keys.is_empty() {
             let change = LifecycleChange::Complete(deletion.id);
             self.catalog.change_lifecycle(change).await.map_err(RetentionError::Deletion)?;
-            tracing::info!(%tenant, id, "completed a deletion");
+            tracing::info!(name: event::REMOVAL, %tenant, id, "completed a deletion");
         } else {
             tracing::info!(%tenant, id, files = keys.len(), "a deletion removes the files of interrupted jobs");
             self.editor.abandon(state.cluster_id, tenant, keys, now_ms).await?;

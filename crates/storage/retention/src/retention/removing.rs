@@ -7,6 +7,7 @@ use cluster_state::{Block, ClusterState, Limits};
 use futures::future::try_join_all;
 use model::{BlockId, TenantId};
 use runs::{AggregatesChange, Edit, RunsError};
+use stdx::event;
 
 use super::{REQUESTS, Retention, RetentionError, has_retention};
 use crate::{TenantPlan, records};
@@ -69,7 +70,7 @@ impl Retention {
         self.term.saved_sequence = None;
         self.editor.commit(&*self.catalog, &edit).await?;
         self.metrics.removed_blocks.inc_by(edit.removed.len() as u64);
-        tracing::info!(tenant = %edit.tenant, runs = edit.removed.len(), "removed runs beyond the retention; their files are deleted later");
+        tracing::info!(name: event::REMOVAL, tenant = %edit.tenant, runs = edit.removed.len(), "removed runs beyond the retention; their files are deleted later");
         Ok(())
     }
 
@@ -93,7 +94,7 @@ impl Retention {
         let ids = blocks.iter().map(|(id, _)| *id).collect();
         self.catalog.remove(ids).await.map_err(RetentionError::Catalog)?;
         self.metrics.removed_blocks.inc_by(blocks.len() as u64);
-        tracing::info!(blocks = blocks.len(), "removed blocks beyond the retention; their files are deleted later");
+        tracing::info!(name: event::REMOVAL, blocks = blocks.len(), "removed blocks beyond the retention; their files are deleted later");
         Ok(())
     }
 }

@@ -51,7 +51,10 @@ fn periods(blocks: &[BlockSize]) -> Vec<Period> {
     let times = blocks.iter().map(|block| block.last_ms);
     let span_ms = times.clone().max().unwrap_or(0).saturating_sub(times.min().unwrap_or(0));
     let [.., longest] = LENGTHS_MS;
-    let length = LENGTHS_MS.into_iter().find(|length| span_ms / length < PERIODS).unwrap_or(longest);
+    // Shorter periods would show gaps between the files of consecutive days.
+    let file_ms = blocks.iter().map(|block| block.length_ms).max().unwrap_or(0);
+    let length =
+        LENGTHS_MS.into_iter().find(|length| span_ms / length < PERIODS && *length >= file_ms).unwrap_or(longest);
     let mut periods = BTreeMap::new();
     for block in blocks {
         let start_ms = block.last_ms.div_euclid(length).saturating_mul(length);
@@ -86,8 +89,10 @@ mod tests {
     #[test]
     fn periods_grow_with_the_time_that_blocks_cover() {
         let check = |hours: &[i64], expected: &[(i64, i64, u64)]| {
-            let blocks: Vec<_> =
-                hours.iter().map(|hour| BlockSize { last_ms: hour * HOUR_MS, bytes: 5, samples: 1 }).collect();
+            let blocks: Vec<_> = hours
+                .iter()
+                .map(|hour| BlockSize { last_ms: hour * HOUR_MS, length_ms: 0, bytes: 5, samples: 1 })
+                .collect();
             let found = periods(&blocks)
                 .into_iter()
                 .map(|period| (period.start_ms / HOUR_MS, period.end_ms / HOUR_MS, period.bytes));

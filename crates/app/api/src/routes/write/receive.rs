@@ -12,7 +12,7 @@ use series::Charge;
 use crate::app::App;
 use crate::app::receiving::InFlight;
 use crate::caller::Caller;
-use crate::error::failure;
+use crate::error::{ErrorId, failure};
 use crate::restriction::hide_growth;
 
 /// While other requests take more quarters of the memory than this, new series have to wait: they cost more than known ones.
@@ -26,12 +26,13 @@ pub(crate) fn refuse(refusal: Refusal) -> Response {
         Refusal::Invalid(fault) => failure(StatusCode::BAD_REQUEST, &fault),
         Refusal::TooLarge(fault) => failure(StatusCode::PAYLOAD_TOO_LARGE, &fault),
         Refusal::Busy(fault) => {
-            let response = failure(StatusCode::SERVICE_UNAVAILABLE, &fault);
+            let response = failure(StatusCode::SERVICE_UNAVAILABLE, &ErrorId::PushBusy.after(&fault));
             ([(header::RETRY_AFTER, RETRY_AFTER_SECONDS)], response).into_response()
         }
         Refusal::Throttled(fault, wait) => {
             let seconds = wait.as_millis().div_ceil(1000).to_string();
-            ([(header::RETRY_AFTER, seconds)], failure(StatusCode::TOO_MANY_REQUESTS, &fault)).into_response()
+            ([(header::RETRY_AFTER, seconds)], failure(StatusCode::TOO_MANY_REQUESTS, &ErrorId::PushRate.after(&fault)))
+                .into_response()
         }
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use cluster_state::Policies;
 use ingester::Ingester;
-use stdx::error_chain;
+use stdx::{error_chain, event};
 use telemetry::Gauge;
 use tenant_settings::{Document, Source};
 use tokio::sync::watch;
@@ -80,14 +80,14 @@ impl TenantsFile {
                         Ok(is_changed) => {
                             is_stored = true;
                             if is_changed {
-                                tracing::info!(file = %self.path.display(), "the settings of tenants have changed");
+                                tracing::info!(name: event::RELOAD, file = %self.path.display(), "the settings of tenants have changed");
                             }
                         }
                         Err(error) => failure = failure.or(Some(error.to_string())),
                     }
                 }
                 if let Some(why) = failure.as_ref().filter(|why| logged.as_ref() != Some(*why)) {
-                    tracing::error!(why, "can't apply the settings of tenants; the previous ones stay active");
+                    tracing::error!(name: event::RELOAD, why, "can't apply the settings of tenants; the previous ones stay active");
                 }
                 logged = failure;
                 clock.sleep_about(INTERVAL).await;

@@ -1,0 +1,73 @@
+//! Finds the commit of this build, and renders the manual.
+//!
+//! Debug builds do not follow commits and most pages, because each run of this script compiles the cluster tests again.
+
+use std::error::Error;
+use std::fmt::Write;
+use std::path::Path;
+use std::process::Command;
+use std::{env, fs};
+
+use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd, html};
+
+const DOCS: &str = "../../../docs";
+
+fn main() -> Result<(), Box<dyn Error>> {
+    let is_release = env::var("PROFILE")? == "release";
+    println!("cargo::rerun-if-env-changed=RINGWOOD_REVISION");
+    let given = env::var("RINGWOOD_REVISION").ok().filter(|it| !it.is_empty());
+    let revision = given.or_else(|| if is_release { commit() } else { Some("debug".to_owned()) });
+    println!("cargo::rustc-env=RINGWOOD_REVISION={}", revision.as_deref().unwrap_or("unknown"));
+
+    println!("cargo::rerun-if-changed={DOCS}{}", if is_release { "" } else { "/runbooks" });
+    let mut pages = String::new();
+    add_pages(Path::new(DOCS), &mut pages)?;
+    Ok(fs::write(Path::new(&env::var("OUT_DIR")?).join("manual.rs"), format!("&[{pages}]"))?)
+}
+
+fn commit() -> Option<String> {
+    println!("cargo::rerun-if-changed={}", git(&["rev-parse", "--git-path", "logs/HEAD"])?);
+    git(&["rev-parse", "--short=12", "HEAD"])
+}
+
+fn git(arguments: &[&str]) -> Option<String> {
+    let output = Command::new("git").args(arguments).output().ok().filter(|it| it.status.success())?;
+    Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+}
+
+fn add_pages(folder: &Path, code: &mut String) -> Result<(), Box<dyn Error>> {
+    let mut paths = fs::read_dir(folder)?.map(|entry| entry.map(|it| it.path())).collect::<Result<Vec<_>, _>>()?;
+    paths.sort();
+    for path in paths {
+        if path.is_dir() {
+            add_pages(&path, code)?;
+        } else if path.extension().is_some_and(|ending| ending == "md") {
+            let html = render(&fs::read_to_string(&path)?);
+            writeln!(code, "server::ManualPage {{ path: {:?}, html: {html:?} }},", path.strip_prefix(DOCS)?)?;
+        }
+    }
+    Ok(())
+}
+
+fn render(markdown: &str) -> String {
+    let mut events: Vec<Event<'_>> = Parser::new_ext(markdown, Options::ENABLE_TABLES).collect();
+    for at in 0..events.len() {
+        if let [Event::Start(Tag::Heading { id, .. }), rest @ ..] = &mut events[at..] {
+            *id = Some(anchor(rest).into());
+        }
+    }
+    let mut page = String::new();
+    html::push_html(&mut page, events.into_iter());
+    page
+}
+
+/// The anchor that GitHub gives the heading with which these events begin.
+fn anchor(events: &[Event<'_>]) -> String {
+    let mut title = String::new();
+    for event in events.iter().take_while(|event| !matches!(event, Event::End(TagEnd::Heading(_)))) {
+        if let Event::Text(text) | Event::Code(text) = event {
+            title += &text.to_lowercase();
+        }
+    }
+    title.replace(' ', "-").replace(|c: char| !c.is_alphanumeric() && c != '-' && c != '_', "")
+}

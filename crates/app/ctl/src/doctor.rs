@@ -1,0 +1,50 @@
+//! `ctl doctor`: the problems of a cluster, which `cluster_status` finds.
+
+mod bundle;
+
+use std::path::Path;
+
+use anyhow::{Context, Result};
+use cluster_status::{ClusterStatus, Problem};
+use serde_json::json;
+
+use crate::cluster;
+use crate::flags::Place;
+use crate::output::CommandOutput;
+
+pub(crate) async fn run(place: &Place, bundle: Option<&Path>) -> Result<CommandOutput> {
+    let status = cluster::status(place).await?;
+    let problems =
+        status.problems.as_ref().context("the process at --url runs an earlier release: set --cluster.peers")?;
+    let mut output = CommandOutput {
+        data: json!({"problems": problems, "checkedProcesses": status.processes.len()}),
+        text: text_of(problems, &status),
+        is_good: problems.is_empty(),
+    };
+    if let Some(file) = bundle {
+        let missing = bundle::write(file, place, &status, &output.text).await;
+        let missing = missing.with_context(|| format!("write {}", file.display()))?;
+        output.text += &format!("Wrote {}.\n", file.display());
+        output.text.extend(missing.iter().map(|what| format!("  missing: {what}\n")));
+        output.data["bundle"] = json!({"file": file.display().to_string(), "missing": missing});
+    }
+    Ok(output)
+}
+
+fn text_of(problems: &[Problem], status: &ClusterStatus) -> String {
+    let mut lines = Vec::new();
+    for alike in problems.chunk_by(|a, b| a.id == b.id) {
+        let Problem { id, next, .. } = &alike[0];
+        lines.extend(alike.iter().map(|problem| format!("{id}: {}", problem.text)));
+        lines.push(format!("  next:    {next}\n  runbook: docs/runbooks/{id}.md\n"));
+    }
+    if problems.is_empty() {
+        lines.push("No problems were found.".to_owned());
+    }
+    lines.push(match status.processes.len() {
+        0 => "No process has reported to meta, so clocks, disks, memory, certificates and rules are not checked."
+            .to_owned(),
+        count => format!("Processes checked: {count}"),
+    });
+    lines.join("\n") + "\n"
+}

@@ -1,0 +1,70 @@
+//! `ctl events`, and the events of commands.
+
+use anyhow::{Context, Result};
+use api::rfc3339;
+use clap::Args;
+use cluster_state::PROTECTED_HISTORY;
+use cluster_status::{Event, add_events};
+use model::Timestamp;
+use peers::ApiClient;
+use serde_json::json;
+use stdx::{Clock, error_chain, event};
+
+use crate::cluster::{Cluster, ORDER_LIMIT, failed, url_of};
+use crate::flags::Place;
+use crate::output::CommandOutput;
+use crate::table::Table;
+
+const MAX_TEXT_CHARS: usize = 400;
+
+/// The flags of `ctl events`.
+#[derive(Debug, Args)]
+pub(crate) struct EventOptions {
+    /// Only events of this kind.
+    #[arg(long, value_parser = event::kinds())]
+    kind: Option<String>,
+    /// Only events from this time on: a date, RFC 3339, or seconds since 1970.
+    #[arg(long, value_parser = shared_flags::time)]
+    start: Option<Timestamp>,
+}
+
+pub(crate) async fn list(place: &Place, options: &EventOptions) -> Result<CommandOutput> {
+    let mut events = load(place).await?;
+    events.retain(|it| options.kind.as_ref().is_none_or(|kind| *kind == it.kind));
+    events.retain(|it| options.start.is_none_or(|start| start.as_ms() <= it.time_ms));
+    let mut table = Table::new(&["TIME", "KIND", "PROCESS", "EVENT"]);
+    for Event { time_ms, kind, is_warning, process, text } in events.clone() {
+        let text = if is_warning { format!("warning: {text}") } else { text };
+        table.row(vec![rfc3339(Timestamp(time_ms / 1000 * 1000)), kind, process, text]);
+    }
+    Ok(CommandOutput::good(json!({"events": events}), table.to_text()))
+}
+
+pub(crate) async fn load(place: &Place) -> Result<Vec<Event>> {
+    if place.peers.is_empty() {
+        let url = url_of(place).trim_end_matches('/');
+        let api = ApiClient::new(place.http_config.as_deref(), Clock::system())?;
+        return api.events(url).await.with_context(|| url.to_owned());
+    }
+    let cluster = Cluster::connect(place).await?;
+    Event::load(&cluster.client, ORDER_LIMIT).await.map_err(|error| failed("load the events from meta", &error))
+}
+
+/// Tells the cluster how a backup has ended, for `ctl doctor`.
+pub(crate) async fn note_backup(cluster: &Cluster, outcome: &Result<CommandOutput>) {
+    if cluster.client.state().feature_level < PROTECTED_HISTORY {
+        return;
+    }
+    let text =
+        outcome.as_ref().map_or_else(|error| error_chain(error.as_ref()), |it| it.text.trim().replace('\n', " "));
+    let event = proto::health::Event {
+        time_ms: cluster.clock.wall_ms(),
+        kind: event::kind(event::BACKUP).to_owned(),
+        is_warning: !outcome.as_ref().is_ok_and(|it| it.is_good),
+        process: "ctl".to_owned(),
+        text: shared_flags::without_passwords(&text).chars().take(MAX_TEXT_CHARS).collect(),
+    };
+    if let Err(error) = add_events(&cluster.client, &[event], ORDER_LIMIT).await {
+        eprintln!("warning: the backup is missing from the events of the cluster: {error}");
+    }
+}

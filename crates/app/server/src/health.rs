@@ -1,0 +1,133 @@
+//! Reports the health and the events of this process to the leader of meta.
+
+mod checks;
+mod readings;
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use cluster_state::{Client, PROTECTED_HISTORY};
+use cluster_status::add_events;
+use model::NodeId;
+use ownership::Reporter;
+use parking_lot::Mutex;
+use proto::health::{self as wire, Event};
+use transport::ErrorKind;
+
+use self::checks::Examiner;
+use crate::addresses::http_address;
+use crate::agreement;
+use crate::process::Process;
+use crate::reload::Settings;
+
+const MAX_ERROR_CHARS: usize = 500;
+const EVENT_INTERVAL: Duration = Duration::from_secs(1);
+const EVENT_LIMIT: Duration = Duration::from_secs(5);
+/// How long a process that stops waits for meta, which may have stopped already.
+const STOP_LIMIT: Duration = Duration::from_secs(1);
+
+/// The reports of a process.
+pub(crate) struct Health {
+    reporter: Reporter,
+    end: Arc<OnceLock<End>>,
+}
+
+/// Why a process ends.
+#[derive(PartialEq)]
+enum End {
+    Stop,
+    Failure(String),
+}
+
+impl Health {
+    /// `None` for a scraper behind a gateway, which has a configuration of its own and reports with its lease.
+    pub(crate) fn start(
+        process: &Process,
+        client: &Client,
+        node: Option<NodeId>,
+        settings: Arc<Settings>,
+    ) -> Option<Arc<Self>> {
+        let flags = &process.flags;
+        if flags.cluster.gateway.is_some() {
+            return None;
+        }
+        let identity = wire::Process {
+            address: http_address(flags),
+            node_id: node.map_or(0, |node| node.0),
+            roles: flags.role_names(),
+            version: flags.build.version(),
+            ..wire::Process::default()
+        };
+        let examiner = Mutex::new(Examiner::new(process, &settings));
+        let end = Arc::new(OnceLock::new());
+        let ending = end.clone();
+        let examine = move || wire::Process {
+            problems: examiner.lock().problems(),
+            memory_bytes: stdx::Machine::default().anonymous_bytes().unwrap_or(0),
+            is_stopping: ending.get() == Some(&End::Stop),
+            fatal_error: if let Some(End::Failure(why)) = ending.get() { why.clone() } else { String::new() },
+            ..identity.clone()
+        };
+        let health = Arc::new(Self { reporter: agreement::reporter(process, client, node, Box::new(examine)), end });
+        let running = health.clone();
+        process.tasks.spawn_until_stopped("health", async move {
+            tokio::join!(running.reporter.run(), running.send_events());
+        });
+        Some(health)
+    }
+
+    /// Records the error with which the process is about to end.
+    pub(crate) fn note_failure(&self, why: &str) {
+        self.end
+            .get_or_init(|| End::Failure(shared_flags::without_passwords(why).chars().take(MAX_ERROR_CHARS).collect()));
+    }
+
+    /// Tells meta why the reports end.
+    pub(crate) async fn report_stop(&self) {
+        let limit = match self.end.get_or_init(|| End::Stop) {
+            End::Stop => STOP_LIMIT,
+            // This process may have led meta, so an election may come first.
+            End::Failure(_) => EVENT_LIMIT,
+        };
+        let Reporter { client, clock, .. } = &self.reporter;
+        if client.state().feature_level >= PROTECTED_HISTORY {
+            let events = self.take_events();
+            let both = async { tokio::try_join!(self.reporter.report_last(limit), add_events(client, &events, limit)) };
+            let outcome = clock.timeout(limit, both).await;
+            tracing::debug!(?outcome, "reported the stop to meta");
+        }
+    }
+
+    async fn send_events(&self) {
+        let Reporter { client, clock, .. } = &self.reporter;
+        let mut unsent = Vec::new();
+        loop {
+            clock.sleep_about(EVENT_INTERVAL).await;
+            if unsent.is_empty() {
+                unsent = self.take_events();
+            }
+            if unsent.is_empty() || client.state().feature_level < PROTECTED_HISTORY {
+                continue;
+            }
+            match add_events(client, &unsent, EVENT_LIMIT).await {
+                Ok(()) => unsent.clear(),
+                Err(error) if error.kind == ErrorKind::Rejected => {
+                    tracing::warn!(%error, "meta refuses events, so they are only in this log");
+                    unsent.clear();
+                }
+                Err(error) => tracing::debug!(%error, "events wait for meta"),
+            }
+        }
+    }
+
+    fn take_events(&self) -> Vec<Event> {
+        let message = |telemetry::Event { time_ms, kind, is_warning, text }| Event {
+            time_ms,
+            kind: kind.to_owned(),
+            is_warning,
+            process: self.reporter.process.clone(),
+            text: shared_flags::without_passwords(&text),
+        };
+        telemetry::take_events().into_iter().map(message).collect()
+    }
+}

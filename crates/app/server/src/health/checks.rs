@@ -1,0 +1,192 @@
+//! Examines this process by its own metrics, with the thresholds of Ringwood's alerts.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use model::Timestamp;
+use proto::health::{Check, Problem};
+use stdx::{ByteSize, Clock, Instant, event};
+use telemetry::Registry;
+use transport::Role;
+
+use super::readings::Readings;
+use crate::process::Process;
+use crate::reload::Settings;
+
+/// The least time between two examinations, each of which encodes all metrics.
+const INTERVAL: Duration = Duration::from_secs(9);
+/// How long the discovery of Alertmanagers may take after a reload.
+const DISCOVERY_MS: i64 = 15_000;
+/// The checks whose beginning and end are events.
+const LIMITS: [Check; 4] =
+    [Check::DiskFilling, Check::MemoryShort, Check::TenantLimitReached, Check::ScrapeBufferFilling];
+
+/// For each failed check, a sentence without its subject.
+type Found = BTreeMap<Check, String>;
+
+pub(super) struct Examiner {
+    registry: Registry,
+    settings: Weak<Settings>,
+    /// The data directory of an ingester.
+    folder: Option<PathBuf>,
+    clock: Clock,
+    readings: Readings,
+    found: Found,
+    due: Instant,
+}
+
+impl Examiner {
+    pub(super) fn new(process: &Process, settings: &Arc<Settings>) -> Self {
+        Self {
+            registry: process.registry.clone(),
+            settings: Arc::downgrade(settings),
+            folder: process.flags.has(Role::Ingester).then(|| process.flags.storage.path.clone()),
+            clock: process.clock.clone(),
+            readings: Readings::default(),
+            found: Found::new(),
+            // Some gauges are not set yet.
+            due: process.clock.now() + INTERVAL / 3,
+        }
+    }
+
+    pub(super) fn problems(&mut self) -> Vec<Problem> {
+        if self.clock.now() >= self.due {
+            self.examine();
+        }
+        self.found.iter().map(|(check, text)| Problem { check: (*check).into(), text: text.clone() }).collect()
+    }
+
+    fn examine(&mut self) {
+        self.due = self.clock.now() + INTERVAL;
+        self.readings.update(&self.registry.encode().expect("writing into a string can't fail"), self.clock.now());
+        let mut found = Found::new();
+        of_resources(&self.readings, &mut found);
+        of_work(&self.readings, &mut found);
+        of_certificates(&self.readings, self.clock.wall_ms(), &mut found);
+        found.extend(self.full_disk().map(|text| (Check::DiskFilling, text)));
+        if self.expects_alertmanagers() && self.readings.value("notifications_alertmanagers_discovered") == 0.0 {
+            found.insert(Check::NotificationsFailing, "has discovered no Alertmanager".to_owned());
+        }
+        for check in &LIMITS {
+            match (self.found.get(check), found.get(check)) {
+                (None, Some(text)) => tracing::warn!(name: event::LIMIT, "this process {text}"),
+                (Some(text), None) => tracing::info!(name: event::LIMIT, "this process no longer {text}"),
+                _ => {}
+            }
+        }
+        self.found = found;
+    }
+
+    fn expects_alertmanagers(&self) -> bool {
+        self.settings.upgrade().is_some_and(|settings| {
+            let (_, loaded) = settings.last_load();
+            !settings.current().config.alerting.alertmanagers.is_empty()
+                && self.clock.wall_ms() > loaded.as_ms() + DISCOVERY_MS
+        })
+    }
+
+    fn full_disk(&self) -> Option<String> {
+        let folder = self.folder.as_ref()?;
+        let disk = match rustix::fs::statvfs(folder) {
+            Ok(disk) => disk,
+            Err(error) => return Some(format!("fails to read the free space of {}: {error}", folder.display())),
+        };
+        let free = ByteSize(disk.f_bavail.saturating_mul(disk.f_frsize));
+        let is_full = disk.f_bavail < disk.f_blocks / 10 && free < ByteSize::mib(2048);
+        is_full.then(|| format!("has only {} free on the disk of {}", free.rounded(), folder.display()))
+    }
+}
+
+fn of_resources(readings: &Readings, found: &mut Found) {
+    for (check, most, used, limit, what) in [
+        (Check::DiskFilling, 90.0, "ingester_disk_bytes", "ingester_disk_limit_bytes", "--storage.disk-limit"),
+        (Check::MemoryShort, 80.0, "memory_used_bytes", "memory_limit_bytes", "its memory"),
+        (
+            Check::MemoryBudgetReached,
+            90.0,
+            "ingester_head_memory_bytes",
+            "ingester_head_memory_limit_bytes",
+            "--storage.memory-limit",
+        ),
+        (
+            Check::ScrapeBufferFilling,
+            50.0,
+            "distributor_buffer_bytes",
+            "distributor_buffer_capacity_bytes",
+            "its buffer for unsent samples",
+        ),
+        (
+            Check::ScrapeBufferFilling,
+            1.0,
+            "scraper_disk_buffer_bytes",
+            "scraper_disk_buffer_capacity_bytes",
+            "its disk buffer for unsent samples",
+        ),
+    ] {
+        let percent = readings.percent(used, limit);
+        if percent > most {
+            found.insert(check, format!("uses {percent:.0} % of {what}"));
+        }
+    }
+    let offset =
+        readings.value("ingester_clock_offset_seconds").abs().max(readings.value("scraper_clock_offset_seconds").abs());
+    if offset > 2.0 {
+        found.insert(Check::ClockSkew, format!("has a clock that differs from the cluster's by {offset:.0} s"));
+    }
+    let peers = readings.risen_by("ingester_unanswered_calls_total", 3.0);
+    if !peers.is_empty() {
+        let ids: Vec<_> = peers.iter().map(|labels| labels.trim_matches(|c: char| !c.is_ascii_digit())).collect();
+        found.insert(
+            Check::LinkFailing,
+            format!("has lately lost messages on the network to ingester {}", ids.join(" and ")),
+        );
+    }
+    let sync = readings.mean("raftlog_sync_duration_seconds");
+    if sync > 0.5 {
+        found.insert(Check::LogSlow, format!("has a slow disk: a write of its log takes {sync:.1} s"));
+    }
+}
+
+fn of_work(readings: &Readings, found: &mut Found) {
+    let value = |name| readings.value(name);
+    let fails_to_ship =
+        value("ingester_unshipped_cuts") > 0.0 && readings.risen("ingester_ship_failures_total").is_some();
+    for (check, has_failed, text) in [
+        (Check::BucketFailing, fails_to_ship, "can't upload blocks to the bucket"),
+        (Check::FollowerLagging, value("ingester_follower_lag_entries") > 2000.0, "leads a shard whose follower lags"),
+        (Check::ConfigReloadFailed, value("config_last_reload_successful") == 0.0, "can't load its configuration"),
+        (Check::TenantsFileInvalid, value("tenants_file_valid") == 0.0, "can't load --tenants.file"),
+        (Check::TlsFilesInvalid, value("cluster_tls_files_invalid") > 0.0, "can't load the files of --cluster.tls-*"),
+        (Check::RuleGroupsPaused, value("rule_groups_paused") > 0.0, "has paused rule groups"),
+        (
+            Check::RetentionNeedsConfirmation,
+            value("retention_needs_confirmation") > 0.0,
+            "waits for the confirmation of a retention",
+        ),
+    ] {
+        found.extend(has_failed.then(|| (check, text.to_owned())));
+    }
+    for (check, counter, text) in [
+        (Check::TenantLimitReached, "tenant_rate_limited_pushes_total", "refuses pushes at the rate limit of"),
+        (Check::TenantLimitReached, "tenant_refused_series_total", "refuses series at the limit"),
+        (Check::RulesFailing, "rule_evaluation_failures_total", "has lately failed to evaluate rules of"),
+        (Check::NotificationsFailing, "notifications_errors_total", "has lately failed to send alerts to"),
+    ] {
+        found.extend(readings.risen(counter).map(|labels| (check, format!("{text} {labels}"))));
+    }
+}
+
+fn of_certificates(readings: &Readings, now_ms: i64, found: &mut Found) {
+    for kind in ["web", "cluster"] {
+        let end_ms = (readings.value(&format!("{kind}_certificate_expiry_timestamp_seconds")) * 1000.0) as i64;
+        if (1..now_ms + 14 * 86_400_000).contains(&end_ms) {
+            let check = if end_ms < now_ms { Check::CertificateExpired } else { Check::CertificateExpiring };
+            found.insert(
+                check,
+                format!("has a {kind} certificate that is valid only until {}", api::rfc3339(Timestamp(end_ms))),
+            );
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! The metrics of this process, as checks read them.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use stdx::Instant;
+
+/// For how long an increase of a counter is a problem: longer than the usual interval of rules.
+const RECENT: Duration = Duration::from_secs(90);
+/// The labels in a problem are cut to this length.
+const MAX_LABEL_CHARS: usize = 200;
+
+/// The last page of metrics.
+#[derive(Default)]
+pub(super) struct Readings {
+    /// By name without the prefix, with labels.
+    series: BTreeMap<String, Reading>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Reading {
+    value: f64,
+    /// Since the page before.
+    increase: f64,
+    /// When it last rose, if that was recently.
+    rose: Option<Instant>,
+}
+
+impl Readings {
+    pub(super) fn update(&mut self, page: &str, now: Instant) {
+        let lines = page.lines().filter_map(|line| line.strip_prefix("ringwood_")?.rsplit_once(' '));
+        let series = lines.filter(|(series, _)| !series.contains("_bucket{")).filter_map(|(series, value)| {
+            let value: f64 = value.parse().ok()?;
+            let before = self.series.get(series).copied().unwrap_or_default();
+            let rose = if value > before.value { Some(now) } else { before.rose.filter(|at| now < *at + RECENT) };
+            Some((series.to_owned(), Reading { value, increase: value - before.value, rose }))
+        });
+        self.series = series.collect();
+    }
+
+    /// The highest value of a metric. Without one it is NaN, which fails every comparison.
+    pub(super) fn value(&self, name: &str) -> f64 {
+        self.of(name).map(|(_, it)| it.value).fold(f64::NAN, f64::max)
+    }
+
+    /// How much of a limit is used, in percent. A limit of 0 is none.
+    pub(super) fn percent(&self, used: &str, limit: &str) -> f64 {
+        if self.value(limit) > 0.0 { 100.0 * self.value(used) / self.value(limit) } else { 0.0 }
+    }
+
+    /// The mean of what a histogram has observed since the page before.
+    pub(super) fn mean(&self, name: &str) -> f64 {
+        let increase = |suffix| self.of(&format!("{name}_{suffix}")).map(|(_, it)| it.increase).sum::<f64>();
+        increase("sum") / increase("count")
+    }
+
+    /// The labels of the series of a counter that has risen last, if one has recently.
+    pub(super) fn risen(&self, name: &str) -> Option<String> {
+        let (_, labels) = self.of(name).filter_map(|(labels, it)| Some((it.rose?, labels))).max()?;
+        Some(labels.chars().take(MAX_LABEL_CHARS).collect())
+    }
+
+    /// The labels of the series of a counter that have risen by at least this much since the page before.
+    pub(super) fn risen_by<'a>(&'a self, name: &'a str, least: f64) -> Vec<&'a str> {
+        self.of(name).filter(|(_, it)| it.increase >= least).map(|(labels, _)| labels).collect()
+    }
+
+    fn of<'a>(&'a self, name: &'a str) -> impl Iterator<Item = (&'a str, &'a Reading)> {
+        let alike =
+            self.series.range(name.to_owned()..).map_while(move |(series, it)| Some((series.strip_prefix(name)?, it)));
+        alike.filter(|(labels, _)| labels.is_empty() || labels.starts_with('{'))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_increase_counts_for_a_while() {
+        let start = stdx::Clock::system().now();
+        let mut readings = Readings::default();
+        let page = "ringwood_a{x=\"1 2\"} 3\nringwood_a{x=\"y\"} 0\nringwood_a_limit 4\n";
+        readings.update(page, start);
+        readings.update(page, start + RECENT / 2);
+        assert_eq!(readings.risen("a").unwrap(), "{x=\"1 2\"}");
+        assert_eq!(readings.percent("a", "a_limit"), 75.0);
+        readings.update(page, start + RECENT);
+        assert_eq!(readings.risen("a"), None);
+    }
+}

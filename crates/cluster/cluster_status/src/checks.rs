@@ -1,0 +1,80 @@
+//! The checks of `ctl doctor` and of the web pages.
+
+use proto::health::Check;
+
+/// What is known about a check.
+pub(crate) struct Advice {
+    pub(crate) check: Check,
+    /// The name of its runbook, and mostly of an alert.
+    pub(crate) id: &'static str,
+    /// The command to run next.
+    pub(crate) next: &'static str,
+}
+
+const fn advice(check: Check, id: &'static str, next: &'static str) -> Advice {
+    Advice { check, id, next }
+}
+
+/// All checks. Causes come before their symptoms, and what can wait comes last.
+pub(crate) const CHECKS: &[Advice] = &[
+    advice(Check::CertificateExpired, "RingwoodCertificateExpiring", "ringwood tool certificate --help"),
+    advice(Check::ProcessFailed, "RingwoodDown", "ringwood ctl events --kind=node"),
+    advice(Check::NodeDown, "RingwoodDown", "ringwood ctl events --kind=node"),
+    advice(Check::ProcessDown, "RingwoodDown", "ringwood ctl events --kind=node"),
+    advice(Check::ClockSkew, "RingwoodClockSkew", "timedatectl status"),
+    advice(Check::DiskFilling, "RingwoodDiskFilling", "df -h"),
+    advice(Check::MemoryShort, "RingwoodMemoryShort", "ringwood tool query ringwood_memory_used_bytes"),
+    advice(Check::MemoryBudgetReached, "RingwoodMemoryBudgetReached", "ringwood ctl shards"),
+    advice(Check::LogSlow, "RingwoodLogSlow", "iostat -x 5"),
+    advice(Check::LinkFailing, "RingwoodFollowerLagging", "ringwood ctl nodes"),
+    advice(Check::BucketNotOwned, "RingwoodBucketNotOwned", "ringwood ctl catalog rebuild --dry-run"),
+    advice(Check::BucketsDiffer, "RingwoodBucketsDiffer", "ringwood ctl status"),
+    advice(Check::BucketFailing, "RingwoodBucketFailing", "ringwood ctl status"),
+    advice(Check::ReplicaDamaged, "RingwoodReplicaDamaged", "ringwood ctl shards"),
+    advice(Check::ShardWithoutLeader, "RingwoodShardWithoutLeader", "ringwood ctl shards"),
+    advice(Check::FollowerLagging, "RingwoodFollowerLagging", "ringwood ctl shards"),
+    advice(Check::ShippingStuck, "RingwoodShippingStuck", "ringwood ctl shards"),
+    advice(Check::ConfigReloadFailed, "RingwoodConfigReloadFailed", "ringwood ctl events --kind=reload"),
+    advice(Check::TenantsFileInvalid, "RingwoodTenantsFileInvalid", "ringwood ctl events --kind=reload"),
+    advice(Check::TlsFilesInvalid, "RingwoodTlsFilesInvalid", "ringwood ctl doctor --bundle=bundle.tar.gz"),
+    advice(Check::RingSilent, "RingwoodRingSilent", "ringwood ctl clusters list"),
+    advice(Check::TenantLimitReached, "RingwoodTenantLimitReached", "ringwood ctl tenant show"),
+    advice(Check::ScrapeBufferFilling, "RingwoodScrapeBufferFilling", "ringwood ctl clusters list"),
+    advice(Check::CompactionInputDamaged, "RingwoodCompactionInputDamaged", "ringwood ctl status"),
+    advice(Check::CompactionFailing, "RingwoodCompactionFailing", "ringwood ctl status"),
+    advice(
+        Check::RulesFailing,
+        "RingwoodRulesFailing",
+        "ringwood tool query 'increase(ringwood_rule_evaluation_failures_total[5m]) > 0'",
+    ),
+    advice(
+        Check::RuleGroupsPaused,
+        "RingwoodRuleGroupsPaused",
+        "ringwood tool query 'ringwood_rule_groups_paused > 0'",
+    ),
+    advice(Check::NotificationsFailing, "RingwoodNotificationsFailing", "amtool cluster show"),
+    advice(Check::BackupFailing, "RingwoodBackupFailing", "ringwood ctl events --kind=backup"),
+    advice(Check::AbandonedHistory, "RingwoodAbandonedHistory", "ringwood ctl recover bucket --dry-run"),
+    advice(
+        Check::RetentionNeedsConfirmation,
+        "RingwoodRetentionNeedsConfirmation",
+        "ringwood ctl retention confirm --dry-run",
+    ),
+    advice(Check::CertificateExpiring, "RingwoodCertificateExpiring", "ringwood tool certificate --help"),
+    advice(Check::VersionsDiffer, "RingwoodVersionsDiffer", "ringwood ctl status --output=json"),
+    advice(Check::SettingsDiffer, "RingwoodSettingsDiffer", "ringwood ctl status --output=json"),
+    advice(Check::Unknown, "RingwoodVersionsDiffer", "ringwood --version"),
+];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_check_has_a_runbook() {
+        for check in (0..).map_while(|number| Check::try_from(number).ok()) {
+            let id = CHECKS.iter().find(|it| it.check == check).unwrap().id;
+            assert!(std::fs::exists(format!("../../../docs/runbooks/{id}.md")).unwrap(), "{id}");
+        }
+    }
+}

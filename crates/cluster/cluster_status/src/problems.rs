@@ -1,0 +1,236 @@
+//! What is wrong with a cluster.
+
+use std::collections::BTreeMap;
+
+use proto::health::{self as wire, Check};
+use proto::ownership::Findings;
+use serde::{Deserialize, Serialize};
+
+use crate::checks::CHECKS;
+use crate::{ClusterStatus, NodeState, NodeStatus, ShardStage};
+
+/// One block is uploaded at a time. More than one waits only if the bucket fails.
+const USUAL_CUTS: u32 = 1;
+/// Backups that were less far apart may have been made by hand, so the next one is not due before this time.
+const LEAST_BACKUP_PAUSE_MS: i64 = 24 * 3_600_000;
+
+/// A check that has failed.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+#[serde(default)]
+pub struct Problem {
+    /// The check. The JSON has only its id.
+    #[serde(skip)]
+    pub check: Check,
+    /// The stable name of its runbook.
+    pub id: String,
+    /// What is wrong, and where.
+    pub text: String,
+    /// The command to run next.
+    pub next: String,
+}
+
+/// A process of any role, as it has reported last.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ProcessStatus {
+    /// The address of its HTTP server.
+    pub address: String,
+    /// The value of its `--role`.
+    pub roles: String,
+    /// Its version and commit.
+    pub version: String,
+    /// Its resident memory that the kernel can't drop.
+    pub memory_bytes: u64,
+}
+
+impl From<wire::Process> for ProcessStatus {
+    fn from(wire::Process { address, roles, version, memory_bytes, .. }: wire::Process) -> Self {
+        Self { address, roles, version, memory_bytes }
+    }
+}
+
+impl Problem {
+    /// A failure of a check.
+    pub fn new(check: Check, text: String) -> Self {
+        let advice = &CHECKS[rank(check)];
+        Self { check, id: advice.id.to_owned(), text, next: advice.next.to_owned() }
+    }
+}
+
+fn rank(check: Check) -> usize {
+    CHECKS.iter().position(|it| it.check == check).expect("each check is listed")
+}
+
+#[derive(Default)]
+struct Problems(Vec<Problem>);
+
+impl ClusterStatus {
+    /// Runs all checks.
+    pub(crate) fn examined(self, findings: &Findings, now_ms: i64) -> Self {
+        let mut found = Problems::default();
+        findings.problems.iter().for_each(|it| found.add(it.check(), format!("Warning: {}.", it.text)));
+        self.nodes.iter().filter(|node| node.state != NodeState::Gone).for_each(|node| found.of_node(node));
+        found.of_shards(&self);
+        found.of_rings(&self, now_ms);
+        found.of_compaction(&self);
+        found.of_processes(&findings.processes);
+        found.of_backups(&findings.backups, now_ms);
+        found.0.sort_by_key(|problem| rank(problem.check));
+        Self { problems: Some(found.0), ..self }
+    }
+}
+
+impl Problems {
+    fn add(&mut self, check: Check, text: String) {
+        self.0.push(Problem::new(check, text));
+    }
+
+    fn of_node(&mut self, node: &NodeStatus) {
+        let name = format!("Ingester {} ({})", node.id, node.address);
+        if node.is_silent {
+            self.add(Check::NodeDown, format!("{name} does not answer."));
+        }
+        if node.is_bucket_unusable {
+            self.add(Check::BucketFailing, format!("{name} can't use the bucket: {}.", node.bucket));
+        }
+        let waiting: u32 = node.replicas.iter().map(|replica| replica.unshipped_cuts).max().unwrap_or_default();
+        if waiting > USUAL_CUTS {
+            self.add(
+                Check::ShippingStuck,
+                format!("{name} can't upload blocks: {waiting} of a shard wait. No data are lost."),
+            );
+        }
+        for replica in node.replicas.iter().filter(|replica| !replica.damage.is_empty()) {
+            self.add(Check::ReplicaDamaged, format!("{name}: shard {} is damaged: {}", replica.shard, replica.damage));
+        }
+    }
+
+    /// All tenants see these texts.
+    fn of_shards(&mut self, status: &ClusterStatus) {
+        let leaderless = status.leaderless();
+        // A new shard has no slots yet.
+        let shards =
+            status.shards.iter().filter(|it| it.stage != ShardStage::Starting && leaderless.contains(&it.shard));
+        // Reports lag behind a transfer of leadership, and behind a change of meta's leader.
+        let has_lost_leader = |shard: u32| {
+            let mut answering = status.replicas_of(shard).filter(|(node, _)| !node.is_silent);
+            let answers = |id| status.nodes.iter().any(|node| node.id == id && !node.is_silent);
+            status.replicas_of(shard).next().is_some() && !answering.any(|(_, replica)| answers(replica.leader))
+        };
+        let text = match shards.filter(|it| has_lost_leader(it.shard)).count() {
+            _ if status.is_stale => "The cluster has no leader, so that queries and writes may fail.".to_owned(),
+            0 => return,
+            1 => "A shard has no leader, so that some queries fail.".to_owned(),
+            count => format!("{count} shards have no leader, so that some queries fail."),
+        };
+        self.add(Check::ShardWithoutLeader, text);
+    }
+
+    /// Scrapers behind gateways report only with their leases.
+    fn of_rings(&mut self, status: &ClusterStatus, now_ms: i64) {
+        for ring in status.rings.iter().filter(|ring| !ring.name.is_empty()) {
+            let name = &ring.name;
+            let report = ring.last_report.clone().unwrap_or_default();
+            if report.certificate_expires_ms.is_some_and(|end_ms| end_ms < now_ms) {
+                self.add(Check::CertificateExpired, format!("The last known certificate of ring {name} has expired."));
+            }
+            if ring.scrapers == 0 {
+                self.add(Check::RingSilent, format!("Ring {name} has no scraper, so none of its samples arrive."));
+            } else if report.has_backlog {
+                self.add(Check::ScrapeBufferFilling, format!("Ring {name} has a backlog of samples."));
+            }
+        }
+    }
+
+    fn of_compaction(&mut self, status: &ClusterStatus) {
+        let Some(compaction) = &status.compaction else { return };
+        for what in &compaction.damaged {
+            self.add(Check::CompactionInputDamaged, format!("Compaction leaves out a damaged file: {what}."));
+        }
+        if !compaction.last_error.is_empty() && compaction.queued_jobs + compaction.running_jobs > 0 {
+            self.add(
+                Check::CompactionFailing,
+                format!("A compaction job has failed within the last hour: {}.", compaction.last_error),
+            );
+        }
+    }
+
+    fn of_processes(&mut self, processes: &[wire::Process]) {
+        let mut versions = BTreeMap::new();
+        for process in processes {
+            let name = format!("The process at {} ({})", process.address, process.roles);
+            if !process.fatal_error.is_empty() {
+                self.add(Check::ProcessFailed, format!("{name} has ended with an error: {}.", process.fatal_error));
+            } else if !process.is_silent {
+                versions.insert(&process.version, &process.address);
+                process.problems.iter().for_each(|it| self.add(it.check(), format!("{name} {}.", it.text)));
+            } else if process.node_id == 0 {
+                self.add(Check::ProcessDown, format!("{name} has stopped reporting."));
+            }
+        }
+        if versions.len() > 1 {
+            let each: Vec<_> = versions.iter().map(|(version, address)| format!("{version} at {address}")).collect();
+            self.add(Check::VersionsDiffer, format!("The processes run different versions: {}.", each.join(", ")));
+        }
+    }
+
+    /// The schedule is not known, so it is inferred from at least three backups.
+    fn of_backups(&mut self, backups: &[wire::Event], now_ms: i64) {
+        let Some(last) = backups.last() else { return };
+        let pauses = backups.windows(2).map(|pair| pair[1].time_ms.saturating_sub(pair[0].time_ms));
+        let age_ms = now_ms.saturating_sub(last.time_ms);
+        if last.is_warning {
+            self.add(Check::BackupFailing, format!("The last backup has failed: {}.", last.text));
+        } else if backups.len() >= 3 && age_ms / 2 > pauses.fold(LEAST_BACKUP_PAUSE_MS, i64::max) {
+            self.add(Check::BackupFailing, format!("The last backup is {} hours old.", age_ms / 3_600_000));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn texts(nodes: Value, findings: &Findings, now_ms: i64) -> Vec<String> {
+        let shards = json!([{"shard": 0}, {"shard": 1}, {"shard": 2, "stage": "starting"}]);
+        let status = ClusterStatus::from_json(json!({"nodes": nodes, "shards": shards})).unwrap();
+        status.examined(findings, now_ms).problems.unwrap().into_iter().map(|it| it.text).collect()
+    }
+
+    #[test]
+    fn causes_come_before_symptoms() {
+        let nodes = json!([
+            {"id": 1, "address": "a", "replicas": [{"shard": 0, "isLeader": true, "unshippedCuts": 2}, {"shard": 1, "leader": 2}]},
+            {"id": 2, "address": "b", "bucket": "denied", "isBucketUnusable": true, "sinceHeartbeatMs": 60_000},
+            {"id": 3, "address": "c", "state": "gone", "sinceHeartbeatMs": 60_000},
+        ]);
+        let expected = [
+            "Ingester 2 (b) does not answer.",
+            "Ingester 2 (b) can't use the bucket: denied.",
+            "A shard has no leader, so that some queries fail.",
+            "Ingester 1 (a) can't upload blocks: 2 of a shard wait. No data are lost.",
+        ];
+        assert_eq!(texts(nodes, &Findings::default(), 0), expected);
+    }
+
+    #[test]
+    fn new_shards_and_transfers_of_leadership_are_no_outage() {
+        let replicas =
+            json!([{"shard": 0, "isLeader": true}, {"shard": 1, "leader": 2, "unshippedCuts": 1}, {"shard": 2}]);
+        assert_eq!(texts(json!([{"id": 1, "replicas": replicas}, {"id": 2}]), &Findings::default(), 0), [""; 0]);
+    }
+
+    #[test]
+    fn a_backup_is_overdue_after_twice_the_longest_pause() {
+        let at = |days: &[i64], today: i64| {
+            let backups =
+                days.iter().map(|day| wire::Event { time_ms: day * 86_400_000, ..Default::default() }).collect();
+            texts(json!([]), &Findings { backups, ..Findings::default() }, today * 86_400_000)
+        };
+        assert_eq!(at(&[0, 7, 14], 27), [""; 0]);
+        assert_eq!(at(&[0], 100), [""; 0]);
+        assert_eq!(at(&[0, 1, 2], 5), ["The last backup is 72 hours old."]);
+    }
+}

@@ -1,0 +1,113 @@
+//! Keeps what processes report about themselves, and logs each change of a node, a process or a leader once.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster_state::{ClusterState, NodeState};
+use model::{NodeId, ShardId};
+use proto::health::Process;
+use stdx::{Instant, event};
+
+use super::{LEASE, Leader};
+
+/// Three missed reports.
+const SILENT_AFTER: Duration = Duration::from_secs(16);
+/// A pod that replaces a silent process has another address, so the old one is listed only for this long.
+const FORGET_AFTER: Duration = Duration::from_secs(300);
+
+/// What this leader has seen so far.
+#[derive(Default)]
+pub(super) struct Seen {
+    /// The last reports, by address.
+    processes: BTreeMap<String, (Instant, Process)>,
+    states: BTreeMap<NodeId, NodeState>,
+    silent: BTreeSet<NodeId>,
+    leaders: Arc<BTreeMap<ShardId, NodeId>>,
+}
+
+impl Leader {
+    /// Records the report of a process.
+    pub fn note_process(&self, process: Process) {
+        let mut observed = self.observed.lock();
+        let processes = &mut observed.seen.processes;
+        let Process { address, roles, node_id, .. } = &process;
+        if *node_id != 0 {
+            processes.retain(|_, (_, known)| known.node_id != *node_id);
+        } else if processes.get(address).is_some_and(|(_, known)| known.is_silent) {
+            tracing::info!(name: event::NODE, address, roles, "a process reports again");
+        }
+        processes.insert(address.clone(), (self.clock.now(), process));
+    }
+
+    pub(crate) fn processes(&self) -> Vec<Process> {
+        let observed = self.observed.lock();
+        observed.seen.processes.values().map(|(_, it)| it).filter(|it| !it.is_stopping).cloned().collect()
+    }
+
+    pub(super) fn log_changes(&self, state: &ClusterState) {
+        let silences = self.silences(state);
+        let leaders = self.shard_leaders();
+        let mut observed = self.observed.lock();
+        let own = self.group.own_id();
+        if let Some(node) = state.nodes.get(&own).filter(|_| observed.seen.states.is_empty()) {
+            tracing::info!(name: event::LEADER, node = %own, address = node.address, "an ingester leads meta");
+        }
+        observed.seen.compare_nodes(state, &silences);
+        observed.seen.compare_leaders(state, leaders);
+        observed.seen.expire_processes(self.clock.now());
+    }
+}
+
+impl Seen {
+    fn compare_nodes(&mut self, state: &ClusterState, silences: &BTreeMap<NodeId, Duration>) {
+        let is_first = self.states.is_empty();
+        for (id, known) in state.nodes.iter() {
+            let node = id.0;
+            let address = &known.address;
+            if self.states.insert(*id, known.state) != Some(known.state) && !is_first {
+                tracing::info!(name: event::NODE, node, address, state = ?known.state, "the membership of an ingester has changed");
+            }
+            let has_stopped = || self.processes.values().any(|(_, it)| it.node_id == node && it.is_stopping);
+            match silences.get(id).is_some_and(|silence| *silence > LEASE) {
+                _ if known.state == NodeState::Gone => {}
+                true if !self.silent.insert(*id) => {}
+                true if has_stopped() => tracing::info!(name: event::NODE, node, address, "an ingester has stopped"),
+                true => tracing::warn!(name: event::NODE, node, address, "an ingester does not answer"),
+                false if self.silent.remove(id) => {
+                    tracing::info!(name: event::NODE, node, address, "an ingester answers again")
+                }
+                false => {}
+            }
+        }
+    }
+
+    fn compare_leaders(&mut self, state: &ClusterState, leaders: Arc<BTreeMap<ShardId, NodeId>>) {
+        if Arc::ptr_eq(&self.leaders, &leaders) {
+            return;
+        }
+        let mut gained = BTreeMap::<NodeId, Vec<u32>>::new();
+        for (shard, node) in
+            leaders.iter().filter(|(shard, node)| **shard != ShardId::META && self.leaders.get(shard) != Some(node))
+        {
+            gained.entry(*node).or_default().push(shard.0);
+        }
+        for (node, shards) in gained {
+            let address = state.nodes.get(&node).map(|it| &it.address);
+            tracing::info!(name: event::LEADER, node = node.0, address, ?shards, "an ingester leads shards");
+        }
+        self.leaders = leaders;
+    }
+
+    fn expire_processes(&mut self, now: Instant) {
+        self.processes.retain(|address, (at, process)| {
+            let age = now.duration_since(*at);
+            let falls_silent = age > SILENT_AFTER && !std::mem::replace(&mut process.is_silent, true);
+            // Ingesters are logged by their heartbeats.
+            if falls_silent && process.node_id == 0 && !process.is_stopping {
+                tracing::warn!(name: event::NODE, address, roles = process.roles, "a process has stopped reporting");
+            }
+            age < FORGET_AFTER
+        });
+    }
+}
