@@ -7,6 +7,7 @@ import { Failure, State } from "../parts/basics.tsx";
 import { Blocks } from "../parts/blocks.tsx";
 import { Compaction, type CompactionStatus } from "../parts/compaction.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
+import { Events, type Problem, Problems } from "../parts/health.tsx";
 import { type Ring, Rings } from "../parts/rings.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { Deletions } from "../storage/deletions.tsx";
@@ -33,6 +34,7 @@ interface Node {
   isSilent: boolean;
   sinceHeartbeatMs: number;
   memoryBytes: number;
+  processMemoryBytes: number | null;
   bucket: string;
   replicas: Replica[];
 }
@@ -68,6 +70,7 @@ interface Status {
   supportedLevel: number;
   raisedInMs: number | null;
   warnings: string[];
+  problems: Problem[] | null;
   nodes: Node[];
   shards: Shard[];
   /** A number, `auto`, or empty. */
@@ -125,7 +128,7 @@ function Overview({ status }: { status: Status }) {
         </p>
       ))}
       <p>
-        {count(status.nodes.length, "ingester")}, {count(status.shards.length, "shard")}, {count(status.scrapers.length, "scraper")}, {count(status.rulers.length, "ruler")};{" "}
+        {count(status.nodes.length, "ingester")}, {count(status.shards.filter((shard) => shard.shard !== 0).length, "shard")}, {count(status.scrapers.length, "scraper")}, {count(status.rulers.length, "ruler")};{" "}
         {count(status.blocks.count, "block")} with {bytes(status.blocks.bytes)} in the bucket.{" "}
         <span class="quiet">
           Cluster {status.clusterId}, feature level {status.featureLevel}
@@ -133,6 +136,7 @@ function Overview({ status }: { status: Status }) {
           {status.raisedInMs !== null && ` in ${roughDuration(status.raisedInMs / 1000)}`}
         </span>
       </p>
+      <Problems problems={status.problems ?? []} />
       <Deletions />
       <h2>Ingesters</h2>
       <GrowingTable
@@ -146,7 +150,8 @@ function Overview({ status }: { status: Status }) {
           { title: "State", order: (node) => node.state, cell: (node) => <NodeState node={node} /> },
           { title: "Replicas", isNumber: true, order: placed, cell: (node) => whole(placed(node)) },
           { title: "Leaders", isNumber: true, order: leaders, cell: (node) => reported(whole(leaders(node))) },
-          { title: "Memory", isNumber: true, order: (node) => node.memoryBytes, cell: (node) => reported(bytes(node.memoryBytes)) },
+          { title: "Memory", isNumber: true, order: (node) => node.processMemoryBytes ?? 0, cell: (node) => node.processMemoryBytes && bytes(node.processMemoryBytes) },
+          { title: "Heads", isNumber: true, order: (node) => node.memoryBytes, cell: (node) => reported(bytes(node.memoryBytes)) },
           { title: "Bucket", cell: (node) => node.bucket },
         ]}
       />
@@ -176,6 +181,8 @@ function Overview({ status }: { status: Status }) {
       <Rings rings={status.rings} isStale={status.isStale} />
       <Members title="Scrapers" members={status.scrapers} what="Targets" isStale={status.isStale} />
       <Members title="Rulers" members={status.rulers} what="Groups" isStale={status.isStale} />
+      <h2>Events</h2>
+      {status.isStale ? <p class="quiet">Events can be read again when meta has a leader.</p> : <Events />}
     </>
   );
 }

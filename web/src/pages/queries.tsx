@@ -9,10 +9,24 @@ import { useAnswer } from "../state/answer.ts";
 import { roughDuration } from "../text/duration.ts";
 import { whole } from "../text/number.ts";
 
-interface Queries {
-  running: { id: number; query: string; tenant: string; seconds: number }[];
-  slowest: { query: string; tenant: string; count: number; totalSeconds: number; maxSeconds: number }[];
+interface Listed {
+  query: string;
+  tenant: string;
+  user?: string;
+  dashboard?: string;
 }
+
+interface Queries {
+  running: (Listed & { id: number; seconds: number })[];
+  slowest: (Listed & { count: number; totalSeconds: number; maxSeconds: number })[];
+  unanswered?: string[];
+}
+
+const SENDER = [
+  { title: "Tenant", order: (row: Listed) => row.tenant, cell: (row: Listed) => row.tenant },
+  { title: "User", order: (row: Listed) => row.user ?? "", cell: (row: Listed) => row.user },
+  { title: "Dashboard", order: (row: Listed) => row.dashboard ?? "", cell: (row: Listed) => row.dashboard },
+];
 
 export default function QueriesPage() {
   const { answer, error, again } = useAnswer<Queries>("status/queries", {}, 2);
@@ -34,8 +48,9 @@ export default function QueriesPage() {
   return (
     <>
       <h1>Queries</h1>
-      <p class="quiet">Those of this querier. What the pages ask for themselves is not among the slowest.</p>
+      <p class="quiet">These are the queries of all queriers. What the pages ask for themselves is not among the slowest.</p>
       <Failure error={error ?? failure} />
+      {answer?.data.unanswered && <p class="remark warning">The lists are incomplete: {answer.data.unanswered.join("; ")}</p>}
       <h2>Running</h2>
       <GrowingTable
         label="Running queries"
@@ -43,8 +58,8 @@ export default function QueriesPage() {
         name={(row) => String(row.id)}
         empty="No query is running."
         columns={[
-          { title: "Query", share: 60, cell: query },
-          { title: "Tenant", order: (row) => row.tenant, cell: (row) => row.tenant },
+          { title: "Query", share: 45, cell: query },
+          ...SENDER,
           { title: "Runs for", isNumber: true, order: (row) => row.seconds, cell: (row) => roughDuration(row.seconds) },
           {
             title: "",
@@ -60,11 +75,11 @@ export default function QueriesPage() {
       <GrowingTable
         label="Slowest queries"
         rows={answer?.data.slowest ?? []}
-        name={(row) => `${row.tenant} ${row.query}`}
+        name={(row) => JSON.stringify([row.tenant, row.user, row.dashboard, row.query])}
         empty="There was no query yet."
         columns={[
-          { title: "Query", share: 60, cell: query },
-          { title: "Tenant", order: (row) => row.tenant, cell: (row) => row.tenant },
+          { title: "Query", share: 45, cell: query },
+          ...SENDER,
           { title: "Times", isNumber: true, order: (row) => row.count, cell: (row) => whole(row.count) },
           { title: "Longest", isNumber: true, order: (row) => row.maxSeconds, cell: (row) => roughDuration(row.maxSeconds) },
           { title: "Total", isNumber: true, order: (row) => row.totalSeconds, cell: (row) => roughDuration(row.totalSeconds) },
