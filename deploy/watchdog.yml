@@ -8,3 +8,4 @@ groups:
         annotations:
           summary: "This alert always fires. A receiver that stops getting it knows that no alert arrives."
           runbook: docs/kubernetes-alerts.md#watchdog
+          runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#watchdog"

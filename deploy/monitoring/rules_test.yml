@@ -16,6 +16,7 @@ tests:
             exp_annotations:
               summary: "2 shards on a have no leader: scrapers buffer their samples."
               runbook: docs/runbooks/RingwoodShardWithoutLeader.md
+              runbook_url: "/docs/runbooks/RingwoodShardWithoutLeader.md"
   - name: shared state near a limit is one alert for all ingesters
     interval: 1m
     input_series:
@@ -33,6 +34,7 @@ tests:
             exp_annotations:
               summary: "The shared state batch_jobs uses 90% of a limit; at 100 % it can't grow."
               runbook: docs/runbooks/RingwoodSharedStateFilling.md
+              runbook_url: "/docs/runbooks/RingwoodSharedStateFilling.md"
   - name: a replica that is built anew at once is no alert, one that stays damaged is
     interval: 1m
     input_series:
@@ -48,6 +50,7 @@ tests:
             exp_annotations:
               summary: "The replicas of 2 shards on b are damaged, and were not rebuilt yet."
               runbook: docs/runbooks/RingwoodReplicaDamaged.md
+              runbook_url: "/docs/runbooks/RingwoodReplicaDamaged.md"
   - name: a process that is gone
     interval: 1m
     input_series:
@@ -59,7 +62,7 @@ tests:
         alertname: RingwoodDown
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, job: ringwood}
-            exp_annotations: {summary: "a does not respond.", runbook: docs/runbooks/RingwoodDown.md}
+            exp_annotations: {summary: "a does not respond.", runbook: docs/runbooks/RingwoodDown.md, runbook_url: /docs/runbooks/RingwoodDown.md}
   - name: a bucket that is away is told after half an hour, one failure is not
     interval: 1m
     input_series:
@@ -80,6 +83,7 @@ tests:
             exp_annotations:
               summary: "a cannot upload blocks to the bucket. No data are lost as long as its disk has space."
               runbook: docs/runbooks/RingwoodBucketFailing.md
+              runbook_url: "/docs/runbooks/RingwoodBucketFailing.md"
   - name: what has waited for hours without a failure
     interval: 5m
     input_series:
@@ -99,6 +103,7 @@ tests:
             exp_annotations:
               summary: "a has not shipped any of its waiting cuts for hours."
               runbook: docs/runbooks/RingwoodShippingStuck.md
+              runbook_url: "/docs/runbooks/RingwoodShippingStuck.md"
   - name: followers, memory, buffers, clocks
     interval: 1m
     input_series:
@@ -128,6 +133,7 @@ tests:
             exp_annotations:
               summary: "A follower of a shard led by a lags by 5000 entries."
               runbook: docs/runbooks/RingwoodFollowerLagging.md
+              runbook_url: "/docs/runbooks/RingwoodFollowerLagging.md"
       - eval_time: 20m
         alertname: RingwoodMemoryBudgetReached
         exp_alerts:
@@ -135,6 +141,7 @@ tests:
             exp_annotations:
               summary: "The heads of a use 95% of their memory limit; at 100 % new series are rejected."
               runbook: docs/runbooks/RingwoodMemoryBudgetReached.md
+              runbook_url: "/docs/runbooks/RingwoodMemoryBudgetReached.md"
       - eval_time: 20m
         alertname: RingwoodScrapeBufferFilling
         exp_alerts:
@@ -142,6 +149,7 @@ tests:
             exp_annotations:
               summary: "The scrape buffer of s is 90% full; at 100 % the oldest scrapes are dropped."
               runbook: docs/runbooks/RingwoodScrapeBufferFilling.md
+              runbook_url: "/docs/runbooks/RingwoodScrapeBufferFilling.md"
       - eval_time: 20m
         alertname: RingwoodClockSkew
         exp_alerts:
@@ -149,6 +157,7 @@ tests:
             exp_annotations:
               summary: "The clock of a differs from the cluster's time by 1h 0m 0s."
               runbook: docs/runbooks/RingwoodClockSkew.md
+              runbook_url: "/docs/runbooks/RingwoodClockSkew.md"
       - eval_time: 20m
         alertname: RingwoodScraperLeaseLost
         exp_alerts:
@@ -156,6 +165,7 @@ tests:
             exp_annotations:
               summary: "s holds no scraper lease: it has lost meta, or its clock is wrong."
               runbook: docs/runbooks/RingwoodScraperLeaseLost.md
+              runbook_url: "/docs/runbooks/RingwoodScraperLeaseLost.md"
       - eval_time: 20m
         alertname: RingwoodConfigReloadFailed
         exp_alerts:
@@ -163,6 +173,7 @@ tests:
             exp_annotations:
               summary: "s failed to reload its configuration and keeps the old one."
               runbook: docs/runbooks/RingwoodConfigReloadFailed.md
+              runbook_url: "/docs/runbooks/RingwoodConfigReloadFailed.md"
   - name: rates
     interval: 1m
     input_series:
@@ -186,6 +197,7 @@ tests:
             exp_annotations:
               summary: "50 new series were rejected in five minutes."
               runbook: docs/runbooks/RingwoodSeriesRefused.md
+              runbook_url: "/docs/runbooks/RingwoodSeriesRefused.md"
       - eval_time: 20m
         alertname: RingwoodScrapesMissed
         exp_alerts:
@@ -193,6 +205,7 @@ tests:
             exp_annotations:
               summary: "s misses scrapes because previous ones take too long."
               runbook: docs/runbooks/RingwoodScrapesMissed.md
+              runbook_url: "/docs/runbooks/RingwoodScrapesMissed.md"
       - eval_time: 20m
         alertname: RingwoodReadsFailing
         exp_alerts:
@@ -200,6 +213,7 @@ tests:
             exp_annotations:
               summary: "q cannot read some shards from any replica: queries fail."
               runbook: docs/runbooks/RingwoodReadsFailing.md
+              runbook_url: "/docs/runbooks/RingwoodReadsFailing.md"
       - eval_time: 20m
         alertname: RingwoodLogSlow
         exp_alerts:
@@ -207,6 +221,7 @@ tests:
             exp_annotations:
               summary: "The 99th percentile of log syncs on a is 994.9ms; leaders that cannot write lose their leadership."
               runbook: docs/runbooks/RingwoodLogSlow.md
+              runbook_url: "/docs/runbooks/RingwoodLogSlow.md"
   - name: a disk that will be full tomorrow
     interval: 2m
     input_series:
@@ -222,6 +237,7 @@ tests:
             exp_annotations:
               summary: "The disk at /var/lib/ringwood of n is filling up."
               runbook: docs/runbooks/RingwoodDiskFilling.md
+              runbook_url: "/docs/runbooks/RingwoodDiskFilling.md"
   - name: an ingester near its disk limit
     interval: 1m
     input_series:
@@ -232,7 +248,7 @@ tests:
         alertname: RingwoodDiskFilling
         exp_alerts:
           - exp_labels: {severity: warning, job: ringwood, instance: a}
-            exp_annotations: {summary: "The disk of a is filling up.", runbook: docs/runbooks/RingwoodDiskFilling.md}
+            exp_annotations: {summary: "The disk of a is filling up.", runbook: docs/runbooks/RingwoodDiskFilling.md, runbook_url: /docs/runbooks/RingwoodDiskFilling.md}
   - name: a ring without scrapers, and scrapers with different targets
     interval: 1m
     input_series:
@@ -251,6 +267,7 @@ tests:
             exp_annotations:
               summary: "Ring east has no scraper: none of its targets is scraped."
               runbook: docs/runbooks/RingwoodRingSilent.md
+              runbook_url: "/docs/runbooks/RingwoodRingSilent.md"
       - eval_time: 20m
         alertname: RingwoodTargetsDiffer
         exp_alerts:
@@ -258,6 +275,7 @@ tests:
             exp_annotations:
               summary: "s scrapes 3 targets in place of their owners, which have not discovered them."
               runbook: docs/runbooks/RingwoodTargetsDiffer.md
+              runbook_url: "/docs/runbooks/RingwoodTargetsDiffer.md"
   - name: rules that fail, rules that are too slow, and an Alertmanager that is away
     interval: 1m
     input_series:
@@ -277,6 +295,7 @@ tests:
             exp_annotations:
               summary: "Evaluations of rules in a.yml;broken fail."
               runbook: docs/runbooks/RingwoodRulesFailing.md
+              runbook_url: "/docs/runbooks/RingwoodRulesFailing.md"
       - eval_time: 20m
         alertname: RingwoodRulesMissed
         exp_alerts:
@@ -284,6 +303,7 @@ tests:
             exp_annotations:
               summary: "Evaluations of a.yml;slow take longer than its interval: some are left out."
               runbook: docs/runbooks/RingwoodRulesMissed.md
+              runbook_url: "/docs/runbooks/RingwoodRulesMissed.md"
       - eval_time: 20m
         alertname: RingwoodNotificationsFailing
         exp_alerts:
@@ -291,6 +311,7 @@ tests:
             exp_annotations:
               summary: "Alerts do not reach the Alertmanager http://a/api/v2/alerts."
               runbook: docs/runbooks/RingwoodNotificationsFailing.md
+              runbook_url: "/docs/runbooks/RingwoodNotificationsFailing.md"
   - name: compaction is stuck across an election in meta, until a job completes
     interval: 1m
     input_series:
@@ -311,6 +332,7 @@ tests:
             exp_annotations:
               summary: "Compaction has not completed any of its jobs for hours: queries over long ranges get slower."
               runbook: docs/runbooks/RingwoodCompactionStuck.md
+              runbook_url: "/docs/runbooks/RingwoodCompactionStuck.md"
       - {eval_time: 210m, alertname: RingwoodCompactionStuck}
   - name: compaction without jobs is not stuck
     interval: 1m
@@ -349,6 +371,7 @@ tests:
             exp_annotations:
               summary: "Jobs of compaction keep failing. No data are lost, but their blocks are not merged."
               runbook: docs/runbooks/RingwoodCompactionFailing.md
+              runbook_url: "/docs/runbooks/RingwoodCompactionFailing.md"
       - eval_time: 130m
         alertname: RingwoodDeletionFailing
         exp_alerts:
@@ -356,6 +379,7 @@ tests:
             exp_annotations:
               summary: "Blocks that are merged or beyond the retention cannot be deleted: the bucket grows."
               runbook: docs/runbooks/RingwoodDeletionFailing.md
+              runbook_url: "/docs/runbooks/RingwoodDeletionFailing.md"
   - name: a retention that waits for a confirmation is one alert, whichever node leads meta
     interval: 1m
     input_series:
@@ -372,6 +396,7 @@ tests:
             exp_annotations:
               summary: "Retention waits for `ringwood ctl retention confirm`: the bucket grows."
               runbook: docs/runbooks/RingwoodRetentionNeedsConfirmation.md
+              runbook_url: "/docs/runbooks/RingwoodRetentionNeedsConfirmation.md"
       - {eval_time: 21m, alertname: RingwoodRetentionNeedsConfirmation}
   - name: an hourly attempt at a damaged input and a short outage of the bucket are not
     interval: 1m
@@ -399,6 +424,7 @@ tests:
             exp_annotations:
               summary: "2 blocks or runs in the bucket are damaged or missing."
               runbook: docs/runbooks/RingwoodCompactionInputDamaged.md
+              runbook_url: "/docs/runbooks/RingwoodCompactionInputDamaged.md"
       - {eval_time: 170m, alertname: RingwoodCompactionInputDamaged}
   - name: what the leader of meta finds about the bucket and the settings is told once it lasts
     interval: 1m
@@ -420,6 +446,7 @@ tests:
             exp_annotations:
               summary: "The cluster does not own its data in the bucket: it ships, merges and deletes nothing."
               runbook: docs/runbooks/RingwoodBucketNotOwned.md
+              runbook_url: "/docs/runbooks/RingwoodBucketNotOwned.md"
       - {eval_time: 14m, alertname: RingwoodAbandonedHistory}
       - eval_time: 16m
         alertname: RingwoodAbandonedHistory
@@ -428,6 +455,7 @@ tests:
             exp_annotations:
               summary: "The bucket has the history of another cluster that does not run. Queries do not read it."
               runbook: docs/runbooks/RingwoodAbandonedHistory.md
+              runbook_url: "/docs/runbooks/RingwoodAbandonedHistory.md"
       - {eval_time: 4m, alertname: RingwoodBucketsDiffer}
       - eval_time: 6m
         alertname: RingwoodBucketsDiffer
@@ -436,6 +464,7 @@ tests:
             exp_annotations:
               summary: "Some processes have another bucket than the cluster."
               runbook: docs/runbooks/RingwoodBucketsDiffer.md
+              runbook_url: "/docs/runbooks/RingwoodBucketsDiffer.md"
       - {eval_time: 59m, alertname: RingwoodSettingsDiffer}
       - eval_time: 61m
         alertname: RingwoodSettingsDiffer
@@ -444,6 +473,7 @@ tests:
             exp_annotations:
               summary: "Some processes have a setting that is not the one in effect."
               runbook: docs/runbooks/RingwoodSettingsDiffer.md
+              runbook_url: "/docs/runbooks/RingwoodSettingsDiffer.md"
   - name: usage is divided by the share of the series
     interval: 1m
     input_series:
@@ -499,6 +529,7 @@ tests:
             exp_annotations:
               summary: "Tenant t uses 85% of its limit max_global_series_per_user. The metric logins grew most, in its label user."
               runbook: docs/runbooks/RingwoodTenantNearLimit.md
+              runbook_url: "/docs/runbooks/RingwoodTenantNearLimit.md"
       - eval_time: 15m
         alertname: RingwoodTenantLimitReached
         exp_alerts:
@@ -506,6 +537,7 @@ tests:
             exp_annotations:
               summary: "The limit max_label_value_length refuses new series of tenant t."
               runbook: docs/runbooks/RingwoodTenantLimitReached.md
+              runbook_url: "/docs/runbooks/RingwoodTenantLimitReached.md"
       - eval_time: 15m
         alertname: RingwoodTenantRateLimited
         exp_alerts:
@@ -513,10 +545,12 @@ tests:
             exp_annotations:
               summary: "The limit ingestion_rate delays the samples of tenant t."
               runbook: docs/runbooks/RingwoodTenantRateLimited.md
+              runbook_url: "/docs/runbooks/RingwoodTenantRateLimited.md"
           - exp_labels: {severity: warning, tenant: scraped}
             exp_annotations:
               summary: "The limit ingestion_rate delays the samples of tenant scraped."
               runbook: docs/runbooks/RingwoodTenantRateLimited.md
+              runbook_url: "/docs/runbooks/RingwoodTenantRateLimited.md"
       - eval_time: 15m
         alertname: RingwoodTenantsFileInvalid
         exp_alerts:
@@ -524,6 +558,7 @@ tests:
             exp_annotations:
               summary: "a can't read the settings of tenants; the previous ones stay active."
               runbook: docs/runbooks/RingwoodTenantsFileInvalid.md
+              runbook_url: "/docs/runbooks/RingwoodTenantsFileInvalid.md"
 
   - name: certificates, memory and owners
     interval: 1m
@@ -550,10 +585,12 @@ tests:
             exp_annotations:
               summary: "A certificate of a, or its authority, expires within 14 days."
               runbook: docs/runbooks/RingwoodCertificateExpiring.md
+              runbook_url: "/docs/runbooks/RingwoodCertificateExpiring.md"
           - exp_labels: {severity: warning, job: ringwood, instance: web}
             exp_annotations:
               summary: "A certificate of web, or its authority, expires within 14 days."
               runbook: docs/runbooks/RingwoodCertificateExpiring.md
+              runbook_url: "/docs/runbooks/RingwoodCertificateExpiring.md"
       - eval_time: 15m
         alertname: RingwoodTlsFilesInvalid
         exp_alerts:
@@ -561,6 +598,7 @@ tests:
             exp_annotations:
               summary: "a can't use its files for cluster TLS; the previous ones stay active."
               runbook: docs/runbooks/RingwoodTlsFilesInvalid.md
+              runbook_url: "/docs/runbooks/RingwoodTlsFilesInvalid.md"
       - eval_time: 15m
         alertname: RingwoodMemoryShort
         exp_alerts:
@@ -568,6 +606,7 @@ tests:
             exp_annotations:
               summary: "a uses more than 80 % of its memory."
               runbook: docs/runbooks/RingwoodMemoryShort.md
+              runbook_url: "/docs/runbooks/RingwoodMemoryShort.md"
       - eval_time: 15m
         alertname: RingwoodRuleGroupsPaused
         exp_alerts:
@@ -575,3 +614,4 @@ tests:
             exp_annotations:
               summary: "a does not evaluate some rule groups, because their owner was removed."
               runbook: docs/runbooks/RingwoodRuleGroupsPaused.md
+              runbook_url: "/docs/runbooks/RingwoodRuleGroupsPaused.md"

@@ -9,6 +9,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not respond."
           runbook: docs/runbooks/RingwoodDown.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodDown.md"
       - alert: RingwoodShardWithoutLeader
         expr: max by (instance) (ringwood_ingester_leaderless_shards{job="ringwood"}) > 0
         for: 1m
@@ -16,6 +17,7 @@ groups:
         annotations:
           summary: "{{ $value }} shards on {{ $labels.instance }} have no leader: scrapers buffer their samples."
           runbook: docs/runbooks/RingwoodShardWithoutLeader.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodShardWithoutLeader.md"
       - alert: RingwoodFollowerLagging
         expr: max by (instance) (ringwood_ingester_follower_lag_entries{job="ringwood"}) > 2000
         for: 5m
@@ -23,6 +25,7 @@ groups:
         annotations:
           summary: "A follower of a shard led by {{ $labels.instance }} lags by {{ $value }} entries."
           runbook: docs/runbooks/RingwoodFollowerLagging.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodFollowerLagging.md"
       - alert: RingwoodReplicaDamaged
         expr: max by (instance) (ringwood_ingester_damaged_shards{job="ringwood"}) > 0
         for: 5m
@@ -30,6 +33,7 @@ groups:
         annotations:
           summary: "The replicas of {{ $value }} shards on {{ $labels.instance }} are damaged, and were not rebuilt yet."
           runbook: docs/runbooks/RingwoodReplicaDamaged.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodReplicaDamaged.md"
       - alert: RingwoodBucketFailing
         expr: |
           sum by (instance) (increase(ringwood_ingester_ship_failures_total{job="ringwood"}[15m])) > 0
@@ -40,6 +44,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot upload blocks to the bucket. No data are lost as long as its disk has space."
           runbook: docs/runbooks/RingwoodBucketFailing.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodBucketFailing.md"
       - alert: RingwoodShippingStuck
         expr: |
           max by (instance) (ringwood_ingester_unshipped_cuts{job="ringwood"}) > 0
@@ -50,6 +55,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has not shipped any of its waiting cuts for hours."
           runbook: docs/runbooks/RingwoodShippingStuck.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodShippingStuck.md"
       # The gauges of compaction are 0 for a while after an election in meta, and while a job waits to be repeated.
       - alert: RingwoodCompactionStuck
         expr: |
@@ -61,6 +67,7 @@ groups:
         annotations:
           summary: "Compaction has not completed any of its jobs for hours: queries over long ranges get slower."
           runbook: docs/runbooks/RingwoodCompactionStuck.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodCompactionStuck.md"
       - alert: RingwoodCompactionFailing
         expr: sum(increase(ringwood_compaction_failed_jobs_total{job="ringwood"}[30m])) > 0
         for: 2h
@@ -68,6 +75,7 @@ groups:
         annotations:
           summary: "Jobs of compaction keep failing. No data are lost, but their blocks are not merged."
           runbook: docs/runbooks/RingwoodCompactionFailing.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodCompactionFailing.md"
       - alert: RingwoodBucketNotOwned
         expr: max(ringwood_ownership_read_only{job="ringwood"}) > 0
         for: 5m
@@ -75,6 +83,7 @@ groups:
         annotations:
           summary: "The cluster does not own its data in the bucket: it ships, merges and deletes nothing."
           runbook: docs/runbooks/RingwoodBucketNotOwned.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodBucketNotOwned.md"
       - alert: RingwoodAbandonedHistory
         expr: max(ringwood_ownership_abandoned_clusters{job="ringwood"}) > 0
         for: 15m
@@ -82,6 +91,7 @@ groups:
         annotations:
           summary: "The bucket has the history of another cluster that does not run. Queries do not read it."
           runbook: docs/runbooks/RingwoodAbandonedHistory.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodAbandonedHistory.md"
       - alert: RingwoodBucketsDiffer
         expr: max(ringwood_ownership_other_bucket_processes{job="ringwood"}) > 0
         for: 5m
@@ -89,6 +99,7 @@ groups:
         annotations:
           summary: "Some processes have another bucket than the cluster."
           runbook: docs/runbooks/RingwoodBucketsDiffer.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodBucketsDiffer.md"
       - alert: RingwoodSettingsDiffer
         expr: max(ringwood_ownership_other_settings_processes{job="ringwood"}) > 0
         for: 60m
@@ -96,6 +107,7 @@ groups:
         annotations:
           summary: "Some processes have a setting that is not the one in effect."
           runbook: docs/runbooks/RingwoodSettingsDiffer.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodSettingsDiffer.md"
       - alert: RingwoodCompactionInputDamaged
         expr: max(max_over_time(ringwood_compaction_damaged_inputs{job="ringwood"}[30m])) > 0
         for: 5m
@@ -103,6 +115,7 @@ groups:
         annotations:
           summary: "{{ $value }} blocks or runs in the bucket are damaged or missing."
           runbook: docs/runbooks/RingwoodCompactionInputDamaged.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodCompactionInputDamaged.md"
       - alert: RingwoodDeletionFailing
         expr: sum(increase(ringwood_retention_failures_total{job="ringwood"}[30m])) > 0
         for: 2h
@@ -110,6 +123,7 @@ groups:
         annotations:
           summary: "Blocks that are merged or beyond the retention cannot be deleted: the bucket grows."
           runbook: docs/runbooks/RingwoodDeletionFailing.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodDeletionFailing.md"
       - alert: RingwoodRetentionNeedsConfirmation
         expr: max(ringwood_retention_needs_confirmation{job="ringwood"}) > 0
         for: 15m
@@ -117,6 +131,7 @@ groups:
         annotations:
           summary: "Retention waits for `ringwood ctl retention confirm`: the bucket grows."
           runbook: docs/runbooks/RingwoodRetentionNeedsConfirmation.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodRetentionNeedsConfirmation.md"
       - alert: RingwoodDiskFilling
         expr: |
           ringwood_ingester_disk_bytes{job="ringwood"} / (ringwood_ingester_disk_limit_bytes{job="ringwood"} > 0) > 0.9
@@ -129,6 +144,7 @@ groups:
         annotations:
           summary: "The disk {{ with $labels.mountpoint }}at {{ . }} {{ end }}of {{ $labels.instance }} is filling up."
           runbook: docs/runbooks/RingwoodDiskFilling.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodDiskFilling.md"
       - alert: RingwoodMemoryBudgetReached
         expr: |
           ringwood_ingester_head_memory_bytes{job="ringwood"} / ringwood_ingester_head_memory_limit_bytes{job="ringwood"} > 0.9
@@ -137,6 +153,7 @@ groups:
         annotations:
           summary: "The heads of {{ $labels.instance }} use {{ $value | humanizePercentage }} of their memory limit; at 100 % new series are rejected."
           runbook: docs/runbooks/RingwoodMemoryBudgetReached.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodMemoryBudgetReached.md"
       - alert: RingwoodSharedStateFilling
         expr: max by (space) (ringwood_shared_state_usage_ratio{job="ringwood"}) > 0.8
         for: 10m
@@ -144,6 +161,7 @@ groups:
         annotations:
           summary: "The shared state {{ $labels.space }} uses {{ $value | humanizePercentage }} of a limit; at 100 % it can't grow."
           runbook: docs/runbooks/RingwoodSharedStateFilling.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodSharedStateFilling.md"
       - alert: RingwoodSeriesRefused
         expr: sum by (cluster) (increase(ringwood_target_scrapes_refused_series_total{job="ringwood"}[5m])) > 0
         for: 5m
@@ -151,6 +169,7 @@ groups:
         annotations:
           summary: "{{ $value | humanize }} new series were rejected in five minutes."
           runbook: docs/runbooks/RingwoodSeriesRefused.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodSeriesRefused.md"
       - alert: RingwoodTenantNearLimit
         expr: |
           sum by (tenant, limit, selector) (ringwood_tenant_limited_series{job="ringwood"})
@@ -163,6 +182,7 @@ groups:
             {{- with printf "topk(1, sum by (metric, label) (ringwood_tenant_growing_series{tenant=%q}))" $labels.tenant | query }}
             The metric {{ . | first | label "metric" }} grew most, in its label {{ . | first | label "label" }}.{{ end }}
           runbook: docs/runbooks/RingwoodTenantNearLimit.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodTenantNearLimit.md"
       - alert: RingwoodTenantLimitReached
         expr: sum by (tenant, limit) (increase(ringwood_tenant_refused_series_total{job="ringwood"}[10m])) > 0
         for: 2m
@@ -170,6 +190,7 @@ groups:
         annotations:
           summary: "The limit {{ $labels.limit }} refuses new series of tenant {{ $labels.tenant }}."
           runbook: docs/runbooks/RingwoodTenantLimitReached.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodTenantLimitReached.md"
       - alert: RingwoodTenantRateLimited
         expr: |
           sum by (tenant) (increase(ringwood_tenant_rate_limited_pushes_total{job="ringwood"}[2m])) > 0
@@ -180,6 +201,7 @@ groups:
         annotations:
           summary: "The limit ingestion_rate delays the samples of tenant {{ $labels.tenant }}."
           runbook: docs/runbooks/RingwoodTenantRateLimited.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodTenantRateLimited.md"
       - alert: RingwoodTenantsFileInvalid
         expr: ringwood_tenants_file_valid{job="ringwood"} == 0
         for: 5m
@@ -187,6 +209,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} can't read the settings of tenants; the previous ones stay active."
           runbook: docs/runbooks/RingwoodTenantsFileInvalid.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodTenantsFileInvalid.md"
       - alert: RingwoodCertificateExpiring
         expr: (ringwood_cluster_certificate_expiry_timestamp_seconds{job="ringwood"} > 0) - time() < 14 * 86400 or (ringwood_web_certificate_expiry_timestamp_seconds{job="ringwood"} > 0) - time() < 14 * 86400
         for: 5m
@@ -194,6 +217,7 @@ groups:
         annotations:
           summary: "A certificate of {{ $labels.instance }}, or its authority, expires within 14 days."
           runbook: docs/runbooks/RingwoodCertificateExpiring.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodCertificateExpiring.md"
       - alert: RingwoodTlsFilesInvalid
         expr: ringwood_cluster_tls_files_invalid{job="ringwood"} > 0
         for: 5m
@@ -201,6 +225,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} can't use its files for cluster TLS; the previous ones stay active."
           runbook: docs/runbooks/RingwoodTlsFilesInvalid.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodTlsFilesInvalid.md"
       - alert: RingwoodMemoryShort
         expr: ringwood_memory_used_bytes{job="ringwood"} / ringwood_memory_limit_bytes{job="ringwood"} > 0.8
         for: 5m
@@ -208,6 +233,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses more than 80 % of its memory."
           runbook: docs/runbooks/RingwoodMemoryShort.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodMemoryShort.md"
       - alert: RingwoodRuleGroupsPaused
         expr: ringwood_rule_groups_paused{job="ringwood"} > 0
         for: 5m
@@ -215,6 +241,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not evaluate some rule groups, because their owner was removed."
           runbook: docs/runbooks/RingwoodRuleGroupsPaused.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodRuleGroupsPaused.md"
       - alert: RingwoodScrapeBufferFilling
         expr: |
           ringwood_distributor_buffer_bytes{job="ringwood"} / ringwood_distributor_buffer_capacity_bytes{job="ringwood"} > 0.8
@@ -224,6 +251,7 @@ groups:
         annotations:
           summary: "The scrape buffer of {{ $labels.instance }} is {{ $value | humanizePercentage }} full; at 100 % the oldest scrapes are dropped."
           runbook: docs/runbooks/RingwoodScrapeBufferFilling.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodScrapeBufferFilling.md"
       - alert: RingwoodScrapesMissed
         expr: sum by (cluster, instance) (rate(ringwood_scraper_missed_scrapes_total{job="ringwood"}[5m])) > 0
         for: 10m
@@ -231,6 +259,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} misses scrapes because previous ones take too long."
           runbook: docs/runbooks/RingwoodScrapesMissed.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodScrapesMissed.md"
       - alert: RingwoodScraperLeaseLost
         expr: ringwood_scraper_lease_held{job="ringwood"} == 0
         for: 2m
@@ -238,6 +267,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} holds no scraper lease: it has lost meta, or its clock is wrong."
           runbook: docs/runbooks/RingwoodScraperLeaseLost.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodScraperLeaseLost.md"
       - alert: RingwoodRingSilent
         expr: max by (ring) (ringwood_ring_scrapers{job="ringwood", ring!=""}) == 0
         for: 5m
@@ -245,6 +275,7 @@ groups:
         annotations:
           summary: "Ring {{ $labels.ring }} has no scraper: none of its targets is scraped."
           runbook: docs/runbooks/RingwoodRingSilent.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodRingSilent.md"
       - alert: RingwoodTargetsDiffer
         expr: sum by (cluster, instance) (ringwood_scraper_stand_in_targets{job="ringwood"}) > 0
         for: 15m
@@ -252,6 +283,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} scrapes {{ $value }} targets in place of their owners, which have not discovered them."
           runbook: docs/runbooks/RingwoodTargetsDiffer.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodTargetsDiffer.md"
       - alert: RingwoodClockSkew
         expr: |
           abs(ringwood_ingester_clock_offset_seconds{job="ringwood"}) > 2
@@ -262,6 +294,7 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.instance }} differs from the cluster's time by {{ $value | humanizeDuration }}."
           runbook: docs/runbooks/RingwoodClockSkew.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodClockSkew.md"
       - alert: RingwoodReadsFailing
         expr: sum by (instance) (increase(ringwood_querier_shard_failures_total{job="ringwood"}[5m])) > 0
         for: 2m
@@ -269,6 +302,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot read some shards from any replica: queries fail."
           runbook: docs/runbooks/RingwoodReadsFailing.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodReadsFailing.md"
       - alert: RingwoodLogSlow
         expr: |
           histogram_quantile(0.99, sum by (instance, le) (rate(ringwood_raftlog_sync_duration_seconds_bucket{job="ringwood"}[5m]))) > 0.5
@@ -277,6 +311,7 @@ groups:
         annotations:
           summary: "The 99th percentile of log syncs on {{ $labels.instance }} is {{ $value | humanizeDuration }}; leaders that cannot write lose their leadership."
           runbook: docs/runbooks/RingwoodLogSlow.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodLogSlow.md"
       - alert: RingwoodConfigReloadFailed
         expr: ringwood_config_last_reload_successful{job="ringwood"} == 0
         for: 5m
@@ -284,6 +319,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} failed to reload its configuration and keeps the old one."
           runbook: docs/runbooks/RingwoodConfigReloadFailed.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodConfigReloadFailed.md"
       - alert: RingwoodRulesFailing
         expr: sum by (rule_group) (increase(ringwood_rule_evaluation_failures_total{job="ringwood"}[5m])) > 0
         for: 15m
@@ -291,6 +327,7 @@ groups:
         annotations:
           summary: "Evaluations of rules in {{ $labels.rule_group }} fail."
           runbook: docs/runbooks/RingwoodRulesFailing.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodRulesFailing.md"
       - alert: RingwoodRulesMissed
         expr: sum by (rule_group) (increase(ringwood_rule_group_iterations_missed_total{job="ringwood"}[5m])) > 0
         for: 15m
@@ -298,6 +335,7 @@ groups:
         annotations:
           summary: "Evaluations of {{ $labels.rule_group }} take longer than its interval: some are left out."
           runbook: docs/runbooks/RingwoodRulesMissed.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodRulesMissed.md"
       - alert: RingwoodNotificationsFailing
         expr: |
           sum by (alertmanager) (increase(ringwood_notifications_errors_total{job="ringwood"}[5m])) > 0
@@ -308,6 +346,7 @@ groups:
         annotations:
           summary: "Alerts do not reach the Alertmanager {{ $labels.alertmanager }}."
           runbook: docs/runbooks/RingwoodNotificationsFailing.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodNotificationsFailing.md"
   # The usage of tenants, divided among the values of their cost_attribution_labels by the share of the series.
   - name: ringwood-usage
     rules:

@@ -18,6 +18,7 @@
 {{- with $values.keepFiringFor }}{{ $_ := set $rule "keep_firing_for" . }}{{ end -}}
 {{- $_ := mergeOverwrite $rule.labels ($values.additionalRuleLabels | default dict) (get ($values.additionalRuleGroupLabels | default dict) .key | default dict) -}}
 {{- with $custom.severity }}{{ $_ := set $rule.labels "severity" . }}{{ end -}}
+{{- $_ := set $rule.annotations "runbook_url" (printf "{{ $externalURL }}/%s" $rule.annotations.runbook) -}}
 {{- with $values.runbookUrl -}}
 {{- $folder := get $.known.runbookFolders $.key | default "kubernetes" -}}
 {{- $_ := set $rule.annotations "runbook_url" (printf "%s/%s/%s" (trimSuffix "/" .) $folder (lower $rule.alert)) -}}

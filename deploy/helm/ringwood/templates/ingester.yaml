@@ -25,6 +25,11 @@
 {{- $args = append $args "--compaction.downsample" }}
 {{- end }}
 {{- $defaults := dict "TENANTS_FILE" "/etc/tenants/tenants.yml" }}
+{{- $tracing := pick (.Values.querier.extraConfig | default dict) "tracing" }}
+{{- with $tracing }}
+{{- $_ := set $defaults "CONFIG_FILE" "/etc/tenants/tracing.yml" }}
+{{- $env = append $env (dict "name" "TRACING_CHECKSUM" "value" (toJson . | sha256sum)) }}
+{{- end }}
 {{- $size := (include "ringwood.claims" . | fromYaml).ingester.resources.requests.storage }}
 {{- if not (include "ringwood.isNominal" $size) }}
 {{- $_ := set $defaults "STORAGE_DISK_LIMIT" (include "ringwood.shareOf" (dict "quantity" $size "share" 0.8)) }}
@@ -49,6 +54,9 @@ metadata:
   {{- include "ringwood.metadata" (dict "root" . "component" "ingester" "name" $tenants) | nindent 2 }}
 data:
   tenants.yml: {{ .Values.tenants | default dict | toYaml | b64enc }}
+  {{- with $tracing }}
+  tracing.yml: {{ toYaml . | b64enc }}
+  {{- end }}
 ---
 apiVersion: v1
 kind: Service
