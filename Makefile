@@ -148,6 +148,7 @@ real-parts: s3-server alertmanager
 	$(call go-part,promtool,github.com/prometheus/prometheus/cmd/promtool)
 	$(call go-part,oracle,./oracle)
 	$(call go-part,read-chunks,./read-chunks)
+	$(call go-part,trace-receiver,./trace-receiver)
 	$(call debian-part,prometheus-2,prometheus,prometheus)
 	$(call debian-part,pushgateway,prometheus-pushgateway,prometheus-pushgateway)
 	$(call debian-part,influxd,influxdb,influxd)

@@ -11,6 +11,7 @@ use serde_json::json;
 
 use crate::chaos::number;
 use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
+use crate::doctor::{expect_diagnosis, expect_health};
 use crate::fleet::Fleet;
 use crate::journal::{check, check_once};
 use crate::queries::Queries;
@@ -74,6 +75,10 @@ fn bucket_faults_lose_no_data_and_are_reported_by_queries() {
         for (fault, windows) in form.faults {
             let before = wait_until("the status has the blocks", TIMEOUT, || blocks(&cluster));
             let errors = inject_fault(&mut cluster, &fleet, fault, windows * form.window_seconds);
+            // Retries hide the other faults.
+            if fault == StoreFault::Away {
+                expect_diagnosis(&cluster, &["the bucket"]);
+            }
             let affected = cluster.store().set(StoreFault::Nothing);
             let unanswered = errors.len();
             eprintln!("round {round}: {fault:?}: {affected} requests, {unanswered} queries for all data failed");
@@ -89,6 +94,7 @@ fn bucket_faults_lose_no_data_and_are_reported_by_queries() {
             check(&cluster, &fleet);
         }
     }
+    expect_health(&cluster);
     eprintln!("{} queries for recent data were answered, none failed", queries.end());
     let found = cluster.order(&["verify", &cluster.store().url(), &cluster.store().setting()]);
     assert_eq!(found["faults"], json!([]), "{found}");

@@ -115,15 +115,16 @@ fn every_alert_has_a_runbook_and_every_runbook_an_alert() {
     let alerts = values(&text, "- alert:");
     let pages = fs::read_dir(testkit::workspace_root().join("docs/runbooks")).unwrap();
     let pages: BTreeSet<String> = pages.map(|page| page.unwrap().file_name().into_string().unwrap()).collect();
-    // Rulers send the last one by themselves.
-    let with_pages = alerts.iter().copied().chain(["RingwoodRulesNotEvaluated"]);
+    // Rulers send the first of these by themselves, and `ctl doctor` names the others.
+    let with_pages =
+        alerts.iter().copied().chain(["RingwoodRulesNotEvaluated", "RingwoodBackupFailing", "RingwoodVersionsDiffer"]);
     assert_eq!(pages, with_pages.map(|alert| format!("{alert}.md")).collect());
     for runbook in values(&text, "runbook:") {
         let page = fs::read_to_string(testkit::workspace_root().join(runbook)).unwrap();
         let alert = Path::new(runbook).file_stem().unwrap().to_str().unwrap();
         assert!(page.starts_with(&format!("# {alert}\n")), "{runbook}");
     }
-    assert_eq!(values(&text, "runbook:").len(), alerts.len());
+    assert_eq!(["runbook:", "runbook_url:"].map(|key| values(&text, key).len()), [alerts.len(); 2]);
 }
 
 #[test]

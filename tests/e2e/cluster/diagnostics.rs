@@ -1,0 +1,146 @@
+//! Traces, profiles, the log level and the list of queries, with the tools that read them.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use processes::free_ports;
+use serde_json::{Value, json};
+
+use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
+use crate::fleet::Fleet;
+use crate::http::{get, get_json, post_with, query};
+use crate::running::Running;
+
+#[test]
+fn a_query_a_push_and_a_rule_are_each_one_trace() {
+    let Some(program) = testkit::tool("trace-receiver") else {
+        return testkit::skip("traces", "there is no trace-receiver: `make real-parts` builds it");
+    };
+    let folder = tempfile::tempdir().unwrap();
+    let endpoints: Vec<_> = free_ports(2).iter().map(|port| format!("127.0.0.1:{port}")).collect();
+    let _receiver = Running::start(&program, folder.path(), &endpoints);
+    let fleet = Fleet::start(2);
+    let mut cluster =
+        Cluster::start(&fleet, Options { block_window: "5s", local_retention: "0s", ..Options::without_compaction() });
+    let rules = json!({"groups": [{"name": "a", "interval": "1s", "rules": [{"record": "all", "expr": "sum(up)"}]}]});
+    fs::write(cluster.path("rules.yml"), rules.to_string()).unwrap();
+    let config = cluster.path("prometheus.yml");
+    let configure = |mut tracing: Value| {
+        tracing["insecure"] = true.into();
+        fs::write(&config, json!({"rule_files": ["rules.yml"], "tracing": tracing}).to_string()).unwrap();
+    };
+
+    // The ingesters begin no trace of their own, and use the other protocol.
+    configure(json!({"endpoint": endpoints[1], "client_type": "http"}));
+    for name in ["ingester-1", "ingester-2", "ingester-3"] {
+        cluster.signal(name, "HUP");
+        wait_until("it has reloaded", TIMEOUT, || {
+            (cluster.log(name).matches("configuration loaded").count() == 2).then_some(())
+        });
+    }
+    configure(json!({"endpoint": endpoints[0], "compression": "gzip", "sampling_fraction": 1}));
+    let port = free_ports(1)[0];
+    cluster.add("traced", port, vec!["--role=querier,receiver,ruler".to_owned()]);
+    cluster.wait_until_ready("traced");
+
+    let mut count = 0;
+    let mut send = |path: &str, body: &str| {
+        count += 1;
+        let parent = format!("00-{count:032x}-{CLIENT}-01");
+        post_with(port, path, &[("traceparent", &parent)], body.as_bytes());
+    };
+    wait_until("a push is traced", TIMEOUT, || {
+        send("/write", "pushed value=1");
+        find_trace(folder.path(), CLIENT, &["POST /write", "commit to a shard"])
+    });
+    wait_until("a query is traced", TIMEOUT, || {
+        send("/api/v1/query?query=up[1h]", "");
+        find_trace(folder.path(), CLIENT, &["POST /api/v1/query", "evaluate a query", "read shards", "bucket "])
+    });
+    wait_until("a rule is traced", TIMEOUT, || {
+        find_trace(folder.path(), "", &["rule", "read shards", "commit to a shard"])
+    });
+}
+
+/// The id of the client's span.
+const CLIENT: &str = "00f067aa0ba902b7";
+
+/// Looks for a span with this parent, in whose tree spans begin with each of the names.
+fn find_trace(folder: &Path, parent: &str, names: &[&str]) -> Option<()> {
+    let log = fs::read_to_string(folder.join("log")).unwrap();
+    let spans: Vec<Value> = log.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
+    let is_complete = |root| {
+        let found = names_below(root, &spans);
+        names.iter().all(|name| found.iter().any(|it| it.starts_with(name)))
+    };
+    spans.iter().rev().filter(|span| span["parent"] == parent).take(30).any(is_complete).then_some(())
+}
+
+fn names_below<'a>(root: &'a Value, spans: &'a [Value]) -> BTreeSet<&'a str> {
+    let children = spans.iter().filter(|span| span["parent"] == root["id"] && span["trace"] == root["trace"]);
+    children.flat_map(|child| names_below(child, spans)).chain(root["name"].as_str()).collect()
+}
+
+#[test]
+fn promtool_collects_profiles_with_the_names_of_functions() {
+    let Some(promtool) = testkit::tool("promtool") else {
+        return testkit::skip("profiles", "there is no promtool: `make real-parts` builds it");
+    };
+    let folder = tempfile::tempdir().unwrap();
+    let (_server, port) = Running::single(folder.path(), &[]);
+    let mut collecting = Command::new(promtool)
+        .args(["debug", "all", &format!("http://127.0.0.1:{port}")])
+        .current_dir(&folder)
+        .spawn()
+        .unwrap();
+    let status = wait_until("promtool ends", 2 * TIMEOUT, || {
+        query(port, "sum_over_time(vector(1)[1h:1s])");
+        collecting.try_wait().unwrap()
+    });
+    assert!(status.success());
+    for (file, function) in [("cpu.pb", "engine::"), ("heap.pb", "server::")] {
+        let profile = Command::new("tar").args(["-xOf", "debug.tar.gz", file]).current_dir(&folder).output().unwrap();
+        assert!(String::from_utf8_lossy(&profile.stdout).contains(function), "{file}");
+    }
+}
+
+#[test]
+fn the_log_level_changes_without_a_restart() {
+    let folder = tempfile::tempdir().unwrap();
+    let config = folder.path().join("prometheus.yml");
+    fs::write(&config, "{}").unwrap();
+    let (_server, port) = Running::single(folder.path(), &["--config.file=prometheus.yml", "--log.level=WARNING"]);
+    let post = |path: &str| post_with(port, path, &[], b"").unwrap().0;
+    let logged_reloads = || {
+        assert_eq!(post("/-/reload"), 200);
+        get(port, "/debug/log").unwrap().1.matches("configuration loaded").count()
+    };
+    assert_eq!(logged_reloads(), 0);
+    assert_eq!([post("/-/log-level?level=loud"), post("/-/log-level?level=info")], [400, 200]);
+    assert_eq!(logged_reloads(), 1);
+    fs::write(&config, "runtime: {log_level: error}").unwrap();
+    assert_eq!(logged_reloads(), 1);
+}
+
+#[test]
+fn a_querier_lists_the_queries_of_another_for_their_tenant() {
+    let fleet = Fleet::start(1);
+    let mut cluster = Cluster::start(&fleet, Options::default());
+    for (tenant, text) in [("anonymous", "41"), ("other", "42")] {
+        let headers = [("X-Scope-OrgID", tenant), ("X-Grafana-User", "ann"), ("X-Dashboard-Uid", "nodes")];
+        assert_eq!(
+            post_with(cluster.querier_port, &format!("/api/v1/query?query={text}"), &headers, b"").unwrap().0,
+            200
+        );
+    }
+    cluster.add_querier("second");
+    let listed = wait_until("the other querier has answered", TIMEOUT, || {
+        let list = get_json(cluster.querier_port, "/api/v1/status/queries")?;
+        let of_ann = list["data"]["slowest"].as_array()?.iter().filter(|query| query["user"] == "ann");
+        Some(of_ann.map(|query| json!([query["query"], query["dashboard"]])).collect::<Vec<_>>())
+            .filter(|it| !it.is_empty())
+    });
+    assert_eq!(listed, [json!(["41", "nodes"])]);
+}

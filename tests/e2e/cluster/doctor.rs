@@ -1,0 +1,125 @@
+//! What `ctl doctor`, the events and the logs say about faults. Under `make chaos`, the tests of faults also ask the doctor.
+
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use crate::chaos::number;
+use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
+use crate::fleet::Fleet;
+use crate::http::{get, get_json};
+
+const PROCESSES: [&str; 6] = ["querier", "scraper-1", "scraper-2", "ingester-1", "ingester-2", "ingester-3"];
+
+#[test]
+fn a_lost_ingester_is_named_first_and_logged_once() {
+    let fleet = Fleet::start(4);
+    let mut cluster = Cluster::start(&fleet, Options::default());
+    wait_until_healthy(&cluster);
+    let leader = cluster.order(&["status"])["metaLeader"].as_u64().unwrap();
+    let at = (0..3).find(|at| cluster.node_of(PROCESSES[3 + at]) != leader).unwrap();
+    let name = PROCESSES[3 + at];
+    let address = cluster.peers().split(',').nth(at).unwrap().to_owned();
+    let lines = |cluster: &Cluster, text: &str| {
+        let logs = PROCESSES.map(|name| cluster.log(name)).concat();
+        logs.lines().filter(|line| line.contains(text) && line.contains(&address)).count()
+    };
+    let before = lines(&cluster, "an ingester does not answer");
+
+    cluster.kill(name);
+    let problem = first_problem(&cluster, &[&format!("({address}) does not answer")]);
+    let runbook = get(cluster.querier_port, &format!("/docs/runbooks/{}.md", problem["id"].as_str().unwrap())).unwrap();
+    assert!(runbook.1.contains(">RingwoodDown</h1>"), "{runbook:?}");
+    wait_for_event(&cluster, "node", &["an ingester does not answer", &address]);
+    cluster.wait_for_more_scrapes(3 * fleet.targets);
+    assert_eq!(lines(&cluster, "an ingester does not answer"), before + 1);
+    cluster.restart(name);
+    wait_for_event(&cluster, "node", &["an ingester answers again", &address]);
+
+    cluster.kill("ingester-1");
+    cluster.kill("ingester-2");
+    let ids = wait_until("the doctor works without a majority", TIMEOUT, || {
+        let report = cluster.ctl(&["doctor"]).1;
+        let problems = report["problems"].as_array().filter(|_| report["checkedProcesses"] == 0)?;
+        Some(problems.iter().map(|problem| problem["id"].clone()).collect::<Vec<_>>())
+    });
+    assert_eq!(ids, ["RingwoodDown", "RingwoodDown", "RingwoodShardWithoutLeader"]);
+}
+
+#[test]
+fn a_start_a_reshard_and_a_stop_log_no_error_and_count_no_series_twice() {
+    let fleet = Fleet::start(4);
+    let flags = vec!["--web.external-url=http://ann:s3cret@localhost/".to_owned()];
+    let mut cluster = Cluster::start(&fleet, Options { flags, ..Options::default() });
+    cluster.wait_for_all_targets(i64::MIN);
+    cluster.order(&["reshard", "6"]);
+    wait_for_event(&cluster, "change", &["the number of shards"]);
+    wait_until_healthy(&cluster);
+    let series = |parameters: &str| {
+        let status = get_json(cluster.querier_port, &format!("/api/v1/status/tsdb?{parameters}"))?;
+        status["data"]["headStats"]["numSeries"].as_u64()
+    };
+    wait_until("the heads have as many series as a selector of all", TIMEOUT, || {
+        (series("")? == series("match[]=%7Bjob!=%22%22%7D")?).then_some(())
+    });
+
+    let bundle = cluster.path("bundle.tar.gz");
+    let report = cluster.ctl(&["doctor", &format!("--bundle={}", bundle.display())]).1;
+    assert_eq!(report["bundle"]["missing"], json!([]), "{report}");
+    let content = String::from_utf8(Command::new("tar").arg("-xOf").arg(bundle).output().unwrap().stdout).unwrap();
+    for each in ["starting Ringwood", "\nprometheus_build_info", "\"web.external-url\""] {
+        assert_eq!(content.matches(each).count(), PROCESSES.len(), "{each}");
+    }
+    assert!(!content.contains("s3cret"));
+
+    for name in PROCESSES {
+        cluster.end(name);
+        assert!(!cluster.log(name).contains(" ERROR "), "{}", cluster.log(name));
+    }
+}
+
+/// Waits until the first problem has one of these texts. That takes up to 20 seconds, so only `make chaos` does it.
+pub(crate) fn expect_diagnosis(cluster: &Cluster, texts: &[&str]) {
+    if number("CHAOS_ROUNDS").is_some() {
+        eprintln!("doctor: {}", first_problem(cluster, texts)["text"]);
+    }
+}
+
+/// Likewise, until there is no problem.
+pub(crate) fn expect_health(cluster: &Cluster) {
+    if number("CHAOS_ROUNDS").is_some() {
+        wait_until_healthy(cluster);
+    }
+}
+
+fn first_problem(cluster: &Cluster, texts: &[&str]) -> Value {
+    let is_named = |report: &Value| {
+        let first = report["problems"][0]["text"].as_str().or(report["error"].as_str()).unwrap_or_default();
+        texts.iter().any(|text| first.contains(text))
+    };
+    wait_for_report(cluster, &format!("the doctor names one of {texts:?} first"), 1, is_named)["problems"][0].take()
+}
+
+fn wait_until_healthy(cluster: &Cluster) {
+    let has_all = |report: &Value| report["checkedProcesses"].as_u64() >= Some(PROCESSES.len() as u64);
+    wait_for_report(cluster, "the doctor finds nothing in any process", 0, has_all);
+}
+
+fn wait_for_report(cluster: &Cluster, what: &str, exit_code: i32, is_wanted: impl Fn(&Value) -> bool) -> Value {
+    let mut last = Value::Null;
+    wait_until(what, 2 * TIMEOUT, || {
+        let (code, report) = cluster.ctl(&["doctor"]);
+        if std::mem::replace(&mut last, report["problems"][0].clone()) != last {
+            eprintln!("first problem: {}", last["text"]);
+        }
+        (code == exit_code && is_wanted(&report)).then_some(report)
+    })
+}
+
+fn wait_for_event(cluster: &Cluster, kind: &str, texts: &[&str]) {
+    wait_until(&format!("an event has {texts:?}"), TIMEOUT, || {
+        let events = cluster.ctl(&["events", "--kind", kind]).1;
+        let has_all = |event: &Value| texts.iter().all(|text| event["text"].as_str().unwrap().contains(text));
+        events["events"].as_array()?.iter().any(has_all).then_some(())
+    });
+}
