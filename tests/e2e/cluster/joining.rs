@@ -7,6 +7,7 @@ use std::fs;
 use std::process::Command;
 
 use fake_kubernetes::FakeKubernetes;
+use processes::free_ports;
 use serde_json::json;
 use transport::{ClusterTls, JoiningNet, METHODS, TlsFiles};
 
@@ -218,4 +219,21 @@ fn the_list_sums_up_the_scrapers_of_a_ring_and_remembers_a_silent_one() {
     centre.kill();
     centre.resume();
     assert_eq!(wait_for(&centre, 0), last);
+}
+
+#[test]
+fn removing_the_central_ring_does_not_stop_the_centre() {
+    let centre = Centre::start(HOUR_S);
+    let flags = format!(
+        "--role=scraper --scrape.ring=home --config.file=../scrape.yml --web.listen-address=127.0.0.1:{} {}",
+        free_ports(1)[0],
+        centre.flags_of("store")
+    );
+    let scraper = centre.spawn("home", &flags);
+    wait_until("the ring has contact", TIMEOUT, || centre.report("home")["contactMs"].as_i64());
+    refused(centre.clusters("remove home"), "may be the central cluster's own");
+    drop(scraper);
+    wait_until("the ring is removed", TIMEOUT, || centre.clusters("remove home").status.success().then_some(()));
+    // The certificate of the ingester and the operator names that ring, too.
+    succeeded(centre.join("east", &centre.invite("east"), "--ring=east"));
 }

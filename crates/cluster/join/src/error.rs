@@ -34,6 +34,8 @@ pub enum JoinError {
     Revoked(RingName),
     #[error("there is no ring {0}: `ringwood ctl clusters list` shows the rings")]
     UnknownRing(RingName),
+    #[error("ring {0} has scrapers that use no gateway, so it may be the central cluster's own: stop them first")]
+    CentralRing(RingName),
     #[error(
         "{0:?} can't name the ring of an edge cluster: use 1 to {most} letters, digits and the characters - _ . and do not begin with _",
         most = RingName::MAX_LENGTH

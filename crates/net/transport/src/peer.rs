@@ -131,6 +131,10 @@ impl Certified {
         uris
     }
 
+    pub(crate) fn is_only_scraper(&self) -> bool {
+        self.roles.iter().all(|role| *role == Role::Scraper)
+    }
+
     /// The rings that it names.
     pub(crate) fn rings(&self) -> impl Iterator<Item = &str> {
         self.writes.iter().map(|writes| writes.ring.as_str())

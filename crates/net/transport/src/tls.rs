@@ -161,9 +161,11 @@ impl ClusterTls {
         if self.has_revoked_ring(&owner) { Err(rustls::CertificateError::Revoked.into()) } else { Ok(owner) }
     }
 
+    /// A process with further roles stays connected, and meta refuses only its lease. Otherwise an order that can't be undone
+    /// could separate the ingesters from each other.
     fn has_revoked_ring(&self, owner: &Certified) -> bool {
         let revoked = self.revoked_rings.lock();
-        owner.rings().any(|ring| revoked.contains(ring))
+        owner.is_only_scraper() && owner.rings().any(|ring| revoked.contains(ring))
     }
 
     /// Reads the files again, and closes the connections that a handshake would refuse. It blocks.

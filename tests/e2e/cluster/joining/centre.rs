@@ -37,7 +37,7 @@ impl Centre {
 
     /// Signs the certificates of the centre's processes with `ca-key.pem`.
     pub(super) fn renew_certificates(&self) {
-        certificate(self.folder.path(), "store", &["ingester", "ruler", "operator"]);
+        certificate(self.folder.path(), "store", &["ingester", "ruler", "operator", "scraper", "--ring=home"]);
         certificate(self.folder.path(), "gateway", &["gateway"]);
     }
 
@@ -90,7 +90,7 @@ impl Centre {
         fs::write(self.path(name), text).unwrap();
     }
 
-    fn spawn(&self, folder: &str, flags: &str) -> Running {
+    pub(super) fn spawn(&self, folder: &str, flags: &str) -> Running {
         let flags: Vec<String> = flags.split_whitespace().map(str::to_owned).collect();
         Running::start(&program(), &self.folder_of(folder), &flags)
     }
@@ -100,7 +100,11 @@ impl Centre {
     }
 
     pub(super) fn clusters(&self, command: &str) -> Output {
-        self.run("ctl", &format!("ctl {} clusters {command}", self.flags_of("store")))
+        self.ctl(&format!("clusters {command}"))
+    }
+
+    pub(super) fn ctl(&self, command: &str) -> Output {
+        self.run("ctl", &format!("ctl {} {command}", self.flags_of("store")))
     }
 
     /// Returns the join token.

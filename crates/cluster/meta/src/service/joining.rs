@@ -38,6 +38,20 @@ impl JoinService {
         self.authority.as_ref().ok_or(JoinError::NoAuthority)
     }
 
+    /// Protects the central cluster's own ring, which is listed among the edge clusters.
+    async fn check_removable(&self, ring: &str) -> Result<(), RpcError> {
+        let replica = self.meta.leading().await?;
+        let state = replica.group.view().await.1.into_state();
+        if state.edge_rings.joined.contains_key(ring) {
+            return Ok(());
+        }
+        let leases = replica.leader.leases();
+        let direct = leases.iter().find(|(id, lease)| {
+            id.ring.as_str() == ring && !lease.request.behind_gateway && state.scrapers.get(id).is_some()
+        });
+        direct.map_or(Ok(()), |(id, _)| Err(JoinError::CentralRing(id.ring.clone()).into()))
+    }
+
     /// Calls `edit` with the registry and the cluster's time in ms, and returns its result once its changes are committed.
     async fn change<T>(
         &self,
@@ -101,6 +115,7 @@ impl Join for JoinService {
             .ok_or_else(|| RpcError::new(ErrorKind::Rejected, "the request names nothing to revoke"))?
         {
             Subject::Ring(ring) => {
+                self.check_removable(&ring).await?;
                 self.change(|registry, _, exists| registry.revoke_ring(&ring, exists)).await?;
                 audit(&client, &format!("revoke ring {ring}"));
             }
