@@ -165,6 +165,10 @@ fn a_removed_cluster_stays_out_also_when_the_centre_has_lost_its_disks() {
     fs::remove_dir_all(centre.path("store")).unwrap();
     centre.resume();
     check(&centre);
+
+    refused(centre.join("goes", &token, "--ring=returns"), "this key was revoked with ring goes");
+    fs::remove_file(centre.path("goes/tls/tls.key")).unwrap();
+    succeeded(centre.join("goes", &token, "--ring=returns"));
 }
 
 #[test]

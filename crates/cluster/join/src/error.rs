@@ -32,6 +32,11 @@ pub enum JoinError {
     RingExists(RingName),
     #[error("ring {0} was revoked: choose another name")]
     Revoked(RingName),
+    #[error(
+        "this key was revoked with ring {0}: delete tls.key (chart: the Secrets <release>-tls-edge and <release>-ring-key), so that \
+         another one is made"
+    )]
+    RevokedKey(String),
     #[error("there is no ring {0}: `ringwood ctl clusters list` shows the rings")]
     UnknownRing(RingName),
     #[error("ring {0} has scrapers that use no gateway, so it may be the central cluster's own: stop them first")]

@@ -88,6 +88,7 @@ impl Registry {
         }
         check_tenant(applicant, terms.rights.as_ref())?;
         self.check_free(ring, exists)?;
+        self.check_key(&key_hash)?;
         if invitation.ring_count >= terms.ring_limit {
             return Err(JoinError::RingLimit(terms.ring_limit));
         }
@@ -127,6 +128,16 @@ impl Registry {
         } else {
             Ok(())
         }
+    }
+
+    /// The key of a revoked ring may be stolen. Its thief would get the certificates of the next ring with that key.
+    fn check_key(&self, key_hash: &str) -> Result<(), JoinError> {
+        let revoked = self.0.revoked.iter().find(|name| self.key_of(name) == Some(key_hash));
+        revoked.map_or(Ok(()), |name| Err(JoinError::RevokedKey(name.clone())))
+    }
+
+    fn key_of(&self, ring: &str) -> Option<&str> {
+        self.0.joined.get(ring).map(|joined| joined.key_hash.as_str())
     }
 
     fn check_free(&self, ring: &RingName, exists: impl Fn(&RingName) -> bool) -> Result<(), JoinError> {
