@@ -241,3 +241,35 @@ fn removing_the_central_ring_does_not_stop_the_centre() {
     // The certificate of the ingester and the operator names that ring, too.
     succeeded(centre.join("east", &centre.invite("east"), "--ring=east"));
 }
+
+#[test]
+fn a_restore_adds_its_clusters_to_those_that_have_joined_since() {
+    let mut centre = Centre::start(HOUR_S);
+    let old = centre.invite("* --ring-limit=4");
+    for ring in ["stays", "goes", "reused"] {
+        succeeded(centre.join(ring, &old, &format!("--ring={ring}")));
+    }
+    succeeded(centre.clusters("remove goes"));
+    succeeded(centre.clusters("remove reused"));
+    let backups = centre.folder_of("backups");
+    succeeded(centre.ctl(&format!("backup {}", backups.display())));
+    centre.kill();
+    for folder in ["store", "bucket"] {
+        fs::remove_dir_all(centre.path(folder)).unwrap();
+    }
+    centre.resume();
+    let new = centre.invite("reused");
+    succeeded(centre.join("new", &new, "--ring=reused"));
+
+    let restore = || succeeded(centre.ctl(&format!("restore --yes {}", backups.display())));
+    assert!(restore().contains("1 lists of edge clusters"));
+    succeeded(centre.join("stays", &old, "--ring=stays"));
+    succeeded(centre.join("new", &new, "--ring=reused"));
+    refused(centre.join("goes", &old, "--ring=goes"), "ring goes was revoked");
+    succeeded(centre.join("fourth", &old, "--ring=fourth"));
+    refused(centre.join("fifth", &old, "--ring=fifth"), "ring limit of 4");
+    // The backup undoes no later revocation.
+    succeeded(centre.clusters("remove stays"));
+    succeeded(centre.clusters(&format!("remove --join-token={old}")));
+    assert!(restore().contains("has all of this backup already"));
+}

@@ -9,7 +9,7 @@ use bucket::{Bucket, Listed};
 use bytes::Bytes;
 use cluster_state::ClusterState;
 use ownership::{History, Records, is_running};
-use shared_state::{Key, SettingsFolder, SharedState};
+use shared_state::{Key, SettingsFolder, SharedState, restored};
 use stdx::CpuPool;
 
 use crate::cluster::{Cluster, ORDER_LIMIT};
@@ -104,7 +104,7 @@ impl Adoption {
         Ok(())
     }
 
-    /// The schedules of silences, the settings of tenants and the rule groups that only the lost cluster has.
+    /// The schedules of silences, the settings of tenants, the rule groups and the edge clusters that only the lost cluster has.
     pub(crate) async fn missing_settings(&self, cluster: &Cluster) -> Result<BTreeMap<Key, Bytes>> {
         let lost_id = self.history.cluster_id;
         let has_own = self.stopped.get(&lost_id).is_some_and(Records::has_incarnation);
@@ -116,7 +116,8 @@ impl Adoption {
         let state = shared_state(cluster, &self.bucket);
         let mut missing = BTreeMap::new();
         for (key, value) in saved {
-            if state.get(&key).await.with_context(|| format!("read {key}"))?.is_none() {
+            let present = state.get(&key).await.with_context(|| format!("read {key}"))?;
+            if restored(&key, &value, present.as_ref().map(|entry| &entry.value))?.is_some() {
                 missing.insert(key, value);
             }
         }
@@ -128,7 +129,7 @@ impl Adoption {
 pub(crate) async fn add_settings(cluster: &Cluster, bucket: &Bucket, settings: BTreeMap<Key, Bytes>) -> Result<()> {
     let state = shared_state(cluster, bucket);
     for (key, value) in settings {
-        state.put(&key, Some(value)).await.with_context(|| format!("adopt {key}"))?;
+        state.restore(&key, &value).await.with_context(|| format!("adopt {key}"))?;
     }
     Ok(())
 }

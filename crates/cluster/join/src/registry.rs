@@ -122,6 +122,25 @@ impl Registry {
         Ok(())
     }
 
+    /// Adds the tokens, rings and revocations of a saved registry. A ring that has joined here with another key stays as it is.
+    pub fn add_missing(&mut self, saved: Self) {
+        for name in &saved.0.revoked {
+            if self.key_of(name).is_none_or(|key| saved.key_of(name) == Some(key)) {
+                self.0.revoked.push(name.clone());
+            }
+        }
+        self.0.revoked.sort();
+        self.0.revoked.dedup();
+        for (name, ring) in saved.0.joined {
+            self.0.joined.entry(name).or_insert(ring);
+        }
+        for (hash, invitation) in saved.0.invitations {
+            let known = self.0.invitations.entry(hash).or_insert_with(|| invitation.clone());
+            known.expires_ms = known.expires_ms.min(invitation.expires_ms);
+            known.ring_count = known.ring_count.max(invitation.ring_count);
+        }
+    }
+
     fn check_not_revoked(&self, ring: &RingName) -> Result<(), JoinError> {
         if self.0.revoked.iter().any(|name| name == ring.as_str()) {
             Err(JoinError::Revoked(ring.clone()))

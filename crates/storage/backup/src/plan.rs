@@ -167,7 +167,7 @@ impl Plan {
         if !options.skips_settings {
             let wanted = backup.settings.of_tenants(&options.tenants);
             let present = Settings::read(env).await?;
-            plan.settings = wanted.missing_in(&present);
+            plan.settings = wanted.missing_in(&present)?;
             plan.overruled_settings = wanted.differing_in(&present);
         }
         Ok(plan)

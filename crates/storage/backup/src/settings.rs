@@ -6,7 +6,7 @@ use bucket::ErrorKind;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::TenantId;
-use shared_state::{Key, Listing, Space, StateError, Version, first_level_of};
+use shared_state::{Key, Listing, Space, first_level_of, restored};
 
 use crate::{BackupError, Env};
 
@@ -61,19 +61,25 @@ impl Settings {
         wanted
     }
 
-    /// Those that a cluster does not have.
-    pub(crate) fn missing_in(&self, present: &Self) -> Self {
+    /// Those that a cluster does not have, or has only in part.
+    pub(crate) fn missing_in(&self, present: &Self) -> Result<Self, BackupError> {
         let mut missing = self.clone();
-        missing.values.retain(|key, _| !present.values.contains_key(key));
+        for (key, value) in &self.values {
+            if restored(key, value, present.values.get(key))?.is_none() {
+                missing.values.remove(key);
+            }
+        }
         missing.links.retain(|id, _| !present.links.contains_key(id));
-        missing
+        Ok(missing)
     }
 
-    /// The values in whose place a cluster has others. Those of batch jobs are left out, because each push changes them.
+    /// The values in whose place a cluster has others. Those of batch jobs are left out, because each push changes them,
+    /// and edge clusters, because they are merged.
     pub(crate) fn differing_in(&self, present: &Self) -> Self {
         let mut values = self.values.clone();
         values.retain(|key, value| {
-            key.space != Space::BatchJobs && present.values.get(key).is_some_and(|it| it != value)
+            !matches!(key.space, Space::BatchJobs | Space::EdgeClusters)
+                && present.values.get(key).is_some_and(|it| it != value)
         });
         Self { values, links: BTreeMap::new() }
     }
@@ -81,11 +87,7 @@ impl Settings {
     /// Adds them to a cluster. What that has already is kept.
     pub(crate) async fn write(&self, env: &Env) -> Result<(), BackupError> {
         let shared = env.shared_state();
-        let value =
-            async |(key, value): (&Key, &Bytes)| match shared.swap(key, Version::Absent, Some(value.clone())).await {
-                Err(StateError::Conflict) => Ok(()),
-                swapped => swapped.map(drop),
-            };
+        let value = async |(key, value): (&Key, &Bytes)| shared.restore(key, value).await;
         stream::iter(&self.values).map(value).buffered(CONCURRENCY).try_collect::<()>().await?;
         let link = async |(id, target): (&String, &Bytes)| match env.bucket.create(&link_key(id), target.clone()).await
         {
