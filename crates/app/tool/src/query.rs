@@ -10,7 +10,7 @@ use model::Timestamp;
 use serde_json::Value as Json;
 use stdx::Clock;
 
-use crate::client::{Client, percent_encoded};
+use crate::client::percent_encoded;
 use crate::flags::{Server, Span, ToolCommand};
 use crate::time_range::check_order;
 

@@ -50,7 +50,7 @@ pub(crate) struct TsdbMetrics {
 pub(crate) fn unanswered_calls(registry: &Registry) -> Box<dyn Fn(model::NodeId) + Send + Sync> {
     let help = "Votes and heartbeats of Raft that another ingester has not answered in time, by its node id.";
     let calls: Family<[(&'static str, String); 1], Counter> =
-        registry.register("ingester_unanswered_calls", help, Family::default());
+        registry.register_family("ingester_unanswered_calls", help, ["peer"], Family::default());
     Box::new(move |node| {
         calls.get_or_create(&[("peer", node.0.to_string())]).inc();
     })
