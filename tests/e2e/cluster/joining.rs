@@ -223,6 +223,12 @@ fn the_list_sums_up_the_scrapers_of_a_ring_and_remembers_a_silent_one() {
     centre.kill();
     centre.resume();
     assert_eq!(wait_for(&centre, 0), last);
+
+    let has_warning = || String::from_utf8_lossy(&centre.ctl("status").stdout).contains("ring east has no scraper");
+    assert!(has_warning());
+    succeeded(centre.ctl("remove-ring east"));
+    assert!(!has_warning());
+    assert_eq!(centre.rings()[0]["name"], "east");
 }
 
 #[test]

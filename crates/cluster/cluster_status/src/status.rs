@@ -245,6 +245,8 @@ impl From<&StatusReply> for ClusterStatus {
             .filter(|member| matches!(WorkerRing::of(&member.ring), None | Some(WorkerRing::Rulers)))
             .partition(|member| WorkerRing::of(&member.ring) == Some(WorkerRing::Rulers));
         let named = reply.scrapers.iter().flat_map(|scrapers| &scrapers.rings).map(|ring| ring.name.clone());
+        // After `ctl remove-ring`, a ring with a join token is still listed, and needs no warning.
+        let active = rings_of(named.clone().filter(|name| WorkerRing::of(name).is_none()), &scrapers);
         let reports = reply.ring_reports.clone().unwrap_or_default().rings;
         let named = named.chain(reports.keys().filter(|name| !name.is_empty()).cloned());
         let mut rings = rings_of(named.filter(|name| WorkerRing::of(name).is_none()), &scrapers);
@@ -263,7 +265,7 @@ impl From<&StatusReply> for ClusterStatus {
             feature_level: reply.feature_level,
             supported_level: reply.supported_level,
             raised_in_ms: reply.raised_in_ms,
-            warnings: [history_warnings.clone(), warnings_of(&rings, &scrapers)].concat(),
+            warnings: [history_warnings.clone(), warnings_of(&active, &scrapers)].concat(),
             history_warnings,
             problems: None,
             processes: findings.processes.into_iter().map(Into::into).collect(),
