@@ -47,3 +47,12 @@ fn an_edge_cluster_makes_its_own_secrets_and_another_token_restarts_no_scraper()
     assert_eq!(copied.volume_at("-scraper", "/tls")["secret"]["secretName"], "copied");
     assert!(copied.find("Deployment", "-certificates").is_none());
 }
+
+#[test]
+fn a_gateway_has_no_token_of_an_account_that_reads_secrets() {
+    let values = "{gateway: {enabled: true}, serviceAccount: {create: false, name: shared}}";
+    let Some(release) = Release::new(values) else { return };
+    let pod = &release.object("Deployment", "-gateway")["spec"]["template"]["spec"];
+    assert_eq!(pod["serviceAccountName"], "shared");
+    assert_eq!(pod["automountServiceAccountToken"], false);
+}

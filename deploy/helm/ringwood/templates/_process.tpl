@@ -12,6 +12,10 @@ metadata:
   {{- include "ringwood.podMetadata" (merge (dict "labels" (and .usesBucket $values.objectStorage.podLabels) "checksum" $checksum) .) | nindent 2 }}
 spec:
   serviceAccountName: {{ include (eq .component "scraper" | ternary "ringwood.scraperAccountName" "ringwood.serviceAccountName") .root }}
+  {{- if eq .component "gateway" }}
+  # An account that is shared with scrapers may read all Secrets, including the key of the authority.
+  automountServiceAccountToken: false
+  {{- end }}
   # The variables for Services named ringwood-… could be taken for flags.
   enableServiceLinks: false
   terminationGracePeriodSeconds: {{ .own.terminationGracePeriodSeconds }}
