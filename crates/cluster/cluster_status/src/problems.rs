@@ -128,7 +128,7 @@ impl Problems {
 
     /// Scrapers behind gateways report only with their leases.
     fn of_rings(&mut self, status: &ClusterStatus, now_ms: i64) {
-        for ring in status.rings.iter().filter(|ring| !ring.name.is_empty()) {
+        for ring in status.rings.iter().filter(|ring| !ring.name.is_empty() && !ring.is_dormant) {
             let name = &ring.name;
             let report = ring.last_report.clone().unwrap_or_default();
             if report.certificate_expires_ms.is_some_and(|end_ms| end_ms < now_ms) {

@@ -22,6 +22,8 @@ pub struct RingStatus {
     pub external_labels: BTreeSet<String>,
     /// What its scrapers have reported last; `None` if that is not known.
     pub last_report: Option<RingReport>,
+    /// Whether it is listed only because it has joined with a token. No scraper is expected, as after `ctl remove-ring`.
+    pub is_dormant: bool,
 }
 
 /// What the scrapers of a ring have reported at their last contact.

@@ -252,6 +252,7 @@ impl From<&StatusReply> for ClusterStatus {
         let mut rings = rings_of(named.filter(|name| WorkerRing::of(name).is_none()), &scrapers);
         for ring in &mut rings {
             ring.last_report = reports.get(&ring.name).and_then(RingReport::from_proto);
+            ring.is_dormant = !active.iter().any(|it| it.name == ring.name);
         }
         let findings = reply.findings.clone().unwrap_or_default();
         let history_warnings: Vec<String> = findings.problems.into_iter().map(|problem| problem.text).collect();
