@@ -49,7 +49,7 @@ const CASES: &[(&str, &str, Expect)] = &[
     ("ctl restore", "backups --dry-run", Success),
     ("ctl verify", "BUCKET", Success),
     ("ctl catalog rebuild", "--dry-run", Success),
-    ("ctl recover bucket", "--dry-run", Success),
+    ("ctl recover bucket", "--dry-run", Refusal("no blocks of another cluster")),
     ("ctl delete-series", "old --end=2020-01-03 --yes", Success),
     ("ctl deletions list", "", Success),
     ("ctl deletions cancel", "1", Refusal("there is no deletion")),
@@ -141,7 +141,10 @@ impl Site {
             });
         write("access.yml", &json!({"users": users}).to_string());
         write("web.yml", "tls_server_config: {cert_file: tls/process.pem, key_file: tls/process-key.pem}");
-        write("prometheus.yml", "{}");
+        write(
+            "prometheus.yml",
+            "scrape_configs: [{job_name: a, scrape_interval: 1s, static_configs: [{targets: ['127.0.0.1:1']}]}]",
+        );
         write("samples.om", "old 1 1577923200\n# EOF\n");
         write("rules.yml", "groups: [{name: a, rules: [{record: twice, expr: 2 * old}]}]");
         fs::create_dir(folder.path().join("bucket")).unwrap();

@@ -12,6 +12,7 @@ use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::fleet::Fleet;
 use crate::http::{get, get_json, post_with, query};
 use crate::running::Running;
+use crate::store::Store;
 
 #[test]
 fn a_query_a_push_and_a_rule_are_each_one_trace() {
@@ -21,9 +22,12 @@ fn a_query_a_push_and_a_rule_are_each_one_trace() {
     let folder = tempfile::tempdir().unwrap();
     let endpoints: Vec<_> = free_ports(2).iter().map(|port| format!("127.0.0.1:{port}")).collect();
     let _receiver = Running::start(&program, folder.path(), &endpoints);
+    let Some(store) = Store::start() else { return };
     let fleet = Fleet::start(2);
-    let mut cluster =
-        Cluster::start(&fleet, Options { block_window: "5s", local_retention: "0s", ..Options::without_compaction() });
+    let mut cluster = Cluster::start(
+        &fleet,
+        Options { block_window: "5s", local_retention: "0s", store: Some(store), ..Options::without_compaction() },
+    );
     let rules = json!({"groups": [{"name": "a", "interval": "1s", "rules": [{"record": "all", "expr": "sum(up)"}]}]});
     fs::write(cluster.path("rules.yml"), rules.to_string()).unwrap();
     let config = cluster.path("prometheus.yml");
