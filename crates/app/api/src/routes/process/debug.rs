@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::State;
+use axum::extract::{Path, State};
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
 
@@ -15,6 +15,8 @@ use crate::params::FormParams;
 use crate::route::Route;
 
 const PROFILE: &str = "application/octet-stream";
+/// One sample type, and the table of its strings.
+const EMPTY_PROFILE: &[u8] = b"\x0a\x04\x08\x01\x10\x02\x32\x00\x32\x07samples\x32\x05count";
 const DEFAULT_SECONDS: u64 = 30;
 const MAX_SECONDS: u64 = 300;
 
@@ -29,6 +31,14 @@ pub(crate) fn routes() -> Vec<Route> {
             .get(heap)
             .origin(Origin::Prometheus)
             .returns(PROFILE, "A profile for `go tool pprof`."),
+        Route::of_cluster(
+            "/debug/pprof/{kind}",
+            "Get an empty profile of Go's runtime, which `promtool debug` requires.",
+        )
+        .get(of_go)
+        .origin(Origin::Prometheus)
+        .parameters([Parameter::in_path("kind", "`block`, `goroutine`, `mutex` or `threadcreate`.")])
+        .returns(PROFILE, "A profile without samples."),
         Route::of_cluster("/debug/log", "Get the last 256 KiB of the log.")
             .get(log)
             .returns("text/plain", "The lines."),
@@ -53,6 +63,15 @@ async fn cpu(State(app): State<Arc<App>>, FormParams(params): FormParams) -> Res
 
 async fn heap(State(app): State<Arc<App>>) -> Response {
     profile(&app, Profile::Heap).await
+}
+
+async fn of_go(Path(kind): Path<String>) -> Response {
+    match kind.as_str() {
+        "block" | "goroutine" | "mutex" | "threadcreate" => {
+            ([(header::CONTENT_TYPE, PROFILE)], EMPTY_PROFILE).into_response()
+        }
+        _ => crate::error::not_found().await,
+    }
 }
 
 async fn profile(app: &App, kind: Profile) -> Response {
