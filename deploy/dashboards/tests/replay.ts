@@ -8,7 +8,16 @@ import { eventually, Tenant } from "./server.ts";
 const OBJECTS = { job: "ringwood", namespace: "shop", workload_type: "statefulset", workload: "till", pod: "till-0" };
 
 /** The queries about what these clusters do not have. */
-const ABSENT: RegExp[] = [];
+const ABSENT = [
+  // Their etcd does not sync its log, and their CoreDNS has no upstream server.
+  /^Control plane: Disk latency .* log sync/,
+  /^CoreDNS: Latency of upstream servers/,
+  // The release has no pushes, remote write, blocks, limits or cost attribution. The test of Ringwood's own dashboards has them.
+  /^Ingest: Pushed samples/,
+  /^Overview: (.*remote write|Lag of each endpoint)/i,
+  /^Queries: (Pages of blocks|Page cache on disk|Size of caches: pages on disk)/,
+  /^Tenants: .*(series limit|Refused series|grew most|Bytes in the bucket|cost attribution)/,
+];
 
 /** An edge cluster has no Alertmanager, and stores nothing. */
 function clustersOf(uid: string): string[] {

@@ -26,7 +26,7 @@ func TestJoin(t *testing.T) {
 	home := newClusterWith(t, t.Name()+"/home", programs, "a")
 	home.install(t, append(home.watchEverything(), "--values", chart+"/presets/small.yaml",
 		"--set=clusterName=home,gateway.enabled=true,gateway.replicas=1,ingester.shards=2",
-		"--set=alertmanager.configObjects.clusters.shop=home|east")...)
+		"--set=alertmanager.alertmanagerSpec.replicas=2,alertmanager.configObjects.clusters.shop=home|east")...)
 	home.connect(t, "")
 
 	edge := newClusterWith(t, t.Name()+"/east", programs, "a")
@@ -59,9 +59,10 @@ func TestJoin(t *testing.T) {
 	t.Run("authority", home.replaceAuthority)
 }
 
-// watchEverything returns the flags of Helm for that.
+// watchEverything gives all parts of the cluster something to report, and returns the flags of Helm that scrape them.
 func (r *release) watchEverything() []string {
 	r.ReportUsage()
+	r.UseDNS()
 	endpoints := "--set=kubeEtcd.endpoints={%[1]s},kubeScheduler.endpoints={%[1]s},kubeControllerManager.endpoints={%[1]s}"
 	return []string{"--values", absolute("testdata/watched.yaml"), fmt.Sprintf(endpoints, r.ControlPlane()), "--set=" + *extraValues}
 }

@@ -71,7 +71,7 @@ func (c *Cluster) writeCredentials() {
 		"-keyout", c.file("ca.key"), "-out", c.file("ca.crt")))
 	check(run("", "openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=kubernetes",
 		"-CA", c.file("ca.crt"), "-CAkey", c.file("ca.key"), "-addext", "basicConstraints=CA:FALSE",
-		"-addext", "subjectAltName=IP:"+c.address()+",IP:"+c.ip(serviceNet, 1),
+		"-addext", "subjectAltName=DNS:kubernetes,IP:"+c.address()+",IP:"+c.ip(serviceNet, 1),
 		"-keyout", c.file("tls.key"), "-out", c.file("tls.crt")))
 	// With this certificate, the API server passes requests on to aggregated APIs.
 	check(run("", "openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=front-proxy",

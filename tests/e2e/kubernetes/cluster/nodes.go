@@ -74,8 +74,11 @@ func (c *Cluster) startNode(name, zone, address string) {
 		if c.isLost(name) {
 			return nil
 		}
-		ready := Object{"type": "Ready", "status": "True", "lastHeartbeatTime": now()}
-		return c.Call("PATCH", "/api/v1/nodes/"+name+"/status", Object{"status": Object{"conditions": []Object{ready}}}, nil)
+		conditions := []Object{
+			{"type": "Ready", "status": "True", "lastHeartbeatTime": now()},
+			{"type": "MemoryPressure", "status": "False", "lastHeartbeatTime": now()},
+		}
+		return c.Call("PATCH", "/api/v1/nodes/"+name+"/status", Object{"status": Object{"conditions": conditions}}, nil)
 	})
 	started := map[string]bool{}
 	c.every(tick, func() error {

@@ -1,14 +1,27 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"net"
 	"time"
 )
 
 // ReportUsage makes the kubelets report that each node uses 500m and 1Gi, and each container 50m and 32Mi. They also report
 // constant traffic, and volumes that fill.
 func (c *Cluster) ReportUsage() { c.hasUsage.Store(true) }
+
+// UseDNS asks CoreDNS for the address of a Service every second, as workloads do.
+func (c *Cluster) UseDNS() {
+	resolver := net.Resolver{PreferGo: true, Dial: func(_ context.Context, network, _ string) (net.Conn, error) {
+		return net.Dial(network, c.dnsAddress()+":53")
+	}}
+	c.every(time.Second, func() error {
+		_, err := resolver.LookupHost(c.ctx, "kubernetes.default.svc.cluster.local.")
+		return err
+	})
+}
 
 func (c *Cluster) writeUsage(w io.Writer, node string) {
 	// Like cAdvisor's, the samples have the time of their measurement.
