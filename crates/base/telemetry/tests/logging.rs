@@ -18,6 +18,11 @@ fn levels_formats_repeats_and_events() {
         [("node", "quiet: node=3".into())]
     );
 
+    for _ in 0..5 {
+        tracing::warn!(name: stdx::event::NODE, "flapping");
+    }
+    assert_eq!([count("flapping"), take_events().len()], [3, 5]);
+
     for level in ["off", "verbose", "shard=debug", "", "logging=off", "FATAL", "debug"] {
         set_log_level(level).unwrap();
         tracing::error!(given = level, "loud");

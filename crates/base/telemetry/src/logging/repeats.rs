@@ -47,7 +47,8 @@ impl Filter<Registry> for Bound {
     }
 
     fn callsite_enabled(&self, _: &'static Metadata<'static>) -> Interest {
-        Interest::always()
+        // `always` skips `enabled`, and tracing-subscriber asserts that it has run before `event_enabled` drops a line.
+        Interest::sometimes()
     }
 
     fn max_level_hint(&self) -> Option<LevelFilter> {
