@@ -193,7 +193,7 @@ impl Leader {
             };
             let state = self.group.view().await.1.into_state();
             self.drop_gone_nodes(&state);
-            self.log_changes(&state);
+            self.log_changes(&state).await;
             self.observed.lock().ingesters = state.nodes.values().filter(|node| node.state != NodeState::Gone).count();
             self.keep_ring_reports().await;
             self.expire_leases(&state, since).await;

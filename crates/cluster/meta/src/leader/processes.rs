@@ -11,6 +11,8 @@ use stdx::{Instant, event};
 
 use super::{LEASE, Leader};
 
+/// An idle leader hears from a majority about once a second.
+const MAJORITY_TIMEOUT: Duration = Duration::from_secs(3);
 /// Three missed reports.
 const SILENT_AFTER: Duration = Duration::from_secs(16);
 /// A pod that replaces a silent process has another address, so the old one is listed only for this long.
@@ -45,13 +47,20 @@ impl Leader {
         observed.seen.processes.values().map(|(_, it)| it).filter(|it| !it.is_stopping).cloned().collect()
     }
 
-    pub(super) fn log_changes(&self, state: &ClusterState) {
-        let silences = self.silences(state);
+    pub(super) async fn log_changes(&self, state: &ClusterState) {
+        let has_majority = self.group.is_in_touch(MAJORITY_TIMEOUT).await;
+        let mut silences = self.silences(state);
         let leaders = self.shard_leaders();
         let mut observed = self.observed.lock();
         let own = self.group.own_id();
         if let Some(node) = state.nodes.get(&own).filter(|_| observed.seen.states.is_empty()) {
             tracing::info!(name: event::LEADER, node = %own, address = node.address, "an ingester leads meta");
+        }
+        silences.remove(&own);
+        if !has_majority {
+            // Heartbeats are irregular while their senders look for another leader, so one is no sign of a return.
+            silences.extend(observed.seen.silent.iter().map(|node| (*node, Duration::MAX)));
+            observed.seen.postpone_expiry(self.clock.now());
         }
         observed.seen.compare_nodes(state, &silences);
         observed.seen.compare_leaders(state, leaders);
@@ -97,6 +106,13 @@ impl Seen {
             tracing::info!(name: event::LEADER, node = node.0, address, ?shards, "an ingester leads shards");
         }
         self.leaders = leaders;
+    }
+
+    /// A leader without a majority refuses reports, so that time does not count as silence.
+    fn postpone_expiry(&mut self, now: Instant) {
+        for (at, _) in self.processes.values_mut().filter(|(_, process)| !process.is_silent) {
+            *at = now;
+        }
     }
 
     fn expire_processes(&mut self, now: Instant) {
