@@ -279,8 +279,9 @@ impl Leader {
         // Only its first voters can initialize a shard, so one that never had a leader must not move.
         changes.retain(|id, _| *id == ShardId::META || leaders.contains_key(id) || !map.shards[id].is_stable());
         for (id, shard) in &changes {
+            let is_move = !shard.is_stable() || !map.shards[id].is_stable();
             // The new replicas must see the map before the leader contacts them, so the first step is taken at the next check.
-            if self.set_replicas(*id, &map.shards[id], shard).await {
+            if self.set_replicas(*id, &map.shards[id], shard).await && is_move {
                 tracing::info!(name: event::MOVE, shard = %id, from = ?ids(&shard.replicas), to = ?ids(&shard.wanted()), "moving the replicas of a shard");
             }
         }

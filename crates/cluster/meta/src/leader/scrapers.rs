@@ -131,7 +131,7 @@ impl Leader {
                 let ring = id.ring.as_str().to_owned();
                 let leave = meta::LeaveRequest { name: id.name.clone(), incarnation: member.incarnation, ring };
                 if self.try_propose(Command::ScraperLeave(leave)).await {
-                    tracing::warn!(name: event::NODE, scraper = %id, address = member.address, "the lease of a scraper has expired");
+                    tracing::warn!(name: event::NODE, member = %id, address = member.address, "the lease of a process has expired");
                 }
             }
         }
