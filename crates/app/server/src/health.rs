@@ -126,7 +126,7 @@ impl Health {
             kind: kind.to_owned(),
             is_warning,
             process: self.reporter.process.clone(),
-            text: shared_flags::without_passwords(&text),
+            text: shared_flags::without_url_secrets(&text),
         };
         telemetry::take_events().into_iter().map(message).collect()
     }

@@ -5,5 +5,5 @@ mod secrets;
 mod values;
 
 pub use cluster_tls::ClusterTlsFlags;
-pub use secrets::{without_credentials, without_passwords};
+pub use secrets::{without_credentials, without_passwords, without_url_secrets};
 pub use values::{duration, host_and_port, name_in_namespace, ring, scrape_ring, setting, tenant, time};

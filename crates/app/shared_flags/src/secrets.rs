@@ -19,9 +19,50 @@ pub fn without_passwords(message: &str) -> String {
     message.split('\n').map(words).collect::<Vec<_>>().join("\n")
 }
 
+/// A text for other people, whose URLs have no users, passwords and queries: each may be a token. JSON and metrics stay valid.
+pub fn without_url_secrets(text: &str) -> String {
+    let mut shown = String::with_capacity(text.len());
+    let mut rest = text;
+    while let Some((before, after)) = rest.split_once("://") {
+        let end = after.find([' ', '\n', '"', '\\']).unwrap_or(after.len());
+        shown.push_str(before);
+        shown.push_str("://");
+        shown.push_str(&host_and_path(&after[..end]));
+        rest = &after[end..];
+    }
+    shown + rest
+}
+
+/// Hides all other parts of a URL without its scheme.
+fn host_and_path(url: &str) -> String {
+    let (place, query) = match url.split_once('?') {
+        // The `?` may be in a password, or the `@` in a query.
+        Some((_, query)) if query.contains('@') => return "<secret>".to_owned(),
+        Some((place, _)) => (place, "?<secret>"),
+        None => (url, ""),
+    };
+    match place.rsplit_once('@') {
+        Some((_, host)) => format!("<secret>@{host}{query}"),
+        None => format!("{place}{query}"),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn tokens_in_urls_are_hidden_and_quotes_stay() {
+        for (text, expected) in [
+            (r#"a{url="http://u:p@db/w?key=k"} 1"#, r#"a{url="http://<secret>@db/w?<secret>"} 1"#),
+            (r#"["http://key@a","\"http://b?key\""]"#, r#"["http://<secret>@a","\"http://b?<secret>\""]"#),
+            ("http://db?user=a@b&key=k failed", "http://<secret> failed"),
+            ("http://db:80/a\nann@example.org?", "http://db:80/a\nann@example.org?"),
+        ] {
+            assert_eq!(without_url_secrets(text), expected);
+            assert_eq!(without_url_secrets(expected), expected);
+        }
+    }
 
     #[test]
     fn only_passwords_leave_a_message() {

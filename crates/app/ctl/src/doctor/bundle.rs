@@ -11,7 +11,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use futures::{StreamExt, stream};
 use peers::ApiClient;
-use shared_flags::without_passwords;
+use shared_flags::{without_passwords, without_url_secrets};
 use stdx::{Clock, error_chain};
 
 use crate::cluster::url_of;
@@ -75,7 +75,7 @@ struct Archive(tar::Builder<GzEncoder<File>>);
 
 impl Archive {
     fn add(&mut self, name: &str, content: &str) -> std::io::Result<()> {
-        let content = without_passwords(content);
+        let content = without_url_secrets(content);
         let mut header = tar::Header::new_gnu();
         header.set_size(content.len() as u64);
         header.set_mode(0o600);

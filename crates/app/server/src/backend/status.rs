@@ -152,7 +152,7 @@ impl StatusBackend for ProcessBackend {
     }
 
     fn recent_log(&self) -> String {
-        shared_flags::without_passwords(&telemetry::recent_log())
+        shared_flags::without_url_secrets(&telemetry::recent_log())
     }
 
     fn profile(&self, kind: Profile) -> BoxFuture<'_, Result<Vec<u8>, BackendError>> {
