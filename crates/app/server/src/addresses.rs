@@ -14,9 +14,14 @@ pub(crate) fn grpc_address(flags: &ServerFlags) -> String {
     flags.cluster.advertise_address.clone().unwrap_or_else(|| reachable(flags.cluster.grpc_listen_address))
 }
 
-/// The HTTP address for other processes: a URL if the server speaks TLS.
+/// The HTTP address for other processes, with the route prefix: a URL if the server speaks TLS.
 pub(crate) fn http_address(flags: &ServerFlags) -> String {
-    let address = host_and_port(flags);
+    let mut address = host_and_port(flags);
+    let prefix = flags.web.route_prefix.trim_matches('/');
+    let has_path = address.split_once("://").map_or(address.as_str(), |(_, rest)| rest).contains('/');
+    if !prefix.is_empty() && !has_path {
+        address = format!("{address}/{prefix}");
+    }
     let has_tls = web_security(flags).is_ok_and(|security| security.is_some_and(|security| security.has_tls()));
     if has_tls && !address.contains("://") { format!("https://{address}") } else { address }
 }
