@@ -144,7 +144,8 @@ impl StatusBackend for ProcessBackend {
 
     fn events(&self) -> BoxFuture<'_, Result<String, QueryError>> {
         async {
-            let events = cluster_status::Event::load(&self.client, STATUS_LIMIT).await;
+            // The cause of a failure must reach `ctl` before its own timeout.
+            let events = cluster_status::Event::load(&self.client, LEADER_LIMIT).await;
             let events = events.map_err(|error| QueryError::Unavailable(format!("meta: {error}")))?;
             Ok(serde_json::json!(events).to_string())
         }
