@@ -430,6 +430,7 @@ impl Meta for MetaService {
             Some(Lifecycle::Delete(it)) => audit(&client, &format!("deletion {:016x} of tenant {}", it.id, it.tenant)),
             Some(Lifecycle::Cancel(id)) => audit(&client, &format!("cancel deletion {id:016x}")),
             Some(Lifecycle::Begin(_)) => audit(&client, "begin deletions"),
+            Some(Lifecycle::SetPolicy(it)) if it.tenant.is_empty() => audit(&client, "the default retention policy"),
             Some(Lifecycle::SetPolicy(it)) => audit(&client, &format!("the retention policy of tenant {}", it.tenant)),
             Some(Lifecycle::SetRetention(_)) => audit(&client, "confirm the retention"),
             Some(Lifecycle::Complete(_) | Lifecycle::Pause(_) | Lifecycle::Resume(_)) | None => {}
