@@ -1,17 +1,28 @@
 # Three ingesters, each in a zone of its own, two scrapers, a querier that evaluates rules, a compactor, two
 # Alertmanagers, an S3-compatible store, a node_exporter and Grafana.
 # `make cluster` starts the processes of Ringwood with the same flags on this machine, without containers.
+# To use the image of `make dist` instead of a build, load it, and tag it as ringwood:latest.
 
 x-ringwood: &ringwood
   image: ringwood:latest
   # The service `certificates` builds it.
   pull_policy: never
   restart: unless-stopped
+  # Longer than --shutdown.deadline.
+  stop_grace_period: 1m
   depends_on:
+    # It is stopped after the processes that write to it.
+    store:
+      condition: service_started
     make-bucket:
       condition: service_completed_successfully
     certificates:
       condition: service_completed_successfully
+
+# The other roles are stopped before the ingesters, so that they can deliver their last samples.
+x-client: &client
+  <<: *ringwood
+  depends_on: [ingester-1, ingester-2, ingester-3]
 
 x-environment: &environment
   RINGWOOD_CLUSTER_PEERS: ingester-1:9095,ingester-2:9095,ingester-3:9095
@@ -64,7 +75,7 @@ services:
     volumes: ["ingester-3:/data", "tls:/tls:ro"]
 
   scraper-1:
-    <<: *ringwood
+    <<: *client
     command: *scraper
     environment:
       <<: *environment
@@ -72,7 +83,7 @@ services:
     volumes: ["scraper-1:/data", "./deploy/prometheus.yml:/etc/ringwood/prometheus.yml:ro", "tls:/tls:ro"]
 
   scraper-2:
-    <<: *ringwood
+    <<: *client
     command: *scraper
     environment:
       <<: *environment
@@ -80,10 +91,11 @@ services:
     volumes: ["scraper-2:/data", "./deploy/prometheus.yml:/etc/ringwood/prometheus.yml:ro", "tls:/tls:ro"]
 
   querier:
-    <<: *ringwood
+    <<: *client
     command: ["--role=querier,ruler", "--config.file=/etc/ringwood/prometheus.yml"]
     environment: *environment
     volumes:
+      - querier:/data
       - ./deploy/prometheus.yml:/etc/ringwood/prometheus.yml:ro
       - ./deploy/helm/ringwood/rules/ringwood.yml:/etc/ringwood/rules/ringwood.yml:ro
       - ./deploy/watchdog.yml:/etc/ringwood/rules/watchdog.yml:ro
@@ -91,12 +103,12 @@ services:
     ports: ["9090:9090"]
 
   compactor:
-    <<: *ringwood
+    <<: *client
     command: ["--role=compactor"]
     environment:
       <<: *environment
       RINGWOOD_WEB_ADVERTISE_ADDRESS: compactor:9090
-    volumes: ["tls:/tls:ro"]
+    volumes: ["compactor:/data", "tls:/tls:ro"]
 
   alertmanager-1: &alertmanager
     image: prom/alertmanager:v0.28.1
@@ -106,15 +118,17 @@ services:
       - --storage.path=/alertmanager
       - --cluster.peer=alertmanager-1:9094
       - --cluster.peer=alertmanager-2:9094
-    volumes: ["./deploy/alertmanager.yml:/etc/alertmanager/alertmanager.yml:ro"]
+    volumes: ["alertmanager-1:/alertmanager", "./deploy/alertmanager.yml:/etc/alertmanager/alertmanager.yml:ro"]
     ports: ["9093:9093"]
 
   alertmanager-2:
     <<: *alertmanager
+    volumes: ["alertmanager-2:/alertmanager", "./deploy/alertmanager.yml:/etc/alertmanager/alertmanager.yml:ro"]
     ports: []
 
   store:
     image: versity/versitygw:v1.8.0
+    restart: unless-stopped
     command: ["--port", ":9000", "posix", "/store"]
     environment:
       ROOT_ACCESS_KEY: ringwood
@@ -127,8 +141,11 @@ services:
     build:
       context: .
       dockerfile: deploy/Dockerfile
+      args: [RINGWOOD_REVISION]
     command: ["tool", "certificate", "ingester", "scraper", "querier", "compactor", "operator", "--authority=/tls", "--out=/tls/process", "--force"]
     volumes: ["tls:/tls"]
+    # Otherwise each start would leave a volume without a name.
+    tmpfs: [/data]
 
   # A bucket of the store is a folder.
   make-bucket:
@@ -166,5 +183,9 @@ volumes:
   ingester-3:
   scraper-1:
   scraper-2:
+  querier:
+  compactor:
+  alertmanager-1:
+  alertmanager-2:
   store:
   tls:
