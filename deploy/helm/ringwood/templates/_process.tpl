@@ -90,6 +90,7 @@ spec:
       startupProbe:
         httpGet: {path: {{ .prefix }}/-/healthy, port: http-web}
         periodSeconds: 5
+        timeoutSeconds: 5
         failureThreshold: 720
         terminationGracePeriodSeconds: {{ $grace }}
       livenessProbe:

@@ -140,6 +140,7 @@ spec:
             - {name: cluster, containerPort: 9094}
           readinessProbe:
             httpGet: {path: {{ $prefix }}/-/ready, port: http-web}
+            timeoutSeconds: 5
           securityContext:
             {{- include "ringwood.containerSecurity" . | nindent 12 }}
           resources:

@@ -111,6 +111,7 @@ spec:
             - {name: http-web, containerPort: {{ ((get $own "grafana.ini" | default dict).server).http_port | default 3000 | int }}}
           readinessProbe:
             httpGet: {path: /api/health, port: http-web, scheme: {{ include "ringwood.grafanaScheme" . | upper }}}
+            timeoutSeconds: 5
           securityContext:
             {{- include "ringwood.containerSecurity" . | nindent 12 }}
           resources:

@@ -104,6 +104,7 @@ spec:
             - {name: telemetry, containerPort: 8081}
           readinessProbe:
             httpGet: {path: /readyz, port: telemetry}
+            timeoutSeconds: 5
           securityContext:
             {{- include "ringwood.containerSecurity" . | nindent 12 }}
           resources:

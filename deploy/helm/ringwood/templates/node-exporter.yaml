@@ -87,6 +87,7 @@ spec:
             - {name: http-metrics, containerPort: {{ $port }}}
           readinessProbe:
             httpGet: {path: /, port: http-metrics}
+            timeoutSeconds: 5
           {{- end }}
           securityContext:
             {{- $security := include "ringwood.containerSecurity" . | fromYaml }}
@@ -124,6 +125,7 @@ spec:
             - {name: http-metrics, containerPort: {{ $port }}}
           readinessProbe:
             tcpSocket: {port: http-metrics}
+            timeoutSeconds: 5
           securityContext:
             {{- mergeOverwrite (include "ringwood.containerSecurity" $ | fromYaml) (.containerSecurityContext | default dict) | toYaml | nindent 12 }}
           resources:

@@ -42,6 +42,7 @@ spec:
             - {name: s3, containerPort: 9000}
           readinessProbe:
             tcpSocket: {port: s3}
+            timeoutSeconds: 5
           securityContext:
             {{- include "ringwood.containerSecurity" . | nindent 12 }}
           resources:
