@@ -14,7 +14,7 @@ GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -ldflags=-s -gcflags=all=-dw
 	$(foreach module,$(GO_UNOPTIMIZED),"-gcflags=$(module)/...=-dwarf=false -N -l")'
 
 .DEFAULT_GOAL := help
-.PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages deny lint test-binaries kubernetes-short unit nextest test-neon \
+.PHONY: help run dist kubernetes containers helm cluster cluster-down test build-packages packages web-packages deny lint test-binaries kubernetes-short unit nextest test-neon \
 	dashboards dashboard-packages test-dashboards screenshots release s3-server alertmanager kube-state-metrics real-parts tools \
 	bench bench-memory bench-storage bench-history bench-tenants bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-scale sim-bugs sim-mistakes chaos careless overload many-clusters upgrade figures soak
 
@@ -39,10 +39,14 @@ cluster: release s3-server alertmanager ## Start three ingesters, two scrapers, 
 cluster-down: ## Stop the cluster that `make cluster` started.
 	deploy/cluster down
 
-dist: packages ## Build with profile-guided optimization, write a tarball, a Debian package, an OCI image and an SBOM into dist/, and try each.
-	deploy/optimize $${CARGO_TARGET_DIR:-target}/optimized/ringwood
-	deploy/dist pack $${CARGO_TARGET_DIR:-target}/optimized/ringwood dist
+dist: packages helm ## Build with profile-guided optimization, write a tarball, a Debian package, an image, an SBOM and the chart into dist/, and try each. BINARY=PATH skips the build.
+	$(if $(BINARY),,deploy/optimize $${CARGO_TARGET_DIR:-target}/optimized/ringwood)
+	deploy/dist pack $(or $(BINARY),$${CARGO_TARGET_DIR:-target}/optimized/ringwood) dist
+	deploy/dist chart dist
 	deploy/dist try dist
+
+helm:
+	@[ -x target/tools/helm ] || command -v helm >/dev/null || $(HELM) || { echo "The chart needs Helm, or Go to build it." >&2 && exit 1; }
 
 dashboards: dashboard-packages ## Generate the Grafana dashboards of the chart from deploy/dashboards.
 	cd deploy/dashboards && npm run --silent generate
@@ -189,6 +193,17 @@ kube-state-metrics:
 
 kubernetes: release packages real-parts kube-state-metrics dashboard-packages ## Install, scale and upgrade the Helm chart on a real control plane: make kubernetes ONLY=Operations/edge.
 	$(call kubernetes-test,release) -run "$${ONLY:-Install|Operations|Upgrade|Autoscaling|Join}"
+
+CONTAINER_PARTS = Compose Overload Kubelet
+containers: export PATH := $(CURDIR)/target/tools:$(CURDIR)/target/tools/kubernetes/bin:$(PATH)
+containers: $(if $(BINARY),,release) packages s3-server alertmanager helm ## Run Compose, an overloaded container and the chart on a real kubelet in a QEMU guest (as root): make containers ONLY=Compose BINARY=PATH.
+	$(if $(filter-out $(CONTAINER_PARTS),$(ONLY)),$(error ONLY must be one of: $(CONTAINER_PARTS)))
+	@xtask/toolchain/packages guest
+	tests/support/tools/kubernetes/install $(CURDIR)/target/tools/kubernetes
+	$(if $(filter Overload,$(or $(ONLY),Overload)),cargo test --workspace --test cluster --no-run)
+	tests/e2e/containers/guest/make-disk target/containers
+	tests/e2e/containers/guest/make-inputs $(or $(BINARY),$${CARGO_TARGET_DIR:-target}/release/ringwood) target/containers
+	go test -C tests/e2e/containers -v -timeout=90m -run "$$(echo $(ONLY) | tr ' ' '|')" $(WITH)
 
 upgrade: ## Test a rolling upgrade from the previous version, with both versions in one cluster.
 	tests/e2e/upgrade/build

@@ -40,25 +40,11 @@ impl Site {
         let folder = tempfile::tempdir().unwrap();
         let alertmanager = Receiver::start();
         fs::write(folder.path().join("prometheus.yml"), configuration(&alertmanager, percent).to_string()).unwrap();
-        fs::write(folder.path().join("dns.c"), include_str!("hanging_dns.c")).unwrap();
-        run(Command::new("cc").args(["-shared", "-fPIC", "-o", "dns.so", "dns.c"]).current_dir(&folder));
-        let peers: Vec<String> = free_ports(3).iter().map(|port| format!("127.0.0.1:{port}")).collect();
-        let common =
-            [format!("--cluster.peers={}", peers.join(",")), format!("--bucket.url={}", store.url()), store.setting()];
-        let start = |name: &str, roles: &[&str], own: &[&str]| {
-            let flags: Vec<&str> = common.iter().map(String::as_str).chain(own.iter().copied()).collect();
-            Process::start(folder.path(), name, roles, &flags)
+        let processes = match std::env::var_os("OVERLOAD_CONTAINER") {
+            Some(script) => vec![Process::in_container(Path::new(&script), folder.path(), store)],
+            None => start_cluster(folder.path(), store),
         };
-        let mut processes = Vec::new();
-        for (number, peer) in peers.iter().enumerate() {
-            let address = format!("--grpc.listen-address={peer}");
-            let flags = [&address, "--cluster.bootstrap-expect=3", "--block.window=5m", "--storage.local-retention=5m"];
-            processes.push(start(&format!("ingester-{number}"), &["ingester"], &flags));
-        }
-        processes.push(start("scraper", &["scraper"], &[]));
-        let querier = start("querier", &["querier", "receiver", "ruler"], &["--rules.enable-config-api"]);
-        let port = querier.port;
-        processes.push(querier);
+        let port = processes.last().unwrap().port;
         for Process { name, port, .. } in &processes {
             wait_until(&format!("{name} is ready"), TIMEOUT, || {
                 get(*port, "/-/ready").filter(|(status, _)| *status == 200)
@@ -68,7 +54,44 @@ impl Site {
     }
 }
 
+/// The last process is the querier.
+fn start_cluster(folder: &Path, store: &Store) -> Vec<Process> {
+    fs::write(folder.join("dns.c"), include_str!("hanging_dns.c")).unwrap();
+    run(Command::new("cc").args(["-shared", "-fPIC", "-o", "dns.so", "dns.c"]).current_dir(folder));
+    let peers: Vec<String> = free_ports(3).iter().map(|port| format!("127.0.0.1:{port}")).collect();
+    let common =
+        [format!("--cluster.peers={}", peers.join(",")), format!("--bucket.url={}", store.url()), store.setting()];
+    let start = |name: &str, roles: &[&str], own: &[&str]| {
+        let flags: Vec<&str> = common.iter().map(String::as_str).chain(own.iter().copied()).collect();
+        Process::start(folder, name, roles, &flags)
+    };
+    let mut processes = Vec::new();
+    for (number, peer) in peers.iter().enumerate() {
+        let address = format!("--grpc.listen-address={peer}");
+        let flags = [&address, "--cluster.bootstrap-expect=3", "--block.window=5m", "--storage.local-retention=5m"];
+        processes.push(start(&format!("ingester-{number}"), &["ingester"], &flags));
+    }
+    processes.push(start("scraper", &["scraper"], &[]));
+    processes.push(start("querier", &["querier", "receiver", "ruler"], &["--rules.enable-config-api"]));
+    processes
+}
+
 impl Process {
+    /// Starts all roles through the script of `make containers`. `peak_mib` is then that of the script: the kernel of the guest
+    /// enforces the container's limit, and the script ends with the container.
+    fn in_container(script: &Path, site: &Path, store: &Store) -> Self {
+        let port = free_ports(1)[0];
+        let mut words = vec![port.to_string(), format!("--bucket.url={}", store.url()), store.setting()];
+        let flags = [
+            "--web.enable-remote-write-receiver",
+            "--rules.enable-config-api",
+            "--block.window=5m",
+            "--storage.local-retention=5m",
+        ];
+        words.extend(flags.map(str::to_owned));
+        Self { name: "the container's script".to_owned(), port, running: Running::start(script, site, &words) }
+    }
+
     /// Starts it with a certificate of its own, and the usual soft limit of open files.
     fn start(site: &Path, name: &str, roles: &[&str], flags: &[&str]) -> Self {
         let program = std::env::var_os("OVERLOAD_BINARY").map_or_else(binary, PathBuf::from);

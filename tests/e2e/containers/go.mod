@@ -1,0 +1,7 @@
+module ringwood/tests/e2e/containers
+
+go 1.26.0
+
+require ringwood/tests/e2e/kubernetes v0.0.0
+
+replace ringwood/tests/e2e/kubernetes => ../kubernetes
