@@ -151,9 +151,13 @@ fn of_resources(readings: &Readings, found: &mut Found) {
 
 fn of_work(readings: &Readings, found: &mut Found) {
     let value = |name| readings.value(name);
+    let is_unanswered = readings.increase("bucket_errors_total")
+        >= readings.increase("bucket_request_duration_seconds_count")
+        && readings.risen_by("bucket_errors_total", 1.0).iter().any(|labels| labels.contains("unavailable"));
     let fails_to_ship =
         value("ingester_unshipped_cuts") > 0.0 && readings.risen("ingester_ship_failures_total").is_some();
     for (check, has_failed, text) in [
+        (Check::BucketFailing, is_unanswered, "gets only errors or no answers from the bucket"),
         (Check::BucketFailing, fails_to_ship, "can't upload blocks to the bucket"),
         (Check::FollowerLagging, value("ingester_follower_lag_entries") > 2000.0, "leads a shard whose follower lags"),
         (Check::ConfigReloadFailed, value("config_last_reload_successful") == 0.0, "can't load its configuration"),

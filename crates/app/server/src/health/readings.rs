@@ -50,8 +50,12 @@ impl Readings {
 
     /// The mean of what a histogram has observed since the page before.
     pub(super) fn mean(&self, name: &str) -> f64 {
-        let increase = |suffix| self.of(&format!("{name}_{suffix}")).map(|(_, it)| it.increase).sum::<f64>();
-        increase("sum") / increase("count")
+        self.increase(&format!("{name}_sum")) / self.increase(&format!("{name}_count"))
+    }
+
+    /// By how much all series of a counter have risen since the page before.
+    pub(super) fn increase(&self, name: &str) -> f64 {
+        self.of(name).map(|(_, it)| it.increase).sum()
     }
 
     /// The labels of the series of a counter that has risen last, if one has recently.
