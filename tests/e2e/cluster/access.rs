@@ -34,7 +34,7 @@ const USERS: &str = r#"users:
   matchers: '{namespace=~"zq7own|unused"}'
 "#;
 const EVERYTHING: &str =
-    "query=%7Bnamespace%3D~%22.%2B%22%7D&match[]=%7Bnamespace%3D~%22.%2B%22%7D&label=namespace&step=5";
+    "query=%7Bnamespace%3D~%22.%2B%22%7D&match[]=%7Bnamespace%3D~%22.%2B%22%7D&label=namespace&step=5&seconds=1";
 /// Routes that must show the data of both namespaces to their tenant.
 const FILLED: [&str; 13] = [
     "/api/v1/query",

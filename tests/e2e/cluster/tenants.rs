@@ -121,7 +121,7 @@ fn no_route_shows_the_data_of_other_tenants() {
         .map(|(name, port, flags)| start(folder.path(), &fleet, name, port, &flags));
 
     let now_seconds = stdx::Clock::system().wall_ms() / 1000;
-    let everything = format!("{EVERYTHING}&start={}&end={}&step=5", now_seconds - 60, now_seconds + 60);
+    let everything = format!("{EVERYTHING}&start={}&end={}&step=5&seconds=1", now_seconds - 60, now_seconds + 60);
     let of_pool = format!("{everything}&scrapePool={MARK}-default&labels=%7B%7D");
     let shows_owners = |body: &str| {
         let body = body.replace(&format!("scrape pool \\\"{MARK}-default\\\" not found"), "");

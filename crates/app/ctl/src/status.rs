@@ -378,7 +378,7 @@ mod tests {
         let mut status = status();
         let text = text_of(&status);
         assert!(
-            text.contains("shards: 1 and meta, 1 of them without a leader; 3 replicas, 0 of them damaged; 1 shards"),
+            text.contains("shards: 2 and meta, 1 of them without a leader; 3 replicas, 0 of them damaged; 1 shards"),
             "{text}"
         );
         assert!(text.contains("without a leader: 2. ") && text.ends_with("catalog: 2 blocks, 30 bytes\n"), "{text}");

@@ -158,7 +158,8 @@ mod tests {
         check_range(Some("10"), Some("20"), Some("5m"), Ok(["10", "20", "5m"]));
         let wrong = "the range ends (1970-01-01T00:00:10Z) before it starts (1970-01-01T00:00:20Z)";
         check_range(Some("20"), Some("10"), None, Err(wrong));
-        check_range(Some("soon"), None, None, Err("--start: cannot parse \"soon\" to a valid timestamp"));
+        let message = "--start: cannot parse \"soon\" to a valid timestamp: expected 2026-12-01, 2026-12-01T08:00:00Z or seconds since 1970";
+        check_range(Some("soon"), None, None, Err(message));
     }
 
     #[test]

@@ -101,7 +101,9 @@ impl Certified {
         Self { name, ..self }
     }
 
-    pub(crate) fn expiring(self, expiry_s: i64) -> Self {
+    /// The same with the end of its certificate.
+    #[must_use]
+    pub fn expiring(self, expiry_s: i64) -> Self {
         Self { expiry_s: Some(expiry_s), ..self }
     }
 

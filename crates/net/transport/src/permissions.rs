@@ -132,6 +132,7 @@ mod tests {
                 "Watch",
                 "Status",
                 "Report",
+                "Add",
                 "Get",
                 "List",
                 "Swap",

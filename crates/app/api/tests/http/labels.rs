@@ -67,7 +67,8 @@ fn errors_name_the_labels_that_exceed_the_memory_limit() {
     let process = Process { storage: storage.into(), ..Process::default() };
     let config = ApiConfig { query_memory: ByteSize::kib(1), search_is_enabled: true, ..ApiConfig::default() };
     let server = Server::new(process, config);
-    let message = "query needs more than its 1024 bytes of memory: the labels of {__name__=\"x\"}";
+    let message =
+        "query needs more than its 1024 bytes of memory: the labels of {__name__=\"x\"} (err-ringwood-query-memory)";
     for path in ["label/i/values?match[]=x", "search/label_values?label=i&match[]=x&search[]=0"] {
         server.check_error(&format!("/api/v1/{path}"), 422, "execution", message);
     }

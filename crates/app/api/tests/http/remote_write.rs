@@ -341,7 +341,10 @@ fn what_storage_rejects_is_reported() {
 
     *writes.error.lock().unwrap() = Some(WriteError::Unavailable("no leader".to_owned()));
     let answer = send(&server, V2, &request);
-    assert_eq!((answer.status.as_u16(), answer.body.as_str(), written(&answer)), (503, "no leader\n", [0; 3]));
+    assert_eq!(
+        (answer.status.as_u16(), answer.body.as_str(), written(&answer)),
+        (503, "no leader (err-ringwood-push-busy)\n", [0; 3])
+    );
     assert_eq!(answer.headers[header::RETRY_AFTER], "5");
 }
 

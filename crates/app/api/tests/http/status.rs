@@ -200,7 +200,12 @@ fn admin_endpoints_are_disabled() {
 
 #[test]
 fn the_cluster_status_or_an_error_is_returned() {
-    Server::with_series(0).check_error("/api/v1/status/cluster", 500, "internal", "meta: no leader");
+    Server::with_series(0).check_error(
+        "/api/v1/status/cluster",
+        500,
+        "internal",
+        "meta: no leader (err-ringwood-storage-unavailable)",
+    );
     let process = Process { cluster: Some(r#"{"nodes":3}"#.to_owned()), ..Process::default() };
     Server::new(process, ApiConfig::default()).check_data("/api/v1/status/cluster", r#"{"nodes":3}"#);
 }
