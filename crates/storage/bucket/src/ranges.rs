@@ -155,7 +155,12 @@ impl ByteRanges for BlockRanges {
         // A query that merges many blocks polls their reads only in turns, and an unpolled read would keep a permit of the
         // bucket.
         let source = self.clone();
-        async move { Ok(Driven::new(inherit(async move { source.read_all(ranges).await })).await?) }.boxed()
+        async move {
+            let span = telemetry::Span::child("read from a block").with("key", &source.key);
+            let reading = span.run(async move { source.read_all(ranges).await });
+            Ok(Driven::new(inherit(reading)).await?)
+        }
+        .boxed()
     }
 
     fn discard(&self, range: Range<u64>) {
