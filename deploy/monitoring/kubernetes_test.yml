@@ -56,6 +56,7 @@ tests:
             exp_annotations:
               summary: "Container c of pod web/a ends again and again."
               runbook: docs/kubernetes-alerts.md#podcrashlooping
+              runbook_url: "/docs/kubernetes-alerts.md#podcrashlooping"
   - name: a deployment that lacks pods, and one that is being updated
     interval: 1m
     input_series:
@@ -79,6 +80,7 @@ tests:
             exp_annotations:
               summary: "Deployment web/a has fewer available pods than it should have."
               runbook: docs/kubernetes-alerts.md#replicas-are-missing
+              runbook_url: "/docs/kubernetes-alerts.md#replicas-are-missing"
   - name: an API server with errors
     interval: 1m
     input_series:
@@ -94,6 +96,7 @@ tests:
             exp_annotations:
               summary: "The API server answers 10% of all requests with errors."
               runbook: docs/kubernetes-alerts.md#apiservererrors
+              runbook_url: "/docs/kubernetes-alerts.md#apiservererrors"
   - name: a volume that is full soon, and one that is only small
     interval: 5m
     input_series:
@@ -113,6 +116,7 @@ tests:
             exp_annotations:
               summary: "Volume web/a has 7.5% left, and is full within four days at this rate."
               runbook: docs/kubernetes-alerts.md#volumefilling
+              runbook_url: "/docs/kubernetes-alerts.md#volumefilling"
   - name: nodes that are not ready, full, without memory or with a wrong clock
     interval: 5m
     input_series:
@@ -139,7 +143,7 @@ tests:
         alertname: NodeNotReady
         exp_alerts:
           - exp_labels: {severity: warning, node: a}
-            exp_annotations: {summary: "Node a is not ready.", runbook: "docs/kubernetes-alerts.md#nodenotready"}
+            exp_annotations: {summary: "Node a is not ready.", runbook: "docs/kubernetes-alerts.md#nodenotready", runbook_url: "/docs/kubernetes-alerts.md#nodenotready"}
       - eval_time: 150m
         alertname: NodeDiskFilling
         exp_alerts:
@@ -147,6 +151,7 @@ tests:
             exp_annotations:
               summary: "/dev/sda1 on a has 15% left, and is full within a day at this rate."
               runbook: docs/kubernetes-alerts.md#nodediskfilling
+              runbook_url: "/docs/kubernetes-alerts.md#nodediskfilling"
       - eval_time: 150m
         alertname: NodeMemoryExhausted
         exp_alerts:
@@ -154,6 +159,7 @@ tests:
             exp_annotations:
               summary: "a uses 98% of its memory: pods will be killed."
               runbook: docs/kubernetes-alerts.md#nodememoryexhausted
+              runbook_url: "/docs/kubernetes-alerts.md#nodememoryexhausted"
       - eval_time: 150m
         alertname: NodeClockWrong
         exp_alerts:
@@ -161,6 +167,7 @@ tests:
             exp_annotations:
               summary: "The clock of a is wrong, or not synchronised."
               runbook: docs/kubernetes-alerts.md#nodeclockwrong
+              runbook_url: "/docs/kubernetes-alerts.md#nodeclockwrong"
   - name: targets, pods and jobs that fail
     interval: 1m
     input_series:
@@ -196,6 +203,7 @@ tests:
             exp_annotations:
               summary: "This alert always fires. A receiver that stops getting it knows that no alert arrives."
               runbook: docs/kubernetes-alerts.md#watchdog
+              runbook_url: "/docs/kubernetes-alerts.md#watchdog"
       - eval_time: 30m
         alertname: TargetsDown
         exp_alerts:
@@ -203,11 +211,12 @@ tests:
             exp_annotations:
               summary: "50 % of the targets of job shop do not respond."
               runbook: docs/kubernetes-alerts.md#targetsdown
+              runbook_url: "/docs/kubernetes-alerts.md#targetsdown"
       - eval_time: 30m
         alertname: PodNotReady
         exp_alerts:
           - exp_labels: {severity: warning, namespace: web, pod: a}
-            exp_annotations: {summary: "Pod web/a does not run.", runbook: "docs/kubernetes-alerts.md#podnotready"}
+            exp_annotations: {summary: "Pod web/a does not run.", runbook: "docs/kubernetes-alerts.md#podnotready", runbook_url: "/docs/kubernetes-alerts.md#podnotready"}
       - eval_time: 30m
         alertname: StatefulSetReplicasMissing
         exp_alerts:
@@ -215,6 +224,7 @@ tests:
             exp_annotations:
               summary: "StatefulSet web/db has fewer ready pods than it should have."
               runbook: docs/kubernetes-alerts.md#replicas-are-missing
+              runbook_url: "/docs/kubernetes-alerts.md#replicas-are-missing"
       - eval_time: 30m
         alertname: DaemonSetPodsMissing
         exp_alerts:
@@ -222,11 +232,12 @@ tests:
             exp_annotations:
               summary: "DaemonSet web/log does not run on all its nodes."
               runbook: docs/kubernetes-alerts.md#replicas-are-missing
+              runbook_url: "/docs/kubernetes-alerts.md#replicas-are-missing"
       - eval_time: 30m
         alertname: JobFailed
         exp_alerts:
           - exp_labels: {severity: warning, namespace: web, job_name: j, condition: "true"}
-            exp_annotations: {summary: "Job web/j has failed.", runbook: "docs/kubernetes-alerts.md#jobfailed"}
+            exp_annotations: {summary: "Job web/j has failed.", runbook: "docs/kubernetes-alerts.md#jobfailed", runbook_url: "/docs/kubernetes-alerts.md#jobfailed"}
   - interval: 1m
     input_series:
       - {series: 'kube_node_info{cluster="a", node="n", instance="1"}', values: 1x20}
@@ -240,6 +251,7 @@ tests:
             exp_annotations:
               summary: 2 instances of kube-state-metrics report the same objects.
               runbook: docs/kubernetes-alerts.md#objectsreportedtwice
+              runbook_url: "/docs/kubernetes-alerts.md#objectsreportedtwice"
   - name: a lost target is remembered until it returns
     interval: 1m
     input_series:

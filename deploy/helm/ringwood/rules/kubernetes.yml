@@ -140,6 +140,7 @@ groups:
         annotations:
           summary: "This alert always fires. A receiver that stops getting it knows that no alert arrives."
           runbook: docs/kubernetes-alerts.md#watchdog
+          runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#watchdog"
       - alert: TargetsDown
         expr: |
           100 * (1 - avg by (cluster, job, namespace) (up)) > 10
@@ -148,6 +149,7 @@ groups:
         annotations:
           summary: "{{ $value | printf \"%.0f\" }} % of the targets of job {{ $labels.job }} do not respond."
           runbook: docs/kubernetes-alerts.md#targetsdown
+          runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#targetsdown"
       - alert: ObjectsReportedTwice
         expr: |
           max by (cluster) (count by (cluster, node) (kube_node_info)) > 1
@@ -156,6 +158,7 @@ groups:
         annotations:
           summary: "{{ $value }} instances of kube-state-metrics report the same objects."
           runbook: docs/kubernetes-alerts.md#objectsreportedtwice
+          runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#objectsreportedtwice"
       - alert: NodeNotReady
         expr: |
           max by (cluster, node) (kube_node_status_condition{condition="Ready", status="true"}) == 0
@@ -166,6 +169,7 @@ groups:
         annotations:
           summary: "Node {{ $labels.node }} is not ready."
           runbook: docs/kubernetes-alerts.md#nodenotready
+          runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#nodenotready"
       - alert: NodeDiskFilling
         expr: |
           max by (cluster, instance, device) (
@@ -179,6 +183,7 @@ groups:
         annotations:
           summary: "{{ $labels.device }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} left, and is full within a day at this rate."
           runbook: docs/kubernetes-alerts.md#nodediskfilling
+          runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#nodediskfilling"
       - alert: NodeMemoryExhausted
         expr: instance:node_memory_utilisation:ratio > 0.95
         for: 15m
@@ -186,6 +191,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory: pods will be killed."
           runbook: docs/kubernetes-alerts.md#nodememoryexhausted
+          runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#nodememoryexhausted"
       - alert: NodeClockWrong
         expr: |
           abs(node_timex_offset_seconds{job="node-exporter"}) > 0.1
@@ -197,6 +203,7 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.instance }} is wrong, or not synchronised."
           runbook: docs/kubernetes-alerts.md#nodeclockwrong
+          runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#nodeclockwrong"
       - alert: PodCrashLooping
         expr: |
           max by (cluster, namespace, pod, container) (
@@ -207,6 +214,7 @@ groups:
         annotations:
           summary: "Container {{ $labels.container }} of pod {{ $labels.namespace }}/{{ $labels.pod }} ends again and again."
           runbook: docs/kubernetes-alerts.md#podcrashlooping
+          runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#podcrashlooping"
       - alert: PodNotReady
         expr: |
           sum by (cluster, namespace, pod) (
@@ -219,6 +227,7 @@ groups:
         annotations:
           summary: "Pod {{ $labels.namespace }}/{{ $labels.pod }} does not run."
           runbook: docs/kubernetes-alerts.md#podnotready
+          runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#podnotready"
       - alert: DeploymentReplicasMissing
         expr: |
           kube_deployment_spec_replicas > kube_deployment_status_replicas_available
@@ -229,6 +238,7 @@ groups:
         annotations:
           summary: "Deployment {{ $labels.namespace }}/{{ $labels.deployment }} has fewer available pods than it should have."
           runbook: docs/kubernetes-alerts.md#replicas-are-missing
+          runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#replicas-are-missing"
       - alert: StatefulSetReplicasMissing
         expr: |
           kube_statefulset_replicas > kube_statefulset_status_replicas_ready
@@ -239,6 +249,7 @@ groups:
         annotations:
           summary: "StatefulSet {{ $labels.namespace }}/{{ $labels.statefulset }} has fewer ready pods than it should have."
           runbook: docs/kubernetes-alerts.md#replicas-are-missing
+          runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#replicas-are-missing"
       - alert: DaemonSetPodsMissing
         expr: |
           kube_daemonset_status_desired_number_scheduled > kube_daemonset_status_number_available
@@ -249,6 +260,7 @@ groups:
         annotations:
           summary: "DaemonSet {{ $labels.namespace }}/{{ $labels.daemonset }} does not run on all its nodes."
           runbook: docs/kubernetes-alerts.md#replicas-are-missing
+          runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#replicas-are-missing"
       - alert: JobFailed
         expr: kube_job_failed{condition="true"} > 0
         for: 5m
@@ -256,6 +268,7 @@ groups:
         annotations:
           summary: "Job {{ $labels.namespace }}/{{ $labels.job_name }} has failed."
           runbook: docs/kubernetes-alerts.md#jobfailed
+          runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#jobfailed"
       - alert: VolumeFilling
         expr: |
           min by (cluster, namespace, persistentvolumeclaim) (
@@ -268,6 +281,7 @@ groups:
         annotations:
           summary: "Volume {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} left, and is full within four days at this rate."
           runbook: docs/kubernetes-alerts.md#volumefilling
+          runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#volumefilling"
       - alert: ApiServerErrors
         expr: |
           sum by (cluster) (code_resource:apiserver_request_total:rate5m{code=~"5.."})
@@ -277,3 +291,4 @@ groups:
         annotations:
           summary: "The API server answers {{ $value | humanizePercentage }} of all requests with errors."
           runbook: docs/kubernetes-alerts.md#apiservererrors
+          runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#apiservererrors"
