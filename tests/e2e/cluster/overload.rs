@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use stdx::Clock;
 
 use self::loads::Loads;
-use self::site::{INTERVAL_SECONDS, MEMORY_MIB, QUIET_TARGETS, Site};
+use self::site::{MEMORY_MIB, QUIET_TARGETS, Site, interval_seconds};
 use crate::chaos::number;
 use crate::cluster::{TIMEOUT, wait_until};
 use crate::http::{get, post_with};
@@ -28,9 +28,10 @@ fn one_tenant_takes_no_process_down_and_costs_another_no_scrape_and_no_alert() {
     let Some(store) = Store::start() else { return };
     let seconds = number("OVERLOAD_SECONDS").unwrap_or(10) as i64;
     let percent = number("OVERLOAD_PERCENT").unwrap_or(5) as usize;
+    let interval = interval_seconds();
     let site = Site::start(&store, percent);
     // Each evaluation fires an alert of its own.
-    let expr = format!("count_values('tick', floor(vector(time() / {INTERVAL_SECONDS}))) and on () page_total");
+    let expr = format!("count_values('tick', floor(vector(time() / {interval}))) and on () page_total");
     store_group(site.port, QUIET, &json!({"name": "ticks", "rules": [{"alert": "Tick", "expr": expr}]}));
     store_group(site.port, LOUD, &loads::rule_group());
     wait_until("the quiet tenant has all targets, and an alert", TIMEOUT, || {
@@ -38,10 +39,10 @@ fn one_tenant_takes_no_process_down_and_costs_another_no_scrape_and_no_alert() {
     });
 
     store.set(StoreFault::HangsSomeReads);
-    let first = now_seconds() / INTERVAL_SECONDS + 1;
-    let end = first + seconds / INTERVAL_SECONDS;
+    let first = now_seconds() / interval + 1;
+    let end = first + seconds / interval;
     let loads = Loads::new(site.port, percent);
-    let loading = std::thread::spawn(move || loads.run_until(end * INTERVAL_SECONDS));
+    let loading = std::thread::spawn(move || loads.run_until(end * interval));
     let slowest_probe = probe_until(&site, || loading.is_finished());
     eprintln!("responses to the loud tenant: {:?}", loading.join().unwrap());
     eprintln!("hanging reads: {}; slowest probe: {slowest_probe:?}", store.set(StoreFault::Nothing));
@@ -49,8 +50,8 @@ fn one_tenant_takes_no_process_down_and_costs_another_no_scrape_and_no_alert() {
         eprintln!("peak of {}: {} MiB", process.name, process.peak_mib());
     }
 
-    let length = (end - first) * INTERVAL_SECONDS;
-    let scrapes = format!("sum(sum_over_time(up[{length}s] @ {}))", end * INTERVAL_SECONDS);
+    let length = (end - first) * interval;
+    let scrapes = format!("sum(sum_over_time(up[{length}s] @ {}))", end * interval);
     let due = (end - first) * QUIET_TARGETS;
     wait_until("no scrape is missing", TIMEOUT, || quiet_value(site.port, &scrapes).filter(|count| *count >= due));
     wait_until("no alert is missing", TIMEOUT, || ticks(&site).is_superset(&(first..end).collect()).then_some(()));

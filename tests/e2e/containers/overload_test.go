@@ -14,6 +14,7 @@ var (
 	memoryMiB = flag.Int("memory", 300, "memory limit of the overloaded container in MiB")
 	percent   = flag.Int("percent", 5, "size of the loads, in percent of those of make overload")
 	minutes   = flag.Int("minutes", 3, "duration of the loads")
+	interval  = flag.Int("interval", 15, "interval of the second tenant's scrapes and rules in seconds")
 )
 
 // TestOverload runs the test of `make overload` against one container that has all roles, and one of the guest's two cores.
@@ -30,6 +31,7 @@ func TestOverload(t *testing.T) {
 		"OVERLOAD_CONTAINER="+absolute("guest/overloaded"),
 		fmt.Sprintf("OVERLOAD_LIMITS=--memory=%dm --cpus=1", *memoryMiB),
 		fmt.Sprint("OVERLOAD_PERCENT=", *percent),
+		fmt.Sprint("OVERLOAD_INTERVAL=", *interval),
 		fmt.Sprint("OVERLOAD_SECONDS=", 60**minutes))
 	loads.Stdout = os.Stdout
 	loads.Stderr = os.Stderr

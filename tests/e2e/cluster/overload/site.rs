@@ -18,8 +18,11 @@ use crate::store::Store;
 
 pub(super) const MEMORY_MIB: u64 = 1024;
 pub(super) const QUIET_TARGETS: i64 = 10;
+
 /// The interval of the quiet tenant's scrapes and rules.
-pub(super) const INTERVAL_SECONDS: i64 = 5;
+pub(super) fn interval_seconds() -> i64 {
+    crate::chaos::number("OVERLOAD_INTERVAL").unwrap_or(5) as i64
+}
 
 pub(super) struct Site {
     pub(super) processes: Vec<Process>,
@@ -141,7 +144,7 @@ fn configuration(alertmanager: &Receiver, percent: usize) -> Value {
         (0..count).map(target).collect::<Vec<_>>()
     };
     let local = |_| "127.0.0.1".to_owned();
-    let interval = format!("{INTERVAL_SECONDS}s");
+    let interval = format!("{}s", interval_seconds());
     json!({
         "global": {"evaluation_interval": interval},
         "alerting": {"alertmanagers": [{"static_configs": [{"targets": [format!("127.0.0.1:{}", alertmanager.port)]}]}]},
