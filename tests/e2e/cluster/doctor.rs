@@ -97,7 +97,7 @@ fn first_problem(cluster: &Cluster, texts: &[&str]) -> Value {
         let first = report["problems"][0]["text"].as_str().or(report["error"].as_str()).unwrap_or_default();
         texts.iter().any(|text| first.contains(text))
     };
-    wait_for_report(cluster, &format!("the doctor names one of {texts:?} first"), 1, is_named)["problems"][0].take()
+    wait_for_report(cluster, &format!("the doctor names one of {texts:?} first"), 1, is_named)["problems"][0].clone()
 }
 
 fn wait_until_healthy(cluster: &Cluster) {
