@@ -3,12 +3,12 @@ ingester:
   replicas: 9
   persistentVolume: {size: 100Gi}
   resources:
-    requests: {cpu: "2", memory: 20Gi}
+    requests: {cpu: "2", memory: 7Gi}
     limits: {memory: 20Gi}
 scraper:
   replicas: 6
   resources:
-    requests: {cpu: 500m, memory: 6Gi}
+    requests: {cpu: 500m, memory: 1Gi}
 querier:
   replicas: 4
   extraArgs: [--query.cache-bytes=2GiB, --query.memory-limit=2GiB]

@@ -2,11 +2,11 @@
 ingester:
   persistentVolume: {size: 50Gi}
   resources:
-    requests: {cpu: 500m, memory: 6Gi}
+    requests: {cpu: 500m, memory: 2Gi}
     limits: {memory: 6Gi}
 scraper:
   resources:
-    requests: {cpu: 250m, memory: 2Gi}
+    requests: {cpu: 250m, memory: 512Mi}
 querier:
   resources:
     requests: {cpu: "1", memory: 2Gi}

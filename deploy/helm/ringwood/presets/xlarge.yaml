@@ -4,12 +4,12 @@ ingester:
   replicas: 21
   persistentVolume: {size: 200Gi}
   resources:
-    requests: {cpu: "4", memory: 86Gi}
+    requests: {cpu: "4", memory: 29Gi}
     limits: {memory: 86Gi}
 scraper:
   replicas: 6
   resources:
-    requests: {cpu: 500m, memory: 6Gi}
+    requests: {cpu: 500m, memory: 1Gi}
 querier:
   replicas: 8
   extraArgs: [--query.cache-bytes=8GiB, --query.memory-limit=4GiB]

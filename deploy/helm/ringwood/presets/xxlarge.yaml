@@ -4,12 +4,12 @@ ingester:
   replicas: 189
   persistentVolume: {size: 200Gi}
   resources:
-    requests: {cpu: "4", memory: 96Gi}
+    requests: {cpu: "4", memory: 32Gi}
     limits: {memory: 96Gi}
 scraper:
   replicas: 6
   resources:
-    requests: {cpu: 500m, memory: 6Gi}
+    requests: {cpu: 500m, memory: 1Gi}
 querier:
   replicas: 48
   extraArgs: [--query.cache-bytes=8GiB, --query.memory-limit=4GiB]
