@@ -8,7 +8,7 @@ use std::process::Command;
 use processes::free_ports;
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
+use crate::cluster::{Cluster, Options, TIMEOUT, binary, wait_until};
 use crate::fleet::Fleet;
 use crate::http::{get, get_json, post_with, query};
 use crate::running::Running;
@@ -93,7 +93,15 @@ fn promtool_collects_profiles_with_the_names_of_functions() {
         return testkit::skip("profiles", "there is no promtool: `make real-parts` builds it");
     };
     let folder = tempfile::tempdir().unwrap();
-    let (_server, port) = Running::single(folder.path(), &[]);
+    let port = free_ports(1)[0];
+    // At the default rate, the heap of an empty server has only a few samples.
+    let words = [
+        "_RJEM_MALLOC_CONF=lg_prof_sample:15".to_owned(),
+        binary().display().to_string(),
+        format!("--web.listen-address=127.0.0.1:{port}"),
+    ];
+    let _server = Running::start(Path::new("env"), folder.path(), &words);
+    wait_until("the process is ready", TIMEOUT, || get(port, "/-/ready").filter(|(status, _)| *status == 200));
     let mut collecting = Command::new(promtool)
         .args(["debug", "all", &format!("http://127.0.0.1:{port}")])
         .current_dir(&folder)
