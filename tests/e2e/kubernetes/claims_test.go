@@ -40,7 +40,7 @@ func TestInstallWithoutDefaultClass(t *testing.T) {
 	if after := r.Do(t, "kubectl", "get", "pvc", "--output=jsonpath={..uid}"); after != claims {
 		t.Errorf("the claims were %s, and are %s", claims, after)
 	}
-	if r.tryUpgrade("alertmanager.alertmanagerSpec.alertmanagerConfiguration.name=a") == nil {
+	if r.tryUpgrade("alertmanager.alertmanagerSpec.useExistingSecret=true") == nil {
 		t.Error("a value that silences alerts was accepted")
 	}
 }
