@@ -269,6 +269,7 @@ fuzz-promql: release tools ## Compare the PromQL engine, and then whole clusters
 
 fuzz-monitors: tools ## Compare the translation of random monitoring objects with prometheus-operator: make fuzz-monitors CLUSTERS=5000 SEED=1.
 	CLUSTERS=$${CLUSTERS:-5000} cargo test --package ringwood-monitors --test operator -- --nocapture --ignored random
+	cargo test --package ringwood-alertmanager_config --test config_objects -- --ignored
 
 promqltest-cluster: release ## Run Prometheus' PromQL test scripts on clusters: make promqltest-cluster RINGWOOD_SHARED=DIR (has conformance/promqltest).
 	for options in --shards=1 "--shards=1 --ship" --shards=4 "--shards=4 --ship" "--shards=4 --ship --compact" "--shards=4 --ship --compact --slice=1m --queriers=3"; do \

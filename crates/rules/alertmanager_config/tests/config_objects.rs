@@ -87,6 +87,7 @@ fn lines(path: &str, value: &Value) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs prometheus-operator, which takes minutes to compile: make fuzz-monitors"]
 fn the_recorded_output_is_that_of_the_operator() {
     let Some(program) = testkit::tool("operator-config") else {
         return testkit::skip("a comparison with prometheus-operator", "`make tools` builds operator-config");
