@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use jemalloc_pprof::{PROF_CTL, StackProfile, WeightedStack};
+use jemalloc_pprof::{Mapping, PROF_CTL, StackProfile, WeightedStack};
 use pprof::{ProfilerGuard, ProfilerGuardBuilder};
 use stdx::{Clock, CpuPool};
 
@@ -64,7 +64,7 @@ impl Profiler {
     pub async fn heap(&self) -> Result<Vec<u8>, ProfileError> {
         self.choose_folder()?;
         let mut allocator = PROF_CTL.as_ref().ok_or(ProfileError::HeapIsOff)?.lock().await;
-        self.thread.run(move || allocator.dump_pprof()).await.map_err(ProfileError::Heap)
+        self.thread.run(move || allocator.dump_profile().map(encode_heap)).await.map_err(ProfileError::Heap)
     }
 
     fn choose_folder(&self) -> std::io::Result<()> {
@@ -91,10 +91,44 @@ fn start_sampler() -> pprof::Result<ProfilerGuard<'static>> {
 fn finish(sampler: ProfilerGuard<'static>) -> Result<Vec<u8>, ProfileError> {
     let report = sampler.report().build_unresolved()?;
     drop(sampler);
-    let mut profile = StackProfile::default();
+    let mut profile = StackProfile { mappings: vec![whole_process()], ..StackProfile::default() };
     for (stack, count) in report.data {
         let addrs = stack.frames.iter().rev().map(|frame| frame.ip).filter(|address| *address != 0).collect();
         profile.push_stack(WeightedStack { addrs, weight: count as f64 * 1e9 / f64::from(FREQUENCY) }, None);
     }
     Ok(profile.to_pprof(("cpu", "nanoseconds"), ("cpu", "nanoseconds"), None))
+}
+
+/// `go tool pprof` asks the server for the names of all addresses that lie in no mapping with names.
+fn whole_process() -> Mapping {
+    Mapping {
+        memory_start: 0,
+        memory_end: usize::MAX,
+        memory_offset: 0,
+        file_offset: 0,
+        pathname: "ringwood".into(),
+        build_id: None,
+    }
+}
+
+/// Each stack ends with the caller of the allocator.
+fn encode_heap(mut profile: StackProfile) -> Vec<u8> {
+    for (stack, _) in &mut profile.stacks {
+        let last_caller = stack.addrs.iter().rposition(|address| !is_in_allocator(*address));
+        stack.addrs.truncate(last_caller.unwrap_or(0) + 1);
+    }
+    StackProfile { mappings: vec![whole_process()], ..profile }.to_pprof(
+        ("inuse_space", "bytes"),
+        ("space", "bytes"),
+        None,
+    )
+}
+
+/// jemalloc's functions are those without a Rust path.
+fn is_in_allocator(return_address: usize) -> bool {
+    let mut name = String::new();
+    backtrace::resolve(std::ptr::without_provenance_mut(return_address), |symbol| {
+        name = symbol.name().map(|it| format!("{it:#}")).unwrap_or_default();
+    });
+    !name.contains("::") || name.contains("alloc::raw_vec::") || name.starts_with("__rustc::")
 }

@@ -12,8 +12,8 @@ const RAFT_HANDLE: &str = "openraft::raft::";
 /// The filter of a level. Modules that it does not name log from `info` up.
 pub(super) fn filter(level: &str) -> Result<EnvFilter, LogLevelError> {
     let parts: Vec<String> = level.split(',').map(normalized).filter(|part| !part.is_empty()).collect();
-    // openraft logs the details of each election at info.
-    let directives = format!("info,openraft=error,{RAFT_HANDLE}=off,{}", parts.join(","));
+    // openraft logs the details of each election at info, and pprof each start of its timer.
+    let directives = format!("info,openraft=error,pprof=warn,{RAFT_HANDLE}=off,{}", parts.join(","));
     EnvFilter::builder().parse(directives).map_err(|_| LogLevelError::Level(level.to_owned()))
 }
 
