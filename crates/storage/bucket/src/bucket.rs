@@ -122,6 +122,11 @@ impl Bucket {
         store::endpoint_of(&self.core.config)
     }
 
+    /// The settings with which another machine finds this bucket, without credentials: see [`BucketConfig::located`].
+    pub fn location(&self) -> std::collections::BTreeMap<String, String> {
+        store::location_of(&self.core.config)
+    }
+
     /// Whether it is a local directory.
     pub fn is_folder(&self) -> bool {
         self.core.folder.is_some()

@@ -1,5 +1,6 @@
 //! Opens the supported object stores.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -65,6 +66,36 @@ pub(crate) fn endpoint_of(config: &BucketConfig) -> Option<String> {
         "gs" => of::<GoogleCloudStorageBuilder>(config),
         "az" => of::<MicrosoftAzureBuilder>(config),
         _ => None,
+    }
+}
+
+/// The settings that locate an S3 bucket. Requests to other stores carry tokens, so only their user chooses an endpoint.
+const LOCATION: [AmazonS3ConfigKey; 3] =
+    [AmazonS3ConfigKey::Endpoint, AmazonS3ConfigKey::VirtualHostedStyleRequest, AmazonS3ConfigKey::Region];
+
+pub(crate) fn location_of(config: &BucketConfig) -> Values {
+    let builder = configured::<AmazonS3Builder>(config, &variables_of_process(), &Files::new());
+    let Some(builder) = builder.ok().filter(|_| config.url.starts_with("s3://")) else { return Values::new() };
+    // An endpoint of AWS may be private, and the public one has the same buckets.
+    let endpoint = endpoint_of(config).filter(|url| !url.contains('@') && !url.contains(".amazonaws.com"));
+    let value_of = |key| match key {
+        AmazonS3ConfigKey::Endpoint => endpoint.clone(),
+        AmazonS3ConfigKey::VirtualHostedStyleRequest if endpoint.is_none() => None,
+        key => builder.get(&key),
+    };
+    LOCATION.into_iter().filter_map(|key| Some((key.as_ref().to_owned(), value_of(key)?))).collect()
+}
+
+impl BucketConfig {
+    /// Completes the settings with [those of another process](crate::Bucket::location), unless they or the environment name an endpoint.
+    #[must_use]
+    pub fn located(mut self, mut location: BTreeMap<String, String>) -> Self {
+        if self.url.starts_with("s3://") && endpoint_of(&self).is_none() {
+            for (name, value) in LOCATION.iter().filter_map(|key| location.remove_entry(key.as_ref())) {
+                self.settings.entry(name).or_insert(value);
+            }
+        }
+        self
     }
 }
 

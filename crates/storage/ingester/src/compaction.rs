@@ -127,6 +127,7 @@ impl Compaction for CompactionService {
         let retention_ms = limits.and_then(|limits| limits.time.map(|_| limits.time_ms()));
         Ok(Response::new(wire::StorageReply {
             bucket_url: self.bucket.url().to_owned(),
+            bucket_location: self.bucket.location(),
             has_key,
             retention_ms,
             is_reconfiguring: self.is_reconfiguring(&state),

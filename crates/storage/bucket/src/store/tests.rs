@@ -1,7 +1,5 @@
 //! How settings, variables and files configure a client.
 
-use std::collections::BTreeMap;
-
 use super::*;
 
 /// Reads `NAME=VALUE NAME=VALUE`.
@@ -93,4 +91,18 @@ fn a_plain_http_endpoint_enables_http() {
     }
     assert_eq!(allows("", "aws_endpoint=http://localhost:9000 AWS_ALLOW_HTTP=false"), "false");
     assert_eq!(allows("AWS_ALLOW_HTTP=false", "aws_endpoint=http://localhost:9000"), "false");
+}
+
+#[test]
+fn a_command_takes_the_location_of_a_bucket_and_no_credentials() {
+    let config = |settings| BucketConfig { settings: pairs(settings), ..BucketConfig::new("s3://metrics") };
+    let located = |own, cluster| config(own).located(location_of(&config(cluster))).settings;
+    let cluster = "endpoint=http://store region=a access_key_id=x secret_access_key=y";
+    assert_eq!(
+        located("", cluster),
+        pairs("aws_endpoint=http://store aws_region=a aws_virtual_hosted_style_request=false")
+    );
+    assert_eq!(located("endpoint=http://tunnel", cluster), pairs("endpoint=http://tunnel"));
+    assert_eq!(located("", "endpoint=https://s3.a.vpce.amazonaws.com region=a"), pairs("aws_region=a"));
+    assert_eq!(config("").located(pairs("aws_proxy_url=http://other")).settings, pairs(""));
 }
