@@ -226,6 +226,7 @@ fn config(number: u64, tenant: &TenantId) -> ruler::Config {
         outage_tolerance: hour,
         grace_period: Duration::ZERO,
         optional_metrics: None,
+        optional_metrics_in: None,
     }
 }
 

@@ -66,6 +66,7 @@ pub(crate) struct Shared {
     pub(crate) outage_tolerance: Duration,
     pub(crate) grace_period: Duration,
     pub(crate) optional_metrics: Option<Matcher>,
+    pub(crate) optional_metrics_in: Option<Matcher>,
     pub(crate) context: Mutex<Context>,
 }
 

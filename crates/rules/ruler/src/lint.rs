@@ -111,6 +111,8 @@ impl Linter<'_> {
     }
 
     async fn check_selectors(&self, rule: &Rule, checked: &mut Checked) -> Result<(), QueryError> {
+        let are_all_optional =
+            self.shared.optional_metrics_in.as_ref().is_some_and(|files| files.matches(&self.group.file));
         for selector in rule.expected_selectors() {
             let matchers = narrow(selector, &self.group.scope);
             let read_at_ms = self.shared.clock.wall_ms();
@@ -130,7 +132,7 @@ impl Linter<'_> {
                 selector.iter().partition(|matcher| matcher.name() == METRIC_NAME && matcher.op() == MatchOp::Equal);
             let metric = names.first().map_or("", |name| name.value());
             let is_optional = self.shared.optional_metrics.as_ref().is_some_and(|optional| optional.matches(metric));
-            if !is_optional && self.some_series(&matchers, last(DAY_MS), any).await?.is_empty() {
+            if !is_optional && !are_all_optional && self.some_series(&matchers, last(DAY_MS), any).await?.is_empty() {
                 let others: Vec<String> = others.iter().map(ToString::to_string).collect();
                 let braces = if others.is_empty() { String::new() } else { format!("{{{}}}", others.join(",")) };
                 checked.findings.push(format!("{metric}{braces} matches no series of the last day"));

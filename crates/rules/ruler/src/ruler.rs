@@ -64,6 +64,8 @@ pub struct Config {
     pub grace_period: Duration,
     /// Matches the names of metrics that rules may select although they have no series.
     pub optional_metrics: Option<Matcher>,
+    /// Matches the paths of the files in which that holds for all metrics.
+    pub optional_metrics_in: Option<Matcher>,
 }
 
 impl Config {

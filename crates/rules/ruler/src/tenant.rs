@@ -95,6 +95,7 @@ impl Common {
             outage_tolerance: config.outage_tolerance,
             grace_period: config.grace_period,
             optional_metrics: config.optional_metrics.clone(),
+            optional_metrics_in: config.optional_metrics_in.clone(),
             context: Mutex::default(),
             clock: self.clock.clone(),
         }

@@ -48,7 +48,8 @@
 {{- end }}
 {{- $sections := cat (include "ringwood.querierSections" .) (include "ringwood.alertmanagers" .) }}
 {{- $files := include "ringwood.files" (dict "root" . "sections" $sections) | fromYaml }}
-{{- $defaults := dict }}
+{{- /* The default rules also cover objects that a cluster may not have. */}}
+{{- $defaults := dict "RULES_OPTIONAL_METRICS_IN" "/etc/ringwood-rules/.*|/etc/ringwood/rules-(ringwood|kubernetes).yml" }}
 {{- if not $spec.externalUrl }}
 {{- $_ := set $defaults "WEB_EXTERNAL_URL" (include "ringwood.entranceUrl" (dict "root" . "values" .Values.prometheus "prefix" $prefix)) }}
 {{- end }}

@@ -86,8 +86,11 @@ pub(crate) struct RuleFlags {
     )]
     pub(crate) batch_size: usize,
     /// Regular expression for the names of metrics that may have no series. Rules that select others without series get a warning.
-    #[arg(long = "rules.optional-metrics", env = "RINGWOOD_RULES_OPTIONAL_METRICS", value_parser = metric_names)]
+    #[arg(long = "rules.optional-metrics", env = "RINGWOOD_RULES_OPTIONAL_METRICS", value_parser = names)]
     pub(crate) optional_metrics: Option<Matcher>,
+    /// Regular expression for the paths of rule files in which all metrics may have no series.
+    #[arg(long = "rules.optional-metrics-in", env = "RINGWOOD_RULES_OPTIONAL_METRICS_IN", value_name = "FILES", value_parser = names)]
+    pub(crate) optional_metrics_in: Option<Matcher>,
     /// Maximum number of series in the result of a rule. A rule with more fails. 0: no limit.
     #[arg(long = "rules.max-results", env = "RINGWOOD_RULES_MAX_RESULTS", default_value_t = 999_999)]
     pub(crate) max_results: usize,
@@ -134,6 +137,6 @@ impl NamespaceTenant {
     }
 }
 
-fn metric_names(pattern: &str) -> Result<Matcher> {
+fn names(pattern: &str) -> Result<Matcher> {
     Ok(Matcher::new(MatchOp::Regex, METRIC_NAME, pattern)?)
 }

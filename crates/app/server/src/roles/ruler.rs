@@ -93,6 +93,7 @@ impl RulerRole {
             outage_tolerance: rules.outage_tolerance,
             grace_period: rules.grace_period,
             optional_metrics: rules.optional_metrics.clone(),
+            optional_metrics_in: rules.optional_metrics_in.clone(),
         };
         let notifiers = Notifiers::new(Notifier::new(clock.clone(), registry, tasks), own.clone());
         let state = process.shared_state(client);

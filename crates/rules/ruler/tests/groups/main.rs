@@ -124,6 +124,7 @@ impl World {
             outage_tolerance: Duration::from_secs(3600),
             grace_period: Duration::from_secs(600),
             optional_metrics: Some(model::Matcher::equal("__name__", "optional_errors")),
+            optional_metrics_in: Some(model::Matcher::equal("", "defaults.yml")),
         };
         let storage = self.storage.clone();
         let engine = self.engine();

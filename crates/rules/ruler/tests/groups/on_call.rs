@@ -69,3 +69,16 @@ async fn a_rule_with_too_many_results_fails() {
     world.sleep(1).await;
     assert_eq!(running.groups()[0].rules[3].last_error, "the result has 3 series, --rules.max-results allows 2");
 }
+
+#[tokio::test(start_paused = true)]
+async fn all_metrics_of_a_file_can_be_optional() {
+    let world = World::new();
+    let running = world.start("", Duration::ZERO);
+    let mut groups =
+        crate::parse("{name: a, rules: [{alert: A, expr: gone}]}, {name: b, rules: [{alert: B, expr: gone}]}");
+    groups[0].file = "defaults.yml".to_owned();
+    running.ruler.apply(&TenantId::default(), groups, Default::default(), &[]);
+    world.sleep(3).await;
+    let found: Vec<_> = running.groups().iter().map(|it| it.findings_of(&it.group.rules[0]).len()).collect();
+    assert_eq!(found, [0, 1]);
+}
