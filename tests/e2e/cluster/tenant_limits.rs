@@ -117,6 +117,7 @@ fn limits_of_tenants_apply_to_scrapes_pushes_and_queries() {
 
     assert_eq!(pushing.push(0..40).0, 204);
     assert_refused(pushing.push(0..70), 400, "is 50, and 50 series are active; the metric web_logins grew most");
+    assert_refused(pushing.push(0..70), 400, "(err-ringwood-push-limit)");
     assert_eq!(pushing.push(0..40).0, 204);
     let notices = |tenant: Tenant| tenant.ask("GET", "/api/v1/notifications", "").1;
     assert!(notices(pushing).contains("web_logins grew most") && !notices(other).contains("limit"));

@@ -32,6 +32,7 @@ pub(crate) enum ErrorId {
     DamagedData,
     PushBusy,
     PushRate,
+    PushLimit,
 }
 
 impl ErrorId {
@@ -46,6 +47,7 @@ impl ErrorId {
             Self::DamagedData => "damaged-data",
             Self::PushBusy => "push-busy",
             Self::PushRate => "push-rate",
+            Self::PushLimit => "push-limit",
         };
         format!("{message} (err-ringwood-{name})")
     }

@@ -19,6 +19,8 @@ use crate::restriction::hide_growth;
 const OVERLOAD_QUARTERS: u64 = 2;
 /// After how many seconds a sender should repeat a request that was refused because of too much load.
 const RETRY_AFTER_SECONDS: &str = "5";
+/// Ingesters send their reasons as texts. Those about limits begin like this.
+const LIMIT_REASON: &str = "the tenant's limit ";
 
 /// The response to a request that is not accepted.
 pub(crate) fn refuse(refusal: Refusal) -> Response {
@@ -139,10 +141,11 @@ pub(crate) async fn store(
         if rejection.floats + rejection.histograms == 0 && !protocol.reports_exemplars() {
             continue;
         }
-        faults.add(match &rejection.series {
+        let fault = match &rejection.series {
             Some(series) => format!("{} for series {series}", rejection.reason),
             None => rejection.reason,
-        });
+        };
+        faults.add(if fault.starts_with(LIMIT_REASON) { ErrorId::PushLimit.after(&fault) } else { fault });
     }
     let stored = counts.samples + counts.histograms;
     app.metrics.received(protocol.as_str(), stored, rejected + before - stored);
