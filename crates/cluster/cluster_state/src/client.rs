@@ -382,7 +382,10 @@ impl Client {
                         } else {
                             self.deprioritize(node);
                         }
-                        failed = error;
+                        // The last attempt may have had no time, which would hide the cause.
+                        if !failed.is_mismatch() || clock.now() < until {
+                            failed = error;
+                        }
                     }
                 }
             }

@@ -353,9 +353,9 @@ impl LeaseKeeper {
     fn take(&mut self, reply: &LeaseReply, asked_ms: i64) {
         self.resuming = None;
         let now_ms = self.clock.wall_ms();
-        // The reply is half a round trip old.
+        // The reply is half a round trip old, unless this process was paused meanwhile.
         // 0: meta has no cluster time yet.
-        if reply.wall_ms != 0 {
+        if reply.wall_ms != 0 && now_ms - asked_ms < SUSPICIOUS_SKEW_MS {
             self.check_skew(reply.wall_ms - (asked_ms + (now_ms - asked_ms) / 2));
         }
         let now = self.clock.now();
@@ -366,6 +366,7 @@ impl LeaseKeeper {
         // A process that was paused may not have noticed the end of its lease.
         let ended = self.lease.map(|lease| lease.until).filter(|_| held.is_none());
         if let Some(since) = self.cut_off_since.take().or(ended) {
+            tracing::info!(ring = %self.identity.ring, "this process has its lease again");
             self.returned = Some((now, now.duration_since(since)));
         }
         let epoch = held.map_or(reply.epoch, |held| held.epoch);

@@ -45,7 +45,7 @@ pub(crate) enum Refusal {
     // Nodes.
     #[error("node {0} was never part of this cluster")]
     UnknownNode(NodeId),
-    #[error("the identity of node {0} has ended; wipe its data directory and restart it, to join as a new node")]
+    #[error("the identity of node {0} has ended")]
     EndedNodeRegisters(NodeId),
     #[error("the identity of node {0} has ended")]
     NodeEnded(NodeId),

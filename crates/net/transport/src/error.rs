@@ -55,6 +55,12 @@ impl RpcError {
         self.status.as_deref().is_some_and(|status| status.code() == Code::Unimplemented)
     }
 
+    /// Whether the two sides reach each other, but their certificates or clusters do not match.
+    pub fn is_mismatch(&self) -> bool {
+        self.class() == ErrorClass::Setup
+            || self.status.as_deref().is_some_and(|it| it.code() == Code::FailedPrecondition)
+    }
+
     /// Whether TLS has failed: one side has refused the certificate of the other, or has none.
     fn is_of_tls(&self) -> bool {
         let causes = std::iter::successors(self.source(), |&cause| cause.source());

@@ -213,8 +213,9 @@ impl ClusterTls {
 
     /// The handshake of a server; `None` if it fails.
     pub(crate) async fn accept(&self, connection: Io) -> Option<Io> {
+        let client = connection.client().map(tracing::field::display);
         let admitted = self.handshake(connection).await;
-        admitted.inspect_err(|error| tracing::warn!(%error, "a TLS handshake with another process failed")).ok()
+        admitted.inspect_err(|error| tracing::warn!(client, %error, "a TLS handshake with another process failed")).ok()
     }
 
     async fn handshake(&self, connection: Io) -> io::Result<Io> {

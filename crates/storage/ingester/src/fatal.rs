@@ -9,7 +9,9 @@ use tokio::sync::watch;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FatalError {
     /// Meta has removed this node's identity from the cluster.
-    #[error("the cluster no longer accepts this node: {0}")]
+    #[error(
+        "the cluster no longer accepts this node: {0}. Move its data directory away, and it comes back as a new node"
+    )]
     NotWanted(String),
     /// A Raft group could not read or write its state. If the node went on, the group could count on data that are not on disk.
     #[error("group {0} can't go on: {1}")]

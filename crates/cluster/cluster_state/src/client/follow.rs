@@ -22,6 +22,8 @@ use crate::wire;
 const WATCH_SILENCE: Duration = Duration::from_secs(4);
 /// How long a new client waits for a current state before it asks for the last known one. Longer than an election takes.
 const LAST_KNOWN_AFTER: Duration = Duration::from_secs(5);
+/// How long processes that start together may take to form a cluster, before that is logged as an outage.
+const FORMATION: Duration = Duration::from_secs(10);
 
 /// How a stream has ended.
 enum Ended {
@@ -75,6 +77,7 @@ impl Client {
         let mut backoff = self.backoff();
         let mut failures = 0u32;
         let last_known_at = self.config.clock.now() + LAST_KNOWN_AFTER;
+        let formed_at = self.config.clock.now() + FORMATION;
         loop {
             for candidate in self.watch_candidates() {
                 match self.follow_at(candidate, &sender).await {
@@ -84,8 +87,11 @@ impl Client {
                     }
                     Err(error) => {
                         failures += 1;
+                        let may_be_forming = self.state().version == 0
+                            && self.config.clock.now() < formed_at
+                            && error.class() != stdx::ErrorClass::Setup;
                         // A rejection is permanent, for example because this binary is too old.
-                        if failures >= 20 || error.kind == ErrorKind::Rejected {
+                        if failures >= 20 && !may_be_forming || error.kind == ErrorKind::Rejected {
                             self.log_outage(&error);
                         }
                     }
