@@ -140,6 +140,7 @@ pub(crate) async fn env_of(cluster: &Cluster, bucket: Bucket, output: Output) ->
 /// Makes a backup, and prunes older ones.
 pub(crate) async fn create(place: &Place, options: &BackupOptions, output: Output) -> Result<CommandOutput> {
     let cluster = Cluster::with_catalog(place).await?;
+    cluster.state().await?;
     let outcome = back_up(&cluster, options, output).await;
     crate::events::note_backup(&cluster, &outcome).await;
     outcome

@@ -1,5 +1,6 @@
 //! `ringwood ctl catalog`: compares the catalog with the blocks and runs in the bucket.
 
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
 use anyhow::{Context, Result};
@@ -26,12 +27,17 @@ const BLOCKS_PER_PART: usize = 1000;
 /// # Errors
 /// If there is none, or the store can't be reached with these settings.
 pub fn open(url: &str, settings: &BucketSettings) -> Result<Bucket> {
+    open_at(url, settings, BTreeMap::new())
+}
+
+/// The same with the location that the cluster has reported.
+pub(crate) fn open_at(url: &str, settings: &BucketSettings, location: BTreeMap<String, String>) -> Result<Bucket> {
     // `Bucket::open` creates a missing directory, which would hide a mistyped path.
     if let Some(folder) = bucket::folder_of(url) {
         std::fs::metadata(folder).with_context(|| format!("look for the bucket {url}"))?;
     }
     let config = BucketConfig { settings: settings.settings.iter().cloned().collect(), ..BucketConfig::new(url) };
-    Ok(Bucket::open(config, Clock::system(), &Rng::from_entropy(), &Registry::new())?)
+    Ok(Bucket::open(config.located(location), Clock::system(), &Rng::from_entropy(), &Registry::new())?)
 }
 
 /// The catalog entry for a block.

@@ -7,13 +7,17 @@ use anyhow::{Context, Result, anyhow, bail};
 use bucket::Bucket;
 use cluster_state::{Client, ClientConfig, ClusterState, LifecycleChange};
 use cluster_status::{ClusterStatus, NodeState};
+use http_client::HttpError;
+use model::TenantId;
 use ownership::Guard;
 use peers::{ApiClient, PeerError};
+use proto::meta::ReplicaStatus;
 use querier::{CacheLimits, Querier, QuerierEnv};
 use stdx::{Classified, Clock, ErrorClass, Rng, Tasks};
 use telemetry::Registry;
 use transport::{Net, Nodes, RequestIdentity, RpcError, Socket};
 
+use crate::catalog::open_at;
 use crate::flags::{BucketChoice, Place};
 use crate::output::with_advice;
 
@@ -107,7 +111,7 @@ impl Cluster {
         }
         let storage =
             compactor::storage(&self.client, "").await.map_err(|error| failed("ask for the bucket", &error))?;
-        crate::open(&storage.bucket_url, &choice.settings).map_err(|error| {
+        open_at(&storage.bucket_url, &choice.settings, storage.bucket_location).map_err(|error| {
             with_advice(error, "This is the bucket of the ingesters: set --bucket.url if it has another URL here")
         })
     }
@@ -137,6 +141,22 @@ impl Cluster {
             rng: Rng::from_entropy(),
             registry: Registry::new(),
         }))
+    }
+
+    /// Points out a tenant without samples, whose name may be mistyped. [`Self::state`] must have loaded the catalog.
+    pub(crate) async fn note_if_empty(&self, tenant: &TenantId) {
+        if self.client.state().bytes_by_tenant().get(tenant).is_some_and(|bytes| *bytes > 0) {
+            return;
+        }
+        // The note is optional, so a failure of its request is no failure of the command.
+        let Ok(status) = self.client.status(ORDER_LIMIT).await else { return };
+        let has_series = |replica: &ReplicaStatus| match tenant.as_str() {
+            TenantId::DEFAULT => replica.series_count > replica.tenants.iter().map(|it| it.series_count).sum(),
+            name => replica.tenants.iter().any(|it| it.tenant == name && it.series_count > 0),
+        };
+        if !status.nodes.iter().flat_map(|node| &node.replicas).any(has_series) {
+            eprintln!("note: tenant {tenant} has no series at all");
+        }
     }
 
     /// Changes a deletion or a policy. `what` names the change in an error.
@@ -191,6 +211,12 @@ async fn status_at_url(place: &Place) -> Result<ClusterStatus> {
     let api = ApiClient::new(place.http_config.as_deref(), Clock::system())?;
     api.cluster_status(url).await.map_err(|error| match error {
         PeerError::Status(..) => anyhow!("{url}: {error}"),
+        PeerError::Http(_) if error.class() == ErrorClass::Setup => {
+            anyhow!("{url}: {error}. Check the scheme of --url, and set tls_config in --http.config.file")
+        }
+        PeerError::Http(HttpError::Exchange { .. }) if !url.starts_with("https://") => {
+            anyhow!("{url}: {error}. Is that an HTTP port? If it has TLS, begin --url with https://")
+        }
         _ => anyhow!("{url}: {error}. Is a process of the cluster running there? Set --url or --cluster.peers"),
     })
 }

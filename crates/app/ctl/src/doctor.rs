@@ -5,6 +5,7 @@ mod bundle;
 use std::path::Path;
 
 use anyhow::{Context, Result};
+use cluster_state::PROTECTED_HISTORY;
 use cluster_status::{ClusterStatus, Problem};
 use serde_json::json;
 
@@ -42,6 +43,10 @@ fn text_of(problems: &[Problem], status: &ClusterStatus) -> String {
         lines.push("No problems were found.".to_owned());
     }
     lines.push(match status.processes.len() {
+        0 if status.refusal.is_some() => "Nothing else was checked.".to_owned(),
+        0 if (1..PROTECTED_HISTORY).contains(&status.feature_level) => {
+            "Clocks, disks, memory, certificates and rules are not checked until the upgrade is finalized.".to_owned()
+        }
         0 => "No process has reported to meta, so clocks, disks, memory, certificates and rules are not checked."
             .to_owned(),
         count => format!("Processes checked: {count}"),

@@ -52,19 +52,29 @@ pub(crate) async fn load(place: &Place) -> Result<Vec<Event>> {
 
 /// Tells the cluster how a backup has ended, for `ctl doctor`.
 pub(crate) async fn note_backup(cluster: &Cluster, outcome: &Result<CommandOutput>) {
+    let text =
+        outcome.as_ref().map_or_else(|error| error_chain(error.as_ref()), |it| it.text.trim().replace('\n', " "));
+    add(cluster, event::BACKUP, !outcome.as_ref().is_ok_and(|it| it.is_good), &text).await;
+}
+
+/// Tells the cluster what a command has changed, where meta does not see that itself.
+pub(crate) async fn note_change(cluster: &Cluster, text: &str) {
+    add(cluster, event::CHANGE, false, text).await;
+}
+
+/// The client must have the state of the cluster.
+async fn add(cluster: &Cluster, name: &'static str, is_warning: bool, text: &str) {
     if cluster.client.state().feature_level < PROTECTED_HISTORY {
         return;
     }
-    let text =
-        outcome.as_ref().map_or_else(|error| error_chain(error.as_ref()), |it| it.text.trim().replace('\n', " "));
     let event = proto::health::Event {
         time_ms: cluster.clock.wall_ms(),
-        kind: event::kind(event::BACKUP).to_owned(),
-        is_warning: !outcome.as_ref().is_ok_and(|it| it.is_good),
+        kind: event::kind(name).to_owned(),
+        is_warning,
         process: "ctl".to_owned(),
-        text: shared_flags::without_passwords(&text).chars().take(MAX_TEXT_CHARS).collect(),
+        text: shared_flags::without_url_secrets(text).chars().take(MAX_TEXT_CHARS).collect(),
     };
     if let Err(error) = add_events(&cluster.client, &[event], ORDER_LIMIT).await {
-        eprintln!("warning: the backup is missing from the events of the cluster: {error}");
+        eprintln!("warning: this command is missing from the events of the cluster: {error}");
     }
 }

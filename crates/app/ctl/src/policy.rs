@@ -114,6 +114,9 @@ pub(crate) async fn change(
     let whose = tenant.as_ref().map_or_else(|| "all tenants without their own".to_owned(), |it| format!("tenant {it}"));
     let shown = entries_of(&written(&changed), default_ms).into_iter().map(|entry| entry.to_text());
     progress(output, &format!("The policy of {whose} will be:\n  {}", shown.collect::<Vec<_>>().join("\n  ")));
+    if let Some(tenant) = &tenant {
+        cluster.note_if_empty(tenant).await;
+    }
 
     let keeps_all = after.keeps_all_of(&before);
     let mut losses = Vec::new();

@@ -13,6 +13,7 @@ use tenant_settings::{Layer, Source, Stored};
 
 use crate::cluster::ORDER_LIMIT;
 use crate::deletions::tenant;
+use crate::events::note_change;
 use crate::output::CommandOutput;
 use crate::{BucketSettings, Cluster, Table};
 
@@ -58,6 +59,8 @@ fn setting(text: &str) -> Result<Layer> {
 }
 
 pub(crate) async fn run(cluster: &Cluster, command: TenantCommand) -> Result<CommandOutput> {
+    // It names the cause if meta can't be reached.
+    cluster.state().await?;
     // Clusters that keep their shared state in the bucket have no settings of tenants.
     let unused = crate::open("memory://", &BucketSettings { settings: Vec::new() })?;
     let state = SharedState::new(Arc::new(cluster.client.clone()), &unused, CpuPool::inline(), cluster.clock.clone());
@@ -70,6 +73,9 @@ pub(crate) async fn run(cluster: &Cluster, command: TenantCommand) -> Result<Com
             let settings: Vec<Layer> = (1..).zip(&settings).map(read).collect::<Result<_>>()?;
             let set = |layer: &mut Layer| settings.iter().for_each(|setting| layer.extend(setting));
             tenant_settings::change(&state, Source::Command, |it| it.edit(tenant.as_ref(), set)).await.context(what)?;
+            // Values may have passwords.
+            let keys: Vec<_> = settings.iter().flat_map(Layer::entries).map(|(key, _)| key).collect();
+            note_change(cluster, &format!("set {} for {}", keys.join(", "), whose(tenant.as_ref()))).await;
             tenant
         }
         TenantCommand::Unset { keys, tenant } => {
@@ -82,9 +88,13 @@ pub(crate) async fn run(cluster: &Cluster, command: TenantCommand) -> Result<Com
             tenant_settings::change(&state, Source::Command, |it| it.edit(tenant.as_ref(), unset))
                 .await
                 .context(what)?;
+            note_change(cluster, &format!("unset {} for {}", keys.join(", "), whose(tenant.as_ref()))).await;
             tenant
         }
     };
+    if let Some(tenant) = &shown {
+        cluster.note_if_empty(tenant).await;
+    }
     Ok(show(&Stored::read(&state).await.context(what)?, shown.as_ref()))
 }
 

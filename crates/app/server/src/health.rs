@@ -1,6 +1,7 @@
 //! Reports the health and the events of this process to the leader of meta.
 
 mod checks;
+mod panics;
 mod readings;
 
 use std::sync::{Arc, OnceLock};
@@ -15,6 +16,7 @@ use proto::health::{self as wire, Event};
 use transport::ErrorKind;
 
 use self::checks::Examiner;
+pub(crate) use self::panics::record_panics;
 use crate::addresses::http_address;
 use crate::agreement;
 use crate::process::Process;
@@ -62,11 +64,10 @@ impl Health {
         let end = Arc::new(OnceLock::new());
         let ending = end.clone();
         let examine = move || wire::Process {
-            problems: examiner.lock().problems(),
             memory_bytes: stdx::Machine::default().anonymous_bytes().unwrap_or(0),
             is_stopping: ending.get() == Some(&End::Stop),
             fatal_error: if let Some(End::Failure(why)) = ending.get() { why.clone() } else { String::new() },
-            ..identity.clone()
+            ..examiner.lock().report(&identity)
         };
         let health = Arc::new(Self { reporter: agreement::reporter(process, client, node, Box::new(examine)), end });
         let running = health.clone();
@@ -78,8 +79,9 @@ impl Health {
 
     /// Records the error with which the process is about to end.
     pub(crate) fn note_failure(&self, why: &str) {
-        self.end
-            .get_or_init(|| End::Failure(shared_flags::without_passwords(why).chars().take(MAX_ERROR_CHARS).collect()));
+        self.end.get_or_init(|| {
+            End::Failure(shared_flags::without_url_secrets(why).chars().take(MAX_ERROR_CHARS).collect())
+        });
     }
 
     /// Tells meta why the reports end.

@@ -27,6 +27,7 @@ pub fn run(flags: ServerFlags, build: Build) -> Result<ExitCode> {
     let flags = ServerFlags { build, ..flags };
     let format = flags.log_format.parse().context("--log.format")?;
     init_logging(&flags.log_level, format).context("--log.level")?;
+    crate::health::record_panics();
     tracing::info!(version = env!("CARGO_PKG_VERSION"), revision = build.revision, "starting Ringwood");
     flags.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     check_flags(&flags)?;

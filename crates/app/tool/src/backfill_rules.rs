@@ -104,6 +104,12 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
         println!("{known} samples were stored already");
     }
     println!("{samples} samples in {blocks} blocks; {skipped} alerting rules were skipped");
+    if samples == 0 && known == 0 {
+        eprintln!(
+            "note: the rules have no results for tenant {} in this range; --tenant chooses another one",
+            options.tenant
+        );
+    }
     let mut reasons = reasons_of(&comparison);
     if blocks > 0 {
         reasons.extend(destination.store.target.exceeded_size(&options.tenant).await?);

@@ -17,7 +17,12 @@ const fn advice(check: Check, id: &'static str, next: &'static str) -> Advice {
 
 /// All checks. Causes come before their symptoms, and what can wait comes last.
 pub(crate) const CHECKS: &[Advice] = &[
-    advice(Check::CertificateExpired, "RingwoodCertificateExpiring", "ringwood tool certificate --help"),
+    advice(
+        Check::CertificateExpired,
+        "RingwoodCertificateExpiring",
+        "openssl x509 -noout -dates -issuer -in CERTIFICATE",
+    ),
+    advice(Check::ConnectionRefused, "RingwoodDown", "ringwood ctl doctor --cluster.peers=INGESTERS"),
     advice(Check::ProcessFailed, "RingwoodDown", "ringwood ctl events --kind=node"),
     advice(Check::NodeDown, "RingwoodDown", "ringwood ctl events --kind=node"),
     advice(Check::ProcessDown, "RingwoodDown", "ringwood ctl events --kind=node"),
@@ -31,6 +36,7 @@ pub(crate) const CHECKS: &[Advice] = &[
     advice(Check::BucketsDiffer, "RingwoodBucketsDiffer", "ringwood ctl status"),
     advice(Check::BucketFailing, "RingwoodBucketFailing", "ringwood ctl status"),
     advice(Check::ReplicaDamaged, "RingwoodReplicaDamaged", "ringwood ctl shards"),
+    advice(Check::Panicked, "RingwoodDown", "ringwood ctl doctor --bundle=bundle.tar.gz"),
     advice(Check::ShardWithoutLeader, "RingwoodShardWithoutLeader", "ringwood ctl shards"),
     advice(Check::FollowerLagging, "RingwoodFollowerLagging", "ringwood ctl shards"),
     advice(Check::ShippingStuck, "RingwoodShippingStuck", "ringwood ctl shards"),
@@ -60,7 +66,11 @@ pub(crate) const CHECKS: &[Advice] = &[
         "RingwoodRetentionNeedsConfirmation",
         "ringwood ctl retention confirm --dry-run",
     ),
-    advice(Check::CertificateExpiring, "RingwoodCertificateExpiring", "ringwood tool certificate --help"),
+    advice(
+        Check::CertificateExpiring,
+        "RingwoodCertificateExpiring",
+        "openssl x509 -noout -dates -issuer -in CERTIFICATE",
+    ),
     advice(Check::VersionsDiffer, "RingwoodVersionsDiffer", "ringwood ctl status --output=json"),
     advice(Check::SettingsDiffer, "RingwoodSettingsDiffer", "ringwood ctl status --output=json"),
     advice(Check::Unknown, "RingwoodVersionsDiffer", "ringwood --version"),

@@ -37,7 +37,7 @@ impl ClusterStatus {
             KnownStatus::WithoutLeader { newest: None, answers } => {
                 let each = answers.iter().map(|(address, answer)| match answer {
                     Ok(()) => format!("; {address} answers, but does not have it"),
-                    Err(error) if error.class() == ErrorClass::Setup => {
+                    Err(error) if error.is_mismatch() => {
                         format!("; {address} refuses the connection ({error})")
                     }
                     Err(error) => format!("; {address} does not answer ({error})"),
@@ -74,8 +74,10 @@ impl ClusterStatus {
     fn stale(mut self, answers: &BTreeMap<String, Result<(), RpcError>>) -> Self {
         self.is_stale = true;
         for node in self.nodes.iter_mut().filter(|node| node.state != NodeState::Gone) {
-            node.is_silent = answers.get(&node.address).is_some_and(Result::is_err);
+            node.is_silent =
+                answers.get(&node.address).is_some_and(|it| it.as_ref().is_err_and(|error| !error.is_mismatch()));
         }
+        self.refusal = refusal_in(answers);
         self.warnings.splice(..0, self.staleness());
         self
     }
@@ -86,6 +88,9 @@ impl ClusterStatus {
             Some(age_ms) => format!("{} old", model::format_duration((age_ms / 1000 + 1) * 1000)),
             None => "of unknown age".to_owned(),
         };
+        if let Some(refusal) = &self.refusal {
+            return Some(format!("this is the last known state, {age}: {refusal}"));
+        }
         let silent = self.silent_nodes().map_or_else(String::new, |silent| format!("; {silent}"));
         self.is_stale.then(|| {
             format!(
@@ -112,6 +117,17 @@ impl ClusterStatus {
         };
         2 * shard.replicas.iter().filter(answers).count() > shard.replicas.len()
     }
+}
+
+/// Why a process may not ask for the status, if that is so.
+fn refusal_in(answers: &BTreeMap<String, Result<(), RpcError>>) -> Option<String> {
+    if answers.is_empty() {
+        return Some("a scraper behind a gateway does not get the status, so ask a process at the centre".to_owned());
+    }
+    answers.iter().find_map(|(address, answer)| {
+        let error = answer.as_ref().err().filter(|error| error.is_mismatch())?;
+        Some(format!("the connection to the ingester at {address} is refused ({error})"))
+    })
 }
 
 #[cfg(test)]

@@ -13,6 +13,8 @@ use crate::{ClusterStatus, NodeState, NodeStatus, ShardStage};
 const USUAL_CUTS: u32 = 1;
 /// Backups that were less far apart may have been made by hand, so the next one is not due before this time.
 const LEAST_BACKUP_PAUSE_MS: i64 = 24 * 3_600_000;
+/// For so long after the start of an ingester, reports may still count calls from before it.
+const SETTLED_SECONDS: u64 = 30;
 
 /// A check that has failed.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
@@ -70,10 +72,18 @@ impl ClusterStatus {
         let mut found = Problems::default();
         findings.problems.iter().for_each(|it| found.add(it.check(), format!("Warning: {}.", it.text)));
         self.nodes.iter().filter(|node| node.state != NodeState::Gone).for_each(|node| found.of_node(node));
-        found.of_shards(&self);
-        found.of_rings(&self, now_ms);
+        if let Some(refusal) = &self.refusal {
+            found.add(Check::ConnectionRefused, format!("The cluster can't be examined from here: {refusal}."));
+        } else {
+            found.of_shards(&self);
+            found.of_rings(&self, now_ms);
+        }
         found.of_compaction(&self);
         found.of_processes(&findings.processes);
+        found.of_links(&self, &findings.processes);
+        if findings.processes.is_empty() {
+            found.of_levels(&self);
+        }
         found.of_backups(&findings.backups, now_ms);
         found.0.sort_by_key(|problem| rank(problem.check));
         Self { problems: Some(found.0), ..self }
@@ -164,12 +174,51 @@ impl Problems {
             } else if !process.is_silent {
                 versions.insert(&process.version, &process.address);
                 process.problems.iter().for_each(|it| self.add(it.check(), format!("{name} {}.", it.text)));
+            } else if process.is_certificate_ending {
+                self.add(
+                    Check::CertificateExpired,
+                    format!("{name} has stopped reporting when its cluster certificate expired."),
+                );
             } else if process.node_id == 0 {
                 self.add(Check::ProcessDown, format!("{name} has stopped reporting."));
             }
         }
         if versions.len() > 1 {
             let each: Vec<_> = versions.iter().map(|(version, address)| format!("{version} at {address}")).collect();
+            self.add(Check::VersionsDiffer, format!("The processes run different versions: {}.", each.join(", ")));
+        }
+    }
+
+    /// Unanswered calls point to the network only if both ingesters were running.
+    fn of_links(&mut self, status: &ClusterStatus, processes: &[wire::Process]) {
+        let settled = |id: u64| {
+            processes.iter().find(|it| it.node_id == id && it.uptime_seconds >= SETTLED_SECONDS)?;
+            status.nodes.iter().find(|node| node.id == id && node.state != NodeState::Gone && !node.is_silent)
+        };
+        for process in processes.iter().filter(|it| !it.is_silent) {
+            let peers = process.lossy_peers.iter().filter_map(|id| settled(*id));
+            let peers: Vec<_> = peers.map(|node| format!("{} ({})", node.id, node.address)).collect();
+            if !peers.is_empty()
+                && let Some(NodeStatus { id, address, .. }) = settled(process.node_id)
+            {
+                let peers = peers.join(" and ");
+                self.add(
+                    Check::LinkFailing,
+                    format!("Ingester {id} ({address}) has lately lost messages on the network to ingester {peers}."),
+                );
+            }
+        }
+    }
+
+    /// Until an upgrade from an earlier release is final, processes report their feature levels, but not their versions.
+    fn of_levels(&mut self, status: &ClusterStatus) {
+        let nodes =
+            status.nodes.iter().filter(|node| node.state != NodeState::Gone).map(|it| (it.feature_level, &it.address));
+        let members = status.scrapers.iter().chain(&status.rulers).map(|it| (it.feature_level, &it.address));
+        let levels: BTreeMap<_, _> = nodes.chain(members).filter(|(level, _)| *level > 0).collect();
+        if levels.len() > 1 {
+            let each: Vec<_> =
+                levels.iter().map(|(level, address)| format!("feature level {level} at {address}")).collect();
             self.add(Check::VersionsDiffer, format!("The processes run different versions: {}.", each.join(", ")));
         }
     }
@@ -220,6 +269,37 @@ mod tests {
         let replicas =
             json!([{"shard": 0, "isLeader": true}, {"shard": 1, "leader": 2, "unshippedCuts": 1}, {"shard": 2}]);
         assert_eq!(texts(json!([{"id": 1, "replicas": replicas}, {"id": 2}]), &Findings::default(), 0), [""; 0]);
+    }
+
+    #[test]
+    fn an_expired_certificate_comes_before_the_silence_that_it_causes() {
+        let processes =
+            vec![wire::Process { node_id: 1, is_silent: true, is_certificate_ending: true, ..Default::default() }];
+        let found =
+            texts(json!([{"id": 1, "sinceHeartbeatMs": 60_000}]), &Findings { processes, ..Findings::default() }, 0);
+        assert!(found[0].ends_with("certificate expired.") && found[1].ends_with("does not answer."), "{found:?}");
+    }
+
+    #[test]
+    fn a_restart_is_no_fault_of_the_network() {
+        let after = |uptime_seconds| {
+            let caller = wire::Process { node_id: 1, uptime_seconds: 600, lossy_peers: vec![2], ..Default::default() };
+            let processes = vec![caller, wire::Process { node_id: 2, uptime_seconds, ..Default::default() }];
+            texts(
+                json!([{"id": 1, "address": "a"}, {"id": 2, "address": "b"}]),
+                &Findings { processes, ..Findings::default() },
+                0,
+            )
+        };
+        assert_eq!(after(10), [""; 0]);
+        assert_eq!(after(60), ["Ingester 1 (a) has lately lost messages on the network to ingester 2 (b)."]);
+    }
+
+    #[test]
+    fn an_earlier_release_is_found_by_its_feature_level() {
+        let nodes = json!([{"address": "a", "featureLevel": 5}, {"address": "b", "featureLevel": 6}, {"address": "c"}]);
+        let expected = "The processes run different versions: feature level 5 at a, feature level 6 at b.";
+        assert_eq!(texts(nodes, &Findings::default(), 0), [expected]);
     }
 
     #[test]

@@ -6,6 +6,7 @@ use cluster_state::NAMED_RINGS;
 use cluster_state::wire::shard_count_from_proto;
 use membership::WorkerRing;
 use model::{NodeId, ShardId};
+use proto::health::Check;
 use proto::meta::{self as wire, StatusReply};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -35,6 +36,9 @@ pub struct ClusterStatus {
     pub meta_leader: u64,
     /// Whether meta has no leader. All that processes report to it is then missing, such as the leaders of shards.
     pub is_stale: bool,
+    /// Set if the state is stale because this process may not ask for it. Meta may then have a leader.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refusal: Option<String>,
     /// The age of a stale state; absent if it is not known.
     pub age_ms: Option<i64>,
     /// The feature level of the cluster.
@@ -53,6 +57,9 @@ pub struct ClusterStatus {
     pub problems: Option<Vec<Problem>>,
     /// All processes but the scrapers behind gateways.
     pub processes: Vec<ProcessStatus>,
+    /// For a stale state: the HTTP addresses of the processes that meta knew last.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub last_addresses: Vec<String>,
     /// The ingesters.
     pub nodes: Vec<NodeStatus>,
     /// The shards; shard 0 is meta.
@@ -255,13 +262,15 @@ impl From<&StatusReply> for ClusterStatus {
             ring.is_dormant = !active.iter().any(|it| it.name == ring.name);
         }
         let findings = reply.findings.clone().unwrap_or_default();
-        let history_warnings: Vec<String> = findings.problems.into_iter().map(|problem| problem.text).collect();
+        let risks = findings.problems.into_iter().filter(|problem| problem.check() != Check::BucketFailing);
+        let history_warnings: Vec<String> = risks.map(|problem| problem.text).collect();
         let memory: BTreeMap<u64, u64> = findings.processes.iter().map(|it| (it.node_id, it.memory_bytes)).collect();
         let status = Self {
             cluster_id: cluster_id.map(|byte| format!("{byte:02x}")).collect(),
             version: reply.version,
             meta_leader: reply.leader,
             is_stale: false,
+            refusal: None,
             age_ms: reply.age_ms,
             feature_level: reply.feature_level,
             supported_level: reply.supported_level,
@@ -270,6 +279,7 @@ impl From<&StatusReply> for ClusterStatus {
             history_warnings,
             problems: None,
             processes: findings.processes.into_iter().map(Into::into).collect(),
+            last_addresses: findings.last_addresses,
             settings: findings.settings,
             nodes: reply.nodes.iter().filter_map(|node| node_of(node, &memory)).collect(),
             shards: shards.collect(),

@@ -10,6 +10,7 @@ mod processes;
 mod quarantine;
 mod reshard;
 mod ring_reports;
+mod roster;
 mod scrapers;
 mod shared_state;
 mod slots;
@@ -105,6 +106,7 @@ struct LeaderObservations {
     /// What was found about the bucket and the settings of processes.
     findings: proto::ownership::Findings,
     seen: processes::Seen,
+    roster: roster::Progress,
     /// The number of ingesters.
     ingesters: usize,
     /// When this node became the leader.
@@ -201,6 +203,7 @@ impl Leader {
             self.remove_dead_nodes(&state).await;
             self.place_replicas(&state).await;
             self.raise_level(&state).await;
+            self.keep_roster(&state, since).await;
         }
     }
 

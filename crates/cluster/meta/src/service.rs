@@ -1,5 +1,6 @@
 //! The gRPC service of the metadata group.
 
+mod audit;
 mod contact;
 mod events;
 mod joining;
@@ -22,16 +23,16 @@ use consensus::{Group, RaftRole};
 use futures::Stream;
 use model::{NodeId, TargetId};
 use parking_lot::Mutex;
-use proto::lifecycle::change::Change as Lifecycle;
 use proto::meta::command::Command;
 use proto::meta::meta_server::{Meta, MetaServer};
 use proto::{lifecycle, meta};
-use stdx::{Clock, Tasks, event};
+use stdx::{Clock, Tasks};
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 use transport::{ErrorKind, RpcError, check_writer, is_operator};
 
+use self::audit::{audit, lifecycle_text, placement_text};
 use crate::bootstrap::{Belonging, Bootstrap, BootstrapError, Formation, identity_to_proto};
 use crate::identity::{Founding, Identity};
 use crate::leader::{LEASE, Leader, Lease};
@@ -210,12 +211,6 @@ impl FirstMembers {
 }
 
 type Stream_<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
-
-/// Logs who asks for a change. The HTTP API logs its users itself.
-fn audit(client: &tonic::Extensions, change: &str) {
-    let certificate = transport::certificate_of(client).unwrap_or("none");
-    tracing::info!(name: event::CHANGE, target: "audit", certificate, change, "a client has requested a change");
-}
 
 #[tonic::async_trait]
 impl Meta for MetaService {
@@ -426,14 +421,9 @@ impl Meta for MetaService {
     ) -> Result<Response<lifecycle::ChangeReply>, Status> {
         let (_, client, change) = request.into_parts();
         let leader = &self.leading().await?.leader;
-        match &change.change {
-            Some(Lifecycle::Delete(it)) => audit(&client, &format!("deletion {:016x} of tenant {}", it.id, it.tenant)),
-            Some(Lifecycle::Cancel(id)) => audit(&client, &format!("cancel deletion {id:016x}")),
-            Some(Lifecycle::Begin(_)) => audit(&client, "begin deletions"),
-            Some(Lifecycle::SetPolicy(it)) if it.tenant.is_empty() => audit(&client, "the default retention policy"),
-            Some(Lifecycle::SetPolicy(it)) => audit(&client, &format!("the retention policy of tenant {}", it.tenant)),
-            Some(Lifecycle::SetRetention(_)) => audit(&client, "confirm the retention"),
-            Some(Lifecycle::Complete(_) | Lifecycle::Pause(_) | Lifecycle::Resume(_)) | None => {}
+        // The leader refuses an invalid change.
+        if let Some(text) = cluster_state::wire::lifecycle_change_from_proto(&change).ok().and_then(lifecycle_text) {
+            audit(&client, &text);
         }
         let deletions_version = leader.request_lifecycle(change, is_operator(&client)).await?;
         Ok(Response::new(lifecycle::ChangeReply { deletions_version }))
@@ -465,7 +455,7 @@ impl Meta for MetaService {
     async fn place(&self, request: Request<meta::PlaceRequest>) -> Result<Response<meta::PlaceReply>, Status> {
         let replica = self.leading().await?;
         let state = replica.group.view().await.1.into_state();
-        audit(request.extensions(), &format!("the placement of shard {}", request.get_ref().shard));
+        audit(request.extensions(), &placement_text(request.get_ref()));
         Ok(Response::new(replica.leader.place(&state, request.into_inner()).await?))
     }
 
@@ -475,7 +465,7 @@ impl Meta for MetaService {
     ) -> Result<Response<meta::MoveSlotReply>, Status> {
         let replica = self.leading().await?;
         let state = replica.group.view().await.1.into_state();
-        audit(request.extensions(), &format!("move slot {}", request.get_ref().slot));
+        audit(request.extensions(), &format!("move slot {} to shard {}", request.get_ref().slot, request.get_ref().to));
         Ok(Response::new(replica.leader.move_slot(&state, request.into_inner()).await?))
     }
 
@@ -485,7 +475,9 @@ impl Meta for MetaService {
     ) -> Result<Response<meta::SetShardCountReply>, Status> {
         let replica = self.leading().await?;
         let state = replica.group.view().await.1.into_state();
-        audit(request.extensions(), "the number of shards");
+        if let Ok(count) = cluster_state::wire::shard_count_from_proto(request.get_ref()) {
+            audit(request.extensions(), &format!("the number of shards: {count}"));
+        }
         let version = replica.leader.set_shard_count(&state, request.into_inner()).await?;
         Ok(Response::new(meta::SetShardCountReply { version }))
     }
@@ -494,7 +486,11 @@ impl Meta for MetaService {
         let replica = self.replica()?;
         if request.get_ref().stale_ok && !contact::leads(&replica.group).await {
             let state = replica.group.view().await.1.into_state();
-            return Ok(Response::new(cluster_state::status_without_leader(&state, replica.contact.age())));
+            let status = cluster_state::status_without_leader(&state, replica.contact.age());
+            return Ok(Response::new(meta::StatusReply {
+                findings: Some(replica.leader.last_findings().await),
+                ..status
+            }));
         }
         let replica = self.leading().await?;
         let findings = Some(replica.leader.findings().await);

@@ -119,6 +119,7 @@ impl Auditor {
             problems.push(problem(Check::BucketNotOwned, reason.to_string()));
         }
         self.metrics.read_only.set(problems.len() as i64);
+        problems.extend(self.keeper.outage().map(|text| problem(Check::BucketFailing, text)));
 
         let abandoned = self.abandoned.lock();
         self.metrics.abandoned_clusters.set(abandoned.len() as i64);

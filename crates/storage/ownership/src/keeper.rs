@@ -12,6 +12,7 @@ use stdx::{Clock, Instant, Rng};
 use tokio::sync::watch;
 use transport::RpcError;
 
+use crate::contact::Contact;
 use crate::records::HEARTBEAT_INTERVAL;
 use crate::{NotOwner, Ownership, OwnershipError, Records, is_running};
 
@@ -58,6 +59,8 @@ pub struct Keeper {
     directory: watch::Sender<Directory>,
     rng: Rng,
     ownership: watch::Sender<Ownership>,
+    listings: Contact,
+    writes: Contact,
     /// Locked while the claim changes.
     term: tokio::sync::Mutex<Term>,
 }
@@ -98,7 +101,17 @@ impl Keeper {
         rng: Rng,
     ) -> Self {
         let bucket = bucket.with_deadline(DEADLINE);
-        Self { meta, bucket, clock, directory, rng, ownership: watch::Sender::default(), term: Default::default() }
+        Self {
+            meta,
+            bucket,
+            clock,
+            directory,
+            rng,
+            ownership: watch::Sender::default(),
+            listings: Contact::default(),
+            writes: Contact::default(),
+            term: Default::default(),
+        }
     }
 
     /// The result of the last check; undecided unless the replica is the leader.
@@ -116,6 +129,13 @@ impl Keeper {
         }
     }
 
+    /// A sentence about the outage of the bucket, if there is one.
+    pub(crate) fn outage(&self) -> Option<String> {
+        let now = self.clock.now();
+        let is_writing = !matches!(self.ownership(), Ownership::ReadOnly(_));
+        self.listings.outage(now).or_else(|| self.writes.outage(now).filter(|_| is_writing))
+    }
+
     /// Never returns.
     pub async fn run(&self) {
         loop {
@@ -123,6 +143,8 @@ impl Keeper {
             let mut term = self.term.lock().await;
             let Some((state, _)) = self.meta.leading().await else {
                 *term = Term::default();
+                self.listings.reset();
+                self.writes.reset();
                 self.ownership.send_replace(Ownership::Undecided);
                 continue;
             };
@@ -203,7 +225,7 @@ impl Keeper {
     /// Checks that the state is the owner, and records that it runs.
     async fn keep(&self, term: &mut Term) -> Result<(), OwnershipError> {
         let (state, claim) = self.newest().await?;
-        let records = Records::read(&self.bucket, state.cluster_id).await?;
+        let records = self.listings.observe(&self.clock, Records::read(&self.bucket, state.cluster_id)).await?;
         match records.check(&claim) {
             Err(NotOwner::OtherBucket) if self.lacks_only_records(&state, &records).await? => term.catalog = None,
             checked => checked?,
@@ -224,7 +246,7 @@ impl Keeper {
         }
         if self.has_passed(term.heartbeat, HEARTBEAT_INTERVAL) {
             // The ownership does not depend on it: on a full disk, the owner has to delete first.
-            let written = records.write_heartbeat(&self.bucket, &self.rng).await;
+            let written = self.writes.observe(&self.clock, records.write_heartbeat(&self.bucket, &self.rng)).await;
             if let Some(error) = written.as_ref().err().filter(|_| !term.has_heartbeat_failed) {
                 tracing::warn!(%error, "can't write the heartbeat; a recovery can't see that this cluster runs");
             }
@@ -285,7 +307,7 @@ impl Keeper {
         let next = before.next.unwrap_or(Incarnation { number, token: self.rng.u64() });
         let claim = Claim { next: Some(next), ..before };
         self.meta.change_claim(before, claim).await?;
-        records.write(&self.bucket, next).await?;
+        self.writes.observe(&self.clock, records.write(&self.bucket, next)).await?;
         // Of two states that write at the same time, at least one finds the other's record here.
         let records = Records::read(&self.bucket, state.cluster_id).await?;
         if let Err(reason) = records.check(&claim) {

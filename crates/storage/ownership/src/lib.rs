@@ -5,6 +5,7 @@
 //! each write and deletion. [`History`] is what other clusters have left in the bucket, and a [`Reporter`] tells the keeper the
 //! bucket and the settings of a process. docs/adr/0017-ownership.md has the reasons.
 
+mod contact;
 mod findings;
 mod guard;
 mod history;

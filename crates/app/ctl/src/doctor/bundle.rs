@@ -35,13 +35,18 @@ pub(super) async fn write(path: &Path, place: &Place, status: &ClusterStatus, re
         Ok(events) => archive.add("events.json", &serde_json::to_string_pretty(&events)?)?,
         Err(error) => missing.push(format!("the events: {}", error_chain(error.as_ref()))),
     }
-    if status.processes.is_empty() {
+    if status.processes.is_empty() && status.last_addresses.is_empty() {
         let nodes = status.nodes.iter().filter(|node| node.state != NodeState::Gone);
         missing.extend(
             nodes.map(|node| format!("ingester {}, unless it is at --url: its HTTP address is not known", node.id)),
         );
     }
     let addresses = addresses(place, status);
+    let remote = status
+        .scrapers
+        .iter()
+        .filter(|it| !it.ring.is_empty() && status.processes.len() > 1 && !addresses.contains(&*it.address));
+    missing.extend(remote.map(|it| format!("scraper {} of ring {}: run this command there", it.name, it.ring)));
     let requests = addresses
         .iter()
         .flat_map(|address| PAGES.map(|(name, path)| async move { (address, name, api.get(address, path).await) }));
@@ -61,7 +66,8 @@ pub(super) async fn write(path: &Path, place: &Place, status: &ClusterStatus, re
 fn addresses<'a>(place: &'a Place, status: &'a ClusterStatus) -> BTreeSet<&'a str> {
     let at_url = url_of(place).trim_end_matches('/');
     match &status.processes[..] {
-        // Without a majority, the state still has the members of rings.
+        [] if !status.last_addresses.is_empty() => status.last_addresses.iter().map(String::as_str).collect(),
+        // During an upgrade, only the members of rings are known.
         [] => {
             let members = status.scrapers.iter().chain(&status.rulers).map(|it| &*it.address);
             members.chain((place.url.is_some() || place.peers.is_empty()).then_some(at_url)).collect()

@@ -5,13 +5,16 @@ use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use http_security::WebSecurity;
 use model::Timestamp;
-use proto::health::{Check, Problem};
+use proto::health::{self as wire, Check, Problem};
 use stdx::{ByteSize, Clock, Instant, event};
 use telemetry::Registry;
 use transport::Role;
 
+use super::panics::first_panic;
 use super::readings::Readings;
+use crate::addresses::web_security;
 use crate::process::Process;
 use crate::reload::Settings;
 
@@ -19,21 +22,25 @@ use crate::reload::Settings;
 const INTERVAL: Duration = Duration::from_secs(9);
 /// How long the discovery of Alertmanagers may take after a reload.
 const DISCOVERY_MS: i64 = 15_000;
+/// A certificate that ends within this time may end before the next report.
+const ENDING_MS: i64 = 15_000;
 /// The checks whose beginning and end are events.
 const LIMITS: [Check; 4] =
     [Check::DiskFilling, Check::MemoryShort, Check::TenantLimitReached, Check::ScrapeBufferFilling];
 
-/// For each failed check, a sentence without its subject.
-type Found = BTreeMap<Check, String>;
+/// For each failed check and a name of its cause, a sentence without its subject.
+type Found = BTreeMap<(Check, &'static str), String>;
 
 pub(super) struct Examiner {
     registry: Registry,
     settings: Weak<Settings>,
     /// The data directory of an ingester.
     folder: Option<PathBuf>,
+    web: Option<WebSecurity>,
     clock: Clock,
     readings: Readings,
     found: Found,
+    started: Instant,
     due: Instant,
 }
 
@@ -43,38 +50,72 @@ impl Examiner {
             registry: process.registry.clone(),
             settings: Arc::downgrade(settings),
             folder: process.flags.has(Role::Ingester).then(|| process.flags.storage.path.clone()),
+            // A process does not start with an invalid file.
+            web: web_security(&process.flags).unwrap_or_default(),
             clock: process.clock.clone(),
             readings: Readings::default(),
             found: Found::new(),
+            started: process.clock.now(),
             // Some gauges are not set yet.
             due: process.clock.now() + INTERVAL / 3,
         }
     }
 
-    pub(super) fn problems(&mut self) -> Vec<Problem> {
+    /// Adds the results to the identity of the process.
+    pub(super) fn report(&mut self, identity: &wire::Process) -> wire::Process {
         if self.clock.now() >= self.due {
             self.examine();
         }
-        self.found.iter().map(|(check, text)| Problem { check: (*check).into(), text: text.clone() }).collect()
+        let problems =
+            self.found.iter().map(|((check, _), text)| Problem { check: (*check).into(), text: text.clone() });
+        let peers = self.readings.risen_by("ingester_unanswered_calls_total", 3.0).into_iter();
+        wire::Process {
+            problems: problems.collect(),
+            lossy_peers: peers
+                .filter_map(|labels| labels.trim_matches(|c: char| !c.is_ascii_digit()).parse().ok())
+                .collect(),
+            uptime_seconds: self.clock.now().duration_since(self.started).as_secs(),
+            is_certificate_ending: (1..self.clock.wall_ms() + ENDING_MS)
+                .contains(&expiry_ms(&self.readings, "cluster")),
+            ..identity.clone()
+        }
     }
 
     fn examine(&mut self) {
-        self.due = self.clock.now() + INTERVAL;
         self.readings.update(&self.registry.encode().expect("writing into a string can't fail"), self.clock.now());
+        // After an upgrade, reports begin long after the start.
+        if self.clock.now() > self.due + 2 * INTERVAL {
+            self.readings.forget_increases();
+        }
+        self.due = self.clock.now() + INTERVAL;
         let mut found = Found::new();
+        if let Some(place) = first_panic() {
+            found.insert(
+                (Check::Panicked, "panic"),
+                format!("has had an internal error at {place}: save its log, and restart it"),
+            );
+            if !self.found.contains_key(&(Check::Panicked, "panic")) {
+                tracing::error!(name: event::NODE, place, "a task has panicked");
+            }
+        }
         of_resources(&self.readings, &mut found);
         of_work(&self.readings, &mut found);
         of_certificates(&self.readings, self.clock.wall_ms(), &mut found);
-        found.extend(self.full_disk().map(|text| (Check::DiskFilling, text)));
-        if self.expects_alertmanagers() && self.readings.value("notifications_alertmanagers_discovered") == 0.0 {
-            found.insert(Check::NotificationsFailing, "has discovered no Alertmanager".to_owned());
+        found.extend(self.full_disk().map(|text| ((Check::DiskFilling, "disk"), text)));
+        if self.web.as_ref().is_some_and(|web| web.expiry_s().is_err()) {
+            found.insert(
+                (Check::TlsFilesInvalid, "web"),
+                "can't load --web.config.file, so it serves no requests".to_owned(),
+            );
         }
-        for check in &LIMITS {
-            match (self.found.get(check), found.get(check)) {
-                (None, Some(text)) => tracing::warn!(name: event::LIMIT, "this process {text}"),
-                (Some(text), None) => tracing::info!(name: event::LIMIT, "this process no longer {text}"),
-                _ => {}
-            }
+        if self.expects_alertmanagers() && self.readings.value("notifications_alertmanagers_discovered") == 0.0 {
+            found.insert((Check::NotificationsFailing, "discovery"), "has discovered no Alertmanager".to_owned());
+        }
+        for text in limits_only_in(&found, &self.found) {
+            tracing::warn!(name: event::LIMIT, "this process {text}");
+        }
+        for text in limits_only_in(&self.found, &found) {
+            tracing::info!(name: event::LIMIT, "this process no longer {text}");
         }
         self.found = found;
     }
@@ -97,6 +138,10 @@ impl Examiner {
         let is_full = disk.f_bavail < disk.f_blocks / 10 && free < ByteSize::mib(2048);
         is_full.then(|| format!("has only {} free on the disk of {}", free.rounded(), folder.display()))
     }
+}
+
+fn limits_only_in<'a>(found: &'a Found, other: &'a Found) -> impl Iterator<Item = &'a String> {
+    found.iter().filter(|(key, _)| LIMITS.contains(&key.0) && !other.contains_key(key)).map(|(_, text)| text)
 }
 
 fn of_resources(readings: &Readings, found: &mut Found) {
@@ -127,25 +172,20 @@ fn of_resources(readings: &Readings, found: &mut Found) {
     ] {
         let percent = readings.percent(used, limit);
         if percent > most {
-            found.insert(check, format!("uses {percent:.0} % of {what}"));
+            found.insert((check, used), format!("uses {percent:.0} % of {what}"));
         }
     }
     let offset =
         readings.value("ingester_clock_offset_seconds").abs().max(readings.value("scraper_clock_offset_seconds").abs());
     if offset > 2.0 {
-        found.insert(Check::ClockSkew, format!("has a clock that differs from the cluster's by {offset:.0} s"));
-    }
-    let peers = readings.risen_by("ingester_unanswered_calls_total", 3.0);
-    if !peers.is_empty() {
-        let ids: Vec<_> = peers.iter().map(|labels| labels.trim_matches(|c: char| !c.is_ascii_digit())).collect();
         found.insert(
-            Check::LinkFailing,
-            format!("has lately lost messages on the network to ingester {}", ids.join(" and ")),
+            (Check::ClockSkew, "clock"),
+            format!("has a clock that differs from the cluster's by {offset:.0} s"),
         );
     }
     let sync = readings.mean("raftlog_sync_duration_seconds");
     if sync > 0.5 {
-        found.insert(Check::LogSlow, format!("has a slow disk: a write of its log takes {sync:.1} s"));
+        found.insert((Check::LogSlow, "sync"), format!("has a slow disk: a write of its log takes {sync:.1} s"));
     }
 }
 
@@ -170,7 +210,7 @@ fn of_work(readings: &Readings, found: &mut Found) {
             "waits for the confirmation of a retention",
         ),
     ] {
-        found.extend(has_failed.then(|| (check, text.to_owned())));
+        found.extend(has_failed.then(|| ((check, text), text.to_owned())));
     }
     for (check, counter, text) in [
         (Check::TenantLimitReached, "tenant_rate_limited_pushes_total", "refuses pushes at the rate limit of"),
@@ -178,19 +218,31 @@ fn of_work(readings: &Readings, found: &mut Found) {
         (Check::RulesFailing, "rule_evaluation_failures_total", "has lately failed to evaluate rules of"),
         (Check::NotificationsFailing, "notifications_errors_total", "has lately failed to send alerts to"),
     ] {
-        found.extend(readings.risen(counter).map(|labels| (check, format!("{text} {labels}"))));
+        found.extend(readings.risen(counter).map(|labels| ((check, counter), format!("{text} {labels}"))));
+    }
+    if let Some(labels) = readings.lasting("tenant_delayed_samples") {
+        found.insert((Check::TenantLimitReached, "scrapes"), format!("delays scrapes at the rate limit of {labels}"));
     }
 }
 
 fn of_certificates(readings: &Readings, now_ms: i64, found: &mut Found) {
     for kind in ["web", "cluster"] {
-        let end_ms = (readings.value(&format!("{kind}_certificate_expiry_timestamp_seconds")) * 1000.0) as i64;
+        let end_ms = expiry_ms(readings, kind);
         if (1..now_ms + 14 * 86_400_000).contains(&end_ms) {
-            let check = if end_ms < now_ms { Check::CertificateExpired } else { Check::CertificateExpiring };
+            let (check, verb) = if end_ms < now_ms {
+                (Check::CertificateExpired, "expired")
+            } else {
+                (Check::CertificateExpiring, "expires")
+            };
             found.insert(
-                check,
-                format!("has a {kind} certificate that is valid only until {}", api::rfc3339(Timestamp(end_ms))),
+                (check, kind),
+                format!("has a {kind} certificate that {verb} at {}", api::rfc3339(Timestamp(end_ms))),
             );
         }
     }
+}
+
+/// 0 without a certificate.
+fn expiry_ms(readings: &Readings, kind: &str) -> i64 {
+    (readings.value(&format!("{kind}_certificate_expiry_timestamp_seconds")) * 1000.0) as i64
 }

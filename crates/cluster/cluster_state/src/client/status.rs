@@ -92,7 +92,8 @@ impl Client {
             let replies = join_all(addresses.iter().map(|address| self.status_at(address))).await;
             for (address, reply) in addresses.into_iter().zip(replies) {
                 // A node without a replica of meta, or with an older binary, says that it does not lead.
-                let failure = reply.as_ref().err().filter(|error| error.kind == ErrorKind::Unknown);
+                let failure =
+                    reply.as_ref().err().filter(|error| error.kind == ErrorKind::Unknown || error.is_mismatch());
                 answers.insert(address, failure.cloned().map_or(Ok(()), Err));
                 match reply {
                     Ok(reply) if reply.leader != 0 => return Ok(KnownStatus::Current(reply)),

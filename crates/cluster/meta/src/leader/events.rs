@@ -25,7 +25,7 @@ pub(super) struct Unsaved {
 impl Leader {
     /// The events of a kind, the oldest first.
     pub(crate) async fn events(&self, kind: &str) -> Vec<Event> {
-        self.saved_events(kind).await.1
+        self.saved::<Events>(kind).await.1.events
     }
 
     /// Returns when the events are committed.
@@ -35,35 +35,40 @@ impl Leader {
         // An earlier call may have taken these events along, and may have failed.
         let all = [std::mem::take(&mut *self.unsaved.events.lock()), events].concat();
         for kind in event::kinds().into_iter().filter(|kind| all.iter().any(|it| it.kind == *kind)) {
-            let (expected_version, saved) = self.saved_events(kind).await;
+            let (version, Events { events: saved }) = self.saved(kind).await;
             let events = merged(&saved, all.iter().filter(|it| it.kind == kind));
-            if events == saved {
-                continue;
-            }
-            let value = compress(&Events { events }.encode_to_vec());
-            let swap = SwapRequest { key: Some(key_of(kind).to_proto()), expected_version, value, keep_for_ms: 0 };
-            if self.change_shared_state(Change::Swap(swap)).await?.is_conflict {
-                return Err(RpcError::new(ErrorKind::Unavailable, "the events have changed meanwhile"));
+            if events != saved {
+                self.save(kind, version, &Events { events }).await?;
             }
         }
         Ok(())
     }
 
-    async fn saved_events(&self, kind: &str) -> (u64, Vec<Event>) {
+    /// A value in the space of events, and its version.
+    pub(super) async fn saved<M: Message + Default>(&self, name: &str) -> (u64, M) {
         let table = self.group.view().await.1.into_shared_state();
-        let Some((version, value)) = table.as_ref().and_then(|it| it.value(&key_of(kind))) else {
-            return (0, Vec::new());
+        let Some((version, value)) = table.as_ref().and_then(|it| it.value(&key_of(name))) else {
+            return (0, M::default());
         };
-        let decoded = decompress(value).and_then(|plain| Events::decode(plain).ok());
+        let decoded = decompress(value).and_then(|plain| M::decode(plain).ok());
         if decoded.is_none() {
-            tracing::error!(kind, "the saved events are damaged, so their list begins again");
+            tracing::error!(name, "a saved list of events or processes is damaged, so it begins again");
         }
-        (version, decoded.unwrap_or_default().events)
+        (version, decoded.unwrap_or_default())
+    }
+
+    pub(super) async fn save(&self, name: &str, expected_version: u64, list: &impl Message) -> Result<(), RpcError> {
+        let value = compress(&list.encode_to_vec());
+        let swap = SwapRequest { key: Some(key_of(name).to_proto()), expected_version, value, keep_for_ms: 0 };
+        if self.change_shared_state(Change::Swap(swap)).await?.is_conflict {
+            return Err(RpcError::new(ErrorKind::Unavailable, "the list has changed meanwhile"));
+        }
+        Ok(())
     }
 }
 
-fn key_of(kind: &str) -> Key {
-    Key { space: Space::Events, tenant: TenantId::default(), name: kind.to_owned() }
+fn key_of(name: &str) -> Key {
+    Key { space: Space::Events, tenant: TenantId::default(), name: name.to_owned() }
 }
 
 /// The order is that of arrival, so that the events of a clock that is ahead do not stay for ever.

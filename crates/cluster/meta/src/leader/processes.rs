@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{ClusterState, NodeState};
+use cluster_state::{ClusterState, NodeState, ScraperId};
 use model::{NodeId, ShardId};
 use proto::health::Process;
 use stdx::{Instant, event};
@@ -12,17 +12,21 @@ use stdx::{Instant, event};
 use super::{LEASE, Leader};
 
 /// An idle leader hears from a majority about once a second.
-const MAJORITY_TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const MAJORITY_TIMEOUT: Duration = Duration::from_secs(3);
 /// Three missed reports.
-const SILENT_AFTER: Duration = Duration::from_secs(16);
+pub(super) const SILENT_AFTER: Duration = Duration::from_secs(16);
 /// A pod that replaces a silent process has another address, so the old one is listed only for this long.
 const FORGET_AFTER: Duration = Duration::from_secs(300);
+/// For how long the return of a member of a ring is logged.
+const FORGET_LEASE_AFTER: Duration = Duration::from_secs(24 * 3600);
 
 /// What this leader has seen so far.
 #[derive(Default)]
 pub(super) struct Seen {
     /// The last reports, by address.
     processes: BTreeMap<String, (Instant, Process)>,
+    /// The members of rings whose lease has expired lately.
+    expired: BTreeMap<ScraperId, Instant>,
     states: BTreeMap<NodeId, NodeState>,
     silent: BTreeSet<NodeId>,
     leaders: Arc<BTreeMap<ShardId, NodeId>>,
@@ -69,6 +73,29 @@ impl Leader {
 }
 
 impl Seen {
+    /// Whether a process has reported. An ingester may have done that from another address.
+    pub(super) fn has(&self, process: &Process) -> bool {
+        self.processes.contains_key(&process.address)
+            || process.node_id != 0 && self.processes.values().any(|(_, it)| it.node_id == process.node_id)
+    }
+
+    /// Adds processes that have not reported since a time.
+    pub(super) fn add_missing(&mut self, missing: Vec<Process>, since: Instant, now: Instant) {
+        self.processes.extend(missing.into_iter().map(|it| (it.address.clone(), (since, it))));
+        self.expire_processes(now);
+    }
+
+    pub(super) fn note_expiry(&mut self, id: ScraperId, address: &str, now: Instant) {
+        tracing::warn!(name: event::NODE, member = %id, address, "the lease of a process has expired");
+        self.expired.insert(id, now);
+    }
+
+    pub(super) fn note_lease(&mut self, id: &ScraperId, address: &str) {
+        if self.expired.remove(id).is_some() {
+            tracing::info!(name: event::NODE, member = %id, address, "a process has its lease again");
+        }
+    }
+
     fn compare_nodes(&mut self, state: &ClusterState, silences: &BTreeMap<NodeId, Duration>) {
         let is_first = self.states.is_empty();
         for (id, known) in state.nodes.iter() {
@@ -116,6 +143,7 @@ impl Seen {
     }
 
     fn expire_processes(&mut self, now: Instant) {
+        self.expired.retain(|_, at| now.duration_since(*at) < FORGET_LEASE_AFTER);
         self.processes.retain(|address, (at, process)| {
             let age = now.duration_since(*at);
             let falls_silent = age > SILENT_AFTER && !std::mem::replace(&mut process.is_silent, true);
@@ -123,7 +151,8 @@ impl Seen {
             if falls_silent && process.node_id == 0 && !process.is_stopping {
                 tracing::warn!(name: event::NODE, address, roles = process.roles, "a process has stopped reporting");
             }
-            age < FORGET_AFTER
+            // The last report of an ingester may explain why it is down.
+            age < FORGET_AFTER || self.states.get(&NodeId(process.node_id)).is_some_and(|it| *it != NodeState::Gone)
         });
     }
 }

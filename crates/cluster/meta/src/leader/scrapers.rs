@@ -6,7 +6,6 @@ use cluster_state::{ClusterState, RELEASED_TOKENS, ScraperId};
 use model::RingName;
 use proto::meta;
 use proto::meta::command::Command;
-use stdx::event;
 use tokio::time::Instant;
 
 use super::stand_ins::known_targets;
@@ -45,6 +44,7 @@ impl Leader {
         let before = observed.leases.get(&id).filter(|lease| lease.request.discovered_hash == request.discovered_hash);
         let has_targets = sent.is_some();
         let known = sent.or_else(|| before.and_then(|lease| lease.known.clone()));
+        observed.seen.note_lease(&id, &request.address);
         observed.leases.insert(id, Lease { at: self.clock.now(), request, known });
         has_targets
     }
@@ -131,7 +131,7 @@ impl Leader {
                 let ring = id.ring.as_str().to_owned();
                 let leave = meta::LeaveRequest { name: id.name.clone(), incarnation: member.incarnation, ring };
                 if self.try_propose(Command::ScraperLeave(leave)).await {
-                    tracing::warn!(name: event::NODE, member = %id, address = member.address, "the lease of a process has expired");
+                    self.observed.lock().seen.note_expiry(id, &member.address, now);
                 }
             }
         }

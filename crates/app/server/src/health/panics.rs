@@ -1,0 +1,20 @@
+//! Remembers the first panic of the process, which may have ended a task for good.
+
+use std::panic;
+use std::sync::OnceLock;
+
+static FIRST: OnceLock<String> = OnceLock::new();
+
+/// Called once. The hook does not log, because the logger itself may be what panics.
+pub(crate) fn record_panics() {
+    let print = panic::take_hook();
+    panic::set_hook(Box::new(move |info| {
+        FIRST.get_or_init(|| info.location().map(ToString::to_string).unwrap_or_default());
+        print(info);
+    }));
+}
+
+/// Its place in the source. The message is left out, since it may have a tenant's data.
+pub(super) fn first_panic() -> Option<&'static str> {
+    FIRST.get().map(String::as_str)
+}
