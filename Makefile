@@ -13,6 +13,9 @@ GO_UNOPTIMIZED = github.com/aws github.com/Azure github.com/ionos-cloud github.c
 GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -ldflags=-s -gcflags=all=-dwarf=false \
 	$(foreach module,$(GO_UNOPTIMIZED),"-gcflags=$(module)/...=-dwarf=false -N -l")'
 
+# The binary of the slow tests: a release build, unless BINARY names another.
+RELEASE = $(abspath $(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/release/ringwood))
+
 .DEFAULT_GOAL := help
 .PHONY: help run dist kubernetes containers helm cluster cluster-down test build-packages packages web-packages deny lint test-binaries kubernetes-short unit nextest test-neon \
 	dashboards dashboard-packages test-dashboards screenshots release s3-server alertmanager kube-state-metrics real-parts tools \
@@ -150,6 +153,7 @@ HELM = $(GO_ENV) GOBIN=$(CURDIR)/target/tools go install helm.sh/helm/v3/cmd/hel
 real-parts: s3-server alertmanager
 	$(call go-part,prometheus,github.com/prometheus/prometheus/cmd/prometheus)
 	$(call go-part,promtool,github.com/prometheus/prometheus/cmd/promtool)
+	$(call go-part,pprof,cmd/pprof)
 	$(call go-part,oracle,./oracle)
 	$(call go-part,read-chunks,./read-chunks)
 	$(call go-part,trace-receiver,./trace-receiver)
@@ -175,15 +179,15 @@ test-neon: ## Compare the functions for NEON with their scalar twins under an em
 screenshots: web-packages real-parts ## Save all web pages in both themes in target/screenshots.
 	RINGWOOD_SCREENSHOTS=$(CURDIR)/target/screenshots cargo test --workspace --test cluster browser::
 
-# $(call kubernetes-test,PROFILE) needs Go, and root for its namespaces. It leaves the logs of all programs in target/kubernetes.
+# $(call kubernetes-test,BINARY) needs Go, and root for its namespaces. It leaves the logs of all programs in target/kubernetes.
 kubernetes-test = tests/support/tools/kubernetes/install $(CURDIR)/target/tools/kubernetes && \
-	PATH=$(abspath $(or $(CARGO_TARGET_DIR),target))/$(1):$(CURDIR)/target/tools:$(CURDIR)/target/tools/kubernetes/bin:$$PATH \
+	PATH=$(dir $(abspath $(1))):$(CURDIR)/target/tools:$(CURDIR)/target/tools/kubernetes/bin:$$PATH \
 	go test -C tests/e2e/kubernetes -v -timeout=2h
 
 # Compiling a control plane would take longer than all other tests, so this needs micromamba, or the programs of `make kubernetes`.
 kubernetes-short: test-binaries real-parts
 	@if [ "$$(id -u)" = 0 ] && [ -x target/tools/helm ] && { command -v micromamba >/dev/null || [ -x target/tools/kubernetes/bin/coredns ]; }; \
-		then $(call kubernetes-test,debug) -run Short; \
+		then $(call kubernetes-test,$(or $(CARGO_TARGET_DIR),target)/debug/ringwood) -run Short; \
 		else $(call skip,it needs Go and micromamba and must run as root); fi
 
 # Without optimization, it compiles faster.
@@ -191,8 +195,8 @@ kube-state-metrics:
 	@[ -x target/tools/kube-state-metrics ] || \
 		GOGC=400 GOBIN=$(CURDIR)/target/tools go install -ldflags=-s '-gcflags=all=-dwarf=false -N -l' k8s.io/kube-state-metrics/v2@v2.19.1
 
-kubernetes: release packages real-parts kube-state-metrics dashboard-packages ## Install, scale and upgrade the Helm chart on a real control plane: make kubernetes ONLY=Operations/edge.
-	$(call kubernetes-test,release) -run "$${ONLY:-Install|Operations|Upgrade|Autoscaling|Join}"
+kubernetes: $(if $(BINARY),,release) packages real-parts kube-state-metrics dashboard-packages ## Install, scale and upgrade the Helm chart on a real control plane: make kubernetes ONLY=Operations/edge.
+	$(call kubernetes-test,$(RELEASE)) -run "$${ONLY:-Install|Operations|Upgrade|Autoscaling|Join}"
 
 CONTAINER_PARTS = Compose Overload Kubelet
 containers: export PATH := $(CURDIR)/target/tools:$(CURDIR)/target/tools/kubernetes/bin:$(PATH)
@@ -202,7 +206,7 @@ containers: $(if $(BINARY),,release) packages s3-server alertmanager helm ## Run
 	tests/support/tools/kubernetes/install $(CURDIR)/target/tools/kubernetes
 	$(if $(filter Overload,$(or $(ONLY),Overload)),cargo test --workspace --test cluster --no-run)
 	tests/e2e/containers/guest/make-disk target/containers
-	tests/e2e/containers/guest/make-inputs $(or $(BINARY),$${CARGO_TARGET_DIR:-target}/release/ringwood) target/containers
+	tests/e2e/containers/guest/make-inputs $(RELEASE) target/containers
 	go test -C tests/e2e/containers -v -timeout=90m -run "$$(echo $(ONLY) | tr ' ' '|')" $(WITH)
 
 upgrade: ## Test a rolling upgrade from the previous version, with both versions in one cluster.
@@ -224,23 +228,23 @@ sim-scale: ## Simulate 200 ingesters and 2,000 scrapers that lose a zone, and pr
 sim-bugs: ## Check that the simulator finds each of a list of injected bugs.
 	cargo run --release --package ringwood-sim --features bug-injection -- --bugs --seeds=$${SEEDS:-30}
 
-chaos: release s3-server ## Inject faults into clusters, disks, networks and buckets, and check the data after each: make chaos ROUNDS=500 ONLY=hardware.
-	CHAOS_ROUNDS=$${ROUNDS:-100} cargo test --release --package ringwood-cli --test cluster -- --nocapture --test-threads=1 \
+chaos: $(if $(BINARY),,release) s3-server ## Inject faults into clusters, disks, networks and buckets, and check the data after each: make chaos ROUNDS=500 ONLY=hardware.
+	CHAOS_ROUNDS=$${ROUNDS:-100} RINGWOOD_BINARY=$(RELEASE) cargo test --workspace --test cluster -- --nocapture --test-threads=1 \
 		--include-ignored $${ONLY:-chaos:: hardware:: buckets:: elastic:: zones:: flips:: growth:: hot:: rules::}
 
-careless: release ## Let a careless operator run the manual's commands in random order, and check the history after each: make careless STEPS=2000 JOBS=16 SEED=1.
+careless: $(if $(BINARY),,release) ## Let a careless operator run the manual's commands in random order, and check the history after each: make careless STEPS=2000 JOBS=16 SEED=1.
 	CARELESS_STEPS=$${STEPS:-200} CARELESS_JOBS=$${JOBS:-8} CARELESS_SEED=$(SEED) CARELESS_ONLY=$(ONLY) \
-		CARELESS_BINARY=$(abspath $(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/release/ringwood)) \
+		RINGWOOD_BINARY=$(RELEASE) \
 		cargo test --workspace --test cluster careless::random -- --ignored --nocapture
 
-overload: release s3-server ## Let one tenant overload a cluster with 1 GiB per process, and check a second one: make overload MINUTES=30.
+overload: $(if $(BINARY),,release) s3-server ## Let one tenant overload a cluster with 1 GiB per process, and check a second one: make overload MINUTES=30.
 	ulimit -n $$(ulimit -Hn) && OVERLOAD_SECONDS=$$((60 * $${MINUTES:-30})) OVERLOAD_PERCENT=100 \
-		OVERLOAD_BINARY=$(abspath $(or $(CARGO_TARGET_DIR),target))/release/ringwood \
+		RINGWOOD_BINARY=$(RELEASE) \
 		cargo test --workspace --test cluster overload:: -- --nocapture
 
 many-clusters: $(if $(BINARY),,release) ## Join small rings by token, with certificates of 30 seconds and an outage of the centre: make many-clusters RINGS=100.
 	ulimit -n $$(ulimit -Hn) && JOIN_RINGS=$${RINGS:-100} JOIN_LIFETIME_SECONDS=30 \
-		JOIN_BINARY=$(abspath $(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/release/ringwood)) \
+		RINGWOOD_BINARY=$(RELEASE) \
 		cargo test --workspace --test cluster joining::trial:: -- --nocapture
 
 fuzz: ## Fuzz one parser for a minute: make fuzz TARGET=chunk (needs nightly Rust and cargo-fuzz; `ls fuzz/targets`).
@@ -316,7 +320,7 @@ bench-access: bench-programs ## Measure the time that access control adds to a r
 	$(BENCH) access
 
 bench-kubernetes: bench-programs packages real-parts ## Compare CPU and memory with Prometheus for 100 monitors: make bench-kubernetes PODS=10000.
-	$(call kubernetes-test,release) -run Scale -pods=$${PODS:-10000}
+	$(call kubernetes-test,$(RELEASE)) -run Scale -pods=$${PODS:-10000}
 
 figures: bench-programs ## Measure the recovery times of a cluster and its idle resource use: make figures SERIES=100000 LOSSES=30.
 	$(BENCH) recovery --series=$${SERIES:-1000000} --losses=$${LOSSES:-30}

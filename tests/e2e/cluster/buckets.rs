@@ -11,7 +11,7 @@ use serde_json::json;
 
 use crate::chaos::number;
 use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
-use crate::doctor::{expect_diagnosis, expect_health};
+use crate::doctor::Doctor;
 use crate::fleet::Fleet;
 use crate::journal::{check, check_once};
 use crate::queries::Queries;
@@ -77,7 +77,7 @@ fn bucket_faults_lose_no_data_and_are_reported_by_queries() {
             let errors = inject_fault(&mut cluster, &fleet, fault, windows * form.window_seconds);
             // Retries hide the other faults.
             if fault == StoreFault::Away {
-                expect_diagnosis(&cluster, &["the bucket"]);
+                Doctor::after(round).expect(&cluster, &["the bucket"]);
             }
             let affected = cluster.store().set(StoreFault::Nothing);
             let unanswered = errors.len();
@@ -94,7 +94,7 @@ fn bucket_faults_lose_no_data_and_are_reported_by_queries() {
             check(&cluster, &fleet);
         }
     }
-    expect_health(&cluster);
+    Doctor::after(0).expect_health(&cluster);
     eprintln!("{} queries for recent data were answered, none failed", queries.end());
     let found = cluster.order(&["verify", &cluster.store().url(), &cluster.store().setting()]);
     assert_eq!(found["faults"], json!([]), "{found}");

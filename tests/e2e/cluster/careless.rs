@@ -136,7 +136,7 @@ fn mistakes_with_copies_and_lost_files_destroy_no_history() {
 #[test]
 #[ignore = "`make careless` runs it"]
 fn random_mistakes_destroy_no_history() {
-    let binary = variable("CARELESS_BINARY").unwrap_or_else(binary);
+    let binary = binary();
     let faketime = faketime().expect("libfaketime is installed");
     let only: Option<String> = variable("CARELESS_ONLY");
     let steps: Vec<&Step> = only.map_or(STEPS.iter().collect(), |only| only.split(',').map(step).collect());

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use stdx::Rng;
 
 use crate::cluster::{Cluster, Options};
-use crate::doctor::{expect_diagnosis, expect_health};
+use crate::doctor::Doctor;
 use crate::fleet::Fleet;
 use crate::handover;
 use crate::journal::check;
@@ -65,8 +65,9 @@ fn acknowledged_samples_survive_random_faults() {
     for round in 0..rounds {
         let fault = Fault::ALL[rng.below(Fault::ALL.len() as u64) as usize];
         eprintln!("round {round}: {fault:?}");
-        expect_health(&cluster);
-        inject(&mut cluster, fault, &rng);
+        let doctor = Doctor::after(tally.get(&fault).copied().unwrap_or(0));
+        doctor.expect_health(&cluster);
+        inject(&mut cluster, fault, &rng, doctor);
         cluster.wait_until_settled();
         cluster.wait_for_more_scrapes(TARGETS);
         check(&cluster, &fleet);
@@ -101,7 +102,7 @@ pub(crate) fn number(variable: &str) -> Option<u64> {
     std::env::var(variable).ok()?.parse().ok()
 }
 
-fn inject(cluster: &mut Cluster, fault: Fault, rng: &Rng) {
+fn inject(cluster: &mut Cluster, fault: Fault, rng: &Rng, doctor: Doctor) {
     let ingester = INGESTERS[rng.below(3) as usize];
     let scraper = SCRAPERS[rng.below(2) as usize];
     let lost_ingester = format!("Ingester {} (", cluster.node_of(ingester));
@@ -109,32 +110,32 @@ fn inject(cluster: &mut Cluster, fault: Fault, rng: &Rng) {
     match fault {
         Fault::KillIngester => {
             cluster.kill(ingester);
-            expect_diagnosis(cluster, &[&lost_ingester]);
+            doctor.expect(cluster, &[&lost_ingester]);
             // The others continue without it.
             cluster.wait_for_more_scrapes(TARGETS);
             cluster.restart(ingester);
         }
         Fault::KillAllIngesters => {
             INGESTERS.iter().for_each(|name| cluster.kill(name));
-            expect_diagnosis(cluster, &["no ingester has sent the state"]);
+            doctor.expect(cluster, &["no ingester has sent the state"]);
             INGESTERS.iter().for_each(|name| cluster.restart(name));
         }
         Fault::KillScraper => {
             cluster.kill(scraper);
-            expect_diagnosis(cluster, &[lost_scraper]);
+            doctor.expect(cluster, &[lost_scraper]);
             cluster.wait_for_more_scrapes(TARGETS);
             cluster.restart(scraper);
         }
         Fault::KillQuerier => {
             cluster.kill("querier");
-            expect_diagnosis(cluster, &["(querier) has stopped reporting"]);
+            doctor.expect(cluster, &["(querier) has stopped reporting"]);
             cluster.restart("querier");
         }
-        Fault::PauseIngester => pause(cluster, ingester, &lost_ingester, rng),
-        Fault::PauseScraper => pause(cluster, scraper, lost_scraper, rng),
+        Fault::PauseIngester => pause(cluster, ingester, &lost_ingester, rng, doctor),
+        Fault::PauseScraper => pause(cluster, scraper, lost_scraper, rng, doctor),
         Fault::EndIngester => {
             cluster.end(ingester);
-            expect_diagnosis(cluster, &[&lost_ingester]);
+            doctor.expect(cluster, &[&lost_ingester]);
             cluster.wait_for_more_scrapes(TARGETS);
             cluster.restart(ingester);
         }
@@ -149,14 +150,11 @@ fn inject(cluster: &mut Cluster, fault: Fault, rng: &Rng) {
 }
 
 /// Stops a process for longer than any lease, while the others continue.
-fn pause(cluster: &Cluster, name: &str, diagnosis: &str, rng: &Rng) {
+fn pause(cluster: &Cluster, name: &str, diagnosis: &str, rng: &Rng, doctor: Doctor) {
     cluster.signal(name, "STOP");
     let scrapes = 1 + rng.below(6) as usize;
     cluster.wait_for_more_scrapes(scrapes * TARGETS);
-    // That takes long, and short pauses must be tested too.
-    if scrapes > 3 {
-        expect_diagnosis(cluster, &[diagnosis]);
-    }
+    doctor.expect(cluster, &[diagnosis]);
     cluster.signal(name, "CONT");
     cluster.wait_until_running(name);
 }

@@ -92,7 +92,8 @@ struct Process {
 /// The binary that cargo built for this test: next to the folder of the test binary.
 pub(crate) fn binary() -> PathBuf {
     let test = std::env::current_exe().unwrap();
-    test.parent().and_then(Path::parent).unwrap().join("ringwood")
+    let built = test.parent().and_then(Path::parent).unwrap().join("ringwood");
+    std::env::var_os("RINGWOOD_BINARY").map_or(built, PathBuf::from)
 }
 
 /// Polls until there is a result. Fails at once if a process of the test ends unplanned.

@@ -88,9 +88,9 @@ fn names_below<'a>(root: &'a Value, spans: &'a [Value]) -> BTreeSet<&'a str> {
 }
 
 #[test]
-fn promtool_collects_profiles_with_the_names_of_functions() {
-    let Some(promtool) = testkit::tool("promtool") else {
-        return testkit::skip("profiles", "there is no promtool: `make real-parts` builds it");
+fn promtool_and_pprof_read_profiles_with_the_names_of_functions() {
+    let Some((promtool, pprof)) = testkit::tool("promtool").zip(testkit::tool("pprof")) else {
+        return testkit::skip("profiles", "promtool or pprof is missing: `make real-parts` builds them");
     };
     let folder = tempfile::tempdir().unwrap();
     let port = free_ports(1)[0];
@@ -115,6 +115,24 @@ fn promtool_collects_profiles_with_the_names_of_functions() {
     for (file, function) in [("cpu.pb", "engine::"), ("heap.pb", "server::")] {
         let profile = Command::new("tar").args(["-xOf", "debug.tar.gz", file]).current_dir(&folder).output().unwrap();
         assert!(String::from_utf8_lossy(&profile.stdout).contains(function), "{file}");
+    }
+
+    for (path, function) in [("profile?seconds=3", "engine::"), ("heap", "server::")] {
+        let output = folder.path().join("top.txt");
+        let mut fetching = Command::new(&pprof)
+            .args(["-top", "-output=top.txt", &format!("http://127.0.0.1:{port}/debug/pprof/{path}")])
+            .env("PPROF_TMPDIR", folder.path())
+            .current_dir(&folder)
+            .spawn()
+            .unwrap();
+        let status = wait_until("pprof ends", TIMEOUT, || {
+            query(port, "sum_over_time(vector(1)[1h:1s])");
+            fetching.try_wait().unwrap()
+        });
+        assert!(status.success(), "{path}");
+        let top = fs::read_to_string(output).unwrap();
+        assert!(top.contains(function), "{top}");
+        assert!(path != "heap" || !top.contains("prof_backtrace"), "{top}");
     }
 }
 

@@ -44,6 +44,33 @@ fn a_lost_ingester_is_named_first_and_logged_once() {
         Some(problems.iter().map(|problem| problem["id"].clone()).collect::<Vec<_>>())
     });
     assert_eq!(ids, ["RingwoodDown", "RingwoodDown", "RingwoodShardWithoutLeader"]);
+    assert_eq!(bundle(&cluster).1.matches("starting Ringwood").count(), PROCESSES.len() - 2);
+}
+
+#[test]
+fn a_process_that_dies_with_the_leader_of_meta_is_named() {
+    let fleet = Fleet::start(4);
+    let mut cluster = Cluster::start(&fleet, Options::default());
+    wait_until_healthy(&cluster);
+    // The leader saves the list of processes every two seconds.
+    cluster.wait_for_more_scrapes(6 * fleet.targets);
+    let leader = cluster.order(&["status"])["metaLeader"].as_u64().unwrap();
+    let name = PROCESSES[3..].iter().find(|name| cluster.node_of(name) == leader).unwrap();
+    cluster.kill(name);
+    cluster.kill("querier");
+    wait_for_report(&cluster, "the doctor names the querier", 1, |report| {
+        report.to_string().contains("(querier) has stopped reporting")
+    });
+}
+
+#[test]
+fn changes_and_a_failed_backup_are_events() {
+    let fleet = Fleet::start(1);
+    let cluster = Cluster::start(&fleet, Options::default());
+    cluster.order(&["tenant", "set", "--tenant=b", "ingestion_rate: 5"]);
+    wait_for_event(&cluster, "change", &["set ingestion_rate for tenant b"]);
+    assert_eq!(cluster.ctl(&["backup", "/dev/null/backups"]).0, 1);
+    first_problem(&cluster, &["The last backup has failed"]);
 }
 
 #[test]
@@ -53,7 +80,7 @@ fn a_start_a_reshard_and_a_stop_log_no_error_and_count_no_series_twice() {
     let mut cluster = Cluster::start(&fleet, Options { flags, ..Options::default() });
     cluster.wait_for_all_targets(i64::MIN);
     cluster.order(&["reshard", "6"]);
-    wait_for_event(&cluster, "change", &["the number of shards"]);
+    wait_for_event(&cluster, "change", &["the number of shards: 6"]);
     wait_until_healthy(&cluster);
     let series = |parameters: &str| {
         let status = get_json(cluster.querier_port, &format!("/api/v1/status/tsdb?{parameters}"))?;
@@ -63,10 +90,8 @@ fn a_start_a_reshard_and_a_stop_log_no_error_and_count_no_series_twice() {
         (series("")? == series("match[]=%7Bjob!=%22%22%7D")?).then_some(())
     });
 
-    let bundle = cluster.path("bundle.tar.gz");
-    let report = cluster.ctl(&["doctor", &format!("--bundle={}", bundle.display())]).1;
-    assert_eq!(report["bundle"]["missing"], json!([]), "{report}");
-    let content = String::from_utf8(Command::new("tar").arg("-xOf").arg(bundle).output().unwrap().stdout).unwrap();
+    let (missing, content) = bundle(&cluster);
+    assert_eq!(missing, json!([]));
     for each in ["starting Ringwood", "\nprometheus_build_info", "\"web.external-url\""] {
         assert_eq!(content.matches(each).count(), PROCESSES.len(), "{each}");
     }
@@ -78,17 +103,30 @@ fn a_start_a_reshard_and_a_stop_log_no_error_and_count_no_series_twice() {
     }
 }
 
-/// Waits until the first problem has one of these texts. That takes up to 20 seconds, so only `make chaos` does it.
-pub(crate) fn expect_diagnosis(cluster: &Cluster, texts: &[&str]) {
-    if number("CHAOS_ROUNDS").is_some() {
-        eprintln!("doctor: {}", first_problem(cluster, texts)["text"]);
-    }
+/// Whether a test of faults asks the doctor. That takes half a minute, so only `make chaos` does it, once for each kind of fault.
+#[derive(Clone, Copy)]
+pub(crate) struct Doctor {
+    is_asked: bool,
 }
 
-/// Likewise, until there is no problem.
-pub(crate) fn expect_health(cluster: &Cluster) {
-    if number("CHAOS_ROUNDS").is_some() {
-        wait_until_healthy(cluster);
+impl Doctor {
+    /// For a kind of fault that was injected this often before.
+    pub(crate) fn after(injections: u64) -> Self {
+        Self { is_asked: injections == 0 && number("CHAOS_ROUNDS").is_some() }
+    }
+
+    /// Waits until the first problem has one of these texts.
+    pub(crate) fn expect(self, cluster: &Cluster, texts: &[&str]) {
+        if self.is_asked {
+            eprintln!("doctor: {}", first_problem(cluster, texts)["text"]);
+        }
+    }
+
+    /// Waits until there is no problem.
+    pub(crate) fn expect_health(self, cluster: &Cluster) {
+        if self.is_asked {
+            wait_until_healthy(cluster);
+        }
     }
 }
 
@@ -98,6 +136,14 @@ fn first_problem(cluster: &Cluster, texts: &[&str]) -> Value {
         texts.iter().any(|text| first.contains(text))
     };
     wait_for_report(cluster, &format!("the doctor names one of {texts:?} first"), 1, is_named)["problems"][0].clone()
+}
+
+/// What is missing from a bundle, and its content.
+fn bundle(cluster: &Cluster) -> (Value, String) {
+    let file = cluster.path("bundle.tar.gz");
+    let report = cluster.ctl(&["doctor", &format!("--bundle={}", file.display())]).1;
+    let content = Command::new("tar").arg("-xOf").arg(file).output().unwrap().stdout;
+    (report["bundle"]["missing"].clone(), String::from_utf8(content).unwrap())
 }
 
 fn wait_until_healthy(cluster: &Cluster) {

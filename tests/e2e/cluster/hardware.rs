@@ -9,7 +9,7 @@ use stdx::Rng;
 
 use crate::chaos::number;
 use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
-use crate::doctor::{expect_diagnosis, expect_health};
+use crate::doctor::Doctor;
 use crate::fleet::Fleet;
 use crate::flips::files_below;
 use crate::journal::check;
@@ -34,13 +34,15 @@ fn acknowledged_samples_survive_network_disk_and_clock_faults() {
     let fleet = Fleet::start(TARGETS);
     let net = Net::start(MACHINES);
     let options = Options { block_window: "60s", local_retention: "0s", net: Some(net), ..Options::default() };
-    let mut testbed = Testbed { cluster: Cluster::start(&fleet, options), rng: Rng::from_seed(seed) };
+    let mut testbed =
+        Testbed { cluster: Cluster::start(&fleet, options), rng: Rng::from_seed(seed), doctor: Doctor::after(0) };
     testbed.cluster.wait_for_scrapes(2 * TARGETS);
     for round in 0..rounds {
+        testbed.doctor = Doctor::after(round);
         for (name, inject) in FAULTS {
             let machine = testbed.rng.below(MACHINES as u64) as usize;
             eprintln!("round {round}: {name}, ingester-{}", machine + 1);
-            expect_health(&testbed.cluster);
+            testbed.doctor.expect_health(&testbed.cluster);
             inject(&mut testbed, machine);
             testbed.cluster.wait_until_settled();
             testbed.cluster.wait_for_more_scrapes(TARGETS);
@@ -53,6 +55,7 @@ fn acknowledged_samples_survive_network_disk_and_clock_faults() {
 struct Testbed {
     cluster: Cluster,
     rng: Rng,
+    doctor: Doctor,
 }
 
 type Fault = fn(&mut Testbed, usize);
@@ -99,7 +102,7 @@ impl Testbed {
     fn impair(&self, machine: usize, outgoing: (Link, &[String]), incoming: (Link, &[String])) {
         self.net().impair(machine, outgoing, incoming);
         self.wait_for_fault();
-        expect_diagnosis(&self.cluster, &["does not answer", "lost messages on the network"]);
+        self.doctor.expect(&self.cluster, &["does not answer", "lost messages on the network"]);
         self.net().repair(machine);
     }
 
@@ -132,7 +135,7 @@ impl Testbed {
             ((ahead - by_seconds as f64).abs() < 5.0).then_some(())
         });
         self.wait_for_fault();
-        expect_diagnosis(&self.cluster, &["has a clock that differs"]);
+        self.doctor.expect(&self.cluster, &["has a clock that differs"]);
         set_offset(0);
         self.wait_for_fault();
         self.cluster.end(&name);
@@ -149,7 +152,7 @@ impl Testbed {
         disk.fill();
         self.cluster.wait_until_failed(&name);
         self.wait_for_fault();
-        expect_diagnosis(&self.cluster, &["No space left on device"]);
+        self.doctor.expect(&self.cluster, &["No space left on device"]);
         disk.make_room();
         self.cluster.restart(&name);
         self.cluster.wait_until_settled();
@@ -174,7 +177,7 @@ impl Testbed {
         self.wait_for_fault();
         // A process that fails while it starts can't report why.
         let has_served = self.cluster.log(&name).rsplit("starting Ringwood").next().unwrap().contains(" serving ");
-        expect_diagnosis(&self.cluster, &[if has_served { "Input/output error" } else { "does not answer" }]);
+        self.doctor.expect(&self.cluster, &[if has_served { "Input/output error" } else { "does not answer" }]);
         self.cluster.restart(&name);
     }
 
@@ -198,7 +201,7 @@ impl Testbed {
         self.cluster.wait_until_failed(&name);
         let trace = std::fs::read_to_string(&trace).unwrap();
         assert!(trace.contains("(INJECTED)"), "it ended before read {after} failed: {trace}");
-        expect_diagnosis(&self.cluster, &["Input/output error", "does not answer"]);
+        self.doctor.expect(&self.cluster, &["Input/output error", "does not answer"]);
         self.wait_for_fault();
         self.cluster.restart(&name);
     }

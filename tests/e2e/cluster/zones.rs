@@ -6,6 +6,7 @@ use stdx::Rng;
 
 use crate::chaos::number;
 use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
+use crate::doctor::Doctor;
 use crate::fleet::Fleet;
 use crate::handover::{INTERVAL_MS, at_ticks, newest, no_gap_is_longer};
 use crate::journal::{check, readable};
@@ -39,6 +40,8 @@ fn the_loss_of_a_zone_fails_no_query_and_loses_nothing() {
         let (zone, processes) = ZONES[loss as usize % ZONES.len()];
         let loses_disks = rng.below(3) == 0;
         eprintln!("zone {zone} is lost{}", if loses_disks { ", with its disks" } else { "" });
+        let doctor = Doctor::after(loss - first);
+        doctor.expect_health(&cluster);
         let began = newest(&cluster);
         let election_ms = if leads_meta(&cluster, processes) { ELECTION_MS } else { 0 };
         processes.iter().for_each(|name| cluster.kill(name));
@@ -46,6 +49,7 @@ fn the_loss_of_a_zone_fails_no_query_and_loses_nothing() {
         let missed_ms = LOSS_MS + election_ms + 1;
         let samples = at_ticks(&cluster, readable(&cluster), INTERVAL_MS);
         longest = longest.max(no_gap_is_longer(&samples, TARGETS, began, missed_ms));
+        doctor.expect(&cluster, &["does not answer"]);
         for name in processes {
             if loses_disks && name.starts_with("ingester") {
                 cluster.wipe(name);

@@ -92,11 +92,11 @@ impl Centre {
 
     pub(super) fn spawn(&self, folder: &str, flags: &str) -> Running {
         let flags: Vec<String> = flags.split_whitespace().map(str::to_owned).collect();
-        Running::start(&program(), &self.folder_of(folder), &flags)
+        Running::start(&binary(), &self.folder_of(folder), &flags)
     }
 
     pub(super) fn run(&self, folder: &str, flags: &str) -> Output {
-        Command::new(program()).args(flags.split_whitespace()).current_dir(self.folder_of(folder)).output().unwrap()
+        Command::new(binary()).args(flags.split_whitespace()).current_dir(self.folder_of(folder)).output().unwrap()
     }
 
     pub(super) fn clusters(&self, command: &str) -> Output {
@@ -153,10 +153,6 @@ impl Centre {
         );
         (self.spawn(&format!("{ring}/{name}"), &flags), port)
     }
-}
-
-fn program() -> PathBuf {
-    std::env::var_os("JOIN_BINARY").map_or_else(binary, PathBuf::from)
 }
 
 #[track_caller]

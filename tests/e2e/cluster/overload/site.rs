@@ -1,7 +1,7 @@
 //! The cluster that is overloaded, with its targets.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use processes::free_ports;
@@ -97,7 +97,7 @@ impl Process {
 
     /// Starts it with a certificate of its own, and the usual soft limit of open files.
     fn start(site: &Path, name: &str, roles: &[&str], flags: &[&str]) -> Self {
-        let program = std::env::var_os("OVERLOAD_BINARY").map_or_else(binary, PathBuf::from);
+        let program = binary();
         let folder = site.join(name);
         fs::create_dir(&folder).unwrap();
         run(Command::new(&program)
