@@ -33,6 +33,7 @@ jobs:
           [ "$GITHUB_REF_NAME" = "v$version" ] || { echo "::error::The tag is $GITHUB_REF_NAME, but Cargo.toml has $version."; exit 1; }
           awk -v version="$version" '/^## / { inside = $2 == version; next } inside' CHANGELOG.md >notes.md
           [ -s notes.md ] || { echo "::error::CHANGELOG.md has no section $version."; exit 1; }
+          sed -i -E "s|\]\(([^):]+)\)|]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/\1)|g" notes.md
       - uses: actions/upload-artifact@v4
         with:
           name: notes
