@@ -47,7 +47,7 @@ const CASES: &[(&str, &str, Expect)] = &[
     ("ctl backup", "backups", Success),
     ("ctl backups", "backups", Success),
     ("ctl restore", "backups --dry-run", Success),
-    ("ctl verify", "BUCKET", Success),
+    ("ctl verify", "", Success),
     ("ctl catalog rebuild", "--dry-run", Success),
     ("ctl recover bucket", "--dry-run", Refusal("no blocks of another cluster")),
     ("ctl delete-series", "old --end=2020-01-03 --yes", Success),
@@ -176,7 +176,6 @@ impl Site {
             let takes_certificate =
                 is_cluster && run(self.folder.path(), &format!("{command} -h")).1.contains("--cluster.tls-cert");
             let tls = if takes_certificate { tls_flags("tls/operator") } else { String::new() };
-            let arguments = arguments.replace("BUCKET", &self.bucket());
             let line = format!("{command} {arguments} {} --http.config.file=operator.yml {tls}", self.url);
             // Orders are refused during elections.
             wait_until(&format!("`{line}` has the expected result"), TIMEOUT, || {

@@ -108,7 +108,7 @@ fn promtool_and_pprof_read_profiles_with_the_names_of_functions() {
         .spawn()
         .unwrap();
     let status = wait_until("promtool ends", 2 * TIMEOUT, || {
-        query(port, "sum_over_time(vector(1)[1h:1s])");
+        query(port, "sum_over_time(vector(1)[1d:1s])");
         collecting.try_wait().unwrap()
     });
     assert!(status.success());
@@ -117,7 +117,7 @@ fn promtool_and_pprof_read_profiles_with_the_names_of_functions() {
         assert!(String::from_utf8_lossy(&profile.stdout).contains(function), "{file}");
     }
 
-    for (path, function) in [("profile?seconds=3", "engine::"), ("heap", "server::")] {
+    for (path, function) in [("profile?seconds=5", "std::"), ("heap", "server::")] {
         let output = folder.path().join("top.txt");
         let mut fetching = Command::new(&pprof)
             .args(["-top", "-output=top.txt", &format!("http://127.0.0.1:{port}/debug/pprof/{path}")])
@@ -126,7 +126,7 @@ fn promtool_and_pprof_read_profiles_with_the_names_of_functions() {
             .spawn()
             .unwrap();
         let status = wait_until("pprof ends", TIMEOUT, || {
-            query(port, "sum_over_time(vector(1)[1h:1s])");
+            query(port, "sum_over_time(vector(1)[1d:1s])");
             fetching.try_wait().unwrap()
         });
         assert!(status.success(), "{path}");

@@ -106,11 +106,14 @@ impl Cluster {
     }
 
     pub(crate) async fn unguarded_bucket(&self, choice: &BucketChoice) -> Result<Bucket> {
+        let storage = compactor::storage(&self.client, "");
         if let Some(url) = &choice.url {
-            return crate::open(url, &choice.settings);
+            // A given URL also works with a cluster that does not tell its bucket.
+            let known = if url.starts_with("s3://") { storage.await.ok() } else { None };
+            let same = known.filter(|it| it.bucket_url.trim_end_matches('/') == url.trim_end_matches('/'));
+            return open_at(url, &choice.settings, same.map(|it| it.bucket_location).unwrap_or_default());
         }
-        let storage =
-            compactor::storage(&self.client, "").await.map_err(|error| failed("ask for the bucket", &error))?;
+        let storage = storage.await.map_err(|error| failed("ask for the bucket", &error))?;
         open_at(&storage.bucket_url, &choice.settings, storage.bucket_location).map_err(|error| {
             with_advice(error, "This is the bucket of the ingesters: set --bucket.url if it has another URL here")
         })

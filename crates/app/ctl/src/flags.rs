@@ -169,9 +169,9 @@ pub(crate) enum CtlCommand {
     /// Check a data directory or a bucket for damage, without changing anything.
     Verify {
         /// The --storage.path of a stopped ingester, or the URL of a bucket. With --cluster.peers or --url, a bucket is
-        /// compared with the catalog of that cluster.
+        /// compared with the catalog of that cluster. Default: the bucket of the cluster.
         #[arg(value_name = "PATH|URL")]
-        what: String,
+        what: Option<String>,
         #[command(flatten)]
         settings: BucketSettings,
     },

@@ -32,7 +32,9 @@ pub(crate) fn text_of(status: &ClusterStatus) -> String {
         "cluster {}  version {}  {}  feature level {}{}\n\n{}{}{}\n{}\n{}{}{}\ncatalog: {} blocks, {} bytes\n{}",
         plain(&status.cluster_id),
         status.version,
-        if status.is_stale {
+        if status.refusal.is_some() {
+            "meta was not asked".to_owned()
+        } else if status.is_stale {
             "meta has no leader".to_owned()
         } else {
             format!("meta led by node {}", status.meta_leader)

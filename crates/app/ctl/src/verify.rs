@@ -18,7 +18,7 @@ use verify::{Fault, NodeCheck, check_node};
 
 use crate::catalog::drop_replaced;
 use crate::cluster::Cluster;
-use crate::flags::{BucketSettings, Place};
+use crate::flags::{BucketChoice, BucketSettings, Place};
 use crate::output::CommandOutput;
 use crate::table::Table;
 
@@ -35,19 +35,21 @@ struct Report {
     counts: Vec<(&'static str, u64)>,
 }
 
-/// Checks a bucket, if `what` is a URL, else a data directory.
-pub(crate) async fn verify(what: &str, settings: &BucketSettings, place: &Place) -> Result<CommandOutput> {
-    if !what.contains("://") {
-        let NodeCheck { faults, notes, counts, .. } = check_node(Path::new(what))?;
-        return Ok(output_of(Report { faults, notes, counts }));
-    }
-    let store = crate::catalog::open(what, settings)?;
-    // The catalog is read first: all its blocks must then be in the bucket.
-    let mut catalog = None;
-    if place.is_given() {
-        let cluster = Cluster::with_catalog(place).await?;
-        catalog = Some((cluster.state().await?, cluster));
-    }
+/// Checks a bucket, if `what` is a URL or missing, else a data directory.
+pub(crate) async fn verify(what: Option<String>, settings: BucketSettings, place: &Place) -> Result<CommandOutput> {
+    let (store, catalog) = match what {
+        Some(path) if !path.contains("://") => {
+            let NodeCheck { faults, notes, counts, .. } = check_node(Path::new(&path))?;
+            return Ok(output_of(Report { faults, notes, counts }));
+        }
+        Some(url) if !place.is_given() => (crate::catalog::open(&url, &settings)?, None),
+        url => {
+            let cluster = Cluster::with_catalog(place).await?;
+            // The catalog is read first: all its blocks must then be in the bucket.
+            let state = cluster.state().await?;
+            (cluster.unguarded_bucket(&BucketChoice { url, settings }).await?, Some((state, cluster)))
+        }
+    };
     let begins = |block: &Uploaded| {
         eprintln!("block {} ({} bytes)", block.key, block.meta.summary.size_bytes);
     };

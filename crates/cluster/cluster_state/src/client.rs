@@ -382,8 +382,8 @@ impl Client {
                         } else {
                             self.deprioritize(node);
                         }
-                        // The last attempt may have had no time, which would hide the cause.
-                        if !failed.is_mismatch() || clock.now() < until {
+                        // A timeout or a closed connection would hide the cause.
+                        if !failed.is_mismatch() || error.kind != ErrorKind::Unknown {
                             failed = error;
                         }
                     }

@@ -42,7 +42,7 @@ pub(crate) const CHECKS: &[Advice] = &[
     advice(Check::ShippingStuck, "RingwoodShippingStuck", "ringwood ctl shards"),
     advice(Check::ConfigReloadFailed, "RingwoodConfigReloadFailed", "ringwood ctl events --kind=reload"),
     advice(Check::TenantsFileInvalid, "RingwoodTenantsFileInvalid", "ringwood ctl events --kind=reload"),
-    advice(Check::TlsFilesInvalid, "RingwoodTlsFilesInvalid", "ringwood ctl doctor --bundle=bundle.tar.gz"),
+    advice(Check::TlsFilesInvalid, "RingwoodTlsFilesInvalid", "journalctl --unit=ringwood, or kubectl logs POD"),
     advice(Check::RingSilent, "RingwoodRingSilent", "ringwood ctl clusters list"),
     advice(Check::TenantLimitReached, "RingwoodTenantLimitReached", "ringwood ctl tenant show"),
     advice(Check::ScrapeBufferFilling, "RingwoodScrapeBufferFilling", "ringwood ctl clusters list"),

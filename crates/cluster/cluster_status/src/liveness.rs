@@ -73,11 +73,11 @@ impl ClusterStatus {
     /// Marks a state that no leader has confirmed. `answers` says which addresses answer.
     fn stale(mut self, answers: &BTreeMap<String, Result<(), RpcError>>) -> Self {
         self.is_stale = true;
-        for node in self.nodes.iter_mut().filter(|node| node.state != NodeState::Gone) {
-            node.is_silent =
-                answers.get(&node.address).is_some_and(|it| it.as_ref().is_err_and(|error| !error.is_mismatch()));
-        }
         self.refusal = refusal_in(answers);
+        let is_of_node = |error: &RpcError| self.refusal.is_none() || !error.is_mismatch();
+        for node in self.nodes.iter_mut().filter(|node| node.state != NodeState::Gone) {
+            node.is_silent = answers.get(&node.address).is_some_and(|it| it.as_ref().is_err_and(is_of_node));
+        }
         self.warnings.splice(..0, self.staleness());
         self
     }
@@ -123,6 +123,10 @@ impl ClusterStatus {
 fn refusal_in(answers: &BTreeMap<String, Result<(), RpcError>>) -> Option<String> {
     if answers.is_empty() {
         return Some("a scraper behind a gateway does not get the status, so ask a process at the centre".to_owned());
+    }
+    // If one ingester accepts this process, the fault lies with the others.
+    if answers.values().any(Result::is_ok) {
+        return None;
     }
     answers.iter().find_map(|(address, answer)| {
         let error = answer.as_ref().err().filter(|error| error.is_mismatch())?;

@@ -87,7 +87,8 @@ impl Io {
     pub(crate) async fn peek(mut self) -> io::Result<(u8, Self)> {
         let first = self.read_u8().await?;
         let peer = self.peer.clone();
-        Ok((first, Self::new(Begun { first: Some(first), rest: self }).with_peer(peer)))
+        let client = self.client;
+        Ok((first, Self::new(Begun { first: Some(first), rest: self }).with_peer(peer).with_client(client)))
     }
 }
 

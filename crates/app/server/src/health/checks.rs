@@ -23,7 +23,7 @@ const INTERVAL: Duration = Duration::from_secs(9);
 /// How long the discovery of Alertmanagers may take after a reload.
 const DISCOVERY_MS: i64 = 15_000;
 /// A certificate that ends within this time may end before the next report.
-const ENDING_MS: i64 = 15_000;
+const ENDING_MS: i64 = 20_000;
 /// The checks whose beginning and end are events.
 const LIMITS: [Check; 4] =
     [Check::DiskFilling, Check::MemoryShort, Check::TenantLimitReached, Check::ScrapeBufferFilling];

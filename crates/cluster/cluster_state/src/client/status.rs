@@ -15,6 +15,9 @@ use crate::{level_of, wire};
 
 /// How long a node may take to answer when all are asked.
 const NODE_LIMIT: Duration = Duration::from_secs(1);
+/// How long a node is asked again whose connection fails, and the pause in between.
+const RETRY_LIMIT: Duration = Duration::from_millis(200);
+const RETRY_PAUSE: Duration = Duration::from_millis(20);
 /// A watch sends a message every second while meta has a leader. After this silence, no time is spent on waiting for one.
 const LEADERLESS_AFTER: Duration = Duration::from_secs(2);
 
@@ -112,7 +115,17 @@ impl Client {
 
     async fn status_at(&self, address: &str) -> Result<StatusReply, RpcError> {
         let mut client = MetaClient::new(self.config.nodes.client_at(address)).max_decoding_message_size(MESSAGE_BYTES);
-        deadline(&self.config.clock, NODE_LIMIT, client.status(meta::StatusRequest { stale_ok: true })).await
+        let clock = &self.config.clock;
+        let until = clock.now() + RETRY_LIMIT;
+        loop {
+            match deadline(clock, NODE_LIMIT, client.status(meta::StatusRequest { stale_ok: true })).await {
+                // A node that refuses a connection may close it before the request is sent, and its reason is then lost.
+                Err(error) if error.kind == ErrorKind::Unknown && !error.is_mismatch() && clock.now() < until => {
+                    clock.sleep(RETRY_PAUSE).await
+                }
+                reply => return reply,
+            }
+        }
     }
 }
 

@@ -36,8 +36,13 @@ impl Leader {
         self.observed.lock().roster.compared_at = Some(now);
         let (version, saved) = self.saved::<Roster>(NAME).await;
         let mut processes = self.take_over(&saved, led_since);
-        let identity =
-            |Process { address, node_id, roles, .. }| Process { address, node_id, roles, ..Process::default() };
+        let identity = |Process { address, node_id, roles, is_certificate_ending, .. }| Process {
+            address,
+            node_id,
+            roles,
+            is_certificate_ending,
+            ..Process::default()
+        };
         processes.extend(self.processes().into_iter().map(identity));
         processes.sort_by(|a, b| a.address.cmp(&b.address));
         if processes != saved.processes
