@@ -100,9 +100,12 @@ pub struct GroupState {
 impl GroupState {
     /// Whether the group was [removed](crate::remove_group) from this node and not added again, so that its other files are
     /// left over. False for a group that the log never had: the log may be lost, and the other files be needed.
+    ///
+    /// A committed vote shows that a leader has reached the replica since the removal. Its files may then be an acknowledged
+    /// snapshot, of which the log has no durable record yet.
     pub fn is_removed(&self) -> bool {
         let has_log = self.entries.is_some() || self.purged.is_some();
-        !has_log && (self.promised.is_some() || self.vote.as_ref().is_some_and(|vote| !vote.committed))
+        !has_log && self.vote.as_ref().map_or(self.promised.is_some(), |vote| !vote.committed)
     }
 }
 

@@ -9,7 +9,8 @@ use bytes::Bytes;
 use consensus::{Group, GroupEnv, RaftRole, Timing};
 use model::NodeId;
 use parking_lot::Mutex;
-use raftlog::{LogDevice, MemoryDevice, forget_group, remove_group};
+use proto::raft::Vote;
+use raftlog::{LogDevice, MemoryDevice, Write, forget_group, remove_group};
 use stdx::{Clock, CpuPool, Disk, Entry, NewFile, RealDisk, Tasks, Throttle};
 
 use crate::cluster::{SHARD, Wires, Words, network};
@@ -58,6 +59,13 @@ impl Disk for SlowDisk {
 
 /// Opens the only replica of a group, and waits until it is the leader.
 async fn open(log: &Arc<MemoryDevice>, disk: &Arc<SlowDisk>, folder: &Path) -> Group<Words> {
+    let group = open_without_election(log, disk, folder).await;
+    group.initialize([group.own_id()]).await.unwrap();
+    group.wait_for(|status| status.role == RaftRole::Leader).await.unwrap();
+    group
+}
+
+async fn open_without_election(log: &Arc<MemoryDevice>, disk: &Arc<SlowDisk>, folder: &Path) -> Group<Words> {
     let node = NodeId(1);
     let env = GroupEnv {
         node,
@@ -72,10 +80,7 @@ async fn open(log: &Arc<MemoryDevice>, disk: &Arc<SlowDisk>, folder: &Path) -> G
         saving: CpuPool::new(1),
         receiving: Throttle::new(Clock::system(), None),
     };
-    let group = Group::open(SHARD, Words::default(), folder.to_owned(), env).await.unwrap();
-    group.initialize([node]).await.unwrap();
-    group.wait_for(|status| status.role == RaftRole::Leader).await.unwrap();
-    group
+    Group::open(SHARD, Words::default(), folder.to_owned(), env).await.unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -120,6 +125,25 @@ async fn a_replica_whose_removal_was_interrupted_starts_empty() {
     forget_group(&*log as &dyn LogDevice, SHARD.0).await.unwrap();
     assert!(folder.join("MANIFEST").try_exists().unwrap());
     assert!(open(&log, &disk, &folder).await.view().await.1.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replica_that_was_added_again_keeps_a_snapshot_that_its_log_does_not_know() {
+    let temporary = tempfile::tempdir().unwrap();
+    let log = Arc::new(MemoryDevice::new());
+    let disk = Arc::new(SlowDisk::default());
+    let folder = temporary.path().join("1");
+    let group = open(&log, &disk, &folder).await;
+    group.propose(Bytes::from("acknowledged")).await.unwrap();
+    group.snapshot().await.unwrap();
+    group.wait_for(|status| status.snapshot_count > 0).await.unwrap();
+    group.shutdown().await;
+    group.released().await.unwrap();
+    // This is on the disk after a crash between the installation of a leader's snapshot and the next write of the log.
+    let device: &dyn LogDevice = &*log;
+    remove_group(device, SHARD.0).await.unwrap();
+    device.write(Write::Vote { group: SHARD.0, vote: Vote { term: 9, node_id: 2, committed: true } }).await.unwrap();
+    assert!(!open_without_election(&log, &disk, &folder).await.view().await.1.is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
