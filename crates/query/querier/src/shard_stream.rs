@@ -49,6 +49,13 @@ impl Held {
     pub(crate) fn state_version(self) -> u64 {
         self.catalog_version.max(self.deletions_version)
     }
+
+    /// Whether samples in a range may be missing that a replica had when it reported `before`. Late samples are dropped as soon as
+    /// they are shipped, which raises only the version.
+    fn may_have_dropped_since(self, before: Self, range: TimeRange) -> bool {
+        let has_dropped = self.from_ms > before.from_ms || self.catalog_version > before.catalog_version;
+        has_dropped && self.from_ms > range.start().as_ms()
+    }
 }
 
 /// A response in progress.
@@ -175,8 +182,7 @@ impl Response {
     /// Another response with all samples that a replica had which has reported `before`.
     async fn repeat(shards: &Shards, selection: &ShardSelection, before: Held) -> Result<Self, QueryError> {
         let (header, frames) = Frames::begin(shards, selection, &selection.to_wire()).await?;
-        let held = held_of(&header);
-        if held.from_ms > before.from_ms && held.from_ms > selection.range.start().as_ms() {
+        if held_of(&header).may_have_dropped_since(before, selection.range) {
             let message = format!("shard {} dropped data while it was read: retry the query", selection.shard);
             return Err(QueryError::Unavailable(message));
         }
@@ -222,5 +228,24 @@ impl std::fmt::Display for ShardSelection {
             write!(f, "{}{matcher}", if at == 0 { "" } else { "," })?;
         }
         f.write_str("}")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::Timestamp;
+
+    use super::*;
+
+    #[test]
+    fn a_replica_that_has_shipped_late_samples_continues_only_responses_about_recent_times() {
+        let held = |held_from_ms, catalog_version| {
+            held_of(&wire::Header { held_from_ms, catalog_version, ..Default::default() })
+        };
+        let dropped = |now: Held, start_ms| {
+            now.may_have_dropped_since(held(100, 7), TimeRange::new(Timestamp(start_ms), Timestamp::MAX))
+        };
+        assert!(dropped(held(100, 8), 99) && dropped(held(200, 7), 100));
+        assert!(!dropped(held(100, 8), 100) && !dropped(held(100, 7), 0) && !dropped(held(50, 6), 0));
     }
 }
