@@ -16,6 +16,8 @@ struct Dropping {
     end_ms: i64,
     /// Whether series are kept that have open samples before that time.
     keep_uncut: bool,
+    /// Targets with a row from this time on keep the series with timestamps of their own that may need a staleness marker.
+    alive_from_ms: i64,
     /// The ids of the granules that are not shipped yet, ascending. They are kept regardless of their time.
     unshipped: Vec<u64>,
 }
@@ -81,8 +83,15 @@ impl Head {
     /// Marks a cut as shipped: its blocks are in the bucket, and in the catalog from `catalog_version` on. Drops the data of
     /// shipped cuts that end before `drop_before_ms`. Cuts are shipped in order; repeating a shipped one only drops data.
     pub fn shipped(&mut self, shipped: &Shipped) -> bool {
-        let Shipped { cut, catalog_version, drop_before_ms, keep_uncut, drop_around_unshipped, keep_after_cut } =
-            *shipped;
+        let Shipped {
+            cut,
+            catalog_version,
+            drop_before_ms,
+            keep_uncut,
+            drop_around_unshipped,
+            keep_after_cut,
+            keep_alive_timed,
+        } = *shipped;
         if cut > self.last_shipped + 1 || cut > self.last_cut {
             return false;
         }
@@ -94,7 +103,8 @@ impl Head {
             let end_ms = drop_before_ms.max(self.held_from_ms.min(cut_end_ms));
             let mut unshipped: Vec<u64> = self.unshipped_granules().map(|granule| granule.id).collect();
             unshipped.sort_unstable();
-            self.drop_data(&Dropping { end_ms, keep_uncut, unshipped });
+            let alive_from_ms = if keep_alive_timed { end_ms.saturating_sub(self.limits.window_ms) } else { i64::MAX };
+            self.drop_data(&Dropping { end_ms, keep_uncut, alive_from_ms, unshipped });
             self.held_from_ms = end_ms.max(self.held_from_ms);
             self.held_version = catalog_version.max(self.held_version);
             return true;
@@ -102,7 +112,7 @@ impl Head {
         let first_needed = self.unshipped_granules().map(|granule| granule.first).min();
         let end_ms = drop_before_ms.min(first_needed.unwrap_or(i64::MAX));
         if end_ms > self.held_from_ms {
-            self.drop_data(&Dropping { end_ms, keep_uncut, unshipped: Vec::new() });
+            self.drop_data(&Dropping { end_ms, keep_uncut, alive_from_ms: i64::MAX, unshipped: Vec::new() });
             self.held_from_ms = end_ms;
             self.held_version = catalog_version;
         }
@@ -293,6 +303,11 @@ impl TenantHead {
         // The member may have had values in rows before it had timestamps of its own.
         let last = target.last_time.unwrap_or(i64::MIN);
         for member in emptied {
+            if last >= dropping.alive_from_ms && target.alive_timed.contains(member as usize) {
+                // The next drop finds the member by its empty standalone series.
+                self.timed_place(target, member);
+                continue;
+            }
             target.alive_timed.remove(member as usize);
             if target.members.columns[member as usize] == NONE && !target.alive_histograms.contains(&member) {
                 Arc::make_mut(&mut target.members).dormant.entry(member).or_insert(last);

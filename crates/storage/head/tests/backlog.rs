@@ -38,6 +38,7 @@ fn ship(head: &mut Head, drop_before_ms: i64) {
         keep_uncut: true,
         drop_around_unshipped: true,
         keep_after_cut: false,
+        keep_alive_timed: false,
     }));
 }
 

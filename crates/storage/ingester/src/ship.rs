@@ -217,6 +217,7 @@ impl Shipper {
         let keep_uncut = level >= record::PUSH_OPTIONS;
         let drop_around_unshipped = level >= record::BACKLOGS;
         let keep_after_cut = level >= record::REWINDS;
+        let keep_alive_timed = level >= record::TIME_GROUPS;
         Command::Shipped(entry::Shipped {
             cut,
             catalog_version,
@@ -224,6 +225,7 @@ impl Shipper {
             keep_uncut,
             drop_around_unshipped,
             keep_after_cut,
+            keep_alive_timed,
         })
     }
 

@@ -57,8 +57,13 @@ impl Shard {
         for contents in self.head.view().cut_contents(cut).unwrap() {
             contents.series().unwrap().for_each(|series| add(series, TimeRange::ALL, &mut self.shipped));
         }
-        let flags =
-            Shipped { keep_uncut: true, drop_around_unshipped: true, keep_after_cut: true, ..Shipped::default() };
+        let flags = Shipped {
+            keep_uncut: true,
+            drop_around_unshipped: true,
+            keep_after_cut: true,
+            keep_alive_timed: true,
+            ..Shipped::default()
+        };
         assert!(self.head.shipped(&Shipped { cut, catalog_version: cut, drop_before_ms, ..flags }));
     }
 
@@ -114,6 +119,21 @@ fn groups_take_less_than_half_of_the_memory_for_samples() {
         (of_samples.map(|(_, bytes)| bytes).sum::<usize>(), shard.read(TimeRange::ALL))
     });
     assert!(alone.1 == grouped.1 && 2 * grouped.0 < alone.0, "{} and {} bytes", alone.0, grouped.0);
+}
+
+#[test]
+fn series_whose_samples_were_dropped_get_their_markers_unless_their_target_stays_silent() {
+    for mut shard in Shard::pair(HeadLimits { window_ms: 100, ..HeadLimits::default() }, true) {
+        shard.scrape(90, &containers(90, 10, [(0, 1), (1, 2)]));
+        shard.ship(100, 100);
+        shard.scrape(110, &containers(110, 10, [(0, 1)]));
+        let markers = shard.read(TimeRange::ALL).into_values().filter(|bits| model::is_stale(f64::from_bits(*bits)));
+        assert_eq!(markers.count(), 10);
+        shard.ship(200, 200);
+        assert_eq!(shard.head.view().series_count(), 10);
+        shard.ship(300, 300);
+        assert_eq!(shard.head.view().series_count(), 0);
+    }
 }
 
 #[test]
