@@ -22,6 +22,7 @@ use series::Consistency;
 pub(crate) use answers::check_answer;
 pub(crate) use sums::Sums;
 
+use crate::Plan;
 use crate::cluster::Cluster;
 use crate::simulation::{Shared, read_and_check};
 
@@ -53,13 +54,13 @@ impl Watcher {
 }
 
 /// Checks the invariants that must hold once all faults are over and the cluster has recovered.
-pub(crate) async fn check_at_end(shared: &Shared, cluster: &Cluster) {
+pub(crate) async fn check_at_end(shared: &Shared, cluster: &Cluster, plan: &Plan) {
     shards::check(shared).await;
     if !read_and_check(shared, TimeRange::ALL, Consistency::Strong).await {
         shared.violated("the last read was not answered".to_owned());
     }
     slots::check(shared).await;
-    blocks::check(shared).await;
+    blocks::check(shared, plan).await;
     replicas::check(shared, cluster).await;
     snapshots::check(shared, cluster).await;
 }

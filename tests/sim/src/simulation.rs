@@ -187,7 +187,7 @@ async fn run_cluster(shared: &Shared, cluster: Arc<Cluster>, plan: Plan) {
         writing.run_until(shared.clock.now() + FINAL_WRITES).await;
         OptionFuture::from(queries.as_deref().map(LongQueries::finish)).await;
         OptionFuture::from(lifecycle.as_deref().map(Lifecycle::finish)).await;
-        crate::invariants::check_at_end(shared, &cluster).await;
+        crate::invariants::check_at_end(shared, &cluster, &plan).await;
     }
     tasks.stop();
     tasks.wait().await;

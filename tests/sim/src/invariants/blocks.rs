@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{ShardId, TenantId, Timestamp};
 use runs::Manifests;
 
-use crate::Event;
 use crate::simulation::Shared;
+use crate::{Event, Plan};
 
-pub(super) async fn check(shared: &Shared) {
+pub(super) async fn check(shared: &Shared, plan: &Plan) {
     let state = shared.outsider.client.state();
     let listed = match shared.world.bucket.list("").await {
         Ok(listed) => listed.into_iter().map(|object| object.key).collect::<BTreeSet<String>>(),
@@ -32,8 +32,9 @@ pub(super) async fn check(shared: &Shared) {
             shared.violated(format!("the catalog has {}, but the bucket does not", block.key));
         }
         let last = ends.insert((block.shard, block.tenant.clone()), block.range.end());
-        // Other tenants are those of rulers and of a ring behind a gateway, whose rows may arrive after their cut.
-        if block.tenant == TenantId::default() && last.is_some_and(|end| end > block.range.start()) {
+        // The rows of scrapers and rulers may arrive after their cut. Of these, only the changing pages use the default tenant.
+        let has_late_rows = block.tenant != TenantId::default() || plan.has_changing_pages;
+        if !has_late_rows && last.is_some_and(|end| end > block.range.start()) {
             shared.violated(format!("{} begins at {:?}, before another ends", block.key, block.range.start()));
         }
     }
