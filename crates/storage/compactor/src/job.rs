@@ -99,6 +99,15 @@ pub(crate) struct Job {
     /// What the new files leave out.
     pub(crate) filter: Filter,
     pub(crate) kind: Kind,
+    pub(crate) origin: Origin,
+}
+
+/// What lists the inputs of a job.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Origin {
+    Catalog,
+    /// A record of removed data. Its undo period may end before the job does.
+    Removed,
 }
 
 #[derive(Clone, Debug)]

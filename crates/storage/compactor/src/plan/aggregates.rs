@@ -8,7 +8,7 @@ use model::{BlockId, Timestamp};
 use runs::{AggregatedDay, Aggregates, AggregatesChange, Edit, Filter, Run};
 
 use super::{INPUT_MEMORY_BYTES, Period, Planner, memory_bytes};
-use crate::job::{Input, Job, Kind};
+use crate::job::{Input, Job, Kind, Origin};
 
 impl Planner {
     /// The edit that gives up aggregates that have expired, are not wanted, or are damaged. Those stay that are all that is left of a day.
@@ -85,7 +85,7 @@ impl Planner {
         inputs.extend(former.clone().filter(|_| !kept_days.is_empty()).map(Input::Aggregates));
         let kind = Kind::Aggregate { period: reference.period(), former, days, kept_days, late_days };
         let filter = Filter { raw_gone_days: manifest.raw_gone_days(), ..filter.clone() };
-        Some(Job { tenant: reference.tenant.clone(), inputs, filter, kind })
+        Some(Job { tenant: reference.tenant.clone(), inputs, filter, kind, origin: Origin::Catalog })
     }
 
     /// The job that drops the floats that aggregates have, and that the policy has ended. No other job drops any.
@@ -113,7 +113,7 @@ impl Planner {
         let filter = Filter { raw_gone_days: due.keys().copied().collect(), ..filter.clone() };
         let inputs = due.into_values().flatten().map(Input::Run).collect();
         let kind = Kind::DropFloats { period: reference.period(), former, days };
-        Some(Job { tenant: reference.tenant.clone(), inputs, filter, kind })
+        Some(Job { tenant: reference.tenant.clone(), inputs, filter, kind, origin: Origin::Catalog })
     }
 
     /// Whether the raw floats of a day have ended, and no shard or block has samples of it that an aggregate could come to cover.

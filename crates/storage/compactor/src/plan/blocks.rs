@@ -9,7 +9,7 @@ use runs::Filter;
 
 use super::{PLANNED_JOBS, Planner, Totals};
 use crate::RunLimits;
-use crate::job::{Input, Job, Kind};
+use crate::job::{Input, Job, Kind, Origin};
 
 type Entry = (BlockId, Arc<Block>);
 
@@ -43,6 +43,7 @@ impl Planner {
                         // Retention removes samples from runs, where that can be undone.
                         filter: Filter { policy: None, ..self.filter(tenant) },
                         kind: Kind::Merge,
+                        origin: Origin::Catalog,
                     }));
                 }
             }

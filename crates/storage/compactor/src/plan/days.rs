@@ -7,7 +7,7 @@ use model::{TenantId, TimeRange, Timestamp};
 use runs::{Filter, Manifest, Run};
 
 use super::{Planner, Totals};
-use crate::job::{Input, Job, Kind};
+use crate::job::{Input, Job, Kind, Origin};
 
 /// A day that is over is written again when it has this many runs beside its first one,
 const EXTRA_RUNS: usize = 4;
@@ -39,7 +39,13 @@ impl Planner {
                     inputs.reverse();
                 }
                 if inputs.len() > 1 {
-                    jobs.push(Job { tenant: tenant.clone(), inputs, filter: filter.clone(), kind: Kind::Merge });
+                    jobs.push(Job {
+                        tenant: tenant.clone(),
+                        inputs,
+                        filter: filter.clone(),
+                        kind: Kind::Merge,
+                        origin: Origin::Catalog,
+                    });
                 }
             }
         }

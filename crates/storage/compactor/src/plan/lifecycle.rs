@@ -7,7 +7,7 @@ use model::BlockId;
 use runs::{Filter, Manifest, Removed, Run};
 
 use super::Planner;
-use crate::job::{Input, Job, Kind};
+use crate::job::{Input, Job, Kind, Origin};
 
 /// The runs of a period, and what the lifecycle says about them.
 pub(crate) struct Period<'a> {
@@ -48,7 +48,13 @@ impl Planner {
             let inputs =
                 vec![Input::Run(Arc::new(Run { files: run.files[files.clone()].to_vec(), ..Run::clone(run) }))];
             let kind = Kind::Rewrite { whole: run.clone(), files };
-            Some(Job { tenant: reference.tenant.clone(), inputs, filter: filter.clone(), kind })
+            Some(Job {
+                tenant: reference.tenant.clone(),
+                inputs,
+                filter: filter.clone(),
+                kind,
+                origin: Origin::Catalog,
+            })
         };
         let stays = |run: &Run| !filter.of_day(run.day()).removes_all();
         manifest.runs.iter().rev().filter(|run| self.is_free(run.id) && stays(run)).filter_map(job).collect()
@@ -62,17 +68,25 @@ impl Planner {
             return Vec::new();
         }
         let Some(reference) = &removed.reference() else {
-            let blocks = removed.blocks.iter().filter(|(id, _)| self.is_free(**id));
+            // A block that was damaged in the catalog is read again, so that its record is given up.
+            let blocks = removed.blocks.iter().filter(|(id, _)| !self.busy.contains(id));
             let inputs = blocks.map(|(id, block)| vec![Input::Block(*id, block.clone())]);
             return inputs
-                .map(|inputs| Job { tenant: tenant.clone(), inputs, filter: filter.clone(), kind: Kind::Merge })
+                .map(|inputs| Job {
+                    tenant: tenant.clone(),
+                    inputs,
+                    filter: filter.clone(),
+                    kind: Kind::Merge,
+                    origin: Origin::Removed,
+                })
                 .collect();
         };
         let period = Period { reference, manifest: &removed.manifest, filter, shipped_before_ms: None };
-        match removed.manifest.aggregates {
+        let jobs = match removed.manifest.aggregates {
             Some(_) => self.aggregates_job(&period).into_iter().collect(),
             None => self.rewrite_jobs(&period),
-        }
+        };
+        jobs.into_iter().map(|job| Job { origin: Origin::Removed, ..job }).collect()
     }
 
     pub(super) fn is_free(&self, id: BlockId) -> bool {

@@ -12,7 +12,7 @@ use runs::RunKeys;
 use stdx::Instant;
 
 use crate::Settings;
-use crate::job::Job;
+use crate::job::{Job, Origin};
 use crate::metrics::SchedulerMetrics;
 
 /// A job is given up after this time: files that no manifest lists are deleted when they are a day old.
@@ -39,6 +39,8 @@ pub(super) struct Board {
     postponed: BTreeMap<BlockId, Instant>,
     /// The inputs that can't be read, with the time and the reason.
     damaged: BTreeMap<BlockId, (Instant, String)>,
+    /// The same for removed data, with the reason. They are no failure if their undo period has ended.
+    unreadable_removed: BTreeMap<BlockId, String>,
     completed_jobs: u64,
     failed_jobs: u64,
     last_error: Option<(Instant, String)>,
@@ -79,6 +81,7 @@ impl Board {
             compactor_seen: now,
             postponed: BTreeMap::new(),
             damaged: BTreeMap::new(),
+            unreadable_removed: BTreeMap::new(),
             completed_jobs: 0,
             failed_jobs: 0,
             last_error: None,
@@ -167,15 +170,21 @@ impl Board {
 
     /// Records that a job has failed because something that it needs is damaged or missing.
     pub(super) fn note_damage(&mut self, job: &Job, id: BlockId, what: String, now: Instant) {
-        self.note_failure(format!("merge {job}: {what}"), now);
-        self.damaged.insert(id, (now, what));
+        let message = format!("merge {job}: {what}");
+        match job.origin {
+            Origin::Catalog => {
+                self.note_failure(message, now);
+                self.damaged.insert(id, (now, what));
+            }
+            Origin::Removed => {
+                self.unreadable_removed.insert(id, message);
+            }
+        }
     }
 
-    /// Stops reporting the damage of inputs that are gone.
-    pub(super) fn forget_damage(&mut self, ids: impl Iterator<Item = BlockId>) {
-        for id in ids {
-            self.damaged.remove(&id);
-        }
+    /// The removed data that jobs have failed to read since the last call.
+    pub(super) fn take_unreadable_removed(&mut self) -> BTreeMap<BlockId, String> {
+        std::mem::take(&mut self.unreadable_removed)
     }
 
     /// Takes tasks from workers whose leases have ended, and ends the pauses of inputs.

@@ -1,9 +1,10 @@
 //! The part of the scheduler in the undo: jobs remove nothing during a hold, and deletions reach the removed data.
 
 use cluster_state::ClusterState;
-use runs::{Edit, Filter, RemovedRecords, RunsError};
+use runs::{Edit, Filter, RemovedRecord, RemovedRecords, RunsError};
 
 use super::Scheduler;
+use super::board::Board;
 use crate::job::Job;
 use crate::plan::{PLANNED_JOBS, Planner};
 
@@ -30,12 +31,13 @@ impl Scheduler {
     /// would not be completed as long as they exist.
     async fn update_removed(&self, planner: &Planner, removed: &mut RemovedRecords) -> Result<(), RunsError> {
         let editor = &self.env.editor;
+        let unreadable = self.with_board(Board::take_unreadable_removed).unwrap_or_default();
         removed.update(editor.manifests().bucket(), &planner.state).await?;
-        let damaged = removed.iter().filter(|record| record.removed.ids().any(|id| planner.damaged.contains(&id)));
-        let damaged: Vec<_> = damaged.cloned().collect();
-        for record in &damaged {
+        let damage_of = |record: &RemovedRecord| record.removed.ids().find_map(|id| unreadable.get(&id));
+        let damaged: Vec<_> = removed.iter().filter_map(|record| Some((record.clone(), damage_of(record)?))).collect();
+        for (record, message) in &damaged {
+            self.with_board(|board| board.note_failure(String::clone(message), self.env.clock.now()));
             editor.release(planner.state.cluster_id, record, planner.now_ms).await?;
-            self.with_board(|board| board.forget_damage(record.removed.ids()));
             tracing::warn!(
                 tenant = %record.removed.tenant,
                 record = record.key,

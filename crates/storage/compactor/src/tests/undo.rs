@@ -112,3 +112,20 @@ async fn a_damaged_removed_file_does_not_hold_up_a_deletion() {
     assert_eq!(left, [before[1].removed.range()]);
     assert_eq!(cluster.status().damaged, [""; 0]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn removed_files_that_expire_while_their_job_waits_are_no_damage() {
+    let (cluster, worker) = with_history().await;
+    set_policy(&cluster, Policy { raw_ms: 7 * DAY_MS, ..Policy::default() }).await;
+    worker.stop();
+    let range = TimeRange::new(Timestamp::MIN, Timestamp(cluster.days_ago(8)));
+    let request = Deletion::request(9, tenant(), vec![selector("__name__", "m001")], range);
+    cluster.meta.change_lifecycle(LifecycleChange::Delete(Deletion { requested_ms: 1, ..request })).await.unwrap();
+    cluster.clock.sleep(UNDO_PERIOD + 2 * DELAY).await;
+    assert!(cluster.status().queued_jobs > 0);
+
+    let _worker = cluster.start_worker(cluster.bucket.clone(), false);
+    cluster.clock.sleep(5 * MINUTE).await;
+    let status = cluster.status();
+    assert_eq!((status.queued_jobs, status.failed_jobs, status.damaged.len()), (0, 0, 0), "{status:?}");
+}
