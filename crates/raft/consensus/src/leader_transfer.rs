@@ -15,6 +15,8 @@ use crate::{ProposeError, RaftGroup, RaftRole};
 
 /// How long a target has to become the leader before the next one is asked.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
+/// How often a node that stops checks whether the other voters have stopped too.
+const REACHABILITY_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The state of leadership transfers. Clones share it.
 #[derive(Clone)]
@@ -60,6 +62,26 @@ impl RaftGroup {
             });
         }
         Ok(())
+    }
+
+    /// Transfers the leadership of this node to another voter. Returns when that is done, or when no voter is reachable.
+    pub async fn give_up_leadership(&self) {
+        let Some(target) = self.reachable_successor() else { return };
+        if self.transfer_leader(target).await.is_err() {
+            return;
+        }
+        while self.reachable_successor().is_some() {
+            let left = self.wait_for(|status| status.role != RaftRole::Leader);
+            if self.leader_transfers().clock.timeout(REACHABILITY_INTERVAL, left).await.is_some() {
+                return;
+            }
+        }
+    }
+
+    /// `None` also if this node does not lead.
+    fn reachable_successor(&self) -> Option<NodeId> {
+        let status = Some(self.status()).filter(|status| status.role == RaftRole::Leader)?;
+        status.transfer_targets(self.own_id()).into_iter().find(|node| status.is_reachable(*node))
     }
 
     async fn retry_until_transferred(&self, term: u64) {

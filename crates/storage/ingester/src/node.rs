@@ -407,17 +407,8 @@ impl Ingester {
     }
 
     async fn run_drain(&self, limit: Duration) {
-        let meta_status = self.meta_group.status();
-        if meta_status.role == RaftRole::Leader {
-            let targets = meta_status.transfer_targets(self.identity.node);
-            if let Some(target) = targets.first()
-                && self.meta_group.transfer_leader(*target).await.is_ok()
-            {
-                let left = self.meta_group.wait_for(|status| status.role != RaftRole::Leader);
-                if self.clock.timeout(limit / 2, left).await.is_none() {
-                    tracing::warn!("timed out transferring the leadership of meta");
-                }
-            }
+        if self.clock.timeout(limit / 2, self.meta_group.give_up_leadership()).await.is_none() {
+            tracing::warn!("timed out transferring the leadership of meta");
         }
         self.replicas.transfer_all_leaders(limit / 2).await;
         self.nodes.forget_own();

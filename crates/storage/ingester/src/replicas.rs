@@ -422,16 +422,8 @@ impl Replicas {
     /// Transfers the leadership of every shard that this node leads and that has another voter. Returns when that is done, or
     /// after `limit`.
     pub(crate) async fn transfer_all_leaders(&self, limit: Duration) {
-        let handing = join_all(self.all().into_iter().map(|replica| async move {
-            let status = replica.group.status();
-            if status.role != RaftRole::Leader {
-                return;
-            }
-            let Some(target) = status.transfer_targets(self.node()).first().copied() else { return };
-            if replica.group.transfer_leader(target).await.is_ok() {
-                replica.group.wait_for(|status| status.role != RaftRole::Leader).await;
-            }
-        }));
+        let replicas = self.all();
+        let handing = join_all(replicas.iter().map(|replica| replica.group.give_up_leadership()));
         if self.clock().timeout(limit, handing).await.is_none() {
             tracing::warn!(?limit, "timed out transferring leaderships");
         }
