@@ -33,6 +33,7 @@ use crate::net::Io;
 use crate::peer::{Certified, Peer};
 use joining::JoiningClients;
 use loaded::{Loaded, Side};
+use revoked::RevokedRings;
 
 /// How long a handshake may take.
 pub(crate) const HANDSHAKE_LIMIT: Duration = Duration::from_secs(5);
@@ -98,8 +99,7 @@ pub struct ClusterTls {
     /// Whether the last attempt to read the files has failed.
     is_outdated: AtomicBool,
     connections: Mutex<Vec<Open>>,
-    /// The rings that meta has revoked, in addition to those of the file.
-    revoked_rings: Mutex<BTreeSet<String>>,
+    revoked_rings: RevokedRings,
     joining: JoiningClients,
 }
 
@@ -121,21 +121,22 @@ impl ClusterTls {
     /// # Errors
     /// If one can't be read or used; the message names it.
     pub fn load(files: TlsFiles, is_required: bool) -> Result<Self, TlsFileError> {
-        let loaded = Mutex::new(Loaded::read(&files, None)?);
+        let revoked_rings = RevokedRings::default();
+        let loaded = Mutex::new(Loaded::read(&files, &revoked_rings, None)?);
         Ok(Self {
             files,
             is_required,
             loaded,
             is_outdated: AtomicBool::new(false),
             connections: Mutex::default(),
-            revoked_rings: Mutex::default(),
+            revoked_rings,
             joining: JoiningClients::default(),
         })
     }
 
     /// Refuses the certificates of these rings, in addition to those of the file. [`Self::check_again`] closes their connections.
     pub fn set_revoked_rings(&self, rings: BTreeSet<String>) {
-        *self.revoked_rings.lock() = rings;
+        self.revoked_rings.set(rings);
     }
 
     /// When the certificates in use expire.
@@ -153,19 +154,7 @@ impl ClusterTls {
     /// # Errors
     /// Why they are refused.
     pub fn check_client(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
-        self.owner_of(&self.current(), chain, Side::Client).map(drop)
-    }
-
-    fn owner_of(&self, loaded: &Loaded, chain: &[CertificateDer<'_>], side: Side) -> Result<Certified, rustls::Error> {
-        let owner = loaded.owner_of(chain, side)?;
-        if self.has_revoked_ring(&owner) { Err(rustls::CertificateError::Revoked.into()) } else { Ok(owner) }
-    }
-
-    /// A process with further roles stays connected, and meta refuses only its lease. Otherwise an order that can't be undone
-    /// could separate the ingesters from each other.
-    fn has_revoked_ring(&self, owner: &Certified) -> bool {
-        let revoked = self.revoked_rings.lock();
-        owner.is_only_scraper() && owner.rings().any(|ring| revoked.contains(ring))
+        self.current().owner_of(chain, Side::Client).map(drop)
     }
 
     /// Reads the files again, and closes the connections that a handshake would refuse. It blocks.
@@ -176,11 +165,11 @@ impl ClusterTls {
         let mut connections = std::mem::take(&mut *self.connections.lock());
         connections.retain(|open| !open.severed.is_cancelled());
         let is_due = |it: &Open| {
-            !Arc::ptr_eq(&it.verified_by, &loaded) || now_s > it.expiry_s || self.has_revoked_ring(&it.owner)
+            !Arc::ptr_eq(&it.verified_by, &loaded) || now_s > it.expiry_s || self.revoked_rings.has(&it.owner)
         };
         for open in connections.iter_mut().filter(|it| is_due(it)) {
             open.verified_by = loaded.clone();
-            if let Err(error) = self.owner_of(&loaded, &open.chain, open.side) {
+            if let Err(error) = loaded.owner_of(&open.chain, open.side) {
                 let certificate = open.owner.certificate_name();
                 tracing::warn!(certificate, %error, "closing a connection, because its certificate is not accepted any more");
                 open.severed.cancel();
@@ -234,9 +223,8 @@ impl ClusterTls {
     /// Checks the other process after a handshake, which verifies nothing if it resumes a session.
     fn admit(&self, connection: Io, chain: Vec<CertificateDer<'static>>, side: Side) -> io::Result<Io> {
         let verified_by = self.loaded.lock().clone();
-        let owner = self
-            .owner_of(&verified_by, &chain, side)
-            .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+        let owner =
+            verified_by.owner_of(&chain, side).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
         let owner = Arc::new(owner);
         let severed = CancellationToken::new();
         let connection = connection.with_peer(Peer::Certified(owner.clone()));
@@ -255,7 +243,7 @@ impl ClusterTls {
     /// The current settings. If a new file can't be used, those before stay in use.
     fn current(&self) -> Arc<Loaded> {
         let mut loaded = self.loaded.lock();
-        let read = Loaded::read(&self.files, Some(&loaded));
+        let read = Loaded::read(&self.files, &self.revoked_rings, Some(&loaded));
         let was_outdated = self.is_outdated.swap(read.is_err(), Ordering::Relaxed);
         match read {
             Ok(read) => *loaded = read,

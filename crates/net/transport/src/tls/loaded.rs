@@ -7,11 +7,11 @@ use rustls::client::danger::ServerCertVerifier;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
-use rustls::{CertificateError, ClientConfig, RootCertStore, ServerConfig};
+use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use tower::BoxError;
 
-use super::revoked::Revoked;
-use super::verify::{self, ClientsOfCluster, NodesOfCluster};
+use super::revoked::{Revoked, RevokedRings};
+use super::verify::{self, ClientsOfCluster, NodesOfCluster, Revocations};
 use super::{Expiry, TlsFileError, TlsFiles, joining, server_name};
 use crate::{Certified, Role};
 
@@ -25,7 +25,7 @@ pub(super) struct Loaded {
     pub(super) authorities: Vec<CertificateDer<'static>>,
     clients: Arc<ClientsOfCluster>,
     nodes: Arc<NodesOfCluster>,
-    revoked: Revoked,
+    revocations: Arc<Revocations>,
 }
 
 /// What the other process is in a connection.
@@ -37,7 +37,11 @@ pub(super) enum Side {
 
 impl Loaded {
     /// Returns `before` if the files have not changed.
-    pub(super) fn read(files: &TlsFiles, before: Option<&Arc<Self>>) -> Result<Arc<Self>, TlsFileError> {
+    pub(super) fn read(
+        files: &TlsFiles,
+        revoked_rings: &RevokedRings,
+        before: Option<&Arc<Self>>,
+    ) -> Result<Arc<Self>, TlsFileError> {
         let TlsFiles { certificate, key, authority, revoked } = files;
         let read =
             |file: &PathBuf| std::fs::read(file).map_err(|source| TlsFileError::Read { file: file.clone(), source });
@@ -51,7 +55,8 @@ impl Loaded {
         let owner = verify::certified(own).map_err(|error| invalid(certificate, error))?;
         let private = || PrivateKeyDer::from_pem_slice(&texts[1]).map_err(|error| invalid(key, error));
         let parse = |file: &PathBuf| Revoked::parse(&texts[3]).map_err(|error| invalid(file, error));
-        let revoked = revoked.as_ref().map(parse).transpose()?.unwrap_or_default();
+        let of_file = revoked.as_ref().map(parse).transpose()?.unwrap_or_default();
+        let revocations = Arc::new(Revocations { of_file, of_meta: revoked_rings.clone() });
         let mut expiry = Expiry { certificate_s: verify::expiry_s(&chain), authority_s: i64::MIN };
         let mut roots = RootCertStore::empty();
         let mut authorities = Vec::new();
@@ -68,8 +73,9 @@ impl Loaded {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let roots = Arc::new(roots);
         let wrong = |error: rustls::Error| invalid(key, error);
-        let clients =
-            ClientsOfCluster::new(roots.clone(), &provider).map(Arc::new).map_err(|error| invalid(authority, error))?;
+        let clients = ClientsOfCluster::new(roots.clone(), revocations.clone(), &provider)
+            .map(Arc::new)
+            .map_err(|error| invalid(authority, error))?;
         let server = ServerConfig::builder_with_provider(provider.clone());
         let server = server.with_safe_default_protocol_versions().map_err(wrong)?;
         let mut for_joining =
@@ -82,6 +88,8 @@ impl Loaded {
             ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().map_err(wrong)?;
         let client = client.dangerous().with_custom_certificate_verifier(nodes.clone());
         let mut client = client.with_client_auth_cert(chain, private()?).map_err(wrong)?;
+        // A resumed session skips the verifier, so a client would not learn that its certificate is refused.
+        server.send_tls13_tickets = 0;
         server.alpn_protocols = vec![b"h2".to_vec()];
         client.alpn_protocols = vec![b"h2".to_vec()];
         Ok(Arc::new(Self {
@@ -93,7 +101,7 @@ impl Loaded {
             authorities,
             clients,
             nodes,
-            revoked,
+            revocations,
         }))
     }
 
@@ -106,13 +114,7 @@ impl Loaded {
                 self.nodes.verify_server_cert(own, intermediates, &server_name(), &[], UnixTime::now()).map(drop)
             }
         }?;
-        let owner = verify::certified(own).map_err(|_| verify::refused())?;
-        let (_, parsed) = x509_parser::parse_x509_certificate(own).map_err(|_| verify::refused())?;
-        if self.revoked.has(&owner, &parsed.raw_serial_as_string()) {
-            Err(CertificateError::Revoked.into())
-        } else {
-            Ok(owner)
-        }
+        self.revocations.check(own)
     }
 }
 

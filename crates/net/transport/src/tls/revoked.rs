@@ -6,6 +6,9 @@
 //! ```
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use crate::Certified;
 
@@ -44,6 +47,23 @@ impl Revoked {
 
     pub(super) fn has(&self, owner: &Certified, serial: &str) -> bool {
         self.serials.contains(&digits(serial)) || owner.rings().any(|ring| self.rings.contains(ring))
+    }
+}
+
+/// The rings that meta has revoked, in addition to those of the file. Clones share them.
+#[derive(Clone, Default)]
+pub(super) struct RevokedRings(Arc<Mutex<BTreeSet<String>>>);
+
+impl RevokedRings {
+    pub(super) fn set(&self, rings: BTreeSet<String>) {
+        *self.0.lock() = rings;
+    }
+
+    /// A process with further roles stays connected, and meta refuses only its lease. Otherwise an order that can't be undone
+    /// could separate the ingesters from each other.
+    pub(super) fn has(&self, owner: &Certified) -> bool {
+        let rings = self.0.lock();
+        owner.is_only_scraper() && owner.rings().any(|ring| rings.contains(ring))
     }
 }
 

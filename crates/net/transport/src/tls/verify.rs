@@ -12,6 +12,7 @@ use rustls::server::{VerifierBuilderError, WebPkiClientVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
 use x509_parser::extensions::{GeneralName, ParsedExtension};
 
+use super::revoked::{Revoked, RevokedRings};
 use crate::peer::{self, Certified};
 
 /// What a certificate allows.
@@ -43,12 +44,38 @@ pub(super) fn refused() -> Error {
     CertificateError::ApplicationVerificationFailure.into()
 }
 
-/// Accepts clients with a certificate of the cluster's authority.
-pub(super) struct ClientsOfCluster(Arc<dyn ClientCertVerifier>);
+/// The certificates that are refused although their authority is trusted.
+pub(super) struct Revocations {
+    pub(super) of_file: Revoked,
+    pub(super) of_meta: RevokedRings,
+}
+
+impl Revocations {
+    /// What a certificate allows, unless it is revoked.
+    pub(super) fn check(&self, certificate: &CertificateDer<'_>) -> Result<Certified, Error> {
+        let owner = certified(certificate).map_err(|_| refused())?;
+        let (_, parsed) = x509_parser::parse_x509_certificate(certificate).map_err(|_| refused())?;
+        if self.of_file.has(&owner, &parsed.raw_serial_as_string()) || self.of_meta.has(&owner) {
+            return Err(CertificateError::Revoked.into());
+        }
+        Ok(owner)
+    }
+}
+
+/// Accepts clients with a certificate of the cluster's authority. The others get an alert with the reason.
+pub(super) struct ClientsOfCluster {
+    chains: Arc<dyn ClientCertVerifier>,
+    revocations: Arc<Revocations>,
+}
 
 impl ClientsOfCluster {
-    pub(super) fn new(roots: Arc<RootCertStore>, provider: &Arc<CryptoProvider>) -> Result<Self, VerifierBuilderError> {
-        WebPkiClientVerifier::builder_with_provider(roots, provider.clone()).build().map(Self)
+    pub(super) fn new(
+        roots: Arc<RootCertStore>,
+        revocations: Arc<Revocations>,
+        provider: &Arc<CryptoProvider>,
+    ) -> Result<Self, VerifierBuilderError> {
+        let chains = WebPkiClientVerifier::builder_with_provider(roots, provider.clone()).build()?;
+        Ok(Self { chains, revocations })
     }
 }
 
@@ -60,7 +87,7 @@ impl fmt::Debug for ClientsOfCluster {
 
 impl ClientCertVerifier for ClientsOfCluster {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.0.root_hint_subjects()
+        self.chains.root_hint_subjects()
     }
 
     fn verify_client_cert(
@@ -69,8 +96,8 @@ impl ClientCertVerifier for ClientsOfCluster {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        let verified = self.0.verify_client_cert(certificate, intermediates, now)?;
-        certified(certificate).map(|_| verified).map_err(|_| refused())
+        let verified = self.chains.verify_client_cert(certificate, intermediates, now)?;
+        self.revocations.check(certificate).map(|_| verified)
     }
 
     fn verify_tls12_signature(
@@ -79,7 +106,7 @@ impl ClientCertVerifier for ClientsOfCluster {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls12_signature(message, certificate, signature)
+        self.chains.verify_tls12_signature(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -88,11 +115,11 @@ impl ClientCertVerifier for ClientsOfCluster {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls13_signature(message, certificate, signature)
+        self.chains.verify_tls13_signature(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_verify_schemes()
+        self.chains.supported_verify_schemes()
     }
 }
 
