@@ -175,9 +175,7 @@ impl Testbed {
         self.cluster.restart_under(&name, strace.into_iter().chain(inject).collect());
         self.cluster.wait_until_failed(&name);
         self.wait_for_fault();
-        // A process that fails while it starts can't report why.
-        let has_served = self.cluster.log(&name).rsplit("starting Ringwood").next().unwrap().contains(" serving ");
-        self.doctor.expect(&self.cluster, &[if has_served { "Input/output error" } else { "does not answer" }]);
+        self.doctor.expect(&self.cluster, &["Input/output error"]);
         self.cluster.restart(&name);
     }
 
@@ -201,7 +199,7 @@ impl Testbed {
         self.cluster.wait_until_failed(&name);
         let trace = std::fs::read_to_string(&trace).unwrap();
         assert!(trace.contains("(INJECTED)"), "it ended before read {after} failed: {trace}");
-        self.doctor.expect(&self.cluster, &["Input/output error", "does not answer"]);
+        self.doctor.expect(&self.cluster, &["Input/output error"]);
         self.wait_for_fault();
         self.cluster.restart(&name);
     }

@@ -1,6 +1,7 @@
 //! Reports the health and the events of this process to the leader of meta.
 
 mod checks;
+mod failed_start;
 mod panics;
 mod readings;
 
@@ -16,6 +17,7 @@ use proto::health::{self as wire, Event};
 use transport::ErrorKind;
 
 use self::checks::Examiner;
+pub(crate) use self::failed_start::report_failed_start;
 pub(crate) use self::panics::record_panics;
 use crate::addresses::http_address;
 use crate::agreement;
@@ -53,13 +55,7 @@ impl Health {
         if flags.cluster.gateway.is_some() {
             return None;
         }
-        let identity = wire::Process {
-            address: http_address(flags),
-            node_id: node.map_or(0, |node| node.0),
-            roles: flags.role_names(),
-            version: flags.build.version(),
-            ..wire::Process::default()
-        };
+        let identity = identity(process, node);
         let examiner = Mutex::new(Examiner::new(process, &settings));
         let end = Arc::new(OnceLock::new());
         let ending = end.clone();
@@ -79,9 +75,7 @@ impl Health {
 
     /// Records the error with which the process is about to end.
     pub(crate) fn note_failure(&self, why: &str) {
-        self.end.get_or_init(|| {
-            End::Failure(shared_flags::without_url_secrets(why).chars().take(MAX_ERROR_CHARS).collect())
-        });
+        self.end.get_or_init(|| End::Failure(shown_error(why)));
     }
 
     /// Tells meta why the reports end.
@@ -132,4 +126,18 @@ impl Health {
         };
         telemetry::take_events().into_iter().map(message).collect()
     }
+}
+
+fn identity(Process { flags, .. }: &Process, node: Option<NodeId>) -> wire::Process {
+    wire::Process {
+        address: http_address(flags),
+        node_id: node.map_or(0, |node| node.0),
+        roles: flags.role_names(),
+        version: flags.build.version(),
+        ..wire::Process::default()
+    }
+}
+
+fn shown_error(why: &str) -> String {
+    shared_flags::without_url_secrets(why).chars().take(MAX_ERROR_CHARS).collect()
 }

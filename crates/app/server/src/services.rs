@@ -94,7 +94,7 @@ impl Services {
 }
 
 /// A client of meta that connects to the peers, or to a gateway.
-fn connect(process: &Process, catalog: bool) -> Result<Client> {
+pub(crate) fn connect(process: &Process, catalog: bool) -> Result<Client> {
     let gateway = process.flags.cluster.gateway.clone();
     if process.flags.cluster.peers.is_empty() && gateway.is_none() {
         bail!("--cluster.peers (or --cluster.gateway) is required for a process without the role ingester");

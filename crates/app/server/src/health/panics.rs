@@ -18,3 +18,15 @@ pub(crate) fn record_panics() {
 pub(super) fn first_panic() -> Option<&'static str> {
     FIRST.get().map(String::as_str)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_panic_is_remembered_without_its_message() {
+        record_panics();
+        panic::catch_unwind(|| panic!("a label of a tenant")).unwrap_err();
+        assert!(first_panic().is_some_and(|place| place.contains(".rs:") && !place.contains("a label")));
+    }
+}

@@ -1,0 +1,37 @@
+//! Reports why an ingester can't start, for `ctl doctor`.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use cluster_state::{NodeState, PROTECTED_HISTORY};
+use proto::health as wire;
+
+use super::{identity, shown_error};
+use crate::addresses::grpc_address;
+use crate::process::Process;
+use crate::{agreement, services};
+
+/// The longest delay of the exit. The node may have led meta, so an election may come first.
+const LIMIT: Duration = Duration::from_secs(4);
+
+/// Does nothing unless the cluster has a node with the address of this process.
+pub(crate) async fn report_failed_start(process: &Process, why: &str) {
+    let outcome = process.clock.timeout(LIMIT, report(process, why)).await;
+    tracing::debug!(?outcome, "reported the failed start to meta");
+}
+
+async fn report(process: &Process, why: &str) -> Result<()> {
+    let is_new = matches!(process.flags.storage.path.join("node").try_exists(), Ok(false));
+    ensure!(!is_new, "this node has never run");
+    let client = services::connect(process, false)?;
+    let state = client.reached(1).await;
+    ensure!(state.feature_level >= PROTECTED_HISTORY, "the cluster takes no reports yet");
+    // The disk with the id of the node may be what has failed.
+    let address = grpc_address(&process.flags);
+    let own = state.nodes.iter().find(|(_, node)| node.address == address && node.state != NodeState::Gone);
+    let (node, _) = own.context("no node has this address")?;
+    let health = wire::Process { fatal_error: shown_error(why), ..identity(process, Some(*node)) };
+    // Without a node, the settings of this process can't pass for those of the leader.
+    let reporter = agreement::reporter(process, &client, None, Box::new(move || health.clone()));
+    Ok(reporter.report_last(LIMIT).await?)
+}
