@@ -1,7 +1,6 @@
 //! `ringwood ctl catalog`: compares the catalog with the blocks and runs in the bucket.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result};
 use bucket::{BlockKeys, Bucket, BucketConfig, Uploaded, list_blocks};
@@ -13,6 +12,7 @@ use stdx::{Clock, Rng};
 use telemetry::Registry;
 
 use crate::cluster::{Cluster, ORDER_LIMIT, failed};
+use crate::events::note_change;
 use crate::flags::{BucketChoice, BucketSettings};
 use crate::hand_over::HandOver;
 use crate::output::{CommandOutput, Consent, Output, REPEAT, confirm, with_advice};
@@ -196,6 +196,7 @@ pub(crate) async fn rebuild(
         if let Some(hand_over) = &hand_over {
             hand_over.complete(cluster).await?;
         }
+        note_change(cluster, "rebuilt the catalog").await;
     }
     unread.extend(runs.unread.iter().cloned());
     let mut output = output_of(&difference, &unread, dry_run, state.blocks.len() + runs.keys().len());

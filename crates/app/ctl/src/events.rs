@@ -58,7 +58,7 @@ pub(crate) async fn note_backup(cluster: &Cluster, outcome: &Result<CommandOutpu
 }
 
 /// Tells the cluster what a command has changed, where meta does not see that itself.
-pub(crate) async fn note_change(cluster: &Cluster, text: &str) {
+pub async fn note_change(cluster: &Cluster, text: &str) {
     add(cluster, event::CHANGE, false, text).await;
 }
 

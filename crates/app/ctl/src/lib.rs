@@ -34,6 +34,7 @@ mod verify;
 pub use catalog::{entry_of, open, repair_catalog};
 pub use cluster::Cluster;
 pub use commands::run;
+pub use events::note_change;
 pub use flags::{BucketChoice, BucketSettings, Ctl, Place};
 pub use interrupt::until_interrupted;
 pub use output::Output;

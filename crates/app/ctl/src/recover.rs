@@ -19,6 +19,7 @@ use crate::adoption::{Adoption, add_settings};
 use crate::catalog::{blocks_of, drop_removed, drop_replaced, entry_of, objects_of, repair_catalog};
 use crate::cluster::{Cluster, ORDER_LIMIT, failed};
 use crate::combiner::LeftOut;
+use crate::events::note_change;
 use crate::flags::BucketChoice;
 use crate::output::{CommandOutput, Consent, Output, confirm, progress};
 use crate::saved_lifecycle::LifecyclePlan;
@@ -116,6 +117,7 @@ pub(crate) async fn bucket(
     if state.feature_level >= RUNS {
         end_adoption(cluster, lineage.clone(), &saved).await?;
     }
+    note_change(cluster, &format!("adopted {plan}")).await;
     let text = format!("the catalog has {plan}, with all its remaining samples before {before}\n");
     Ok(CommandOutput { data, text, is_good: unread.is_empty() })
 }

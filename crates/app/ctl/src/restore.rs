@@ -17,6 +17,7 @@ use stdx::{ByteSize, error_chain};
 use crate::backups::{BackupPlace, env_of};
 use crate::cluster::failed;
 use crate::deletions::tenant;
+use crate::events::note_change;
 use crate::output::{CommandOutput, Consent, Output, confirm, progress, with_advice};
 use crate::{BucketChoice, Cluster, Place, until_interrupted};
 
@@ -92,6 +93,7 @@ pub(crate) async fn run(place: &Place, options: &RestoreOptions, output: Output)
         let restored = retention::while_paused(&env.client, &env.clock, &env.rng, PauseKind::Restore, restoring).await;
         let restored = restored.map_err(|error| failed("pause the retention", &error))?;
         shortfalls = restored.map_err(|error| with_advice(error, "The same command continues the restore"))?;
+        note_change(&cluster, &format!("restored backup {id}")).await;
     }
     let faults = faults_of(&shortfalls);
     let result = match (plan.has_work(), is_restored, faults.is_empty()) {

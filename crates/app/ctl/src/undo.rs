@@ -20,6 +20,7 @@ use stdx::{ByteSize, Rng};
 use crate::cluster::{ORDER_LIMIT, failed};
 use crate::combiner::Combiner;
 use crate::deletions::tenant;
+use crate::events::note_change;
 use crate::output::{CommandOutput, Consent, REPEAT, confirm_on_terminal, progress, with_advice};
 use crate::{BucketChoice, Cluster, Output, Table};
 
@@ -124,6 +125,7 @@ pub(crate) async fn bring_back(
         .await
         .map_err(|error| failed("pause the retention", &error))?
         .map_err(|error| with_advice(error, REPEAT))?;
+    note_change(cluster, "brought back data that retention had removed").await;
     let Undo { faults, notes, .. } = undo;
     let result = if faults.is_empty() { "the removed data are back" } else { "the other removed data are back" };
     let errors = faults.iter().map(|fault| format!("error: {fault}"));

@@ -112,6 +112,8 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     }
     let mut reasons = reasons_of(&comparison);
     if blocks > 0 {
+        let change = format!("backfilled {samples} samples of rules for tenant {}", options.tenant);
+        ctl::note_change(&destination.store.cluster, &change).await;
         reasons.extend(destination.store.target.exceeded_size(&options.tenant).await?);
     }
     reasons.iter().for_each(|reason| eprintln!("Error: {reason}."));

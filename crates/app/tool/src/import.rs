@@ -10,7 +10,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result, anyhow};
 use clap::Args;
 use compactor::Destination;
-use ctl::{BucketChoice, Cluster, Place};
+use ctl::{BucketChoice, Cluster, Place, note_change};
 use http_client::{HttpClient, parse_headers};
 use import::{Context, Endpoint, Importer, Plan, Source, Target};
 use model::{Selector, TenantId, TimeRange, Timestamp};
@@ -144,6 +144,10 @@ async fn import_all(options: &Options) -> Result<ExitCode> {
             printer::print_cost(&summary, estimate, !options.selectors.is_empty());
         } else {
             printer::print_result(&summary);
+            if let Some((cluster, _)) = connection.as_ref().filter(|_| summary.stored > 0) {
+                let tenant = options.tenant.as_ref().map(|it| format!(" for tenant {it}")).unwrap_or_default();
+                note_change(cluster, &format!("imported {} samples{tenant} from {name}", summary.stored)).await;
+            }
         }
         is_complete &= summary.failures.is_empty();
     }
