@@ -10,6 +10,7 @@ use bucket::Usability;
 use clap::Args;
 use cluster_status::{ClusterStatus, ScraperStatus};
 use ctl::BucketSettings;
+use model::TenantId;
 use serde::Deserialize;
 use shared_flags::duration;
 use stdx::{Clock, Rng, error_chain};
@@ -31,6 +32,9 @@ pub(crate) struct Options {
     /// HTTP client configuration file, as `promtool` takes it: credentials and TLS settings.
     #[arg(long = "http.config.file", env = "RINGWOOD_HTTP_CONFIG_FILE")]
     http_config: Option<PathBuf>,
+    /// Tenant whose targets and samples are checked. Default: that of the user, or `anonymous`.
+    #[arg(long, value_parser = shared_flags::tenant)]
+    tenant: Option<TenantId>,
     /// Name of a scrape configuration that must have a target that is up. Can be specified multiple times.
     #[arg(long = "job")]
     jobs: Vec<String>,
@@ -59,13 +63,17 @@ type Finding = Result<String>;
 
 /// Prints a line for each check.
 pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
-    let client = Client::new(options.server.as_ref().unwrap_or(&options.url), &[], options.http_config.as_deref())?;
+    let url = options.server.as_ref().unwrap_or(&options.url);
+    let header = options.tenant.as_ref().map(|tenant| ("X-Scope-OrgID".to_owned(), tenant.to_string()));
+    let client = Client::new(url, header.as_slice(), options.http_config.as_deref())?;
+    // A request for a tenant gets no status of the cluster.
+    let operator = Client::new(url, &[], options.http_config.as_deref())?;
     let clock = Clock::system();
     let deadline = clock.now() + options.wait;
     let mut findings = loop {
         let mut findings = check_targets(&client, &options.jobs).await.unwrap_or_else(|why| vec![Err(why)]);
         findings.push(check_query(&client).await);
-        findings.push(cluster_status(&client).await.and_then(|status| check_owners(&status)));
+        findings.push(cluster_status(&operator).await.and_then(|status| check_owners(&status)));
         if findings.iter().all(Result::is_ok) || clock.now() >= deadline {
             break findings;
         }
