@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster_state::{Client, KnownStatus, RUNS};
+use cluster_state::{Client, GATEWAY, KnownStatus, RUNS};
 use meta::LEASE;
 use proto::meta::StatusReply;
 use stdx::{Classified, ErrorClass};
@@ -73,6 +73,9 @@ impl ClusterStatus {
     /// Marks a state that no leader has confirmed. `answers` says which addresses answer.
     fn stale(mut self, answers: &BTreeMap<String, Result<(), RpcError>>) -> Self {
         self.is_stale = true;
+        // The state of a scraper behind a gateway has the gateway in place of the ingesters.
+        self.nodes.retain(|node| node.id != GATEWAY.0);
+        self.shards.retain(|shard| shard.replicas != [GATEWAY.0]);
         self.refusal = refusal_in(answers);
         let is_of_node = |error: &RpcError| self.refusal.is_none() || !error.is_mismatch();
         for node in self.nodes.iter_mut().filter(|node| node.state != NodeState::Gone) {
