@@ -11,6 +11,8 @@ use std::{env, fs};
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd, html};
 
 const DOCS: &str = "../../../docs";
+/// The pages of the manual that are one folder above the others. They are served beside them.
+const TOP_PAGES: [&str; 4] = ["ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"];
 
 fn main() -> Result<(), Box<dyn Error>> {
     let is_release = env::var("PROFILE")? == "release";
@@ -22,6 +24,12 @@ fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed={DOCS}{}", if is_release { "" } else { "/runbooks" });
     let mut pages = String::new();
     add_pages(Path::new(DOCS), &mut pages)?;
+    for name in TOP_PAGES {
+        if is_release {
+            println!("cargo::rerun-if-changed={DOCS}/../{name}");
+        }
+        add_page(&Path::new(DOCS).join("..").join(name), Path::new(name), &mut pages)?;
+    }
     Ok(fs::write(Path::new(&env::var("OUT_DIR")?).join("manual.rs"), format!("&[{pages}]"))?)
 }
 
@@ -42,18 +50,30 @@ fn add_pages(folder: &Path, code: &mut String) -> Result<(), Box<dyn Error>> {
         if path.is_dir() {
             add_pages(&path, code)?;
         } else if path.extension().is_some_and(|ending| ending == "md") {
-            let html = render(&fs::read_to_string(&path)?);
-            writeln!(code, "server::ManualPage {{ path: {:?}, html: {html:?} }},", path.strip_prefix(DOCS)?)?;
+            add_page(&path, path.strip_prefix(DOCS)?, code)?;
         }
     }
     Ok(())
 }
 
+fn add_page(file: &Path, served: &Path, code: &mut String) -> Result<(), Box<dyn Error>> {
+    let html = render(&fs::read_to_string(file)?);
+    Ok(writeln!(code, "server::ManualPage {{ path: {served:?}, html: {html:?} }},")?)
+}
+
+/// Adapts links from and to the [`TOP_PAGES`].
+fn served_link(link: &str) -> &str {
+    let is_to_top = TOP_PAGES.iter().any(|name| link.trim_start_matches("../").starts_with(name));
+    link.strip_prefix(if is_to_top { "../" } else { "docs/" }).unwrap_or(link)
+}
+
 fn render(markdown: &str) -> String {
     let mut events: Vec<Event<'_>> = Parser::new_ext(markdown, Options::ENABLE_TABLES).collect();
     for at in 0..events.len() {
-        if let [Event::Start(Tag::Heading { id, .. }), rest @ ..] = &mut events[at..] {
-            *id = Some(anchor(rest).into());
+        match &mut events[at..] {
+            [Event::Start(Tag::Heading { id, .. }), rest @ ..] => *id = Some(anchor(rest).into()),
+            [Event::Start(Tag::Link { dest_url, .. }), ..] => *dest_url = served_link(dest_url).to_owned().into(),
+            _ => {}
         }
     }
     let mut page = String::new();

@@ -5,7 +5,7 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use crate::chaos::number;
-use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
+use crate::cluster::{Cluster, Options, TIMEOUT, binary, wait_until};
 use crate::fleet::Fleet;
 use crate::http::{get, get_json};
 
@@ -30,6 +30,9 @@ fn a_lost_ingester_is_named_first_and_logged_once() {
     let problem = first_problem(&cluster, &[&format!("({address}) does not answer")]);
     let runbook = get(cluster.querier_port, &format!("/docs/runbooks/{}.md", problem["id"].as_str().unwrap())).unwrap();
     assert!(runbook.1.contains(">RingwoodDown</h1>"), "{runbook:?}");
+    let page = |path: &str| get(cluster.querier_port, &format!("/docs/{path}")).unwrap().1;
+    assert!(page("runbooks/RingwoodCertificateExpiring.md").contains("href=\"../SECURITY.md#renewing-and-revoking\""));
+    assert!(page("SECURITY.md").contains("id=\"renewing-and-revoking\""));
     wait_for_event(&cluster, "node", &["an ingester does not answer", &address]);
     cluster.wait_for_more_scrapes(3 * fleet.targets);
     assert_eq!(lines(&cluster, "an ingester does not answer"), before + 1);
@@ -64,11 +67,28 @@ fn a_process_that_dies_with_the_leader_of_meta_is_named() {
 }
 
 #[test]
+fn an_ingester_that_can_not_start_is_named_with_its_error() {
+    let fleet = Fleet::start(1);
+    let mut cluster = Cluster::start(&fleet, Options::default());
+    wait_until_healthy(&cluster);
+    cluster.end("ingester-2");
+    std::fs::write(cluster.path("ingester-2/node/identity.json"), "damaged").unwrap();
+    cluster.restart("ingester-2");
+    cluster.wait_until_failed("ingester-2");
+    first_problem(&cluster, &["identity.json"]);
+}
+
+#[test]
 fn changes_and_a_failed_backup_are_events() {
     let fleet = Fleet::start(1);
     let cluster = Cluster::start(&fleet, Options::default());
     cluster.order(&["tenant", "set", "--tenant=b", "ingestion_rate: 5"]);
     wait_for_event(&cluster, "change", &["set ingestion_rate for tenant b"]);
+    let file = cluster.path("old.om");
+    std::fs::write(&file, format!("old 1 {}\n# EOF\n", stdx::Clock::system().wall_ms() / 1000 - 86_400)).unwrap();
+    let import = ["tool", "import", "--tenant=b", "--cluster.peers", cluster.peers()];
+    assert!(Command::new(binary()).args(import).arg(file).status().unwrap().success());
+    wait_for_event(&cluster, "change", &["imported 1 samples for tenant b", "old.om"]);
     assert_eq!(cluster.ctl(&["backup", "/dev/null/backups"]).0, 1);
     first_problem(&cluster, &["The last backup has failed"]);
 }
