@@ -23,6 +23,7 @@ Each process exposes the metrics of its roles at `/metrics`, and on Linux also t
 A metric with labels appears with its first series.
 Those of the Pushgateway need `--web.enable-pushgateway`, those of the cache on disk `--query.disk-cache-bytes`, and those of monitors [a flag that selects them](../operate/kubernetes.md#monitors).
 A process that [receives samples](../operate/receiving.md) because of a flag has the metrics of a receiver, too.
+A querier that [serves autoscalers](../operate/autoscaling.md) also has `ringwood_metrics_api_requests_total`.
 `deploy/monitoring` has alerts and dashboards for these metrics.
 Those named `prometheus_*` are [for the dashboards of Prometheus](../operate/prometheus-metrics.md).
 ";

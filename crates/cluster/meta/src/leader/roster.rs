@@ -63,7 +63,7 @@ impl Leader {
             return missing;
         }
         observed.roster.has_taken_over = true;
-        // If all ingesters are back, the cluster was restarted, and the others may have stopped while nobody took their reports.
+        // If all ingesters are back, the cluster was restarted, and the others may have stopped while no leader took their reports.
         if missing.iter().any(|it| it.node_id != 0) {
             observed.seen.add_missing(missing, led_since, self.clock.now());
         }
