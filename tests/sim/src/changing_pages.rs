@@ -23,7 +23,7 @@ use self::expected::{Samples, check_complete, check_served, scrapes_in};
 use self::page::{Exporter, INTERVAL};
 use crate::Event;
 use crate::scrapers::{Place, ScraperNode, respond};
-use crate::simulation::Shared;
+use crate::simulation::{Shared, WINDOW_MS};
 
 /// The longest time between two reads of a target.
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
@@ -44,6 +44,8 @@ struct Target {
     _discovered: watch::Sender<Discovered>,
     /// The last answer.
     read: Samples,
+    /// The samples that were first read after the cut of their window was due.
+    delayed: Samples,
 }
 
 #[derive(Debug)]
@@ -99,6 +101,7 @@ impl Target {
             scraper,
             _discovered: discovered,
             read: BTreeMap::new(),
+            delayed: BTreeMap::new(),
         }
     }
 
@@ -126,7 +129,7 @@ impl Target {
             let scrapes = scrapes_in(&self.read);
             let Some(missing) = (0..=served).find(|number| !scrapes.contains_key(number)) else {
                 self.shared.world.coverage.note(Event::PageCompared);
-                return check_complete(&self.endpoint.0.lock().pages, self.tracks_staleness, &self.read);
+                return check_complete(&self.endpoint.0.lock().pages, self.tracks_staleness, &self.read, &self.delayed);
             };
             ensure!(self.shared.clock.now() < until, "scrape {missing} of {served} is not delivered");
         }
@@ -162,8 +165,18 @@ impl Target {
                 ensure!(now.get(time) == Some(value), "{series} had {value:?} at {time}, and now {:?}", now.get(time));
             }
         }
+        self.note_delayed(&read);
         self.read = read;
         check_served(&self.endpoint.0.lock().pages, &self.read)
+    }
+
+    fn note_delayed(&mut self, read: &Samples) {
+        let cut_end_ms = (self.shared.clock.wall_ms() - WINDOW_MS / 2) / WINDOW_MS * WINDOW_MS;
+        for (series, samples) in read {
+            let is_new = |time| self.read.get(series).is_none_or(|known| !known.contains_key(time));
+            let delayed = samples.range(..cut_end_ms).filter(|(time, _)| is_new(*time));
+            self.delayed.entry(series.clone()).or_default().extend(delayed);
+        }
     }
 
     fn report(&self, checked: anyhow::Result<()>) {

@@ -44,7 +44,7 @@ const RECOVERY: Duration = Duration::from_secs(60);
 /// How long the recovered cluster is written to before the final checks.
 const FINAL_WRITES: Duration = Duration::from_secs(5);
 /// The duration of a block. It is short, so that blocks are cut, shipped and dropped during the faults.
-const WINDOW_MS: i64 = 20_000;
+pub(crate) const WINDOW_MS: i64 = 20_000;
 
 /// The outcome of a simulation run.
 pub struct RunOutcome {

@@ -35,8 +35,22 @@ pub(super) fn check_served(pages: &[Vec<Line>], read: &Samples) -> anyhow::Resul
 }
 
 /// Checks that an answer has exactly the samples and the staleness markers of its scrapes.
-pub(super) fn check_complete(pages: &[Vec<Line>], tracks_staleness: bool, read: &Samples) -> anyhow::Result<()> {
-    let expected = stored(pages, &scrapes_in(read), tracks_staleness);
+///
+/// A shard that has dropped a series accepts its backlog without knowing its newest sample. So the `delayed` values may be out of
+/// order. They must still pass [`check_served`].
+pub(super) fn check_complete(
+    pages: &[Vec<Line>],
+    tracks_staleness: bool,
+    read: &Samples,
+    delayed: &Samples,
+) -> anyhow::Result<()> {
+    let mut expected = stored(pages, &scrapes_in(read), tracks_staleness);
+    for (series, samples) in delayed {
+        let expected = expected.entry(series.clone()).or_default();
+        for (time, value) in samples.iter().filter(|(_, value)| value.is_some()) {
+            expected.entry(*time).or_insert(*value);
+        }
+    }
     let surplus = only_in(read, &expected);
     let missing = only_in(&expected, read);
     if !surplus.is_empty() || !missing.is_empty() {
