@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use api::rfc3339;
 use bucket::Uploaded;
-use cluster_state::{CatalogMend, RUNS};
+use cluster_state::{CatalogMend, NO_SHARD, RUNS};
 use model::{ShardId, Timestamp};
 use ownership::History;
 use proto::meta::RecoverShard;
@@ -212,7 +212,8 @@ fn end_of(block: &Uploaded) -> i64 {
 /// The remaining data of each shard that has a block, or samples in runs.
 fn kept(blocks: &[Uploaded], lost_id: u128, saved: &SavedCatalog) -> Vec<Kept> {
     let mut shards: BTreeMap<(u128, ShardId), Vec<&Uploaded>> = BTreeMap::new();
-    for block in blocks {
+    // Backfilled blocks have a time in place of the number of a cut.
+    for block in blocks.iter().filter(|block| block.meta.origin.shard != NO_SHARD) {
         shards.entry((block.meta.origin.cluster_id, block.meta.origin.shard)).or_default().push(block);
     }
     for shard in saved.history.merged_until_ms.keys() {
@@ -305,7 +306,8 @@ mod tests {
 
     #[test]
     fn losses_begin_at_the_end_of_the_last_cut_and_cuts_without_a_block_are_listed() {
-        let blocks = [block(1, 2, 1_000, 2_000), block(1, 5, 4_000, 5_000), block(3, 1, 0, 3_000)];
+        let backfilled = block(NO_SHARD.0, 1_000, 0, 1_000);
+        let blocks = [backfilled, block(1, 2, 1_000, 2_000), block(1, 5, 4_000, 5_000), block(3, 1, 0, 3_000)];
         let kept = kept(&blocks, 9, &SavedCatalog::default());
         let of = |shard, first_ms, lost_from_ms, missing_cuts| Kept {
             cluster_id: 9,
