@@ -76,6 +76,7 @@ fn an_ingester_that_can_not_start_is_named_with_its_error() {
     cluster.restart("ingester-2");
     cluster.wait_until_failed("ingester-2");
     first_problem(&cluster, &["identity.json"]);
+    wait_for_event(&cluster, "node", &["can't start", "identity.json"]);
 }
 
 #[test]

@@ -24,7 +24,7 @@ use self::querier::QuerierRole;
 use self::receiver::ReceiverRole;
 use self::ruler::RulerRole;
 use self::scraper::ScraperRole;
-use crate::health::{Health, report_failed_start};
+use crate::health::Health;
 use crate::process::Process;
 use crate::reload::{ReloadedRoles, Settings};
 use crate::services::{Service, Services};
@@ -112,11 +112,7 @@ impl Roles {
         let needed = Role::ALL.into_iter().filter(|role| has(*role)).flat_map(needs);
         let needed: Vec<Service> = needed.copied().collect();
 
-        let ingester = if has(Role::Ingester) { IngesterRole::start(process).await.map(Some) } else { Ok(None) };
-        if let Err(error) = &ingester {
-            report_failed_start(process, &stdx::error_chain(error.as_ref())).await;
-        }
-        let ingester = ingester?;
+        let ingester = if has(Role::Ingester) { Some(IngesterRole::start(process).await?) } else { None };
         // The address that roles announce depends on these settings, so they must be readable first.
         let security = certificates::load_patiently(&process.clock, || addresses::web_security(&process.flags)).await?;
         certificates::watch_web(security.clone(), &process.registry, process.clock.clone(), &process.tasks);

@@ -97,7 +97,13 @@ impl Running {
     /// If the server can't start.
     pub async fn start(flags: ServerFlags, clock: Clock, http: Box<dyn Listener>) -> Result<Self> {
         let process = Process::new(flags, clock).await?;
-        let roles = Roles::start(&process).await?;
+        let roles = match Roles::start(&process).await {
+            Ok(roles) => roles,
+            Err(error) => {
+                crate::health::report_failed_start(&process, &error).await;
+                return Err(error);
+            }
+        };
         pressure::watch(&process, roles.ingester.as_ref().map(|role| role.ingester.clone()));
         let is_stopping = Arc::new(AtomicBool::new(false));
         http_server::start(&process, &roles, http, is_stopping.clone()).await?;
