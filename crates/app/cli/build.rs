@@ -57,7 +57,7 @@ fn add_pages(folder: &Path, code: &mut String) -> Result<(), Box<dyn Error>> {
 }
 
 fn add_page(file: &Path, served: &Path, code: &mut String) -> Result<(), Box<dyn Error>> {
-    let html = render(&fs::read_to_string(file)?);
+    let html = render(&fs::read_to_string(file)?, file);
     Ok(writeln!(code, "server::ManualPage {{ path: {served:?}, html: {html:?} }},")?)
 }
 
@@ -67,12 +67,27 @@ fn served_link(link: &str) -> &str {
     link.strip_prefix(if is_to_top { "../" } else { "docs/" }).unwrap_or(link)
 }
 
-fn render(markdown: &str) -> String {
+/// Whether a link in `file` leads to a page of the manual or to another site, and not to the sources.
+fn is_served(link: &str, file: &Path) -> bool {
+    let path = link.split('#').next().unwrap_or_default();
+    if path.is_empty() || path.contains(':') || TOP_PAGES.contains(&path.trim_start_matches("../")) {
+        return true;
+    }
+    let (Ok(target), Ok(docs)) = (file.with_file_name(path).canonicalize(), fs::canonicalize(DOCS)) else {
+        return false;
+    };
+    target.starts_with(docs) && target.extension().is_some_and(|ending| ending == "md")
+}
+
+fn render(markdown: &str, file: &Path) -> String {
     let mut events: Vec<Event<'_>> = Parser::new_ext(markdown, Options::ENABLE_TABLES).collect();
     for at in 0..events.len() {
         match &mut events[at..] {
             [Event::Start(Tag::Heading { id, .. }), rest @ ..] => *id = Some(anchor(rest).into()),
-            [Event::Start(Tag::Link { dest_url, .. }), ..] => *dest_url = served_link(dest_url).to_owned().into(),
+            [Event::Start(Tag::Link { dest_url, .. }), ..] if is_served(dest_url, file) => {
+                *dest_url = served_link(dest_url).to_owned().into()
+            }
+            [link @ Event::Start(Tag::Link { .. }), ..] => *link = Event::InlineHtml("<a>".into()),
             _ => {}
         }
     }
