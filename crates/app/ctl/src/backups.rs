@@ -158,6 +158,11 @@ async fn back_up(cluster: &Cluster, options: &BackupOptions, output: Output) -> 
     if let Some(folder) = bucket::folder_of(&url) {
         std::fs::create_dir_all(folder).with_context(|| format!("create {}", folder.display()))?;
     }
+    if url.starts_with("s3://") && bucket.endpoint().is_some() && options.place.bucket()?.endpoint().is_none() {
+        eprintln!(
+            "note: {url} is at AWS, unlike the cluster's bucket; --backup.setting=endpoint=URL chooses another store"
+        );
+    }
     let repository = options.place.open()?;
     check_not_outdated(cluster, &bucket, &repository, options).await?;
     let (env, _scratch) = env_of(cluster, bucket, output).await?;

@@ -252,7 +252,7 @@ pub(crate) fn failed(what: &str, error: &RpcError) -> anyhow::Error {
         transport::ErrorKind::Rejected => anyhow!("{what}: {error}"),
         _ if error.class() == ErrorClass::Setup => anyhow!(
             "{what}: {error}. Set --cluster.tls-cert and --cluster.tls-key to a valid certificate for an operator, and \
-             --cluster.tls-ca to the authority of the cluster"
+             --cluster.tls-ca to the authority of the cluster. If they are right, renew the certificate of the ingester"
         ),
         _ if error.is_unimplemented() => anyhow!("{what}: not supported by meta, whose nodes run an older version"),
         _ => anyhow!(

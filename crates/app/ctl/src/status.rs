@@ -133,6 +133,9 @@ fn bucket_text(status: &ClusterStatus) -> String {
 /// The shards in a few lines; `ctl shards` has a row for each replica.
 fn summary_of_shards(status: &ClusterStatus) -> String {
     const NAMED: usize = 10;
+    if status.refusal.is_some() {
+        return "shards: not known\n".to_owned();
+    }
     let count = status.shards.iter().filter(|shard| shard.shard != model::ShardId::META.0).count();
     if status.is_stale {
         let lost = status.shards.iter().filter(|shard| !status.has_majority(shard)).count();

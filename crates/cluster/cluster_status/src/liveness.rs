@@ -14,6 +14,8 @@ use crate::status::{ClusterStatus, ShardStatus};
 
 /// How long the leader of meta may take to add the status of compaction.
 const COMPACTION_LIMIT: Duration = Duration::from_secs(1);
+/// A state that is younger than this is from a replica that follows a leader.
+const LED_AGE_MS: i64 = 2000;
 
 impl ClusterStatus {
     /// The status from the leader of meta, or else what is known without it. `limit` is how long to wait for a leader.
@@ -76,7 +78,7 @@ impl ClusterStatus {
         // The state of a scraper behind a gateway has the gateway in place of the ingesters.
         self.nodes.retain(|node| node.id != GATEWAY.0);
         self.shards.retain(|shard| shard.replicas != [GATEWAY.0]);
-        self.refusal = refusal_in(answers);
+        self.refusal = refusal_in(answers, self.age_ms.is_some_and(|age_ms| age_ms < LED_AGE_MS));
         let is_of_node = |error: &RpcError| self.refusal.is_none() || !error.is_mismatch();
         for node in self.nodes.iter_mut().filter(|node| node.state != NodeState::Gone) {
             node.is_silent = answers.get(&node.address).is_some_and(|it| it.as_ref().is_err_and(is_of_node));
@@ -123,12 +125,12 @@ impl ClusterStatus {
 }
 
 /// Why a process may not ask for the status, if that is so.
-fn refusal_in(answers: &BTreeMap<String, Result<(), RpcError>>) -> Option<String> {
+fn refusal_in(answers: &BTreeMap<String, Result<(), RpcError>>, has_leader: bool) -> Option<String> {
     if answers.is_empty() {
         return Some("a scraper behind a gateway does not get the status, so ask a process at the centre".to_owned());
     }
-    // If one ingester accepts this process, the fault lies with the others.
-    if answers.values().any(Result::is_ok) {
+    // If one ingester accepts this process and has no leader, the fault lies with the others.
+    if answers.values().any(Result::is_ok) && !has_leader {
         return None;
     }
     answers.iter().find_map(|(address, answer)| {
@@ -142,6 +144,16 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_leader_that_refuses_the_connection_is_no_outage() {
+        let refused = RpcError::from(tonic::Status::unauthenticated("the certificate has expired"));
+        let answers = [("a".to_owned(), Ok(())), ("b".to_owned(), Err(refused))].into();
+        let refusal =
+            |age_ms| ClusterStatus { age_ms: Some(age_ms), ..ClusterStatus::default() }.stale(&answers).refusal;
+        assert!(refusal(300).unwrap().contains("the certificate has expired"));
+        assert_eq!(refusal(9000), None);
+    }
 
     #[test]
     fn silent_and_replaced_leaders_do_not_count() {
