@@ -30,11 +30,12 @@ use crate::simulation::{Shared, read_and_check};
 pub(crate) struct Watcher {
     shared: Shared,
     cluster: Arc<Cluster>,
+    least_deleted_age: Duration,
 }
 
 impl Watcher {
-    pub(crate) fn new(shared: Shared, cluster: Arc<Cluster>) -> Self {
-        Self { shared, cluster }
+    pub(crate) fn new(shared: Shared, cluster: Arc<Cluster>, plan: &Plan) -> Self {
+        Self { shared, cluster, least_deleted_age: deletions::least_age(plan) }
     }
 
     pub(crate) async fn run(self) {
@@ -44,7 +45,7 @@ impl Watcher {
         loop {
             leaders.look(&self.shared, &self.cluster);
             maps.look(&self.shared);
-            deletions::look(&self.shared);
+            deletions::look(&self.shared, self.least_deleted_age);
             disks::look(&self.shared, &self.cluster);
             snapshots::look(&self.shared, &self.cluster);
             catalogs.look(&self.shared, &self.cluster).await;

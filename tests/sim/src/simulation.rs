@@ -140,7 +140,7 @@ async fn run_plan(plan: Plan, bug: Bug) -> RunOutcome {
 
 async fn run_cluster(shared: &Shared, cluster: Arc<Cluster>, plan: Plan) {
     let tasks = Tasks::new();
-    let watcher = Watcher::new(shared.clone(), cluster.clone());
+    let watcher = Watcher::new(shared.clone(), cluster.clone(), &plan);
     tasks.spawn_until_stopped("watcher", async move { watcher.run().await });
     if plan.has_compaction {
         crate::compactors::start(shared, &tasks);
