@@ -111,7 +111,7 @@ impl Distributor {
                 let owner = record::route(&mut record, slot, map);
                 self.shared.order.join(map.slots_of(&record.tenant).slot(&record.tenant, slot), owner, map.epoch)
             });
-            let (shard, by) = queued.as_ref().map(|queued| (queued.shard, queued.map_epoch)).unzip();
+            let (shard, by) = queued.as_ref().map(|queued| (queued.shard(), queued.map_epoch())).unzip();
             (shard, Routed { slot: Some(slot), by: by.unwrap_or(0), queued }, (record, samples), repair)
         };
         self.deliver(records.into_iter().map(routed), limit)

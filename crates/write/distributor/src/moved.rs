@@ -35,17 +35,23 @@ pub(crate) async fn follow(shared: Arc<Shared>, rng: Rng, moved: Vec<Waiting>, e
     }
     let map = shared.routes.shard_map().expect("routed records have a shard map");
     for mut waiting in moved {
-        waiting.routed.by = map.epoch;
-        match waiting.routed.slot {
-            Some(slot) => {
-                let shard = record::route(&mut waiting.record, slot, &map);
-                let queued = waiting.routed.queued.take_if(|queued| queued.shard != shard);
-                send_again(&shared, &rng, shard, waiting);
-                // Only now may new records go to the new owner.
-                drop(queued);
-            }
-            None => split_by_shard(&shared, &rng, &map, waiting),
+        let Some(slot) = waiting.routed.slot else {
+            waiting.routed.by = map.epoch;
+            split_by_shard(&shared, &rng, &map, waiting);
+            continue;
+        };
+        let owner = record::route(&mut waiting.record, slot, &map);
+        // During a slow move, records are refused again and again, and not in their order. So an earlier one may still be under way.
+        let behind = waiting.routed.queued.as_ref().filter(|queued| queued.shard() != owner && !queued.is_first());
+        if let Some(former_owner) = behind.map(|queued| queued.shard()) {
+            send_again(&shared, &rng, former_owner, waiting);
+            continue;
         }
+        waiting.routed.by = map.epoch;
+        let queued = waiting.routed.queued.take_if(|queued| queued.shard() != owner);
+        send_again(&shared, &rng, owner, waiting);
+        // Only now may later records go to the new owner.
+        drop(queued);
     }
 }
 
