@@ -395,6 +395,12 @@ impl RaftGroup {
             return Ok(Step::Waiting("two configurations were in force".to_owned()));
         }
         if status.voters == *wanted && status.learners.is_empty() {
+            // The caller deletes the other replicas, so no later leader may count them. A deposed leader may not know of a newer
+            // configuration.
+            if !status.is_membership_committed {
+                return Ok(Step::Waiting("the new configuration is not committed yet".to_owned()));
+            }
+            self.read_index().await?;
             return Ok(Step::Done);
         }
         if let Some(newcomer) = newcomer {

@@ -54,6 +54,9 @@ pub struct GroupStatus {
     pub quorum_age: Option<Duration>,
     /// Whether a joint configuration is in force.
     pub is_joint: bool,
+    /// Whether the configuration is committed. It is in force as soon as it is in the log, but until then the next leader may
+    /// have the former one.
+    pub is_membership_committed: bool,
 }
 
 /// A replica that lacks at most this many committed entries has caught up: it receives the rest within one heartbeat.
@@ -121,5 +124,6 @@ pub(crate) fn status_of(metrics: &RaftMetrics<TypeConfig>) -> GroupStatus {
         answered_age: answered.filter_map(|(node, at)| Some((NodeId(*node), at.as_ref()?.elapsed()))).collect(),
         quorum_age: metrics.last_quorum_acked.map(|at| at.elapsed()),
         is_joint: membership.get_joint_config().len() > 1,
+        is_membership_committed: metrics.committed_membership_config.log_id() == metrics.membership_config.log_id(),
     }
 }

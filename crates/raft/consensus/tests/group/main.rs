@@ -153,6 +153,34 @@ async fn an_interrupted_membership_change_is_completed() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_membership_change_is_not_done_before_it_is_committed() {
+    let mut cluster = Cluster::new(3).await;
+    cluster.propose(&["first"], None).await;
+    let learner = cluster.add_node().await;
+    let leader = cluster.leader(None).await;
+    leader.group.add_learner(learner).await.unwrap();
+    cluster.wires.set_down(leader.id, true);
+    let removal = tokio::time::timeout(Duration::from_millis(10), leader.group.remove_learner(learner)).await;
+    assert!(removal.is_err(), "{removal:?}");
+    let status = leader.group.status();
+    assert!(status.learners.is_empty());
+    let step = leader.group.step_towards(&status.voters).await;
+    assert!(matches!(&step, Ok(Step::Waiting(why)) if why.contains("not committed")), "{step:?}");
+    assert!(cluster.leader(Some(leader.id)).await.group.status().learners.contains(&learner));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_without_a_majority_does_not_confirm_its_members() {
+    let cluster = Cluster::new(3).await;
+    cluster.propose(&["first"], None).await;
+    let leader = cluster.leader(None).await;
+    let voters = leader.group.status().voters;
+    assert_eq!(leader.group.step_towards(&voters).await, Ok(Step::Done));
+    cluster.wires.set_down(leader.id, true);
+    leader.group.step_towards(&voters).await.unwrap_err();
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_readded_node_does_not_elect_a_leader_that_missed_its_removal() {
     let mut cluster = Cluster::new(3).await;
     cluster.propose(&["one"], None).await;

@@ -83,6 +83,16 @@ async fn open_without_election(log: &Arc<MemoryDevice>, disk: &Arc<SlowDisk>, fo
     Group::open(SHARD, Words::default(), folder.to_owned(), env).await.unwrap()
 }
 
+/// Leaves a closed replica whose snapshot has one word.
+async fn write_snapshot(log: &Arc<MemoryDevice>, disk: &Arc<SlowDisk>, folder: &Path) {
+    let group = open(log, disk, folder).await;
+    group.propose(Bytes::from("old")).await.unwrap();
+    group.snapshot().await.unwrap();
+    group.wait_for(|status| status.snapshot_count > 0).await.unwrap();
+    group.shutdown().await;
+    group.released().await.unwrap();
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replica_that_is_removed_during_a_snapshot_leaves_no_files() {
     let temporary = tempfile::tempdir().unwrap();
@@ -115,12 +125,7 @@ async fn a_replica_whose_removal_was_interrupted_starts_empty() {
     let log = Arc::new(MemoryDevice::new());
     let disk = Arc::new(SlowDisk::default());
     let folder = temporary.path().join("1");
-    let group = open(&log, &disk, &folder).await;
-    group.propose(Bytes::from("old")).await.unwrap();
-    group.snapshot().await.unwrap();
-    group.wait_for(|status| status.snapshot_count > 0).await.unwrap();
-    group.shutdown().await;
-    group.released().await.unwrap();
+    write_snapshot(&log, &disk, &folder).await;
     // The process ended before the folder was removed.
     forget_group(&*log as &dyn LogDevice, SHARD.0).await.unwrap();
     assert!(folder.join("MANIFEST").try_exists().unwrap());
@@ -133,12 +138,7 @@ async fn a_replica_that_was_added_again_keeps_a_snapshot_that_its_log_does_not_k
     let log = Arc::new(MemoryDevice::new());
     let disk = Arc::new(SlowDisk::default());
     let folder = temporary.path().join("1");
-    let group = open(&log, &disk, &folder).await;
-    group.propose(Bytes::from("acknowledged")).await.unwrap();
-    group.snapshot().await.unwrap();
-    group.wait_for(|status| status.snapshot_count > 0).await.unwrap();
-    group.shutdown().await;
-    group.released().await.unwrap();
+    write_snapshot(&log, &disk, &folder).await;
     // This is on the disk after a crash between the installation of a leader's snapshot and the next write of the log.
     let device: &dyn LogDevice = &*log;
     remove_group(device, SHARD.0).await.unwrap();
@@ -152,12 +152,7 @@ async fn files_of_the_former_snapshot_are_removed_only_when_the_manifest_is_dura
     let log = Arc::new(MemoryDevice::new());
     let disk = Arc::new(SlowDisk::default());
     let folder = temporary.path().join("1");
-    let group = open(&log, &disk, &folder).await;
-    group.propose(Bytes::from("old")).await.unwrap();
-    group.snapshot().await.unwrap();
-    group.wait_for(|status| status.snapshot_count > 0).await.unwrap();
-    group.shutdown().await;
-    group.released().await.unwrap();
+    write_snapshot(&log, &disk, &folder).await;
     // The process ended after it had renamed the manifest, and before it synced the folder.
     let former = folder.join("words-former.txt");
     RealDisk.write_atomic(&former, &[b"old"]).unwrap();
