@@ -283,7 +283,7 @@ impl Retention {
         match decision {
             Decision::Remove(leader_limits) => {
                 self.remove_due(state, leader_limits, now_ms).await?;
-                ended = self.end_undo(state, now_ms).await;
+                ended = self.end_undo(state, now_ms, self.clock.now().duration_since(now)).await;
             }
             Decision::Hold => {}
             Decision::Repeat => self.term.checked = None,

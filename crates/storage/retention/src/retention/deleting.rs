@@ -1,11 +1,12 @@
 //! Ends the undo of removed data, and deletes files.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use bucket::{BlockKeys, BucketError, delete_block};
 use cluster_state::{ClusterState, PauseKind};
 use futures::future::try_join_all;
-use model::BlockId;
+use model::{BlockId, Timestamp};
 use runs::RemovedRecords;
 use stdx::ByteSize;
 
@@ -20,13 +21,20 @@ const RESERVE_FRACTION: u64 = 10;
 const RESERVE: ByteSize = ByteSize::gib(10);
 
 impl Retention {
-    /// Gives up the removed data whose time is over. The next check deletes their files.
-    pub(super) async fn end_undo(&mut self, state: &ClusterState, now_ms: i64) -> Result<(), RetentionError> {
+    /// Gives up the removed data whose time is over. The next check deletes their files. `elapsed` is the time since `now_ms`.
+    pub(super) async fn end_undo(
+        &mut self,
+        state: &ClusterState,
+        now_ms: i64,
+        elapsed: Duration,
+    ) -> Result<(), RetentionError> {
         let due_ms = due_ms(now_ms, self.settings.undo_period.max(self.settings.deletion_delay));
         let due: Vec<_> = self.removals.removed.iter().filter(|record| record.at_ms <= due_ms).cloned().collect();
+        // With a slow bucket, a record may have been written since the check began.
+        let latest_ms = Timestamp(now_ms).saturating_add(elapsed).as_ms();
         for record in due {
             // No file is deleted before it is as old as the deletion delay.
-            self.editor.release(state.cluster_id, &record, record.written_ms().min(now_ms)).await?;
+            self.editor.release(state.cluster_id, &record, record.written_ms().min(latest_ms)).await?;
         }
         Ok(())
     }

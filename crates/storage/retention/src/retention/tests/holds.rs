@@ -109,6 +109,19 @@ async fn removed_blocks_stay_for_the_undo_period_and_a_wrong_clock_does_not_end_
 }
 
 #[tokio::test]
+async fn a_record_that_was_rewritten_during_a_slow_check_gets_the_whole_deletion_delay() {
+    let Fixture { mut retention, bucket, catalog, .. } = Fixture::with_removed().await;
+    let state = catalog.0.lock().clone();
+    let record = retention.removals.removed.iter().next().unwrap();
+    assert!(retention.editor.edit_record(CLUSTER, record, &runs::Edit::default(), 78 * HOUR_MS).await.unwrap());
+    retention.removals.update(&bucket, &state).await.unwrap();
+
+    retention.end_undo(&state, 77 * HOUR_MS, Duration::from_secs(2 * 3600)).await.unwrap();
+    let removals = runs::Removal::list(&bucket, CLUSTER).await.unwrap();
+    assert_eq!(removals.into_iter().map(|(_, at_ms)| at_ms / HOUR_MS).collect::<Vec<_>>(), [78, 78]);
+}
+
+#[tokio::test]
 async fn a_wrong_clock_removes_nothing_at_the_first_start_after_an_upgrade() {
     let mut fixture = Fixture::new(4).await;
     fixture.limits.send_replace(Some(hours(100)));
