@@ -217,6 +217,26 @@ async fn an_expired_certificate_on_either_side_is_no_outage() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_client_without_a_certificate_gets_the_reason_although_its_request_is_late() {
+    let net = MemoryNet::default();
+    let authority = Authority::new();
+    let tasks = Tasks::new();
+    let clock = Clock::system();
+    let listener = with_tls(&net, authority.sign("ringwood:ingester"), true).listen("server").await.unwrap();
+    transport::serve(listener, Routes::default(), RequestIdentity::new(), &clock, &tasks);
+
+    let (mut client, connection) = h2::client::handshake(net.connect("server").await.unwrap()).await.unwrap();
+    let connection = tasks.spawn("connection", connection);
+    clock.sleep(std::time::Duration::from_secs(1)).await;
+    let (response, _) = client.send_request(http::Request::post("http://server/").body(()).unwrap(), true).unwrap();
+    assert_eq!(response.await.unwrap_err().reason(), Some(h2::Reason::INADEQUATE_SECURITY));
+    assert!(clock.timeout(std::time::Duration::from_secs(10), connection).await.is_some(), "the server closes it");
+
+    let client = Nodes::new(Arc::new(net), RequestIdentity::new()).client_at("server");
+    assert_eq!(call(client).await, Err(ErrorClass::Setup));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_web_port_takes_calls_with_certificates_beside_other_connections() {
     let net = MemoryNet::default();
     let authority = Authority::new();

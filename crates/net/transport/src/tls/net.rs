@@ -7,7 +7,6 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use stdx::Clock;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::{ClusterTls, HANDSHAKE_LIMIT};
 use crate::net::{Io, Listener, Net};
@@ -16,6 +15,10 @@ use crate::role::Role;
 
 /// The first byte of a connection with TLS. Others begin with HTTP/2.
 const TLS_HANDSHAKE: u8 = 22;
+/// How many bytes of headers are read of a request that is refused.
+const REFUSED_HEADER_BYTES: u32 = 16 * 1024;
+/// How many such requests a connection may have at once. Clients assume this number until the server has sent its own.
+const REFUSED_STREAMS: u32 = 100;
 
 /// Another network, with TLS on all connections. Processes without a certificate are reached, and accepted, in plain text, unless
 /// that is refused.
@@ -107,23 +110,32 @@ impl Listener for TlsListener {
     }
 }
 
-/// Two frames of HTTP/2: empty SETTINGS, and GOAWAY with INADEQUATE_SECURITY and a text.
-const TLS_IS_REQUIRED: &[u8] = b"\0\0\0\x04\0\0\0\0\0\0\0\x17\x07\0\0\0\0\0\0\0\0\0\0\0\0\x0cTLS is required";
-
 /// Finishes the handshake of an accepted connection; `None` if it is refused.
 async fn open(tls: &ClusterTls, connection: Io) -> Option<Io> {
     let client = connection.client().map(tracing::field::display);
-    let (first, mut connection) = connection.peek().await.ok()?;
+    let (first, connection) = connection.peek().await.ok()?;
     if first == TLS_HANDSHAKE {
         return tls.accept(connection).await;
     }
     if tls.is_required {
         tracing::warn!(client, "refused a connection in plain text, because of --cluster.tls=required");
-        connection.write_all(TLS_IS_REQUIRED).await.ok()?;
-        connection.shutdown().await.ok()?;
-        // Closing with unread bytes would reset the connection before the client has read the reason.
-        tokio::io::copy(&mut connection.take(1 << 20), &mut tokio::io::sink()).await.ok()?;
+        refuse_requests(connection).await.ok()?;
         return None;
     }
     Some(connection)
+}
+
+/// Resets each request with the reason that TLS is required. A client loses the reason of a connection that is closed before it
+/// has sent its request.
+async fn refuse_requests(connection: Io) -> Result<(), h2::Error> {
+    let handshake = h2::server::Builder::new()
+        .max_header_list_size(REFUSED_HEADER_BYTES)
+        .max_concurrent_streams(REFUSED_STREAMS)
+        .handshake::<_, &[u8]>(connection);
+    let mut requests = handshake.await?;
+    while let Some(request) = requests.accept().await {
+        let (_, mut response) = request?;
+        response.send_reset(h2::Reason::INADEQUATE_SECURITY);
+    }
+    Ok(())
 }
