@@ -62,7 +62,7 @@ impl Distributor {
             buffer: Buffer::new(config, clock.clone(), metrics.clone()),
             links: Links::new(nodes, clock.clone(), config, tasks.clone()),
             routes,
-            order: SlotOrder::new(),
+            order: SlotOrder::default(),
             metrics,
             clock,
             tasks,
@@ -93,7 +93,7 @@ impl Distributor {
 
     /// Queues records for delivery. They are delivered even if the returned future is dropped.
     ///
-    /// Records of one slot are first sent in the order in which they were appended. Outcomes such as
+    /// Records of one tenant and slot are first sent in the order in which they were appended. Outcomes such as
     /// [`Outcome::UnknownLayout`](proto::entry::Outcome::UnknownLayout) are answers: the caller has to send such a record again
     /// with the missing data, unless it has an [`Outgoing::repair`].
     pub fn append(&self, records: Vec<Outgoing>) -> Appended {
@@ -107,11 +107,9 @@ impl Distributor {
     pub fn append_within(&self, records: Vec<Outgoing>, limit: Duration) -> Appended {
         let map = self.shared.routes.shard_map();
         let routed = |Outgoing { slot, mut record, samples, repair }| {
-            let queued = map.as_ref().map(|map| {
-                let owner = record::route(&mut record, slot, map);
-                self.shared.order.join(map.slots_of(&record.tenant).slot(&record.tenant, slot), owner, map.epoch)
-            });
-            let (shard, by) = queued.as_ref().map(|queued| (queued.shard(), queued.map_epoch())).unzip();
+            let queued = map.as_ref().map(|map| self.shared.order.join(&record.tenant, slot, map));
+            record.slots = queued.as_ref().and_then(|queued| record::encode_slots(queued.route.slots));
+            let (shard, by) = queued.as_ref().map(|queued| (queued.route.shard, queued.map_epoch)).unzip();
             (shard, Routed { slot: Some(slot), by: by.unwrap_or(0), queued }, (record, samples), repair)
         };
         self.deliver(records.into_iter().map(routed), limit)

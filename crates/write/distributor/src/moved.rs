@@ -13,6 +13,7 @@ use crate::batch::{Dropped, Waiting};
 use crate::delivery::{Sender, Shared};
 use crate::distributor::Appended;
 use crate::pushed;
+use crate::slot_order::Route;
 
 /// The pause between two checks of the shard map.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -40,16 +41,17 @@ pub(crate) async fn follow(shared: Arc<Shared>, rng: Rng, moved: Vec<Waiting>, e
             split_by_shard(&shared, &rng, &map, waiting);
             continue;
         };
-        let owner = record::route(&mut waiting.record, slot, &map);
+        let route = Route::of(&waiting.record.tenant, slot, &map);
         // During a slow move, records are refused again and again, and not in their order. So an earlier one may still be under way.
-        let behind = waiting.routed.queued.as_ref().filter(|queued| queued.shard() != owner && !queued.is_first());
-        if let Some(former_owner) = behind.map(|queued| queued.shard()) {
+        let behind = waiting.routed.queued.as_ref().filter(|queued| queued.route != route && !queued.is_first());
+        if let Some(former_owner) = behind.map(|queued| queued.route.shard) {
             send_again(&shared, &rng, former_owner, waiting);
             continue;
         }
         waiting.routed.by = map.epoch;
-        let queued = waiting.routed.queued.take_if(|queued| queued.shard() != owner);
-        send_again(&shared, &rng, owner, waiting);
+        waiting.record.slots = record::encode_slots(route.slots);
+        let queued = waiting.routed.queued.take_if(|queued| queued.route != route);
+        send_again(&shared, &rng, route.shard, waiting);
         // Only now may later records go to the new owner.
         drop(queued);
     }

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use distributor::{Config, Delivery, Distributor, Dropped, Outgoing, Repair};
-use model::{ShardId, Slot};
+use model::{ShardId, Slot, TenantId};
 use node::{FakeRoutes, Faults, World, shard_map, start};
 use parking_lot::Mutex;
 use proptest::prelude::*;
 use proto::entry::{LayoutDefinition, Outcome, Record, Scrape, record};
-use ring::ShardMap;
+use ring::{ShardMap, TenantSlots};
 use stdx::{ByteSize, Clock, Instant, Rng, Tasks, TimeSource};
 use telemetry::Registry;
 
@@ -257,6 +257,33 @@ async fn records_of_a_moved_slot_are_sent_to_its_new_owner() {
     assert_eq!(stored, expected.collect::<Vec<_>>());
     assert_eq!((test.metric("buffer_records"), test.metric("buffer_bytes ")), (0, 0));
     test.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_a_stalled_resize_only_the_new_owner_stores_the_records_and_in_their_order() {
+    let slots = TenantSlots::new(1, 1).unwrap();
+    // One of the two keys stays with its shard.
+    for (seed, key) in (0..20).zip([0, 1].into_iter().cycle()) {
+        let faults = Faults { slowest: Duration::from_millis(900), ..Faults::default() };
+        let test = Test::new(2, Config::default(), faults, seed).await;
+        let mut resized = shard_map(2, &[1, 2, 3]);
+        resized.epoch += 1;
+        resized.tenants.insert(TenantId::new("a").unwrap(), slots);
+        let owner = resized.shard_of(slots.slot("a", Slot(key)));
+        test.world.lock().resize = 1;
+        let mut appended = Vec::new();
+        for tick in 0..40 {
+            if tick == 30 {
+                *test.routes.map.lock() = Some(Arc::new(resized.clone()));
+            }
+            appended.push(test.distributor.append(vec![outgoing(key, tick)]));
+            tokio::time::sleep(Duration::from_millis(300)).await;
+        }
+        futures::future::join_all(appended).await;
+        assert!(test.world.lock().stored.keys().all(|(shard, _)| *shard == owner.0), "seed {seed}");
+        assert_eq!(test.world.lock().order, (0..40).collect::<Vec<i64>>(), "seed {seed}");
+        test.end().await;
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -53,6 +53,8 @@ pub(crate) struct World {
     pub(crate) frozen: bool,
     /// A shard that rejects odd ticks as moved.
     pub(crate) fenced: Option<u32>,
+    /// Records that were routed before the resize with this number are rejected as moved.
+    pub(crate) resize: u64,
     /// The layouts that were defined. A record without a layout needs none.
     pub(crate) layouts: BTreeSet<Vec<u8>>,
 }
@@ -160,7 +162,8 @@ fn prost_len(record: &Record) -> u64 {
 impl World {
     fn store(&mut self, shard: u32, record: &Record) -> RecordAnswer {
         let Some(record::Record::Scrape(scrape)) = &record.record else { panic!("tests send scrapes") };
-        if self.fenced == Some(shard) && scrape.tick_ms % 2 == 1 {
+        let is_outdated = record.slots.map_or(0, |slots| slots.resize) < self.resize;
+        if is_outdated || self.fenced == Some(shard) && scrape.tick_ms % 2 == 1 {
             return RecordAnswer { outcome: Outcome::Moved.into(), ..RecordAnswer::default() };
         }
         if scrape.definition.is_some() {
