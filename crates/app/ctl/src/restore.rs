@@ -77,6 +77,7 @@ pub(crate) async fn run(place: &Place, options: &RestoreOptions, output: Output)
 
     let mut shortfalls: BTreeMap<TenantId, Shortfalls> =
         plan.tenants.iter().map(|(tenant, plan)| (tenant.clone(), plan.shortfalls.clone())).collect();
+    let is_selective = choices.skips_policies || !choices.tenants.is_empty();
     let is_restored = plan.has_work() && !options.consent.dry_run;
     note.iter().for_each(|note| progress(output, note));
     if is_restored {
@@ -93,13 +94,12 @@ pub(crate) async fn run(place: &Place, options: &RestoreOptions, output: Output)
         let restored = retention::while_paused(&env.client, &env.clock, &env.rng, PauseKind::Restore, restoring).await;
         let restored = restored.map_err(|error| failed("pause the retention", &error))?;
         shortfalls = restored.map_err(|error| with_advice(error, "The same command continues the restore"))?;
-        note_change(&cluster, &format!("restored backup {id}")).await;
+        let part = if is_selective || !faults_of(&shortfalls).is_empty() { "a part of " } else { "" };
+        note_change(&cluster, &format!("restored {part}backup {id}")).await;
     }
     let faults = faults_of(&shortfalls);
     let result = match (plan.has_work(), is_restored, faults.is_empty()) {
-        (false, _, true) if choices.skips_settings || !choices.tenants.is_empty() => {
-            "The cluster has this part of the backup already."
-        }
+        (false, _, true) if is_selective => "The cluster has this part of the backup already.",
         (false, _, true) => "The cluster has all of this backup already.",
         (_, false, _) => "Nothing was changed.",
         (_, true, true) => "The backup is restored.",
