@@ -232,7 +232,7 @@ async fn a_client_without_a_certificate_gets_the_reason_although_its_request_is_
     assert_eq!(response.await.unwrap_err().reason(), Some(h2::Reason::INADEQUATE_SECURITY));
     assert!(clock.timeout(std::time::Duration::from_secs(10), connection).await.is_some(), "the server closes it");
 
-    let client = Nodes::new(Arc::new(net), RequestIdentity::new()).client_at("server");
+    let client = Nodes::new(Arc::new(net.clone()), RequestIdentity::new()).client_at("server");
     assert_eq!(call(client).await, Err(ErrorClass::Setup));
 }
 
