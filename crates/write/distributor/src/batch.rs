@@ -67,11 +67,9 @@ pub const RECORD_OVERHEAD: usize = 1 << 10;
 /// How the shard of a record was chosen.
 #[derive(Clone, Debug)]
 pub(crate) struct Routed {
-    /// The slot of the record; `None`: its series may belong to several slots.
-    pub(crate) slot: Option<Slot>,
     /// The version of the shard map.
     pub(crate) by: u64,
-    /// Makes later records of the slot follow this one.
+    /// Its place among the records of its slot; `None`: its series may belong to several slots.
     pub(crate) queued: Option<Arc<Queued>>,
 }
 

@@ -106,11 +106,13 @@ impl Distributor {
     /// together, and share messages, Raft entries and syncs.
     pub fn append_within(&self, records: Vec<Outgoing>, limit: Duration) -> Appended {
         let map = self.shared.routes.shard_map();
+        let now = self.shared.clock.now();
         let routed = |Outgoing { slot, mut record, samples, repair }| {
-            let queued = map.as_ref().map(|map| self.shared.order.join(&record.tenant, slot, map));
-            record.slots = queued.as_ref().and_then(|queued| record::encode_slots(queued.route.slots));
-            let (shard, by) = queued.as_ref().map(|queued| (queued.route.shard, queued.map_epoch)).unzip();
-            (shard, Routed { slot: Some(slot), by: by.unwrap_or(0), queued }, (record, samples), repair)
+            let (queued, route) =
+                map.as_ref().map(|map| self.shared.order.join(&record.tenant, slot, map, now)).unzip();
+            record.slots = route.and_then(|route| record::encode_slots(route.slots));
+            let by = route.map_or(0, |route| route.map_epoch);
+            (route.map(|route| route.shard), Routed { by, queued }, (record, samples), repair)
         };
         self.deliver(records.into_iter().map(routed), limit)
     }
@@ -137,7 +139,7 @@ impl Distributor {
     ) -> Result<Appended, EncodeError> {
         let envelope = Envelope { tenant, ring: ring.as_str(), settings };
         let map = self.shared.routes.shard_map();
-        let routed = Routed { slot: None, by: map.as_ref().map_or(0, |map| map.epoch), queued: None };
+        let routed = Routed { by: map.as_ref().map_or(0, |map| map.epoch), queued: None };
         Ok(match map {
             Some(map) => {
                 let records = pushed::routed(envelope, series, &map)?.into_iter();
@@ -163,7 +165,8 @@ impl Distributor {
         let due = now + delay(self.shared.clock.wall_ms(), self.linger, limit);
         let mut pending = Vec::with_capacity(records.len());
         for (shard, routed, (record, samples), repair) in records {
-            let (mut waiting, delivery) = Waiting::new(routed, record, samples, now, due);
+            let since = routed.queued.as_ref().map_or(now, |queued| queued.since);
+            let (mut waiting, delivery) = Waiting::new(routed, record, samples, since, due);
             waiting.repair = repair;
             pending.push(delivery);
             let Some(shard) = shard else {

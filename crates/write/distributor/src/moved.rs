@@ -13,7 +13,6 @@ use crate::batch::{Dropped, Waiting};
 use crate::delivery::{Sender, Shared};
 use crate::distributor::Appended;
 use crate::pushed;
-use crate::slot_order::Route;
 
 /// The pause between two checks of the shard map.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -36,24 +35,18 @@ pub(crate) async fn follow(shared: Arc<Shared>, rng: Rng, moved: Vec<Waiting>, e
     }
     let map = shared.routes.shard_map().expect("routed records have a shard map");
     for mut waiting in moved {
-        let Some(slot) = waiting.routed.slot else {
+        let Some(queued) = waiting.routed.queued.clone() else {
             waiting.routed.by = map.epoch;
             split_by_shard(&shared, &rng, &map, waiting);
             continue;
         };
-        let route = Route::of(&waiting.record.tenant, slot, &map);
-        // During a slow move, records are refused again and again, and not in their order. So an earlier one may still be under way.
-        let behind = waiting.routed.queued.as_ref().filter(|queued| queued.route != route && !queued.is_first());
-        if let Some(former_owner) = behind.map(|queued| queued.route.shard) {
-            send_again(&shared, &rng, former_owner, waiting);
-            continue;
-        }
-        waiting.routed.by = map.epoch;
-        waiting.record.slots = record::encode_slots(route.slots);
-        let queued = waiting.routed.queued.take_if(|queued| queued.route != route);
-        send_again(&shared, &rng, route.shard, waiting);
-        // Only now may later records go to the new owner.
-        drop(queued);
+        queued.reroute(&map, |route| {
+            waiting.routed.by = route.map_epoch;
+            waiting.record.slots = record::encode_slots(route.slots);
+            if shared.buffer.push_again(route.shard, waiting) {
+                start_sender(&shared, &rng, route.shard);
+            }
+        });
     }
 }
 
@@ -61,12 +54,6 @@ async fn newer_map(shared: &Shared, than: u64) {
     let until = shared.clock.now() + LONGEST_WAIT;
     while shared.routes.shard_map().is_none_or(|map| map.epoch <= than) && shared.clock.now() < until {
         shared.clock.sleep(POLL_INTERVAL).await;
-    }
-}
-
-fn send_again(shared: &Arc<Shared>, rng: &Rng, shard: ShardId, waiting: Waiting) {
-    if shared.buffer.push_again(shard, waiting) {
-        start_sender(shared, rng, shard);
     }
 }
 

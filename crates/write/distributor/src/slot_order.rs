@@ -1,68 +1,80 @@
 //! Keeps the records of a target in order while its slot moves, or its tenant gets other slots.
 //!
 //! A shard refuses a sample with its own timestamp if its series has a newer one. So new records must not reach the new owner
-//! before a backlog that is still queued for the old one.
+//! before a backlog that is still queued for the old one. Therefore only the first record of a queue is routed by the shard map.
+//! Each other one takes the route of the record before it, when it is new and each time that it is refused.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use model::{ShardId, Slot};
 use parking_lot::Mutex;
 use ring::{ShardMap, TenantSlots};
+use tokio::time::Instant;
 
 /// Where a record goes by one version of the shard map. A shard checks its ownership by the slots in the record, so a record must
 /// never have the slots of one version and the shard of another.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Route {
     pub(crate) shard: ShardId,
     pub(crate) slots: TenantSlots,
+    /// The version of a shard map that has this route.
+    pub(crate) map_epoch: u64,
 }
 
 impl Route {
-    /// The route of a tenant's records with this [`record::key_slot`].
-    pub(crate) fn of(tenant: &str, key: Slot, map: &ShardMap) -> Self {
+    fn of((slot, tenant): &Key, map: &ShardMap) -> Self {
         let slots = map.slots_of(tenant);
-        Self { shard: map.shard_of(slots.slot(tenant, key)), slots }
+        Self { shard: map.shard_of(slots.slot(tenant, *slot)), slots, map_epoch: map.epoch }
+    }
+
+    /// This route, unless the record before has another.
+    fn behind(self, before: Option<&Self>) -> Self {
+        before.copied().filter(|it| it.shard != self.shard || it.slots != self.slots).unwrap_or(self)
     }
 }
 
-/// A key slot and a tenant. Neither a move nor a resize changes those of a record.
+/// A [`record::key_slot`] and a tenant. Neither a move nor a resize changes those of a record.
 type Key = (Slot, Arc<str>);
 
-/// The records with one key that wait. It exists as long as one of them does.
+/// The records with one key that have no final answer. It exists as long as one of them does.
 #[derive(Debug)]
 struct Queue {
-    route: Route,
-    map_epoch: u64,
-    /// The numbers of the records, which ascend with their order.
-    numbers: BTreeSet<u64>,
+    /// The routes of the records by their numbers, which ascend with their order.
+    routes: BTreeMap<u64, Route>,
+    /// When the last record was appended.
+    last_since: Instant,
 }
 
 /// The place of a record in its queue.
 #[derive(Debug)]
 pub(crate) struct Queued {
-    /// The route of all records of the queue.
-    pub(crate) route: Route,
-    /// The version of a shard map that has this route.
-    pub(crate) map_epoch: u64,
+    /// When the record was appended. The buffer sorts by it, so it is never before that of an earlier record of the queue.
+    pub(crate) since: Instant,
     order: SlotOrder,
     key: Key,
     number: u64,
 }
 
 impl Queued {
-    /// Whether no earlier record of the queue waits.
-    pub(crate) fn is_first(&self) -> bool {
-        self.order.0.lock()[&self.key].numbers.first() == Some(&self.number)
+    /// Calls `send` with the next route of a record that was refused.
+    pub(crate) fn reroute(&self, map: &ShardMap, send: impl FnOnce(Route)) {
+        let before = self.order.0.lock()[&self.key].routes.range(..self.number).next_back().map(|(_, route)| *route);
+        let route = Route::of(&self.key, map).behind(before.as_ref());
+        send(route);
+        // Only now may later records take this route.
+        self.order.0.lock().get_mut(&self.key).expect(QUEUE_EXISTS).routes.insert(self.number, route);
     }
 }
+
+const QUEUE_EXISTS: &str = "a queue exists as long as it has a record";
 
 impl Drop for Queued {
     fn drop(&mut self) {
         let mut queues = self.order.0.lock();
-        let queue = queues.get_mut(&self.key).expect("a queue exists as long as it has a record");
-        queue.numbers.remove(&self.number);
-        if queue.numbers.is_empty() {
+        let queue = queues.get_mut(&self.key).expect(QUEUE_EXISTS);
+        queue.routes.remove(&self.number);
+        if queue.routes.is_empty() {
             queues.remove(&self.key);
         }
     }
@@ -73,15 +85,17 @@ impl Drop for Queued {
 pub(crate) struct SlotOrder(Arc<Mutex<BTreeMap<Key, Queue>>>);
 
 impl SlotOrder {
-    /// Gives a new record the route of `map`, unless earlier records wait on a former one. The shard of that route refuses them
-    /// all, and they then take the new route in their order.
-    pub(crate) fn join(&self, tenant: &str, slot: Slot, map: &ShardMap) -> Arc<Queued> {
+    /// Adds a new record to the end of its queue.
+    pub(crate) fn join(&self, tenant: &str, slot: Slot, map: &ShardMap, now: Instant) -> (Arc<Queued>, Route) {
         let key = (slot, Arc::from(tenant));
-        let new = Queue { route: Route::of(tenant, slot, map), map_epoch: map.epoch, numbers: BTreeSet::new() };
+        let current = Route::of(&key, map);
         let mut queues = self.0.lock();
-        let queue = queues.entry(key.clone()).or_insert(new);
-        let number = queue.numbers.last().map_or(0, |last| last + 1);
-        queue.numbers.insert(number);
-        Arc::new(Queued { route: queue.route, map_epoch: queue.map_epoch, order: self.clone(), key, number })
+        let queue = queues.entry(key.clone()).or_insert(Queue { routes: BTreeMap::new(), last_since: now });
+        let (last_number, last_route) = queue.routes.last_key_value().unzip();
+        let number = last_number.map_or(0, |last| last + 1);
+        let route = current.behind(last_route);
+        queue.routes.insert(number, route);
+        queue.last_since = queue.last_since.max(now);
+        (Arc::new(Queued { since: queue.last_since, order: self.clone(), key, number }), route)
     }
 }

@@ -261,20 +261,35 @@ async fn records_of_a_moved_slot_are_sent_to_its_new_owner() {
 
 #[tokio::test(start_paused = true)]
 async fn after_a_stalled_resize_only_the_new_owner_stores_the_records_and_in_their_order() {
-    let slots = TenantSlots::new(1, 1).unwrap();
+    stalled_resizes(&[(30, 1)]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn records_keep_their_order_through_several_changes_of_their_route() {
+    stalled_resizes(&[(10, 2), (30, 1)]).await;
+    stalled_resizes(&[(10, 1), (20, 2), (30, 1)]).await;
+}
+
+/// Gives a tenant a number of slots at each of some ticks. The shards refuse its records until the last of them.
+async fn stalled_resizes(resizes: &[(i64, u32)]) {
+    let map_of = |(&(tick, count), number): (&(i64, u32), u64)| {
+        let mut map = shard_map(2, &[1, 2, 3]);
+        map.epoch += number;
+        map.tenants.insert(TenantId::new("a").unwrap(), TenantSlots::new(number, count).unwrap());
+        (tick, Arc::new(map))
+    };
+    let maps: Vec<_> = resizes.iter().zip(1..).map(map_of).collect();
+    let (_, last) = maps.last().unwrap();
     // One of the two keys stays with its shard.
     for (seed, key) in (0..20).zip([0, 1].into_iter().cycle()) {
         let faults = Faults { slowest: Duration::from_millis(900), ..Faults::default() };
         let test = Test::new(2, Config::default(), faults, seed).await;
-        let mut resized = shard_map(2, &[1, 2, 3]);
-        resized.epoch += 1;
-        resized.tenants.insert(TenantId::new("a").unwrap(), slots);
-        let owner = resized.shard_of(slots.slot("a", Slot(key)));
-        test.world.lock().resize = 1;
+        let owner = last.shard_of(last.slots_of("a").slot("a", Slot(key)));
+        test.world.lock().resize = resizes.len() as u64;
         let mut appended = Vec::new();
         for tick in 0..40 {
-            if tick == 30 {
-                *test.routes.map.lock() = Some(Arc::new(resized.clone()));
+            if let Some((_, map)) = maps.iter().find(|(at, _)| *at == tick) {
+                *test.routes.map.lock() = Some(map.clone());
             }
             appended.push(test.distributor.append(vec![outgoing(key, tick)]));
             tokio::time::sleep(Duration::from_millis(300)).await;
