@@ -105,7 +105,7 @@ impl Buffer {
         self.metrics.count_in(&waiting);
         let is_new = !state.shards.contains_key(&shard);
         let queue = state.shards.entry(shard).or_default();
-        queue.insert(VecDeque::len, waiting, &self.config);
+        queue.insert_by_age(waiting, &self.config);
         is_new
     }
 
@@ -160,8 +160,7 @@ impl Buffer {
         }
         let is_new = !state.shards.contains_key(&shard);
         let queue = state.shards.entry(shard).or_default();
-        let since = waiting.since;
-        queue.insert(|records| records.partition_point(|other| other.since <= since), waiting, &self.config);
+        queue.insert_by_age(waiting, &self.config);
         is_new
     }
 
@@ -226,6 +225,12 @@ impl State {
 }
 
 impl Queue {
+    /// Adds a record behind all that were not appended later.
+    fn insert_by_age(&mut self, waiting: Waiting, config: &Config) {
+        let since = waiting.since;
+        self.insert(|records| records.partition_point(|other| other.since <= since), waiting, config);
+    }
+
     /// Adds a record, and wakes the sender if the next batch is due earlier now.
     fn insert(&mut self, place: impl FnOnce(&VecDeque<Waiting>) -> usize, waiting: Waiting, config: &Config) {
         self.bytes += waiting.bytes;

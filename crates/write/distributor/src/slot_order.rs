@@ -54,11 +54,14 @@ pub(crate) struct Queued {
     order: SlotOrder,
     key: Key,
     number: u64,
+    /// The next shard may refuse the record before its route is stored. The older route must not be stored last.
+    rerouting: Mutex<()>,
 }
 
 impl Queued {
     /// Calls `send` with the next route of a record that was refused.
     pub(crate) fn reroute(&self, map: &ShardMap, send: impl FnOnce(Route)) {
+        let _rerouting = self.rerouting.lock();
         let before = self.order.0.lock()[&self.key].routes.range(..self.number).next_back().map(|(_, route)| *route);
         let route = Route::of(&self.key, map).behind(before.as_ref());
         send(route);
@@ -96,6 +99,7 @@ impl SlotOrder {
         let route = current.behind(last_route);
         queue.routes.insert(number, route);
         queue.last_since = queue.last_since.max(now);
-        (Arc::new(Queued { since: queue.last_since, order: self.clone(), key, number }), route)
+        let queued = Queued { since: queue.last_since, order: self.clone(), key, number, rerouting: Mutex::default() };
+        (Arc::new(queued), route)
     }
 }
