@@ -35,22 +35,13 @@ pub(super) fn check_served(pages: &[Vec<Line>], read: &Samples) -> anyhow::Resul
 }
 
 /// Checks that an answer has exactly the samples and the staleness markers of its scrapes.
-///
-/// A shard that has dropped a series accepts its backlog without knowing its newest sample. So the `delayed` values may be out of
-/// order. They must still pass [`check_served`].
 pub(super) fn check_complete(
     pages: &[Vec<Line>],
     tracks_staleness: bool,
     read: &Samples,
     delayed: &Samples,
 ) -> anyhow::Result<()> {
-    let mut expected = stored(pages, &scrapes_in(read), tracks_staleness);
-    for (series, samples) in delayed {
-        let expected = expected.entry(series.clone()).or_default();
-        for (time, value) in samples.iter().filter(|(_, value)| value.is_some()) {
-            expected.entry(*time).or_insert(*value);
-        }
-    }
+    let expected = stored(pages, &scrapes_in(read), tracks_staleness, delayed);
     let surplus = only_in(read, &expected);
     let missing = only_in(&expected, read);
     if !surplus.is_empty() || !missing.is_empty() {
@@ -59,15 +50,17 @@ pub(super) fn check_complete(
     Ok(())
 }
 
-/// A sample or a marker is stored if it is the newest of its series.
+/// A sample or a marker is stored if it is the newest of its series. A shard that has dropped a series accepts its backlog
+/// without knowing its newest sample, so the `delayed` ones may be out of order.
 ///
 /// A series that is on the page is alive, even if its sample is refused. Prometheus writes a staleness marker then.
-fn stored(pages: &[Vec<Line>], scrapes: &BTreeMap<usize, i64>, tracks_staleness: bool) -> Samples {
+fn stored(pages: &[Vec<Line>], scrapes: &BTreeMap<usize, i64>, tracks_staleness: bool, delayed: &Samples) -> Samples {
     let mut stored = Samples::new();
     let mut append = |series: &str, time: i64, value| {
         let samples = stored.entry(series.to_owned()).or_default();
-        if samples.last_key_value().is_none_or(|(last, _)| *last < time) {
-            samples.insert(time, value);
+        let is_delayed = delayed.get(series).and_then(|samples| samples.get(&time)) == Some(&value);
+        if is_delayed || samples.last_key_value().is_none_or(|(last, _)| *last < time) {
+            samples.entry(time).or_insert(value);
         }
     };
     let mut alive = BTreeSet::<&str>::new();
