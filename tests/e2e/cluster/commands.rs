@@ -112,8 +112,14 @@ fn all_commands_work_with_a_cluster() {
     }
     site.start("querier", &format!("{common} --role=querier,scraper"));
     site.run_all(true);
+    let flags = ["ctl", "status", "--wait", "--cluster.peers", &peers[0]].map(str::to_owned);
+    let _waiting = Running::ringwood(site.folder.path(), &flags);
     let (_, output) = run(site.folder.path(), &format!("ctl status --cluster.peers={}", peers[0]));
     assert!(output.contains("requires TLS") && output.contains("--cluster.tls-cert"), "{output}");
+    wait_until("`ctl status --wait` says why it waits", TIMEOUT, || {
+        let log = fs::read_to_string(site.folder.path().join("log")).unwrap();
+        (log.starts_with("still waiting: ") && log.contains("requires TLS")).then_some(())
+    });
 }
 
 struct Site {

@@ -199,11 +199,18 @@ pub(crate) async fn status(place: &Place) -> Result<ClusterStatus> {
 pub(crate) async fn status_with_leaders(place: &Place) -> Result<ClusterStatus> {
     let clock = Clock::system();
     let end = clock.now() + LEADERS_LIMIT;
+    // The processes of a cluster that starts do not answer at once.
+    let mut report_at = Some(clock.now() + ORDER_LIMIT);
     loop {
         let status = status(place).await;
         let has_leaders = status.as_ref().is_ok_and(|status| status.leaderless().is_empty());
         if has_leaders || clock.now() >= end {
             return status;
+        }
+        if let Err(error) = status
+            && report_at.take_if(|at| clock.now() >= *at).is_some()
+        {
+            eprintln!("still waiting: {error}");
         }
         clock.sleep(POLL_INTERVAL).await;
     }

@@ -102,6 +102,7 @@ pub(crate) async fn run(place: &Place, options: &RestoreOptions, output: Output)
         (false, _, true) if is_selective => "The cluster has this part of the backup already.",
         (false, _, true) => "The cluster has all of this backup already.",
         (_, false, _) => "Nothing was changed.",
+        (_, true, true) if is_selective => "This part of the backup is restored.",
         (_, true, true) => "The backup is restored.",
         (_, true, false) => "The rest of the backup is restored.",
     };
