@@ -8,7 +8,8 @@ use chunk::{Chunk, Kind, Markers};
 use consensus::StateMachine;
 use distributor::{Delivery, Outgoing, PushedSeries};
 use futures::FutureExt;
-use futures::future::BoxFuture;
+use futures::channel::oneshot;
+use futures::future::{BoxFuture, OptionFuture, Shared};
 use head::HeadLimits;
 use model::{Histogram, RingName, TargetId, TenantId, TimeRange, Value, is_stale};
 use parking_lot::Mutex;
@@ -32,6 +33,8 @@ struct State {
     pushed: BTreeMap<String, Samples>,
     /// Outcomes for the next records, which are not processed: emulates shards that have lost their layouts.
     answers_to_give: Vec<Outcome>,
+    /// What answers wait for.
+    release: Option<Shared<oneshot::Receiver<()>>>,
 }
 
 /// The readable content of a series: times with values, a histogram's sum; markers are `None`.
@@ -46,6 +49,13 @@ impl FakeShard {
     /// Returns these outcomes for the next records, without processing them.
     pub fn answer_next(&self, outcomes: &[Outcome]) {
         self.state.lock().answers_to_give = outcomes.iter().rev().copied().collect();
+    }
+
+    /// Delays all answers until the result is dropped.
+    pub fn hold_answers(&self) -> oneshot::Sender<()> {
+        let (held, release) = oneshot::channel();
+        self.state.lock().release = Some(release.shared());
+        held
     }
 
     /// The records since the last call, with their outcomes.
@@ -116,7 +126,8 @@ impl Sink for FakeShard {
             Ok(self.apply(scrape))
         });
         let deliveries: Vec<Delivery> = deliveries.collect();
-        async move { deliveries }.boxed()
+        let release = OptionFuture::from(self.state.lock().release.clone());
+        release.map(|_| deliveries).boxed()
     }
 
     fn push(&self, _: &TenantId, _: &RingName, series: &[PushedSeries]) -> BoxFuture<'static, Vec<Delivery>> {

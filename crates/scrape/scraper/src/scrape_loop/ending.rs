@@ -8,8 +8,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use futures::future::join_all;
+use futures::future::{join, join_all};
+use futures::{FutureExt, StreamExt};
 use model::Labels;
+use proto::entry::Outcome;
 use row_writer::{PartOrder, Shipment, Shipped, Stamp};
 
 use super::{Order, Outcomes, ScrapeLoop, Settings, Shared};
@@ -63,7 +65,7 @@ impl ScrapeLoop {
         let known = std::mem::take(&mut self.pages).layouts.part_count();
         let records = move |parts| Shipment::final_records(&header, parts, continued);
         if known > 0 {
-            return self.send(stamp, records(known), PartOrder::Together);
+            return self.send_behind_rows(stamp, records(known));
         }
         // Part 0 of a whole target has all continued series, whichever of them it has to spare.
         let first = self.shared.pacing.send(records(1), PartOrder::Together);
@@ -78,6 +80,32 @@ impl ScrapeLoop {
             self.send(stamp, records(parts).split_off(1), PartOrder::Together);
         }
     }
+
+    /// Sends final records now, so that the disk buffer has them, and again if they may have overtaken the target's rows. After a
+    /// long outage a shard has forgotten the target: it asks for the rows again, and has nothing to end before they arrive.
+    fn send_behind_rows(&mut self, stamp: Stamp, records: Vec<Shipment>) {
+        if self.under_way.is_empty() {
+            return self.send(stamp, records, PartOrder::Together);
+        }
+        self.newest_ms = self.newest_ms.max(Some(stamp.timestamp_ms));
+        let rows = std::mem::take(&mut self.under_way);
+        let pacing = self.shared.pacing.clone();
+        let first_attempt = pacing.send(records.clone(), PartOrder::Together);
+        let both = async move {
+            let (mut shipped, ends) = join(rows.concat(), first_attempt).await;
+            let is_incomplete = ends.iter().any(has_ended_nothing);
+            shipped.extend(ends);
+            if is_incomplete {
+                shipped.extend(pacing.send(records, PartOrder::Together).await);
+            }
+            shipped
+        };
+        self.under_way.push(both.boxed());
+    }
+}
+
+fn has_ended_nothing(end: &Shipped) -> bool {
+    matches!(&end.delivery, Some(Ok(answer)) if answer.outcome() == Outcome::Duplicate)
 }
 
 impl Shared {

@@ -1,7 +1,8 @@
-//! Targets whose series are continued by another target.
+//! Removed targets, whose series end or are continued by another target.
 
 use discovery::TargetGroup;
 use model::Labels;
+use proto::entry::Outcome;
 
 use super::{Server, TestResponse, World, job, shared};
 use crate::job::Job;
@@ -49,6 +50,23 @@ async fn a_target_with_other_labels_continues_series_whose_labels_are_honored() 
     assert_eq!(ended(job("j", 400), job("j", 400), "other", page()).await, ["both", "old", "own", "up"]);
     let honoring = || Job { honor_labels: true, ..job("j", 400) };
     assert_eq!(ended(honoring(), honoring(), "other", page()).await, ["both", "old", "up"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn series_end_although_the_final_record_overtakes_rows_that_are_sent_again() {
+    let world = World::new("a 1\n").await;
+    let node = world.scraper("one", vec![job("j", 400)], vec![world.group()]);
+    world.until("the page is stored", || world.newest("a", "j").is_some()).await;
+    let held = world.shard.hold_answers();
+    world.shard.forget();
+    let has_answered = |outcome| world.shard.take_log().iter().any(|(_, it)| *it == outcome);
+    world.until("a row is refused", || has_answered(Outcome::UnknownLayout)).await;
+    node.groups.send_replace(shared(Vec::new()));
+    world.until("the final record finds no target", || has_answered(Outcome::Duplicate)).await;
+    drop(held);
+    world.until("the row is stored", || !world.shard.read().is_empty()).await;
+    world.until("its series end", || world.newest("a", "j").is_none()).await;
+    node.tasks.stop();
 }
 
 #[tokio::test(start_paused = true)]
