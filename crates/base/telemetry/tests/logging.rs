@@ -31,6 +31,11 @@ fn levels_formats_repeats_and_events() {
     assert_eq!([count("loud"), count("detail")], [7, 1]);
     assert!(check_log_level("verbose").is_err() && check_log_level("").is_err());
 
+    tracing::error!(target: "openraft::raft", "harmless");
+    tracing::error!(target: "openraft::raft::raft_inner", "harmless");
+    tracing::error!(target: "openraft::core::raft_core", "fatal");
+    assert_eq!([count("harmless"), count("fatal")], [0, 1]);
+
     for number in 0..1000 {
         tracing::warn!("equal");
         tracing::info!(name: stdx::event::MOVE, number, "alike");

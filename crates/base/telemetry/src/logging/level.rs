@@ -6,8 +6,9 @@ use tracing_subscriber::filter::{FilterFn, LevelFilter, filter_fn};
 
 use super::LogLevelError;
 
-/// Logs an error for each message to a group that has stopped. The cause of a stop is logged elsewhere.
-const RAFT_HANDLE: &str = "openraft::raft::";
+/// Logs an error for each call that has timed out, and for each message to a group that has stopped. The causes are logged
+/// elsewhere. `openraft::raft_state` has the same prefix, but logs no errors.
+const RAFT_HANDLE: &str = "openraft::raft";
 
 /// The filter of a level. Modules that it does not name log from `info` up.
 pub(super) fn filter(level: &str) -> Result<EnvFilter, LogLevelError> {
