@@ -40,7 +40,7 @@ impl ClusterStatus {
                 let each = answers.iter().map(|(address, answer)| match answer {
                     Ok(()) => format!("; {address} answers, but does not have it"),
                     Err(error) if error.is_mismatch() => {
-                        format!("; {address} refuses the connection ({error})")
+                        format!("; the connection to {address} is refused ({error})")
                     }
                     Err(error) => format!("; {address} does not answer ({error})"),
                 });

@@ -1,15 +1,17 @@
 //! Converts errors to gRPC statuses and back, in one place.
 
 use std::error::Error;
+use std::fmt;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
-use std::{fmt, io};
 
 use model::NodeId;
 use stdx::{Classified, Clock, ErrorClass};
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Response, Status};
+
+use crate::tls::failure;
 
 /// How a caller should react to an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,9 +65,7 @@ impl RpcError {
 
     /// Whether TLS has failed: one side has refused the certificate of the other, or has none.
     fn is_of_tls(&self) -> bool {
-        let causes = std::iter::successors(self.source(), |&cause| cause.source());
-        // An `io::Error` does not return the error that it wraps as its source.
-        causes.filter_map(|cause| cause.downcast_ref::<io::Error>()?.get_ref()).any(|inner| inner.is::<rustls::Error>())
+        failure::cause(self).is_some()
     }
 }
 
@@ -144,8 +144,12 @@ impl From<Status> for RpcError {
         };
         // tonic gives this code to the HTTP/2 error INADEQUATE_SECURITY. A status that a server has sent has no source.
         let needs_tls = status.code() == Code::PermissionDenied && status.source().is_some();
-        let message = if needs_tls { "the server requires TLS" } else { status.message() };
-        Self { kind, message: message.to_owned(), status: Some(Arc::new(status)) }
+        let message = match failure::distrust(&status) {
+            Some(cause) => format!("{}: {cause}", status.message()),
+            None if needs_tls => "the server requires TLS".to_owned(),
+            None => status.message().to_owned(),
+        };
+        Self { kind, message, status: Some(Arc::new(status)) }
     }
 }
 

@@ -3,6 +3,7 @@
 //! All certificates are of one authority, and their URIs say what the processes may be: see [`Certified`](crate::Certified). The
 //! names in certificates are not compared with addresses, which change whenever a pod is replaced.
 
+pub(crate) mod failure;
 mod joining;
 mod loaded;
 mod net;
@@ -204,7 +205,11 @@ impl ClusterTls {
     pub(crate) async fn accept(&self, connection: Io) -> Option<Io> {
         let client = connection.client().map(tracing::field::display);
         let admitted = self.handshake(connection).await;
-        admitted.inspect_err(|error| tracing::warn!(client, %error, "a TLS handshake with another process failed")).ok()
+        if let Err(error) = &admitted {
+            let cause = failure::distrust(error);
+            tracing::warn!(client, %error, cause, "a TLS handshake with another process failed");
+        }
+        admitted.ok()
     }
 
     async fn handshake(&self, connection: Io) -> io::Result<Io> {

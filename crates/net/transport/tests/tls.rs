@@ -194,8 +194,32 @@ fn new_files_are_named_in_errors() {
 
 /// Sends a request. Any response counts as a success.
 async fn call(client: Client) -> Result<(), ErrorClass> {
+    send(client).await.map_err(|error| error.class())
+}
+
+async fn send(client: Client) -> Result<(), RpcError> {
     let request = http::Request::post("/ringwood.peer.v1.Peer/Read").body(Body::empty()).unwrap();
-    client.oneshot(request).await.map(drop).map_err(|error| RpcError::from(Status::from_error(error)).class())
+    client.oneshot(request).await.map(drop).map_err(|error| RpcError::from(Status::from_error(error)))
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_error_says_which_side_does_not_trust_the_other() {
+    let net = MemoryNet::default();
+    let authority = Authority::new();
+    let other = Authority::new();
+    let tasks = Tasks::new();
+    let listener = with_tls(&net, authority.sign("ringwood:ingester"), true).listen("server").await.unwrap();
+    transport::serve(listener, Routes::default(), RequestIdentity::new(), &Clock::system(), &tasks);
+    for (signer, trusted, expected) in
+        [(&authority, &other, "this process does not trust"), (&other, &authority, "the peer does not trust")]
+    {
+        let files =
+            TlsFiles { authority: trusted.sign("ringwood:querier").authority, ..signer.sign("ringwood:operator") };
+        let nodes = Nodes::new(with_tls(&net, files, true), RequestIdentity::new());
+        let error = send(nodes.client_at("server")).await.unwrap_err();
+        assert!(error.message.ends_with(expected), "{error}");
+        assert_eq!(error.class(), ErrorClass::Setup);
+    }
 }
 
 #[tokio::test(start_paused = true)]

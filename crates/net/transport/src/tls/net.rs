@@ -8,7 +8,7 @@ use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use stdx::Clock;
 
-use super::{ClusterTls, HANDSHAKE_LIMIT};
+use super::{ClusterTls, HANDSHAKE_LIMIT, failure};
 use crate::net::{Io, Listener, Net};
 use crate::peer::Certified;
 use crate::role::Role;
@@ -70,9 +70,8 @@ impl Net for TlsNet {
 
 /// Whether a handshake failed because the server expects plain text.
 fn speaks_no_tls(error: &io::Error) -> bool {
-    let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>());
     let is_closed = matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset);
-    is_closed || matches!(cause, Some(rustls::Error::InvalidMessage(_)))
+    is_closed || matches!(failure::cause(error), Some(rustls::Error::InvalidMessage(_)))
 }
 
 struct TlsListener {
