@@ -155,6 +155,9 @@ fn limits_of_tenants_apply_to_scrapes_pushes_and_queries() {
     wait_until("scrapes are delayed", TIMEOUT, || scraped.number(&format!("ceil({age})")).filter(|age| *age > 5));
     let targets = scraped.ask("GET", "/api/v1/targets", "").1;
     assert!(targets.contains(r#""health":"up""#) && targets.contains("ingestion_rate is 100 samples"), "{targets}");
+    wait_until("the status names the delay", TIMEOUT, || {
+        get(port, "/api/v1/status/cluster").filter(|(_, status)| status.contains("delays scrapes at the rate limit"))
+    });
 
     fs::write(folder.path().join("tenants.yml"), "defaults: {max_series: 1}").unwrap();
     let has = |line: &str| get(port, "/metrics").filter(|(_, page)| page.lines().any(|it| it == line));

@@ -214,14 +214,12 @@ fn of_work(readings: &Readings, found: &mut Found) {
     }
     for (check, counter, text) in [
         (Check::TenantLimitReached, "tenant_rate_limited_pushes_total", "refuses pushes at the rate limit of"),
+        (Check::TenantLimitReached, "tenant_rate_limited_scrapes_total", "delays scrapes at the rate limit of"),
         (Check::TenantLimitReached, "tenant_refused_series_total", "refuses series at the limit"),
         (Check::RulesFailing, "rule_evaluation_failures_total", "has lately failed to evaluate rules of"),
         (Check::NotificationsFailing, "notifications_errors_total", "has lately failed to send alerts to"),
     ] {
         found.extend(readings.risen(counter).map(|labels| ((check, counter), format!("{text} {labels}"))));
-    }
-    if let Some(labels) = readings.lasting("tenant_delayed_samples") {
-        found.insert((Check::TenantLimitReached, "scrapes"), format!("delays scrapes at the rate limit of {labels}"));
     }
 }
 

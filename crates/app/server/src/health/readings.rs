@@ -69,12 +69,6 @@ impl Readings {
         Some(labels.chars().take(MAX_LABEL_CHARS).collect())
     }
 
-    /// The labels of a series of a gauge that is positive on this page and on the one before.
-    pub(super) fn lasting(&self, name: &str) -> Option<String> {
-        let (labels, _) = self.of(name).find(|(_, it)| it.value > it.increase.max(0.0))?;
-        Some(labels.chars().take(MAX_LABEL_CHARS).collect())
-    }
-
     /// The labels of the series of a counter that have risen by at least this much since the page before.
     pub(super) fn risen_by<'a>(&'a self, name: &'a str, least: f64) -> Vec<&'a str> {
         self.of(name).filter(|(_, it)| it.increase >= least).map(|(labels, _)| labels).collect()
@@ -97,9 +91,7 @@ mod tests {
         let mut readings = Readings::default();
         let page = "ringwood_a{x=\"1 2\"} 3\nringwood_a{x=\"y\"} 0\nringwood_a_limit 4\n";
         readings.update(page, start);
-        assert_eq!(readings.lasting("a"), None);
         readings.update(page, start + RECENT / 2);
-        assert!(readings.lasting("a").is_some());
         assert_eq!(readings.risen("a").unwrap(), "{x=\"1 2\"}");
         assert_eq!(readings.percent("a", "a_limit"), 75.0);
         readings.update(page, start + RECENT);

@@ -15,6 +15,7 @@ pub(super) struct Counts {
     /// By the setting of the limit.
     pub(super) refused_series: BTreeMap<String, u64>,
     pub(super) rate_limited_pushes: u64,
+    pub(super) rate_limited_scrapes: u64,
 }
 
 impl Counters {
@@ -31,6 +32,8 @@ impl Counters {
         register("tenant_stored_samples", help, |counts| counts.stored_samples);
         let help = "Pushes that this node has found above the ingestion_rate of their tenant.";
         register("tenant_rate_limited_pushes", help, |counts| counts.rate_limited_pushes);
+        let help = "Scrapes that this node has found above the ingestion_rate of their tenant.";
+        register("tenant_rate_limited_scrapes", help, |counts| counts.rate_limited_scrapes);
         let help =
             "How often a limit of a tenant has refused series in the shards that this node leads, by its setting.";
         let measured = all.clone();

@@ -43,11 +43,13 @@ impl Quotas {
         let mut all = self.0.scrapes.0.lock();
         let scraped = all.entry(tenant.clone()).or_default();
         if scraped.unreported.is_none() {
-            self.0.tasks.spawn_until_stopped("scrape-rate", self.clone().report_scrapes(tenant));
+            self.0.tasks.spawn_until_stopped("scrape-rate", self.clone().report_scrapes(tenant.clone()));
         }
         *scraped.unreported.get_or_insert(0) += answers.iter().map(|answer| u64::from(answer.stored)).sum::<u64>();
         let Some((until, _)) = scraped.exceeded.filter(|(_, known)| known.to_bits() == rate.to_bits()) else { return };
+        drop(all);
         if let delay_ms @ 1.. = until.saturating_duration_since(self.0.clock.now()).as_millis() as u64 {
+            self.count(tenant.as_str(), |counts| counts.rate_limited_scrapes += answers.len() as u64);
             for answer in answers {
                 answer.delay_ms = delay_ms;
                 answer.delay_reason = format!("the tenant's limit ingestion_rate is {rate} samples per second");
