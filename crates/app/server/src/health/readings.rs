@@ -1,5 +1,6 @@
 //! The metrics of this process, as checks read them.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -9,6 +10,8 @@ use stdx::Instant;
 const RECENT: Duration = Duration::from_secs(90);
 /// The labels in a problem are cut to this length.
 const MAX_LABEL_CHARS: usize = 200;
+/// A problem names this many series, and counts the others.
+const MAX_NAMED_SERIES: usize = 3;
 
 /// The last page of metrics.
 #[derive(Default)]
@@ -63,10 +66,17 @@ impl Readings {
         self.of(name).map(|(_, it)| it.increase).sum()
     }
 
-    /// The labels of the series of a counter that has risen last, if one has recently.
+    /// The labels of the series of a counter that have risen recently, the latest first.
     pub(super) fn risen(&self, name: &str) -> Option<String> {
-        let (_, labels) = self.of(name).filter_map(|(labels, it)| Some((it.rose?, labels))).max()?;
-        Some(labels.chars().take(MAX_LABEL_CHARS).collect())
+        let mut risen: Vec<_> = self.of(name).filter_map(|(labels, it)| Some((Reverse(it.rose?), labels))).collect();
+        risen.sort_unstable();
+        let cut = |labels: &str| labels.chars().take(MAX_LABEL_CHARS).collect::<String>();
+        let named = Vec::from_iter(risen.iter().take(MAX_NAMED_SERIES).map(|(_, labels)| cut(labels))).join(", ");
+        match risen.len() {
+            0 => None,
+            1..=MAX_NAMED_SERIES => Some(named),
+            count => Some(format!("{named} and {} more", count - MAX_NAMED_SERIES)),
+        }
     }
 
     /// The labels of the series of a counter that have risen by at least this much since the page before.
@@ -96,5 +106,15 @@ mod tests {
         assert_eq!(readings.percent("a", "a_limit"), 75.0);
         readings.update(page, start + RECENT);
         assert_eq!(readings.risen("a"), None);
+    }
+
+    #[test]
+    fn the_latest_series_are_named_and_the_others_counted() {
+        let start = stdx::Clock::system().now();
+        let mut readings = Readings::default();
+        let lines = ["a", "b", "c", "d", "e"].map(|it| format!("ringwood_a{{x=\"{it}\"}} 1\n"));
+        readings.update(&lines[..4].concat(), start);
+        readings.update(&lines.concat(), start + RECENT / 2);
+        assert_eq!(readings.risen("a").unwrap(), r#"{x="e"}, {x="a"}, {x="b"} and 2 more"#);
     }
 }
