@@ -1,20 +1,20 @@
 //! The processes of a cluster.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-use processes::{free_ports, is_settled, node_at};
+use processes::{Journals, free_ports, is_settled, node_at};
 use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::fleet::Fleet;
 use crate::http::{get_at, get_json};
-use crate::journal;
 use crate::net::Net;
 use crate::pages::Pages;
 use crate::store::Store;
@@ -77,6 +77,7 @@ pub(crate) struct Cluster {
     gone: usize,
     /// The number of targets of the fleet.
     targets: usize,
+    scrapes: Mutex<Journals>,
 }
 
 struct Process {
@@ -135,6 +136,7 @@ impl Cluster {
             exporter,
             gone: 0,
             targets: fleet.targets,
+            scrapes: Mutex::new(Journals::new(Fleet::series().len())),
         };
         for ((at, zone), prefix) in ["a", "b", "c"].into_iter().enumerate().zip(prefixes) {
             let flags = vec![
@@ -289,7 +291,7 @@ impl Cluster {
     pub(crate) fn restart_under(&mut self, name: &str, command: Vec<String>) {
         let data = self.path(name);
         let log = self.path(&format!("{name}.log"));
-        let journal = self.path(&format!("{name}.journal"));
+        let journal = self.journal_path(name);
         let bucket = self.bucket_flags();
         let config = self.path("prometheus.yml");
         let process = self.processes.get_mut(name).unwrap();
@@ -487,11 +489,16 @@ impl Cluster {
         });
     }
 
-    /// The time of the newest scrape of the fleet that was acknowledged, by the ends of the journals.
+    /// The scrapes of the fleet that the journals have now.
+    pub(crate) fn scrapes(&self) -> MutexGuard<'_, Journals> {
+        let mut scrapes = self.scrapes.lock().unwrap();
+        self.journal_paths().for_each(|path| scrapes.follow(&path));
+        scrapes
+    }
+
+    /// The time of the newest scrape of the fleet that was acknowledged.
     pub(crate) fn newest_scrape(&self) -> Option<i64> {
-        let scrapers = self.processes.keys().filter(|name| name.starts_with("scraper"));
-        let tails = scrapers.map(|name| journal::tail(&self.path(&format!("{name}.journal"))));
-        journal::acknowledged(&tails.collect::<String>()).into_iter().map(|(_, time)| time).max()
+        self.scrapes().newest_ms()
     }
 
     /// Waits until the fleet was scraped for this much longer.
@@ -507,12 +514,16 @@ impl Cluster {
 
     /// All lines of all journals.
     pub(crate) fn journals(&self) -> String {
-        self.processes.keys().filter(|name| name.starts_with("scraper")).map(|name| self.journal(name)).collect()
+        self.journal_paths().map(|path| std::fs::read_to_string(path).unwrap_or_default()).collect()
+    }
+
+    fn journal_paths(&self) -> impl Iterator<Item = PathBuf> {
+        self.processes.keys().filter(|name| name.starts_with("scraper")).map(|name| self.journal_path(name))
     }
 
     /// The journal of one scraper.
-    pub(crate) fn journal(&self, scraper: &str) -> String {
-        std::fs::read_to_string(self.path(&format!("{scraper}.journal"))).unwrap_or_default()
+    pub(crate) fn journal_path(&self, scraper: &str) -> PathBuf {
+        self.path(&format!("{scraper}.journal"))
     }
 
     /// Waits until this many scrapes of the fleet were acknowledged, in total, and at least one of each target.
@@ -524,21 +535,17 @@ impl Cluster {
     /// Waits until each target of the fleet has an acknowledged scrape that is later than a time, in ms.
     pub(crate) fn wait_for_all_targets(&self, after_ms: i64) {
         wait_until("all targets are scraped", TIMEOUT, || {
-            let later = journal::acknowledged(&self.journals()).into_iter().filter(|(_, time)| *time > after_ms);
-            let scraped: BTreeSet<usize> = later.map(|(target, _)| target).collect();
-            (scraped.len() == self.targets).then_some(())
+            (self.scrapes().targets_after(after_ms).len() == self.targets).then_some(())
         });
     }
 
     fn wait_for_total(&self, count: usize) {
-        wait_until("scrapes are acknowledged", TIMEOUT, || {
-            (journal::acknowledged(&self.journals()).len() >= count).then_some(())
-        });
+        wait_until("scrapes are acknowledged", TIMEOUT, || (self.scrapes().count() >= count).then_some(()));
     }
 
     /// Waits until this many more scrapes of the fleet were acknowledged.
     pub(crate) fn wait_for_more_scrapes(&self, count: usize) {
-        let before = journal::acknowledged(&self.journals()).len();
+        let before = self.scrapes().count();
         self.wait_for_total(before + count);
     }
 }

@@ -6,7 +6,7 @@ use crate::chaos::number;
 use crate::cluster::{Cluster, Options, wait_until};
 use crate::fleet::Fleet;
 use crate::handover;
-use crate::journal::{Minutes, check, check_since, readable_since};
+use crate::journal::{Minutes, check, check_since, gaps_since};
 use crate::queries::Queries;
 
 const TARGETS: usize = 24;
@@ -90,8 +90,8 @@ fn scaling_scrapers_misses_no_tick() {
         cluster.wait_for_all_targets(began + INTERVAL.1);
         scrapers.iter().for_each(|name| cluster.wait_until_ready(name));
         // Includes the previous round, in which a gap may have started.
-        let readable = handover::at_ticks(&cluster, readable_since(&cluster, Minutes(3)), INTERVAL.1);
-        longest = longest.max(handover::no_gap_is_longer(&readable, targets, began, INTERVAL.1 * 3 / 2));
+        let gaps = gaps_since(&cluster, Minutes(3), INTERVAL.1, began);
+        longest = longest.max(handover::no_gap_is_longer(gaps, targets, INTERVAL.1 * 3 / 2));
         check_since(&cluster, &fleet, Minutes(2));
         began = next;
         eprintln!("round {round}: {} scrapers, the longest gap between samples so far is {longest} ms", scrapers.len());

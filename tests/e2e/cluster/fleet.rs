@@ -5,6 +5,8 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 
+use processes::ServedPages;
+
 /// The number of series of each page.
 const SERIES: usize = 5;
 /// The distance between the values of two targets, larger than the number of scrapes.
@@ -43,15 +45,20 @@ impl Fleet {
         target as u64 * STRIDE + scrape
     }
 
-    /// Whether a target has ever returned a value.
-    pub(crate) fn has_given(&self, target: usize, value: u64) -> bool {
-        let scrapes = self.served.lock().unwrap().counts[target];
-        (Self::value(target, 0)..Self::value(target, scrapes)).contains(&value)
-    }
-
     /// The names of the series of each page.
     pub(crate) fn series() -> BTreeSet<String> {
         (0..SERIES).map(|number| format!("fleet_{number}")).collect()
+    }
+}
+
+impl ServedPages for Fleet {
+    fn names(&self) -> BTreeSet<String> {
+        Self::series()
+    }
+
+    fn has_given(&self, target: usize, value: u64) -> bool {
+        let scrapes = self.served.lock().unwrap().counts[target];
+        (Self::value(target, 0)..Self::value(target, scrapes)).contains(&value)
     }
 }
 

@@ -1,11 +1,13 @@
 //! Targets move between scrapers: planned moves miss no tick, unplanned ones only a few.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+
+use processes::Journals;
 
 use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::fleet::Fleet;
 use crate::http::get_json;
-use crate::journal::{Samples, acknowledged, check, readable, ticks};
+use crate::journal::{CHECKED, check, gaps_since};
 
 const TARGETS: usize = 24;
 const SCRAPERS: [&str; 3] = ["scraper-1", "scraper-2", "scraper-3"];
@@ -52,11 +54,12 @@ fn killed_scrapers_interrupt_only_their_own_targets_for_their_lease() {
         cluster.wait_for_more_scrapes(3 * TARGETS);
         cluster.wait_for_all_targets(began + INTERVAL_MS);
         cluster.kill(name);
-        let own: BTreeSet<usize> =
-            acknowledged(&cluster.journal(name)).into_iter().filter(|(_, at)| *at > began).map(|(it, _)| it).collect();
+        let mut journal = Journals::new(Fleet::series().len());
+        journal.follow(&cluster.journal_path(name));
+        let own = journal.targets_after(began);
         assert!(!own.is_empty() && own.len() < TARGETS, "{name} had {own:?}");
         cluster.wait_for_more_scrapes(8 * TARGETS);
-        let gaps = gaps(&at_ticks(&cluster, readable(&cluster), INTERVAL_MS), began);
+        let gaps = gaps(&cluster, began);
         let longest = |of_own: bool| {
             let those = gaps.iter().filter(|(target, _)| own.contains(target) == of_own);
             those.map(|(_, longest)| *longest).max().unwrap()
@@ -77,28 +80,11 @@ fn killed_scrapers_interrupt_only_their_own_targets_for_their_lease() {
 /// No tick of any target was missed since `began`. Returns the longest gap between samples, in ms.
 pub(crate) fn nothing_is_missed(cluster: &Cluster, targets: usize, began: i64) -> i64 {
     cluster.wait_for_all_targets(began + INTERVAL_MS);
-    no_gap_is_longer(&at_ticks(cluster, readable(cluster), INTERVAL_MS), targets, began, MISSED_MS)
+    no_gap_is_longer(gaps(cluster, began), targets, MISSED_MS)
 }
 
-/// Moves samples to the times of their ticks. On a busy machine a scrape starts late, and its samples have that later time.
-pub(crate) fn at_ticks(cluster: &Cluster, samples: Samples, interval_ms: i64) -> Samples {
-    let known = ticks(&cluster.journals());
-    let tick_of = |series: &str, time: i64| -> Option<i64> {
-        let target: usize = series.rsplit_once('/')?.1.trim_matches('"').parse().ok()?;
-        let (&(_, logged), &tick) = known.range((target, i64::MIN)..=(target, time)).next_back()?;
-        // A sample can be read before it is in a journal. An earlier scrape tells the phase of its target.
-        Some(if logged == time { tick } else { time - (time - tick).rem_euclid(interval_ms) })
-    };
-    let moved = samples.into_iter().map(|((series, time), value)| {
-        let tick = tick_of(&series, time).unwrap_or(time);
-        ((series, tick), value)
-    });
-    moved.collect()
-}
-
-/// All targets were scraped since `began`, without a gap of `missed_ms`. Returns the longest gap between samples.
-pub(crate) fn no_gap_is_longer(readable: &Samples, targets: usize, began: i64, missed_ms: i64) -> i64 {
-    let gaps = gaps(readable, began);
+/// All targets were scraped without a gap of `missed_ms`. Returns the longest gap between samples.
+pub(crate) fn no_gap_is_longer(gaps: BTreeMap<usize, i64>, targets: usize, missed_ms: i64) -> i64 {
     assert_eq!(gaps.len(), targets);
     let missed: BTreeMap<_, _> = gaps.iter().filter(|(_, longest)| **longest >= missed_ms).collect();
     assert!(missed.is_empty(), "{missed:?}");
@@ -107,19 +93,12 @@ pub(crate) fn no_gap_is_longer(readable: &Samples, targets: usize, began: i64, m
 
 /// The time of the newest scrape that was acknowledged.
 pub(crate) fn newest(cluster: &Cluster) -> i64 {
-    acknowledged(&cluster.journals()).into_iter().map(|(_, time)| time).max().unwrap()
+    cluster.newest_scrape().unwrap()
 }
 
 /// The longest gap between samples of each target since `began`, in ms.
-fn gaps(readable: &Samples, began: i64) -> BTreeMap<usize, i64> {
-    let mut times: BTreeMap<usize, Vec<i64>> = BTreeMap::new();
-    for (series, time) in readable.keys().filter(|(_, time)| *time >= began - INTERVAL_MS) {
-        if let Some(target) = series.strip_prefix("\"fleet_0\"/") {
-            times.entry(target.trim_matches('"').parse().unwrap()).or_default().push(*time);
-        }
-    }
-    let longest = |times: Vec<i64>| times.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or(i64::MAX);
-    times.into_iter().map(|(target, times)| (target, longest(times))).collect()
+pub(crate) fn gaps(cluster: &Cluster, began: i64) -> BTreeMap<usize, i64> {
+    gaps_since(cluster, CHECKED, INTERVAL_MS, began)
 }
 
 /// Checks that since `began` every series was always present, and every target up: there was no staleness marker and no

@@ -1,12 +1,10 @@
 //! Comparison of acknowledged scrapes with readable samples.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::io::{Read, Seek, SeekFrom};
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::Path;
 use std::time::Duration;
 
+use processes::{FleetSamples, Scrape};
 use serde_json::Value;
 
 use crate::cluster::{Cluster, TIMEOUT, wait_until};
@@ -14,9 +12,7 @@ use crate::fleet::Fleet;
 use crate::http::{get_json, get_with};
 
 /// Older samples are not checked.
-const CHECKED: Minutes = Minutes(50);
-/// The size of the end of a journal that is read for recent scrapes, in bytes.
-const TAIL: u64 = 64 << 10;
+pub(crate) const CHECKED: Minutes = Minutes(50);
 
 /// Query results may lack samples that were acknowledged within this time before the query.
 const MAY_LACK: Duration = Duration::from_millis(250);
@@ -24,29 +20,6 @@ const MAY_LACK: Duration = Duration::from_millis(250);
 /// A time range up to now.
 #[derive(Clone, Copy)]
 pub(crate) struct Minutes(pub(crate) i64);
-
-/// (target, time in ms) of each successful scrape in journals.
-pub(crate) fn acknowledged(journals: &str) -> BTreeSet<(usize, i64)> {
-    let lines = journals.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-    // A duplicate may be from another owner of the target, with another timestamp.
-    let stored = lines.filter(|line| line["outcome"] == "stored");
-    let good = stored.filter(|line| line["samples"].as_u64().unwrap_or(0) as usize > Fleet::series().len());
-    good.filter_map(|line| {
-        let target = line["labels"]["fleet"].as_str()?.parse().ok()?;
-        Some((target, line["timestamp_ms"].as_i64()?))
-    })
-    .collect()
-}
-
-/// (target, time in ms) → the tick of that scrape, which is earlier if the scrape has started late.
-pub(crate) fn ticks(journals: &str) -> BTreeMap<(usize, i64), i64> {
-    let lines = journals.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-    let ticks = lines.filter_map(|line| {
-        let target: usize = line["labels"]["fleet"].as_str()?.parse().ok()?;
-        Some(((target, line["timestamp_ms"].as_i64()?), line["tick_ms"].as_i64()?))
-    });
-    ticks.collect()
-}
 
 /// The read consistency, as in the header `X-Read-Consistency`.
 #[derive(Clone, Copy)]
@@ -84,35 +57,26 @@ fn everything(since: Minutes) -> String {
     format!("/api/v1/query?query=%7B__name__%3D~%22fleet_.%2A%22%7D%5B{}m%5D", since.0 * 6 / 5 + 1)
 }
 
-/// The last lines of a journal.
-pub(crate) fn tail(path: &Path) -> String {
-    let Ok(mut file) = File::open(path) else { return String::new() };
-    let length = file.seek(SeekFrom::End(0)).unwrap();
-    file.seek(SeekFrom::Start(length.saturating_sub(TAIL))).unwrap();
-    let mut text = Vec::new();
-    file.read_to_end(&mut text).unwrap();
-    String::from_utf8_lossy(&text).into_owned()
-}
-
 /// (series, time in ms) → value.
 pub(crate) type Samples = BTreeMap<(String, i64), String>;
 
 /// All readable samples of the fleet.
 pub(crate) fn readable(cluster: &Cluster) -> Samples {
-    readable_since(cluster, CHECKED)
+    samples_of(&serde_json::from_str(&read(cluster, CHECKED, Freshness::Bounded)).unwrap())
 }
 
-/// All readable samples of the fleet in the last minutes.
-pub(crate) fn readable_since(cluster: &Cluster, since: Minutes) -> Samples {
-    read(cluster, since, Freshness::Bounded)
+/// The longest gap between the ticks of each target's samples, in ms, within the last minutes and from a second before `began`.
+pub(crate) fn gaps_since(cluster: &Cluster, since: Minutes, interval_ms: i64, began: i64) -> BTreeMap<usize, i64> {
+    let body = read(cluster, since, Freshness::Bounded);
+    FleetSamples::parse(&body).gaps("fleet_0", &cluster.scrapes(), interval_ms, began - 1000)
 }
 
-fn read(cluster: &Cluster, since: Minutes, freshness: Freshness) -> Samples {
-    let answer = wait_until("the query is answered", TIMEOUT, || {
+/// The body of a successful query for all samples.
+fn read(cluster: &Cluster, since: Minutes, freshness: Freshness) -> String {
+    wait_until("the query is answered", TIMEOUT, || {
         let (status, body) = ask(cluster, since, freshness)?;
-        (status == 200).then(|| serde_json::from_str(&body).unwrap())
-    });
-    samples_of(&answer)
+        (status == 200).then_some(body)
+    })
 }
 
 /// The status and body of a query for all samples; `None` without a response.
@@ -151,45 +115,30 @@ pub(crate) fn check(cluster: &Cluster, fleet: &Fleet) {
 
 /// Like [`check`], for the last minutes only.
 pub(crate) fn check_since(cluster: &Cluster, fleet: &Fleet, since: Minutes) {
-    let acknowledged = acknowledged(&cluster.journals());
+    let acknowledged = acknowledged(cluster, since);
     for freshness in Freshness::ALL {
         freshness.wait();
-        compare(&acknowledged, &read(cluster, since, freshness), fleet, since);
+        FleetSamples::parse(&read(cluster, since, freshness)).check(&acknowledged, fleet);
     }
 }
 
 /// Queries all samples once with each read consistency. A successful result must be complete; else its error is returned.
 pub(crate) fn check_once(cluster: &Cluster, fleet: &Fleet) -> Result<(), String> {
-    let acknowledged = acknowledged(&cluster.journals());
+    let acknowledged = acknowledged(cluster, CHECKED);
     for freshness in Freshness::ALL {
         freshness.wait();
         let (status, body) = ask(cluster, CHECKED, freshness).expect("a querier reports missing data without delay");
-        let answer: Value = serde_json::from_str(&body).unwrap();
         if status != 200 {
+            let answer: Value = serde_json::from_str(&body).unwrap();
             return Err(answer["error"].as_str().unwrap().to_owned());
         }
-        compare(&acknowledged, &samples_of(&answer), fleet, CHECKED);
+        FleetSamples::parse(&body).check(&acknowledged, fleet);
     }
     Ok(())
 }
 
-fn compare(acknowledged: &BTreeSet<(usize, i64)>, readable: &Samples, fleet: &Fleet, since: Minutes) {
-    let newest = acknowledged.iter().map(|(_, time)| *time).max().unwrap_or(0);
-    for (target, time) in acknowledged.iter().filter(|(_, time)| *time > newest - since.0 * 60_000) {
-        let mut values = BTreeSet::new();
-        for name in Fleet::series() {
-            let value = readable.get(&(format!("\"{name}\"/\"{target}\""), *time));
-            let value =
-                value.unwrap_or_else(|| panic!("{name} of target {target} at {time} was acknowledged but is lost"));
-            values.insert(value.clone());
-        }
-        assert_eq!(values.len(), 1, "the samples of one scrape are of one page: target {target} at {time}: {values:?}");
-        let value: u64 = values.pop_first().unwrap().parse().unwrap();
-        assert!(fleet.has_given(*target, value), "target {target} never returned {value}");
-    }
-    let mut given: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for ((series, time), value) in readable {
-        let is_new = given.entry(series).or_default().insert(value);
-        assert!(is_new, "{series} has the page with {value} twice, again at {time}");
-    }
+/// The acknowledged scrapes in the minutes before the newest one.
+fn acknowledged(cluster: &Cluster, since: Minutes) -> Vec<Scrape> {
+    let scrapes = cluster.scrapes();
+    scrapes.scrapes_after(scrapes.newest_ms().unwrap_or(0) - since.0 * 60_000)
 }

@@ -8,8 +8,8 @@ use crate::chaos::number;
 use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::doctor::Doctor;
 use crate::fleet::Fleet;
-use crate::handover::{INTERVAL_MS, at_ticks, newest, no_gap_is_longer};
-use crate::journal::{check, readable};
+use crate::handover::{gaps, newest, no_gap_is_longer};
+use crate::journal::check;
 use crate::queries::Queries;
 
 const TARGETS: usize = 24;
@@ -47,8 +47,7 @@ fn the_loss_of_a_zone_fails_no_query_and_loses_nothing() {
         processes.iter().for_each(|name| cluster.kill(name));
         cluster.wait_for_more_scrapes(8 * TARGETS);
         let missed_ms = LOSS_MS + election_ms + 1;
-        let samples = at_ticks(&cluster, readable(&cluster), INTERVAL_MS);
-        longest = longest.max(no_gap_is_longer(&samples, TARGETS, began, missed_ms));
+        longest = longest.max(no_gap_is_longer(gaps(&cluster, began), TARGETS, missed_ms));
         doctor.expect(&cluster, &["does not answer"]);
         for name in processes {
             if loses_disks && name.starts_with("ingester") {
