@@ -71,6 +71,7 @@ mod running;
 mod senders;
 mod start;
 mod status;
+mod stopping;
 mod store;
 mod tenant_limits;
 mod tenant_rules;

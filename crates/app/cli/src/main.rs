@@ -66,6 +66,7 @@ fn main() -> ExitCode {
     if let Err(error) = server::raise_file_limit() {
         eprintln!("ringwood: can't raise the limit for open files: {error}");
     }
+    let is_server = cli.command.is_none();
     let outcome = match cli.command {
         None => server::run(cli.server, BUILD),
         Some(Command::CheckConfig { file, syntax_only, enable_feature }) => {
@@ -74,11 +75,24 @@ fn main() -> ExitCode {
         Some(Command::Ctl(ctl)) => ctl::run(ctl),
         Some(Command::Tool(tool)) => tool::run(tool),
     };
-    match outcome {
+    let code = match outcome {
         Ok(code) => code,
         Err(error) => {
             eprintln!("ringwood: {}", shared_flags::without_passwords(&error_chain(error.as_ref())));
             ExitCode::FAILURE
         }
+    };
+    // The instrumented binary of `deploy/optimize` writes its profile in an exit handler.
+    if is_server && std::env::var_os("LLVM_PROFILE_FILE").is_none() {
+        exit_without_handlers(code);
     }
+    code
+}
+
+/// Exit handlers destroy RocksDB's static objects, which crashes a thread that is still opening or closing the Raft log.
+#[expect(unsafe_code, reason = "the standard library always runs exit handlers")]
+fn exit_without_handlers(code: ExitCode) -> ! {
+    let status = if code == ExitCode::SUCCESS { libc::EXIT_SUCCESS } else { libc::EXIT_FAILURE };
+    // SAFETY: the function has no preconditions.
+    unsafe { libc::_exit(status) }
 }
