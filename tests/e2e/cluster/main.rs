@@ -41,6 +41,7 @@ mod majority;
 mod memory;
 mod metrics_page;
 mod monitoring;
+mod moved_meta;
 mod net;
 mod networks;
 mod notified;

@@ -28,6 +28,7 @@ fn a_stop_while_the_raft_log_is_opened_is_no_crash() {
         .arg(binary())
         .arg("--storage.path=data")
         .arg(format!("--web.listen-address=127.0.0.1:{}", free_ports(1)[0]))
+        .env_remove("LLVM_PROFILE_FILE")
         .current_dir(folder.path())
         .stderr(File::create(&log).unwrap())
         .spawn();

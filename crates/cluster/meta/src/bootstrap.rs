@@ -1,11 +1,14 @@
 //! Lets a new node form or join a cluster.
 
 mod forming;
+mod joining;
 
-use std::collections::BTreeMap;
+pub use joining::replica_addresses;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cluster_state::{ClusterParams, FEATURE_LEVEL, wire};
+use cluster_state::{ClusterParams, wire};
 use futures::future::join_all;
 use model::NodeId;
 use proto::meta;
@@ -20,7 +23,7 @@ use crate::identity::{Founding, Identity, IdentityError, IdentityFile, Stored};
 const ANSWER_LIMIT: Duration = Duration::from_secs(2);
 /// The pause between two rounds of discovery.
 const PAUSE: Duration = Duration::from_millis(200);
-/// How many rounds pass between two log lines about missing nodes.
+/// How many rounds pass between two log lines about missing nodes. Each cause is logged once.
 const LOG_EVERY: u32 = 25;
 
 /// The configuration for finding or forming a cluster.
@@ -36,7 +39,7 @@ pub struct Bootstrap {
     pub expect: u32,
     /// The parameters of the cluster if this node forms it.
     pub params: ClusterParams,
-    /// The highest feature level that this binary supports: [`FEATURE_LEVEL`], except in tests.
+    /// The highest feature level that this binary supports: [`cluster_state::FEATURE_LEVEL`], except in tests.
     pub feature_level: u32,
     /// The id of this process.
     pub incarnation: u64,
@@ -117,6 +120,7 @@ impl Bootstrap {
 
     async fn find_or_form(&self, formations: &mut mpsc::Receiver<Formation>) -> Result<Belonging, BootstrapError> {
         let nonce = self.rng.u64();
+        let mut logged = BTreeSet::new();
         for round in 0u32.. {
             let replies = self.discover_peers().await;
             let missing = match self.next_step(&replies) {
@@ -134,7 +138,7 @@ impl Bootstrap {
                 Next::Form => return self.form(&replies),
                 Next::Wait(missing) => missing,
             };
-            if round % LOG_EVERY == LOG_EVERY - 1 {
+            if round % LOG_EVERY == LOG_EVERY - 1 && logged.insert(missing.clone()) {
                 tracing::info!(peers = ?self.peers, "not part of a cluster yet: {missing}");
             }
             tokio::select! {
@@ -187,27 +191,6 @@ impl Bootstrap {
             None => Next::Form,
             Some(founder) => Next::Wait(format!("{founder} forms the cluster")),
         }
-    }
-
-    /// Registers as a new node of the cluster that a peer belongs to.
-    async fn join(&self, nonce: u64) -> Result<Identity, RpcError> {
-        let request = meta::RegisterRequest {
-            node_id: 0,
-            address: self.address.clone(),
-            zone: self.zone.clone(),
-            incarnation: self.incarnation,
-            nonce,
-            feature_level: FEATURE_LEVEL,
-        };
-        let mut failed = RpcError::new(ErrorKind::Unavailable, "no peer is the leader of the metadata group");
-        for peer in self.peers.iter().filter(|peer| **peer != self.address) {
-            let mut client = MetaClient::new(self.nodes.client_at(peer));
-            match deadline(&self.clock, ANSWER_LIMIT, client.register(request.clone())).await {
-                Ok(reply) => return identity_of(reply.identity.as_ref()),
-                Err(error) => failed = error,
-            }
-        }
-        Err(failed)
     }
 }
 

@@ -356,7 +356,7 @@ impl Meta for MetaService {
     }
 
     async fn watch(&self, request: Request<meta::WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
-        let request = request.into_inner();
+        let mut request = request.into_inner();
         let watcher = Some(NodeId(request.node_id)).filter(|_| request.node_id != 0);
         let own = self.0.identity.get().map(|identity| identity.node);
         let mut source = match (request.route(), self.0.relay.get()) {
@@ -368,6 +368,11 @@ impl Meta for MetaService {
             (meta::WatchRoute::Relay, Some(relay)) => Source::of_relay(relay),
             (meta::WatchRoute::Relay, None) => {
                 return Err(RpcError::new(ErrorKind::Unavailable, "this node does not follow the state yet").into());
+            }
+            (_, Some(relay)) if source::stands_in_for_replica(relay, own, request.version) => {
+                // The watch ends after one state, from which the watcher learns where the replicas are.
+                request.takes_last_known = true;
+                Source::of_relay(relay)
             }
             _ => Source::of_replica(self.replica()?),
         };

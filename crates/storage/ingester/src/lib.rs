@@ -28,6 +28,7 @@ mod replicas;
 mod resizes;
 mod retirement;
 mod scrub;
+mod seeds;
 mod select_service;
 mod shard_steps;
 mod shared;

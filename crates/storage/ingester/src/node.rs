@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bucket::Bucket;
-use cluster_state::{Client, ClientConfig, ClusterParams};
+use cluster_state::{Client, ClusterParams};
 use consensus::{Group, GroupEnv, GroupStatus, Groups, RaftRole, Timing};
 use consensus::{RaftNetwork, RaftService};
 use futures::FutureExt;
@@ -45,6 +45,7 @@ use crate::metrics::Metrics;
 use crate::owner::OwnerService;
 use crate::quotas::{QuotaService, Quotas, usage};
 use crate::replicas::{Replicas, ReplicasEnv};
+use crate::seeds::start_client;
 use crate::select_service::SelectService;
 use crate::shard_steps::shard_steps;
 use crate::shared::keep_shared_state;
@@ -237,7 +238,8 @@ impl Ingester {
         if let Some(first) = founding.as_ref().filter(|first| first.meta_nodes().contains(&identity.node)) {
             first.bootstrap_meta(identity, &meta_group, &leader, &env.clock).await?;
         }
-        let client = start_client(&config, &env);
+        let own_state = meta_group.view().await.1.into_state();
+        let client = start_client(&config, &env, &own_state);
         let owner = OwnerService::start(service.clone(), leader.clone(), identity.node, &config, &env);
         let catalog = OfLeader { leader: leader.clone(), keeper: owner.keeper() };
         owner_server.set(OwnerServer::new(owner));
@@ -465,17 +467,6 @@ fn group_env(config: &IngesterConfig, env: &IngesterEnv, node: NodeId) -> GroupE
         saving: env.saving.clone(),
         receiving,
     }
-}
-
-fn start_client(config: &IngesterConfig, env: &IngesterEnv) -> Client {
-    let mut seeds = config.peers.clone();
-    if !seeds.contains(&config.address) {
-        seeds.push(config.address.clone());
-    }
-    let nodes = env.nodes.clone();
-    let clock = env.clock.clone();
-    let rng = env.rng.fork();
-    Client::start(ClientConfig { seeds, catalog: true, gateway: None, nodes, clock, rng }, &env.tasks)
 }
 
 fn shipper(

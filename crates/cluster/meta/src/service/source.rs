@@ -28,6 +28,15 @@ pub(super) struct Current {
     pub(super) leaders: Arc<BTreeMap<ShardId, NodeId>>,
 }
 
+/// Whether this node has no replica of meta, but a current state that is newer than the watcher's `version`.
+///
+/// The state must be newer, or two such nodes could confirm to each other for ever that theirs is current.
+pub(super) fn stands_in_for_replica(relay: &Relay, own: Option<NodeId>, version: u64) -> bool {
+    let (Some(own), Some(received)) = (own, relay.received(CONTACT_TIMEOUT)) else { return false };
+    let has_replica = received.state.shard_map.as_ref().is_none_or(|map| map.replicas(ShardId::META).contains(&own));
+    !has_replica && received.state.version > version
+}
+
 impl Source {
     pub(super) fn of_replica(replica: &Replica) -> Self {
         Self::Replica(replica.clone(), replica.group.watch_applied())

@@ -1,0 +1,71 @@
+//! How a starting ingester finds meta, whose replicas may all have moved away from the configured peers.
+
+use std::collections::BTreeSet;
+use std::io::ErrorKind;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use cluster_state::{Client, ClientConfig, ClusterState, NodeState};
+use stdx::{CpuPool, Disk};
+
+use crate::node::{IngesterConfig, IngesterEnv};
+
+/// Starts to follow the cluster's state. `own_state` is that of this node's replica of meta, and empty if it never had one.
+pub(crate) fn start_client(config: &IngesterConfig, env: &IngesterEnv, own_state: &ClusterState) -> Client {
+    // After a restart of all nodes, the replicas need these addresses to elect the leader without which nobody sends a state.
+    for (id, node) in own_state.nodes.iter().filter(|(_, node)| node.state != NodeState::Gone) {
+        env.nodes.set_address(*id, &node.address);
+    }
+    let mut configured = config.peers.clone();
+    if !configured.contains(&config.address) {
+        configured.push(config.address.clone());
+    }
+    let file = SeedFile { disk: env.disk.clone(), path: config.folder.join("meta-addresses") };
+    let stored = file.load();
+    let seeds = configured.iter().chain(&stored).cloned().collect();
+    let nodes = env.nodes.clone();
+    let clock = env.clock.clone();
+    let rng = env.rng.fork();
+    let client = Client::start(ClientConfig { seeds, catalog: true, gateway: None, nodes, clock, rng }, &env.tasks);
+    let keeping = file.keep_current(client.clone(), configured, stored, env.saving.clone());
+    env.tasks.spawn_until_stopped("meta-addresses", keeping);
+    client
+}
+
+/// The file with the addresses of those replicas of meta that are not configured, one on each line.
+#[derive(Clone)]
+struct SeedFile {
+    disk: Arc<dyn Disk>,
+    path: PathBuf,
+}
+
+impl SeedFile {
+    fn load(&self) -> BTreeSet<String> {
+        match self.disk.map(&self.path) {
+            Ok(bytes) => String::from_utf8_lossy(&bytes).split_whitespace().map(str::to_owned).collect(),
+            Err(error) if error.kind() == ErrorKind::NotFound => BTreeSet::new(),
+            Err(error) => {
+                tracing::warn!(%error, file = %self.path.display(), "can't read the addresses of meta");
+                BTreeSet::new()
+            }
+        }
+    }
+
+    async fn keep_current(self, client: Client, configured: Vec<String>, mut known: BTreeSet<String>, pool: CpuPool) {
+        let mut states = client.watch();
+        while states.changed().await.is_ok() {
+            let state = client.state();
+            let others = meta::replica_addresses(&state).filter(|address| !configured.contains(address));
+            let others: BTreeSet<String> = others.cloned().collect();
+            if others == known {
+                continue;
+            }
+            let lines: String = others.iter().flat_map(|address| [address.as_str(), "\n"]).collect();
+            let file = self.clone();
+            if let Err(error) = pool.run(move || file.disk.write_atomic(&file.path, &[lines.as_bytes()])).await {
+                tracing::warn!(%error, file = %self.path.display(), "can't store the addresses of meta");
+            }
+            known = others;
+        }
+    }
+}
