@@ -34,7 +34,7 @@ fn a_stop_while_the_raft_log_is_opened_is_no_crash() {
         .spawn();
     let process = Watched::new(child.unwrap(), &log);
     let early_file = folder.path().join("data/node/raft/db/CURRENT");
-    wait_until("RocksDB creates its files", TIMEOUT, || early_file.exists().then_some(()));
+    wait_until("RocksDB creates its files", TIMEOUT, || early_file.try_exists().unwrap().then_some(()));
 
     assert!(Command::new("kill").arg(process.id().to_string()).status().unwrap().success());
     let status = process.wait_for_end("the process ends");
