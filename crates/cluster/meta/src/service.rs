@@ -369,7 +369,7 @@ impl Meta for MetaService {
             (meta::WatchRoute::Relay, None) => {
                 return Err(RpcError::new(ErrorKind::Unavailable, "this node does not follow the state yet").into());
             }
-            (_, Some(relay)) if source::stands_in_for_replica(relay, own, request.version) => {
+            (_, Some(relay)) if source::stands_in_for_replica(relay, own, &request) => {
                 // The watch ends after one state, from which the watcher learns where the replicas are.
                 request.takes_last_known = true;
                 Source::of_relay(relay)

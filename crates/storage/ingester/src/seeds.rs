@@ -22,7 +22,9 @@ pub(crate) fn start_client(config: &IngesterConfig, env: &IngesterEnv, own_state
     }
     let file = SeedFile { disk: env.disk.clone(), path: config.folder.join("meta-addresses") };
     let stored = file.load();
-    let seeds = configured.iter().chain(&stored).cloned().collect();
+    let remembered: BTreeSet<&String> = stored.iter().chain(meta::replica_addresses(own_state)).collect();
+    let others = remembered.into_iter().filter(|address| !configured.contains(address));
+    let seeds = configured.iter().chain(others).cloned().collect();
     let nodes = env.nodes.clone();
     let clock = env.clock.clone();
     let rng = env.rng.fork();

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cluster_state::{Change, ClusterState, Relay};
 use model::{NodeId, ShardId};
+use proto::meta::WatchRequest;
 use tokio::sync::watch;
 use transport::{ErrorKind, RpcError};
 
@@ -28,13 +29,18 @@ pub(super) struct Current {
     pub(super) leaders: Arc<BTreeMap<ShardId, NodeId>>,
 }
 
-/// Whether this node has no replica of meta, but a current state that is newer than the watcher's `version`.
+/// Whether this node has no replica of meta, but a state that the watcher takes and that is newer than its own.
 ///
 /// The state must be newer, or two such nodes could confirm to each other for ever that theirs is current.
-pub(super) fn stands_in_for_replica(relay: &Relay, own: Option<NodeId>, version: u64) -> bool {
-    let (Some(own), Some(received)) = (own, relay.received(CONTACT_TIMEOUT)) else { return false };
+pub(super) fn stands_in_for_replica(relay: &Relay, own: Option<NodeId>, request: &WatchRequest) -> bool {
+    let (Some(own), Some(received)) = (own, relay.received(max_age(request.takes_last_known))) else { return false };
     let has_replica = received.state.shard_map.as_ref().is_none_or(|map| map.replicas(ShardId::META).contains(&own));
-    !has_replica && received.state.version > version
+    !has_replica && received.state.version > request.version
+}
+
+/// How long ago a relay may have received its last message.
+fn max_age(takes_last_known: bool) -> Duration {
+    if takes_last_known { Duration::MAX } else { CONTACT_TIMEOUT }
 }
 
 impl Source {
@@ -46,7 +52,7 @@ impl Source {
         Self::Relay(relay.clone(), relay.watch())
     }
 
-    /// What it has for a watcher with this version. A replica without contact has something only if the watcher `takes_last_known`.
+    /// What it has for a watcher with this version. A source without contact has something only if the watcher `takes_last_known`.
     pub(super) async fn current(&mut self, version: u64, takes_last_known: bool) -> Result<Current, RpcError> {
         let lost = |message| RpcError::new(ErrorKind::Unavailable, message);
         match self {
@@ -62,8 +68,9 @@ impl Source {
             }
             Self::Relay(relay, states) => {
                 states.borrow_and_update();
-                let received =
-                    relay.received(CONTACT_TIMEOUT).ok_or_else(|| lost("this relay has no contact to meta"))?;
+                let received = relay
+                    .received(max_age(takes_last_known))
+                    .ok_or_else(|| lost("this relay has no contact to meta"))?;
                 Ok(Current {
                     changes: received.recent.since(version),
                     state: received.state,
