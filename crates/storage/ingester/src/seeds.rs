@@ -12,7 +12,7 @@ use crate::node::{IngesterConfig, IngesterEnv};
 
 /// Starts to follow the cluster's state. `own_state` is that of this node's replica of meta, and empty if it never had one.
 pub(crate) fn start_client(config: &IngesterConfig, env: &IngesterEnv, own_state: &ClusterState) -> Client {
-    // After a restart of all nodes, the replicas need these addresses to elect the leader without which nobody sends a state.
+    // After a restart of all nodes, the replicas need these addresses to elect a leader. No node sends the state until then.
     for (id, node) in own_state.nodes.iter().filter(|(_, node)| node.state != NodeState::Gone) {
         env.nodes.set_address(*id, &node.address);
     }

@@ -29,7 +29,7 @@ pub(super) struct Current {
     pub(super) leaders: Arc<BTreeMap<ShardId, NodeId>>,
 }
 
-/// Whether this node has no replica of meta, but a state that the watcher takes and that is newer than its own.
+/// Whether this node has no replica of meta, but a state that is recent enough and newer than the watcher's.
 ///
 /// The state must be newer, or two such nodes could confirm to each other for ever that theirs is current.
 pub(super) fn stands_in_for_replica(relay: &Relay, own: Option<NodeId>, request: &WatchRequest) -> bool {
