@@ -502,6 +502,7 @@ async fn register(
     identity: Identity,
     incarnation: u64,
 ) -> Result<(), IngesterError> {
+    let mut is_wait_logged = false;
     loop {
         let request = wire::RegisterRequest {
             node_id: identity.node.0,
@@ -512,22 +513,27 @@ async fn register(
             feature_level: cluster_state::FEATURE_LEVEL,
         };
         let asked = env.clock.now();
-        match client.register(request, REGISTER_LIMIT).await {
+        let error = match client.register(request, REGISTER_LIMIT).await {
             Ok(reply) => {
                 time.observe(asked, reply.wall_ms);
+                if is_wait_logged {
+                    tracing::info!("registered with meta");
+                }
                 return Ok(());
             }
             Err(error) if error.kind == transport::ErrorKind::Rejected => {
                 // The state tells why, with every version of meta.
                 match client.is_removed(identity.node, REGISTER_LIMIT).await {
                     Ok(true) => return Err(IngesterError::Ended(error.message)),
-                    Err(error) if error.kind != transport::ErrorKind::Rejected => {
-                        tracing::info!(%error, "waiting for meta")
-                    }
+                    Err(error) if error.kind != transport::ErrorKind::Rejected => error,
                     Ok(false) | Err(_) => return Err(IngesterError::Refused(error.message)),
                 }
             }
-            Err(error) => tracing::info!(%error, "waiting for meta"),
+            Err(error) => error,
+        };
+        if !is_wait_logged {
+            tracing::info!(%error, "waiting for meta");
+            is_wait_logged = true;
         }
         env.clock.sleep(Duration::from_millis(200)).await;
     }

@@ -116,11 +116,11 @@ impl Replicas {
         Some(map.shards.get(&shard)?.wanted().into_iter().collect())
     }
 
-    /// The damaged data on this node.
     pub(crate) fn feature_level(&self) -> u32 {
         self.env.client.state().feature_level
     }
 
+    /// The damaged data on this node.
     pub(crate) fn damage(&self) -> &Damage {
         &self.env.damage
     }
@@ -253,6 +253,7 @@ impl Replicas {
             Ok(()) => {}
             Err(OpenError::Group(GroupError::Damaged(_, what))) => self.damage().reporter(id).report(&what),
             // The next check retries; until then the shard depends on its other replicas.
+            Err(OpenError::Meta(error)) => tracing::warn!(shard = %id, %error, "can't open replica until meta answers"),
             Err(error) => tracing::error!(shard = %id, error = %stdx::error_chain(&error), "can't open replica"),
         }
     }
