@@ -182,6 +182,12 @@ impl Change {
 }
 
 impl ClusterState {
+    /// The addresses of the nodes that have a replica of meta.
+    pub fn meta_addresses(&self) -> impl Iterator<Item = &String> {
+        let replicas = self.shard_map.iter().flat_map(|map| map.replicas(ShardId::META));
+        replicas.filter_map(|node| self.nodes.get(node)).map(|node| &node.address)
+    }
+
     /// The size of the blocks and runs of each tenant in the catalog.
     pub fn bytes_by_tenant(&self) -> BTreeMap<TenantId, u64> {
         let mut sums = BTreeMap::new();

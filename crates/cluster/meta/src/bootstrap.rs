@@ -3,8 +3,6 @@
 mod forming;
 mod joining;
 
-pub use joining::replica_addresses;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

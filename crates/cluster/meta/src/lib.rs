@@ -13,7 +13,7 @@ mod refusal;
 mod service;
 mod time;
 
-pub use bootstrap::{Bootstrap, BootstrapError, replica_addresses};
+pub use bootstrap::{Bootstrap, BootstrapError};
 pub use identity::{Identity, IdentityError, IdentityFile};
 pub use leader::{ChangeReplicas, GiveSlot, GiveTenant, LEASE, Leader, PlacementDelays, ShardSteps, TenantSizing};
 pub use machine::{MetaMachine, MetaView};

@@ -491,6 +491,12 @@ impl Meta for MetaService {
         let replica = self.replica()?;
         if request.get_ref().stale_ok && !contact::leads(&replica.group).await {
             let state = replica.group.view().await.1.into_state();
+            let own = self.0.identity.get().map(|identity| identity.node);
+            let received =
+                self.0.relay.get().and_then(|relay| source::state_without_replica(relay, own, Duration::MAX));
+            if let Some(newer) = received.filter(|received| received.version > state.version) {
+                return Ok(Response::new(cluster_state::status_without_leader(&newer, None)));
+            }
             let status = cluster_state::status_without_leader(&state, replica.contact.age());
             return Ok(Response::new(meta::StatusReply {
                 findings: Some(replica.leader.last_findings().await),

@@ -22,7 +22,7 @@ pub(crate) fn start_client(config: &IngesterConfig, env: &IngesterEnv, own_state
     }
     let file = SeedFile { disk: env.disk.clone(), path: config.folder.join("meta-addresses") };
     let stored = file.load();
-    let remembered: BTreeSet<&String> = stored.iter().chain(meta::replica_addresses(own_state)).collect();
+    let remembered: BTreeSet<&String> = stored.iter().chain(own_state.meta_addresses()).collect();
     let others = remembered.into_iter().filter(|address| !configured.contains(address));
     let seeds = configured.iter().chain(others).cloned().collect();
     let nodes = env.nodes.clone();
@@ -57,7 +57,7 @@ impl SeedFile {
         let mut states = client.watch();
         while states.changed().await.is_ok() {
             let state = client.state();
-            let others = meta::replica_addresses(&state).filter(|address| !configured.contains(address));
+            let others = state.meta_addresses().filter(|address| !configured.contains(address));
             let others: BTreeSet<String> = others.cloned().collect();
             if others == known {
                 continue;
@@ -66,6 +66,7 @@ impl SeedFile {
             let file = self.clone();
             if let Err(error) = pool.run(move || file.disk.write_atomic(&file.path, &[lines.as_bytes()])).await {
                 tracing::warn!(%error, file = %self.path.display(), "can't store the addresses of meta");
+                continue;
             }
             known = others;
         }

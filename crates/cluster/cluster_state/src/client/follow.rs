@@ -20,7 +20,7 @@ use crate::wire;
 
 /// A watch without a message for this long is closed: the server sends one every second.
 const WATCH_SILENCE: Duration = Duration::from_secs(4);
-/// How long a new client waits for a current state before it asks for the last known one. Longer than an election takes.
+/// How long a new client waits for a current state each time before it asks for the last known one. Longer than an election takes.
 const LAST_KNOWN_AFTER: Duration = Duration::from_secs(5);
 /// How long processes that start together may take to form a cluster, before that is logged as an outage.
 const FORMATION: Duration = Duration::from_secs(10);
@@ -76,7 +76,7 @@ impl Client {
     pub(super) async fn follow(self, sender: watch::Sender<Arc<ClusterState>>) {
         let mut backoff = self.backoff();
         let mut failures = 0u32;
-        let last_known_at = self.config.clock.now() + LAST_KNOWN_AFTER;
+        let mut last_known_at = self.config.clock.now() + LAST_KNOWN_AFTER;
         let formed_at = self.config.clock.now() + FORMATION;
         loop {
             for candidate in self.watch_candidates() {
@@ -97,11 +97,12 @@ impl Client {
                     }
                 }
             }
-            if self.state().version == 0
+            if self.age().is_none()
                 && self.accepts_last_known.load(Ordering::Relaxed)
                 && self.config.clock.now() >= last_known_at
             {
                 self.take_last_known(&sender).await;
+                last_known_at = self.config.clock.now() + LAST_KNOWN_AFTER;
             }
             self.config.clock.sleep(backoff.next_pause()).await;
         }
@@ -116,12 +117,15 @@ impl Client {
         }
     }
 
-    /// Takes the newest of the states that the seeds have.
+    /// Takes the newest state that any node has. That of the seeds can be much older, if meta has moved away from them.
     async fn take_last_known(&self, sender: &watch::Sender<Arc<ClusterState>>) {
-        for seed in &self.config.seeds {
+        for (version, address) in self.survey().await.versions.into_iter().rev() {
+            if version <= self.state().version {
+                return;
+            }
             let request = meta::WatchRequest { takes_last_known: true, ..self.watch_request(WatchRoute::Replica) };
-            if let Err(error) = self.follow_one(self.config.nodes.client_at(seed), request, sender).await {
-                tracing::debug!(%error, seed, "can't read the last known state of the cluster");
+            if let Err(error) = self.follow_one(self.config.nodes.client_at(&address), request, sender).await {
+                tracing::debug!(%error, address, "can't read the last known state of the cluster");
             }
         }
     }

@@ -1,6 +1,6 @@
 //! The status of the cluster, also while meta has no leader.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -33,6 +33,13 @@ pub enum KnownStatus {
         /// Whether each ingester answers or why not, by address. Empty behind a gateway, where they can't be asked.
         answers: BTreeMap<String, Result<(), RpcError>>,
     },
+}
+
+/// The result of asking all nodes for their status.
+pub(super) struct Survey {
+    status: KnownStatus,
+    /// The version of the state and the address of each node that has answered.
+    pub(super) versions: BTreeSet<(u64, String)>,
 }
 
 /// The status that follows from the replicated state alone. `age` is the time since it was known to be current.
@@ -72,7 +79,7 @@ impl Client {
     }
 
     /// The status from the leader of meta. If that does not answer within `limit`, all nodes are asked for what they have, which
-    /// takes up to two more seconds.
+    /// can take some more seconds.
     ///
     /// # Errors
     /// If the request is rejected.
@@ -85,27 +92,44 @@ impl Client {
                 Err(_) => {}
             }
         }
+        if !is_direct {
+            return Ok(KnownStatus::WithoutLeader { newest: self.own_status(), answers: BTreeMap::new() });
+        }
+        Ok(self.survey().await.status)
+    }
+
+    fn own_status(&self) -> Option<StatusReply> {
         let state = self.state();
-        let mut newest = state.shard_map.is_some().then(|| status_without_leader(&state, self.age()));
+        state.shard_map.is_some().then(|| status_without_leader(&state, self.age()))
+    }
+
+    /// Asks the known nodes, or else the seeds, and then the further nodes that their answers name. Ends early if one of them leads.
+    pub(super) async fn survey(&self) -> Survey {
+        let mut newest = self.own_status();
         let mut answers = BTreeMap::new();
-        // The first answers may name further nodes.
-        for _ in 0..if is_direct { 2 } else { 0 } {
+        let mut versions = BTreeSet::new();
+        loop {
             let mut addresses = newest.as_ref().map_or_else(|| self.config.seeds.clone(), addresses_of);
             addresses.retain(|address| !answers.contains_key(address));
+            if addresses.is_empty() {
+                return Survey { status: KnownStatus::WithoutLeader { newest, answers }, versions };
+            }
             let replies = join_all(addresses.iter().map(|address| self.status_at(address))).await;
             for (address, reply) in addresses.into_iter().zip(replies) {
-                // A node without a replica of meta, or with an older binary, says that it does not lead.
+                // A node with an older binary says that it does not lead.
                 let failure =
                     reply.as_ref().err().filter(|error| error.kind == ErrorKind::Unknown || error.is_mismatch());
-                answers.insert(address, failure.cloned().map_or(Ok(()), Err));
-                match reply {
-                    Ok(reply) if reply.leader != 0 => return Ok(KnownStatus::Current(reply)),
-                    Ok(reply) if reply.shard_map.is_some() && is_newer(&reply, newest.as_ref()) => newest = Some(reply),
-                    _ => {}
+                answers.insert(address.clone(), failure.cloned().map_or(Ok(()), Err));
+                let Ok(reply) = reply else { continue };
+                versions.insert((reply.version, address));
+                if reply.leader != 0 {
+                    return Survey { status: KnownStatus::Current(reply), versions };
+                }
+                if reply.shard_map.is_some() && is_preferred(&reply, newest.as_ref()) {
+                    newest = Some(reply);
                 }
             }
         }
-        Ok(KnownStatus::WithoutLeader { newest, answers })
     }
 
     /// The time since the state of this client was known to be current.
@@ -135,7 +159,8 @@ fn addresses_of(status: &StatusReply) -> Vec<String> {
     nodes.filter(|node| node.state() != meta::NodeState::Gone).map(|node| node.address.clone()).collect()
 }
 
-/// Of equal versions, that of a node is preferred if it knows its age: it has the catalog, which a client may lack.
-fn is_newer(reply: &StatusReply, known: Option<&StatusReply>) -> bool {
-    known.is_none_or(|known| reply.version > known.version || reply.version == known.version && reply.age_ms.is_some())
+/// Of equal versions, the more complete one is preferred, and then the reply: a node has the catalog, which a client may lack.
+fn is_preferred(reply: &StatusReply, known: Option<&StatusReply>) -> bool {
+    let rank = |status: &StatusReply| (status.version, status.age_ms.is_some(), status.findings.is_some());
+    known.is_none_or(|known| rank(reply) >= rank(known))
 }

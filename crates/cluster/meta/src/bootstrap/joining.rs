@@ -1,7 +1,6 @@
 //! Registers a new node with the leader of the metadata group, which need not be one of its peers.
 
 use cluster_state::{ClusterState, FEATURE_LEVEL, wire};
-use model::ShardId;
 use proto::meta;
 use proto::meta::meta_client::MetaClient;
 use transport::{ErrorKind, RpcError, deadline};
@@ -11,12 +10,6 @@ use crate::identity::Identity;
 
 /// The largest state that is read.
 const STATE_BYTES: usize = 256 << 20;
-
-/// The addresses of the nodes that have a replica of the metadata group.
-pub fn replica_addresses(state: &ClusterState) -> impl Iterator<Item = &String> {
-    let replicas = state.shard_map.iter().flat_map(|map| map.replicas(ShardId::META));
-    replicas.filter_map(|node| state.nodes.get(node)).map(|node| &node.address)
-}
 
 impl Bootstrap {
     /// Registers as a new node of the cluster that a peer belongs to.
@@ -29,7 +22,7 @@ impl Bootstrap {
         };
         let Some(state) = self.state_at_any(&peers).await else { return Err(failed) };
         let is_untried = |address: &&String| **address != self.address && !peers.contains(address);
-        let untried: Vec<&String> = replica_addresses(&state).filter(is_untried).collect();
+        let untried: Vec<&String> = state.meta_addresses().filter(is_untried).collect();
         if untried.is_empty() { Err(failed) } else { self.register_at(&untried, nonce).await }
     }
 

@@ -33,9 +33,19 @@ pub(super) struct Current {
 ///
 /// The state must be newer, or two such nodes could confirm to each other for ever that theirs is current.
 pub(super) fn stands_in_for_replica(relay: &Relay, own: Option<NodeId>, request: &WatchRequest) -> bool {
-    let (Some(own), Some(received)) = (own, relay.received(max_age(request.takes_last_known))) else { return false };
-    let has_replica = received.state.shard_map.as_ref().is_none_or(|map| map.replicas(ShardId::META).contains(&own));
-    !has_replica && received.state.version > request.version
+    state_without_replica(relay, own, max_age(request.takes_last_known))
+        .is_some_and(|state| state.version > request.version)
+}
+
+/// The state that this node has received within `max_age`, if the node has no replica of meta.
+pub(super) fn state_without_replica(
+    relay: &Relay,
+    own: Option<NodeId>,
+    max_age: Duration,
+) -> Option<Arc<ClusterState>> {
+    let state = relay.received(max_age)?.state;
+    let has_replica = state.shard_map.as_ref()?.replicas(ShardId::META).contains(&own?);
+    (!has_replica).then_some(state)
 }
 
 /// How long ago a relay may have received its last message.
