@@ -58,13 +58,13 @@ fn a_new_querier_takes_the_newest_catalog_while_meta_has_no_majority() {
     wait_until("the querier has the history", TIMEOUT, history);
     cluster.wait_until_settled();
 
-    // The former replica on the disk of a peer lacks the import. At first, only that peer answers.
+    // The former replicas on the disks of the peers lack the import. At first, only the peers answer.
     for name in ["querier", "ingester-5", "ingester-6", "ingester-1", "ingester-2", "ingester-3"] {
         cluster.kill(name);
     }
     cluster.signal("ingester-4", "STOP");
-    cluster.restart("ingester-1");
     cluster.restart("querier");
+    MOVES.into_iter().for_each(|(peer, _, _)| cluster.restart(peer));
     cluster.wait_until_ready("querier");
     cluster.signal("ingester-4", "CONT");
     wait_until("the new querier has the history", TIMEOUT, history);

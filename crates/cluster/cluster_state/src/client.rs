@@ -88,7 +88,7 @@ impl Client {
         client
     }
 
-    /// Lets the first state come from replicas of meta without a majority, if no other has sent one for some seconds.
+    /// Lets the state come from nodes without contact to a leader of meta, if no current one has arrived for some seconds.
     pub fn accept_last_known_state(&self) {
         self.accepts_last_known.store(true, Ordering::Relaxed);
     }

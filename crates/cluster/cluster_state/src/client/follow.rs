@@ -20,7 +20,9 @@ use crate::wire;
 
 /// A watch without a message for this long is closed: the server sends one every second.
 const WATCH_SILENCE: Duration = Duration::from_secs(4);
-/// How long a new client waits for a current state each time before it asks for the last known one. Longer than an election takes.
+/// How long a client waits for a current state each time before it asks for the last known one. Longer than an election takes.
+///
+/// A client with a state asks too: a replica that has just started sends its own as current for a moment, however old it is.
 const LAST_KNOWN_AFTER: Duration = Duration::from_secs(5);
 /// How long processes that start together may take to form a cluster, before that is logged as an outage.
 const FORMATION: Duration = Duration::from_secs(10);
@@ -97,7 +99,7 @@ impl Client {
                     }
                 }
             }
-            if self.age().is_none()
+            if self.age().is_none_or(|age| age >= LAST_KNOWN_AFTER)
                 && self.accepts_last_known.load(Ordering::Relaxed)
                 && self.config.clock.now() >= last_known_at
             {
@@ -117,7 +119,7 @@ impl Client {
         }
     }
 
-    /// Takes the newest state that any node has. That of the seeds can be much older, if meta has moved away from them.
+    /// Takes the newest state that a known node has. That of the seeds can be much older, if meta has moved away from them.
     async fn take_last_known(&self, sender: &watch::Sender<Arc<ClusterState>>) {
         for (version, address) in self.survey().await.versions.into_iter().rev() {
             if version <= self.state().version {
