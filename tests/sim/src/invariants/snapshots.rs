@@ -40,12 +40,14 @@ pub(super) fn look(shared: &Shared, cluster: &Cluster) {
         for (node, count) in &status.replicated_count {
             // A machine that has lost its disk has a new node id.
             let found = replicas.iter().find(|(_, id, of, _)| (id, of) == (node, shard));
-            let Some((machine, ..)) = found else { continue };
+            let Some((machine, .., follower)) = found else { continue };
+            // The leader of a later term may replace the entries that this one has not committed.
+            let count = if follower.term > status.term { status.committed_count.min(*count) } else { *count };
             let name = cluster.name(*machine);
             let logged = shared.world.machine(name).log.durable_count(shard.0);
             let saved = summary(shared, name, *shard).map_or(0, |summary| summary.entry_count);
             let has = logged.max(saved);
-            if has < *count {
+            if has < count {
                 shared.violated(format!(
                     "the leader of shard {shard} counts {count} entries as replicated to {name}, which has only {has}"
                 ));
