@@ -152,6 +152,11 @@ impl BlockId {
         Self(time << 80 | hash & ((1 << 80) - 1))
     }
 
+    /// The time that the id begins with, in ms. For a block, that is the end of its cut.
+    pub fn time_ms(self) -> i64 {
+        (self.0 >> 80) as i64
+    }
+
     /// Parses an ID: 26 digits, with upper-case letters. `None` if `text` is invalid.
     pub fn parse(text: &str) -> Option<Self> {
         let digit = |of: u8| ULID_DIGITS.iter().position(|digit| *digit == of);

@@ -71,7 +71,7 @@ impl BlockOrigin {
 impl BlockMeta {
     /// The end of the block's cut, in ms, which is part of its id.
     pub fn cut_end_ms(&self) -> i64 {
-        (self.id.0 >> 80) as i64
+        self.id.time_ms()
     }
 
     /// Whether the id matches the origin.

@@ -65,12 +65,10 @@ impl Observation<'_> {
     /// Earlier releases have noted no time, so the last change of their catalog stands for it, if that was long ago.
     fn time_before_upgrade(&self) -> Option<i64> {
         let manifests = self.state.runs.manifests().filter_map(|manifest| RunKeys::time_of_manifest(&manifest.key));
-        let block = self.state.blocks.values().next_back().map(|block| block.range.end().as_ms());
+        // The samples of a block may be much older than its cut.
+        let cut = self.state.blocks.keys().next_back().map(|id| id.time_ms());
         let is_upgraded = self.state.lifecycle.retention.is_none();
-        manifests
-            .chain(block)
-            .max()
-            .filter(|time_ms| is_upgraded && self.now_ms.saturating_sub(*time_ms) > UNCHANGED_MS)
+        manifests.chain(cut).max().filter(|time_ms| is_upgraded && self.now_ms.saturating_sub(*time_ms) > UNCHANGED_MS)
     }
 
     /// Notes a time instead of the earlier ones, and returns its key.

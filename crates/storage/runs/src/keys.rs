@@ -80,7 +80,7 @@ impl RunKeys {
 
     /// The time in the ULID at the end of a key, in ms: its first 48 bits.
     pub(crate) fn time_of_last_id(key: &str) -> Option<i64> {
-        i64::try_from(BlockId::parse(key.rsplit(['/', '-']).next()?)?.0 >> 80).ok()
+        BlockId::parse(key.rsplit(['/', '-']).next()?).map(BlockId::time_ms)
     }
 
     pub(crate) fn versions(self) -> String {

@@ -13,17 +13,12 @@ use crate::job::{Input, Job, Kind, Origin};
 
 type Entry = (BlockId, Arc<Block>);
 
-/// The end of the cut that a block is from, in ms, which its id begins with.
-fn cut_end_ms(id: BlockId) -> i64 {
-    (id.0 >> 80) as i64
-}
-
 impl Planner {
     /// The jobs for blocks. Reads the catalog from its newest day back, and only as far as there are too few jobs.
     pub(crate) fn block_jobs(&mut self) -> Vec<Job> {
         let catalog = self.state.blocks.clone();
         let mut jobs = Vec::new();
-        let day = |id: BlockId| day_of(Timestamp(cut_end_ms(id) - 1));
+        let day = |id: BlockId| day_of(Timestamp(id.time_ms() - 1));
         let mut blocks = catalog.iter().rev().peekable();
         while let Some(newest) = blocks.peek().map(|(id, _)| day(**id)) {
             let mut tenants: BTreeMap<&TenantId, Vec<Entry>> = BTreeMap::new();
@@ -55,7 +50,7 @@ impl Planner {
     fn batches(&self, blocks: &[Entry]) -> Vec<Vec<Entry>> {
         let mut batches: Vec<Vec<Entry>> = Vec::new();
         let mut totals = Totals::default();
-        let windows = blocks.chunk_by(|(a, _), (b, _)| cut_end_ms(*a) == cut_end_ms(*b));
+        let windows = blocks.chunk_by(|(a, _), (b, _)| a.time_ms() == b.time_ms());
         for window in windows.filter(|window| self.is_due(window)) {
             let free = window.iter().filter(|(id, _)| !self.busy.contains(id) && !self.damaged.contains(id));
             let add_to = |totals: Totals| {

@@ -133,6 +133,26 @@ async fn a_wrong_clock_removes_nothing_at_the_first_start_after_an_upgrade() {
 }
 
 #[tokio::test]
+async fn old_samples_in_the_last_cut_are_no_jump_of_the_clock() {
+    // A folder has no clock of its own that could confirm the time.
+    let folder = tempfile::tempdir().unwrap();
+    let mut fixture = Fixture::in_bucket(&format!("file://{}", folder.path().display()), 0).await;
+    fixture.catalog.0.lock().cluster_id = CLUSTER;
+    fixture.upgrade();
+    fixture.limits.send_replace(Some(hours(100)));
+    crate::confirm(&fixture.bucket, CLUSTER).await.unwrap();
+    let now_ms = Clock::system().wall_ms();
+    let (meta, parts) = block(TenantId::DEFAULT, now_ms / HOUR_MS - 72);
+    let id = meta.origin.block_id(now_ms - HOUR_MS);
+    let (id, block) = entry(upload_block(&fixture.bucket, id, &meta.origin, meta.summary, &parts).await.unwrap());
+    fixture.catalog.0.lock().apply(1, [Change::Block(id, Arc::new(block))]);
+
+    let state = fixture.catalog.0.lock().clone();
+    fixture.retention.check(&state, now_ms).await.unwrap();
+    assert_eq!(fixture.stored().holds, [].into());
+}
+
+#[tokio::test]
 async fn a_downtime_is_believed_if_the_store_agrees_or_after_an_hour_for_each_day() {
     let folder = tempfile::tempdir().unwrap();
     let now_ms = Clock::system().wall_ms();
