@@ -87,7 +87,7 @@ impl Bucket {
     pub fn open(config: BucketConfig, clock: Clock, rng: &Rng, registry: &Registry) -> Result<Self, BucketError> {
         let url: Arc<str> = config.url.as_str().into();
         let (store, folder) =
-            store::open(&config).map_err(|failure| BucketError::new(&url, Operation::Open, "", failure))?;
+            store::open(&config, &clock).map_err(|failure| BucketError::new(&url, Operation::Open, "", failure))?;
         let metrics = Metrics::register(registry);
         let permits = Semaphore::new(config.concurrency.max(1));
         let deadline = config.deadline;

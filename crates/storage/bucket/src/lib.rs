@@ -36,6 +36,7 @@ mod guard;
 mod inherit;
 mod key_files;
 mod keys;
+mod memory;
 mod metrics;
 mod probe;
 mod query_trace;

@@ -10,7 +10,6 @@ use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 use object_store::gcp::{GoogleCloudStorageBuilder, GoogleConfigKey};
 use object_store::local::LocalFileSystem;
-use object_store::memory::InMemory;
 use object_store::path::Path;
 use object_store::prefix::PrefixStore;
 use object_store::{ClientConfigKey, ObjectStore, RetryConfig};
@@ -22,6 +21,7 @@ use crate::error::Failure;
 use crate::folder::Folder;
 use crate::inherit::{self, Sources, Values};
 use crate::key_files::{self, Files, KeyFiles};
+use crate::memory::MemoryStore;
 use crate::requests::Connector;
 
 /// How often `object_store` retries failed requests, in addition to the retries of a [`Bucket`](crate::Bucket), which can't
@@ -30,23 +30,23 @@ const RETRIES_BELOW: usize = 2;
 /// The settings for the name of a bucket.
 const NAMES_OF_BUCKET: [&str; 3] = ["aws_bucket", "google_bucket", "azure_container_name"];
 
-/// The store for a URL, and the directory if it is a local one.
-pub(crate) fn open(config: &BucketConfig) -> Result<(Arc<dyn ObjectStore>, Option<Folder>), Failure> {
+/// The store for a URL, and the directory if it is a local one. Only a store in memory has the time of `clock`.
+pub(crate) fn open(config: &BucketConfig, clock: &Clock) -> Result<(Arc<dyn ObjectStore>, Option<Folder>), Failure> {
     if let Some(folder) = folder_of(&config.url) {
         let files = open_folder(folder)?;
         return Ok((files.clone(), Some(Folder::new(files))));
     }
-    Ok((open_remote(config)?, None))
+    Ok((open_remote(config, clock)?, None))
 }
 
-fn open_remote(config: &BucketConfig) -> Result<Arc<dyn ObjectStore>, Failure> {
+fn open_remote(config: &BucketConfig, clock: &Clock) -> Result<Arc<dyn ObjectStore>, Failure> {
     let Some((scheme, rest)) = config.url.split_once("://") else {
         return Err(Failure::Url(config.url.clone()));
     };
     let (_, prefix) = rest.split_once('/').unwrap_or((rest, ""));
     let variables = variables_of_process();
     match scheme {
-        "memory" => Ok(Arc::new(InMemory::new())),
+        "memory" => Ok(Arc::new(MemoryStore::new(clock.clone()))),
         "s3" => below(builder_for::<AmazonS3Builder>(config, variables)?.build()?, prefix),
         "gs" => below(builder_for::<GoogleCloudStorageBuilder>(config, variables)?.build()?, prefix),
         "az" => below(builder_for::<MicrosoftAzureBuilder>(config, variables)?.build()?, prefix),
