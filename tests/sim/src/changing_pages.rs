@@ -1,6 +1,7 @@
 //! Scrapes pages like those of cAdvisor and kube-state-metrics while the cluster has faults, so that heads have time groups and
 //! layouts change by deltas. No read may invent or lose a sample, and in the end each series must be that of a plain model.
 
+mod drops;
 mod expected;
 mod page;
 
@@ -19,11 +20,12 @@ use series::Consistency;
 use stdx::{Instant, error_chain};
 use tokio::sync::watch;
 
+use self::drops::Drops;
 use self::expected::{Samples, check_complete, check_served, scrapes_in};
 use self::page::{Exporter, INTERVAL};
 use crate::Event;
 use crate::scrapers::{Place, ScraperNode, respond};
-use crate::simulation::{Shared, WINDOW_MS};
+use crate::simulation::Shared;
 
 /// The longest time between two reads of a target.
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
@@ -44,8 +46,6 @@ struct Target {
     _discovered: watch::Sender<Discovered>,
     /// The last answer.
     read: Samples,
-    /// The samples that were first read after the cut of their window was due.
-    delayed: Samples,
 }
 
 #[derive(Debug)]
@@ -101,7 +101,6 @@ impl Target {
             scraper,
             _discovered: discovered,
             read: BTreeMap::new(),
-            delayed: BTreeMap::new(),
         }
     }
 
@@ -128,8 +127,7 @@ impl Target {
             self.read_and_check().await?;
             let scrapes = scrapes_in(&self.read);
             let Some(missing) = (0..=served).find(|number| !scrapes.contains_key(number)) else {
-                self.shared.world.coverage.note(Event::PageCompared);
-                return check_complete(&self.endpoint.0.lock().pages, self.tracks_staleness, &self.read, &self.delayed);
+                return self.compare_with_model();
             };
             ensure!(self.shared.clock.now() < until, "scrape {missing} of {served} is not delivered");
         }
@@ -165,18 +163,17 @@ impl Target {
                 ensure!(now.get(time) == Some(value), "{series} had {value:?} at {time}, and now {:?}", now.get(time));
             }
         }
-        self.note_delayed(&read);
         self.read = read;
         check_served(&self.endpoint.0.lock().pages, &self.read)
     }
 
-    fn note_delayed(&mut self, read: &Samples) {
-        let cut_end_ms = (self.shared.clock.wall_ms() - WINDOW_MS / 2) / WINDOW_MS * WINDOW_MS;
-        for (series, samples) in read {
-            let is_new = |time| self.read.get(series).is_none_or(|known| !known.contains_key(time));
-            let delayed = samples.range(..cut_end_ms).filter(|(time, _)| is_new(*time));
-            self.delayed.entry(series.clone()).or_default().extend(delayed);
-        }
+    fn compare_with_model(&self) -> anyhow::Result<()> {
+        let world = &self.shared.world;
+        world.coverage.note(Event::PageCompared);
+        let drops = Drops::of_ring(&self.name, &world.shard_logs.commands());
+        let out_of_order = check_complete(&self.endpoint.0.lock().pages, self.tracks_staleness, &self.read, &drops)?;
+        world.coverage.add(Event::StoredOutOfOrder, out_of_order);
+        Ok(())
     }
 
     fn report(&self, checked: anyhow::Result<()>) {

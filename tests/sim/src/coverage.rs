@@ -76,6 +76,8 @@ pub enum Event {
     RemoteScrapeRead,
     /// The series of a page with timestamps and changing lines were compared with the model.
     PageCompared,
+    /// A shard had dropped such a series, and stored a sample of its backlog out of order.
+    StoredOutOfOrder,
     /// A write was acknowledged.
     Acknowledged,
     /// The outcome of a write is unknown.
@@ -88,6 +90,8 @@ pub enum Event {
     NewTerm,
     /// A block was added to the catalog.
     BlockShipped,
+    /// A block overlaps an earlier one, because it has samples that arrived after their cut.
+    BacklogShipped,
     /// Blocks or runs were replaced by new runs.
     RunsReplaced,
     /// A compactor paused for longer than its lease.

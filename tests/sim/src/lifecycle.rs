@@ -3,10 +3,10 @@
 //! A deleted sample never comes back, whatever job was under way, and no other sample is lost.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{DAY_MS, Deletion, FOREVER_MS, Hold, LifecycleChange, Policy, PolicyRule, day_of};
+use cluster_state::{DAY_MS, Deletion, FOREVER_MS, LifecycleChange, Policy, PolicyRule, day_of};
 use compactor::{Destination, Sorter};
 use engine::{Engine, EngineOptions, QueryRequest, Resolution, Value};
 use frontend::{Frontend, FrontendConfig};
@@ -50,8 +50,6 @@ pub(crate) struct Lifecycle {
     /// What deletions and the rule cover. Nothing is written there any more, because they apply for an unknown time.
     covered: Mutex<Vec<(u32, TimeRange)>>,
     policy: Mutex<Option<Policy>>,
-    /// The holds of the first state of retention that the reader has seen.
-    first_holds: OnceLock<BTreeSet<Hold>>,
 }
 
 impl Lifecycle {
@@ -75,16 +73,12 @@ impl Lifecycle {
             known: Mutex::default(),
             covered: Mutex::default(),
             policy: Mutex::default(),
-            first_holds: OnceLock::new(),
         });
         let reading = lifecycle.clone();
         tasks.spawn_until_stopped("second querier", async move {
             loop {
                 reading.shared.clock.sleep(reading.shared.rng.duration(Duration::ZERO, Duration::from_secs(2))).await;
                 reading.check(Resolution::Exact).await;
-                if let Some(retention) = &reading.reader.client.state().lifecycle.retention {
-                    reading.first_holds.get_or_init(|| retention.holds.clone());
-                }
             }
         });
         lifecycle.set_policy(|policy| policy.hourly_ms = Some(FOREVER_MS)).await;
@@ -106,7 +100,6 @@ impl Lifecycle {
     pub(crate) async fn finish(&self) {
         let tenant = &self.samples.tenant;
         let days = self.samples.days;
-        self.confirm_first_time().await;
         self.settle().await;
         self.set_policy(|policy| policy.raw_ms = DAY_MS).await;
         let has_no_runs = || self.reader.client.state().runs.overlapping(tenant, days).all(|it| it.run_count == 0);
@@ -116,18 +109,6 @@ impl Lifecycle {
         self.delete(TARGETS - 1, first_day, false).await;
         self.settle().await;
         self.shared.world.coverage.note(Event::RawDropped);
-    }
-
-    /// Confirms the time as an operator would, if retention has begun with a hold for the clock.
-    ///
-    /// If the last block has only old samples at the first check, retention compares the time with the clock of the bucket.
-    /// The bucket in memory has the clock of the host, which does not agree with the simulated one.
-    async fn confirm_first_time(&self) {
-        if self.first_holds.get().is_some_and(|holds| holds.contains(&Hold::Clock)) {
-            let Shared { world, clock, .. } = &self.shared;
-            let cluster_id = self.reader.client.state().cluster_id;
-            self.retry(async || retention::confirm_time(&world.bucket, cluster_id, clock.wall_ms()).await).await;
-        }
     }
 
     async fn settle(&self) {

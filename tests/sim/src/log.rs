@@ -7,11 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use model::ShardId;
 use parking_lot::Mutex;
 use raftlog::{Completion, GroupState, LogDevice, LogLost, MemoryDevice, Write};
 use stdx::{Clock, Rng, Tasks};
 
-use crate::{Bug, Coverage, Event};
+use crate::{Bug, Coverage, Event, ShardLogs};
 
 /// The log device of a machine. Synced writes survive. Handles fail once their process has ended.
 #[derive(Clone)]
@@ -23,6 +24,7 @@ struct Hardware {
     rng: Rng,
     tasks: Tasks,
     coverage: Coverage,
+    shard_logs: ShardLogs,
 }
 
 struct State {
@@ -55,7 +57,7 @@ const DELAYED_SYNC: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs
 
 impl SimLog {
     /// An empty device without latency.
-    pub fn new(clock: Clock, rng: Rng, coverage: Coverage, bug: Bug) -> Self {
+    pub fn new(clock: Clock, rng: Rng, coverage: Coverage, shard_logs: ShardLogs, bug: Bug) -> Self {
         let state = State {
             boot: 0,
             seen: MemoryDevice::new(),
@@ -69,7 +71,7 @@ impl SimLog {
             holes: BTreeMap::new(),
             terms: BTreeMap::new(),
         };
-        Self(Arc::new(Hardware { state: Mutex::new(state), clock, rng, tasks: Tasks::new(), coverage }))
+        Self(Arc::new(Hardware { state: Mutex::new(state), clock, rng, tasks: Tasks::new(), coverage, shard_logs }))
     }
 
     /// Sets the shortest and the longest time of a synced write.
@@ -130,6 +132,9 @@ impl SimLog {
     }
 
     fn submit(&self, boot: u64, write: Write, done: Completion) {
+        if let Write::Append { group, entries, .. } = &write {
+            self.0.shard_logs.note(ShardId(*group), entries);
+        }
         let mut state = self.0.state.lock();
         if state.boot != boot {
             drop(state);

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use stdx::{Clock, Rng, TimeSource};
 
-use crate::{Bug, Coverage, SimDisk, SimLog};
+use crate::{Bug, Coverage, ShardLogs, SimDisk, SimLog};
 
 /// The disks and the clock of a node.
 #[derive(Clone)]
@@ -20,10 +20,10 @@ pub struct Machine {
 
 impl Machine {
     /// A new machine whose clock follows `time`.
-    pub fn new(time: &Clock, rng: &Rng, coverage: &Coverage, bug: Bug) -> Self {
+    pub fn new(time: &Clock, rng: &Rng, coverage: &Coverage, shard_logs: &ShardLogs, bug: Bug) -> Self {
         Self {
             disk: SimDisk::new(rng.fork()),
-            log: SimLog::new(time.clone(), rng.fork(), coverage.clone(), bug),
+            log: SimLog::new(time.clone(), rng.fork(), coverage.clone(), shard_logs.clone(), bug),
             clock: SkewedClock { time: time.clone(), ahead_ms: Arc::default() },
         }
     }

@@ -44,7 +44,7 @@ const RECOVERY: Duration = Duration::from_secs(60);
 /// How long the recovered cluster is written to before the final checks.
 const FINAL_WRITES: Duration = Duration::from_secs(5);
 /// The duration of a block. It is short, so that blocks are cut, shipped and dropped during the faults.
-pub(crate) const WINDOW_MS: i64 = 20_000;
+const WINDOW_MS: i64 = 20_000;
 
 /// The outcome of a simulation run.
 pub struct RunOutcome {
@@ -140,8 +140,9 @@ async fn run_plan(plan: Plan, bug: Bug) -> RunOutcome {
 
 async fn run_cluster(shared: &Shared, cluster: Arc<Cluster>, plan: Plan) {
     let tasks = Tasks::new();
-    let watcher = Watcher::new(shared.clone(), cluster.clone(), &plan);
-    tasks.spawn_until_stopped("watcher", async move { watcher.run().await });
+    let watcher = Arc::new(Watcher::new(shared.clone(), cluster.clone(), &plan));
+    let watching = watcher.clone();
+    tasks.spawn_until_stopped("watcher", async move { watching.run().await });
     if plan.has_compaction {
         crate::compactors::start(shared, &tasks);
     }
@@ -187,7 +188,7 @@ async fn run_cluster(shared: &Shared, cluster: Arc<Cluster>, plan: Plan) {
         writing.run_until(shared.clock.now() + FINAL_WRITES).await;
         OptionFuture::from(queries.as_deref().map(LongQueries::finish)).await;
         OptionFuture::from(lifecycle.as_deref().map(Lifecycle::finish)).await;
-        crate::invariants::check_at_end(shared, &cluster, &plan).await;
+        watcher.check_at_end().await;
     }
     tasks.stop();
     tasks.wait().await;

@@ -19,7 +19,7 @@ use transport::{Nodes, RequestIdentity};
 
 use crate::bucket::{Files, memory_bucket};
 use crate::workers::Threads;
-use crate::{Bug, Coverage, Machine, Outage, Wires};
+use crate::{Bug, Coverage, Machine, Outage, ShardLogs, Wires};
 
 /// A node without heartbeats for this long is replaced.
 pub const REPLACE_AFTER: Duration = Duration::from_secs(60);
@@ -42,6 +42,7 @@ pub struct World {
     pub wires: Wires,
     /// The events so far.
     pub coverage: Coverage,
+    pub(crate) shard_logs: ShardLogs,
     pub(crate) names: Vec<String>,
     machines: Mutex<BTreeMap<String, Machine>>,
     bug: Bug,
@@ -97,6 +98,7 @@ impl World {
             retention: watch::Sender::new(Some(Limits::default())),
             wires: Wires::new(clock.clone(), rng.fork()),
             coverage,
+            shard_logs: ShardLogs::default(),
             names: names.iter().map(|name| (*name).to_owned()).collect(),
             machines: Mutex::default(),
             bug,
@@ -115,7 +117,7 @@ impl World {
 
     /// Replaces the disk of a node by an empty one.
     pub fn wipe(&self, name: &str) {
-        let machine = Machine::new(&self.clock, &self.rng, &self.coverage, self.bug);
+        let machine = Machine::new(&self.clock, &self.rng, &self.coverage, &self.shard_logs, self.bug);
         self.machines.lock().insert(name.to_owned(), machine);
     }
 

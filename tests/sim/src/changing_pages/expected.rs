@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{bail, ensure};
 
+use super::drops::{Drops, Stored};
 use super::page::{Line, NUMBER};
 
 /// Values by series and time. `None` is a staleness marker.
@@ -34,49 +35,69 @@ pub(super) fn check_served(pages: &[Vec<Line>], read: &Samples) -> anyhow::Resul
     Ok(())
 }
 
-/// Checks that an answer has exactly the samples and the staleness markers of its scrapes.
+/// Checks that an answer has exactly the samples and the staleness markers of its scrapes. Returns how many are out of order.
 pub(super) fn check_complete(
     pages: &[Vec<Line>],
     tracks_staleness: bool,
     read: &Samples,
-    delayed: &Samples,
-) -> anyhow::Result<()> {
-    let expected = stored(pages, &scrapes_in(read), tracks_staleness, delayed);
-    let surplus = only_in(read, &expected);
-    let missing = only_in(&expected, read);
+    drops: &Drops,
+) -> anyhow::Result<u64> {
+    let mut model = Model { read, drops, stored: Samples::new(), newest: BTreeMap::new(), out_of_order: 0 };
+    model.scrape_all(pages, tracks_staleness);
+    let surplus = only_in(read, &model.stored);
+    let missing = only_in(&model.stored, read);
     if !surplus.is_empty() || !missing.is_empty() {
         bail!("missing: {}; unexpected: {}", summary(&missing), summary(&surplus));
     }
-    Ok(())
+    Ok(model.out_of_order)
 }
 
-/// A sample or a marker is stored if it is the newest of its series. A shard that has dropped a series accepts its backlog
-/// without knowing its newest sample, so the `delayed` ones may be out of order.
-///
-/// A series that is on the page is alive, even if its sample is refused. Prometheus writes a staleness marker then.
-fn stored(pages: &[Vec<Line>], scrapes: &BTreeMap<usize, i64>, tracks_staleness: bool, delayed: &Samples) -> Samples {
-    let mut stored = Samples::new();
-    let mut append = |series: &str, time: i64, value| {
-        let samples = stored.entry(series.to_owned()).or_default();
-        let is_delayed = delayed.get(series).and_then(|samples| samples.get(&time)) == Some(&value);
-        if is_delayed || samples.last_key_value().is_none_or(|(last, _)| *last < time) {
-            samples.entry(time).or_insert(value);
-        }
-    };
-    let mut alive = BTreeSet::<&str>::new();
-    for (number, scrape_ms) in scrapes {
-        let before = std::mem::take(&mut alive);
-        for line in &pages[*number] {
-            append(&line.series, line.time_ms.unwrap_or(*scrape_ms), Some(line.value));
-            if tracks_staleness || line.time_ms.is_none() {
-                alive.insert(&line.series);
+/// What the scrapes of an answer must have stored.
+struct Model<'a> {
+    read: &'a Samples,
+    drops: &'a Drops,
+    stored: Samples,
+    /// The sample that the shard takes for the newest one of each series.
+    newest: BTreeMap<&'a str, Stored>,
+    out_of_order: u64,
+}
+
+impl<'a> Model<'a> {
+    /// A series that is on the page is alive, even if its sample is refused. Prometheus writes a staleness marker then.
+    fn scrape_all(&mut self, pages: &'a [Vec<Line>], tracks_staleness: bool) {
+        let mut alive = BTreeSet::<&str>::new();
+        for (number, scrape_ms) in scrapes_in(self.read) {
+            let before = std::mem::take(&mut alive);
+            for line in &pages[number] {
+                let time_ms = line.time_ms.unwrap_or(scrape_ms);
+                self.append(&line.series, Stored { time_ms, scrape_ms }, Some(line.value));
+                if tracks_staleness || line.time_ms.is_none() {
+                    alive.insert(&line.series);
+                }
+            }
+            for series in before.difference(&alive) {
+                self.append(series, Stored { time_ms: scrape_ms, scrape_ms }, None);
             }
         }
-        for series in before.difference(&alive) {
-            append(series, *scrape_ms, None);
-        }
     }
-    stored
+
+    /// A sample or a marker must be stored if it is the newest of its series. It may also be stored if the shard has dropped the
+    /// newer ones before it arrived.
+    fn append(&mut self, series: &'a str, sample: Stored, value: Option<f64>) {
+        let Stored { time_ms, scrape_ms } = sample;
+        let samples = self.stored.entry(series.to_owned()).or_default();
+        if samples.last_key_value().is_some_and(|(last_ms, _)| *last_ms >= time_ms) {
+            let newest = self.newest[series];
+            let looks_newest = newest.time_ms < time_ms || self.drops.has_dropped(newest, scrape_ms);
+            let is_read = self.read.get(series).and_then(|read| read.get(&time_ms)) == Some(&value);
+            if !looks_newest || !is_read || samples.contains_key(&time_ms) {
+                return;
+            }
+            self.out_of_order += 1;
+        }
+        samples.insert(time_ms, value);
+        self.newest.insert(series, sample);
+    }
 }
 
 /// Describes the samples that `other` lacks, in the order of their times.
@@ -99,5 +120,46 @@ fn summary(samples: &[String]) -> String {
         [] => "nothing".to_owned(),
         [only] => only.clone(),
         [first, .., last] => format!("{} samples from {first} to {last}", samples.len()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::ShardId;
+    use proto::entry::entry::Entry as Command;
+    use proto::entry::record::Record as Body;
+    use proto::entry::{Batch, Record, Scrape, Shipped};
+
+    use super::*;
+
+    fn scraped(timestamp_ms: i64) -> (ShardId, Command) {
+        let record = Some(Body::Scrape(Scrape { timestamp_ms, ..Scrape::default() }));
+        let records = vec![Record { ring: "ring".to_owned(), record, ..Record::default() }];
+        (ShardId(1), Command::Batch(Batch { records, ..Batch::default() }))
+    }
+
+    fn dropped(shard: u32, drop_before_ms: i64) -> (ShardId, Command) {
+        (ShardId(shard), Command::Shipped(Shipped { drop_before_ms, ..Shipped::default() }))
+    }
+
+    /// Whether an answer may have the sample of 80 ms, which was scraped after that of 90 ms.
+    fn allows_out_of_order(commands: &[(ShardId, Command)]) -> bool {
+        let page = |number: f64, time_ms| {
+            let timed = Line { series: "timed".to_owned(), value: 7.0, time_ms: Some(time_ms) };
+            vec![Line { series: NUMBER.to_owned(), value: number, time_ms: None }, timed]
+        };
+        let numbers = [(100, Some(0.0)), (200, Some(1.0))].into();
+        let timed = [(80, Some(7.0)), (90, Some(7.0))].into();
+        let read = [(NUMBER.to_owned(), numbers), ("timed".to_owned(), timed)].into();
+        check_complete(&[page(0.0, 90), page(1.0, 80)], false, &read, &Drops::of_ring("ring", commands)).is_ok()
+    }
+
+    #[test]
+    fn only_the_drop_of_the_newer_sample_excuses_one_that_is_out_of_order() {
+        assert!(allows_out_of_order(&[scraped(100), dropped(1, 91), scraped(200)]));
+        assert!(!allows_out_of_order(&[scraped(100), dropped(1, 90), scraped(200)]), "the newer one is kept");
+        assert!(!allows_out_of_order(&[scraped(100), dropped(2, 91), scraped(200)]), "another shard drops");
+        assert!(!allows_out_of_order(&[dropped(1, 91), scraped(100), scraped(200)]), "both arrive after the drop");
+        assert!(!allows_out_of_order(&[scraped(100), scraped(200), dropped(1, 91)]), "both arrive before the drop");
     }
 }

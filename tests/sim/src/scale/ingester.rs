@@ -18,7 +18,7 @@ use tonic::service::Routes;
 use transport::{Nodes, RequestIdentity, serve};
 
 use super::{Env, REPLICAS, SHRINK_AFTER, ZONES};
-use crate::{Bug, Coverage, Machine};
+use crate::{Bug, Coverage, Machine, ShardLogs};
 
 const REPLACE_AFTER: Duration = Duration::from_secs(10);
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
@@ -44,7 +44,7 @@ impl LightIngester {
         let address = name(number);
         let zone = number % ZONES;
         let Env { clock, rng, .. } = &env;
-        let machine = Machine::new(clock, rng, &Coverage::default(), Bug::NONE);
+        let machine = Machine::new(clock, rng, &Coverage::default(), &ShardLogs::default(), Bug::NONE);
         let net = env.wires.at(&address);
         let nodes = Nodes::new(net.clone(), RequestIdentity::new());
         let disk = machine.disk.open();

@@ -1,0 +1,59 @@
+//! Finds in the logs of shards when they may have dropped a series, and with it the time of its newest sample.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+use model::ShardId;
+use proto::entry::entry::Entry as Command;
+use proto::entry::record::Record as Body;
+
+use crate::shard_logs::records_of;
+
+/// The order in which the scrapes of one target were logged, and in which their shards dropped data.
+#[derive(Default)]
+pub(super) struct Drops {
+    /// The positions of the first and the last copy of each scrape, by its time in ms.
+    scrapes: BTreeMap<i64, RangeInclusive<usize>>,
+    /// The time in ms before which data were dropped, by the position of that entry.
+    dropped_before: BTreeMap<usize, i64>,
+}
+
+/// A sample that a shard has stored.
+#[derive(Clone, Copy)]
+pub(super) struct Stored {
+    pub(super) time_ms: i64,
+    /// The time of the scrape that had it.
+    pub(super) scrape_ms: i64,
+}
+
+impl Drops {
+    /// Those of the only target of a ring.
+    pub(super) fn of_ring(ring: &str, commands: &[(ShardId, Command)]) -> Self {
+        let mut drops = Self::default();
+        let mut shards = BTreeSet::new();
+        for (position, (shard, command)) in commands.iter().enumerate() {
+            for record in records_of(command).iter().filter(|record| record.ring == ring) {
+                let Some(Body::Scrape(scrape)) = &record.record else { continue };
+                let copies = drops.scrapes.entry(scrape.timestamp_ms).or_insert(position..=position);
+                *copies = *copies.start()..=position;
+                shards.insert(*shard);
+            }
+        }
+        for (position, (shard, command)) in commands.iter().enumerate() {
+            if let Command::Shipped(shipped) = command
+                && shards.contains(shard)
+            {
+                drops.dropped_before.insert(position, shipped.drop_before_ms);
+            }
+        }
+        drops
+    }
+
+    /// Whether a shard has dropped the window of a sample after it was stored, and before a scrape arrived.
+    pub(super) fn has_dropped(&self, sample: Stored, scrape_ms: i64) -> bool {
+        let stored = *self.scrapes[&sample.scrape_ms].start();
+        let arrived = *self.scrapes[&scrape_ms].end();
+        let mut between = self.dropped_before.range(stored..arrived.max(stored));
+        between.any(|(_, before_ms)| sample.time_ms < *before_ms)
+    }
+}

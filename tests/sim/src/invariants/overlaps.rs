@@ -1,0 +1,80 @@
+//! The blocks of a shard and a tenant do not overlap, unless the later one begins with a sample that arrived after the cut of the
+//! earlier one.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use cluster_state::Block;
+use model::{BlockId, ShardId, TenantId};
+use proto::entry::Record;
+use proto::entry::entry::Entry as Command;
+use proto::entry::record::Record as Body;
+
+use crate::Event;
+use crate::shard_logs::records_of;
+use crate::simulation::Shared;
+
+/// All blocks that the catalog has had, also those that are merged by now.
+#[derive(Default)]
+pub(super) struct Overlaps(BTreeMap<BlockId, Arc<Block>>);
+
+impl Overlaps {
+    pub(super) fn look(&mut self, shared: &Shared) {
+        let state = shared.outsider.client.state();
+        self.0.extend(state.blocks.iter().map(|(id, block)| (*id, block.clone())));
+    }
+
+    pub(super) fn check(&mut self, shared: &Shared) {
+        self.look(shared);
+        let commands = shared.world.shard_logs.commands();
+        let mut blocks: Vec<&Block> = self.0.values().map(Arc::as_ref).collect();
+        blocks.sort_by_key(|block| block.cut);
+        for (at, block) in blocks.iter().enumerate() {
+            let Some(earlier) = blocks[..at].iter().rfind(|earlier| overlap(earlier, block)) else { continue };
+            let start_ms = block.range.start().as_ms();
+            if late_times(&commands, earlier, block).contains(&start_ms) {
+                shared.world.coverage.note(Event::BacklogShipped);
+            } else {
+                shared.violated(format!(
+                    "{} overlaps {}, but its first sample, of {start_ms}, did not arrive after cut {}",
+                    block.key, earlier.key, earlier.cut
+                ));
+            }
+        }
+    }
+}
+
+fn overlap(earlier: &Block, later: &Block) -> bool {
+    let is_same_source = earlier.shard == later.shard && earlier.tenant == later.tenant;
+    is_same_source && !later.range.is_empty() && later.range.start() < earlier.range.end()
+}
+
+/// The times of the samples that may be late, and that the shard of two blocks has logged between their cuts.
+fn late_times(commands: &[(ShardId, Command)], earlier: &Block, later: &Block) -> BTreeSet<i64> {
+    let log: Vec<&Command> = commands.iter().filter(|(shard, _)| *shard == later.shard).map(|(_, it)| it).collect();
+    let is_cut = |command: &Command, number| matches!(command, Command::Cut(cut) if cut.cut == number);
+    let first = log.iter().position(|command| is_cut(command, earlier.cut));
+    let last = log.iter().rposition(|command| is_cut(command, later.cut));
+    let between = first.zip(last).and_then(|(first, last)| log.get(first..last)).unwrap_or_default();
+    let records = between.iter().flat_map(|command| records_of(command));
+    records.filter(|record| record.tenant == later.tenant.as_str() && may_be_late(record)).flat_map(times_of).collect()
+}
+
+/// The simulation's own writers, which have the default tenant and no ring, give up before the cut of a sample is due.
+fn may_be_late(record: &Record) -> bool {
+    record.tenant != TenantId::DEFAULT || !record.ring.is_empty()
+}
+
+fn times_of(record: &Record) -> Vec<i64> {
+    match &record.record {
+        Some(Body::Scrape(scrape)) => {
+            let offsets = record::decode_times(scrape, cluster_state::FEATURE_LEVEL).unwrap();
+            offsets.iter().map(|(_, offset)| scrape.timestamp_ms + offset).chain([scrape.timestamp_ms]).collect()
+        }
+        Some(Body::Samples(samples)) => {
+            let pushed = record::decode_samples(samples).unwrap();
+            pushed.iter().flat_map(|series| series.samples).map(|(time, _)| *time).collect()
+        }
+        _ => Vec::new(),
+    }
+}
