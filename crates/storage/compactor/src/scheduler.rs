@@ -1,12 +1,12 @@
 //! Plans jobs, hands their tasks to workers, and commits the results.
 
 mod board;
+mod failures;
 mod periods;
 mod read_back;
 mod removed;
 
 use std::collections::{BTreeSet, VecDeque};
-use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,13 +17,13 @@ use futures::future::BoxFuture;
 use model::{BlockId, TimeRange};
 use parking_lot::Mutex;
 use proto::compaction as wire;
-use runs::{Editor, LeaderCatalog, RemovedRecords, RunsError};
+use runs::{Editor, LeaderCatalog, Manifest, RemovedRecords, RunsError};
 use stdx::{Clock, CpuPool, Instant, Rng, event};
 use telemetry::Registry;
 use tokio::sync::{Notify, watch};
 use transport::{ErrorKind, RpcError};
 
-use self::board::Board;
+use self::board::{Board, Failure};
 use self::periods::{IdlePeriods, interval_of};
 use crate::job::{Input, Job, ResultsError};
 use crate::metrics::SchedulerMetrics;
@@ -99,8 +99,13 @@ impl Scheduler {
             let now = self.env.clock.now();
             let new = || Board::new(self.settings, state.cluster_id, self.metrics.clone(), now);
             self.board.lock().get_or_insert_with(new).expire(now);
+            while let Some((job, failure)) = self.with_board(Board::take_failed).flatten() {
+                self.fail(&job, failure, &mut planning.removed).await;
+            }
             while let Some((job, results)) = self.with_board(Board::take_finished).flatten() {
-                self.commit(&job, results, &mut planning.removed).await;
+                if let Err(failure) = self.commit(&job, results, &mut planning.removed).await {
+                    self.fail(&job, failure, &mut planning.removed).await;
+                }
             }
             // Plans must see what was just committed.
             let Some((state, now_ms)) = self.env.catalog.leading().await else { continue };
@@ -149,7 +154,7 @@ impl Scheduler {
         for job in jobs {
             // The job could not be committed, and each attempt would leave its files behind.
             if let Err(error @ RunsError::Damaged { .. }) = self.load_manifests(state, &job).await {
-                self.with_board(|board| board.fail(&job, &error.to_string(), self.env.clock.now()));
+                self.fail(&job, Failure { what: error.to_string(), damaged: None }, &mut planning.removed).await;
                 continue;
             }
             // If the largest input can't be read, a single task finds out why.
@@ -176,28 +181,25 @@ impl Scheduler {
     }
 
     /// Loads the manifests that a job may change.
-    async fn load_manifests(&self, state: &ClusterState, job: &Job) -> Result<(), RunsError> {
+    async fn load_manifests(&self, state: &ClusterState, job: &Job) -> Result<Vec<Arc<Manifest>>, RunsError> {
         let periods = period_of(job.range().start())..=period_of(job.range().end());
         let all = state.runs.overlapping(&job.tenant, TimeRange::ALL);
         let references: Vec<_> = all.filter(|reference| periods.contains(&reference.period())).cloned().collect();
+        let mut manifests = Vec::new();
         for reference in references {
-            self.env.editor.manifests().load(&reference).await?;
+            manifests.push(self.env.editor.manifests().load(&reference).await?);
         }
-        Ok(())
+        Ok(manifests)
     }
 
-    async fn commit(&self, job: &Job, results: Vec<wire::Done>, removed: &mut RemovedRecords) {
-        let fail = |error: &dyn Error| {
-            self.with_board(|board| board.fail(job, &stdx::error_chain(error), self.env.clock.now()));
-        };
+    async fn commit(&self, job: &Job, results: Vec<wire::Done>, removed: &mut RemovedRecords) -> Result<(), Failure> {
         let edit = match self.checked_edit(job, results).await {
             Ok(Some(edit)) => edit,
-            Ok(None) => return,
+            Ok(None) => return Ok(()),
             Err(error @ ResultsError::DamagedAggregates { id, .. }) => {
-                self.with_board(|board| board.note_damage(job, id, error.to_string(), self.env.clock.now()));
-                return;
+                return Err(Failure { what: error.to_string(), damaged: Some(id) });
             }
-            Err(error) => return fail(&error),
+            Err(error) => return Err(Failure { what: stdx::error_chain(&error), damaged: None }),
         };
         match self.commit_edit(job, edit.clone(), removed).await {
             Ok(()) => {
@@ -212,8 +214,9 @@ impl Scheduler {
             }
             // Retention or a deletion has intervened. The remaining inputs are planned again.
             Err(RunsError::Gone(_) | RunsError::Held | RunsError::Abandoned) => {}
-            Err(error) => fail(&error),
+            Err(error) => return Err(Failure { what: stdx::error_chain(&error), damaged: None }),
         }
+        Ok(())
     }
 
     fn new_id(&self) -> BlockId {

@@ -12,7 +12,7 @@ use runs::RunKeys;
 use stdx::Instant;
 
 use crate::Settings;
-use crate::job::{Job, Origin};
+use crate::job::{Input, Job, Origin};
 use crate::metrics::SchedulerMetrics;
 
 /// A job is given up after this time: files that no manifest lists are deleted when they are a day old.
@@ -31,6 +31,8 @@ pub(super) struct Board {
     keys: RunKeys,
     metrics: SchedulerMetrics,
     jobs: Vec<Planned>,
+    /// The jobs that have failed, until the scheduler has checked whether they were still needed.
+    failed: Vec<(Job, Failure)>,
     /// By their incarnations.
     workers: BTreeMap<u64, Member>,
     /// When a compactor has last sent a request, or else when this node became the leader.
@@ -39,11 +41,19 @@ pub(super) struct Board {
     postponed: BTreeMap<BlockId, Instant>,
     /// The inputs that can't be read, with the time and the reason.
     damaged: BTreeMap<BlockId, (Instant, String)>,
-    /// The same for removed data, with the reason. They are no failure if their undo period has ended.
-    unreadable_removed: BTreeMap<BlockId, String>,
+    /// The removed data that can't be read, until their records are given up.
+    unreadable_removed: BTreeSet<BlockId>,
     completed_jobs: u64,
     failed_jobs: u64,
     last_error: Option<(Instant, String)>,
+}
+
+/// Why a job has failed.
+pub(super) struct Failure {
+    /// For a person.
+    pub(super) what: String,
+    /// What the job needs, and is damaged or missing.
+    pub(super) damaged: Option<BlockId>,
 }
 
 struct Planned {
@@ -77,11 +87,12 @@ impl Board {
             keys: RunKeys(cluster_id),
             metrics,
             jobs: Vec::new(),
+            failed: Vec::new(),
             workers: BTreeMap::new(),
             compactor_seen: now,
             postponed: BTreeMap::new(),
             damaged: BTreeMap::new(),
-            unreadable_removed: BTreeMap::new(),
+            unreadable_removed: BTreeSet::new(),
             completed_jobs: 0,
             failed_jobs: 0,
             last_error: None,
@@ -90,8 +101,8 @@ impl Board {
 
     /// The inputs that a plan must not use: busy ones and damaged ones. `None` while planned jobs wait for a worker.
     pub(super) fn excluded_inputs(&self) -> Option<(BTreeSet<BlockId>, BTreeSet<BlockId>)> {
-        let planned = self.jobs.iter().flat_map(|planned| planned.job.held_ids());
-        let busy = || planned.chain(self.postponed.keys().copied()).collect();
+        let jobs = self.jobs.iter().map(|planned| &planned.job).chain(self.failed.iter().map(|(job, _)| job));
+        let busy = || jobs.flat_map(Job::held_ids).chain(self.postponed.keys().copied()).collect();
         self.jobs
             .iter()
             .all(|planned| planned.begun.is_some())
@@ -121,7 +132,7 @@ impl Board {
         match (own, outcome) {
             (_, None) if !task.is_empty() => return wire::WorkReply { continues: own.is_some(), ..reply },
             (Some((job, task)), Some(Outcome::Done(done))) => self.jobs[job].tasks[task].1 = TaskState::Done(done),
-            (Some((job, _)), Some(Outcome::Failed(failed))) => self.fail_task(job, failed, now),
+            (Some((job, _)), Some(Outcome::Failed(failed))) => self.fail_task(job, failed),
             _ => {}
         }
         // The worker is idle, so the reply that gave it such a task was lost.
@@ -160,30 +171,19 @@ impl Board {
         })
     }
 
-    fn fail_task(&mut self, job: usize, failed: wire::Failed, now: Instant) {
+    fn fail_task(&mut self, job: usize, failed: wire::Failed) {
         let job = self.jobs.remove(job).job;
-        match failed.damaged_input.and_then(|input| job.inputs.get(input as usize)) {
-            Some(input) => self.note_damage(&job, input.id(), failed.message, now),
-            None => self.fail(&job, &failed.message, now),
-        }
+        let damaged = failed.damaged_input.and_then(|input| job.inputs.get(input as usize)).map(Input::id);
+        self.failed.push((job, Failure { what: failed.message, damaged }));
     }
 
-    /// Records that a job has failed because something that it needs is damaged or missing.
-    pub(super) fn note_damage(&mut self, job: &Job, id: BlockId, what: String, now: Instant) {
-        let message = format!("merge {job}: {what}");
-        match job.origin {
-            Origin::Catalog => {
-                self.note_failure(message, now);
-                self.damaged.insert(id, (now, what));
-            }
-            Origin::Removed => {
-                self.unreadable_removed.insert(id, message);
-            }
-        }
+    /// Removes a job of which a worker has reported a failure.
+    pub(super) fn take_failed(&mut self) -> Option<(Job, Failure)> {
+        self.failed.pop()
     }
 
     /// The removed data that jobs have failed to read since the last call.
-    pub(super) fn take_unreadable_removed(&mut self) -> BTreeMap<BlockId, String> {
+    pub(super) fn take_unreadable_removed(&mut self) -> BTreeSet<BlockId> {
         std::mem::take(&mut self.unreadable_removed)
     }
 
@@ -201,7 +201,7 @@ impl Board {
             self.jobs.iter().enumerate().find_map(|(at, job)| Some((at, job.why_given_up(now)?)))
         {
             let job = self.jobs.remove(at).job;
-            self.fail(&job, why, now);
+            self.fail(&job, Failure { what: why.to_owned(), damaged: None }, now);
         }
     }
 
@@ -220,10 +220,14 @@ impl Board {
         self.metrics.completed_jobs.inc();
     }
 
-    /// Records that a job has failed, and lets its inputs wait for a while.
-    pub(super) fn fail(&mut self, job: &Job, why: &str, now: Instant) {
-        self.postponed.extend(job.inputs.iter().map(|input| (input.id(), now)));
-        self.note_failure(format!("merge {job}: {why}"), now);
+    /// Records that a job has failed, and keeps the next plans from repeating it at once.
+    pub(super) fn fail(&mut self, job: &Job, Failure { what, damaged }: Failure, now: Instant) {
+        self.note_failure(format!("merge {job}: {what}"), now);
+        match (damaged, job.origin) {
+            (None, _) => self.postponed.extend(job.inputs.iter().map(|input| (input.id(), now))),
+            (Some(id), Origin::Catalog) => drop(self.damaged.insert(id, (now, what))),
+            (Some(id), Origin::Removed) => self.unreadable_removed.extend([id]),
+        }
     }
 
     pub(super) fn note_failure(&mut self, message: String, now: Instant) {

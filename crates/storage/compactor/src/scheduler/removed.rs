@@ -1,5 +1,7 @@
 //! The part of the scheduler in the undo: jobs remove nothing during a hold, and deletions reach the removed data.
 
+use std::sync::Arc;
+
 use cluster_state::ClusterState;
 use runs::{Edit, Filter, RemovedRecord, RemovedRecords, RunsError};
 
@@ -33,10 +35,9 @@ impl Scheduler {
         let editor = &self.env.editor;
         let unreadable = self.with_board(Board::take_unreadable_removed).unwrap_or_default();
         removed.update(editor.manifests().bucket(), &planner.state).await?;
-        let damage_of = |record: &RemovedRecord| record.removed.ids().find_map(|id| unreadable.get(&id));
-        let damaged: Vec<_> = removed.iter().filter_map(|record| Some((record.clone(), damage_of(record)?))).collect();
-        for (record, message) in &damaged {
-            self.with_board(|board| board.note_failure(String::clone(message), self.env.clock.now()));
+        let is_damaged = |record: &&Arc<RemovedRecord>| record.removed.ids().any(|id| unreadable.contains(&id));
+        let damaged: Vec<_> = removed.iter().filter(is_damaged).cloned().collect();
+        for record in &damaged {
             editor.release(planner.state.cluster_id, record, planner.now_ms).await?;
             tracing::warn!(
                 tenant = %record.removed.tenant,

@@ -111,16 +111,24 @@ async fn a_damaged_removed_file_does_not_hold_up_a_deletion() {
     let left: Vec<_> = records().await.iter().map(|record| record.removed.range()).collect();
     assert_eq!(left, [before[1].removed.range()]);
     assert_eq!(cluster.status().damaged, [""; 0]);
+    assert_eq!(cluster.status().failed_jobs, 1, "the damage is reported");
 }
 
-#[tokio::test(start_paused = true)]
-async fn removed_files_that_expire_while_their_job_waits_are_no_damage() {
+/// Deletes a metric from the two older runs, and has no worker for that until their files are gone.
+async fn check_waiting_job(is_removed_before_the_deletion: bool) {
     let (cluster, worker) = with_history().await;
-    set_policy(&cluster, Policy { raw_ms: 7 * DAY_MS, ..Policy::default() }).await;
     worker.stop();
+    let shorten = || set_policy(&cluster, Policy { raw_ms: 7 * DAY_MS, ..Policy::default() });
+    if is_removed_before_the_deletion {
+        shorten().await;
+    }
     let range = TimeRange::new(Timestamp::MIN, Timestamp(cluster.days_ago(8)));
     let request = Deletion::request(9, tenant(), vec![selector("__name__", "m001")], range);
     cluster.meta.change_lifecycle(LifecycleChange::Delete(Deletion { requested_ms: 1, ..request })).await.unwrap();
+    cluster.clock.sleep(MINUTE).await;
+    if !is_removed_before_the_deletion {
+        shorten().await;
+    }
     cluster.clock.sleep(UNDO_PERIOD + 2 * DELAY).await;
     assert!(cluster.status().queued_jobs > 0);
 
@@ -128,4 +136,14 @@ async fn removed_files_that_expire_while_their_job_waits_are_no_damage() {
     cluster.clock.sleep(5 * MINUTE).await;
     let status = cluster.status();
     assert_eq!((status.queued_jobs, status.failed_jobs, status.damaged.len()), (0, 0, 0), "{status:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn removed_files_that_expire_while_their_job_waits_are_no_damage() {
+    check_waiting_job(true).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn runs_that_retention_removes_while_their_job_waits_are_no_damage() {
+    check_waiting_job(false).await;
 }
