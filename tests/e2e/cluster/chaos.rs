@@ -17,8 +17,6 @@ use crate::queries::Queries;
 const TARGETS: usize = 24;
 const INGESTERS: [&str; 3] = ["ingester-1", "ingester-2", "ingester-3"];
 const SCRAPERS: [&str; 2] = ["scraper-1", "scraper-2"];
-/// The number of rounds, unless the variable `CHAOS_ROUNDS` is set.
-const ROUNDS: u64 = 5;
 
 /// A fault of processes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,8 +51,8 @@ impl Fault {
 
 #[test]
 fn acknowledged_samples_survive_random_faults() {
-    let rounds = number("CHAOS_ROUNDS").unwrap_or(ROUNDS);
-    let seed = number("CHAOS_SEED").unwrap_or_else(|| Rng::from_entropy().u64());
+    let rounds = number("CHAOS_ROUNDS").unwrap_or(Fault::ALL.len() as u64);
+    let seed = seed();
     eprintln!("{rounds} rounds, CHAOS_SEED={seed}");
     let rng = Rng::from_seed(seed);
     let fleet = Fleet::start(TARGETS);
@@ -63,7 +61,9 @@ fn acknowledged_samples_survive_random_faults() {
     cluster.wait_for_scrapes(2 * TARGETS);
     let mut tally: BTreeMap<Fault, u64> = BTreeMap::new();
     for round in 0..rounds {
-        let fault = Fault::ALL[rng.below(Fault::ALL.len() as u64) as usize];
+        // The first rounds have each fault once, so that the fixed seed of the short form misses none.
+        let random = Fault::ALL[rng.below(Fault::ALL.len() as u64) as usize];
+        let fault = Fault::ALL.get(round as usize).copied().unwrap_or(random);
         eprintln!("round {round}: {fault:?}");
         let doctor = Doctor::after(tally.get(&fault).copied().unwrap_or(0));
         doctor.expect_health(&cluster);
@@ -100,6 +100,12 @@ fn rolling_restarts_fail_no_query_and_miss_no_tick() {
 
 pub(crate) fn number(variable: &str) -> Option<u64> {
     std::env::var(variable).ok()?.parse().ok()
+}
+
+/// The seed of a test's faults. The short form has a fixed one, and `make chaos`, which sets the rounds, a new one in each run.
+pub(crate) fn seed() -> u64 {
+    let is_long = number("CHAOS_ROUNDS").is_some();
+    number("CHAOS_SEED").unwrap_or_else(|| if is_long { Rng::from_entropy().u64() } else { 1 })
 }
 
 fn inject(cluster: &mut Cluster, fault: Fault, rng: &Rng, doctor: Doctor) {

@@ -2,7 +2,7 @@
 
 use stdx::Rng;
 
-use crate::chaos::number;
+use crate::chaos::{number, seed};
 use crate::cluster::{Cluster, Options, wait_until};
 use crate::fleet::Fleet;
 use crate::handover;
@@ -62,7 +62,7 @@ const SCRAPERS: [usize; 2] = [1, 5];
 fn scaling_scrapers_misses_no_tick() {
     let rounds = number("CHAOS_ROUNDS");
     let (targets, pause_seconds, rounds) = rounds.map_or((SOME, 10, 2), |rounds| (MANY, 60, rounds));
-    let seed = number("CHAOS_SEED").unwrap_or_else(|| Rng::from_entropy().u64());
+    let seed = seed();
     eprintln!("{targets} targets, {rounds} rounds, CHAOS_SEED={seed}");
     let rng = Rng::from_seed(seed);
     let fleet = Fleet::start(targets);
@@ -77,6 +77,8 @@ fn scaling_scrapers_misses_no_tick() {
         let grows = match scrapers.len() {
             few if few <= SCRAPERS[0] => true,
             many if many >= SCRAPERS[1] => false,
+            // The short form adds a scraper, and then removes one.
+            _ if round < 2 => round == 0,
             _ => rng.below(2) == 0,
         };
         if grows {

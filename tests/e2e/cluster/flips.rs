@@ -25,7 +25,7 @@ use stdx::{Clock, Rng};
 use telemetry::Registry;
 use verify::{NodeCheck, check_node};
 
-use crate::chaos::number;
+use crate::chaos::{number, seed};
 use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::fleet::Fleet;
 
@@ -117,7 +117,7 @@ struct Remains {
 #[test]
 fn every_flipped_bit_is_found_or_harmless() {
     let flips = number("CHAOS_ROUNDS").map_or(FLIPS, |rounds| rounds * FLIPS_PER_ROUND);
-    let seed = number("CHAOS_SEED").unwrap_or_else(|| Rng::from_entropy().u64());
+    let seed = seed();
     eprintln!("{flips} flips, CHAOS_SEED={seed}");
     let rng = Rng::from_seed(seed);
     let folder = tempfile::tempdir().unwrap();

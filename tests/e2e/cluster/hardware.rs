@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use stdx::Rng;
 
-use crate::chaos::number;
+use crate::chaos::{number, seed};
 use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::doctor::Doctor;
 use crate::fleet::Fleet;
@@ -29,7 +29,7 @@ fn acknowledged_samples_survive_network_disk_and_clock_faults() {
         return;
     }
     let rounds = number("CHAOS_ROUNDS").unwrap_or(1);
-    let seed = number("CHAOS_SEED").unwrap_or_else(|| Rng::from_entropy().u64());
+    let seed = seed();
     eprintln!("{rounds} rounds, CHAOS_SEED={seed}");
     let fleet = Fleet::start(TARGETS);
     let net = Net::start(MACHINES);

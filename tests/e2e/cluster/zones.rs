@@ -4,7 +4,7 @@
 
 use stdx::Rng;
 
-use crate::chaos::number;
+use crate::chaos::{number, seed};
 use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::doctor::Doctor;
 use crate::fleet::Fleet;
@@ -26,7 +26,7 @@ const ELECTION_MS: i64 = 1000;
 
 #[test]
 fn the_loss_of_a_zone_fails_no_query_and_loses_nothing() {
-    let seed = number("CHAOS_SEED").unwrap_or_else(|| Rng::from_entropy().u64());
+    let seed = seed();
     let rng = Rng::from_seed(seed);
     // In CI one random zone.
     let losses = number("CHAOS_ROUNDS").map_or(1, |rounds| rounds * ZONES.len() as u64);

@@ -65,7 +65,12 @@ def one_ingester(site: Installation) -> None:
     wait_until("the new node has all shards", lambda: all(node in site.replicas(shard) for shard in SHARDS))
     expect(site, shipped=SERIES, recent=SERIES)
 
-    site.run(runbook("RingwoodReplicaDamaged", "ctl rebuild"), SHARD=1, NODE=node)
+    def rebuilds() -> bool:
+        result = site.attempt(runbook("RingwoodReplicaDamaged", "ctl rebuild"), SHARD=1, NODE=node)
+        assert result.returncode == 0 or "has no leader" in result.stdout, result.stdout
+        return result.returncode == 0
+
+    wait_until("the shard has a leader, and its replica is rebuilt", rebuilds)
     added.stop()
     site.run(runbook("RingwoodReplicaDamaged", "ctl verify"), PATH=added.folder / "data")
 
