@@ -1,7 +1,7 @@
 //! Benchmarks of the column codecs: `cargo bench -p ringwood-chunk`.
 //!
 //! Items are samples: 250 Mitem/s are 4 ns per sample. Sizes are printed by
-//! `cargo test -p ringwood-chunk --test sizes -- --nocapture`.
+//! `cargo test -p ringwood-chunk --test chunk sizes:: -- --nocapture`.
 
 #[path = "support/gorilla.rs"]
 mod gorilla;

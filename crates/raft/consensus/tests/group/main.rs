@@ -7,6 +7,7 @@ mod coalesced_heartbeats;
 mod gate;
 mod lagging;
 mod overlaps;
+mod raft_over_grpc;
 
 use std::collections::BTreeSet;
 use std::time::Duration;

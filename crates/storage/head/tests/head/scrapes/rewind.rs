@@ -5,7 +5,7 @@ use model::{Labels, Matcher, TenantId, TimeRange, Timestamp, Value};
 use proto::entry::{Rewind, Shipped};
 use record::{LayoutDefinition, Outcome, PushOptions, PushedSeries, REWINDS};
 
-use crate::support::{reloaded, row_of};
+use crate::scrapes::support::{reloaded, row_of};
 
 const WINDOW: i64 = 7_200_000;
 const NOW: i64 = 10_000 * WINDOW;

@@ -10,7 +10,7 @@ use proto::entry::{Rewind, Shipped};
 use record::{LayoutDefinition, ScrapeRow, TIME_GROUPS};
 use series::{Chunk, Samples, Series, Times};
 
-use crate::support::{reloaded, row_of};
+use crate::scrapes::support::{reloaded, row_of};
 
 const INTERVAL: i64 = 10;
 

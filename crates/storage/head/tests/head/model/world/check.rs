@@ -6,7 +6,7 @@ use model::{Labels, TimeRange, Timestamp, is_stale};
 use series::{Hints, Select, count_series};
 
 use super::{World, with_mark, without_mark};
-use crate::plain::{Plain, PlainSample, newest_before, read_chunks, read_here, wins};
+use crate::model::plain::{Plain, PlainSample, newest_before, read_chunks, read_here, wins};
 
 impl World {
     pub(super) fn all(&self) -> BTreeMap<Labels, Plain> {

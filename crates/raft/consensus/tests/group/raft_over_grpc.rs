@@ -1,7 +1,5 @@
 //! A Raft group over gRPC, on in-memory pipes and on TCP.
 
-#![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
-
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;

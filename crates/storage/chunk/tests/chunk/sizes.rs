@@ -1,14 +1,14 @@
-//! Measures compressed sizes: `cargo test -p ringwood-chunk --test sizes -- --nocapture` prints them.
+//! Measures compressed sizes: `cargo test -p ringwood-chunk --test chunk sizes:: -- --nocapture` prints them.
 
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
-#[path = "../benches/support/gorilla.rs"]
+#[path = "../../benches/support/gorilla.rs"]
 mod gorilla;
-#[path = "../benches/support/latencies.rs"]
+#[path = "../../benches/support/latencies.rs"]
 mod latencies;
-#[path = "../benches/support/mix.rs"]
+#[path = "../../benches/support/mix.rs"]
 mod mix;
-#[path = "../benches/support/page.rs"]
+#[path = "../../benches/support/page.rs"]
 mod page;
 
 use chunk::{floats, histograms, row, times};

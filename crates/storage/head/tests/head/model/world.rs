@@ -9,7 +9,7 @@ use head::{CutContents, Head, HeadLimits, SegmentFile};
 use model::{CounterReset, Histogram, Labels, LayoutHash, STALE_NAN, Span, TargetId, TenantId, Value, is_stale};
 use record::{LayoutChange, LayoutDefinition, Outcome, PushOptions, PushedSeries, RecordResult, ScrapeKind, ScrapeRow};
 
-use crate::plain::{Plain, PlainSample, read_chunks};
+use crate::model::plain::{Plain, PlainSample, read_chunks};
 
 /// The scrape response of a target: series by number, with their values.
 #[derive(Clone, Debug, Default)]

@@ -1,0 +1,4 @@
+//! Tests of valid and invalid configuration files.
+
+mod conformance;
+mod mistakes;

@@ -1,0 +1,4 @@
+//! Tests of the parser and the printer.
+
+mod conformance;
+mod properties;

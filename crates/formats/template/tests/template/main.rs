@@ -1,0 +1,5 @@
+//! Tests of the output of templates.
+
+mod alerts;
+mod conformance;
+mod corpus;

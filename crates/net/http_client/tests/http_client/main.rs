@@ -1,0 +1,5 @@
+//! Tests of the client with real servers.
+
+mod network;
+mod requests;
+mod responses;

@@ -1,0 +1,6 @@
+//! Tests of the results of the engine.
+
+mod hours;
+mod push_down;
+mod scripts;
+mod windows;

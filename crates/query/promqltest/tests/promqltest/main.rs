@@ -1,0 +1,4 @@
+//! Runs test scripts.
+
+mod conformance;
+mod scripts;

@@ -1,0 +1,4 @@
+//! Tests of the discoverer with its providers.
+
+mod discoverer;
+mod kubernetes;
