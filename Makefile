@@ -1,29 +1,18 @@
 # `make help` lists what there is.
 
-# On a machine that tests the same project again and again, what was built is kept outside the checkout.
-ifdef CI
-export CARGO_TARGET_DIR ?= $(HOME)/.cache/ringwood/target
-export CARGO_INCREMENTAL = 0
-export CARGO_PROFILE_DEV_DEBUG = false
-endif
-
-# Go programs for tests are built without debug information, and the compiler collects garbage less often. The SDKs of clouds are
-# most of Prometheus' source and no benchmark runs them, so they are not optimized.
-GO_UNOPTIMIZED = github.com/aws github.com/Azure github.com/ionos-cloud github.com/oracle github.com/outscale google.golang.org/api
-GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -ldflags=-s -gcflags=all=-dwarf=false \
-	$(foreach module,$(GO_UNOPTIMIZED),"-gcflags=$(module)/...=-dwarf=false -N -l")'
-
 # The binary of the slow tests: a release build, unless BINARY names another.
 RELEASE = $(abspath $(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/release/ringwood))
 
 .DEFAULT_GOAL := help
-.PHONY: help run dist kubernetes containers helm cluster cluster-down test build-packages packages web-packages deny lint test-binaries kubernetes-short unit nextest test-neon \
-	dashboards dashboard-packages test-dashboards screenshots release s3-server alertmanager kube-state-metrics real-parts tools \
+include tests/support/tools/parts.mk
+
+.PHONY: help run dist kubernetes containers cluster cluster-down test test-crate test-slow build-packages test-packages packages web-packages deny lint lint-scripts \
+	test-binaries kubernetes-short tools test-neon dashboards dashboard-packages test-dashboards screenshots release \
 	bench bench-memory bench-storage bench-history bench-tenants bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-scale sim-bugs sim-mistakes chaos careless overload many-clusters upgrade figures soak
 
 # A line `##@ Title` begins a section, and a target with a comment `## Text` is listed in it.
 help:
-	@awk -F ':.*## ' '/^##@ / {print gap substr($$0, 5); gap = "\n"} /^[a-z-]+:.*## / {printf "  %-19s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^##@ / {print gap substr($$0, 5); gap = "\n"} /^[a-z-]+:.*## / {printf "  %-19s %s\n", $$1, $$2}' Makefile
 
 ##@ Run and package
 
@@ -48,18 +37,13 @@ dist: packages helm ## Build with profile-guided optimization, write a tarball, 
 	deploy/dist chart dist
 	deploy/dist try dist
 
-helm:
-	@[ -x target/tools/helm ] || command -v helm >/dev/null || $(HELM) || { echo "The chart needs Helm, or Go to build it." >&2 && exit 1; }
-
 dashboards: dashboard-packages ## Generate the Grafana dashboards of the chart from deploy/dashboards.
 	cd deploy/dashboards && npm run --silent generate
 
-MDBOOK ?= target/tools/mdbook/bin/mdbook
+MDBOOK ?= $(TOOLS)/mdbook/bin/mdbook
 
 .PHONY: book
-book: ## Build the manual into a site with search in target/book/site, and check its links (needs Python, and micromamba or MDBOOK=PATH).
-	@command -v $(MDBOOK) >/dev/null || \
-		micromamba create --yes --quiet --prefix $(CURDIR)/target/tools/mdbook --override-channels --channel conda-forge mdbook=0.5
+book: $(filter $(TOOLS)/%,$(MDBOOK)) ## Build the manual into a site with search in target/book/site, and check its links (needs Python, and micromamba or MDBOOK=PATH).
 	python3 xtask/book.py $(MDBOOK)
 
 dashboard-packages:
@@ -67,46 +51,75 @@ dashboard-packages:
 
 ##@ Test
 
-packages:
+test-packages:
 	@xtask/toolchain/packages test
 
-# Checks that can't run on this machine add a line to the file RINGWOOD_SKIPPED.
-test: export RINGWOOD_SKIPPED = $(CURDIR)/target/skipped.txt
-test: packages ## Check everything that CI checks, and list what had to be skipped.
-	@mkdir -p target && rm -f $(RINGWOOD_SKIPPED)
-	@$(MAKE) --no-print-directory deny lint test-dashboards manual-short kubernetes-short unit
-	@tests/support/report-skipped $(RINGWOOD_SKIPPED)
+packages:
+	@xtask/toolchain/packages all
 
-# $(call skip,REASON)
-skip = echo "SKIPPED make $@: $(1)" | tee -a $(RINGWOOD_SKIPPED)
+# A test that can't run on this machine adds a line to this file, which its target prints in the end.
+test test-crate test-slow test-dashboards: export RINGWOOD_SKIPPED = $(CURDIR)/target/skipped-by-$@.txt
+CLEAR_SKIPPED = @mkdir -p target && rm -f $(RINGWOOD_SKIPPED)
+REPORT_SKIPPED = @tests/support/report-skipped $(RINGWOOD_SKIPPED)
+
+# $(call skip,REASON) does the same for a whole target.
+skip = echo "SKIPPED make $@: $(1)" && [ -z "$${RINGWOOD_REQUIRE_ALL:-}" ]
+
+# .config/nextest.toml has the tests of each size, and explains the slots.
+SLOTS ?= $(shell echo $$((3 * $$(nproc))))
+RUN_TESTS = $(NEXTEST) nextest run --cargo-quiet --test-threads=$(SLOTS)
+
+# nextest does not run the examples in the documentation.
+test: test-packages web-packages $(NEXTEST) ## Run the unit tests, the tests within one process, and a few of the binary. `.ci/run` runs all checks.
+	$(CLEAR_SKIPPED)
+	cd web && npm run --silent test
+	cargo test --workspace --quiet --doc
+	RINGWOOD_HIDE_TOOLS=1 $(RUN_TESTS) --profile=quick --workspace --exclude=ringwood-bench --exclude=ringwood-compare-promql
+	$(REPORT_SKIPPED)
+
+# The second package keeps the features of all dependencies as they are in `make test`.
+EDITED = profile.dev.package.ringwood-$(CRATE)
+test-crate: $(NEXTEST) ## Run the tests of one crate, which is compiled incrementally: make test-crate CRATE=head ONLY=deltas.
+	$(if $(CRATE),,$(error CRATE must name a crate, such as CRATE=head))
+	$(CLEAR_SKIPPED)
+	$(RUN_TESTS) --package=ringwood-$(CRATE) --package=ringwood-features \
+		--config=$(EDITED).incremental=true --config=$(EDITED).codegen-units=256 $(ONLY)
+	$(REPORT_SKIPPED)
+
+test-slow: test-binaries real-parts $(NEXTEST) ## Run the Rust tests that `make test` leaves out (needs Go, and root for some).
+	$(CLEAR_SKIPPED)
+	$(RUN_TESTS) --profile=quick --workspace --ignore-default-filter --filterset='not default()'
+	$(REPORT_SKIPPED)
 
 # The tools for the web application's tests; a build needs fewer.
-web-packages: packages
+web-packages: test-packages
 	@{ [ -x web/node_modules/.bin/tsc ] && [ web/node_modules/.package-lock.json -nt web/package-lock.json ]; } || \
 		(cd web && npm ci --ignore-scripts)
 
-CARGO_DENY = target/tools/cargo-deny/bin/cargo-deny
-
-# Compiling cargo-deny would take minutes, so this needs micromamba. Advisories are not checked: their database is on the internet.
-deny: ## Check the licences and sources of all crates against deny.toml (needs micromamba).
-	@[ -x $(CARGO_DENY) ] || ! command -v micromamba >/dev/null || \
-		micromamba create --yes --quiet --prefix $(CURDIR)/target/tools/cargo-deny --override-channels --channel conda-forge cargo-deny=0.19
+# Advisories are not checked: their database is on the internet.
+deny: $(CARGO_DENY) ## Check the licences and sources of all crates against deny.toml (needs micromamba).
 	@if [ -x $(CARGO_DENY) ]; then $(CARGO_DENY) --locked check licenses sources; \
 		else $(call skip,it needs micromamba); fi
 
-lint: packages web-packages
-	cd web && npm run --silent check && npm run --silent test
+lint: web-packages lint-scripts ## Check the formatting, the types, the linters, the layers and the links.
+	cd web && npm run --silent check
 	cargo fmt --all --check
 	cargo xtask tidy
 	cargo clippy --workspace --all-targets --features ringwood-fuzz/targets --quiet -- -D warnings
 	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --quiet
 
+lint-scripts: test-packages $(LINTERS)/ruff
+	@if [ -x $(LINTERS)/ruff ]; then PATH=$(CURDIR)/$(LINTERS):$$PATH cargo xtask scripts; \
+		else $(call skip,it needs micromamba); fi
+
 test-binaries: packages web-packages
-	cargo test --workspace --quiet --lib --bins --tests --examples --no-run
+	cargo test --workspace --quiet --no-run
 
 test-dashboards: export RINGWOOD_BINARY = $(abspath $(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/debug/ringwood))
 test-dashboards: $(if $(BINARY),,test-binaries) dashboard-packages ## Check that the dashboards are up to date, and replay their queries: make test-dashboards BINARY=PATH.
+	$(CLEAR_SKIPPED)
 	cd deploy/dashboards && npm run --silent check && npm run --silent test
+	$(REPORT_SKIPPED)
 
 .PHONY: test-manual manual-short
 test-manual: $(if $(BINARY),,test-binaries) ## Lose disks, shards and blocks, and recover with the manual's commands (needs Python): make test-manual BINARY=PATH ONLY=blocks.
@@ -117,66 +130,15 @@ manual-short:
 	@if command -v python3 >/dev/null; then $(MAKE) --no-print-directory test-manual ONLY='one_ingester blocks bucket'; \
 		else $(call skip,it needs Python); fi
 
-nextest:
-	@tests/support/tools/install-nextest $(CURDIR)/target/tools/nextest
-
-# .config/nextest.toml explains the slots. nextest does not run the examples in the documentation.
-SLOTS ?= $(shell echo $$((3 * $$(nproc))))
-unit: test-binaries real-parts nextest
-	cargo test --workspace --quiet --doc
-	target/tools/nextest/bin/cargo-nextest nextest run --workspace --cargo-quiet --test-threads=$(SLOTS)
-
-# $(call go-part,NAME,PACKAGE) builds a real part that tests use. Where Go or its modules are out of reach, those tests say that they
-# were skipped.
-define go-part
-	@[ -x target/tools/$(1) ] || ! command -v go >/dev/null || \
-		(cd tests/support/tools && $(GO_ENV) go build -o $(CURDIR)/target/tools/ $(2)) || \
-		echo "$(1) could not be built: tests that need it are skipped"
-endef
-
-# $(call debian-part,NAME,PACKAGE,PROGRAM) takes a real part from a Debian package, without installing it.
-define debian-part
-	@[ -x target/tools/$(1) ] || tests/support/tools/unpack-debian $(2) $(3) $(CURDIR)/target/tools/$(1) || \
-		echo "$(1) could not be unpacked: tests that need it are skipped"
-endef
-
-# Without it buckets are folders.
-s3-server:
-	$(call go-part,versitygw,github.com/versity/versitygw/cmd/versitygw)
-
-alertmanager:
-	@[ -x target/tools/alertmanager ] || ! command -v go >/dev/null || $(GO_ENV) tests/support/tools/build-alertmanager $(CURDIR)/target/tools || \
-		echo "alertmanager could not be built: tests that need it are skipped"
-
-HELM = $(GO_ENV) GOBIN=$(CURDIR)/target/tools go install helm.sh/helm/v3/cmd/helm@v3.22.0
-
-real-parts: s3-server alertmanager
-	$(call go-part,prometheus,github.com/prometheus/prometheus/cmd/prometheus)
-	$(call go-part,promtool,github.com/prometheus/prometheus/cmd/promtool)
-	$(call go-part,pprof,cmd/pprof)
-	$(call go-part,oracle,./oracle)
-	$(call go-part,read-chunks,./read-chunks)
-	$(call go-part,trace-receiver,./trace-receiver)
-	$(call debian-part,prometheus-2,prometheus,prometheus)
-	$(call debian-part,pushgateway,prometheus-pushgateway,prometheus-pushgateway)
-	$(call debian-part,influxd,influxdb,influxd)
-	$(call debian-part,victoria-metrics,victoria-metrics,victoria-metrics)
-	@[ -x target/tools/helm ] || ! command -v go >/dev/null || $(HELM) || echo "helm could not be built: its tests are skipped"
-
-tools: ## Build Prometheus, promtool, its PromQL engine, prometheus-operator, Alertmanager and an S3 server for tests into target/tools (needs Go).
-	cd tests/support/tools && $(GO_ENV) go build -o $(CURDIR)/target/tools/ \
-		github.com/prometheus/prometheus/cmd/prometheus github.com/prometheus/prometheus/cmd/promtool \
-		github.com/versity/versitygw/cmd/versitygw ./oracle ./read-chunks
-	cd tests/support/tools/operator-config && $(GO_ENV) go build -o $(CURDIR)/target/tools/ .
-	$(HELM)
-	$(GO_ENV) tests/support/tools/build-alertmanager $(CURDIR)/target/tools
+tools: $(addprefix $(TOOLS)/,prometheus promtool oracle read-chunks operator-config versitygw alertmanager helm) ## Build Prometheus, promtool, its PromQL engine, prometheus-operator, Alertmanager and an S3 server for tests into target/tools (needs Go).
+	@for program in $^; do [ -x $$program ] || { echo "$$program could not be built: it needs Go." >&2 && exit 1; }; done
 
 test-neon: ## Compare the functions for NEON with their scalar twins under an emulator (needs rustup and Debian's qemu-user).
 	rustup target add aarch64-unknown-linux-musl
 	CARGO_TARGET_AARCH64_UNKNOWN_LINUX_MUSL_LINKER=rust-lld CARGO_TARGET_AARCH64_UNKNOWN_LINUX_MUSL_RUNNER=qemu-aarch64 \
 		cargo test --package ringwood-simd --lib --target aarch64-unknown-linux-musl
 
-screenshots: web-packages real-parts ## Save all web pages in both themes in target/screenshots.
+screenshots: packages web-packages real-parts ## Save all web pages in both themes in target/screenshots.
 	RINGWOOD_SCREENSHOTS=$(CURDIR)/target/screenshots cargo test --workspace --test cluster browser::
 
 # $(call kubernetes-test,BINARY) needs Go, and root for its namespaces. It leaves the logs of all programs in target/kubernetes.
@@ -189,11 +151,6 @@ kubernetes-short: test-binaries real-parts
 	@if [ "$$(id -u)" = 0 ] && [ -x target/tools/helm ] && { command -v micromamba >/dev/null || [ -x target/tools/kubernetes/bin/coredns ]; }; \
 		then $(call kubernetes-test,$(or $(CARGO_TARGET_DIR),target)/debug/ringwood) -run Short; \
 		else $(call skip,it needs Go and micromamba and must run as root); fi
-
-# Without optimization, it compiles faster.
-kube-state-metrics:
-	@[ -x target/tools/kube-state-metrics ] || \
-		GOGC=400 GOBIN=$(CURDIR)/target/tools go install -ldflags=-s '-gcflags=all=-dwarf=false -N -l' k8s.io/kube-state-metrics/v2@v2.19.1
 
 kubernetes: $(if $(BINARY),,release) packages real-parts kube-state-metrics dashboard-packages ## Install, scale and upgrade the Helm chart on a real control plane: make kubernetes ONLY=Operations/edge.
 	$(call kubernetes-test,$(RELEASE)) -run "$${ONLY:-Install|Operations|Upgrade|Autoscaling|Join}"

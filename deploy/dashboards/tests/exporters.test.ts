@@ -31,7 +31,7 @@ const ABSENT = [
   /^Network: (Traffic|Lost packets):/,
 ];
 
-/** `make test` lists the skipped tests, and fails for them if RINGWOOD_REQUIRE_ALL is set. */
+/** `make test-dashboards` lists the skipped tests, and fails for them if RINGWOOD_REQUIRE_ALL is set. */
 function skip(context: TestContext, reason: string): void {
   const list = process.env.RINGWOOD_SKIPPED;
   if (list) appendFileSync(list, `SKIPPED dashboards ${context.name}: ${reason}\n`);

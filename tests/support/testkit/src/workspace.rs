@@ -12,8 +12,11 @@ pub fn workspace_root() -> PathBuf {
 }
 
 /// The program with this name in `target/tools`; `None` if it has not been built.
+///
+/// `make test` hides these programs with `RINGWOOD_HIDE_TOOLS`, so that it has the same result on a machine without them.
 pub fn tool(name: &str) -> Option<PathBuf> {
-    Some(find_root()?.join("target/tools").join(name)).filter(|program| program.is_file())
+    let is_hidden = env::var_os("RINGWOOD_HIDE_TOOLS").is_some();
+    Some(find_root()?.join("target/tools").join(name)).filter(|program| !is_hidden && program.is_file())
 }
 
 /// Determined at run time: a binary may run for another checkout with the same target folder.
