@@ -8,7 +8,8 @@ use ownership::{Reporter, Settings};
 use transport::Role;
 
 use crate::addresses::http_address;
-use crate::flags::{ServerFlags, ShownRetention, span};
+use crate::flags::effective::ShownRetention;
+use crate::flags::{ServerFlags, span};
 use crate::process::Process;
 
 /// The name of the retention, which is no single flag.

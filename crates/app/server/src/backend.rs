@@ -1,9 +1,10 @@
-//! The backend of the HTTP API. Each module implements the trait of one subject.
+//! The backend of the HTTP API. Each subject has a module that implements its trait.
 
 mod lifecycle;
 mod query;
 mod rules;
 mod status;
+mod stored_rules;
 mod targets;
 mod write;
 
@@ -23,8 +24,8 @@ use pushgateway::Pushgateway;
 use querier::Querier;
 use telemetry::Registry;
 
-pub(crate) use self::query::Snapshots;
-pub(crate) use self::rules::StoredRules;
+pub(crate) use self::query::snapshots::Snapshots;
+pub(crate) use self::stored_rules::StoredRules;
 use crate::external_url::ExternalUrl;
 use crate::flags::ServerFlags;
 use crate::prometheus_import::ImportNotice;

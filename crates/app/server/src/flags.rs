@@ -2,7 +2,7 @@
 
 mod cluster;
 mod compaction;
-mod effective;
+pub(crate) mod effective;
 mod join;
 mod kubernetes;
 mod listen;
@@ -11,10 +11,11 @@ mod prometheus;
 mod query;
 mod receiver;
 mod remote;
+mod role;
 mod rules;
 mod scrape;
 mod shards;
-mod shown;
+pub(crate) mod shown;
 mod storage;
 mod web;
 
@@ -28,20 +29,18 @@ use transport::Role;
 
 use self::cluster::ClusterFlags;
 use self::compaction::CompactionFlags;
-pub(crate) use self::effective::ShownRetention;
 use self::join::JoinFlags;
 use self::kubernetes::KubernetesFlags;
 use self::metrics_api::MetricsApiFlags;
 use self::query::QueryFlags;
 use self::receiver::ReceiverFlags;
 use self::remote::RemoteFlags;
+pub(crate) use self::role::RoleFlag;
 use self::rules::RuleFlags;
 use self::scrape::ScrapeFlags;
 use self::shards::ShardFlags;
-pub use self::shown::read_command_line;
 use self::storage::StorageFlags;
 use self::web::WebFlags;
-use crate::roles::RoleFlag;
 
 /// Server flags. Each can also be set by an environment variable: `--storage.path` by `RINGWOOD_STORAGE_PATH`.
 #[derive(Clone, Debug, Parser)]

@@ -2,6 +2,7 @@
 
 mod checks;
 mod failed_start;
+mod identity;
 mod panics;
 mod readings;
 
@@ -18,13 +19,12 @@ use transport::ErrorKind;
 
 use self::checks::Examiner;
 pub(crate) use self::failed_start::report_failed_start;
+use self::identity::{identity, shown_error};
 pub(crate) use self::panics::record_panics;
-use crate::addresses::http_address;
 use crate::agreement;
 use crate::process::Process;
 use crate::reload::Settings;
 
-const MAX_ERROR_CHARS: usize = 500;
 const EVENT_INTERVAL: Duration = Duration::from_secs(1);
 const EVENT_LIMIT: Duration = Duration::from_secs(5);
 /// How long a process that stops waits for meta, which may have stopped already.
@@ -126,18 +126,4 @@ impl Health {
         };
         telemetry::take_events().into_iter().map(message).collect()
     }
-}
-
-fn identity(Process { flags, .. }: &Process, node: Option<NodeId>) -> wire::Process {
-    wire::Process {
-        address: http_address(flags),
-        node_id: node.map_or(0, |node| node.0),
-        roles: flags.role_names(),
-        version: flags.build.version(),
-        ..wire::Process::default()
-    }
-}
-
-fn shown_error(why: &str) -> String {
-    shared_flags::without_url_secrets(why).chars().take(MAX_ERROR_CHARS).collect()
 }

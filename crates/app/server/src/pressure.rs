@@ -82,7 +82,7 @@ mod tests {
     use clap::Parser;
 
     use super::*;
-    use crate::ServerFlags;
+    use crate::flags::ServerFlags;
 
     #[test]
     fn queries_get_what_the_rest_of_the_process_leaves() {

@@ -1,4 +1,4 @@
-//! The active configuration, and its reload.
+//! Loads and reloads the configuration, and applies it to the roles.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -20,9 +20,10 @@ use telemetry::FloatGauge;
 use tokio::sync::watch;
 
 use crate::access_control;
+use crate::active_config::ActiveConfig;
 use crate::diagnosing::Diagnosing;
 use crate::jobs::stored_external_labels;
-use crate::monitors;
+use crate::monitor_config;
 use crate::process::Process;
 use crate::queries::QueryLogFile;
 use crate::roles::querier::Remote;
@@ -39,6 +40,7 @@ pub(crate) struct Settings {
     /// The users of the HTTP server.
     pub(crate) access: Option<Access>,
     clock: Clock,
+    pub(crate) active: ActiveConfig,
     state: Mutex<State>,
     activating: Mutex<()>,
     roles: ReloadedRoles,
@@ -94,8 +96,6 @@ impl RetentionSettings {
 struct State {
     /// The configuration in the file.
     from_file: Arc<Loaded>,
-    /// The same with the scrape configurations for monitors.
-    loaded: Arc<Loaded>,
     monitored: Arc<Monitored>,
     query_log: Option<Arc<QueryLogFile>>,
     is_good: bool,
@@ -127,7 +127,6 @@ impl Settings {
             registry.register("config_last_reload_success_timestamp_seconds", help, FloatGauge::default());
         let state = State {
             from_file: Arc::new(empty()),
-            loaded: Arc::new(empty()),
             monitored: Arc::default(),
             query_log: None,
             is_good: false,
@@ -141,6 +140,7 @@ impl Settings {
             has_node_exporter,
             access: access_control::load(flags, &clock)?,
             clock,
+            active: ActiveConfig::new(empty()),
             state,
             activating: Mutex::default(),
             roles,
@@ -161,7 +161,7 @@ impl Settings {
 
     /// The active configuration.
     pub(crate) fn current(&self) -> Arc<Loaded> {
-        self.state.lock().loaded.clone()
+        self.active.current()
     }
 
     /// Whether the last reload succeeded, and when the active configuration was loaded.
@@ -304,10 +304,10 @@ impl Settings {
         let _one_at_a_time = self.activating.lock();
         let monitored = self.state.lock().monitored.clone();
         let mut loaded = Loaded::clone(&from_file);
-        monitors::add(&monitored, &mut loaded);
+        monitor_config::add(&monitored, &mut loaded);
         if let Some(scraper) = &self.roles.scraper {
             let configured = loaded.config.global.external_labels();
-            let labels = monitors::external_labels(&monitored, configured, &scraper.ring);
+            let labels = monitor_config::external_labels(&monitored, configured, &scraper.ring);
             scraper.apply(&loaded, &labels)?;
             *self.offering.labels.lock() = stored_external_labels(&scraper.ring, &labels);
         }
@@ -315,7 +315,7 @@ impl Settings {
         self.retention.apply(&loaded);
         let mut state = self.state.lock();
         state.from_file = from_file;
-        state.loaded = Arc::new(loaded);
+        self.active.set(loaded);
         Ok(())
     }
 

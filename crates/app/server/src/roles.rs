@@ -1,10 +1,10 @@
 //! All roles at a glance: what each needs, and in which order they start and stop. Each role has a file in `roles/`.
 
 mod compactor;
-pub(crate) mod gateway;
-pub(crate) mod ingester;
+mod gateway;
+mod ingester;
 pub(crate) mod querier;
-pub(crate) mod receiver;
+mod receiver;
 pub(crate) mod ruler;
 pub(crate) mod scraper;
 
@@ -12,8 +12,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
-use clap::ValueEnum;
-use clap::builder::PossibleValue;
 use futures::future::OptionFuture;
 use http_security::WebSecurity;
 use transport::Role;
@@ -29,53 +27,6 @@ use crate::process::Process;
 use crate::reload::{ReloadedRoles, Settings};
 use crate::services::{Service, Services};
 use crate::{addresses, certificates, monitors, rule_objects};
-
-/// A value of `--role`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RoleFlag {
-    All,
-    One(Role),
-}
-
-impl RoleFlag {
-    /// Whether it starts a role.
-    pub(crate) fn includes(self, role: Role) -> bool {
-        match self {
-            Self::All => !matches!(role, Role::Gateway | Role::Operator),
-            Self::One(own) => own == role,
-        }
-    }
-}
-
-impl ValueEnum for RoleFlag {
-    fn value_variants<'a>() -> &'a [Self] {
-        use Role::{Compactor, Gateway, Ingester, Querier, Receiver, Ruler, Scraper};
-        use RoleFlag::{All, One};
-        &[All, One(Scraper), One(Ingester), One(Querier), One(Ruler), One(Receiver), One(Compactor), One(Gateway)]
-    }
-
-    fn to_possible_value(&self) -> Option<PossibleValue> {
-        let Self::One(role) = self else {
-            let help = "All roles except for gateway. Samples are received only by protocols whose flag is set";
-            return Some(PossibleValue::new("all").help(help));
-        };
-        let help = match role {
-            Role::Scraper => "Scrapes its share of the targets",
-            Role::Ingester => "Stores shards",
-            Role::Querier => "Answers queries, and sends its share of `remote_write`",
-            Role::Ruler => "Evaluates its share of the rule groups, and sends alerts",
-            Role::Receiver => {
-                "Receives samples by remote write, OTLP over HTTP and Influx line protocol, and by other protocols whose flag \
-                 is set"
-            }
-            Role::Compactor => "Merges blocks into runs. While there is none, ingesters do that",
-            Role::Gateway => "Connects scrapers of other networks to the cluster",
-            // `ringwood ctl` has this role, and no server.
-            Role::Operator => return None,
-        };
-        Some(PossibleValue::new(role.name()).help(help))
-    }
-}
 
 /// The services that a role needs, apart from those that every process has.
 fn needs(role: Role) -> &'static [Service] {
@@ -134,10 +85,12 @@ impl Roles {
         let health = Health::start(process, &services.client, node, settings.clone());
         monitors::follow(process, &settings)?;
         rule_objects::follow(process, &settings)?;
-        ruler::ring_rules::follow(process, &services.client, &settings);
-        querier::autoscaling::serve(process, &services, &settings).await?;
+        if let Some(role) = &ruler {
+            ruler::ring_rules::follow(process, &services.client, role.rules.clone());
+        }
+        querier::autoscaling::serve(process, &services, &settings.active).await?;
 
-        let receiver = has(Role::Receiver).then(|| ReceiverRole::start(process, &services, &settings));
+        let receiver = has(Role::Receiver).then(|| ReceiverRole::start(process, &services, &settings.active));
         Ok(Self { ingester, gateway, scraper, ruler, querier, receiver, services, settings, security, health })
     }
 

@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::flags::ServerFlags;
 use crate::process::Process;
 use crate::reload::Settings;
-use crate::roles::ruler::sources::{Offers, Origin, Source};
+use crate::rule_sources::{Offers, Origin, Source};
 
 /// How long to wait for further changes after the first.
 const SETTLE_TIME: Duration = Duration::from_secs(1);

@@ -1,6 +1,7 @@
 //! Starts a server, and runs it until it is stopped.
 
 mod shutdown;
+mod signals;
 
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -14,9 +15,9 @@ use telemetry::init_logging;
 use transport::{Listener, Net, Role, TcpNet};
 
 use crate::build::Build;
-use crate::flags::ServerFlags;
+use crate::flags::{RoleFlag, ServerFlags};
 use crate::process::Process;
-use crate::roles::{RoleFlag, Roles};
+use crate::roles::Roles;
 use crate::{http_server, node_exporter, pressure, settings};
 
 /// Runs the server until it is stopped.
@@ -72,7 +73,7 @@ async fn serve(flags: ServerFlags) -> Result<ExitCode> {
     let http = TcpNet.listen(&flags.web.listen_address().to_string()).await;
     let http = http.with_context(|| format!("listen on {}", flags.web.listen_address()))?;
     // An ingester can wait long for its cluster, and process 1 of a container gets no signal without a handler.
-    let mut stop = shutdown::StopSignals::listen()?;
+    let mut stop = signals::StopSignals::listen()?;
     let running = tokio::select! {
         running = Running::start(flags, Clock::system().aligned(), http) => running?,
         () = stop.next() => return Ok(ExitCode::SUCCESS),

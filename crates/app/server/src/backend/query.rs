@@ -1,7 +1,7 @@
 //! Storage, the limits and logs of queries, and short links.
 
 mod links;
-mod snapshots;
+pub(super) mod snapshots;
 
 use std::sync::Arc;
 
@@ -14,7 +14,6 @@ use model::TenantId;
 use proto::peer::{QueriesReply, QueriesRequest};
 use series::{Consistency, QueryError, Queryable};
 
-pub(crate) use self::snapshots::Snapshots;
 use super::ProcessBackend;
 use crate::sources::{no_storage, not_a_querier};
 

@@ -19,7 +19,6 @@ use model::{Matcher, TenantId, TimeRange, Timestamp};
 use ruler::{GroupStatus, Health, RuleStatus};
 use series::QueryError;
 
-pub(crate) use self::stored::StoredRules;
 use super::ProcessBackend;
 use crate::roles::ruler::RulerRole;
 

@@ -22,7 +22,7 @@ use series::QueryError;
 
 use super::ProcessBackend;
 use crate::features::features;
-use crate::flags::ShownRetention;
+use crate::flags::effective::ShownRetention;
 
 /// The timeout of a status request to meta.
 const STATUS_LIMIT: Duration = Duration::from_secs(5);

@@ -68,7 +68,7 @@ mod tests {
     use stdx::ByteSize;
 
     use super::*;
-    use crate::flags::read_command_line;
+    use crate::flags::shown::read_command_line;
 
     #[test]
     fn values_say_what_the_process_does() {

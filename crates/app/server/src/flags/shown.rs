@@ -10,8 +10,7 @@ use stdx::ByteSize;
 use transport::Role;
 
 use super::prometheus::{Translated, translate};
-use super::{ServerFlags, span};
-use crate::roles::RoleFlag;
+use super::{RoleFlag, ServerFlags, span};
 
 /// Flags whose environment variable was renamed with them: the argument, its variable, and the former variable.
 const FORMER_VARIABLES: [(&str, &str, &str); 4] = [

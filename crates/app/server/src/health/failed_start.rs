@@ -11,7 +11,7 @@ use rocks_device::OpenError;
 use stdx::{error_chain, event};
 use transport::Role;
 
-use super::{identity, shown_error};
+use super::identity::{identity, shown_error};
 use crate::addresses::grpc_address;
 use crate::process::Process;
 use crate::{agreement, services};

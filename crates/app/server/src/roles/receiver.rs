@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use pushgateway::{Config, Environment, Pushgateway};
 
+use crate::active_config::ActiveConfig;
 use crate::addresses::{http_address, member_name};
 use crate::process::Process;
-use crate::reload::Settings;
 use crate::services::Services;
 
 /// A running receiver.
@@ -20,8 +20,8 @@ pub(crate) struct ReceiverRole {
 }
 
 impl ReceiverRole {
-    pub(super) fn start(process: &Process, services: &Services, settings: &Settings) -> Self {
-        let interval = settings.current().config.global.scrape_interval;
+    pub(super) fn start(process: &Process, services: &Services, active: &ActiveConfig) -> Self {
+        let interval = active.current().config.global.scrape_interval;
         Self {
             pushgateway: process.flags.receiver.enable_pushgateway.then(|| pushgateway(process, services, interval)),
         }

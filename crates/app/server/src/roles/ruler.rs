@@ -7,9 +7,8 @@ mod earlier_alerts;
 mod in_meta;
 pub(super) mod ring_rules;
 mod silences;
-pub(crate) mod sources;
 mod tenant_files;
-pub(crate) mod tenants;
+mod tenants;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -31,11 +30,11 @@ use stdx::{CpuPool, Tasks};
 use tokio::sync::watch;
 
 use self::silences::Silences;
-use self::sources::Offers;
 use self::tenants::{Configuration, TenantRules};
 use crate::addresses::{external_address, http_address, member_name};
 use crate::process::Process;
 use crate::rule_files;
+use crate::rule_sources::Offers;
 use crate::services::Services;
 
 /// A running ruler, with its Alertmanagers.

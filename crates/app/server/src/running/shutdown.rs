@@ -3,12 +3,13 @@
 use std::process::ExitCode;
 use std::sync::atomic::Ordering;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use ingester::{FatalError, Ingester};
 use stdx::event;
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::signal::unix::SignalKind;
 
 use super::Running;
+use super::signals::{StopSignals, on};
 
 impl Running {
     /// Runs until a signal or a fatal error of the ingester, and then shuts down gracefully.
@@ -64,29 +65,6 @@ impl Running {
             tracing::warn!(?deadline, "graceful shutdown timed out; committed data stay committed");
         }
     }
-}
-
-/// The signals that stop a server.
-pub(super) struct StopSignals {
-    terminate: Signal,
-    interrupt: Signal,
-}
-
-impl StopSignals {
-    pub(super) fn listen() -> Result<Self> {
-        Ok(Self { terminate: on(SignalKind::terminate())?, interrupt: on(SignalKind::interrupt())? })
-    }
-
-    pub(super) async fn next(&mut self) {
-        tokio::select! {
-            _ = self.terminate.recv() => {}
-            _ = self.interrupt.recv() => {}
-        }
-    }
-}
-
-fn on(kind: SignalKind) -> Result<Signal> {
-    signal(kind).context("wait for signals")
 }
 
 async fn ended(ingester: Option<&Ingester>) -> FatalError {

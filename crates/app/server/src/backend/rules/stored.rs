@@ -2,66 +2,18 @@
 
 use std::time::Duration;
 
-use access::Access;
 use api::{RuleConfigError, RuleConfigRequest as Request, RuleConfigUser, RuleGroup};
 use model::TenantId;
-use promql::ParseOptions;
-use ruler::{RuleStore, RuleUser, StoreError};
-use rules::{GroupSpec, Restriction, RuleSpec, SingleGroup};
-use shared_state::SharedState;
-use stdx::CpuPool;
+use ruler::{RuleStore, StoreError};
+use rules::{GroupSpec, RuleSpec, SingleGroup};
 use stdx::{Classified, ErrorClass};
-use tenant_settings::Tenants;
 
 use crate::backend::ProcessBackend;
-use crate::process::Process;
-use crate::roles::ruler::tenants::limits_of;
-use crate::services::Services;
-use crate::{rule_files, rule_owners};
+use crate::rule_files;
+use crate::rule_limits::limits_of;
 
 /// How long the status of rules waits for meta.
 const STATUS_LIMIT: Duration = Duration::from_secs(1);
-
-/// What the configuration API needs.
-pub(crate) struct StoredRules {
-    state: SharedState,
-    /// Queries do not wait for this pool.
-    cpu: CpuPool,
-    tenants: Tenants,
-    syntax: ParseOptions,
-    access: Option<Access>,
-    access_file: String,
-}
-
-impl StoredRules {
-    pub(crate) fn start(process: &Process, services: &Services, access: Option<Access>) -> Self {
-        if let Some(access) = access.clone().filter(|_| process.flags.rules.enables_config_api) {
-            rule_owners::follow(process, services, access);
-        }
-        Self {
-            access,
-            access_file: rule_owners::access_file(process),
-            state: process.shared_state(&services.client),
-            cpu: process.pools.evaluating.sibling("rule-config"),
-            tenants: services.tenants.clone(),
-            syntax: services.engine.options().features.parse,
-        }
-    }
-
-    fn store(&self, tenant: &TenantId, user: &RuleConfigUser<'_>) -> RuleStore {
-        RuleStore {
-            state: self.state.clone(),
-            cpu: self.cpu.clone(),
-            tenant: tenant.clone(),
-            user: RuleUser {
-                matchers: Restriction::new(user.matchers),
-                entries: user.entries.iter().map(|it| (it.name.clone(), Restriction::new(&it.matchers))).collect(),
-                loaded_ms: self.access.as_ref().map_or(0, Access::loaded_ms),
-                access_file: self.access_file.clone(),
-            },
-        }
-    }
-}
 
 impl ProcessBackend {
     pub(super) async fn ask_store(

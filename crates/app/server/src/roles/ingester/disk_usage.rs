@@ -1,13 +1,12 @@
 //! Measures the files of an ingester, for metrics and for `--storage.disk-limit`.
 
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use std::{fs, io};
 
 use ingester::{Ingester, Resource};
 use telemetry::Gauge;
 
+use crate::file_size::bytes_at;
 use crate::process::Process;
 
 const INTERVAL: Duration = Duration::from_secs(30);
@@ -37,13 +36,4 @@ pub(super) fn watch(process: &Process, ingester: &Arc<Ingester>) {
             clock.sleep(INTERVAL).await;
         }
     });
-}
-
-/// The size of a file, or of all files below a folder. What is deleted meanwhile counts as empty.
-pub(crate) fn bytes_at(path: &Path) -> io::Result<u64> {
-    let size = fs::metadata(path).and_then(|found| match found.is_dir() {
-        true => fs::read_dir(path)?.map(|entry| bytes_at(&entry?.path())).sum(),
-        false => Ok(found.len()),
-    });
-    size.or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(0) } else { Err(error) })
 }

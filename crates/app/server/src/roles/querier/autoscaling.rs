@@ -11,9 +11,9 @@ use querier::Querier;
 use series::{Consistency, Queryable};
 use transport::{Net, Role, TcpNet};
 
+use crate::active_config::ActiveConfig;
 use crate::jobs::stored_external_labels;
 use crate::process::Process;
-use crate::reload::Settings;
 use crate::services::Services;
 
 /// The range of rates in the default rules is this many scrape intervals, so that it has two samples even if a scrape fails.
@@ -25,7 +25,7 @@ const MIN_RATE_WINDOW: Duration = Duration::from_secs(60);
 ///
 /// # Errors
 /// If the flags or their files can't work, or the address is in use.
-pub(crate) async fn serve(process: &Process, services: &Services, settings: &Arc<Settings>) -> Result<()> {
+pub(crate) async fn serve(process: &Process, services: &Services, active: &ActiveConfig) -> Result<()> {
     let flags = &process.flags;
     let own = &process.flags.metrics_api;
     let (Some(address), Some(certificate), Some(key)) = (own.address, &own.certificate, &own.key) else {
@@ -43,7 +43,7 @@ pub(crate) async fn serve(process: &Process, services: &Services, settings: &Arc
         key: key.clone(),
         rules: own.rules.clone(),
         has_default_rules: own.default_rules,
-        rate_window: (settings.current().config.global.scrape_interval * INTERVALS_PER_RATE).max(MIN_RATE_WINDOW),
+        rate_window: (active.current().config.global.scrape_interval * INTERVALS_PER_RATE).max(MIN_RATE_WINDOW),
         relist_interval: own.relist_interval,
         query_memory: process.sizes.query,
         server: ApiServer::InCluster,
@@ -53,7 +53,7 @@ pub(crate) async fn serve(process: &Process, services: &Services, settings: &Arc
         tenant: flags.scrape.tenant.clone(),
         ring: own.ring.clone().unwrap_or_else(|| flags.scrape.ring.clone()),
         selector: own.selector.clone(),
-        settings: settings.clone(),
+        active: active.clone(),
     };
     let environment = Environment {
         series: Arc::new(series),
@@ -73,7 +73,7 @@ struct OwnSeries {
     tenant: TenantId,
     ring: RingName,
     selector: Option<Selector>,
-    settings: Arc<Settings>,
+    active: ActiveConfig,
 }
 
 impl ClusterSeries for OwnSeries {
@@ -85,7 +85,7 @@ impl ClusterSeries for OwnSeries {
         if let Some(selector) = &self.selector {
             return selector.0.to_vec();
         }
-        let labels = stored_external_labels(&self.ring, &self.settings.current().config.global.external_labels());
+        let labels = stored_external_labels(&self.ring, &self.active.current().config.global.external_labels());
         if labels.is_empty() {
             // The ring without a name stores no labels. Series that have this one are those of other clusters.
             return vec![Matcher::equal("cluster", "")];

@@ -9,9 +9,9 @@ use model::TenantId;
 use ruler::{StoredGroups, StoredOfTenant};
 use telemetry::Gauge;
 
-use super::sources::{Offer, Origin, Source};
 use super::tenants::TenantRules;
 use crate::process::Process;
+use crate::rule_sources::{Offer, Origin, Source};
 use crate::services::Services;
 
 /// How often meta is asked whether stored groups have changed.

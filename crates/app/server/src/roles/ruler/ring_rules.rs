@@ -11,13 +11,12 @@ use model::{RingName, TenantId};
 use peers::{Callee, Peers};
 use ruler::{FetchedRules, Offer, RingRulesFetcher, Scrapers};
 
-use super::sources::{self, Origin, Source};
+use super::tenants::TenantRules;
 use crate::process::Process;
-use crate::reload::Settings;
+use crate::rule_sources::{self, Origin, Source};
 
-/// Keeps the rules of rings up to date, if this process is a ruler.
-pub(crate) fn follow(process: &Process, client: &Client, settings: &Arc<Settings>) {
-    let Some(ruler) = settings.ruler() else { return };
+/// Keeps the rules of rings up to date.
+pub(crate) fn follow(process: &Process, client: &Client, rules: Arc<TenantRules>) {
     let fetcher = RingRulesFetcher {
         client: client.clone(),
         scrapers: Box::new(OtherProcesses(process.peers.clone())),
@@ -25,7 +24,6 @@ pub(crate) fn follow(process: &Process, client: &Client, settings: &Arc<Settings
         tenant: process.flags.scrape.tenant.clone(),
         has_all_tenants: process.flags.rules.has_rings_of_all_tenants,
     };
-    let rules = ruler.rules.clone();
     let cpu = process.pools.evaluating.clone();
     let apply = move |fetched: BTreeMap<TenantId, FetchedRules>| {
         let rules = rules.clone();
@@ -36,7 +34,7 @@ pub(crate) fn follow(process: &Process, client: &Client, settings: &Arc<Settings
     process.tasks.spawn_until_stopped("ring-rules", fetcher.run(process.clock.clone(), apply));
 }
 
-fn offer_of(FetchedRules { rings, warnings }: FetchedRules) -> sources::Offer {
+fn offer_of(FetchedRules { rings, warnings }: FetchedRules) -> rule_sources::Offer {
     let sources = rings.iter().flat_map(|(ring, rules)| {
         rules.files.iter().map(move |(name, text)| Source::File {
             name: format!("PrometheusRule {name} of ring {ring}"),
@@ -44,7 +42,7 @@ fn offer_of(FetchedRules { rings, warnings }: FetchedRules) -> sources::Offer {
             scope: rules.scope_of(name),
         })
     });
-    sources::Offer { sources: sources.collect(), warnings }
+    rule_sources::Offer { sources: sources.collect(), warnings }
 }
 
 struct OtherProcesses(Peers);

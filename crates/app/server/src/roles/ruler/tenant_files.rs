@@ -8,8 +8,8 @@ use anyhow::{Context, Result, bail};
 use model::{Labels, TenantId};
 use rules::Defaults;
 
-use super::sources::{Offer, Offers, Source};
 use crate::rule_files;
+use crate::rule_sources::{Offer, Offers, Source};
 
 /// Reads the folder of each tenant. A file with a mistake keeps its text of `before`, and concerns no other file.
 ///

@@ -8,10 +8,11 @@ use parking_lot::Mutex;
 use ruler::{Limits, Ruler};
 use rules::{Context, Defaults, Group};
 use telemetry::Registry;
-use tenant_settings::{Settings, Tenants};
+use tenant_settings::Tenants;
 
 use super::silences::Silences;
-use super::sources::{Offers, Origin, Sources};
+use crate::rule_limits::limits_of;
+use crate::rule_sources::{Offers, Origin, Sources};
 
 /// What the configuration file says about rules.
 pub(super) struct Configuration {
@@ -52,15 +53,6 @@ struct Applied {
     limited: usize,
     /// Those of its sources.
     warnings: Vec<String>,
-}
-
-/// The limits in the settings of a tenant.
-pub(crate) fn limits_of(settings: &Settings) -> Limits {
-    Limits {
-        max_groups: settings.ruler_max_rule_groups_per_tenant,
-        max_rules_per_group: settings.ruler_max_rules_per_rule_group,
-        min_interval: settings.ruler_min_rule_evaluation_interval,
-    }
 }
 
 impl TenantRules {

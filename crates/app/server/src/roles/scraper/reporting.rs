@@ -12,8 +12,8 @@ use proto::meta::{LeaseReply, LeaseRequest, LeaveRequest};
 use tokio::sync::{Notify, watch};
 use transport::{ClusterTls, RpcError};
 
+use crate::file_size::bytes_at;
 use crate::process::Process;
-use crate::roles::ingester::disk_usage::bytes_at;
 use crate::services::Services;
 
 /// How often the disk buffer is measured while there is a backlog.

@@ -57,15 +57,15 @@ pub(crate) type Offers = BTreeMap<TenantId, Offer>;
 
 /// What all places have.
 #[derive(Default)]
-pub(super) struct Sources(BTreeMap<Origin, Offers>);
+pub(crate) struct Sources(BTreeMap<Origin, Offers>);
 
 impl Sources {
-    pub(super) fn of(&self, origin: Origin) -> Offers {
+    pub(crate) fn of(&self, origin: Origin) -> Offers {
         self.0.get(&origin).cloned().unwrap_or_default()
     }
 
     /// Replaces what a place has. Returns the tenants for which that is a change, each with whether its rules have changed.
-    pub(super) fn set(&mut self, origin: Origin, offers: Offers) -> BTreeMap<TenantId, bool> {
+    pub(crate) fn set(&mut self, origin: Origin, offers: Offers) -> BTreeMap<TenantId, bool> {
         let known = self.0.entry(origin).or_default();
         let nothing = Offer::default();
         let mut changed = BTreeMap::new();
@@ -80,16 +80,16 @@ impl Sources {
     }
 
     /// The tenants for which some place has something.
-    pub(super) fn tenants(&self) -> impl Iterator<Item = &TenantId> {
+    pub(crate) fn tenants(&self) -> impl Iterator<Item = &TenantId> {
         self.0.values().flat_map(BTreeMap::keys)
     }
 
-    pub(super) fn warnings(&self, tenant: &TenantId) -> impl Iterator<Item = &String> {
+    pub(crate) fn warnings(&self, tenant: &TenantId) -> impl Iterator<Item = &String> {
         self.offers(tenant).flat_map(|offer| &offer.warnings)
     }
 
     /// Adds the groups of a tenant to those of files and objects, and to those of the API. Returns why some are left out.
-    pub(super) fn add_groups(
+    pub(crate) fn add_groups(
         &self,
         tenant: &TenantId,
         defaults: &Defaults,

@@ -1,0 +1,23 @@
+//! What the reports of a process say about the process itself.
+
+use model::NodeId;
+use proto::health as wire;
+
+use crate::addresses::http_address;
+use crate::process::Process;
+
+const MAX_ERROR_CHARS: usize = 500;
+
+pub(super) fn identity(Process { flags, .. }: &Process, node: Option<NodeId>) -> wire::Process {
+    wire::Process {
+        address: http_address(flags),
+        node_id: node.map_or(0, |node| node.0),
+        roles: flags.role_names(),
+        version: flags.build.version(),
+        ..wire::Process::default()
+    }
+}
+
+pub(super) fn shown_error(why: &str) -> String {
+    shared_flags::without_url_secrets(why).chars().take(MAX_ERROR_CHARS).collect()
+}
