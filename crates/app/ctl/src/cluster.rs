@@ -17,8 +17,8 @@ use stdx::{Classified, Clock, ErrorClass, Rng, Tasks};
 use telemetry::Registry;
 use transport::{Net, Nodes, RequestIdentity, RpcError, Socket};
 
-use crate::catalog::open_at;
 use crate::flags::{BucketChoice, Place};
+use crate::open_bucket::open_at;
 use crate::output::with_advice;
 
 /// The timeout of a request to meta.

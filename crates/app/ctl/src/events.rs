@@ -1,44 +1,16 @@
-//! `ctl events`, and the events of commands.
+//! Loads the events of a cluster, and adds those of commands.
 
 use anyhow::{Context, Result};
-use api::rfc3339;
-use clap::Args;
 use cluster_state::PROTECTED_HISTORY;
 use cluster_status::{Event, add_events};
-use model::Timestamp;
 use peers::ApiClient;
-use serde_json::json;
 use stdx::{Clock, error_chain, event};
 
 use crate::cluster::{Cluster, ORDER_LIMIT, failed, url_of};
 use crate::flags::Place;
 use crate::output::CommandOutput;
-use crate::table::Table;
 
 const MAX_TEXT_CHARS: usize = 400;
-
-/// The flags of `ctl events`.
-#[derive(Debug, Args)]
-pub(crate) struct EventOptions {
-    /// Only events of this kind.
-    #[arg(long, value_parser = event::kinds())]
-    kind: Option<String>,
-    /// Only events from this time on: a date, RFC 3339, or seconds since 1970.
-    #[arg(long, value_parser = shared_flags::time)]
-    start: Option<Timestamp>,
-}
-
-pub(crate) async fn list(place: &Place, options: &EventOptions) -> Result<CommandOutput> {
-    let mut events = load(place).await?;
-    events.retain(|it| options.kind.as_ref().is_none_or(|kind| *kind == it.kind));
-    events.retain(|it| options.start.is_none_or(|start| start.as_ms() <= it.time_ms));
-    let mut table = Table::new(&["TIME", "KIND", "PROCESS", "EVENT"]);
-    for Event { time_ms, kind, is_warning, process, text } in events.clone() {
-        let text = if is_warning { format!("warning: {text}") } else { text };
-        table.row(vec![rfc3339(Timestamp(time_ms / 1000 * 1000)), kind, process, text]);
-    }
-    Ok(CommandOutput::good(json!({"events": events}), table.to_text()))
-}
 
 pub(crate) async fn load(place: &Place) -> Result<Vec<Event>> {
     if place.peers.is_empty() {

@@ -1,41 +1,38 @@
-//! `ringwood ctl`: the commands that manage a cluster, one file for each group of commands.
+//! `ringwood ctl`: the commands that manage a cluster.
+//!
+//! Each group of commands has a file in `commands/`. `command_line` lists them all, and `dispatch` runs them. The other modules are
+//! what commands share, and import none of them.
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool prints its output")]
 
-mod adoption;
-mod backups;
+mod backup_env;
+mod backup_place;
 mod catalog;
 mod cluster;
 mod combiner;
+mod command_line;
 mod commands;
-mod deletions;
-mod doctor;
-mod edge_clusters;
+mod dispatch;
 mod events;
 mod flags;
 mod hand_over;
 mod interrupt;
-mod orders;
+mod matching;
+mod open_bucket;
 mod output;
-mod policy;
-mod recover;
-mod reshard;
-mod restore;
+mod run_edits;
 mod saved_lifecycle;
 mod saved_runs;
-mod slots;
-mod status;
 mod table;
-mod tenant;
-mod undo;
 mod unlisted;
-mod verify;
 
-pub use catalog::{entry_of, open, repair_catalog};
+pub use catalog::{entry_of, repair_catalog};
 pub use cluster::Cluster;
-pub use commands::run;
+pub use command_line::Ctl;
+pub use dispatch::run;
 pub use events::note_change;
-pub use flags::{BucketChoice, BucketSettings, Ctl, Place};
+pub use flags::{BucketChoice, BucketSettings, Place};
 pub use interrupt::until_interrupted;
+pub use open_bucket::open;
 pub use output::Output;
 pub use table::Table;

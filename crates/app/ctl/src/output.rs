@@ -103,3 +103,8 @@ pub(crate) fn progress(output: Output, text: &str) {
         Output::Json => eprintln!("{text}"),
     }
 }
+
+/// The warning above a single table, if the state is stale.
+pub(crate) fn staleness_text(status: &ClusterStatus) -> String {
+    status.staleness().map_or_else(String::new, |why| format!("warning: {why}\n\n"))
+}

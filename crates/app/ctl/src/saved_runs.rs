@@ -7,13 +7,13 @@ use anyhow::Result;
 use bucket::Bucket;
 use cluster_state::{ClusterState, ManifestChange, ManifestRef, Replacement, RunHistory, day_range};
 use model::{TenantId, TimeRange};
-use runs::{Aggregates, AggregatesChange, Edit, Editor, Manifests, Run, RunKeys, RunsError, SavedCatalog};
+use runs::{Aggregates, AggregatesChange, Edit, Manifests, Run, RunKeys, RunsError, SavedCatalog};
 use series::QueryError;
-use stdx::Rng;
 
-use crate::cluster::{Cluster, ORDER_LIMIT, failed};
+use crate::cluster::Cluster;
 use crate::combiner::{Combiner, LeftOut};
 use crate::output::{REPEAT, with_advice};
+use crate::run_edits::{edit, replace};
 use crate::unlisted::{Unlisted, begin_repair, end_repair};
 
 /// The newest saved catalog of each cluster, except for clusters that another one, or that of `state`, has adopted.
@@ -272,16 +272,4 @@ pub(crate) async fn restore(cluster: &Cluster, state: &ClusterState, saved: &Sav
     let manifests = changes.into_values().collect();
     let adopted = Some(saved.history.clone());
     replace(cluster, &Replacement { merged_blocks: Vec::new(), manifests, adopted }).await
-}
-
-pub(crate) async fn edit(cluster: &Cluster, bucket: &Bucket, edit: &Edit) -> Result<()> {
-    let editor = Editor::new(Manifests::new(bucket.clone()), Rng::from_entropy());
-    let state = cluster.state().await?;
-    let replacement = editor.prepare(&state, cluster.clock.wall_ms(), edit).await;
-    replace(cluster, &replacement.map_err(|error| with_advice(error.into(), REPEAT))?).await
-}
-
-async fn replace(cluster: &Cluster, replacement: &Replacement) -> Result<()> {
-    let replaced = cluster.client.replace(replacement, ORDER_LIMIT).await;
-    replaced.map(drop).map_err(|error| with_advice(failed("change the runs in the catalog", &error), REPEAT))
 }

@@ -28,3 +28,13 @@ impl Table {
         self.rows.iter().map(line).collect()
     }
 }
+
+pub(crate) fn mebibytes(bytes: u64) -> String {
+    // A small size must not look like 0.
+    let decimals = if (1..1 << 20).contains(&bytes) { 3 } else { 1 };
+    format!("{:.decimals$} MiB", bytes as f64 / 1_048_576.0)
+}
+
+pub(crate) fn plain(text: &str) -> String {
+    if text.is_empty() { "-".to_owned() } else { text.to_owned() }
+}

@@ -12,7 +12,7 @@ use series::QueryError;
 
 use crate::cluster::Cluster;
 use crate::combiner::Combiner;
-use crate::saved_runs::edit;
+use crate::run_edits::edit;
 
 /// Files that can be listed again. Samples that the catalog has too are not counted twice.
 #[derive(Default)]

@@ -9,7 +9,7 @@ use cluster_status::{
 use model::SLOT_COUNT;
 use serde_json::{Value, json};
 
-use crate::table::Table;
+use crate::table::{Table, mebibytes, plain};
 
 /// The shards as JSON, each with what its replicas report.
 pub(crate) fn shards_of(status: &ClusterStatus) -> Value {
@@ -94,11 +94,6 @@ fn warnings_text(status: &ClusterStatus) -> String {
     let silent = silent.map(|silent| format!("{silent}; the column SILENT has the age of each node's report"));
     let lines: String = silent.iter().chain(&status.warnings).map(|warning| format!("warning: {warning}\n")).collect();
     if lines.is_empty() { lines } else { lines + "\n" }
-}
-
-/// The warning above a single table, if the state is stale.
-pub(crate) fn staleness_text(status: &ClusterStatus) -> String {
-    status.staleness().map_or_else(String::new, |why| format!("warning: {why}\n\n"))
 }
 
 /// The rings as a table, if one has a name.
@@ -201,12 +196,6 @@ fn silence(since_heartbeat_ms: i64) -> String {
     if since_heartbeat_ms >= 0 { format!("{since_heartbeat_ms} ms") } else { "-".to_owned() }
 }
 
-pub(crate) fn mebibytes(bytes: u64) -> String {
-    // A small size must not look like 0.
-    let decimals = if (1..1 << 20).contains(&bytes) { 3 } else { 1 };
-    format!("{:.decimals$} MiB", bytes as f64 / 1_048_576.0)
-}
-
 /// The shards as a table, with a row for each replica.
 pub(crate) fn shards_text(status: &ClusterStatus) -> String {
     let mut table = Table::new(&[
@@ -307,10 +296,6 @@ fn member_state(status: &ClusterStatus, member: &ScraperStatus) -> &'static str 
 /// A number that is reported to the leader of meta.
 fn reported(status: &ClusterStatus, number: u32) -> String {
     if status.is_stale { plain("") } else { number.to_string() }
-}
-
-pub(crate) fn plain(text: &str) -> String {
-    if text.is_empty() { "-".to_owned() } else { text.to_owned() }
 }
 
 /// A line about the tenants that have few slots, if there are any.

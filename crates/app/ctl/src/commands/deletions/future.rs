@@ -12,7 +12,7 @@ use querier::Querier;
 use series::{Budget, Consistency, Hints, Samples, Select};
 use stdx::Rng;
 
-use super::shown;
+use super::time::shown;
 
 /// How far ahead of the present a sample may be although all clocks are right, in ms. Samples in the future that are further apart
 /// belong to separate deletions.

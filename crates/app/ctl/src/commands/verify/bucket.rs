@@ -6,7 +6,7 @@ use cluster_state::{Block, ClusterState};
 use model::{BlockId, Timestamp};
 use verify::Fault;
 
-use super::Report;
+use super::report::Report;
 use crate::catalog::Difference;
 
 /// What to do about a damaged object.

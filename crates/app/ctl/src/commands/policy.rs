@@ -1,31 +1,25 @@
 //! Shows, changes and confirms the retention.
 
+mod current;
 mod preview;
 mod show;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Result, bail};
 use clap::Args;
-use cluster_state::{
-    ClusterState, FOREVER_MS, Hold, Lifecycle, LifecycleChange, Limits, PROTECTED_HISTORY, Policies, Policy,
-    RetentionState,
-};
+use cluster_state::{ClusterState, FOREVER_MS, Hold, Lifecycle, LifecycleChange, Policies, Policy, RetentionState};
 use model::TenantId;
 use serde_json::json;
 use tenant_settings::PolicyEntry;
 
+use self::current::Current;
 use self::preview::Preview;
 pub(crate) use self::show::show;
 use self::show::{entries_of, notes_of};
-use crate::cluster::{ORDER_LIMIT, failed};
-use crate::deletions::tenant;
-use crate::output::{CommandOutput, Consent, confirm, confirm_on_terminal, progress};
-use crate::{BucketChoice, Cluster, Output};
-
-/// The pause between two looks at the state while the leader of meta stores its retention.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+use crate::cluster::Cluster;
+use crate::flags::{BucketChoice, tenant};
+use crate::output::{CommandOutput, Consent, Output, confirm, confirm_on_terminal, progress};
 
 /// The arguments of all commands that change a policy.
 #[derive(Debug, Args)]
@@ -44,42 +38,6 @@ pub(crate) enum Update {
     Set(Vec<PolicyEntry>),
     Add(Vec<PolicyEntry>),
     Unset,
-}
-
-/// The state of a cluster, and the limits that the leader of meta applies beside all policies below feature level 6.
-struct Current {
-    state: Arc<ClusterState>,
-    leader_limits: Limits,
-}
-
-impl Current {
-    /// Waits until the leader of a cluster that was just formed or upgraded has stored its retention.
-    async fn of(cluster: &Cluster) -> Result<Self> {
-        let end = cluster.clock.now() + ORDER_LIMIT;
-        loop {
-            let state = cluster.state().await?;
-            if state.lifecycle.retention.is_some() {
-                return Ok(Self { state, leader_limits: Limits::default() });
-            }
-            if state.feature_level < PROTECTED_HISTORY {
-                let limit_ms = match compactor::storage(&cluster.client, "").await {
-                    // Releases below feature level 5 do not tell it.
-                    Err(error) if error.is_unimplemented() => None,
-                    reply => {
-                        reply.map_err(|error| failed("ask for the retention of the ingesters", &error))?.retention_ms
-                    }
-                };
-                let time = limit_ms.map(|limit_ms| Duration::from_millis(limit_ms.unsigned_abs()));
-                return Ok(Self { state, leader_limits: Limits { time, size: None } });
-            }
-            if cluster.clock.now() >= end {
-                bail!(
-                    "the leader of meta has not stored its retention: it needs the bucket and a leader of each shard for that"
-                );
-            }
-            cluster.clock.sleep(POLL_INTERVAL).await;
-        }
-    }
 }
 
 /// Changes a policy. If it may keep less than before, that is shown and confirmed first.

@@ -14,12 +14,13 @@ use model::{TenantId, Timestamp};
 use serde_json::json;
 use stdx::{ByteSize, error_chain};
 
-use crate::backups::{BackupPlace, env_of};
-use crate::cluster::failed;
-use crate::deletions::tenant;
+use crate::backup_env::env_of;
+use crate::backup_place::BackupPlace;
+use crate::cluster::{Cluster, failed};
 use crate::events::note_change;
+use crate::flags::{BucketChoice, Place, tenant};
+use crate::interrupt::until_interrupted;
 use crate::output::{CommandOutput, Consent, Output, confirm, progress, with_advice};
-use crate::{BucketChoice, Cluster, Place, until_interrupted};
 
 /// The arguments of `ringwood ctl restore`.
 #[derive(Debug, Args)]

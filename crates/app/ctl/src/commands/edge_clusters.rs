@@ -15,9 +15,8 @@ use stdx::Clock;
 
 use crate::cluster::{self, Cluster, ORDER_LIMIT, failed};
 use crate::flags::Place;
-use crate::output::{CommandOutput, confirm_on_terminal};
-use crate::status::{mebibytes, plain, staleness_text};
-use crate::table::Table;
+use crate::output::{CommandOutput, confirm_on_terminal, staleness_text};
+use crate::table::{Table, mebibytes, plain};
 
 /// The commands of `ringwood ctl clusters`.
 #[derive(Debug, Subcommand)]

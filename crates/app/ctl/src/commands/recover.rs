@@ -1,5 +1,7 @@
 //! `ringwood ctl recover`: recovery from losses that a cluster can't repair by itself.
 
+pub(crate) mod adoption;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +17,7 @@ use proto::meta::place_request::Order;
 use runs::SavedCatalog;
 use serde_json::{Value, json};
 
-use crate::adoption::{Adoption, add_settings};
+use self::adoption::{Adoption, add_settings};
 use crate::catalog::{blocks_of, drop_removed, drop_replaced, entry_of, objects_of, repair_catalog};
 use crate::cluster::{Cluster, ORDER_LIMIT, failed};
 use crate::combiner::LeftOut;

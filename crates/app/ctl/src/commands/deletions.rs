@@ -1,6 +1,7 @@
 //! Deletes series, and lists, cancels and begins deletions.
 
 mod future;
+mod time;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,19 +9,19 @@ use std::sync::Arc;
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
 use cluster_state::{Deletion, LifecycleChange};
-use futures::TryStreamExt;
-use go_compat::{Decimals, format_rfc3339};
 use model::{Labels, Matcher, Selector, TenantId, TimeRange, Timestamp};
 use querier::Querier;
 use runs::RemovedRecords;
 use serde_json::json;
-use series::{Budget, Consistency, Hints, Select};
 use stdx::{ByteSize, Rng};
 
 use self::future::FutureSamples;
-use crate::cluster::failed;
-use crate::output::{CommandOutput, Consent, confirm, progress};
-use crate::{BucketChoice, Cluster, Output, Table};
+use self::time::shown;
+use crate::cluster::{Cluster, failed};
+use crate::flags::{BucketChoice, tenant};
+use crate::matching::matching;
+use crate::output::{CommandOutput, Consent, Output, confirm, progress};
+use crate::table::Table;
 
 /// How many metrics a preview lists.
 const SHOWN_METRICS: usize = 10;
@@ -81,35 +82,6 @@ pub(crate) fn selector(text: &str) -> Result<Selector> {
         bail!("a selector must have a matcher that does not match the empty string");
     }
     Ok(Selector(matchers.into()))
-}
-
-pub(crate) fn tenant(text: &str) -> Result<TenantId> {
-    TenantId::new(text).context("this is no valid name of a tenant")
-}
-
-fn shown(time_ms: i64) -> String {
-    format_rfc3339(time_ms, Decimals::Shortest)
-}
-
-/// The series of a selector that pass none of the earlier ones and have samples in a range, by metric: their number, and the first one.
-pub(crate) async fn matching(
-    querier: &Querier,
-    tenant: &TenantId,
-    selector: &Selector,
-    earlier: &[Selector],
-    range: TimeRange,
-) -> Result<BTreeMap<String, (u64, Labels)>> {
-    let storage = querier.storage(tenant, Consistency::Strong);
-    let mut metrics = BTreeMap::new();
-    let select = Select { matchers: selector.0.clone(), range, hints: Hints { labels_only: true, ..Hints::default() } };
-    let unread = || format!("look for the series of {selector}");
-    let mut series = storage.select(select, &Budget::unlimited()).await.with_context(unread)?;
-    while let Some(batch) = series.try_next().await.with_context(unread)? {
-        for series in batch.into_iter().filter(|it| !earlier.iter().any(|earlier| earlier.matches(&it.labels))) {
-            metrics.entry(series.labels.metric().to_owned()).or_insert((0, series.labels)).0 += 1;
-        }
-    }
-    Ok(metrics)
 }
 
 /// Shows what matches, and deletes it after a confirmation.

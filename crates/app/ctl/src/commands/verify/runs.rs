@@ -9,8 +9,8 @@ use model::{TenantId, TimeRange};
 use runs::{Manifest, Manifests, RunFile, RunKeys, RunsError, check_manifest, copies_of};
 use verify::Fault;
 
-use super::Report;
 use super::bucket::{RESTORE, of_object, times};
+use super::report::Report;
 use crate::catalog::objects_of;
 use crate::cluster::Cluster;
 use crate::saved_runs::{clusters_with_runs, saved_catalogs};

@@ -17,12 +17,12 @@ use runs::{
 use serde_json::{Value, json};
 use stdx::{ByteSize, Rng};
 
-use crate::cluster::{ORDER_LIMIT, failed};
+use crate::cluster::{Cluster, ORDER_LIMIT, failed};
 use crate::combiner::Combiner;
-use crate::deletions::tenant;
 use crate::events::note_change;
-use crate::output::{CommandOutput, Consent, REPEAT, confirm_on_terminal, progress, with_advice};
-use crate::{BucketChoice, Cluster, Output, Table};
+use crate::flags::{BucketChoice, tenant};
+use crate::output::{CommandOutput, Consent, Output, REPEAT, confirm_on_terminal, progress, with_advice};
+use crate::table::Table;
 
 /// How often the runs of a period are added while compaction changes its aggregates.
 const ATTEMPTS: usize = 10;

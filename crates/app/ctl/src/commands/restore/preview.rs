@@ -7,7 +7,7 @@ use shared_state::{Key, Space, label_of, purpose};
 use stdx::ByteSize;
 use tenant_settings::Document;
 
-use crate::Table;
+use crate::table::Table;
 
 pub(super) fn text_of(plan: &Plan, options: &PlanOptions) -> String {
     let mut lines = vec![table_of(plan).unwrap_or_else(|| "No samples are added.".to_owned())];

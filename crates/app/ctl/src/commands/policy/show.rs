@@ -7,9 +7,10 @@ use cluster_state::{Configured, FOREVER_MS, Limits, PauseKind, Policy, Retention
 use model::TenantId;
 use serde_json::json;
 
-use super::Current;
+use super::current::Current;
+use crate::cluster::Cluster;
 use crate::output::CommandOutput;
-use crate::{Cluster, Table};
+use crate::table::Table;
 
 const TIME_FLAG: &str = "--storage.tsdb.retention.time";
 const SIZE_FLAG: &str = "--storage.tsdb.retention.size";

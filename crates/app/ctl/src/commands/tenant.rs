@@ -11,11 +11,11 @@ use shared_state::SharedState;
 use stdx::CpuPool;
 use tenant_settings::{Layer, Source, Stored};
 
-use crate::cluster::ORDER_LIMIT;
-use crate::deletions::tenant;
+use crate::cluster::{Cluster, ORDER_LIMIT};
 use crate::events::note_change;
+use crate::flags::{BucketSettings, tenant};
 use crate::output::CommandOutput;
-use crate::{BucketSettings, Cluster, Table};
+use crate::table::Table;
 
 /// The commands of `ringwood ctl tenant`.
 #[derive(Debug, Subcommand)]
@@ -62,7 +62,7 @@ pub(crate) async fn run(cluster: &Cluster, command: TenantCommand) -> Result<Com
     // It names the cause if meta can't be reached.
     cluster.state().await?;
     // Clusters that keep their shared state in the bucket have no settings of tenants.
-    let unused = crate::open("memory://", &BucketSettings { settings: Vec::new() })?;
+    let unused = crate::open_bucket::open("memory://", &BucketSettings { settings: Vec::new() })?;
     let state = SharedState::new(Arc::new(cluster.client.clone()), &unused, CpuPool::inline(), cluster.clock.clone());
     let state = state.with_limit(ORDER_LIMIT);
     let what = "the settings of tenants";

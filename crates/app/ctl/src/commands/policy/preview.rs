@@ -14,10 +14,9 @@ use runs::{Manifests, RemovedRecords};
 use series::{Budget, Consistency, Hints, Select};
 use stdx::ByteSize;
 
-use super::Current;
-use crate::Cluster;
-use crate::cluster::{ORDER_LIMIT, failed};
-use crate::deletions::matching;
+use super::current::Current;
+use crate::cluster::{Cluster, ORDER_LIMIT, failed};
+use crate::matching::matching;
 
 /// A cluster, and a retention that it may get.
 pub(super) struct Preview<'a> {

@@ -1,6 +1,7 @@
 //! `ringwood ctl verify`: finds damage in a data directory or a bucket, without changing anything.
 
 mod bucket;
+mod report;
 mod runs;
 
 use std::path::Path;
@@ -11,29 +12,18 @@ use ::bucket::Uploaded;
 use anyhow::Result;
 use cluster_state::ClusterState;
 use model::BlockId;
-use serde_json::{Value, json};
 use stdx::Clock;
 use tokio::sync::watch;
-use verify::{Fault, NodeCheck, check_node};
+use verify::{NodeCheck, check_node};
 
+use self::report::{Report, output_of};
 use crate::catalog::drop_replaced;
 use crate::cluster::Cluster;
 use crate::flags::{BucketChoice, BucketSettings, Place};
 use crate::output::CommandOutput;
-use crate::table::Table;
 
 /// How long a block that is in the bucket may take to get into the catalog.
 const SHIPPING_LIMIT: Duration = Duration::from_secs(15);
-
-/// The result of a check.
-#[derive(Debug, Default)]
-struct Report {
-    faults: Vec<Fault>,
-    /// Remarks that are not faults.
-    notes: Vec<String>,
-    /// How many items of each kind were checked.
-    counts: Vec<(&'static str, u64)>,
-}
 
 /// Checks a bucket, if `what` is a URL or missing, else a data directory.
 pub(crate) async fn verify(what: Option<String>, settings: BucketSettings, place: &Place) -> Result<CommandOutput> {
@@ -42,7 +32,7 @@ pub(crate) async fn verify(what: Option<String>, settings: BucketSettings, place
             let NodeCheck { faults, notes, counts, .. } = check_node(Path::new(&path))?;
             return Ok(output_of(Report { faults, notes, counts }));
         }
-        Some(url) if !place.is_given() => (crate::catalog::open(&url, &settings)?, None),
+        Some(url) if !place.is_given() => (crate::open_bucket::open(&url, &settings)?, None),
         url => {
             let cluster = Cluster::with_catalog(place).await?;
             // The catalog is read first: all its blocks must then be in the bucket.
@@ -93,36 +83,6 @@ async fn with_shipped(
     };
     clock.timeout(SHIPPING_LIMIT, async { states.wait_for(has_all).await.is_ok() }).await;
     state
-}
-
-fn output_of(report: Report) -> CommandOutput {
-    CommandOutput { is_good: report.faults.is_empty(), text: text_of(&report), data: to_json(&report) }
-}
-
-fn to_json(report: &Report) -> Value {
-    let fault = |fault: &Fault| {
-        let Fault { file, offset, what, means, mend } = fault;
-        json!({"file": file, "offset": offset, "what": what, "means": means, "mend": mend})
-    };
-    let counts = report.counts.iter().map(|(name, count)| ((*name).to_owned(), json!(count)));
-    json!({
-        "faults": report.faults.iter().map(fault).collect::<Vec<_>>(),
-        "notes": report.notes,
-        "counts": counts.collect::<serde_json::Map<_, _>>(),
-    })
-}
-
-fn text_of(report: &Report) -> String {
-    let mut text = String::new();
-    for Fault { file, offset, what, means, mend } in &report.faults {
-        let at = offset.map_or_else(String::new, |offset| format!(" at byte {offset}"));
-        text.push_str(&format!("FAULT  {file}{at}\n       {what}\n       {means}\n       repair: {mend}\n"));
-    }
-    report.notes.iter().for_each(|note| text.push_str(&format!("note   {note}\n")));
-    let mut table = Table::new(&["LOOKED AT", "COUNT"]);
-    report.counts.iter().for_each(|(name, count)| table.row(vec![(*name).to_owned(), count.to_string()]));
-    table.row(vec!["faults".to_owned(), report.faults.len().to_string()]);
-    text + &table.to_text()
 }
 
 #[cfg(test)]
