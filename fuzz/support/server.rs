@@ -110,6 +110,10 @@ impl StatusBackend for Process {
         String::new()
     }
 
+    fn intervals(&self) -> api::Intervals {
+        api::Intervals::default()
+    }
+
     fn flags(&self) -> BTreeMap<String, String> {
         BTreeMap::new()
     }

@@ -1,6 +1,7 @@
 //! Status information about a process.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use model::{TenantId, Timestamp};
@@ -52,6 +53,9 @@ pub trait StatusBackend {
     /// The loaded configuration as YAML, with defaults and without secrets.
     fn config_yaml(&self) -> String;
 
+    /// The intervals of its section `global`.
+    fn intervals(&self) -> Intervals;
+
     /// The command-line flags by name, without dashes.
     fn flags(&self) -> BTreeMap<String, String>;
 
@@ -92,6 +96,15 @@ pub trait StatusBackend {
     fn profile(&self, _kind: Profile) -> BoxFuture<'_, Result<Vec<u8>, BackendError>> {
         Box::pin(async { Err(BackendError::setup("this process has no profiler")) })
     }
+}
+
+/// The default intervals of a configuration.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Intervals {
+    /// That of scrapes.
+    pub scrape: Duration,
+    /// That of rule groups.
+    pub evaluation: Duration,
 }
 
 /// What a profile measures.

@@ -24,6 +24,7 @@ pub(crate) fn routes() -> Vec<Route> {
         .note("It also fails while a shard is being opened or elects a leader, so that rolling updates wait.");
     let others = [
         Route::public("/-/healthy", "Check that the process runs.").for_anyone().get(healthy),
+        Route::public("/prometheus/-/healthy", "Check that the process runs.").for_anyone().get(healthy),
         Route::of_cluster("/-/reload", "Reload the configuration.")
             .post_or_put(reload)
             .refusing_get(wrong_method)

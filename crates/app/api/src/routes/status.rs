@@ -8,15 +8,17 @@ pub(super) mod stored;
 
 use std::sync::Arc;
 
+use access::{Need, Reach, User};
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
+use http::request::Parts;
 use http::{StatusCode, header};
-use model::Timestamp;
+use model::{Timestamp, format_duration};
 
 use crate::answer::{Yaml, success};
 use crate::app::App;
-use crate::backend::{BuildInfo, Notice, RuntimeInfo};
-use crate::caller::Caller;
+use crate::backend::{BuildInfo, Intervals, Notice, RuntimeInfo};
+use crate::caller::{Caller, names_tenant};
 use crate::description::{Origin, Right};
 use crate::error::ApiError;
 use crate::json::{Json, Raw, ToJson, to_bytes};
@@ -44,9 +46,10 @@ pub(crate) fn routes() -> Vec<Route> {
         Route::of_cluster("/api/v1/status/events", "List the events of the cluster.")
             .get(events)
             .returns_json("The last 100 events of each kind, the oldest first."),
-        Route::of_cluster("/api/v1/status/config", "Get the configuration.")
+        Route::public("/api/v1/status/config", "Get the configuration.")
             .get(config)
             .origin(Origin::Prometheus)
+            .note("Only an operator with the right `admin` gets all of it. Others get the two intervals of `global`.")
             .returns_json("The configuration as YAML, with defaults and without secrets."),
         Route::of_tenant("/api/v1/status/flags", "Get the command-line flags.")
             .applying_matchers()
@@ -92,9 +95,16 @@ pub(crate) fn routes() -> Vec<Route> {
     ]
 }
 
-/// `/status/config`
-async fn config(State(app): State<Arc<App>>) -> Response {
-    success(Yaml(app.backend.config_yaml()))
+/// `/status/config`. Tools such as pint and Kiali read the intervals. The rest has the names and addresses of all tenants.
+async fn config(State(app): State<Arc<App>>, request: Parts) -> Response {
+    let is_admin = |user: &Arc<User>| user.permit(Need { right: Right::Admin, reach: Reach::Cluster }, None).is_ok();
+    let may_see_all = app.config.access.is_none() || request.extensions.get().is_some_and(is_admin);
+    if may_see_all && !names_tenant(&request.headers) {
+        return success(Yaml(app.backend.config_yaml()));
+    }
+    let Intervals { scrape, evaluation } = app.backend.intervals();
+    let [scrape, evaluation] = [scrape, evaluation].map(|interval| format_duration(interval.as_millis() as i64));
+    success(Yaml(format!("global:\n  scrape_interval: {scrape}\n  evaluation_interval: {evaluation}\n")))
 }
 
 /// `/status/flags`

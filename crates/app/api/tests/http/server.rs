@@ -348,6 +348,10 @@ impl StatusBackend for Process {
         "global:\n  scrape_interval: 1m\n".to_owned()
     }
 
+    fn intervals(&self) -> api::Intervals {
+        api::Intervals { scrape: std::time::Duration::from_secs(60), evaluation: std::time::Duration::from_secs(90) }
+    }
+
     fn flags(&self) -> BTreeMap<String, String> {
         BTreeMap::from([("log.level".to_owned(), "info".to_owned())])
     }

@@ -19,6 +19,15 @@ fn ask(server: &Server, tenants: &[&str], path: &str) -> (u16, String) {
 }
 
 #[test]
+fn tools_that_were_set_up_for_mimir_get_the_intervals_and_the_health() {
+    let server = Server::with_series(0);
+    let (status, body) = ask(&server, &["shop"], "/prometheus/api/v1/status/config");
+    let expected = r#"{"yaml":"global:\n  scrape_interval: 1m\n  evaluation_interval: 1m30s\n"}"#;
+    assert!(status == 200 && body.contains(expected), "{status}: {body}");
+    assert_eq!(ask(&server, &["shop"], "/prometheus/-/healthy"), ask(&server, &[], "/-/healthy"));
+}
+
+#[test]
 fn the_tenants_of_a_query_count_against_its_memory() {
     let mut storage = MemoryStorage::default();
     let samples = Samples { float_times: vec![NOW_MS], floats: vec![1.0], ..Samples::default() };

@@ -8,8 +8,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use api::{
-    BackendError, BlockSize, Features, HeadStats, NotReady, Notice, Profile, RuntimeInfo, StatusBackend, Stored,
-    StoredMetric,
+    BackendError, BlockSize, Features, HeadStats, Intervals, NotReady, Notice, Profile, RuntimeInfo, StatusBackend,
+    Stored, StoredMetric,
 };
 use cluster_state::{ClusterState, day_of};
 use cluster_status::ClusterStatus;
@@ -103,6 +103,12 @@ impl StatusBackend for ProcessBackend {
 
     fn config_yaml(&self) -> String {
         self.settings.current().config.to_yaml()
+    }
+
+    fn intervals(&self) -> Intervals {
+        let current = self.settings.current();
+        let global = &current.config.global;
+        Intervals { scrape: global.scrape_interval, evaluation: global.evaluation_interval }
     }
 
     fn flags(&self) -> BTreeMap<String, String> {

@@ -108,7 +108,10 @@ async fn filled() -> Fixture {
 #[test]
 fn only_probes_and_the_login_need_no_credentials() {
     let open = calls().into_iter().filter(|call| call.endpoint.admits == Admits::Anyone).map(|call| call.endpoint.path);
-    assert_eq!(open.collect::<Vec<_>>(), ["/-/ready", "/-/healthy", "/login", "/login/callback", "/logout"]);
+    assert_eq!(
+        open.collect::<Vec<_>>(),
+        ["/-/ready", "/-/healthy", "/prometheus/-/healthy", "/login", "/login/callback", "/logout"]
+    );
     for Call { endpoint, method, .. } in calls().into_iter().filter(|call| call.endpoint.scope != RouteScope::Public) {
         let right = endpoint.admits.right_for(&method).unwrap();
         assert!(
@@ -183,6 +186,25 @@ async fn each_route_needs_its_right_and_no_other() {
             assert_eq!(is_refused, call.endpoint.admits.right_for(&call.method) == Some(lacking), "{lacking}: {text}");
             assert_ne!(status, 401, "{text}");
         }
+    }
+}
+
+#[tokio::test]
+async fn only_admins_of_all_tenants_get_more_of_the_configuration_than_its_intervals() {
+    let fixture = Fixture::new().await;
+    let yaml = async |user: &str, tenant: Option<&str>| {
+        let authorization = bearer(user);
+        let headers = [("authorization", &*authorization)].into_iter().chain(tenant.map(|it| ("x-scope-orgid", it)));
+        let answer = fixture.send("GET", "/prometheus/api/v1/status/config", &Vec::from_iter(headers), "").await;
+        serde_json::from_str::<serde_json::Value>(&answer.body).unwrap()["data"]["yaml"].take()
+    };
+    assert_eq!(yaml("no-read", None).await, "global:\n  scrape_interval: 1m\n");
+    for (user, tenant) in [("no-write", Some("team")), ("no-admin", None), ("team", None), ("part", None)] {
+        assert_eq!(
+            yaml(user, tenant).await,
+            "global:\n  scrape_interval: 1m\n  evaluation_interval: 1m30s\n",
+            "{user}"
+        );
     }
 }
 
