@@ -15,6 +15,7 @@ mod role;
 mod rules;
 mod scrape;
 mod shards;
+mod short_help;
 pub(crate) mod shown;
 mod storage;
 mod web;

@@ -10,6 +10,7 @@ use stdx::ByteSize;
 use transport::Role;
 
 use super::prometheus::{Translated, translate};
+use super::short_help::with_common_flags;
 use super::{RoleFlag, ServerFlags, span};
 
 /// Flags whose environment variable was renamed with them: the argument, its variable, and the former variable.
@@ -30,7 +31,9 @@ pub fn read_command_line<T: Parser>(
 ) -> Result<T, clap::Error> {
     let command = with_former_variables(T::command());
     let Translated { arguments, warnings, is_agent } = translate(arguments.into_iter().collect(), &command);
-    let matches = command.clone().try_get_matches_from(arguments)?;
+    let wants_short_help = arguments.iter().any(|argument| argument == "-h");
+    let parser = if wants_short_help { with_common_flags(command.clone()) } else { command.clone() };
+    let matches = parser.try_get_matches_from(arguments)?;
     let mut parsed = T::from_arg_matches(&matches)?;
     let flags = server(&mut parsed);
     flags.shown = shown(&command, &matches);
@@ -124,6 +127,17 @@ mod tests {
         for name in flags.filter_map(|argument| argument.get_long()) {
             assert!(shown.contains_key(name), "{name}");
         }
+    }
+
+    #[test]
+    fn the_short_help_has_twenty_flags_and_the_long_one_all() {
+        let flags_in = |help: &str| {
+            let arguments = ["ringwood", "--query.timeout=1m", help].map(OsString::from);
+            let text = read_command_line(arguments, |flags| flags).unwrap_err().to_string();
+            text.lines().filter(|line| line.starts_with("      --")).count()
+        };
+        assert_eq!(flags_in("-h"), 20);
+        assert_eq!(flags_in("--help"), ServerFlags::command().get_arguments().filter(|it| !it.is_hide_set()).count());
     }
 
     #[test]
