@@ -4,7 +4,7 @@ import type { ComponentChildren } from "preact";
 
 import { useAnswer } from "../state/answer.ts";
 import { setParameters, useLocation } from "../state/location.ts";
-import { changeSettings, useSettings } from "../state/settings.ts";
+import { changeSettings, DEFAULT_TENANT, useSettings } from "../state/settings.ts";
 import { filterFault } from "../text/filter.ts";
 
 /** Buttons of which any number are pressed. None means all. */
@@ -80,7 +80,7 @@ export function TenantRemark({ children }: { children: ComponentChildren }) {
     <p class="remark warning">
       The tenant <b>{tenant}</b> {children}{" "}
       <button type="button" class="plain" onClick={() => changeSettings({ tenant: "" })}>
-        Use the default tenant
+        Use the tenant {DEFAULT_TENANT}
       </button>
     </p>
   );

@@ -5,7 +5,7 @@ import { useEffect, useState } from "preact/hooks";
 
 import { Failure, PageLink } from "../parts/basics.tsx";
 import { followLinks, useLocation } from "../state/location.ts";
-import { useSettings } from "../state/settings.ts";
+import { DEFAULT_TENANT, useSettings } from "../state/settings.ts";
 import { Badges, useBadges } from "./badges.tsx";
 import { Notices } from "./notices.tsx";
 import { ALIASES, GROUPS, PAGES } from "./pages.ts";
@@ -47,7 +47,7 @@ export function App() {
           Ringwood
         </PageLink>
         <button type="button" class={tenant ? "tenant chosen" : "tenant"} title="Change the tenant" onClick={() => showSettings(true)}>
-          Tenant <b>{tenant || "default"}</b>
+          Tenant <b>{tenant || DEFAULT_TENANT}</b>
         </button>
         <button type="button" class="menu-button" aria-expanded={isOpen} aria-controls="menu" onClick={() => open(!isOpen)}>
           Menu

@@ -2,7 +2,7 @@
 
 import { Choice } from "../parts/basics.tsx";
 import { Dialog } from "../parts/dialog.tsx";
-import { changeSettings, useSettings } from "../state/settings.ts";
+import { changeSettings, DEFAULT_TENANT, useSettings } from "../state/settings.ts";
 import { formatOffset } from "../text/time.ts";
 
 export function SettingsDialog({ close }: { close: () => void }) {
@@ -34,7 +34,7 @@ export function SettingsDialog({ close }: { close: () => void }) {
       </p>
       <p>
         <label>
-          Tenant <input value={settings.tenant} placeholder="default" autocapitalize="off" onChange={(event) => changeSettings({ tenant: event.currentTarget.value.trim() })} />
+          Tenant <input value={settings.tenant} placeholder={DEFAULT_TENANT} autocapitalize="off" onChange={(event) => changeSettings({ tenant: event.currentTarget.value.trim() })} />
         </label>
       </p>
       <p>{box("completion", "Complete expressions while typing")}</p>

@@ -11,6 +11,9 @@ export interface Settings {
   linter: boolean;
 }
 
+/** The tenant of requests that name none. */
+export const DEFAULT_TENANT = "anonymous";
+
 const DEFAULTS: Settings = { theme: "system", zone: "local", tenant: "", completion: true, linter: true };
 
 const changed = new EventTarget();

@@ -3,7 +3,7 @@
 import { useState } from "preact/hooks";
 
 import { Choice, Code, CopyButton, Wrapped } from "../parts/basics.tsx";
-import { useSettings } from "../state/settings.ts";
+import { DEFAULT_TENANT, useSettings } from "../state/settings.ts";
 import { roughDuration } from "../text/duration.ts";
 import { bytes, count } from "../text/number.ts";
 import type { Storage } from "./at-rest.tsx";
@@ -14,7 +14,6 @@ import type { Uses } from "./usage.ts";
 const READ_BY_PAGES = ["ALERTS", "ALERTS_FOR_STATE", "up"];
 /** Many dashboards are opened less often than once in so many seconds. */
 const SHORT_COUNT = 7 * 86400;
-const DEFAULT_TENANT = "anonymous";
 
 export function Unused({ storage, since, uses }: { storage: Storage; since: number; uses: Uses }) {
   const { tenant } = useSettings();

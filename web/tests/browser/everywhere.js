@@ -34,14 +34,14 @@ test("the measurement finds broken words and overflows", () =>
 
 test("the chosen tenant is shown, and named where it has nothing", () =>
   open("rules", async (page) => {
-    await page.getByRole("button", { name: "Tenant default" }).click();
+    await page.getByRole("button", { name: "Tenant anonymous" }).click();
     await page.getByRole("dialog").getByLabel("Tenant").fill("team-b");
     await page.getByRole("dialog").getByRole("button", { name: "Close" }).click();
     await page.setViewportSize(PHONE);
     await page.getByRole("button", { name: "Tenant team-b" }).waitFor();
     await sees(page, "The tenant team-b has no rules.");
     await isReadable(page);
-    await page.getByRole("button", { name: "Use the default tenant" }).click();
+    await page.getByRole("button", { name: "Use the tenant anonymous" }).click();
     await sees(page, "TargetDown");
   }));
 
