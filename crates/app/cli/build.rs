@@ -1,4 +1,4 @@
-//! Finds the commit of this build, and renders the manual.
+//! Finds the commit of this build, renders the manual, and redirects the symbols of `src/old_symbols.rs`.
 //!
 //! Debug builds do not follow commits and most pages, because each run of this script compiles the cluster tests again.
 
@@ -15,6 +15,8 @@ const DOCS: &str = "../../../docs";
 const TOP_PAGES: [&str; 4] = ["ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"];
 
 fn main() -> Result<(), Box<dyn Error>> {
+    redirect_new_symbols(&env::var("TARGET")?);
+
     let is_release = env::var("PROFILE")? == "release";
     println!("cargo::rerun-if-env-changed=RINGWOOD_REVISION");
     let given = env::var("RINGWOOD_REVISION").ok().filter(|it| !it.is_empty());
@@ -31,6 +33,16 @@ fn main() -> Result<(), Box<dyn Error>> {
         add_page(&Path::new(DOCS).join("..").join(name), Path::new(name), &mut pages)?;
     }
     Ok(fs::write(Path::new(&env::var("OUT_DIR")?).join("manual.rs"), format!("&[{pages}]"))?)
+}
+
+fn redirect_new_symbols(target: &str) {
+    println!("cargo::rustc-check-cfg=cfg(old_symbols)");
+    if ["x86_64-unknown-linux-gnu", "aarch64-unknown-linux-gnu"].contains(&target) {
+        println!("cargo::rustc-cfg=old_symbols");
+        for symbol in ["hypot", "_ZNSt18condition_variable4waitERSt11unique_lockISt5mutexE"] {
+            println!("cargo::rustc-link-arg-bins=-Wl,--wrap={symbol}");
+        }
+    }
 }
 
 fn commit() -> Option<String> {

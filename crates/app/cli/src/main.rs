@@ -2,6 +2,9 @@
 
 #![expect(clippy::print_stderr, reason = "a command line tool prints its errors")]
 
+#[cfg(old_symbols)]
+mod old_symbols;
+
 use std::path::PathBuf;
 use std::process::ExitCode;
 
