@@ -16,6 +16,8 @@ export interface Definition {
   problems: Panel[];
   /** Their ids follow this order, and users' links have those ids: add panels at the end. */
   panels: (Panel | grafana.RowBuilder)[];
+  /** The one of `panels` that is shown first. It keeps its id. */
+  first?: Panel;
 }
 
 const GRID_WIDTH = 24;
@@ -53,8 +55,9 @@ export function build(definition: Definition, tag: string): grafana.Dashboard {
     panel.id(FIRST_PROBLEM_ID + index).span(GRID_WIDTH / definition.problems.length);
     dashboard.withPanel(panel.datasource(DATA_SOURCE));
   }
-  for (const [index, panel] of definition.panels.entries()) {
-    panel.id(index + 1);
+  const { panels, first } = definition;
+  for (const [index, panel] of panels.entries()) panel.id(index + 1);
+  for (const panel of first ? [first, ...panels.filter((other) => other !== first)] : panels) {
     if (panel instanceof grafana.RowBuilder) dashboard.withRow(panel);
     else dashboard.withPanel(panel.datasource(DATA_SOURCE));
   }

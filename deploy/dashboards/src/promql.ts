@@ -22,7 +22,25 @@ export const rate = (series: string) => `rate(${series}[$__rate_interval])`;
 export const sumRate = (series: string, by?: string) => sum(rate(series), by);
 export const lastHour = (series: string) => `increase(${series}[1h])`;
 export const ratio = (part: string, whole: string) => `(${part}) / (${whole})`;
-export const largest = (expr: string) => `topk(10, ${expr})`;
+
+/**
+ * The ten series with the highest peaks in a window at the end of the time range.
+ * A plain `topk` chooses anew at each step, so a graph gets any number of lines, with gaps.
+ */
+export function largest(expr: string, window: string): string {
+  return `(${expr}) and topk(10, max_over_time((${expr})[${window}:$__interval] @ end()))`;
+}
+
+/** Gives the series that lack a label this value for it. */
+export const withDefault = (expr: string, label: string, value: string) =>
+  `label_replace(${expr}, "${label}", "${value}", "${label}", "")`;
+
+/** The series of all expressions, each with its key as the value of a new label. */
+export function union(label: string, exprs: Record<string, string>): string {
+  return Object.entries(exprs)
+    .map(([value, expr]) => withDefault(expr, label, value))
+    .join(" or ");
+}
 
 /** Adds a 0 for each series of `present` that `expr` lacks. Unlike `or vector(0)`, missing data do not look healthy. */
 export const orZero = (expr: string, present: string) => `(${expr} or 0 * ${present})`;

@@ -21,6 +21,8 @@ export interface Range {
   scrapeInterval: number;
 }
 
+const DATA_SOURCE_NAME = "Ringwood";
+
 export const dashboards = readdirSync(FOLDER).map((file) => {
   const dashboard = JSON.parse(readFileSync(join(FOLDER, file), "utf8")) as Dashboard;
   return { ...dashboard, panels: dashboard.panels.filter((panel) => panel.type !== "row") };
@@ -118,16 +120,27 @@ export class View {
     return shown;
   }
 
-  /** Follows the link of a table's cell. */
-  async click(title: string, column: string, row: Labels = {}): Promise<View> {
+  /** The legends of a graph's lines. */
+  async legends(title: string): Promise<string[]> {
+    return Object.keys(await this.read(title)).sort();
+  }
+
+  /** The URL of a table's cell. */
+  async link(title: string, column: string, row: Labels = {}): Promise<string> {
     const panel = this.panel(title);
     const results = await Promise.all(panel.targets.map((target) => this.run(target)));
     const found = results.flat().find(({ labels }) => matches(labels, row)) ?? assert.fail(`${title} has no such row`);
     const link = overrides<{ url: string }[]>(panel, "links").get(column)?.[0] ?? assert.fail(`${column} has no link`);
-    const text = link.url
+    return link.url
+      .replace("${datasource:text}", DATA_SOURCE_NAME)
       .replace("${__url_time_range}", `from=${this.range.from * 1000}&to=${this.range.to * 1000}`)
       .replace(/\${(\w+):queryparam}/g, (_, name) => `var-${name}=${this.interpolate(`$${name}`)}`)
       .replace(/\${__data\.fields\.(\w+):percentencode}/g, (_, label) => encodeURIComponent(found.labels[label] ?? ""));
+  }
+
+  /** Follows the link of a table's cell to a dashboard. */
+  async click(title: string, column: string, row: Labels = {}): Promise<View> {
+    const text = await this.link(title, column, row);
     const url = new URL(text, "http://localhost");
     const { from, to, ...chosen } = Object.fromEntries([...url.searchParams].map(([name, value]) => [name.replace("var-", ""), value]));
     const range = { ...this.range, from: Number(from) / 1000, to: Number(to) / 1000 };
@@ -141,7 +154,7 @@ export class View {
   private async choose(variable: grafana.VariableModel, chosen: string | undefined): Promise<void> {
     const { name } = variable;
     const options = await this.load(variable);
-    this.options[name] = options.sort();
+    this.options[name] = variable.sort ? options.sort() : options;
     if (chosen !== undefined) {
       assert.ok(options.includes(chosen), `${this.dashboard.uid}: ${name} offers ${options}, but not "${chosen}"`);
       this.values[name] = variable.multi ? escape(chosen) : chosen;
@@ -171,6 +184,7 @@ export class View {
     const values: Labels = {
       ...this.values,
       __range: `${this.range.to - this.range.from}s`,
+      __interval: `${this.range.scrapeInterval}s`,
       __rate_interval: `${Math.floor(window / 60)}m${window % 60}s`,
     };
     return text.replace(/\$(\w+)/g, (_, name) => values[name] ?? assert.fail(`unknown variable ${name} in ${text}`));

@@ -93,7 +93,10 @@ describe("dashboards about Kubernetes", () => {
         const results = await Promise.all(panel.targets.map((target) => view.run(target)));
         const labelNames = results.map((series) => [...new Set(series.flatMap(({ labels }) => Object.keys(labels)))].sort());
         for (const names of labelNames) assert.deepEqual(names, labelNames[0], `the columns of ${panel.title} can't be merged`);
-        for (const column of overrides(panel, "links").keys()) await view.click(panel.title, column);
+        for (const [column, [link]] of overrides<{ url: string }[]>(panel, "links")) {
+          const { labels } = results.flat().find(({ labels }) => labels[column]) ?? {};
+          if (link?.url.startsWith("/d/")) await view.click(panel.title, column, labels);
+        }
       }
     });
   }
@@ -195,6 +198,89 @@ describe("dashboards about Kubernetes", () => {
       assert.deepEqual(await clusters.empty(), []);
       const cluster = await clusters.click("Clusters", "Critical", { cluster: "" });
       assert.deepEqual(cluster.options.cluster, options);
+    }
+  });
+
+  test("no legend is empty, whether or not a cluster has a name", async () => {
+    for (const tenant of ["alone", "fleet"]) {
+      const clusters = await open("clusters", {}, tenant);
+      const expected = tenant === "alone" ? ["unnamed cluster"] : ["east", "silent", "unnamed cluster", "west"];
+      assert.deepEqual(await clusters.legends("Most targets down"), expected);
+    }
+    for (const name of NAMES) {
+      const view = await open(name, { cluster: "" }, "alone");
+      for (const { title } of view.dashboard.panels.filter(({ type }) => type === "timeseries"))
+        for (const legend of await view.legends(title)) assert.notEqual(legend.trim(), "", `${name}: ${title}`);
+    }
+  });
+
+  test("dashboards open on a namespace with running containers, and offer each one that has something to show", async () => {
+    const source = new Source();
+    const state = source.with({ job: "kube-state-metrics" });
+    for (const namespace of ["alerting", "backup", "claims", "default", "ended", "quota"])
+      state.gauge("kube_namespace_status_phase", 1, { namespace, phase: "Active" });
+    source.gauge("ALERTS", 1, { namespace: "alerting", alertname: "Absent", alertstate: "firing" });
+    state.gauge("kube_pod_info", 1, { namespace: "backup", pod: "completed" });
+    state.gauge("kube_persistentvolumeclaim_status_phase", 1, { namespace: "claims", phase: "Pending" });
+    state.gauge("kube_resourcequota", 1, { namespace: "quota" });
+    const usage = { __name__: "namespace_memory:container_usage:sum", namespace: "ended" };
+    const ended: Series = { labels: usage, samples: [[RANGE.from + 60, 1]] };
+    const tenant = ringwood.tenant("idle");
+    await tenant.write([...source.series, ended, ...scene({ name: "", isBroken: false, stateReplicas: 1 })]);
+    await record(tenant, RANGE);
+    for (const name of ["namespace", "workload", "pod"]) {
+      const view = await View.open(`ringwood-kubernetes-${name}`, tenant, RANGE);
+      assert.equal(view.values.namespace, "shop", name);
+      assert.deepEqual(view.options.namespace?.toSorted(), ["alerting", "backup", "claims", "ended", "quota", "shop", "system"]);
+    }
+  });
+
+  test("a healthy dashboard begins with a panel that has data, and its empty panels say what is absent", async () => {
+    for (const name of NAMES) {
+      const view = await open(name, { cluster: "east" });
+      const panels = view.dashboard.panels.filter(({ type }) => type !== "stat");
+      for (const panel of panels) {
+        const results = await Promise.all(panel.targets.map((target) => view.run(target)));
+        if (results.some(hasData)) continue;
+        assert.notEqual(panel.gridPos?.y, panels[0]?.gridPos?.y, `${name} begins with ${panel.title}`);
+        assert.match(panel.fieldConfig?.defaults.noValue ?? "", /^No (?!data)/, `${name}: ${panel.title}`);
+      }
+    }
+  });
+
+  test("a firing alert links to its rule and its namespace", async () => {
+    const cluster = await open("cluster");
+    const row = { alertname: "KubePodCrashLooping" };
+    assert.equal(await cluster.link("Firing alerts", "alertname", row), "/alerting/Ringwood/KubePodCrashLooping/find");
+    const namespace = await cluster.click("Firing alerts", "namespace", row);
+    assert.deepEqual(await namespace.read("Firing alerts", row), { Alerts: 1 });
+  });
+
+  test("an alert without a severity gets one that is sorted after the critical ones", async () => {
+    const source = new Source();
+    source.target("kube-state-metrics", "state").gauge("ALERTS", 1, { alertname: "Plain", alertstate: "firing" });
+    await ringwood.tenant("plain").write(source.series);
+    const cluster = await open("cluster", { cluster: "" }, "plain");
+    assert.deepEqual(await cluster.read("Firing alerts", { severity: "unknown" }), { Alerts: 1 });
+  });
+
+  test("a graph of the largest has the ten lines with the highest peaks, without gaps", async () => {
+    const source = new Source();
+    const names = Array.from({ length: 20 }, (_, index) => `site-${index + 10}`);
+    for (const [index, cluster] of names.entries()) {
+      // Each has the highest value for one minute. Those with the highest peaks have the lowest values at all other times.
+      const value = (seconds: number) => (seconds === -60 * index ? 100 + index : 20 - index);
+      const site = source.with({ cluster });
+      site.gauge("cluster:kube_pod_not_ready:count", value);
+      site.gauge("namespace_cpu:container_usage:sum", value);
+      site.gauge("cluster_resource:kube_node_status_allocatable:sum", 200, { resource: "cpu" });
+    }
+    await ringwood.tenant("peaks").write(source.series);
+    const view = await open("clusters", {}, "peaks");
+    for (const title of ["Most pods not ready", "Highest CPU usage"]) {
+      assert.deepEqual(await view.legends(title), names.slice(10), title);
+      for (const target of view.panel(title).targets)
+        for (const { samples } of await view.run(target)) assert.equal(samples.length, 21, title);
     }
   });
 

@@ -1,6 +1,6 @@
 import type { Definition } from "../dashboard.ts";
-import { CORES, CRITICAL, graph, NEARLY_FULL, stat, table, WARNING } from "../panels.ts";
-import { largest, max, orZero, ratio, selector, sum, zeros } from "../promql.ts";
+import { CORES, CRITICAL, graph, NEARLY_FULL, stat, table, topGraph, WARNING, WHOLE_RANGE } from "../panels.ts";
+import { max, orZero, ratio, selector, sum, zeros } from "../promql.ts";
 import { clusterVariable, IN_CLUSTER, linkTo, RECENT_CLUSTERS, TO_NAMESPACE, TO_NODE } from "./navigation.ts";
 import { alertCount, alertTable, failingTable, healthColumns, podProblems } from "./parts.ts";
 import { CONTAINER, Pods, type Resource } from "./pods.ts";
@@ -55,10 +55,10 @@ export const clusters: Definition = {
       // A cluster without the label has no name to click on.
       links: { cluster: TO_CLUSTER, Critical: TO_CLUSTER },
     }).height(12),
-    graph("Most pods not ready", "short", { "{{cluster}}": largest(podsNotReady) }),
-    graph("Most targets down", "short", { "{{cluster}}": largest(targetsDown) }),
-    graph("Highest CPU usage", "percentunit", { "{{cluster}}": largest(usedShare("cpu")) }),
-    graph("Highest memory usage", "percentunit", { "{{cluster}}": largest(usedShare("memory")) }),
+    topGraph("Most pods not ready", "short", "{{cluster}}", podsNotReady, WHOLE_RANGE),
+    topGraph("Most targets down", "short", "{{cluster}}", targetsDown, WHOLE_RANGE),
+    topGraph("Highest CPU usage", "percentunit", "{{cluster}}", usedShare("cpu")),
+    topGraph("Highest memory usage", "percentunit", "{{cluster}}", usedShare("memory")),
   ],
 };
 
@@ -70,6 +70,12 @@ function requestedOfNode(resource: Resource): string {
   const requested = max(select(`cluster:namespace:pod_${resource}:active:kube_pod_container_resource_requests`), `${CONTAINER}, node`);
   return ratio(sum(requested, "node"), max(pods.state("kube_node_status_allocatable", `resource="${resource}"`), "node"));
 }
+
+const namespaceTable = table("Namespaces", {
+  labels: ["namespace"],
+  columns: healthColumns(pods, "namespace"),
+  links: { namespace: TO_NAMESPACE },
+});
 
 export const cluster: Definition = {
   name: "kubernetes-cluster",
@@ -83,10 +89,11 @@ export const cluster: Definition = {
     ...podProblems(pods),
     stat("Targets down", "short", zeros(select("up")), WARNING),
   ],
+  first: namespaceTable,
   panels: [
     alertTable(IN_CLUSTER),
     failingTable(pods),
-    table("Namespaces", { labels: ["namespace"], columns: healthColumns(pods, "namespace"), links: { namespace: TO_NAMESPACE } }),
+    namespaceTable,
     table("Nodes", {
       labels: ["node"],
       columns: [
@@ -98,8 +105,8 @@ export const cluster: Definition = {
       ],
       links: { node: TO_NODE },
     }),
-    graph("CPU of the largest namespaces", CORES, { "{{namespace}}": largest(select(usageOf("cpu"))) }),
-    graph("Memory of the largest namespaces", "bytes", { "{{namespace}}": largest(select(usageOf("memory"))) }),
+    topGraph("CPU of the largest namespaces", CORES, "{{namespace}}", select(usageOf("cpu"))),
+    topGraph("Memory of the largest namespaces", "bytes", "{{namespace}}", select(usageOf("memory"))),
     graph("Not ready", "short", { pods: select("cluster:kube_pod_not_ready:count"), nodes: select("cluster:kube_node_not_ready:count") }),
     graph("Targets down by job", "short", { "{{job}}": zeros(select("up"), "job") }),
   ],

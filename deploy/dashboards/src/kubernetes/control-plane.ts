@@ -1,6 +1,6 @@
 import type { Definition } from "../dashboard.ts";
-import { CORES, CRITICAL, ERROR_SHARE, graph, NEARLY_FULL, row, stat, table, WARNING } from "../panels.ts";
-import { events, largest, max, min, quantile, rate, ratio, selector, share, sum, sumRate, zeros } from "../promql.ts";
+import { CORES, CRITICAL, ERROR_SHARE, graph, NEARLY_FULL, row, stat, table, topGraph, WARNING } from "../panels.ts";
+import { events, max, min, quantile, rate, ratio, selector, share, sum, sumRate, zeros } from "../promql.ts";
 import { cluster, clusters } from "./clusters.ts";
 import { clusterVariable, IN_CLUSTER } from "./navigation.ts";
 
@@ -44,9 +44,7 @@ export const controlPlane: Definition = {
     row("API server"),
     graph("Requests by status", "reqps", { "{{code}}": sumRate(apiServer("apiserver_request_total"), "code") }),
     graph("Latency by verb (p99)", "s", { "{{verb}}": quantile(0.99, durations, "verb") }),
-    graph("Most frequent requests", "reqps", {
-      "{{verb}} {{resource}}": largest(sumRate(apiServer("apiserver_request_total"), "verb, resource")),
-    }),
+    topGraph("Most frequent requests", "reqps", "{{verb}} {{resource}}", sumRate(apiServer("apiserver_request_total"), "verb, resource")),
     graph("Requests in flight", "short", { "{{request_kind}}": sum(apiServer("apiserver_current_inflight_requests"), "request_kind") }),
     row("etcd"),
     graph("Disk latency (p99)", "s", {
@@ -66,7 +64,7 @@ export const controlPlane: Definition = {
     row("Scheduler and controller manager"),
     graph("Pending pods", "short", { "{{queue}}": max(scheduler("scheduler_pending_pods"), "queue") }),
     graph("Scheduling attempts", "cps", { "{{result}}": sumRate(scheduler("scheduler_schedule_attempts_total"), "result") }),
-    graph("Longest work queues", "short", { "{{name}}": largest(sum(controllers("workqueue_depth"), "name")) }),
-    graph("Most retries", "cps", { "{{name}}": largest(sumRate(controllers("workqueue_retries_total"), "name")) }),
+    topGraph("Longest work queues", "short", "{{name}}", sum(controllers("workqueue_depth"), "name")),
+    topGraph("Most retries", "cps", "{{name}}", sumRate(controllers("workqueue_retries_total"), "name")),
   ],
 };

@@ -1,5 +1,7 @@
 /** The variables that select an object, and the links that set them. */
 
+import { VariableSort } from "@grafana/grafana-foundation-sdk/dashboard";
+
 import { path, variable } from "../dashboard.ts";
 import { group } from "../promql.ts";
 
@@ -31,9 +33,18 @@ export const clusterVariable = clustersOf(
   `${RECENT_CLUSTERS} or last_over_time(${LAST_SCRAPE}[$__range]) or up{job=~"kube-state-metrics|node-exporter|node"}`,
 );
 
-const namespacePhases = `kube_namespace_status_phase{${IN_CLUSTER}}`;
-export const namespaceVariable = oneOf("namespace", "Namespace", namespacePhases);
-export const namespacesVariable = anyOf("namespace", "Namespace", namespacePhases);
+const usage = `namespace_memory:container_usage:sum{${IN_CLUSTER}}`;
+const objects = `{__name__=~"kube_pod_info|kube_persistentvolumeclaim_status_phase|kube_resourcequota|ALERTS", ${IN_CLUSTER}}`;
+const namespaces = [usage, objects, `last_over_time(${usage}[$__range])`].map((expr) => group(expr, "namespace"));
+
+/**
+ * Grafana selects the first option, so namespaces with running containers come first, and the options are not sorted again.
+ * The others are those that a table can link to, and those that had containers earlier in the time range.
+ */
+export const namespaceVariable = variable("namespace", "Namespace", `query_result(${namespaces.join(" or ")})`)
+  .regex('/namespace="([^"]+)"/')
+  .sort(VariableSort.Disabled);
+export const namespacesVariable = anyOf("namespace", "Namespace", `kube_namespace_status_phase{${IN_CLUSTER}}`);
 
 /** A URL that keeps the time, the data source and the variables `kept`, and sets other variables to labels of a table's row. */
 export function linkTo(dashboard: string, kept: string[], fromRow: Record<string, string>): string {
@@ -53,3 +64,6 @@ export const TO_WORKLOAD = linkTo("workload", ["cluster"], {
 });
 export const TO_POD = linkTo("pod", ["cluster"], { namespace: "namespace", pod: "pod" });
 export const TO_NODE = linkTo("nodes", ["cluster"], { nodes: "node" });
+
+/** Grafana's page of an alerting rule, which has its alerts, annotations and runbook. It takes the name of the data source. */
+export const TO_RULE = "/alerting/${datasource:text}/${__data.fields.alertname:percentencode}/find";

@@ -1,6 +1,6 @@
 import type { Definition } from "../dashboard.ts";
-import { ERROR_SHARE, graph, NEARLY_FULL, row, stat, table, WARNING } from "../panels.ts";
-import { largest, max, ratio, selector, sumRate } from "../promql.ts";
+import { ERROR_SHARE, NEARLY_FULL, row, stat, table, topGraph, WARNING } from "../panels.ts";
+import { max, ratio, selector, sumRate, union } from "../promql.ts";
 import { cluster, clusters } from "./clusters.ts";
 import { clusterVariable, IN_CLUSTER, IN_NAMESPACES, namespacesVariable, TO_NAMESPACE } from "./navigation.ts";
 import { HOST_INTERFACES } from "./nodes.ts";
@@ -14,6 +14,11 @@ const LEGEND = "{{node}} {{instance}}";
 const lost = (what: "errors" | "packets_dropped", by?: string) =>
   `${pods.traffic("receive", what, by)} + ${pods.traffic("transmit", what, by)}`;
 const ofNodes = (what: string) => sumRate(exporter(`node_network_${what}_total`, HOST_INTERFACES), NODE);
+const nodeTraffic = union("direction", { received: ofNodes("receive_bytes"), sent: ofNodes("transmit_bytes") });
+const nodeLosses = union("cause", {
+  dropped: `${ofNodes("receive_drop")} + ${ofNodes("transmit_drop")}`,
+  errors: `${ofNodes("receive_errs")} + ${ofNodes("transmit_errs")}`,
+});
 const retransmitted = ratio(sumRate(exporter("node_netstat_Tcp_RetransSegs"), NODE), sumRate(exporter("node_netstat_Tcp_OutSegs"), NODE));
 const conntrack = max(ratio(exporter("node_nf_conntrack_entries"), exporter("node_nf_conntrack_entries_limit")), NODE);
 
@@ -40,19 +45,13 @@ export const network: Definition = {
       ],
       links: { namespace: TO_NAMESPACE },
     }),
-    graph("Pods that receive most", "binBps", { "{{namespace}}/{{pod}}": largest(pods.traffic("receive", "bytes", POD)) }).span(8),
-    graph("Pods that send most", "binBps", { "{{namespace}}/{{pod}}": largest(pods.traffic("transmit", "bytes", POD)) }).span(8),
-    graph("Pods that drop most", "pps", { "{{namespace}}/{{pod}}": largest(lost("packets_dropped", POD)) }).span(8),
+    topGraph("Pods that receive most", "binBps", "{{namespace}}/{{pod}}", pods.traffic("receive", "bytes", POD)).span(8),
+    topGraph("Pods that send most", "binBps", "{{namespace}}/{{pod}}", pods.traffic("transmit", "bytes", POD)).span(8),
+    topGraph("Pods that drop most", "pps", "{{namespace}}/{{pod}}", lost("packets_dropped", POD)).span(8),
     row("Nodes with the highest values"),
-    graph("Traffic", "binBps", {
-      [`${LEGEND} received`]: largest(ofNodes("receive_bytes")),
-      [`${LEGEND} sent`]: largest(ofNodes("transmit_bytes")),
-    }),
-    graph("Lost packets", "pps", {
-      [`${LEGEND} dropped`]: largest(`${ofNodes("receive_drop")} + ${ofNodes("transmit_drop")}`),
-      [`${LEGEND} errors`]: largest(`${ofNodes("receive_errs")} + ${ofNodes("transmit_errs")}`),
-    }),
-    graph("TCP retransmissions", "percentunit", { [LEGEND]: largest(retransmitted) }),
-    graph("Conntrack usage", "percentunit", { [LEGEND]: largest(conntrack) }),
+    topGraph("Traffic", "binBps", `${LEGEND} {{direction}}`, nodeTraffic),
+    topGraph("Lost packets", "pps", `${LEGEND} {{cause}}`, nodeLosses),
+    topGraph("TCP retransmissions", "percentunit", LEGEND, retransmitted),
+    topGraph("Conntrack usage", "percentunit", LEGEND, conntrack),
   ],
 };

@@ -1,6 +1,6 @@
 import type { Definition } from "../dashboard.ts";
-import { CRITICAL, graph, NEARLY_FULL, stat, table, WARNING } from "../panels.ts";
-import { avg, count, events, largest, max, rate, ratio, selector, sum, sumRate, zeros } from "../promql.ts";
+import { CRITICAL, LAST_DAY, NEARLY_FULL, stat, table, topGraph, WARNING } from "../panels.ts";
+import { avg, count, events, max, rate, ratio, selector, sum, sumRate, union, zeros } from "../promql.ts";
 import { anyOf, clusterVariable, IN_CLUSTER, linkTo } from "./navigation.ts";
 
 // Needs only node_exporter, and neither rules nor Kubernetes, so that it works in Compose, whose job is `node`.
@@ -19,8 +19,10 @@ const cpu = `1 - ${avg(rate(idle), NODE)}`;
 const memory = `1 - ${gauge("node_memory_MemAvailable_bytes")} / ${gauge("node_memory_MemTotal_bytes")}`;
 const load = ratio(gauge("node_load1"), cores);
 const disk = (what: string) => rate(select(`node_disk_${what}_total`, 'device!~"(dm-|md|loop|sr).*"'));
-const traffic = (direction: string) => largest(sumRate(select(`node_network_${direction}_bytes_total`, HOST_INTERFACES), NODE));
-const pressure = (resource: string) => largest(sumRate(select(`node_pressure_${resource}_waiting_seconds_total`), NODE));
+const traffic = (direction: string) => sumRate(select(`node_network_${direction}_bytes_total`, HOST_INTERFACES), NODE);
+const throughput = union("direction", { read: sum(disk("read_bytes"), NODE), written: sum(disk("written_bytes"), NODE) });
+const waiting = (resource: string) => sumRate(select(`node_pressure_${resource}_waiting_seconds_total`), NODE);
+const pressure = union("resource", { CPU: waiting("cpu"), memory: waiting("memory"), "I/O": waiting("io") });
 
 function filled(free: string, size: string): string {
   const filesystem = (what: string) => select(`node_filesystem_${what}`, 'fstype!~"tmpfs|ramfs|squashfs"');
@@ -56,24 +58,19 @@ export const nodes: Definition = {
       ],
       links: { instance: linkTo("nodes", ["cluster"], { instances: "instance" }) },
     }),
-    graph("CPU usage", "percentunit", { [LEGEND]: largest(cpu) }).description(
-      "All time that is not idle, including waits for I/O and stolen time.",
+    topGraph("CPU usage", "percentunit", LEGEND, cpu).description(
+      `All time that is not idle, including waits for I/O and stolen time. ${LAST_DAY.description}`,
     ),
-    graph("Memory usage", "percentunit", { [LEGEND]: largest(memory) }),
-    graph("Load per core", "short", { [LEGEND]: largest(load) }),
-    graph("Pressure", "percentunit", {
-      [`${LEGEND} CPU`]: pressure("cpu"),
-      [`${LEGEND} memory`]: pressure("memory"),
-      [`${LEGEND} I/O`]: pressure("io"),
-    }).description("The share of time in which some task waited for the resource."),
-    graph("File system usage", "percentunit", { [`${LEGEND} {{mountpoint}}`]: largest(space) }),
-    graph("Inode usage", "percentunit", { [`${LEGEND} {{mountpoint}}`]: largest(inodes) }),
-    graph("Disk throughput", "binBps", {
-      [`${LEGEND} read`]: largest(sum(disk("read_bytes"), NODE)),
-      [`${LEGEND} written`]: largest(sum(disk("written_bytes"), NODE)),
-    }),
-    graph("Disk busy time", "percentunit", { [`${LEGEND} {{device}}`]: largest(max(disk("io_time_seconds"), `${NODE}, device`)) }),
-    graph("Network received", "binBps", { [LEGEND]: traffic("receive") }),
-    graph("Network sent", "binBps", { [LEGEND]: traffic("transmit") }),
+    topGraph("Memory usage", "percentunit", LEGEND, memory),
+    topGraph("Load per core", "short", LEGEND, load),
+    topGraph("Pressure", "percentunit", `${LEGEND} {{resource}}`, pressure).description(
+      `The share of time in which some task waited for the resource. ${LAST_DAY.description}`,
+    ),
+    topGraph("File system usage", "percentunit", `${LEGEND} {{mountpoint}}`, space),
+    topGraph("Inode usage", "percentunit", `${LEGEND} {{mountpoint}}`, inodes),
+    topGraph("Disk throughput", "binBps", `${LEGEND} {{direction}}`, throughput),
+    topGraph("Disk busy time", "percentunit", `${LEGEND} {{device}}`, max(disk("io_time_seconds"), `${NODE}, device`)),
+    topGraph("Network received", "binBps", LEGEND, traffic("receive")),
+    topGraph("Network sent", "binBps", LEGEND, traffic("transmit")),
   ],
 };

@@ -1,8 +1,11 @@
 /** Panels and columns that several dashboards have. */
 
+import { TableCellDisplayMode } from "@grafana/grafana-foundation-sdk/common";
+import { FieldColorModeId, MappingType } from "@grafana/grafana-foundation-sdk/dashboard";
+
 import { type Column, CORES, CRITICAL, graph, type Levels, NEARLY_FULL, stat, table, WARNING } from "../panels.ts";
-import { count, group, max, orZero } from "../promql.ts";
-import { IN_CLUSTER, TO_POD } from "./navigation.ts";
+import { count, group, max, orZero, withDefault } from "../promql.ts";
+import { IN_CLUSTER, TO_NAMESPACE, TO_POD, TO_RULE } from "./navigation.ts";
 import { CONTAINER, POD, Pods } from "./pods.ts";
 
 export const THROTTLED: Levels = { warning: 0.25 };
@@ -14,10 +17,20 @@ export function alertCount(scope: string) {
 }
 
 export function alertTable(scope: string) {
+  // By the alphabet, "critical" comes before "unknown" and "warning". An empty severity would come first.
+  const alerts = withDefault(firing(scope), "severity", "unknown");
   return table("Firing alerts", {
     labels: ["alertname", "severity", "namespace"],
-    columns: [["Alerts", "short", count(firing(scope), "alertname, severity, namespace")]],
+    columns: [["Alerts", "short", count(alerts, "alertname, severity, namespace")]],
+    links: { alertname: TO_RULE, namespace: TO_NAMESPACE },
+    sortBy: ["severity", "alertname"],
+    whenEmpty: "No firing alerts",
   })
+    .overrideByName("severity", [
+      { id: "color", value: { mode: FieldColorModeId.Fixed, fixedColor: "orange" } },
+      { id: "mappings", value: [{ type: MappingType.ValueToText, options: { critical: { color: "red" }, warning: { color: "orange" } } }] },
+      { id: "custom.cellOptions", value: { type: TableCellDisplayMode.ColorText } },
+    ])
     .span(12)
     .height(6);
 }
@@ -27,6 +40,8 @@ export function failingTable(pods: Pods) {
     labels: ["namespace", "pod", "reason"],
     columns: [["Containers", "short", pods.failing(`${POD}, reason`), CRITICAL]],
     links: { pod: TO_POD },
+    sortBy: ["namespace", "pod"],
+    whenEmpty: "No failing containers",
   })
     .span(12)
     .height(6);

@@ -1,6 +1,6 @@
 import type { Definition } from "../dashboard.ts";
-import { graph, NEARLY_FULL, stat, table, WARNING } from "../panels.ts";
-import { count, largest, max, orZero, selector, sum } from "../promql.ts";
+import { NEARLY_FULL, stat, table, topGraph, WARNING } from "../panels.ts";
+import { count, max, orZero, selector, sum } from "../promql.ts";
 import { cluster, clusters } from "./clusters.ts";
 import { clusterVariable, IN_NAMESPACES, namespacesVariable, TO_NAMESPACE } from "./navigation.ts";
 import { kubeState } from "./pods.ts";
@@ -42,8 +42,9 @@ export const volumes: Definition = {
         ["Full in", "s", fullIn],
       ],
       links: { namespace: TO_NAMESPACE },
+      whenEmpty: "No claims",
     }),
-    graph("Fullest volumes", "percentunit", { [LEGEND]: largest(space) }),
-    graph("Volumes with the most data", "bytes", { [LEGEND]: largest(stats("used_bytes")) }),
+    topGraph("Fullest volumes", "percentunit", LEGEND, space),
+    topGraph("Volumes with the most data", "bytes", LEGEND, stats("used_bytes")),
   ],
 };

@@ -1,8 +1,8 @@
 /** From a namespace down to a pod. */
 
 import type { Definition } from "../dashboard.ts";
-import { CORES, graph, type Lines, NEARLY_FULL, stat, table, WARNING } from "../panels.ts";
-import { group, largest, max, ratio } from "../promql.ts";
+import { CORES, graph, type Lines, NEARLY_FULL, stat, table, topGraph, WARNING } from "../panels.ts";
+import { group, max, ratio } from "../promql.ts";
 import { cluster, clusters } from "./clusters.ts";
 import { clusterVariable, IN_NAMESPACE, namespaceVariable, oneOf, TO_NODE, TO_POD, TO_WORKLOAD } from "./navigation.ts";
 import { alertCount, alertTable, failingTable, healthColumns, limitProblems, podProblems, trafficGraph, usageColumns } from "./parts.ts";
@@ -28,6 +28,13 @@ function podTable(pods: Pods) {
 }
 
 const quota = (type: string) => max(ofNamespace.state("kube_resourcequota", `type="${type}"`), "resourcequota, resource");
+const quotaShare = ratio(quota("used"), `${quota("hard")} > 0`);
+
+const workloadTable = table("Workloads", {
+  labels: WORKLOAD.split(", "),
+  columns: healthColumns(byWorkload, WORKLOAD),
+  links: { workload: TO_WORKLOAD },
+});
 
 export const namespace: Definition = {
   name: "kubernetes-namespace",
@@ -36,13 +43,14 @@ export const namespace: Definition = {
   variables: [clusterVariable, namespaceVariable],
   parents: [clusters, cluster],
   problems: [alertCount(IN_NAMESPACE), ...podProblems(ofNamespace), ...limitProblems(ofNamespace)],
+  first: workloadTable,
   panels: [
     alertTable(IN_NAMESPACE),
     failingTable(ofNamespace),
-    table("Workloads", { labels: WORKLOAD.split(", "), columns: healthColumns(byWorkload, WORKLOAD), links: { workload: TO_WORKLOAD } }),
-    graph("CPU of the largest workloads", CORES, { "{{workload_type}}/{{workload}}": largest(byWorkload.used("cpu", WORKLOAD)) }),
-    graph("Memory of the largest workloads", "bytes", { "{{workload_type}}/{{workload}}": largest(byWorkload.used("memory", WORKLOAD)) }),
-    graph("Used share of quotas", "percentunit", { "{{resourcequota}} {{resource}}": ratio(quota("used"), `${quota("hard")} > 0`) }),
+    workloadTable,
+    topGraph("CPU of the largest workloads", CORES, "{{workload_type}}/{{workload}}", byWorkload.used("cpu", WORKLOAD)),
+    topGraph("Memory of the largest workloads", "bytes", "{{workload_type}}/{{workload}}", byWorkload.used("memory", WORKLOAD)),
+    graph("Used share of quotas", "percentunit", { "{{resourcequota}} {{resource}}": quotaShare }).noValue("No quotas"),
     trafficGraph(ofNamespace),
     podTable(ofNamespace),
   ],
@@ -77,6 +85,8 @@ function podLines(resource: Resource): Lines {
   };
 }
 
+const podsOfWorkload = podTable(ofWorkload);
+
 export const workload: Definition = {
   name: "kubernetes-workload",
   title: "Kubernetes / Workload",
@@ -93,10 +103,11 @@ export const workload: Definition = {
     ...podProblems(ofWorkload),
     ...limitProblems(ofWorkload),
   ],
+  first: podsOfWorkload,
   panels: [
     graph("Replicas", "short", { desired, available, updated }).height(6),
     failingTable(ofWorkload),
-    podTable(ofWorkload),
+    podsOfWorkload,
     graph("CPU", CORES, podLines("cpu")),
     graph("Memory", "bytes", podLines("memory")),
     graph("CPU throttling", "percentunit", { "{{pod}}": ofWorkload.throttled("pod") }),
@@ -115,6 +126,7 @@ function containerLines(resource: Resource): Lines {
 const terminated = (what: string, by: string) => max(ofPod.state(`kube_pod_container_status_last_terminated_${what}`), by);
 const phase = group(`${ofPod.state("kube_pod_status_phase")} == 1`, "phase");
 const placement = `topk(1, ${group(ofPod.state("kube_pod_info"), "node")})`;
+const containerTable = table("Containers", { labels: ["container"], columns: usageColumns(ofPod, "container") }).height(6);
 
 export const pod: Definition = {
   name: "kubernetes-pod",
@@ -123,6 +135,7 @@ export const pod: Definition = {
   variables: [clusterVariable, namespaceVariable, oneOf("pod", "Pod", ofNamespace.state("kube_pod_info"))],
   parents: [clusters, cluster, namespace],
   problems: [alertCount(IN_POD), ...podProblems(ofPod), ...limitProblems(ofPod)],
+  first: containerTable,
   panels: [
     alertTable(IN_POD),
     failingTable(ofPod),
@@ -145,10 +158,11 @@ export const pod: Definition = {
           WARNING,
         ],
       ],
+      whenEmpty: "No terminations",
     })
       .span(12)
       .height(5),
-    table("Containers", { labels: ["container"], columns: usageColumns(ofPod, "container") }).height(6),
+    containerTable,
     graph("CPU", CORES, containerLines("cpu")),
     graph("Memory", "bytes", containerLines("memory")),
     graph("CPU throttling", "percentunit", { "{{container}}": ofPod.throttled("container") }),

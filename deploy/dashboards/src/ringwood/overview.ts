@@ -1,6 +1,6 @@
 import type { Definition } from "../dashboard.ts";
-import { CRITICAL, graph, latency, row, stat, WARNING } from "../panels.ts";
-import { events, largest, max, ratio, sum, sumRate, zeros } from "../promql.ts";
+import { CORES, CRITICAL, graph, latency, row, stat, topGraph, WARNING } from "../panels.ts";
+import { events, max, ratio, sum, sumRate, zeros } from "../promql.ts";
 import { job, ofJob, own } from "./job.ts";
 
 const sentUntil = own("remote_storage_queue_highest_sent_timestamp_seconds");
@@ -31,7 +31,7 @@ export const overview: Definition = {
     graph("Head memory, share of limit", "percentunit", {
       "{{instance}}": ratio(own("ingester_head_memory_bytes"), own("ingester_head_memory_limit_bytes")),
     }).description("At 100 % new series are rejected; existing ones continue."),
-    graph("CPU usage", "short", { "{{instance}}": sumRate(ofJob("process_cpu_seconds_total"), "instance") }).description(
+    graph("CPU usage", CORES, { "{{instance}}": sumRate(ofJob("process_cpu_seconds_total"), "instance") }).description(
       "Cores that each process uses.",
     ),
     graph("Resident memory", "bytes", { "{{instance}}": ofJob("process_resident_memory_bytes") }),
@@ -47,7 +47,7 @@ export const overview: Definition = {
       failed: sumRate(own("rule_evaluation_failures_total")),
     }),
     graph("Missed evaluations of groups", "cps", { missed: sumRate(own("rule_group_iterations_missed_total")) }),
-    graph("Slowest rule groups", "s", { "{{rule_group}}": largest(max(own("rule_group_last_duration_seconds"), "rule_group")) }),
+    topGraph("Slowest rule groups", "s", "{{rule_group}}", max(own("rule_group_last_duration_seconds"), "rule_group")),
     graph("Rule groups of each ruler", "short", { "{{instance}}": own("rule_groups") }),
     row("Notifications"),
     graph("Alerts sent to Alertmanagers", "cps", {

@@ -1,5 +1,5 @@
 import type { Definition } from "../dashboard.ts";
-import { graph, NEARLY_FULL, stat, WARNING } from "../panels.ts";
+import { CORES, graph, NEARLY_FULL, stat, topGraph, WARNING } from "../panels.ts";
 import { events, group, max, orZero, ratio, sum, sumRate } from "../promql.ts";
 import { job, own } from "./job.ts";
 
@@ -27,11 +27,14 @@ export const tenants: Definition = {
     graph("Stored samples per second", "short", { "{{tenant}}": sumRate(own("tenant_stored_samples_total"), "tenant") }),
     graph("Used share of series limits", "percentunit", { "{{tenant}} {{selector}}": usedShare }),
     graph("Refused series per second", "short", { "{{tenant}} {{limit}}": sumRate(own("tenant_refused_series_total"), "tenant, limit") }),
-    graph("Metrics that grew most", "short", {
-      "{{tenant}} {{metric}} by {{label}}": `topk(20, ${sum(own("tenant_growing_series"), "tenant, metric, label")})`,
-    }),
+    topGraph(
+      "Metrics that grew most",
+      "short",
+      "{{tenant}} {{metric}} by {{label}}",
+      sum(own("tenant_growing_series"), "tenant, metric, label"),
+    ),
     graph("Bytes in the bucket", "bytes", { "{{tenant}}": max(own("tenant_bucket_bytes"), "tenant") }),
-    graph("CPU cores for queries, pushes and rules", "short", {
+    graph("CPU cores for queries, pushes and rules", CORES, {
       "{{tenant}} {{activity}}": sumRate(own("tenant_cpu_seconds_total"), "tenant, activity"),
     }),
     graph("Scraped samples that wait for the rate limit", "short", {
@@ -46,7 +49,7 @@ export const tenants: Definition = {
     graph("Bytes in the bucket by cost attribution label", "bytes", {
       "{{tenant}} {{label}}={{value}}": "tenant_label_value:ringwood_tenant_bucket_bytes:max",
     }).description("The usage of the tenant, divided by the share of its active series."),
-    graph("CPU cores by cost attribution label", "short", {
+    graph("CPU cores by cost attribution label", CORES, {
       "{{tenant}} {{label}}={{value}}": "tenant_label_value:ringwood_tenant_cpu_seconds:rate5m",
     }).description("The usage of the tenant, divided by the share of its active series."),
   ],
