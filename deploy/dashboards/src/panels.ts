@@ -51,7 +51,7 @@ export const LAST_DAY: Ranking = {
   window: "min_of($__range, 1d)",
   description: "The ten lines with the highest peaks. In a longer time range, only the peaks of its last day count.",
 };
-/** Only for expressions that read one series for each cluster. */
+/** For expressions that read few series. Ringwood may be monitored by an older Prometheus, which lacks `min_of`. */
 export const WHOLE_RANGE: Ranking = { window: "$__range", description: "The ten lines with the highest peaks." };
 
 /** Pixels for the labels whose values have a known length. They apply only beside a name, which gets the remaining width. */

@@ -84,13 +84,14 @@ test("firing alerts are sorted and coloured by their severity", () => {
   }
 });
 
-test("graphs choose their ten lines once, and over more than a day only from totals of clusters", () => {
+test("graphs choose their ten lines once, and over more than a day only from totals of clusters and Ringwood's own metrics", () => {
   for (const { place, panel } of panels.filter(({ panel }) => panel.type === "timeseries")) {
     for (const { expr } of panel.targets.filter(({ expr }) => expr.includes("topk("))) {
       assert.equal(panel.targets.length, 1, place);
       const window = / and topk\(10, max_over_time\(.*\[(.+):\$__interval] @ end\(\)\)\)/.exec(expr)?.[1];
       const readsTotals = metricsOf(expr).every((name) => /^cluster:\w+:count$/.test(name));
-      assert.ok(window === "min_of($__range, 1d)" || (window === "$__range" && readsTotals), place);
+      const isAboutRingwood = expr.includes("ringwood_");
+      assert.equal(window, readsTotals || isAboutRingwood ? "$__range" : "min_of($__range, 1d)", place);
     }
   }
 });

@@ -1,5 +1,5 @@
 import type { Definition } from "../dashboard.ts";
-import { CORES, CRITICAL, graph, latency, row, stat, topGraph, WARNING } from "../panels.ts";
+import { CORES, CRITICAL, graph, latency, row, stat, topGraph, WARNING, WHOLE_RANGE } from "../panels.ts";
 import { events, max, ratio, sum, sumRate, zeros } from "../promql.ts";
 import { job, ofJob, own } from "./job.ts";
 
@@ -47,7 +47,7 @@ export const overview: Definition = {
       failed: sumRate(own("rule_evaluation_failures_total")),
     }),
     graph("Missed evaluations of groups", "cps", { missed: sumRate(own("rule_group_iterations_missed_total")) }),
-    topGraph("Slowest rule groups", "s", "{{rule_group}}", max(own("rule_group_last_duration_seconds"), "rule_group")),
+    topGraph("Slowest rule groups", "s", "{{rule_group}}", max(own("rule_group_last_duration_seconds"), "rule_group"), WHOLE_RANGE),
     graph("Rule groups of each ruler", "short", { "{{instance}}": own("rule_groups") }),
     row("Notifications"),
     graph("Alerts sent to Alertmanagers", "cps", {

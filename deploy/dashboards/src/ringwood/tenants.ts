@@ -1,5 +1,5 @@
 import type { Definition } from "../dashboard.ts";
-import { CORES, graph, NEARLY_FULL, stat, topGraph, WARNING } from "../panels.ts";
+import { CORES, graph, NEARLY_FULL, stat, topGraph, WARNING, WHOLE_RANGE } from "../panels.ts";
 import { events, group, max, orZero, ratio, sum, sumRate } from "../promql.ts";
 import { job, own } from "./job.ts";
 
@@ -32,6 +32,7 @@ export const tenants: Definition = {
       "short",
       "{{tenant}} {{metric}} by {{label}}",
       sum(own("tenant_growing_series"), "tenant, metric, label"),
+      WHOLE_RANGE,
     ),
     graph("Bytes in the bucket", "bytes", { "{{tenant}}": max(own("tenant_bucket_bytes"), "tenant") }),
     graph("CPU cores for queries, pushes and rules", CORES, {
