@@ -46,6 +46,9 @@ crds:
   # Scrapers create the definitions of ServiceMonitor and the other kinds if they are missing. They never change or delete one.
   enabled: true
 
+# Set it to "0.4" for a new release under Argo CD or `helm template`, and keep it in upgrades. The release then has the defaults that
+# `helm install` gives it. Where Helm can see the cluster, it finds the version itself.
+installedWith: ""
 # Whether the first generation of this chart installed the release: see "Earlier releases" in the chart's README.
 # `helm upgrade` finds that out, Argo CD does not.
 earlierRelease: false
@@ -398,7 +401,7 @@ defaultRules:
   # The alerts about Kubernetes:
   # - standard: those with the names of kube-prometheus-stack. The default of a new release.
   # - legacy: the 15 of the previous chart. The default of a release that it installed.
-  # - both: the default where Helm can't see the cluster, as under Argo CD.
+  # - both: the default where Helm can't see the cluster, as under Argo CD, unless installedWith is set.
   alerts: ""
   # Alerts to leave out: {KubePodNotReady: true}.
   disabled: {}

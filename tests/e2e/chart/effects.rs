@@ -149,6 +149,8 @@ fn mistakes_in_values_are_named() {
         ("prometheus.prometheusSpec.thanos.objectStorageConfig.name=a", "Set objectStorage.url"),
         ("ingester.resources.limits.memory=4GB", "4GB is not a size"),
         ("scraper.buffer.size=1Mi", "needs at least 64Mi"),
+        ("installedWith=0.3", "installedWith: 0.3 is not known"),
+        ("installedWith=0.4,earlierRelease=true", "set only one"),
         ("mode=edge", "mode: edge needs edge.gateway"),
         ("edge.joinToken=abc", "joinToken"),
         ("edge.joinTokenSecret=a", "a join token needs mode: edge"),

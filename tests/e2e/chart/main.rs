@@ -4,6 +4,8 @@
 mod accepted;
 mod access;
 mod alerting;
+mod api_server;
+mod argo_cd;
 mod autoscaling;
 mod compactors;
 mod default_rules;
@@ -11,6 +13,7 @@ mod effects;
 mod grafana;
 mod history;
 mod joining;
+mod new_releases;
 mod packaging;
 mod pods;
 mod release;

@@ -5,7 +5,7 @@
 first:
   "": [clusterName, commonLabels, compactor, defaultClusterLabel, earlierRelease, edge, extraManifests, fullnameOverride, gateway, ipFamily,
     metricsApi, mode, nameOverride, namespaceOverride, networkPolicy, objectStorage, openshift, platform, querier, scraper, serviceAccount, tls,
-    upgradeJob, additionalPrometheusRules, downsampling, import, access]
+    upgradeJob, additionalPrometheusRules, downsampling, import, access, installedWith]
   additionalPrometheusRulesMap.*: [groups]
   alertmanager: [affinity, config, configObjects, enabled, image, nodeSelector, priorityClassName, resources, templateFiles, tolerations]
   alertmanager.alertmanagerSpec: [externalUrl, replicas, resources, retention, routePrefix]

@@ -20,6 +20,9 @@
 {{- else if $values.objectStorage.url -}}
 {{- $_ := set $reasons (printf "%s.volumeName" $claim) "each ingester needs a volume of its own, and the history is in the bucket" -}}
 {{- end -}}
+{{- if and $values.installedWith (not (include "ringwood.installedWith" .)) -}}
+{{- $_ := set $reasons "installedWith" "an earlier chart installed this release" -}}
+{{- end -}}
 {{- with include "ringwood.scrapeTimeout" . -}}
 {{- if ne . (toString $spec.scrapeTimeout) }}{{ $_ := set $reasons "prometheus.prometheusSpec.scrapeTimeout" (printf "it is longer than scrapeInterval, so the timeout is %s" .) }}{{ end -}}
 {{- end -}}

@@ -13,12 +13,12 @@ its data source, and gets warnings where a new release is refused. The ConfigMap
 {{- end -}}
 
 {{- define "ringwood.isEarlier" -}}
-{{- if or .Values.earlierRelease (and .Release.IsUpgrade (ne (include "ringwood.recordedGeneration" .) "2")) }}yes{{ end -}}
+{{- if or .Values.earlierRelease (and .Release.IsUpgrade (ne (include "ringwood.recordedGeneration" .) "2") (not (include "ringwood.installedWith" .))) }}yes{{ end -}}
 {{- end -}}
 
 {{/* Whether this upgrade replaces the first generation. */}}
 {{- define "ringwood.leavesFirstGeneration" -}}
-{{- if and .Release.IsUpgrade (has (include "ringwood.recordedGeneration" .) (list "" "none")) }}yes{{ end -}}
+{{- if and .Release.IsUpgrade (has (include "ringwood.recordedGeneration" .) (list "" "none")) (not (include "ringwood.installedWith" .)) }}yes{{ end -}}
 {{- end -}}
 
 {{/*
@@ -48,7 +48,8 @@ it does not get it, because that would change the labels of its alerts and of th
 
 {{/*
 Which chart installed the release: "current", "previous" (one without this record), or "unknown" if Helm can't see the cluster, as
-under Argo CD. Defaults that would change what an existing release does apply only to "current". It is looked up once.
+under Argo CD, and the value installedWith is not set. "current" is 0.3 or later, and only such a release has the defaults of 0.3.
+It is looked up once.
 */}}
 {{- define "ringwood.origin" -}}
 {{- if not (hasKey . "origin") -}}
@@ -60,8 +61,18 @@ under Argo CD. Defaults that would change what an existing release does apply on
 {{- /* Every namespace has this ConfigMap. With --create-namespace, the namespace does not exist yet. */ -}}
 {{- else if or (lookup "v1" "ConfigMap" $namespace "kube-root-ca.crt") (and .Values.defaultClusterLabel (lookup "v1" "Namespace" "" "kube-system")) -}}
 {{- $origin = or .Release.IsUpgrade .Values.earlierRelease | empty | ternary "current" "previous" -}}
+{{- else if .Values.installedWith -}}
+{{- $origin = "current" -}}
 {{- end -}}
+{{- $version := and (not $record) (eq $origin "current") | ternary "0.4" (dig "metadata" "annotations" "ringwood/installed-with" "" $record) -}}
+{{- $_ := set . "installedWith" $version -}}
 {{- $_ := set . "origin" $origin -}}
 {{- end -}}
 {{- .origin -}}
+{{- end -}}
+
+{{/* The version of the chart that installed the release, or nothing if that is unknown or before 0.4. Defaults of 0.4 depend on it. */}}
+{{- define "ringwood.installedWith" -}}
+{{- $_ := include "ringwood.origin" . -}}
+{{- .installedWith -}}
 {{- end -}}

@@ -7,6 +7,12 @@
 {{- if get .Values "kube-prometheus-stack" }}
 {{- fail "kube-prometheus-stack: these are the values of a subchart, which would all be lost. Move them to the top level" }}
 {{- end }}
+{{- if and .Values.installedWith (ne (toString .Values.installedWith) "0.4") }}
+{{- fail (printf "installedWith: %v is not known. Use \"0.4\" for a new release, and no value for one that an earlier chart installed" .Values.installedWith) }}
+{{- end }}
+{{- if and .Values.installedWith .Values.earlierRelease }}
+{{- fail "installedWith is for a new release, and earlierRelease for one that the first generation of this chart installed: set only one" }}
+{{- end }}
 {{- if and (eq .Values.mode "edge") (or (not .Values.edge.gateway) (not .Values.clusterName)) }}
 {{- fail "mode: edge needs edge.gateway, the address of the gateway, and clusterName, which tells the clusters apart" }}
 {{- end }}

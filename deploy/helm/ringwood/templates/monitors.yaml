@@ -6,6 +6,9 @@ metadata:
   annotations:
     ringwood/installed-by-generation: {{ include "ringwood.isEarlier" . | empty | ternary "2" "1" | quote }}
     ringwood/origin: {{ include "ringwood.origin" . }}
+    {{- with include "ringwood.installedWith" . }}
+    ringwood/installed-with: {{ quote . }}
+    {{- end }}
 {{- $files := dict }}
 {{- range $kind := list "ServiceMonitor" "PodMonitor" }}
 {{- range get $.Values.prometheus (printf "additional%ss" $kind) | default list }}
