@@ -174,7 +174,8 @@ ingester:
     # Above 80 % of it, new series are refused. A size below 1Gi is taken as nominal, and limits nothing.
     size: 20Gi
     storageClassName: ""
-  # With a memory limit, recent samples may take half of it. Beyond that, new series are refused.
+  # In a new release, the default memory limit is three times the request, and at least 2Gi.
+  # Recent samples may take half of the limit. Beyond that, new series are refused.
   # Unless you change these, prometheus.prometheusSpec.resources replaces them.
   resources:
     requests: {cpu: 200m, memory: 768Mi}
@@ -209,6 +210,7 @@ scraper:
     # A claim instead of an emptyDir, so that the samples outlast their pod. A change replaces all scrapers at once.
     persistentVolume: false
     storageClassName: ""
+  # The default memory limit follows the request, as for ingesters.
   resources:
     requests: {cpu: 100m, memory: 256Mi}
   autoscaling:
@@ -237,6 +239,7 @@ scraper:
 querier:
   # Queriers serve the API and the web pages, and evaluate the rules.
   replicas: 2
+  # The default memory limit follows the request, as for ingesters.
   resources:
     requests: {cpu: 100m, memory: 256Mi}
   autoscaling: {enabled: false, minReplicas: 2, maxReplicas: 10, targetCPUUtilizationPercentage: 80}
@@ -291,6 +294,7 @@ compactor:
   # Default: 1. It is 0 if the bucket is a folder, and in an earlier release with tls.provider: secrets.
   replicas: null
   # A compactor uses at most one core, about 400Mi of memory, and about 300Mi of an emptyDir.
+  # The default memory limit follows the request, as for ingesters.
   resources:
     requests: {cpu: 100m, memory: 512Mi}
   autoscaling: {enabled: false, minReplicas: 1, maxReplicas: 4, targetCPUUtilizationPercentage: 80}
@@ -317,6 +321,7 @@ gateway:
   # The clusterName of each edge cluster without a join token. Its certificate is kept in the Secret <release>-tls-ring-<name>.
   rings: []
   replicas: 2
+  # The default memory limit follows the request, as for ingesters.
   resources:
     requests: {cpu: 100m, memory: 128Mi}
   autoscaling: {enabled: false, minReplicas: 2, maxReplicas: 10, targetCPUUtilizationPercentage: 80}

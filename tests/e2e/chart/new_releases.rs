@@ -27,3 +27,34 @@ fn the_value_does_not_make_an_existing_release_new() {
     assert!(release.notes.contains("installedWith: an earlier chart installed this release"), "{}", release.notes);
     assert_eq!(release.manifest, upgrade(&release_of_0_3(), "").unwrap().manifest);
 }
+
+fn memory_limits(release: &Release) -> Value {
+    let processes = ["-ingester", "-scraper", "", "-compactor", "-gateway"];
+    processes.iter().map(|ending| release.container(ending)["resources"]["limits"]["memory"].clone()).collect()
+}
+
+#[test]
+fn only_new_releases_get_memory_limits() {
+    let values = "gateway: {enabled: true}";
+    let Some(new) = Release::with(values, NEW) else { return };
+    assert_eq!(memory_limits(&new), json!(["2304Mi", "2Gi", "2Gi", "2Gi", "2Gi"]));
+    assert_eq!(new.variable("-ingester", "RINGWOOD_STORAGE_MEMORY_LIMIT"), "1152MiB");
+    for existing in [upgrade(&release_of_0_3(), values), Release::new(values)].map(Option::unwrap) {
+        assert_eq!(memory_limits(&existing), json!([null, null, null, null, null]));
+        assert!(existing.variable("-ingester", "RINGWOOD_STORAGE_MEMORY_LIMIT").is_null());
+    }
+}
+
+#[test]
+fn memory_limits_follow_the_values() {
+    let values = "
+prometheus: {prometheusSpec: {resources: {requests: {memory: 8Gi}, limits: {cpu: 2}}}}
+scraper: {resources: {limits: {memory: 300Mi}}}
+querier: {extraArgs: [--memory.limit=8GiB]}
+compactor: {resources: {requests: {memory: 1073741824}}}
+gateway: {enabled: true, resources: null}";
+    let Some(release) = Release::with(values, NEW) else { return };
+    assert_eq!(memory_limits(&release), json!(["24Gi", "300Mi", null, "3Gi", null]));
+    assert_eq!(release.container("-ingester")["resources"]["limits"]["cpu"], 2);
+    assert!(!release.notes.contains("no effect"), "{}", release.notes);
+}

@@ -94,6 +94,24 @@ Arguments: own, theirs, and the cpu and memory that values.yaml requests.
 {{- regexReplaceAll `\n +\S+: null` . "" -}}
 {{- end -}}
 
+{{/*
+The resources of a Ringwood process, which in a new release have a memory limit. Without one, each process would plan with the memory
+of its node. Arguments: root, own, resources.
+*/}}
+{{- define "ringwood.withMemoryLimit" -}}
+{{- $resources := deepCopy (.resources | default dict) -}}
+{{- $limits := $resources.limits | default dict -}}
+{{- /* Kubernetes would take the limit for a missing request, and the budget of a flag may exceed it. */ -}}
+{{- $request := ($resources.requests).memory -}}
+{{- $hasFlag := regexMatch `(?i)(--|RINGWOOD_)(storage.)?memory.limit` (toJson (list .own.extraArgs .own.extraEnv)) -}}
+{{- if and (include "ringwood.installedWith" .root) $request (not $limits.memory) (not $hasFlag) -}}
+{{- $mebibytes := div (mul 3 (include "ringwood.bytes" $request)) 1048576 | max 2048 -}}
+{{- $limit := mod $mebibytes 1024 | empty | ternary (printf "%dGi" (div $mebibytes 1024)) (printf "%dMi" $mebibytes) -}}
+{{- $_ := set $resources "limits" (set $limits "memory" $limit) -}}
+{{- end -}}
+{{- toYaml $resources -}}
+{{- end -}}
+
 {{- define "ringwood.ingesterResources" -}}
 {{- include "ringwood.resources" (dict "own" .Values.ingester.resources "theirs" .Values.prometheus.prometheusSpec.resources "cpu" "200m" "memory" "768Mi") -}}
 {{- end -}}

@@ -35,7 +35,7 @@
 {{- $_ := set $defaults "STORAGE_DISK_LIMIT" (include "ringwood.shareOf" (dict "quantity" $size "share" 0.8)) }}
 {{- end }}
 {{- $resources := include "ringwood.ingesterResources" . | include "ringwood.withoutNulls" | fromYaml }}
-{{- with ($resources.limits).memory }}
+{{- with ((include "ringwood.withMemoryLimit" (merge (dict "resources" $resources) $object) | fromYaml).limits).memory }}
 {{- $_ := set $defaults "STORAGE_MEMORY_LIMIT" (include "ringwood.shareOf" (dict "quantity" . "share" 0.5)) }}
 {{- end }}
 {{- $tenants := printf "%s-tenants" (include "ringwood.fullname" .) }}
