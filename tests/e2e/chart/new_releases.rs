@@ -58,3 +58,39 @@ gateway: {enabled: true, resources: null}";
     assert_eq!(release.container("-ingester")["resources"]["limits"]["cpu"], 2);
     assert!(!release.notes.contains("no effect"), "{}", release.notes);
 }
+
+#[test]
+fn the_grace_period_of_new_ingesters_follows_their_volumes() {
+    let period = |release: &Release| release.pod("-ingester")["terminationGracePeriodSeconds"].clone();
+    for (values, minutes) in [
+        ("{}", 22),
+        ("{persistentVolume: {size: 200Gi}}", 125),
+        ("{persistentVolume: {size: 1Mi}}", 720),
+        ("{extraArgs: [--placement.copy-rate-limit=1MB]}", 720),
+        ("{terminationGracePeriodSeconds: 0}", 0),
+    ] {
+        let Some(release) = Release::with(&format!("ingester: {values}"), NEW) else { return };
+        assert_eq!(period(&release), minutes * 60, "{values}");
+    }
+    assert_eq!(period(&upgrade(&release_of_0_3(), "").unwrap()), 43200);
+    let with_karpenter = Release::with("", &["--api-versions=karpenter.sh/v1"]).unwrap();
+    assert_eq!(period(&with_karpenter), 43200);
+    assert!(with_karpenter.notes.contains("less than\n43200 seconds"), "{}", with_karpenter.notes);
+}
+
+#[test]
+fn no_more_ingesters_are_removed_than_can_drain_in_time() {
+    let Some(short) = Release::with("ingester: {replicas: 9}", NEW) else { return };
+    let long = Release::with("ingester: {replicas: 9, terminationGracePeriodSeconds: 7200}", NEW).unwrap();
+    for (before, values, is_refused) in [
+        (&short, "ingester: {replicas: 6}", false),
+        (&short, "ingester: {replicas: 0}", false),
+        (&short, "ingester: {replicas: 5, terminationGracePeriodSeconds: 7200}", true),
+        (&long, "ingester: {replicas: 3}", false),
+    ] {
+        let render =
+            |arguments: &[&str]| Release::render(values, &[arguments, UPGRADE].concat(), "0.1.0").unwrap().err();
+        let error = in_cluster(&before.objects, render);
+        assert_eq!(error.map(|said| said.contains("Go from 9 to 6 first")), is_refused.then_some(true), "{values}");
+    }
+}

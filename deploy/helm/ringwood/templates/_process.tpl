@@ -2,7 +2,7 @@
 {{- define "ringwood.pod" -}}
 {{- $values := .root.Values -}}
 {{- $keys := and .usesBucket $values.objectStorage.url $values.objectStorage.existingSecret -}}
-{{- /* A probe has its own grace period: that of an ingester is meant for moving its data, and lasts hours. */ -}}
+{{- /* A probe has its own grace period: that of an ingester is meant for moving its data, and is far longer. */ -}}
 {{- $grace := .own.terminationGracePeriodSeconds | min 60 | max 1 -}}
 {{- $hasAccess := include "ringwood.hasAccess" .root -}}
 {{- $accessFile := include "ringwood.accessFileName" .component -}}

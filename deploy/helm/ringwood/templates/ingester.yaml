@@ -1,7 +1,8 @@
 {{- if eq .Values.mode "cluster" }}
 {{- $name := printf "%s-ingester" (include "ringwood.fullname" .) }}
 {{- $domain := printf "%s.%s.svc" $name (include "ringwood.namespace" .) }}
-{{- $own := .Values.ingester }}
+{{- include "ringwood.checkScaleDown" . }}
+{{- $own := set (deepCopy .Values.ingester) "terminationGracePeriodSeconds" (include "ringwood.ingesterGracePeriod" . | int) }}
 {{- $object := dict "root" . "component" "ingester" "name" $name "own" $own }}
 {{- $expect := min 3 (int $own.replicas) }}
 {{- $args := list
