@@ -358,6 +358,9 @@ prometheus:
     annotations: {}
     # Further Services with the same pods, such as prometheus-operated, for clients that use these names.
     aliases: []
+    # Whether the Service has the labels by which Lens, Headlamp and KRR find a Prometheus. Default: true in a new release, and with
+    # the alias prometheus-operated.
+    discoveryLabels: null
   ingress:
     enabled: false
     ingressClassName: ""

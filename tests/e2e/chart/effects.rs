@@ -151,6 +151,7 @@ fn mistakes_in_values_are_named() {
         ("scraper.buffer.size=1Mi", "needs at least 64Mi"),
         ("installedWith=0.3", "installedWith: 0.3 is not known"),
         ("installedWith=0.4,earlierRelease=true", "set only one"),
+        ("prometheus.service.discoveryLabels=yes", "discoveryLabels"),
         ("mode=edge", "mode: edge needs edge.gateway"),
         ("edge.joinToken=abc", "joinToken"),
         ("edge.joinTokenSecret=a", "a join token needs mode: edge"),

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::api_server::{in_cluster, upgrade};
-use crate::release::{NEW, Release, UPGRADE};
+use crate::release::{NEW, Release, UPGRADE, chart};
 
 /// The objects by which the chart recognizes a release that 0.3.0 installed.
 fn release_of_0_3() -> [Value; 1] {
@@ -93,4 +93,25 @@ fn no_more_ingesters_are_removed_than_can_drain_in_time() {
         let error = in_cluster(&before.objects, render);
         assert_eq!(error.map(|said| said.contains("Go from 9 to 6 first")), is_refused.then_some(true), "{values}");
     }
+}
+
+#[test]
+fn lens_headlamp_and_krr_find_the_queriers() {
+    let labels = |release: &Release| {
+        let labels = &release.object("Service", "")["metadata"]["labels"];
+        json!([labels["operated-prometheus"], labels["headlamp-prometheus"], labels["app"]])
+    };
+    let (found, hidden) = (json!(["true", "true", "prometheus-prometheus"]), json!([null, null, null]));
+    let migrate = chart().join("presets/migrate.yaml");
+    for (service, arguments, expected) in [
+        ("{}", NEW, &found),
+        ("{aliases: [prometheus-operated]}", &[][..], &found),
+        ("{discoveryLabels: true}", UPGRADE, &found),
+        ("{labels: {app: mine}}", NEW, &json!(["true", "true", "mine"])),
+        ("{}", &[NEW, &["--values", migrate.to_str().unwrap()]].concat()[..], &hidden),
+    ] {
+        let Some(release) = Release::with(&format!("prometheus: {{service: {service}}}"), arguments) else { return };
+        assert_eq!(labels(&release), *expected, "{service} {arguments:?}");
+    }
+    assert_eq!(labels(&upgrade(&release_of_0_3(), "").unwrap()), hidden);
 }

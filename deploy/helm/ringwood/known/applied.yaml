@@ -48,7 +48,7 @@ first:
   prometheus.prometheusSpec.storageSpec.volumeClaimTemplate.spec: [accessModes, storageClassName]
   prometheus.prometheusSpec.storageSpec.volumeClaimTemplate.spec.resources.requests: [storage]
   prometheus.prometheusSpec.tsdb: [outOfOrderTimeWindow]
-  prometheus.service: [aliases, annotations, loadBalancerSourceRanges, nodePort, port, type]
+  prometheus.service: [aliases, annotations, discoveryLabels, loadBalancerSourceRanges, nodePort, port, type]
   prometheus.serviceAccount: [annotations]
   store: [affinity, image, nodeSelector, priorityClassName, resources, tolerations]
   store.persistentVolume: *volume

@@ -13,3 +13,5 @@ alertmanager: {enabled: false}
 defaultRules: {create: false}
 # Its Grafana finds a further data source, which is not the default.
 grafana: {enabled: false}
+# Lens, Headlamp and KRR keep using its Prometheus.
+prometheus: {service: {discoveryLabels: false}}

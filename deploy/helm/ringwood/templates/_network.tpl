@@ -39,6 +39,13 @@ spec:
       {{- end }}
 {{- end -}}
 
+{{/* Whether tools that search for a Prometheus find the queriers. A release with the operator's Service has taken its place. */}}
+{{- define "ringwood.hasDiscoveryLabels" -}}
+{{- $service := .Values.prometheus.service -}}
+{{- if kindIs "bool" $service.discoveryLabels }}{{ if $service.discoveryLabels }}yes{{ end -}}
+{{- else if or (include "ringwood.installedWith" .) (has "prometheus-operated" ($service.aliases | default list)) }}yes{{ end -}}
+{{- end -}}
+
 {{/* What a service mesh is told about the port `grpc`. By its name alone, Istio would take it for HTTP/2 in plain text. */}}
 {{- define "ringwood.grpcProtocol" -}}
 {{- eq .Values.tls.provider "none" | ternary "tcp" "tls" -}}

@@ -66,7 +66,13 @@
 {{- $_ := set $process "checksum" (cat $process.checksum (include "ringwood.metricsApiRules" .)) }}
 {{- end }}
 {{- $service := .Values.prometheus.service }}
-{{ include "ringwood.service" (merge (dict "service" $service "port" 9090 "nodePort" 30090) $object) }}
+{{- $labelled := deepCopy $service }}
+{{- if include "ringwood.hasDiscoveryLabels" . }}
+{{- /* Lens, Headlamp and KRR search for these. KRR tries this `app` after those of the charts of Prometheus. */}}
+{{- $labels := dict "operated-prometheus" "true" "headlamp-prometheus" "true" "app" "prometheus-prometheus" }}
+{{- $_ := set $labelled "labels" (merge (dict) ($service.labels | default dict) $labels) }}
+{{- end }}
+{{ include "ringwood.service" (merge (dict "service" $labelled "port" 9090 "nodePort" 30090) $object) }}
 ---
 {{- range $service.aliases }}
 {{ include "ringwood.service" (merge (dict "name" . "service" (pick $service "port" "annotations") "port" 9090) $object) }}
