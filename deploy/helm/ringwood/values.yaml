@@ -481,7 +481,7 @@ kubeApiServer:
       - sourceLabels: [__name__]
         regex: (apiserver_(request_duration_seconds|request_body_size_bytes|response_sizes|watch_.+)|etcd_request_duration_seconds)_bucket
         action: drop
-# The job for CoreDNS.
+# The job for CoreDNS: port 9153 of the pods in kube-system with the label k8s-app=kube-dns, or with those of service.selector.
 coreDns: {enabled: true}
 # It is scraped unless `enabled` is false. Where a managed cluster hides it, it has no targets and causes no alerts.
 kubeControllerManager: {}

@@ -152,6 +152,11 @@ fn mistakes_in_values_are_named() {
         ("installedWith=0.3", "installedWith: 0.3 is not known"),
         ("installedWith=0.4,earlierRelease=true", "set only one"),
         ("prometheus.service.discoveryLabels=yes", "discoveryLabels"),
+        ("prometheus.prometheusSpec.scrapeClasses=a", "scrapeClasses: must be a list"),
+        (
+            "prometheus.prometheusSpec.scrapeClasses[0].default=true,prometheus.prometheusSpec.scrapeClasses[1].default=true",
+            "only one class may be the default",
+        ),
         ("mode=edge", "mode: edge needs edge.gateway"),
         ("edge.joinToken=abc", "joinToken"),
         ("edge.joinTokenSecret=a", "a join token needs mode: edge"),

@@ -1,5 +1,11 @@
 //! The chart's jobs, and its exporters.
 
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use config::{Mode, RealFiles};
+use model::{Labels, LabelsBuilder, NameScheme};
+use relabel::Keep;
 use serde_json::{Value, json};
 
 use crate::accepted::check;
@@ -133,4 +139,95 @@ fn node_exporter_can_be_behind_a_proxy() {
     let job = with(&jobs, "job_name", "node-exporter");
     assert_eq!(job["scheme"], "https");
     assert!(job["authorization"]["credentials_file"].is_string());
+}
+
+/// The address and the container of each target that a job makes of one pod, whose ports are a container, a name and a number.
+fn targets(job: &Value, ip: &str, ports: &[(&str, &str, &str)]) -> BTreeSet<String> {
+    let text = json!({"scrape_configs": [job]}).to_string();
+    let config = config::parse(&text, Path::new("prometheus.yml"), Mode::Server, &RealFiles).unwrap();
+    let rules = config::relabel::compile(&config.scrape_configs[0].relabel_configs, NameScheme::Utf8).unwrap();
+    let target = |(container, name, number): &(&str, &str, &str)| {
+        let address = format!("{ip}:{number}");
+        let labels = [
+            ("__address__", address.as_str()),
+            ("__meta_kubernetes_pod_ip", ip),
+            ("__meta_kubernetes_pod_container_name", container),
+            ("__meta_kubernetes_pod_container_port_name", name),
+            ("__meta_kubernetes_pod_container_port_number", number),
+        ];
+        let mut labels = LabelsBuilder::from(Labels::from_pairs(labels));
+        let is_kept = relabel::apply(&rules, &mut labels) == Keep::Yes;
+        let labels = labels.build();
+        assert!(!is_kept || labels.iter().all(|(name, _)| !name.starts_with("__tmp")), "{labels}");
+        is_kept.then(|| format!("{} {}", labels.value("__address__"), labels.value("container")))
+    };
+    ports.iter().filter_map(target).collect()
+}
+
+#[test]
+fn each_pod_of_the_system_is_one_target_whatever_ports_it_declares() {
+    let Some(release) = Release::new("kubeScheduler: {service: {targetPort: https}}") else { return };
+    let jobs = jobs(&release);
+    let dns = ("coredns", "udp-53", "53");
+    for (job, ports, expected) in [
+        ("coredns", &[dns, ("coredns", "metrics", "9153")][..], "9153 coredns"),
+        ("coredns", &[dns, ("coredns", "tcp-9153", "9153"), ("proxy", "admin", "15000")], "9153 coredns"),
+        ("coredns", &[dns], "9153 coredns"),
+        ("coredns", &[("dns", "udp-53", "53"), ("dns", "", "9153")], "9153 dns"),
+        ("coredns", &[("dnsmasq", "dns", "53"), ("sidecar", "metrics", "10054")], "10054 sidecar"),
+        ("kube-proxy", &[("kube-proxy", "", ""), ("sidecar", "http", "80")], "10249 kube-proxy"),
+        ("kube-etcd", &[("etcd", "", "")], "2381 etcd"),
+        ("kube-scheduler", &[("main", "https", "8443"), ("main", "health", "8081")], "8443 main"),
+    ] {
+        let found = targets(with(&jobs, "job_name", job), "192.0.2.1", ports);
+        assert_eq!(found, BTreeSet::from([format!("192.0.2.1:{expected}")]), "{job} {ports:?}");
+    }
+    let found = targets(with(&jobs, "job_name", "coredns"), "2001:db8::1", &[dns]);
+    assert_eq!(found, BTreeSet::from(["[2001:db8::1]:9153 coredns".to_owned()]));
+}
+
+#[test]
+fn the_default_scrape_class_applies_to_all_jobs() {
+    let values = "
+kubeApiServer: {serviceMonitor: {relabelings: [{targetLabel: site, replacement: own}]}}
+prometheus:
+  prometheusSpec:
+    scrapeClasses:
+      - {name: other, relabelings: [{targetLabel: other, replacement: a}]}
+      - name: all
+        default: true
+        relabelings: [{sourceLabels: [__meta_kubernetes_namespace], targetLabel: site}]
+        metricRelabelings: [{action: labeldrop, regex: uid}]
+        attachMetadata: {node: true}
+        fallbackScrapeProtocol: PrometheusText0.0.4
+        authorization: {credentials: {name: scrapes, key: token}}
+        tlsConfig: {ca: {configMap: {name: roots, key: ca}}, certFile: /mesh/crt, keyFile: /mesh/key, serverName: mesh}";
+    let Some(release) = Release::new(values) else { return };
+    check(&release);
+    let jobs = jobs(&release);
+    for job in items(&jobs) {
+        let discovery = &job["kubernetes_sd_configs"][0];
+        let is_node = discovery["role"] == "node";
+        let source = if is_node { "namespace" } else { "__meta_kubernetes_namespace" };
+        assert_eq!(with(&job["relabel_configs"], "target_label", "site")["source_labels"], json!([source]), "{job}");
+        assert!(items(&job["relabel_configs"]).all(|rule| rule["target_label"] != "other"), "{job}");
+        assert_eq!(job["metric_relabel_configs"][0]["regex"], "uid", "{job}");
+        assert_eq!(discovery["attach_metadata"]["node"] == true, !is_node, "{job}");
+        assert_eq!(job["fallback_scrape_protocol"], "PrometheusText0.0.4");
+        assert_eq!(job["tls_config"]["cert_file"], "/mesh/crt");
+    }
+    let plain = with(&jobs, "job_name", "coredns");
+    assert_eq!(plain["tls_config"]["server_name"], "mesh");
+    assert_eq!(plain["authorization"]["credentials_file"], "/etc/prometheus/secrets/scrapes/token");
+    assert_eq!(release.volume_at("-scraper", "/etc/prometheus/secrets/scrapes")["secret"]["secretName"], "scrapes");
+    assert_eq!(release.volume_at("-scraper", "/etc/prometheus/configmaps/roots")["configMap"]["name"], "roots");
+
+    // The settings of a job take precedence.
+    let own = with(&jobs, "job_name", "apiserver");
+    assert_eq!(items(&own["relabel_configs"]).last().unwrap()["replacement"], "own");
+    assert_eq!(own["metric_relabel_configs"][1]["action"], "drop");
+    assert!(own["tls_config"]["server_name"].is_null());
+    for path in [&own["tls_config"]["ca_file"], &own["authorization"]["credentials_file"]] {
+        assert!(path.as_str().unwrap().starts_with("/var/run/secrets/"), "{path}");
+    }
 }

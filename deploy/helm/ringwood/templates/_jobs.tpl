@@ -15,7 +15,12 @@ authorization:
   credentials_file: /var/run/secrets/kubernetes.io/serviceaccount/token
 {{- end -}}
 
-{{/* The targets of pods. Arguments: namespace, selector, and either the portName that a container declares, or a port. Optional: isBare. */}}
+{{/*
+The targets of pods. Arguments: namespace, selector; optional: isBare. Further arguments choose the port:
+- portName: the one that a container declares with this name.
+- port and container: this number, whatever the pod declares. The label `container` gets that name.
+- all three: the one with this name, and this number if the pod declares it or has that container.
+*/}}
 {{- define "ringwood.podTargets" -}}
 kubernetes_sd_configs:
   - role: pod
@@ -24,17 +29,29 @@ kubernetes_sd_configs:
 relabel_configs:
   - {source_labels: [__meta_kubernetes_pod_phase], regex: (Failed|Succeeded), action: drop}
   {{- if .port }}
-  # One target for each pod, whatever ports its containers declare.
   - {source_labels: [__meta_kubernetes_pod_container_init], regex: "true", action: drop}
-  - {source_labels: [__meta_kubernetes_pod_ip], regex: "(.+)", target_label: __address__, replacement: {{ printf "${1}:%d" (int .port) | quote }}}
-  - {source_labels: [__meta_kubernetes_pod_ip], regex: "(.*:.*)", target_label: __address__, replacement: {{ printf "[${1}]:%d" (int .port) | quote }}}
+  - {source_labels: [__meta_kubernetes_pod_ip], target_label: __tmp_host}
+  {{- if .portName }}
+  - source_labels: [__meta_kubernetes_pod_container_name, __meta_kubernetes_pod_container_port_name, __meta_kubernetes_pod_container_port_number]
+    regex: {{ printf "%s;.*|.*;%s;.*|.*;%d" .container .portName (int .port) | quote }}
+    action: keep
+  - {source_labels: [__meta_kubernetes_pod_container_port_name], regex: {{ quote .portName }}, target_label: __tmp_host, replacement: ""}
+  {{- end }}
+  - {source_labels: [__tmp_host], regex: "(.+)", target_label: __address__, replacement: {{ printf "${1}:%d" (int .port) | quote }}}
+  - {source_labels: [__tmp_host], regex: "(.*:.*)", target_label: __address__, replacement: {{ printf "[${1}]:%d" (int .port) | quote }}}
+  - {regex: __tmp_host, action: labeldrop}
   {{- else }}
-  - {source_labels: [__meta_kubernetes_pod_container_port_name], regex: {{ .portName }}, action: keep}
+  - {source_labels: [__meta_kubernetes_pod_container_port_name], regex: {{ quote .portName }}, action: keep}
   {{- end }}
   {{- if not .isBare }}
   - {source_labels: [__meta_kubernetes_namespace], target_label: namespace}
   - {source_labels: [__meta_kubernetes_pod_name], target_label: pod}
+  {{- if .portName }}
   - {source_labels: [__meta_kubernetes_pod_container_name], target_label: container}
+  {{- else }}
+  # With the name of each container, a pod with a sidecar would be two targets.
+  - {target_label: container, replacement: {{ .container }}}
+  {{- end }}
   - {source_labels: [__meta_kubernetes_pod_node_name], target_label: node}
   {{- end }}
 {{- end -}}
@@ -148,7 +165,7 @@ relabel_configs:
 {{- end }}
 {{- end -}}
 
-{{/* The jobs for the pods in kube-system. Managed clusters hide some of them. */}}
+{{/* The jobs for the pods in kube-system. Managed clusters hide some of them. The pods of kube-dns have another port `metrics`. */}}
 {{- define "ringwood.systemJobs" -}}
 {{- $parts := list
   (dict "key" "coreDns" "job" "coredns" "selector" "k8s-app=kube-dns" "port" 9153 "portName" "metrics")
@@ -182,8 +199,14 @@ relabel_configs:
   {{- else }}
   {{- $labels := list }}
   {{- range $name, $value := ($values.service).selector }}{{ $labels = append $labels (printf "%s=%v" $name $value) }}{{ end }}
-  {{- $targets := dict "namespace" "kube-system" "selector" (join "," $labels | default .selector) "portName" .portName }}
-  {{- if or (not .portName) (ne $port .port) }}{{ $_ := set $targets "port" $port }}{{ end }}
+  {{- $targets := dict "namespace" "kube-system" "selector" (join "," $labels | default .selector) "port" $port }}
+  {{- $_ := set $targets "container" (eq .job "kube-etcd" | ternary "etcd" .job) }}
+  {{- $targetPort := ($values.service).targetPort }}
+  {{- if and (kindIs "string" $targetPort) (regexMatch "[a-z]" (toString $targetPort)) }}
+  {{- $targets = set (omit $targets "port") "portName" $targetPort }}
+  {{- else if eq $port .port }}
+  {{- $_ := set $targets "portName" .portName }}
+  {{- end }}
   {{- include "ringwood.podTargets" $targets | nindent 2 }}
   {{- end }}
   {{- end }}
@@ -217,7 +240,39 @@ relabel_configs:
 {{- $sum -}}
 {{- end -}}
 
-{{/* A job with the values of its monitor applied. Arguments: root, job. */}}
+{{/* The default scrape class, which applies to the chart's jobs as to monitors. Its `client` has TLS and authorization as in a job. */}}
+{{- define "ringwood.defaultScrapeClass" -}}
+{{- $path := "prometheus.prometheusSpec.scrapeClasses" -}}
+{{- $classes := .Values.prometheus.prometheusSpec.scrapeClasses | default list -}}
+{{- if not (kindIs "slice" $classes) }}{{ fail (printf "%s: must be a list" $path) }}{{ end -}}
+{{- $found := dict -}}
+{{- range $index, $class := include "ringwood.expand" (list . $classes) | fromYamlArray -}}
+{{- if $class.default -}}
+{{- if $found }}{{ fail (printf "%s: only one class may be the default" $path) }}{{ end -}}
+{{- $client := dict "endpoint" (pick $class "authorization" "tlsConfig") "path" (printf "%s[%d]" $path $index) -}}
+{{- $found = set $class "client" (include "ringwood.remote" $client | fromYaml) -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml $found -}}
+{{- end -}}
+
+{{/* Gives a job the settings of a class that it lacks. A job with its own TLS settings inherits only files. Arguments: job, class. */}}
+{{- define "ringwood.inheritClass" -}}
+{{- $job := .job -}}
+{{- with (.class.client).tls_config -}}
+{{- $_ := set $job "tls_config" (empty $job.tls_config | ternary . (merge (dict) ($job.tls_config | default dict) (pick . "ca_file" "cert_file" "key_file"))) -}}
+{{- end -}}
+{{- with $job.authorization | default (.class.client).authorization }}{{ $_ := set $job "authorization" . }}{{ end -}}
+{{- with .class.fallbackScrapeProtocol }}{{ $_ := set $job "fallback_scrape_protocol" . }}{{ end -}}
+{{- with .class.metricRelabelings -}}
+{{- $_ := set $job "metric_relabel_configs" (concat (include "ringwood.relabelings" . | fromYamlArray) ($job.metric_relabel_configs | default list)) -}}
+{{- end -}}
+{{- if (.class.attachMetadata).node -}}
+{{- range $job.kubernetes_sd_configs }}{{ if ne .role "node" }}{{ $_ := set . "attach_metadata" (dict "node" true) }}{{ end }}{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* A job with the values of its monitor and of the scrape class applied. Arguments: root, job, class. */}}
 {{- define "ringwood.withMonitor" -}}
 {{- $job := omit .job "monitor" -}}
 {{- $monitor := include "ringwood.expand" (list .root .job.monitor) | fromYaml -}}
@@ -235,11 +290,13 @@ relabel_configs:
 {{- end -}}
 {{- /* Their rules are written for the endpoints of a Service. These jobs discover pods and nodes. */ -}}
 {{- $isNode := hasPrefix "kubelet" $job.job_name -}}
-{{- $rules := include "ringwood.relabelings" ($monitor.relabelings | default list) -}}
+{{- $rules := include "ringwood.relabelings" (concat (.class.relabelings | default list) ($monitor.relabelings | default list) | default list) -}}
+{{- if or $isNode $job.static_configs }}{{ $rules = regexReplaceAll `\b__meta_kubernetes_namespace\b` $rules "namespace" }}{{ end -}}
 {{- $rules = regexReplaceAll "__meta_kubernetes_endpoint(slice_endpoint)?_node_name" $rules ($isNode | ternary "__meta_kubernetes_node_name" "__meta_kubernetes_pod_node_name") -}}
 {{- $rules = regexReplaceAll "__meta_kubernetes_endpoint(slice)?_address_target_name" $rules ($isNode | ternary "__meta_kubernetes_node_name" "__meta_kubernetes_pod_name") -}}
 {{- with fromYamlArray $rules }}{{ $_ := set $job "relabel_configs" (concat ($job.relabel_configs | default list) .) }}{{ end -}}
 {{- with $monitor.metricRelabelings }}{{ $_ := set $job "metric_relabel_configs" (include "ringwood.relabelings" . | fromYamlArray) }}{{ end -}}
+{{- include "ringwood.inheritClass" (dict "job" $job "class" .class) -}}
 {{- toYaml $job -}}
 {{- end -}}
 
@@ -254,13 +311,14 @@ relabel_configs:
 {{- define "ringwood.jobs" -}}
 {{- $text := include "ringwood.releaseJobs" . -}}
 {{- if include "ringwood.isOn" (.Values.kubernetesServiceMonitors).enabled }}{{ $text = printf "%s\n%s" $text (include "ringwood.kubernetesJobs" .) }}{{ end -}}
+{{- $class := include "ringwood.defaultScrapeClass" . | fromYaml -}}
 {{- $taken := list -}}
 {{- range include "ringwood.additionalJobs" . | fromYamlArray }}{{ $taken = append $taken .job_name }}{{ end -}}
 {{- $jobs := list -}}
 {{- range fromYamlArray $text -}}
 {{- if kindIs "string" . }}{{ fail (printf "a job of the chart is not valid YAML: %s" .) }}{{ end -}}
 {{- if include "ringwood.isOn" .monitor.enabled -}}
-{{- $job := include "ringwood.withMonitor" (dict "root" $ "job" .) | fromYaml -}}
+{{- $job := include "ringwood.withMonitor" (dict "root" $ "job" . "class" $class) | fromYaml -}}
 {{- if or (has .job_name $taken) ($.Values.prometheus.prometheusSpec.additionalScrapeConfigsSecret).enabled -}}
 {{- $_ := set $job "relabel_configs" (prepend ($job.relabel_configs | default list) (dict "target_label" "job" "replacement" .job_name)) -}}
 {{- $_ := set $job "job_name" (printf "builtin/%s" .job_name) -}}

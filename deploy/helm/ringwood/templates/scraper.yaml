@@ -17,7 +17,8 @@
 {{- if (.Values.crds | default dict).enabled }}
 {{- $args = append $args "--kubernetes.create-definitions" }}
 {{- end }}
-{{- $files := include "ringwood.files" (dict "root" . "sections" "") | fromYaml }}
+{{- $client := (include "ringwood.defaultScrapeClass" . | fromYaml).client }}
+{{- $files := include "ringwood.files" (dict "root" . "sections" (toYaml $client)) | fromYaml }}
 {{- $mounts := append $files.mounts (dict "name" "monitors" "mountPath" "/etc/monitors" "readOnly" true) }}
 {{- $volumes := append $files.volumes (dict "name" "monitors" "configMap" (dict "name" (printf "%s-monitors" (include "ringwood.fullname" .)))) }}
 {{- $defaults := dict "KUBERNETES_MONITORS_PATH" "/etc/monitors" }}
