@@ -55,6 +55,8 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ include "ringwood.namespace" . }}}
+{{- $pod := include "ringwood.toolSpec" (dict "root" . "account" $name "args" $args) | fromYaml }}
+{{- include "ringwood.detachHook" (dict "root" . "name" $name "hook" $hook "pod" $pod) }}
 {{- range $event, $arguments := dict "upgrade" $args "rollback" (append $args "--rollback") }}
 ---
 apiVersion: batch/v1
@@ -71,6 +73,7 @@ spec:
     metadata:
       {{- include "ringwood.toolMetadata" $object | nindent 6 }}
     spec:
-      {{- include "ringwood.toolSpec" (dict "root" $ "account" $name "args" $arguments) | nindent 6 }}
+      {{- $_ := set (first $pod.containers) "args" $arguments }}
+      {{- toYaml $pod | nindent 6 }}
 {{- end }}
 {{- end }}
