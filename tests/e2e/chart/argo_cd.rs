@@ -1,6 +1,8 @@
 //! The chart under Argo CD, which renders it without the cluster, runs its hooks before each sync, and applies on the client's side.
 
-use serde_json::json;
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
 use testkit::{Page, workspace_root};
 
 use crate::accepted::check;
@@ -79,4 +81,74 @@ extraManifests: [{apiVersion: external-secrets.io/v1, kind: ExternalSecret, meta
     assert_eq!(container["envFrom"][0]["secretRef"], json!({"name": "keys", "optional": true}));
     assert_eq!(container["env"][0]["valueFrom"]["secretKeyRef"]["optional"], true);
     assert!(!release.pod("-ingester").to_string().contains("optional"));
+}
+
+/// The limit of the annotation in which a client-side apply keeps an object.
+const APPLY_LIMIT: usize = 256 << 10;
+
+fn rule_file(kibibytes: usize) -> Value {
+    let rule = json!({"alert": "A", "expr": "up", "annotations": {"text": "a".repeat(kibibytes << 10)}});
+    json!({"groups": [{"name": "a", "rules": [rule]}]})
+}
+
+/// The names of the files that a container has in a folder of several objects.
+fn files_at<'a>(release: &'a Release, ending: &str, path: &str) -> BTreeSet<&'a str> {
+    let files = items(&release.volume_at(ending, path)["projected"]["sources"]).flat_map(|source| {
+        let (kind, field) =
+            if source["secret"].is_object() { ("Secret", "secret") } else { ("ConfigMap", "configMap") };
+        let ending = source[field]["name"].as_str().unwrap().strip_prefix("r-ringwood").unwrap();
+        release.object(kind, ending)["data"].as_object().unwrap().keys()
+    });
+    files.map(String::as_str).collect()
+}
+
+#[test]
+fn files_are_divided_among_objects_that_fit_an_apply() {
+    let text = |kibibytes: usize| "a".repeat(kibibytes << 10);
+    let monitor = |name| json!({"name": name, "jobLabel": text(130)});
+    let job = json!({"job_name": "a", "params": {"a": [text(100)]}, "basic_auth": {"username": "a", "password": "b"}});
+    let values = json!({
+        "additionalPrometheusRulesMap": {"a": rule_file(50), "b": rule_file(220), "c": rule_file(50)},
+        "defaultRules": {"additionalRuleAnnotations": {"text": text(2)}},
+        "prometheus": {
+            "additionalServiceMonitors": [monitor("a"), monitor("b")],
+            "prometheusSpec": {"additionalScrapeConfigs": [job]},
+        },
+    });
+    let Some(release) = Release::new(&values.to_string()) else { return };
+    for object in &release.objects {
+        assert!(object.to_string().len() < APPLY_LIMIT, "{}", object["metadata"]);
+        assert!(object["kind"] == "Secret" || !object.to_string().contains("basic_auth:"), "{}", object["metadata"]);
+    }
+    let files = files_at(&release, "", "/etc/ringwood");
+    for name in ["querier.yml", "rules-a.yml", "rules-b.yml", "rules-c.yml", "rules-ringwood.yml"] {
+        assert!(files.contains(name), "{name} {files:?}");
+    }
+    assert_eq!(files_at(&release, "-scraper", "/etc/ringwood"), files);
+    assert!(release.file("prometheus.yml").contains("basic_auth:"));
+    let monitors = files_at(&release, "-scraper", "/etc/monitors");
+    assert_eq!(monitors, BTreeSet::from(["ServiceMonitor-a.yaml", "ServiceMonitor-b.yaml"]));
+    let standard = chart().join("rules/kubernetes").read_dir().unwrap().count();
+    assert_eq!(files_at(&release, "", "/etc/ringwood-rules").len(), standard);
+}
+
+#[test]
+fn objects_that_can_not_be_divided_are_applied_on_the_server() {
+    let text = "a".repeat(APPLY_LIMIT);
+    let values = json!({
+        "additionalPrometheusRulesMap": {"a": rule_file(256)},
+        "alertmanager": {"templateFiles": {"a.tmpl": text}},
+        "grafana": {"envRenderSecret": {"A": text}},
+        "tenants": {"defaults": {"blocked_queries": [{"pattern": text}]}},
+        "access": {"secret": "a", "users": [{"name": text, "token_files": ["secrets/grafana"]}]},
+    });
+    let Some(release) = Release::new(&values.to_string()) else { return };
+    let mut large = 0;
+    for object in &release.objects {
+        let options = &object["metadata"]["annotations"]["argocd.argoproj.io/sync-options"];
+        let is_large = object.to_string().len() > APPLY_LIMIT;
+        assert_eq!(options == "ServerSideApply=true", is_large, "{}", object["metadata"]);
+        large += usize::from(is_large);
+    }
+    assert_eq!(large, 5);
 }

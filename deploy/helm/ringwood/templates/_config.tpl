@@ -70,8 +70,7 @@ Arguments: root, and sections, whose Secrets and ConfigMaps are mounted in addit
 */}}
 {{- define "ringwood.files" -}}
 {{- $spec := .root.Values.prometheus.prometheusSpec -}}
-{{- $name := printf "%s-config" (include "ringwood.fullname" .root) -}}
-{{- $config := include "ringwood.configIsSecret" .root | empty | ternary (dict "configMap" (dict "name" $name)) (dict "secret" (dict "secretName" $name)) -}}
+{{- $config := include "ringwood.configFolder" .root | fromJson | include "ringwood.folderVolume" | fromYaml -}}
 {{- $taken := list "bucket" "buffer" "config" "default-rules" "monitors" "tls" "tmp" -}}
 {{- $theirs := include "ringwood.renameVolumes" (dict "volumes" $spec.volumes "mounts" $spec.volumeMounts "taken" $taken) | fromYaml -}}
 {{- $volumes := prepend $theirs.volumes (set $config "name" "config") -}}

@@ -20,7 +20,8 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  {{- include "ringwood.metadata" (dict "root" . "component" "access" "name" (printf "%s-access" $name)) | nindent 2 }}
+  {{- $annotations := include "ringwood.applyAnnotations" (dict "data" (include "ringwood.accessFiles" . | fromYaml)) | fromYaml }}
+  {{- include "ringwood.metadata" (dict "root" . "component" "access" "name" (printf "%s-access" $name) "extra" (dict "annotations" $annotations)) | nindent 2 }}
 data:
   {{- include "ringwood.accessFiles" . | nindent 2 }}
 {{- if and $hasAccounts (eq .Values.mode "cluster") }}

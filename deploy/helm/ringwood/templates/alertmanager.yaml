@@ -57,7 +57,8 @@ metadata:
 apiVersion: v1
 kind: Secret
 metadata:
-  {{- include "ringwood.metadata" (merge (dict "extra" (pick ($own.secret | default dict) "annotations")) $object) | nindent 2 }}
+  {{- $annotations := include "ringwood.applyAnnotations" (dict "data" . "annotations" ($own.secret).annotations) | fromYaml }}
+  {{- include "ringwood.metadata" (merge (dict "extra" (dict "annotations" $annotations)) $object) | nindent 2 }}
 stringData:
   {{- toYaml . | nindent 2 }}
 ---

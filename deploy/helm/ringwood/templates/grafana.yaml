@@ -22,7 +22,8 @@
 apiVersion: v1
 kind: Secret
 metadata:
-  {{- include "ringwood.metadata" $object | nindent 2 }}
+  {{- $annotations := include "ringwood.applyAnnotations" (dict "data" $secret) | fromYaml }}
+  {{- include "ringwood.metadata" (merge (dict "extra" (dict "annotations" $annotations)) $object) | nindent 2 }}
 stringData:
   {{- toYaml $secret | nindent 2 }}
 {{- if eq $claim $name }}

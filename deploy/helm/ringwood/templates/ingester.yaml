@@ -52,9 +52,11 @@
 apiVersion: v1
 kind: Secret
 metadata:
-  {{- include "ringwood.metadata" (dict "root" . "component" "ingester" "name" $tenants) | nindent 2 }}
+  {{- $settings := .Values.tenants | default dict | toYaml | b64enc }}
+  {{- $annotations := include "ringwood.applyAnnotations" (dict "data" $settings) | fromYaml }}
+  {{- include "ringwood.metadata" (dict "root" . "component" "ingester" "name" $tenants "extra" (dict "annotations" $annotations)) | nindent 2 }}
 data:
-  tenants.yml: {{ .Values.tenants | default dict | toYaml | b64enc }}
+  tenants.yml: {{ $settings }}
   {{- with $tracing }}
   tracing.yml: {{ toYaml . | b64enc }}
   {{- end }}

@@ -1,20 +1,7 @@
-{{- /* The monitors of the values are files, so that a first installation needs no definitions. Scrapers follow their changes. */ -}}
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  {{- include "ringwood.metadata" (dict "root" . "component" "config" "name" (printf "%s-monitors" (include "ringwood.fullname" .))) | nindent 2 }}
-  annotations:
-    ringwood/installed-by-generation: {{ include "ringwood.isEarlier" . | empty | ternary "2" "1" | quote }}
-    ringwood/origin: {{ include "ringwood.origin" . }}
-    {{- with include "ringwood.installedWith" . }}
-    ringwood/installed-with: {{ quote . }}
-    {{- end }}
-{{- $files := dict }}
-{{- range $kind := list "ServiceMonitor" "PodMonitor" }}
-{{- range get $.Values.prometheus (printf "additional%ss" $kind) | default list }}
-{{- $monitor := dict "kind" $kind "metadata" (dict "name" .name) "spec" (omit . "name" "additionalLabels") }}
-{{- $_ := set $files (printf "%s-%s.yaml" $kind .name) (toYaml $monitor) }}
-{{- end }}
-{{- end }}
-data:
-  {{- toYaml $files | nindent 2 }}
+{{- /* Scrapers follow the changes of these monitors. The annotations record how the release was installed: see _release.tpl. */ -}}
+{{- $record := dict
+  "ringwood/installed-by-generation" (include "ringwood.isEarlier" . | empty | ternary "2" "1")
+  "ringwood/origin" (include "ringwood.origin" .) }}
+{{- with include "ringwood.installedWith" . }}{{ $_ := set $record "ringwood/installed-with" . }}{{ end }}
+{{- $folder := set (include "ringwood.monitorFolder" . | fromJson) "annotations" $record }}
+{{- include "ringwood.folderObjects" (set $folder "root" .) }}

@@ -56,7 +56,8 @@
 {{- $checksum := include "ringwood.configFiles" . }}
 {{- with .defaultRules.standard }}
 {{- $checksum = cat $checksum (toJson .) }}
-{{- $_ := set $files "volumes" (append $files.volumes (dict "name" "default-rules" "configMap" (dict "name" (printf "%s-rules" (include "ringwood.fullname" $))))) }}
+{{- $rules := include "ringwood.ruleFolder" $ | fromJson | include "ringwood.folderVolume" | fromYaml }}
+{{- $_ := set $files "volumes" (append $files.volumes (set $rules "name" "default-rules")) }}
 {{- $_ := set $files "mounts" (append $files.mounts (dict "name" "default-rules" "mountPath" "/etc/ringwood-rules" "readOnly" true)) }}
 {{- end }}
 {{- $process := merge (dict "args" $args "defaults" $defaults "usesBucket" true "checksum" $checksum "prefix" $prefix) $files $object }}

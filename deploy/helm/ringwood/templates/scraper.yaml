@@ -20,7 +20,8 @@
 {{- $client := (include "ringwood.defaultScrapeClass" . | fromYaml).client }}
 {{- $files := include "ringwood.files" (dict "root" . "sections" (toYaml $client)) | fromYaml }}
 {{- $mounts := append $files.mounts (dict "name" "monitors" "mountPath" "/etc/monitors" "readOnly" true) }}
-{{- $volumes := append $files.volumes (dict "name" "monitors" "configMap" (dict "name" (printf "%s-monitors" (include "ringwood.fullname" .)))) }}
+{{- $monitors := include "ringwood.monitorFolder" . | fromJson | include "ringwood.folderVolume" | fromYaml }}
+{{- $volumes := append $files.volumes (set $monitors "name" "monitors") }}
 {{- $defaults := dict "KUBERNETES_MONITORS_PATH" "/etc/monitors" }}
 {{- $buffer := include "ringwood.buffer" . | fromYaml }}
 {{- $mounts = append $mounts (dict "name" "buffer" "mountPath" "/buffer") }}
