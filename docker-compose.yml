@@ -111,7 +111,7 @@ services:
     volumes: ["compactor:/data", "tls:/tls:ro"]
 
   alertmanager-1: &alertmanager
-    image: prom/alertmanager:v0.28.1
+    image: prom/alertmanager:v0.34.1
     restart: unless-stopped
     command:
       - --config.file=/etc/alertmanager/alertmanager.yml

@@ -422,7 +422,7 @@ additionalPrometheusRulesMap: {}
 
 alertmanager:
   enabled: true
-  image: {registry: "", repository: prom/alertmanager, tag: v0.28.1, digest: "", pullPolicy: IfNotPresent}
+  image: {registry: "", repository: prom/alertmanager, tag: v0.34.1, digest: "", pullPolicy: IfNotPresent}
   # The configuration file. Without a receiver, no notification is sent. The alert Watchdog, which always fires, is
   # sent only if a route below the top one matches it.
   config:
@@ -501,7 +501,7 @@ nodeExporter:
 kubeStateMetrics:
   enabled: true
   # The default registry is registry.k8s.io.
-  image: {registry: "", repository: kube-state-metrics/kube-state-metrics, tag: v2.17.0, digest: "", pullPolicy: IfNotPresent}
+  image: {registry: "", repository: kube-state-metrics/kube-state-metrics, tag: v2.19.1, digest: "", pullPolicy: IfNotPresent}
   resources:
     requests: {cpu: 20m, memory: 64Mi}
 

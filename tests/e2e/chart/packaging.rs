@@ -52,3 +52,25 @@ fn compose_has_a_certificate_and_a_target_for_each_process() {
         assert!(items(targets).any(|target| *target == format!("{name}:9090")), "{name}");
     }
 }
+
+#[test]
+fn the_images_have_the_versions_that_the_tests_build() {
+    let listed = include_str!("../../../deploy/helm/ringwood/images.txt");
+    let tag = |image: &str| listed.lines().find_map(|line| Some(line.split_once(image)?.1)).unwrap();
+    let modules = include_str!("../../support/tools/go.mod");
+    assert!(modules.contains(&format!("prometheus/alertmanager {} ", tag("/alertmanager:"))));
+    let recipes = include_str!("../../support/tools/parts.mk");
+    assert!(recipes.contains(&format!("kube-state-metrics/v2@{}", tag("/kube-state-metrics:"))));
+}
+
+#[test]
+fn values_for_older_images_keep_their_effect() {
+    let values = "alertmanager: {enableFeatures: [auto-gomaxprocs, classic-mode]}";
+    let Some(release) = Release::new(values) else { return };
+    assert!(items(&release.container("-alertmanager")["args"]).any(|flag| flag == "--enable-feature=classic-mode"));
+    let kinds = release.container("-kube-state-metrics")["args"][0].as_str().unwrap();
+    assert!(kinds.starts_with("--resources=") && kinds.contains(",endpoints,"), "{kinds}");
+
+    let own = Release::new("kube-state-metrics: {extraArgs: [--resources=pods]}").unwrap();
+    assert_eq!(items(&own.container("-kube-state-metrics")["args"]).collect::<Vec<_>>(), ["--resources=pods"]);
+}

@@ -51,7 +51,7 @@
 {{- define "ringwood.alertmanagerImage" -}}
 {{- $own := .Values.alertmanager.image -}}
 {{- $theirs := .Values.alertmanager.alertmanagerSpec.image -}}
-{{- $arguments := dict "root" . "image" $own "tag" "v0.28.1" -}}
+{{- $arguments := dict "root" . "image" $own "tag" "v0.34.1" -}}
 {{- if and $theirs (not (include "ringwood.isEarlier" .)) (not (include "ringwood.alertmanagerIsTooOld" .)) -}}
 {{- $image := merge (omit $theirs "registry") (omit $own "digest") -}}
 {{- if or $theirs.registry $theirs.repository -}}

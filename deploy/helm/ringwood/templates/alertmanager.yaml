@@ -17,13 +17,15 @@
 {{- $theirs := include "ringwood.renameVolumes" (dict "volumes" $spec.volumes "mounts" $spec.volumeMounts "taken" (list "config" "data")) | fromYaml }}
 {{- $volumes := prepend $theirs.volumes (dict "name" "config" "secret" (dict "secretName" (tpl ($spec.configSecret | default $name) .))) }}
 {{- $files := include "ringwood.mountFolders" (dict "paths" $paths "volumes" $volumes "mounts" (prepend $theirs.mounts $configMount)) | fromYaml }}
+{{- /* From v0.33 on, Alertmanager does not start with this former feature. */}}
+{{- $features := without ($own.enableFeatures | default list) "auto-gomaxprocs" }}
 {{- $flags := dict
   "data.retention" $spec.retention
   "web.route-prefix" ($prefix | default "/")
   "web.external-url" (tpl ($spec.externalUrl | default "") . | default (include "ringwood.entranceUrl" (dict "root" . "values" $own "prefix" $prefix)))
   "log.level" $spec.logLevel
   "log.format" $spec.logFormat
-  "enable-feature" (join "," ($own.enableFeatures | default list))
+  "enable-feature" (join "," $features)
   "cluster.label" $spec.clusterLabel
   "cluster.gossip-interval" $spec.clusterGossipInterval
   "cluster.peer-timeout" $spec.clusterPeerTimeout

@@ -10,8 +10,11 @@
 {{- $customKey := $custom.key | default "config.yaml" }}
 {{- $namespaces := $theirs.namespaces | default list | join "," | splitList "," }}
 {{- if $theirs.releaseNamespace }}{{ $namespaces = append $namespaces (include "ringwood.namespace" .) }}{{ end }}
+{{- /* The defaults of kube-state-metrics change with its version, so the chart names the kinds. Repeated flags would add up. */}}
+{{- $hasOwnFlag := regexMatch `--(resources|custom-resource-state-only)\b` (toJson $theirs.extraArgs) }}
+{{- $isChosen := or (kindIs "slice" $theirs.collectors) $theirs.collectorsExclude $theirs.collectorsExtra }}
 {{- $flags := dict
-  "resources" (and (or (kindIs "slice" $theirs.collectors) $theirs.collectorsExclude $theirs.collectorsExtra) $collectors)
+  "resources" (and (or $isChosen (not $hasOwnFlag)) $collectors)
   "metric-labels-allowlist" $theirs.metricLabelsAllowlist
   "metric-annotations-allowlist" $theirs.metricAnnotationsAllowList
   "metric-allowlist" $theirs.metricAllowlist
@@ -19,6 +22,8 @@
   "namespaces" (compact $namespaces)
   "namespaces-denylist" $theirs.namespacesDenylist
   "custom-resource-state-config-file" (and $custom (printf "/etc/custom/%s" $customKey)) }}
+{{- /* Without the flag, it reads EndpointSlices. */}}
+{{- $readable := empty $flags.resources | ternary (append $collectors "endpointslices") $collectors }}
 {{- $args := list }}
 {{- range $flag, $value := $flags }}{{ with $value }}{{ $args = append $args (printf "--%s=%s" $flag (join "," .)) }}{{ end }}{{ end }}
 {{- if and (kindIs "slice" $theirs.collectors) (not $collectors) $custom }}{{ $args = append $args "--custom-resource-state-only" }}{{ end }}
@@ -46,7 +51,7 @@ metadata:
 rules:
   {{- range $group, $names := merge (dict) $groups.default $groups.further }}
   {{- $wanted := get $groups.default $group | default list }}
-  {{- range get $groups.further $group | default list }}{{ if has . $collectors }}{{ $wanted = append $wanted . }}{{ end }}{{ end }}
+  {{- range get $groups.further $group | default list }}{{ if has . $readable }}{{ $wanted = append $wanted . }}{{ end }}{{ end }}
   {{- with $wanted }}
   - apiGroups: [{{ $group | quote }}]
     resources: {{ toJson . }}
@@ -93,7 +98,7 @@ spec:
       {{- include "ringwood.scheduling" $object | indent 6 }}
       containers:
         - name: kube-state-metrics
-          image: {{ include "ringwood.image" (dict "root" . "image" $own.image "registry" "registry.k8s.io" "tag" "v2.17.0") }}
+          image: {{ include "ringwood.image" (dict "root" . "image" $own.image "registry" "registry.k8s.io" "tag" "v2.19.1") }}
           imagePullPolicy: {{ $own.image.pullPolicy }}
           {{- with concat $args ($theirs.extraArgs | default list) }}
           args:
