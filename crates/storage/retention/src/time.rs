@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use bucket::{Bucket, BucketError};
-use cluster_state::{ClusterState, NodeState};
+use cluster_state::{ClusterState, NodeState, PROTECTED_HISTORY};
 use runs::RunKeys;
 use stdx::Instant;
 
@@ -65,10 +65,13 @@ impl Observation<'_> {
     /// Earlier releases have noted no time, so the last change of their catalog stands for it, if that was long ago.
     fn time_before_upgrade(&self) -> Option<i64> {
         let manifests = self.state.runs.manifests().filter_map(|manifest| RunKeys::time_of_manifest(&manifest.key));
-        // The samples of a block may be much older than its cut.
-        let cut = self.state.blocks.keys().next_back().map(|id| id.time_ms());
-        let is_upgraded = self.state.lifecycle.retention.is_none();
-        manifests.chain(cut).max().filter(|time_ms| is_upgraded && self.now_ms.saturating_sub(*time_ms) > UNCHANGED_MS)
+        // The samples of a block may be much older than its cut. But after an upgrade, a wrong clock may have dated a cut already.
+        let is_upgraded = self.state.feature_level < PROTECTED_HISTORY;
+        let block = self.state.blocks.iter().next_back();
+        let block = block.map(|(id, block)| if is_upgraded { block.range.end().as_ms() } else { id.time_ms() });
+        let is_first_check = self.state.lifecycle.retention.is_none();
+        let last_change = manifests.chain(block).max();
+        last_change.filter(|time_ms| is_first_check && self.now_ms.saturating_sub(*time_ms) > UNCHANGED_MS)
     }
 
     /// Notes a time instead of the earlier ones, and returns its key.

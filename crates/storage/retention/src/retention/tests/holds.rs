@@ -133,6 +133,24 @@ async fn a_wrong_clock_removes_nothing_at_the_first_start_after_an_upgrade() {
 }
 
 #[tokio::test]
+async fn a_cut_by_a_wrong_clock_does_not_confirm_that_clock_after_an_upgrade() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut fixture = Fixture::in_bucket(&format!("file://{}", folder.path().display()), 0).await;
+    fixture.catalog.0.lock().cluster_id = CLUSTER;
+    fixture.limits.send_replace(Some(hours(15 * 24)));
+    crate::confirm(&fixture.bucket, CLUSTER).await.unwrap();
+    // The host's clock stands for one that is 400 days ahead.
+    let now_ms = Clock::system().wall_ms();
+    let (meta, parts) = block(TenantId::DEFAULT, now_ms / HOUR_MS - 400 * 24);
+    let id = meta.origin.block_id(now_ms - HOUR_MS);
+    let (id, block) = entry(upload_block(&fixture.bucket, id, &meta.origin, meta.summary, &parts).await.unwrap());
+    fixture.catalog.0.lock().apply(1, [Change::Block(id, Arc::new(block))]);
+
+    fixture.check_unconfirmed(now_ms).await;
+    assert_eq!(fixture.blocks().await.0, 1);
+}
+
+#[tokio::test]
 async fn old_samples_in_the_last_cut_are_no_jump_of_the_clock() {
     // A folder has no clock of its own that could confirm the time.
     let folder = tempfile::tempdir().unwrap();
