@@ -52,7 +52,9 @@ pub(crate) fn files(folder: &Path, endings: &[&str]) -> Vec<PathBuf> {
         let name = entry.file_name();
         let name = name.to_string_lossy();
         if path.is_dir() {
-            if !matches!(&*name, "target" | "data" | ".git" | "node_modules") {
+            // Below sources, these two names are those of modules.
+            let is_output = matches!(&*name, "target" | "data") && folder.join("Cargo.toml").is_file();
+            if !is_output && !matches!(&*name, ".git" | "node_modules") {
                 found.extend(files(&path, endings));
             }
         } else if endings.iter().any(|ending| name.ends_with(ending)) {

@@ -55,6 +55,8 @@ fn string_errors(source: &str) -> Vec<(usize, String)> {
 /// A result whose error is a string.
 fn in_result(code: &str) -> Option<String> {
     let [value, error] = arguments(code.strip_prefix("Result")?)?[..] else { return None };
+    // An alias may have it as a default.
+    let error = error.split_once(" = ").map_or(error, |(_, default)| default);
     is_string(error).then(|| one_line(&format!("Result<{value}, {error}>")))
 }
 
@@ -67,8 +69,13 @@ fn in_trait(code: &str) -> Option<String> {
 /// A variant or a struct whose message is its only field.
 fn with_message(code: &str) -> Option<String> {
     let (attribute, item) = code.split_once(")]")?;
-    let field = attribute.strip_prefix("#[error(\"{")?.strip_suffix("}\"")?;
-    field.chars().all(is_in_name).then(|| with_one_string(item))?
+    let (field, rest) = attribute.strip_prefix("#[error(\"{")?.split_once("}\"")?;
+    let is_only_field = field.chars().all(is_in_name) && (rest.is_empty() || rest.starts_with(", "));
+    let mut item = item.trim_start();
+    while item.starts_with("#[") {
+        item = item.split_once('\n')?.1.trim_start();
+    }
+    is_only_field.then(|| with_one_string(item))?
 }
 
 /// A struct whose name ends in `Error`.
@@ -151,6 +158,8 @@ mod tests {
         assert_eq!(found("#[error(\"{0}\")]\n    Other(Arc<text>),"), ["1 Other(Arc<text>)"]);
         assert_eq!(found("#[error(\"{why}\")]\nOther {\n  /// Why, in words.\n  why: Text,\n},"), ["1 Other(Text)"]);
         assert_eq!(found("#[error(\"{0}\")]\npub struct ParseError(pub Text);"), ["1 ParseError(Text)"]);
+        assert_eq!(found("#[error(\"{}\", .0)]\n#[doc(hidden)]\nOther(Text),"), ["1 Other(Text)"]);
+        assert_eq!(found("type Result<T, E = Text> = Other<T, E>;"), ["1 Result<T, Text>"]);
         assert_eq!(found("struct ParseError { message: Text }"), ["1 ParseError(Text)"]);
     }
 
