@@ -68,7 +68,7 @@ impl Store {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
         let fault = Arc::new(Mutex::new((StoreFault::Nothing, 0)));
-        let proxy = Proxy { behind, fault: fault.clone() };
+        let proxy = Proxy { behind, fault: fault.clone(), rng: stdx::Rng::from_seed(1) };
         std::thread::spawn(move || {
             for client in listener.incoming().map_while(Result::ok) {
                 let proxy = proxy.clone();
@@ -114,6 +114,7 @@ impl Drop for Store {
 struct Proxy {
     behind: SocketAddr,
     fault: Arc<Mutex<(StoreFault, usize)>>,
+    rng: stdx::Rng,
 }
 
 impl Proxy {
@@ -142,10 +143,7 @@ impl Proxy {
             drop(client.write_all(refusal));
             return;
         }
-        if fault == StoreFault::HangsSomeReads
-            && request.starts_with(b"GET")
-            && stdx::Rng::from_entropy().below(50) == 0
-        {
+        if fault == StoreFault::HangsSomeReads && request.starts_with(b"GET") && self.rng.below(50) == 0 {
             self.affected(fault);
             // This returns when the client gives up.
             drop(client.read(&mut [0]));
