@@ -1,5 +1,7 @@
 //! TCP, with the defaults of Go's network library.
 
+mod dial;
+
 use std::io;
 use std::net::SocketAddr;
 use std::sync::LazyLock;
@@ -44,7 +46,7 @@ impl Net for TcpNet {
     }
 
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Io>> {
-        async move { configured(TcpStream::connect(&resolve(address).await?[..]).await?) }.boxed()
+        async move { configured(dial::first(resolve(address).await?, TcpStream::connect).await?) }.boxed()
     }
 }
 
