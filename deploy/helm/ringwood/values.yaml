@@ -62,6 +62,10 @@ upgradeJob:
 edge:
   # Address of the gateway in the other installation.
   gateway: ""
+  # Proxy for connections to the gateway, such as http://proxy.example.org:3128.
+  proxyUrl: ""
+  # Instead of proxyUrl, for a URL with a password: a Secret that has it in the key `url`.
+  proxyUrlSecret: ""
   # Size of the volume that keeps samples while the gateway is not reachable.
   bufferSize: 10Gi
   # The join token that `ringwood ctl clusters invite` prints. With it, this cluster gets and renews its certificate by itself.

@@ -56,3 +56,15 @@ fn a_gateway_has_no_token_of_an_account_that_reads_secrets() {
     assert_eq!(pod["serviceAccountName"], "shared");
     assert_eq!(pod["automountServiceAccountToken"], false);
 }
+
+#[test]
+fn the_scrapers_and_the_pod_that_joins_get_the_proxy() {
+    const VARIABLE: &str = "RINGWOOD_CLUSTER_PROXY_URL";
+    let Some(plain) = Release::new(&edge("joinTokenSecret: a, proxyUrl: 'http://proxy:3128'")) else { return };
+    let secret = Release::new(&edge("joinTokenSecret: a, proxyUrlSecret: proxy")).unwrap();
+    for pod in ["-scraper", "-certificates"] {
+        assert_eq!(plain.variable(pod, VARIABLE), "http://proxy:3128");
+        let variable = items(&secret.container(pod)["env"]).find(|it| it["name"] == VARIABLE).unwrap();
+        assert_eq!(variable["valueFrom"], json!({"secretKeyRef": {"name": "proxy", "key": "url"}}));
+    }
+}

@@ -1,15 +1,18 @@
 //! Edge clusters that join with tokens.
 
 mod centre;
+mod routes;
 mod trial;
 
 use std::fs;
 use std::process::Command;
+use std::sync::Arc;
 
 use fake_kubernetes::FakeKubernetes;
 use processes::free_ports;
 use serde_json::json;
-use transport::{ClusterTls, JoiningNet, METHODS, TlsFiles};
+use stdx::Clock;
+use transport::{ClusterTls, JoiningNet, METHODS, TcpNet, TlsFiles, Uplink};
 
 use self::centre::{Centre, refused, succeeded};
 use crate::cluster::{TIMEOUT, wait_until};
@@ -73,7 +76,7 @@ fn a_client_without_a_certificate_can_only_ask_a_gateway_for_one() {
     let centre = Centre::start(HOUR_S);
     let [certificate, key, authority] = ["store.pem", "store-key.pem", "ca.pem"].map(|name| centre.path(name));
     let tls = ClusterTls::load(TlsFiles { certificate, key, authority, revoked: None }, true).unwrap();
-    let net = JoiningNet::new(tls.authorities()).unwrap();
+    let net = JoiningNet::new(tls.authorities(), Uplink::direct(Arc::new(TcpNet), Clock::system())).unwrap();
     for method in METHODS.iter().map(|(method, _)| *method).chain(["ringwood.gateway.v1.Gateway/Serve"]) {
         let (status, _) = wait_until("the gateway answers", TIMEOUT, || call_over(&net, centre.gateway, method, &[]));
         assert_eq!(status == PERMISSION_DENIED, !method.ends_with("/Certify"), "{method}");

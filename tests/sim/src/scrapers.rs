@@ -17,7 +17,7 @@ use scraper::{Config, Environment, Job, Scraper};
 use stdx::{Clock, CpuPool, Tasks};
 use telemetry::Registry;
 use tokio::sync::watch;
-use transport::{Nodes, RequestIdentity};
+use transport::{Nodes, RequestIdentity, Uplink};
 
 use crate::World;
 
@@ -162,7 +162,11 @@ impl World {
     ) -> ScraperNode {
         let tasks = Tasks::new();
         let registry = Registry::new();
-        let nodes = Nodes::new(self.wires.at(name), RequestIdentity::new());
+        let net = match place.gateway {
+            Some(_) => Arc::new(Uplink::direct(self.wires.at(name), self.clock.clone())),
+            None => self.wires.at(name),
+        };
+        let nodes = Nodes::new(net, RequestIdentity::new());
         let config = cluster_state::ClientConfig {
             seeds: place.gateway.clone().map_or_else(|| self.names.clone(), |gateway| vec![gateway]),
             catalog: false,

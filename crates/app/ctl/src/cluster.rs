@@ -15,7 +15,7 @@ use proto::meta::ReplicaStatus;
 use querier::{CacheLimits, Querier, QuerierEnv};
 use stdx::{Classified, Clock, ErrorClass, Rng, Tasks};
 use telemetry::Registry;
-use transport::{Net, Nodes, RequestIdentity, RpcError, Socket};
+use transport::{Net, Nodes, RequestIdentity, RpcError, Socket, TcpNet};
 
 use crate::flags::{BucketChoice, Place};
 use crate::open_bucket::open_at;
@@ -59,7 +59,7 @@ impl Cluster {
         let clock = Clock::system();
         let tasks = Tasks::new();
         let net = match seeds.iter().all(|address| address == IN_MEMORY_ADDRESS) {
-            false => place.tls.net(&clock)?,
+            false => place.tls.net(Arc::new(TcpNet), &clock)?,
             true if catalog => Arc::new(socket_of(place).await?),
             // The other commands move data between nodes.
             true => {

@@ -60,11 +60,7 @@ impl Process {
         registry.register_process();
         tasks.spawn_until_stopped("log-repeats", log_repeats(clock.clone()));
         let started = Timestamp(clock.wall_ms());
-        let net: Arc<dyn Net> = match (flags.is_single_process(), flags.tls.is_on()) {
-            (true, _) => Arc::new(MemoryNet::default()),
-            (false, true) => certificates::load_patiently(&clock, || flags.tls.net(&clock)).await?,
-            (false, false) => flags.tls.net(&clock)?,
-        };
+        let net = net(&flags, &clock).await?;
         if !flags.is_single_process() && !flags.tls.is_on() {
             tracing::warn!("connections to other processes are plain text: set --cluster.tls-cert (SECURITY.md)");
         }
@@ -147,6 +143,22 @@ impl Pools {
             depths,
         );
     }
+}
+
+/// The network for connections to other processes.
+async fn net(flags: &ServerFlags, clock: &Clock) -> Result<Arc<dyn Net>> {
+    if flags.is_single_process() {
+        return Ok(Arc::new(MemoryNet::default()));
+    }
+    let plain: Arc<dyn Net> = match &flags.cluster.gateway {
+        Some(gateway) => {
+            let uplink = proxy_net::uplink(gateway, flags.cluster.proxy_url.as_deref(), clock.clone());
+            Arc::new(uplink.context("--cluster.proxy-url")?)
+        }
+        None => Arc::new(TcpNet),
+    };
+    let load = || flags.tls.net(plain.clone(), clock);
+    if flags.tls.is_on() { certificates::load_patiently(clock, load).await } else { load() }
 }
 
 /// The bounds for repeated log lines apply to each minute.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use stdx::Clock;
-use transport::{ClusterTls, Net, TcpNet, TlsFiles, TlsNet};
+use transport::{ClusterTls, Net, TlsFiles, TlsNet};
 
 /// TLS between the processes of a cluster.
 #[derive(Clone, Debug, Default, Args)]
@@ -50,11 +50,11 @@ impl ClusterTlsFlags {
         self.cluster_tls == PlainText::Required
     }
 
-    /// The network for connections to other processes: TCP, with TLS if there is a certificate.
+    /// The network for connections to other processes: `plain`, with TLS if there is a certificate.
     ///
     /// # Errors
     /// If the certificate can't be used.
-    pub fn net(&self, clock: &Clock) -> Result<Arc<dyn Net>> {
+    pub fn net(&self, plain: Arc<dyn Net>, clock: &Clock) -> Result<Arc<dyn Net>> {
         let is_required = self.is_required();
         match (&self.cluster_tls_cert, &self.cluster_tls_key, &self.cluster_tls_ca) {
             (Some(certificate), Some(key), Some(authority)) => {
@@ -68,10 +68,10 @@ impl ClusterTlsFlags {
                     is_required,
                 );
                 let tls = tls.context("--cluster.tls-cert, -key, -ca or -revoked")?;
-                Ok(Arc::new(TlsNet::new(Arc::new(TcpNet), tls, clock.clone())))
+                Ok(Arc::new(TlsNet::new(plain, tls, clock.clone())))
             }
             _ if is_required => Err(anyhow!("--cluster.tls=required needs --cluster.tls-cert, -key and -ca")),
-            _ => Ok(Arc::new(TcpNet)),
+            _ => Ok(plain),
         }
     }
 

@@ -13,6 +13,8 @@ use join::{JoinToken, RingKey, Trust};
 use model::{RingName, TenantId};
 use shared_flags::{host_and_port, name_in_namespace, scrape_ring, tenant};
 use stdx::{Backoff, Clock, Rng, error_chain};
+use telemetry::{LogFormat, init_logging};
+use transport::Uplink;
 
 use self::store::{Issued, Store};
 
@@ -26,6 +28,9 @@ pub(crate) struct Options {
     /// Address of the central cluster's gateways, as HOST:PORT.
     #[arg(long, value_parser = host_and_port)]
     gateway: String,
+    /// Proxy for connections to the gateway, as a URL with the scheme http, https or socks5. Default: that of `HTTPS_PROXY`.
+    #[arg(long, env = "RINGWOOD_CLUSTER_PROXY_URL", hide_env_values = true)]
+    proxy_url: Option<String>,
     /// Ring of the scrapers.
     #[arg(long, value_parser = scrape_ring)]
     ring: RingName,
@@ -47,14 +52,17 @@ pub(crate) struct Options {
 }
 
 pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
+    init_logging("warn", LogFormat::default())?;
     let clock = Clock::system();
+    let uplink =
+        proxy_net::uplink(&options.gateway, options.proxy_url.as_deref(), clock.clone()).context("--proxy-url")?;
     let store = match &options.secrets {
         Some((namespace, prefix)) => Store::in_secrets(namespace, prefix, &clock)?,
         None => Store::Directory(options.directory.clone()),
     };
     let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE, Rng::from_entropy());
     loop {
-        let pause = match renew(options, &store, &clock).await {
+        let pause = match renew(options, &store, &uplink, &clock).await {
             Ok(_) if options.once => return Ok(ExitCode::SUCCESS),
             Ok(interval) => {
                 backoff = Backoff::new(FIRST_PAUSE, interval.min(LONGEST_PAUSE), Rng::from_entropy());
@@ -71,7 +79,7 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
 }
 
 /// Gets and stores a certificate. Returns the time until the next one is due.
-async fn renew(options: &Options, store: &Store, clock: &Clock) -> Result<Duration> {
+async fn renew(options: &Options, store: &Store, uplink: &Uplink, clock: &Clock) -> Result<Duration> {
     let Options { gateway, ring, tenant, token_file, .. } = options;
     let flag = || format!("--token-file={}", token_file.display());
     let last = store.issued().await?;
@@ -85,7 +93,7 @@ async fn renew(options: &Options, store: &Store, clock: &Clock) -> Result<Durati
     // A token that was used may pin an authority that the central cluster has given up since.
     let unused =
         token.as_ref().filter(|token| last.authorities.is_empty() || !last.used_tokens.contains(&token.hash()));
-    let trust = Trust::new(&last.authorities, unused).with_context(flag)?;
+    let trust = Trust::new(&last.authorities, unused, uplink.clone()).with_context(flag)?;
     let key = store.key().await?;
     let request = RingKey::from_pem(&key)?.request(ring, tenant, token.as_ref())?;
     let reply = trust.ask(gateway, request, clock).await;

@@ -31,7 +31,7 @@ use crate::wire;
 pub use relay::{Relay, Relayed};
 pub use status::{KnownStatus, status_without_leader};
 
-/// The timeout of one attempt of a call.
+/// The timeout of one attempt of a call. [`Nodes::delay`] is added to this, and to the limits of all calls.
 const TRY_LIMIT: Duration = Duration::from_secs(2);
 /// The largest message: earlier releases send the whole catalog in one.
 const MESSAGE_BYTES: usize = 256 << 20;
@@ -362,7 +362,8 @@ impl Client {
         F: Future<Output = Result<Response<T>, Status>>,
     {
         let clock = &self.config.clock;
-        let until = clock.now() + limit;
+        let delay = self.config.nodes.delay();
+        let until = clock.now() + limit + delay;
         let mut backoff = self.backoff();
         let mut failed = RpcError::new(ErrorKind::Unavailable, "no meta node is known");
         loop {
@@ -372,7 +373,7 @@ impl Client {
                 if left.is_zero() {
                     return Err(failed);
                 }
-                match deadline(clock, TRY_LIMIT.min(left), call(candidate)).await {
+                match deadline(clock, (TRY_LIMIT + delay).min(left), call(candidate)).await {
                     Ok(reply) => return Ok(reply),
                     Err(error @ RpcError { kind: ErrorKind::Rejected | ErrorKind::Bug, .. }) => return Err(error),
                     Err(error) => {

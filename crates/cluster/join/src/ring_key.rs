@@ -10,12 +10,12 @@ use rcgen::{CertificateParams, KeyPair};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use stdx::Clock;
-use transport::{JoiningNet, Nodes, RequestIdentity, deadline};
+use transport::{JoiningNet, Nodes, RequestIdentity, Uplink, deadline};
 
 use crate::{JoinError, JoinToken};
 
-/// How long a request may take: longer than a gateway waits for meta.
-const LIMIT: Duration = Duration::from_secs(10);
+/// How long a request may take: the time to connect, and longer than a gateway waits for meta.
+const LIMIT: Duration = Uplink::CONNECT_LIMIT.saturating_add(Duration::from_secs(10));
 
 /// The key that identifies a ring.
 pub struct RingKey(KeyPair);
@@ -65,7 +65,7 @@ impl Trust {
     ///
     /// # Errors
     /// If there are none, or one is invalid.
-    pub fn new(received: &str, token: Option<&JoinToken>) -> Result<Self, JoinError> {
+    pub fn new(received: &str, token: Option<&JoinToken>, uplink: Uplink) -> Result<Self, JoinError> {
         let received: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(received.as_bytes()).collect();
         let mut authorities = received.map_err(|error| JoinError::Trust(error.into()))?;
         authorities
@@ -73,7 +73,7 @@ impl Trust {
         if authorities.is_empty() {
             return Err(JoinError::NoToken);
         }
-        JoiningNet::new(authorities).map(Arc::new).map(Self).map_err(JoinError::Trust)
+        JoiningNet::new(authorities, uplink).map(Arc::new).map(Self).map_err(JoinError::Trust)
     }
 
     /// Sends a request to a gateway, over a new connection.

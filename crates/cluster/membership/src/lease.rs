@@ -8,12 +8,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster_state::{ClusterState, FEATURE_LEVEL, LEAVING_SCRAPERS, NAMED_RINGS, how_to_raise};
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use model::TargetId;
 use proto::meta::{LeaseReply, LeaseRequest, LeaveRequest};
 use ring::ScraperRing;
 use stdx::{Clock, Tasks};
 use tokio::sync::watch;
 use tokio::time::Instant;
+use transport::RpcError;
 
 use crate::balance::Balance;
 use crate::cluster::Cluster;
@@ -100,6 +103,24 @@ pub struct LeaseKeeper {
 struct Lease {
     until: Instant,
     epoch: u64,
+}
+
+/// A request for the lease, and its outcome.
+struct Renewal {
+    sent: Instant,
+    /// The same by the wall clock.
+    sent_ms: i64,
+    asks_for_backlog: bool,
+    reply: Result<LeaseReply, RpcError>,
+}
+
+impl Renewal {
+    async fn ask(cluster: Arc<dyn Cluster>, request: LeaseRequest, clock: &Clock) -> Self {
+        let (sent, sent_ms) = (clock.now(), clock.wall_ms());
+        let asks_for_backlog = request.asks_for_backlog;
+        let reply = cluster.lease(request, RENEWAL_LIMIT).await;
+        Self { sent, sent_ms, asks_for_backlog, reply }
+    }
 }
 
 /// The offset of this node's clock, classified.
@@ -198,33 +219,56 @@ impl LeaseKeeper {
         self.worker.observe(LeaseEvent::Held(false));
     }
 
+    /// Behind a gateway, a renewal does not wait for the one before: a round trip may take as long as the lease lasts.
     async fn renew(&mut self) {
+        let clock = self.clock.clone();
+        let mut under_way = FuturesUnordered::new();
+        let mut newest_answered = clock.now();
         loop {
             self.wait_for_ring_support().await;
-            let asked_ms = self.clock.wall_ms();
             let request = self.request();
-            let cluster = self.cluster.clone();
-            let asks_for_backlog = request.asks_for_backlog;
-            let reply = self.meanwhile(async move { cluster.lease(request, RENEWAL_LIMIT).await }).await;
-            match reply {
-                Ok(reply) => {
-                    self.worker.observe(LeaseEvent::Renewed);
-                    self.take(&reply, asked_ms);
-                    if asks_for_backlog {
-                        self.publish_backlog(match reply.backlog_is_pending {
-                            _ if self.is_returning(REPORT_DELAY) => Backlog::Returning,
-                            true => Backlog::Pending,
-                            false => Backlog::Delivered,
-                        });
-                    }
-                }
-                Err(error) => {
-                    self.worker.observe(LeaseEvent::RenewalFailed);
-                    tracing::debug!(%error, "cannot renew the lease");
-                }
+            let waits_for_reply = !request.behind_gateway;
+            under_way.push(Renewal::ask(self.cluster.clone(), request, &clock));
+            if waits_for_reply && let Some(renewal) = self.meanwhile(under_way.next()).await {
+                self.take_renewal(renewal, &mut newest_answered);
             }
-            let pause = self.clock.clone();
-            self.meanwhile(async move { pause.sleep_about(RENEWAL).await }).await;
+            let mut pause = std::pin::pin!(clock.sleep_about(RENEWAL));
+            loop {
+                let next = async {
+                    tokio::select! {
+                        biased;
+                        Some(renewal) = under_way.next() => Some(renewal),
+                        () = &mut pause => None,
+                    }
+                };
+                let Some(renewal) = self.meanwhile(next).await else { break };
+                self.take_renewal(renewal, &mut newest_answered);
+            }
+        }
+    }
+
+    /// `newest_answered` is when the newest renewal that has a reply was sent. The outcomes of older ones are outdated.
+    fn take_renewal(&mut self, renewal: Renewal, newest_answered: &mut Instant) {
+        if renewal.sent < *newest_answered {
+            return;
+        }
+        let reply = match renewal.reply {
+            Ok(reply) => reply,
+            Err(error) => {
+                self.worker.observe(LeaseEvent::RenewalFailed);
+                tracing::debug!(%error, "cannot renew the lease");
+                return;
+            }
+        };
+        *newest_answered = renewal.sent;
+        self.worker.observe(LeaseEvent::Renewed);
+        self.take(&reply, renewal.sent_ms);
+        if renewal.asks_for_backlog {
+            self.publish_backlog(match reply.backlog_is_pending {
+                _ if self.is_returning(REPORT_DELAY) => Backlog::Returning,
+                true => Backlog::Pending,
+                false => Backlog::Delivered,
+            });
         }
     }
 

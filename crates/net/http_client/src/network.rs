@@ -7,6 +7,7 @@ mod proxy;
 mod repeat;
 mod resolve;
 mod socket;
+mod tunnels;
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -33,6 +34,7 @@ use address::without_zone;
 use connect::{Connector, Route, Security};
 use proxy::Proxies;
 pub(crate) use resolve::Resolver;
+pub use tunnels::Tunnels;
 
 /// How long an idle connection is kept: as in Prometheus, longer than most scrape intervals.
 const IDLE_TIME: Duration = Duration::from_secs(5 * 60);

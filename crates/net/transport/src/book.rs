@@ -20,6 +20,7 @@ use crate::net::{Io, Net};
 use crate::peer::Peer;
 use crate::request_identity::{Address, RequestIdentity};
 use crate::server::{CheckIdentity, IdentityService};
+use crate::uplink::Uplink;
 
 /// A connection that adds the identity of cluster and node to every request. Cheap to clone. Connects on first use, and again
 /// after a failure.
@@ -33,6 +34,8 @@ pub(crate) const CONNECTION_WINDOW: u32 = (1 << 31) - 1;
 /// How long a connection may be idle before it is probed, and how long the answer may take.
 pub(crate) const KEEP_ALIVE: Duration = Duration::from_secs(2);
 const CONNECT_LIMIT: Duration = Duration::from_secs(2);
+/// How long the answer to a ping may take between networks, where [silence](crate::silence) closes connections instead.
+pub(crate) const DISTANT_PING_LIMIT: Duration = Duration::from_secs(3600);
 
 /// The addresses of the cluster's nodes, and one connection to each of them.
 #[derive(Clone)]
@@ -46,8 +49,17 @@ pub struct Nodes {
 struct State {
     addresses: BTreeMap<NodeId, String>,
     channels: HashMap<String, Channel>,
+    /// The second connections over an uplink.
+    bulk_channels: HashMap<String, Channel>,
     /// The services of this process.
     own: Option<OwnServices>,
+}
+
+impl State {
+    fn disconnect(&mut self, address: &str) {
+        self.channels.remove(address);
+        self.bulk_channels.remove(address);
+    }
 }
 
 impl Nodes {
@@ -66,12 +78,17 @@ impl Nodes {
         &self.net
     }
 
+    /// How much longer a call may take because it leaves this network: about two round trips over an uplink, and otherwise zero.
+    pub fn delay(&self) -> Duration {
+        self.net.uplink().map_or(Duration::ZERO, Uplink::delay)
+    }
+
     /// Sets the address of a node.
     pub fn set_address(&self, node: NodeId, address: &str) {
         let mut state = self.state.lock();
         let old = state.addresses.insert(node, address.to_owned());
         if let Some(old) = old.filter(|old| old != address) {
-            state.channels.remove(&old);
+            state.disconnect(&old);
         }
     }
 
@@ -79,7 +96,7 @@ impl Nodes {
     pub fn remove(&self, node: NodeId) {
         let mut state = self.state.lock();
         if let Some(address) = state.addresses.remove(&node) {
-            state.channels.remove(&address);
+            state.disconnect(&address);
         }
     }
 
@@ -103,6 +120,17 @@ impl Nodes {
             Some(own) => Some(InterceptedService::new(Route::Local(own), self.identity.addressed_to(Some(node)))),
             None => self.client(node),
         }
+    }
+
+    /// Like [`Self::short_client`], for a stream of samples. Over an uplink it has its own connection, so that it delays no other call.
+    pub fn bulk_client(&self, node: NodeId) -> Option<Client> {
+        if self.net.uplink().is_none() {
+            return self.short_client(node);
+        }
+        let address = self.address(node)?;
+        let mut state = self.state.lock();
+        let channel = state.bulk_channels.entry(address).or_insert_with_key(|it| connect(self.net.clone(), it.clone()));
+        Some(InterceptedService::new(Route::Remote(channel.clone()), self.identity.addressed_to(Some(node))))
     }
 
     /// Sets the services of this process.
@@ -160,11 +188,13 @@ impl Service<http::Request<Body>> for Route {
 }
 
 fn connect(net: Arc<dyn Net>, address: String) -> Channel {
-    lazy_channel(Box::new(move || {
+    let is_uplink = net.uplink().is_some();
+    let dial: Dial = Box::new(move || {
         let net = net.clone();
         let address = address.clone();
         async move { net.connect(&address).await }.boxed()
-    }))
+    });
+    if is_uplink { channel_within(Uplink::CONNECT_LIMIT, DISTANT_PING_LIMIT, dial) } else { lazy_channel(dial) }
 }
 
 /// Opens a connection to one destination.
@@ -172,13 +202,17 @@ pub(crate) type Dial = Box<dyn Fn() -> BoxFuture<'static, io::Result<Io>> + Send
 
 /// A channel that dials on first use, and again after a failure.
 pub(crate) fn lazy_channel(dial: Dial) -> Channel {
+    channel_within(CONNECT_LIMIT, KEEP_ALIVE, dial)
+}
+
+fn channel_within(connect_limit: Duration, ping_limit: Duration, dial: Dial) -> Channel {
     // The URI only gives the requests an authority: the connector below decides where they go.
     let endpoint = Endpoint::from_static("http://ringwood")
-        .connect_timeout(CONNECT_LIMIT)
+        .connect_timeout(connect_limit)
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
         .http2_keep_alive_interval(KEEP_ALIVE)
-        .keep_alive_timeout(KEEP_ALIVE)
+        .keep_alive_timeout(ping_limit)
         .keep_alive_while_idle(true);
     endpoint.connect_with_connector_lazy(tower::service_fn(move |_| dial().and_then(accepted).map_ok(TokioIo::new)))
 }

@@ -1,7 +1,8 @@
 //! Communication between nodes.
 //!
 //! Connections are made through a [`Net`] (TCP, or pipes within one process). One HTTP/2 connection per pair of nodes carries
-//! all gRPC calls. Every request names the cluster and the node that it is meant for; any other node refuses it.
+//! all gRPC calls; over an [`Uplink`], samples have a second one.
+//! Every request names the cluster and the node that it is meant for; any other node refuses it.
 
 mod book;
 mod error;
@@ -12,9 +13,11 @@ mod permissions;
 mod request_identity;
 mod role;
 mod server;
+mod silence;
 mod socket;
 mod tcp;
 mod tls;
+mod uplink;
 mod web_port;
 mod worker_rings;
 
@@ -29,9 +32,10 @@ pub use peer::{
 pub use permissions::METHODS;
 pub use request_identity::{RequestIdentity, sender_of};
 pub use role::{Role, UnknownRole};
-pub use server::{ServerLimits, serve, serve_within};
+pub use server::{ServerLimits, serve, serve_other_networks, serve_within};
 pub use socket::Socket;
 pub use tcp::TcpNet;
 pub use tls::{ClusterTls, Expiry, JoiningNet, TlsFileError, TlsFiles, TlsNet, certificate_params, process_params};
+pub use uplink::Uplink;
 pub use web_port::{SharedPort, WebPort};
 pub use worker_rings::{QUERIERS, RECEIVERS, RULERS, SENDERS, without_tenant};

@@ -16,6 +16,7 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 use crate::peer::Peer;
 use crate::tls::ClusterTls;
+use crate::uplink::Uplink;
 
 /// Opens and accepts connections.
 pub trait Net: Send + Sync + 'static {
@@ -27,6 +28,11 @@ pub trait Net: Send + Sync + 'static {
 
     /// The TLS settings of its connections, if it has any.
     fn tls(&self) -> Option<Arc<ClusterTls>> {
+        None
+    }
+
+    /// The link of its connections, if they lead to a gateway in another network.
+    fn uplink(&self) -> Option<&Uplink> {
         None
     }
 }

@@ -18,11 +18,11 @@ use tonic::transport::Server;
 use tonic::transport::server::Connected;
 use tower::{Layer, Service, ServiceBuilder};
 
-use crate::book::{CONNECTION_WINDOW, KEEP_ALIVE, STREAM_WINDOW};
+use crate::book::{CONNECTION_WINDOW, DISTANT_PING_LIMIT, KEEP_ALIVE, STREAM_WINDOW};
 use crate::net::{Io, Listener};
 use crate::peer::Peer;
-use crate::permissions;
 use crate::request_identity::RequestIdentity;
+use crate::{permissions, silence};
 
 /// The frame size: entries have up to a quarter of a megabyte.
 const FRAME_BYTES: u32 = 1 << 20;
@@ -48,9 +48,33 @@ pub fn serve(listener: Box<dyn Listener>, routes: Routes, identity: RequestIdent
     serve_within(ServerLimits::OF_NODES, listener, routes, identity, clock, tasks);
 }
 
+/// Like [`serve`], for clients behind links that may be slow or long.
+pub fn serve_other_networks(
+    listener: Box<dyn Listener>,
+    routes: Routes,
+    identity: RequestIdentity,
+    clock: &Clock,
+    tasks: &Tasks,
+) {
+    let listener = Box::new(silence::LimitedListener { inner: listener, clock: clock.clone() });
+    start(ServerLimits::OF_NODES, DISTANT_PING_LIMIT, listener, routes, identity, clock, tasks);
+}
+
 /// Like [`serve`], with other limits.
 pub fn serve_within(
     limits: ServerLimits,
+    listener: Box<dyn Listener>,
+    routes: Routes,
+    identity: RequestIdentity,
+    clock: &Clock,
+    tasks: &Tasks,
+) {
+    start(limits, KEEP_ALIVE, listener, routes, identity, clock, tasks);
+}
+
+fn start(
+    limits: ServerLimits,
+    ping_limit: Duration,
     listener: Box<dyn Listener>,
     routes: Routes,
     identity: RequestIdentity,
@@ -64,7 +88,7 @@ pub fn serve_within(
         .initial_connection_window_size(CONNECTION_WINDOW)
         .max_frame_size(FRAME_BYTES)
         .http2_keepalive_interval(Some(KEEP_ALIVE))
-        .http2_keepalive_timeout(Some(KEEP_ALIVE))
+        .http2_keepalive_timeout(Some(ping_limit))
         .concurrency_limit_per_connection(REQUESTS_PER_CONNECTION)
         .layer(layers)
         .add_routes(routes);

@@ -189,10 +189,11 @@ impl ClusterTls {
     /// The handshake of a client. It fails unless `is_expected` accepts the certificate of the server.
     pub(crate) async fn connect(
         &self,
+        name: ServerName<'static>,
         connection: Io,
         is_expected: &(dyn Fn(&Certified) -> bool + Sync),
     ) -> io::Result<Io> {
-        let stream = TlsConnector::from(self.current().client.clone()).connect(server_name(), connection).await?;
+        let stream = TlsConnector::from(self.current().client.clone()).connect(name, connection).await?;
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
         let connection = self.admit(Io::new(stream), chain, Side::Server)?;
         match connection.peer() {
@@ -262,6 +263,6 @@ impl ClusterTls {
 }
 
 /// The name is not compared: see the module.
-fn server_name() -> ServerName<'static> {
+pub(crate) fn server_name() -> ServerName<'static> {
     ServerName::try_from("ringwood").expect("it is a valid name")
 }

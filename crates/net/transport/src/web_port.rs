@@ -23,7 +23,7 @@ use tonic::transport::Channel;
 use crate::book::{Client, Dial, Nodes, Route, lazy_channel};
 use crate::net::{Io, Listener, Net};
 use crate::request_identity::RequestIdentity;
-use crate::tls::{ClusterTls, HANDSHAKE_LIMIT};
+use crate::tls::{ClusterTls, HANDSHAKE_LIMIT, server_name};
 
 /// The first byte of a preface.
 const MARK: u8 = 0;
@@ -138,7 +138,7 @@ async fn connect(plain: Arc<dyn Net>, tls: Option<Arc<ClusterTls>>, destination:
         return Err(io::Error::new(io::ErrorKind::Unsupported, "the port takes no gRPC calls of this process"));
     }
     match tls {
-        Some(tls) => tls.connect(connection, &|server| server.may_write(&destination.ring, "")).await,
+        Some(tls) => tls.connect(server_name(), connection, &|server| server.may_write(&destination.ring, "")).await,
         None => Ok(connection),
     }
 }

@@ -15,7 +15,7 @@ use tonic::service::Routes;
 use tower::ServiceExt;
 use transport::{
     Certified, Client, ClusterTls, Io, MemoryNet, Net, Nodes, Peer, RequestIdentity, Role, RpcError, SharedPort,
-    TlsFiles, TlsNet, WebPort,
+    TlsFiles, TlsNet, Uplink, WebPort,
 };
 
 const YEAR_4000: i64 = 64_060_588_800;
@@ -114,6 +114,33 @@ async fn processes_with_and_without_certificates_work_together_unless_tls_is_req
     assert!(matches!(meet(&optional, &plain).await, Some(Peer::Unknown)));
     assert!(meet(&required, &plain).await.is_none());
     assert!(meet(&plain, &strict).await.is_none());
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_uplink_connects_directly_if_its_proxy_fails() {
+    let authority = Authority::new();
+    let (direct, proxy) = (MemoryNet::default(), MemoryNet::default());
+    let gateway = with_tls(&direct, authority.sign("ringwood:gateway"), true);
+    let edge = |direct: Option<Arc<dyn Net>>| -> Arc<dyn Net> {
+        let uplink = Uplink::through(Arc::new(proxy.clone()), direct, Clock::system());
+        let tls = ClusterTls::load(authority.sign("ringwood:scraper?ring=east"), false).unwrap();
+        Arc::new(TlsNet::new(Arc::new(uplink), tls, Clock::system()))
+    };
+    let with_both = || edge(Some(Arc::new(direct.clone())));
+    assert!(meet(&gateway, &with_both()).await.is_some(), "the proxy refuses");
+    assert!(meet(&gateway, &edge(None)).await.is_none());
+
+    let silent = proxy.listen("server").await.unwrap();
+    assert!(meet(&gateway, &with_both()).await.is_some(), "the tunnel leads nowhere");
+    drop(silent);
+
+    let intercepting = with_tls(&proxy, Authority::new().sign("ringwood:gateway"), true);
+    let mut listener = intercepting.listen("server").await.unwrap();
+    let edge = with_both();
+    tokio::select! {
+        _ = listener.accept() => panic!("the edge has accepted a certificate of another authority"),
+        peer = meet(&gateway, &edge) => assert!(matches!(peer, Some(Peer::Certified(_)))),
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -67,7 +67,7 @@ impl Gateway {
             )
             .add_service(GatewayServer::new(pages.clone()).max_decoding_message_size(MESSAGE_BYTES));
         let identity = RequestIdentity::new();
-        transport::serve(listener, routes, identity.clone(), &clock, &tasks);
+        transport::serve_other_networks(listener, routes, identity.clone(), &clock, &tasks);
         tasks.spawn_until_stopped("gateway-identity", async move {
             // Requests are refused until it is known for which cluster they are.
             while client.state().cluster_id == 0 {

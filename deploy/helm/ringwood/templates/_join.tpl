@@ -17,3 +17,13 @@
 {{- range $name, $value := $image }}{{ with $value }}{{ $values = append $values (printf "image.%s=%v" $name .) }}{{ end }}{{ end -}}
 {{- join "," $values -}}
 {{- end -}}
+
+{{/* The variables of the processes that connect to the gateway, for their proxy. */}}
+{{- define "ringwood.proxyEnv" -}}
+{{- $name := "RINGWOOD_CLUSTER_PROXY_URL" -}}
+{{- $env := list -}}
+{{- with .Values.edge.proxyUrl }}{{ $env = append $env (dict "name" $name "value" .) }}{{ end -}}
+{{- with .Values.edge.proxyUrlSecret }}{{ $env = append $env (dict "name" $name "valueFrom" (dict "secretKeyRef" (dict "name" . "key" "url"))) }}{{ end -}}
+{{- if gt (len $env) 1 }}{{ fail "edge: set only one of proxyUrl and proxyUrlSecret" }}{{ end -}}
+{{- toYaml $env -}}
+{{- end -}}

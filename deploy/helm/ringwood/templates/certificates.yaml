@@ -94,6 +94,10 @@ spec:
             {{- end }}
             - --secrets={{ $namespace }}/{{ $full }}
             - --ring={{ .Values.clusterName }}
+          {{- with and $joins (include "ringwood.proxyEnv" . | fromYamlArray) }}
+          env:
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
           securityContext:
             {{- include "ringwood.containerSecurity" . | nindent 12 }}
           resources:

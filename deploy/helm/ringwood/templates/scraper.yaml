@@ -44,6 +44,7 @@
 {{- $mounts = append $mounts (dict "name" "tls" "mountPath" "/tls" "readOnly" true) }}
 {{- $env = include "ringwood.tlsEnv" $ | fromYamlArray }}
 {{- end }}
+{{- $env = concat $env (include "ringwood.proxyEnv" . | fromYamlArray) | default list }}
 {{- else }}
 {{- $args = append $args (printf "--cluster.peers=%s" (include "ringwood.peers" .)) }}
 {{- end }}

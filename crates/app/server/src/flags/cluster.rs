@@ -17,6 +17,14 @@ pub(crate) struct ClusterFlags {
     /// Address of a gateway, for a scraper in another network than the ingesters; instead of --cluster.peers.
     #[arg(long = "cluster.gateway", env = "RINGWOOD_CLUSTER_GATEWAY", conflicts_with = "peers")]
     pub(crate) gateway: Option<String>,
+    /// Proxy for connections to the gateway, as a URL with the scheme http, https or socks5. Default: that of `HTTPS_PROXY`.
+    #[arg(
+        long = "cluster.proxy-url",
+        env = "RINGWOOD_CLUSTER_PROXY_URL",
+        hide_env_values = true,
+        requires = "gateway"
+    )]
+    pub(crate) proxy_url: Option<String>,
     /// Number of new ingesters that form a new cluster together. 0: join an existing one.
     #[arg(long = "cluster.bootstrap-expect", env = "RINGWOOD_CLUSTER_BOOTSTRAP_EXPECT")]
     pub(crate) bootstrap_expect: Option<u32>,

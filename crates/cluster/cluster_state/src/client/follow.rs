@@ -185,7 +185,8 @@ impl Client {
     ) -> Result<Ended, RpcError> {
         let mut client = MetaClient::new(connection).max_decoding_message_size(MESSAGE_BYTES);
         let mut earlier = Received { is_last_known: request.takes_last_known, ..Received::default() };
-        let mut replies = deadline(&self.config.clock, TRY_LIMIT, client.watch(request)).await?;
+        let limit = TRY_LIMIT + self.config.nodes.delay();
+        let mut replies = deadline(&self.config.clock, limit, client.watch(request)).await?;
         let mut received = false;
         loop {
             let reply = self.config.clock.timeout(WATCH_SILENCE, replies.message()).await;

@@ -89,7 +89,12 @@ impl Connector {
     }
 
     /// A connection to a URL's host through a proxy, or to the proxy itself if it forwards plain requests.
-    async fn connect_through(&self, proxies: &Proxies, proxy: &Intercept, uri: &Uri) -> Result<Socket, HttpError> {
+    pub(super) async fn connect_through(
+        &self,
+        proxies: &Proxies,
+        proxy: &Intercept,
+        uri: &Uri,
+    ) -> Result<Socket, HttpError> {
         let failed = |cause| HttpError::Tunnel { proxy: address(proxy.uri()), cause };
         if proxy.uri().scheme_str().is_some_and(|scheme| scheme.starts_with("socks")) {
             let mut socks = SocksV5::new(with_port(proxy.uri(), 1080)?, Dial(self.clone()));

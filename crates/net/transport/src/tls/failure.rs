@@ -25,3 +25,9 @@ pub(crate) fn distrust(error: &(dyn Error + 'static)) -> Option<&'static str> {
         _ => None,
     }
 }
+
+/// Whether a handshake failed because the server expects plain text.
+pub(crate) fn speaks_no_tls(error: &io::Error) -> bool {
+    let is_closed = matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset);
+    is_closed || matches!(cause(error), Some(rustls::Error::InvalidMessage(_)))
+}

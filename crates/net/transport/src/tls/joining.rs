@@ -7,16 +7,15 @@ use std::sync::Arc;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, RootCertStore};
 use tokio::io::AsyncReadExt;
 use tokio_rustls::TlsConnector;
 use tokio_util::sync::CancellationToken;
 use tower::BoxError;
 
-use super::server_name;
 use super::verify::{self, NodesOfCluster};
-use crate::{Io, Listener, Net, Peer, Role, TcpNet};
+use crate::{Io, Listener, Net, Peer, Role, Uplink};
 
 /// The application protocol (ALPN) of such a connection. It carries gRPC like all others.
 pub(super) const PROTOCOL: &[u8] = b"ringwood-join";
@@ -56,14 +55,17 @@ impl JoiningClients {
 }
 
 /// Connects to gateways without a certificate, and never in plain text.
-pub struct JoiningNet(Arc<ClientConfig>);
+pub struct JoiningNet {
+    config: Arc<ClientConfig>,
+    uplink: Uplink,
+}
 
 impl JoiningNet {
     /// Accepts the gateways of these authorities.
     ///
     /// # Errors
     /// If there is none, or one is invalid.
-    pub fn new(authorities: Vec<CertificateDer<'_>>) -> Result<Self, BoxError> {
+    pub fn new(authorities: Vec<CertificateDer<'_>>, uplink: Uplink) -> Result<Self, BoxError> {
         let mut roots = RootCertStore::empty();
         authorities.into_iter().try_for_each(|authority| roots.add(authority))?;
         let provider = Arc::new(rustls::crypto::ring::default_provider());
@@ -71,7 +73,18 @@ impl JoiningNet {
         let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
         let mut config = config.dangerous().with_custom_certificate_verifier(nodes).with_no_client_auth();
         config.alpn_protocols = vec![PROTOCOL.to_vec()];
-        Ok(Self(Arc::new(config)))
+        Ok(Self { config: Arc::new(config), uplink })
+    }
+
+    async fn handshake(&self, name: ServerName<'static>, connection: Io) -> io::Result<Io> {
+        let stream = TlsConnector::from(self.config.clone()).connect(name, connection).await?;
+        // Every edge cluster has a certificate of the authority, and must not receive the tokens of others.
+        match stream.get_ref().1.peer_certificates().and_then(<[_]>::first).map(verify::certified) {
+            Some(Ok(server)) if server.is_any(&[Role::Gateway]) => Ok(Io::new(stream)),
+            _ => {
+                Err(io::Error::new(io::ErrorKind::InvalidData, "the server does not have the certificate of a gateway"))
+            }
+        }
     }
 }
 
@@ -81,18 +94,11 @@ impl Net for JoiningNet {
     }
 
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Io>> {
-        async move {
-            let stream =
-                TlsConnector::from(self.0.clone()).connect(server_name(), TcpNet.connect(address).await?).await?;
-            // Every edge cluster has a certificate of the authority, and must not receive the tokens of others.
-            match stream.get_ref().1.peer_certificates().and_then(<[_]>::first).map(verify::certified) {
-                Some(Ok(server)) if server.is_any(&[Role::Gateway]) => Ok(Io::new(stream)),
-                _ => Err(io::Error::new(
-                    io::ErrorKind::InvalidData,
-                    "the server does not have the certificate of a gateway",
-                )),
-            }
-        }
-        .boxed()
+        let secured = self.uplink.secure(address, |name, connection| self.handshake(name, connection));
+        async { secured.await.map_err(|failure| failure.error) }.boxed()
+    }
+
+    fn uplink(&self) -> Option<&Uplink> {
+        Some(&self.uplink)
     }
 }

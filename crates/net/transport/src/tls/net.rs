@@ -8,10 +8,11 @@ use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use stdx::Clock;
 
-use super::{ClusterTls, HANDSHAKE_LIMIT, failure};
+use super::{ClusterTls, HANDSHAKE_LIMIT, failure, server_name};
 use crate::net::{Io, Listener, Net};
 use crate::peer::Certified;
 use crate::role::Role;
+use crate::uplink::{HandshakeFailure, Uplink};
 
 /// The first byte of a connection with TLS. Others begin with HTTP/2.
 const TLS_HANDSHAKE: u8 = 22;
@@ -33,6 +34,19 @@ impl TlsNet {
     pub fn new(inner: Arc<dyn Net>, tls: ClusterTls, clock: Clock) -> Self {
         Self { inner, tls: Arc::new(tls), clock }
     }
+
+    async fn secure(&self, address: &str) -> Result<Io, HandshakeFailure> {
+        let is_node = |server: &Certified| server.is_any(&[Role::Ingester, Role::Gateway]);
+        let handshake = |name, connection| self.tls.connect(name, connection, &is_node);
+        if let Some(uplink) = self.inner.uplink() {
+            return uplink.secure(address, handshake).await;
+        }
+        let dialed = self.inner.connect(address).await;
+        let connection = dialed.map_err(|error| HandshakeFailure { error, speaks_no_tls: false })?;
+        let secured = self.clock.timeout(HANDSHAKE_LIMIT, handshake(server_name(), connection)).await;
+        let secured = secured.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into()));
+        secured.map_err(|error| HandshakeFailure { speaks_no_tls: failure::speaks_no_tls(&error), error })
+    }
 }
 
 impl Net for TlsNet {
@@ -48,16 +62,13 @@ impl Net for TlsNet {
 
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Io>> {
         async move {
-            let is_node = |server: &Certified| server.is_any(&[Role::Ingester, Role::Gateway]);
-            let handshake = self.tls.connect(self.inner.connect(address).await?, &is_node);
-            match self.clock.timeout(HANDSHAKE_LIMIT, handshake).await {
-                Some(Ok(connection)) => Ok(connection),
-                Some(Err(error)) if !self.tls.is_required && speaks_no_tls(&error) => {
+            match self.secure(address).await {
+                Ok(connection) => Ok(connection),
+                Err(failure) if failure.speaks_no_tls && !self.tls.is_required => {
                     tracing::debug!(address, "connecting in plain text, because the process has no certificate");
                     self.inner.connect(address).await
                 }
-                Some(Err(error)) => Err(error),
-                None => Err(io::ErrorKind::TimedOut.into()),
+                Err(failure) => Err(failure.error),
             }
         }
         .boxed()
@@ -66,12 +77,10 @@ impl Net for TlsNet {
     fn tls(&self) -> Option<Arc<ClusterTls>> {
         Some(self.tls.clone())
     }
-}
 
-/// Whether a handshake failed because the server expects plain text.
-fn speaks_no_tls(error: &io::Error) -> bool {
-    let is_closed = matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset);
-    is_closed || matches!(failure::cause(error), Some(rustls::Error::InvalidMessage(_)))
+    fn uplink(&self) -> Option<&Uplink> {
+        self.inner.uplink()
+    }
 }
 
 struct TlsListener {

@@ -1,0 +1,61 @@
+//! Connections from an edge site to its gateway through a proxy. TLS runs inside the tunnel, so the proxy sees no data.
+
+use std::io;
+use std::sync::Arc;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use http_client::{HttpError, Proxy, Tunnels};
+use stdx::Clock;
+use transport::{Io, Listener, Net, TcpNet, Uplink};
+
+/// Why the URL of a proxy can't be used.
+#[derive(Debug, thiserror::Error)]
+pub enum ProxyUrlError {
+    /// Without a scheme, pages that show flags would not recognize a password.
+    #[error("the URL must begin with http://, https:// or socks5://")]
+    NoScheme,
+    /// It is invalid.
+    #[error(transparent)]
+    Invalid(#[from] HttpError),
+}
+
+/// The link to a gateway. With `proxy_url`, it leads only through that proxy. Otherwise it uses `HTTPS_PROXY` and `NO_PROXY`, and
+/// connects directly if that proxy fails: the variables may be meant for other traffic.
+///
+/// # Errors
+/// If `proxy_url` is invalid.
+pub fn uplink(gateway: &str, proxy_url: Option<&str>, clock: Clock) -> Result<Uplink, ProxyUrlError> {
+    if let Some(url) = proxy_url.filter(|url| !url.is_empty()) {
+        if !url.contains("://") {
+            return Err(ProxyUrlError::NoScheme);
+        }
+        let proxy = Proxy::Url { url: url.to_owned(), no_proxy: String::new(), connect_headers: Vec::new() };
+        return Ok(Uplink::through(Arc::new(ProxyNet(Tunnels::new(&proxy)?)), None, clock));
+    }
+    let tunnels = of_environment(gateway).unwrap_or_else(|error| {
+        tracing::warn!(%error, "ignoring the proxy of the environment for the gateway");
+        None
+    });
+    Ok(match tunnels {
+        Some(tunnels) => Uplink::through(Arc::new(ProxyNet(tunnels)), Some(Arc::new(TcpNet)), clock),
+        None => Uplink::direct(Arc::new(TcpNet), clock),
+    })
+}
+
+fn of_environment(gateway: &str) -> Result<Option<Tunnels>, HttpError> {
+    let tunnels = Tunnels::new(&Proxy::FromEnvironment { connect_headers: Vec::new() })?;
+    Ok(tunnels.has_proxy(gateway)?.then_some(tunnels))
+}
+
+struct ProxyNet(Tunnels);
+
+impl Net for ProxyNet {
+    fn listen<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
+        async { Err(io::ErrorKind::Unsupported.into()) }.boxed()
+    }
+
+    fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Io>> {
+        async move { self.0.open(address).await.map(Io::new).map_err(io::Error::other) }.boxed()
+    }
+}
