@@ -115,13 +115,18 @@ impl Buffer {
         waiting.finish(Err(dropped));
     }
 
-    /// Waits for the next batch of a shard. The caller hands it to [`Self::finish`] or [`Self::give_back`].
-    pub(crate) async fn next_batch(&self, shard: ShardId) -> Batch {
+    /// Waits for the next batch of a shard, of about `limit_bytes` at most. The caller hands it to [`Self::finish`] or
+    /// [`Self::give_back`].
+    pub(crate) async fn next_batch(&self, shard: ShardId, limit_bytes: usize) -> Batch {
         let changed = self.state.lock().shards.entry(shard).or_default().changed.clone();
         loop {
             // Registered before the check, so that no change in between is missed.
             let change = changed.notified();
-            let next = self.state.lock().shards.entry(shard).or_default().next_batch(self.clock.now(), &self.config);
+            let next = self.state.lock().shards.entry(shard).or_default().next_batch(
+                self.clock.now(),
+                &self.config,
+                limit_bytes,
+            );
             match next {
                 NextBatch::Ready(batch) => return batch,
                 NextBatch::At(time) => {
@@ -248,7 +253,7 @@ impl Queue {
     }
 
     /// The next batch. It is requested when the one before is answered.
-    fn next_batch(&mut self, now: Instant, config: &Config) -> NextBatch {
+    fn next_batch(&mut self, now: Instant, config: &Config, limit_bytes: usize) -> NextBatch {
         self.in_flight_since = None;
         let Some(due) = self.due.filter(|_| !self.records.is_empty()) else {
             self.due = None;
@@ -257,7 +262,7 @@ impl Queue {
         if self.bytes < config.batch.bytes() as usize && now < due {
             return NextBatch::At(due);
         }
-        let batch = self.take_batch(config.batch.bytes() as usize);
+        let batch = self.take_batch(limit_bytes);
         self.in_flight_since = batch.records.iter().map(|waiting| waiting.due.min(now)).min();
         if self.records.is_empty() {
             self.due = None;

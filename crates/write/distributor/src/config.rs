@@ -13,7 +13,7 @@ pub struct Config {
     pub batch: ByteSize,
     /// How long the first record of a batch waits for others, unless its producer allows more.
     pub linger: Duration,
-    /// The timeout of a batch, after which its outcome is unknown and it is sent again.
+    /// The timeout of a batch, after which its outcome is unknown and it is sent again. Over an uplink there is none.
     pub deadline: Duration,
 }
 

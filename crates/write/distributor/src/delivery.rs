@@ -54,7 +54,7 @@ impl Sender {
         let shared = self.shared.clone();
         loop {
             let batch = tokio::select! {
-                batch = shared.buffer.next_batch(self.shard) => batch,
+                batch = shared.buffer.next_batch(self.shard, shared.links.batch_bytes()) => batch,
                 () = shared.tasks.stopped() => return,
             };
             tokio::select! {

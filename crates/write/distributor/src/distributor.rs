@@ -86,9 +86,9 @@ impl Distributor {
         self.shared.buffer.fill_ratio()
     }
 
-    /// How long the oldest record that is being sent has waited for its answer; zero if there is none.
+    /// How long the oldest record that is being sent has waited for its answer, without the delay of an uplink; zero if there is none.
     pub fn longest_wait(&self) -> Duration {
-        self.shared.buffer.longest_wait()
+        self.shared.buffer.longest_wait().saturating_sub(self.shared.links.delay())
     }
 
     /// Queues records for delivery. They are delivered even if the returned future is dropped.

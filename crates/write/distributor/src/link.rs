@@ -1,8 +1,10 @@
 //! The stream to a node, for the batches of all shards that it leads.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use model::NodeId;
 use parking_lot::Mutex;
@@ -13,13 +15,19 @@ use proto::ingest::{AppendReply, AppendRequest};
 use stdx::{Clock, Tasks};
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::UnboundedReceiverStream;
+use tonic::Request;
+use tonic::metadata::MetadataValue;
 use transport::{Client, Nodes, RpcError};
 
 use crate::config::Config;
+use crate::pace::Pace;
 use crate::window::Window;
 
 /// The initial window, until the server has sent its own.
 const FIRST_WINDOW: u64 = 4 << 20;
+
+/// The key in the metadata of a stream that asks a gateway for receipts and heartbeats.
+pub const RECEIPTS: &str = "ringwood-receipts";
 
 /// Why an attempt to send a batch failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,7 +57,10 @@ pub(crate) struct Links {
 struct Link {
     /// Bounded by the window.
     requests: mpsc::UnboundedSender<AppendRequest>,
+    /// Counts a batch until its reply.
     window: Window,
+    /// Only over an uplink. Counts a batch until its receipt.
+    pace: Option<Pace>,
     takes_compressed: AtomicBool,
     replies: Mutex<Replies>,
 }
@@ -58,7 +69,13 @@ struct Link {
 struct Replies {
     next_sequence: u64,
     /// By sequence number; `None` once the stream is broken.
-    awaited: Option<BTreeMap<u64, oneshot::Sender<Reply>>>,
+    awaited: Option<BTreeMap<u64, Waiter>>,
+}
+
+struct Waiter {
+    /// Dropped when the receipt arrives, or with the reply if the gateway sends none.
+    receipt: Option<oneshot::Sender<()>>,
+    reply: oneshot::Sender<Reply>,
 }
 
 impl Links {
@@ -66,24 +83,47 @@ impl Links {
         Arc::new(Self { nodes, clock, config, tasks, open: Mutex::default() })
     }
 
+    /// The size of the next batch.
+    pub(crate) fn batch_bytes(&self) -> usize {
+        let most = self.config.batch.bytes();
+        if self.nodes.net().uplink().is_none() {
+            return most as usize;
+        }
+        let paced = self.open.lock().values().filter_map(|link| link.pace.as_ref()).map(Pace::batch_bytes).min();
+        paced.unwrap_or(Pace::FIRST_BATCH_BYTES).min(most) as usize
+    }
+
+    /// How much longer a batch may take because it leaves this network.
+    pub(crate) fn delay(&self) -> Duration {
+        self.nodes.delay()
+    }
+
     /// Sends a batch to a node and waits for its answer.
+    ///
+    /// Over an uplink there is no deadline, because a copy would only wait behind its original. The gateway answers each batch, or
+    /// the connection ends.
     pub(crate) async fn append(
         self: &Arc<Self>,
         node: NodeId,
         bytes: usize,
-        mut request: AppendRequest,
+        request: AppendRequest,
     ) -> Result<Vec<RecordAnswer>, Failure> {
         let link = self.link(node).ok_or(Failure::Lost)?;
-        let room = link.window.room(bytes as u64).await.ok_or(Failure::Lost)?;
-        let (awaited, reply) = Awaited::new(&link).ok_or(Failure::Lost)?;
-        request.sequence = awaited.sequence;
-        if link.takes_compressed.load(Ordering::Relaxed) {
-            record::compress(&mut request);
-        }
-        link.requests.send(request).map_err(|_| Failure::Lost)?;
-        let reply = self.clock.timeout(self.config.deadline, reply).await;
-        drop((awaited, room));
-        match reply.ok_or(Failure::Deadline)?.map_err(|_| Failure::Lost)? {
+        let _room = link.window.room(bytes as u64).await.ok_or(Failure::Lost)?;
+        let reply = match &link.pace {
+            Some(pace) => {
+                let on_link = pace.enter(bytes as u64).await.ok_or(Failure::Lost)?;
+                let mut awaited = link.send(request).ok_or(Failure::Lost)?;
+                awaited.receipt().await;
+                on_link.received();
+                awaited.reply().await
+            }
+            None => {
+                let mut awaited = link.send(request).ok_or(Failure::Lost)?;
+                self.clock.timeout(self.config.deadline, awaited.reply()).await.ok_or(Failure::Deadline)?
+            }
+        };
+        match reply.ok_or(Failure::Lost)? {
             Reply::Answer(answer) => Ok(answer.records),
             Reply::NotLeader(other) => Err(Failure::NotLeader((other.leader != 0).then_some(NodeId(other.leader)))),
             Reply::Unknown(_) => Err(Failure::Unknown),
@@ -97,12 +137,13 @@ impl Links {
         if let Some(link) = open.get(&node) {
             return Some(link.clone());
         }
-        let client = self.nodes.short_client(node)?;
+        let client = self.nodes.bulk_client(node)?;
         let (requests, outgoing) = mpsc::unbounded_channel();
         let replies = Replies { next_sequence: 1, awaited: Some(BTreeMap::new()) };
         let link = Arc::new(Link {
             requests,
             window: Window::new(FIRST_WINDOW),
+            pace: self.nodes.net().uplink().map(|_| Pace::new(self.clock.clone())),
             takes_compressed: AtomicBool::new(false),
             replies: Mutex::new(replies),
         });
@@ -123,8 +164,11 @@ impl Links {
 impl Link {
     /// Transfers requests and replies until the stream breaks.
     async fn run(&self, client: Client, outgoing: mpsc::UnboundedReceiver<AppendRequest>) -> Result<(), RpcError> {
-        let mut client = IngestClient::new(client);
-        let mut replies = client.append(UnboundedReceiverStream::new(outgoing)).await?.into_inner();
+        let mut request = Request::new(UnboundedReceiverStream::new(outgoing));
+        if self.pace.is_some() {
+            request.metadata_mut().insert(RECEIPTS, MetadataValue::from_static("1"));
+        }
+        let mut replies = IngestClient::new(client).append(request).await?.into_inner();
         while let Some(reply) = replies.message().await? {
             self.take(reply);
         }
@@ -136,18 +180,34 @@ impl Link {
             self.window.set_limit(reply.window_bytes);
             self.takes_compressed.fetch_or(reply.takes_compressed, Ordering::Relaxed);
         }
-        let Some(content) = reply.reply else { return };
-        let awaited = self.replies.lock().awaited.as_mut().and_then(|awaited| awaited.remove(&reply.sequence));
-        // After a timeout, the reply is ignored: the batch is being sent again.
-        if let Some(awaited) = awaited {
-            let _ = awaited.send(content);
+        let mut replies = self.replies.lock();
+        // A heartbeat has no waiter. After a timeout, the reply has none either: the batch is being sent again.
+        let Some(Entry::Occupied(mut waiter)) = replies.awaited.as_mut().map(|it| it.entry(reply.sequence)) else {
+            return;
+        };
+        match reply.reply {
+            Some(content) => drop(waiter.remove().reply.send(content)),
+            None => drop(waiter.get_mut().receipt.take()),
         }
+    }
+
+    /// Queues a request; `None` if the stream is broken.
+    fn send(&self, mut request: AppendRequest) -> Option<Awaited<'_>> {
+        let awaited = Awaited::new(self)?;
+        request.sequence = awaited.sequence;
+        if self.takes_compressed.load(Ordering::Relaxed) {
+            record::compress(&mut request);
+        }
+        self.requests.send(request).ok().map(|()| awaited)
     }
 
     /// Fails all pending requests, after the stream broke.
     fn lose(&self) {
         self.replies.lock().awaited = None;
         self.window.close();
+        if let Some(pace) = &self.pace {
+            pace.close();
+        }
     }
 }
 
@@ -155,17 +215,31 @@ impl Link {
 struct Awaited<'l> {
     link: &'l Link,
     sequence: u64,
+    receipt: oneshot::Receiver<()>,
+    reply: oneshot::Receiver<Reply>,
 }
 
 impl<'l> Awaited<'l> {
     /// `None` if the stream is broken.
-    fn new(link: &'l Link) -> Option<(Self, oneshot::Receiver<Reply>)> {
-        let (sender, reply) = oneshot::channel();
+    fn new(link: &'l Link) -> Option<Self> {
+        let (receipt_sender, receipt) = oneshot::channel();
+        let (reply_sender, reply) = oneshot::channel();
         let mut replies = link.replies.lock();
         let sequence = replies.next_sequence;
-        replies.awaited.as_mut()?.insert(sequence, sender);
+        replies.awaited.as_mut()?.insert(sequence, Waiter { receipt: Some(receipt_sender), reply: reply_sender });
         replies.next_sequence += 1;
-        Some((Self { link, sequence }, reply))
+        Some(Self { link, sequence, receipt, reply })
+    }
+
+    /// Waits until the request has left the link, or the stream has broken.
+    async fn receipt(&mut self) {
+        // The sender is only ever dropped.
+        let _ = (&mut self.receipt).await;
+    }
+
+    /// `None` if the stream has broken.
+    async fn reply(&mut self) -> Option<Reply> {
+        (&mut self.reply).await.ok()
     }
 }
 

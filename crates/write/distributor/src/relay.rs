@@ -20,7 +20,7 @@ use crate::moved::{malformed, merge, moved_answers};
 use crate::pushed;
 use crate::route::{Round, Routes};
 
-/// How long the leader of a shard is looked for. Shorter than the deadline of the sender, which then repeats the batch.
+/// How long the leader of a shard is looked for. Shorter than the deadline of a sender of release 0.3.0.
 const LIMIT: Duration = Duration::from_millis(1500);
 
 /// Passes batches on. It has no buffer: a batch is kept by its sender until a shard has answered. Cheap to clone.

@@ -21,7 +21,9 @@ struct State {
 #[derive(Debug)]
 pub(crate) struct Room<'w> {
     window: &'w Window,
-    bytes: u64,
+    pub(crate) bytes: u64,
+    /// The bytes that others had reserved at the time.
+    pub(crate) used_before: u64,
 }
 
 impl Window {
@@ -51,8 +53,9 @@ impl Window {
                     return None;
                 }
                 if state.used == 0 || state.used + bytes <= state.limit {
+                    let used_before = state.used;
                     state.used += bytes;
-                    return Some(Room { window: self, bytes });
+                    return Some(Room { window: self, bytes, used_before });
                 }
             }
             changed.await;

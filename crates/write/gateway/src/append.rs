@@ -1,8 +1,9 @@
 //! Passes records on to the leaders of their shards.
 
 use std::pin::Pin;
+use std::time::Duration;
 
-use distributor::Relay;
+use distributor::{RECEIPTS, Relay};
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{Stream, StreamExt};
@@ -11,7 +12,7 @@ use proto::entry::{Answer, Outcome, RecordAnswer};
 use proto::ingest::append_reply::Reply;
 use proto::ingest::ingest_server::Ingest;
 use proto::ingest::{self, AppendReply, AppendRequest};
-use stdx::Tasks;
+use stdx::{Clock, Tasks};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Extensions, Request, Response, Status, Streaming};
@@ -23,9 +24,12 @@ use crate::refused;
 const WINDOW_BYTES: u64 = 16 << 20;
 /// The most replies that are queued for the connection.
 const REPLIES: usize = 64;
+/// While a large batch is on a slow link, only heartbeats tell its sender that the connection is alive.
+const HEARTBEAT: Duration = Duration::from_secs(1);
 
 pub(crate) struct AppendService {
     pub(crate) relay: Relay,
+    pub(crate) clock: Clock,
     pub(crate) tasks: Tasks,
 }
 
@@ -43,8 +47,7 @@ impl Ingest for AppendService {
         Self: 'future,
     {
         let (sender, replies) = mpsc::channel(REPLIES);
-        let writer = request.extensions().clone();
-        let passing = pass_on(self.relay.clone(), request.into_inner(), writer, sender);
+        let passing = pass_on(self.relay.clone(), request, self.clock.clone(), sender);
         self.tasks.spawn_until_stopped("gateway-append", passing);
         Box::pin(async { Ok(Response::new(Box::pin(ReceiverStream::new(replies)) as Replies)) })
     }
@@ -63,33 +66,45 @@ impl Ingest for AppendService {
 /// Passes the batches of a stream on at the same time, and returns each answer when it arrives.
 async fn pass_on(
     relay: Relay,
-    mut requests: Streaming<AppendRequest>,
-    writer: Extensions,
+    stream: Request<Streaming<AppendRequest>>,
+    clock: Clock,
     replies: mpsc::Sender<Result<AppendReply, Status>>,
 ) {
+    let (metadata, writer, mut requests) = stream.into_parts();
+    let sends_receipts = metadata.contains_key(RECEIPTS);
     let mut under_way = FuturesUnordered::new();
     let mut window_bytes = WINDOW_BYTES;
     let mut is_open = true;
     while is_open || !under_way.is_empty() {
-        tokio::select! {
+        let (sequence, reply) = tokio::select! {
             request = requests.message(), if is_open => match request {
                 Ok(Some(mut request)) => match admit(&mut request, &writer) {
-                    Ok(forbidden) => under_way.push(pass_on_one(&relay, request, forbidden)),
+                    Ok(forbidden) => {
+                        let sequence = request.sequence;
+                        under_way.push(pass_on_one(&relay, request, forbidden));
+                        (sequence, None)
+                    }
                     Err(refused) => {
                         drop(replies.send(Err(refused)).await);
                         return;
                     }
                 },
                 // The scraper repeats what has no answer, on another stream.
-                Ok(None) | Err(_) => is_open = false,
-            },
-            Some((sequence, reply)) = under_way.next() => {
-                let window_bytes = std::mem::take(&mut window_bytes);
-                let reply = AppendReply { sequence, reply: Some(reply), window_bytes, takes_compressed: window_bytes > 0 };
-                if replies.send(Ok(reply)).await.is_err() {
-                    return;
+                Ok(None) | Err(_) => {
+                    is_open = false;
+                    continue;
                 }
-            }
+            },
+            Some((sequence, reply)) = under_way.next() => (sequence, Some(reply)),
+            () = clock.sleep(HEARTBEAT), if sends_receipts => (0, None),
+        };
+        if reply.is_none() && !sends_receipts {
+            continue;
+        }
+        let window_bytes = std::mem::take(&mut window_bytes);
+        let reply = AppendReply { sequence, reply, window_bytes, takes_compressed: window_bytes > 0 };
+        if replies.send(Ok(reply)).await.is_err() {
+            return;
         }
     }
 }

@@ -59,7 +59,7 @@ impl Gateway {
         let pages = ScraperPages::new(clock.clone(), tasks.clone());
         let relay = Relay::new(nodes, Arc::new(client.clone()), clock.clone(), rng, &tasks);
         let meta = MetaService { client: client.clone(), http_address, clock: clock.clone(), tasks: tasks.clone() };
-        let append = AppendService { relay, tasks: tasks.clone() };
+        let append = AppendService { relay, clock: clock.clone(), tasks: tasks.clone() };
         let routes = Routes::new(MetaServer::new(meta).max_decoding_message_size(MESSAGE_BYTES))
             .add_service(IngestServer::new(append).max_decoding_message_size(MESSAGE_BYTES))
             .add_service(

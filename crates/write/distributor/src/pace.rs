@@ -1,0 +1,154 @@
+//! Limits the bytes on an uplink, so that the link is full and its queue is short: docs/adr/0022-uplinks.md.
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use stdx::{Clock, Instant};
+
+use crate::window::{Room, Window};
+
+/// The limit of a new stream: half a second at 256 kbit/s.
+const FIRST_BYTES: u64 = 16 << 10;
+const LEAST_BYTES: u64 = 4 << 10;
+/// How many full batches fit into the limit. With fewer, the link would often wait for room for the next one.
+const BATCHES: u64 = 4;
+/// The limit is chosen so that a batch waits in queues for this long, or for half a round trip if that is longer.
+const QUEUEING: Duration = Duration::from_millis(500);
+
+/// The bytes that were sent on a stream, and that the gateway has not received yet.
+pub(crate) struct Pace {
+    clock: Clock,
+    /// Batches are sent in the order of their arrival, so that small ones can't starve a large one.
+    turn: tokio::sync::Mutex<()>,
+    window: Window,
+    estimate: Mutex<Estimate>,
+}
+
+struct Estimate {
+    limit: u64,
+    /// The round trip without own queues.
+    base: Duration,
+}
+
+/// A batch on the link.
+pub(crate) struct OnLink<'p> {
+    pace: &'p Pace,
+    room: Room<'p>,
+    sent: Instant,
+}
+
+impl Pace {
+    /// The size of batches until there is a stream.
+    pub(crate) const FIRST_BATCH_BYTES: u64 = FIRST_BYTES / BATCHES;
+
+    pub(crate) fn new(clock: Clock) -> Self {
+        let estimate = Mutex::new(Estimate { limit: FIRST_BYTES, base: Duration::MAX });
+        Self { clock, turn: tokio::sync::Mutex::default(), window: Window::new(FIRST_BYTES), estimate }
+    }
+
+    /// The size of the next batch.
+    pub(crate) fn batch_bytes(&self) -> u64 {
+        self.estimate.lock().limit / BATCHES
+    }
+
+    /// Waits until a batch may be sent; `None` once the stream is closed.
+    pub(crate) async fn enter(&self, bytes: u64) -> Option<OnLink<'_>> {
+        let _turn = self.turn.lock().await;
+        let room = self.window.room(bytes).await?;
+        Some(OnLink { pace: self, room, sent: self.clock.now() })
+    }
+
+    pub(crate) fn close(&self) {
+        self.window.close();
+    }
+}
+
+impl OnLink<'_> {
+    /// Frees the room of a batch that the gateway has received, and adjusts the limit by its round trip.
+    pub(crate) fn received(self) {
+        let Self { pace, room, sent } = self;
+        let round_trip = (pace.clock.now() - sent).max(Duration::from_millis(1));
+        let mut estimate = pace.estimate.lock();
+        // If the round trip is long even now, the route has changed, or the queue is that of other traffic.
+        let has_no_own_queue = estimate.limit == LEAST_BYTES && room.used_before < LEAST_BYTES;
+        estimate.base = if has_no_own_queue { round_trip } else { estimate.base.min(round_trip) };
+        let wanted = estimate.base + QUEUEING.max(estimate.base / 2);
+        // Within one round trip, the limit at most doubles or halves. One that is not used says nothing about the link.
+        let is_used = 2 * BATCHES * (room.used_before + room.bytes) >= estimate.limit;
+        let gain = (wanted.div_duration_f64(round_trip) - 1.0).clamp(-0.5, if is_used { 1.0 } else { 0.0 });
+        let change = gain * room.bytes.min(estimate.limit) as f64;
+        estimate.limit = estimate.limit.saturating_add_signed(change as i64).max(LEAST_BYTES);
+        pace.window.set_limit(estimate.limit);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::future::join_all;
+
+    use super::*;
+
+    /// A link with one queue, and 16 shards with backlogs.
+    struct Link {
+        pace: Pace,
+        free_at: Mutex<Instant>,
+    }
+
+    impl Link {
+        fn new() -> Self {
+            Self { pace: Pace::new(Clock::system()), free_at: Mutex::new(Clock::system().now()) }
+        }
+
+        /// Sends for a minute. Returns the used share of the link, and the longest wait in its queue. That leaves out the batches
+        /// at the start, where an idle stream sends its whole limit at once.
+        async fn minute(&self, bytes_per_second: f64, round_trip_ms: u64) -> (f64, Duration) {
+            let clock = &self.pace.clock;
+            let began = clock.now();
+            let shard = || async {
+                let (mut sent, mut longest) = (0, Duration::ZERO);
+                while clock.now() < began + Duration::from_secs(60) {
+                    let bytes = self.pace.batch_bytes().min(256 << 10);
+                    let on_link = self.pace.enter(bytes).await.unwrap();
+                    let start = clock.now().max(*self.free_at.lock());
+                    let end = start + Duration::from_secs_f64(bytes as f64 / bytes_per_second);
+                    *self.free_at.lock() = end;
+                    sent += bytes;
+                    if clock.now() > began {
+                        longest = longest.max(start - clock.now());
+                    }
+                    clock.sleep_until(end + Duration::from_millis(round_trip_ms)).await;
+                    on_link.received();
+                }
+                (sent, longest)
+            };
+            let shards = join_all((0..16).map(|_| shard())).await;
+            let sent: u64 = shards.iter().map(|(sent, _)| sent).sum();
+            let longest = shards.iter().map(|(_, longest)| *longest).max().unwrap();
+            (sent as f64 / bytes_per_second / (clock.now() - began).as_secs_f64(), longest)
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_link_is_full_and_its_queue_stays_short() {
+        for (rate, round_trip_ms) in [(32e3, 40), (32e3, 2000), (250e3, 40), (250e3, 2000), (12e6, 100)] {
+            let link = Link::new();
+            link.minute(rate, round_trip_ms).await;
+            for _ in 0..10 {
+                let (used, queue) = link.minute(rate, round_trip_ms).await;
+                assert!(used > 0.8 && queue < Duration::from_secs(2), "{rate} {round_trip_ms}: {used} {queue:?}");
+            }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_limit_follows_a_link_that_changes() {
+        let link = Link::new();
+        for (rate, round_trip_ms) in [(250e3, 40), (250e3, 2000), (32e3, 40), (1e6, 40)] {
+            for _ in 0..3 {
+                link.minute(rate, round_trip_ms).await;
+            }
+            let (used, queue) = link.minute(rate, round_trip_ms).await;
+            assert!(used > 0.8 && queue < Duration::from_secs(2), "{rate} {round_trip_ms}: {used} {queue:?}");
+        }
+    }
+}
