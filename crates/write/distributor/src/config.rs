@@ -13,7 +13,8 @@ pub struct Config {
     pub batch: ByteSize,
     /// How long the first record of a batch waits for others, unless its producer allows more.
     pub linger: Duration,
-    /// The timeout of a batch, after which its outcome is unknown and it is sent again. Over an uplink there is none.
+    /// How long a batch waits for a node that is not known as the leader of its shard, before it is sent again. Over an uplink
+    /// there is no such limit.
     pub deadline: Duration,
 }
 

@@ -102,7 +102,8 @@ impl Sender {
                 continue;
             };
             let map_epoch = map.map_or(0, |map| map.epoch);
-            let failure = match shared.links.append(node, batch.bytes, batch.to_request(self.shard, map_epoch)).await {
+            let request = batch.to_request(self.shard, map_epoch);
+            let failure = match shared.links.append(node, batch.bytes, request, &*shared.routes).await {
                 Ok(answers) => {
                     self.backoff.reset();
                     self.round.restart();

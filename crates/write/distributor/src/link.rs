@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use model::NodeId;
+use model::{NodeId, ShardId};
 use parking_lot::Mutex;
 use proto::entry::RecordAnswer;
 use proto::ingest::append_reply::Reply;
@@ -21,10 +21,16 @@ use transport::{Client, Nodes, RpcError};
 
 use crate::config::Config;
 use crate::pace::Pace;
+use crate::route::Routes;
 use crate::window::Window;
 
 /// The initial window, until the server has sent its own.
 const FIRST_WINDOW: u64 = 4 << 20;
+
+/// How often it is checked whether a node with an overdue batch still leads its shard.
+const LEADER_CHECK: Duration = Duration::from_millis(50);
+/// How long a batch waits for a node that counts as the leader. Meta may not know better during a partition.
+const LONGEST_WAIT: Duration = Duration::from_secs(15);
 
 /// The key in the metadata of a stream that asks a gateway for receipts and heartbeats.
 pub const RECEIPTS: &str = "ringwood-receipts";
@@ -101,17 +107,19 @@ impl Links {
     /// Sends a batch to a node and waits for its answer.
     ///
     /// Over an uplink there is no deadline, because a copy would only wait behind its original. The gateway answers each batch, or
-    /// the connection ends.
+    /// the connection ends. For the same reason, the deadline does not apply to a node that `routes` still name as the leader.
     pub(crate) async fn append(
         self: &Arc<Self>,
         node: NodeId,
         bytes: usize,
         request: AppendRequest,
+        routes: &dyn Routes,
     ) -> Result<Vec<RecordAnswer>, Failure> {
         let link = self.link(node).ok_or(Failure::Lost)?;
-        let _room = link.window.room(bytes as u64).await.ok_or(Failure::Lost)?;
+        let room = link.window.room(bytes as u64);
         let reply = match &link.pace {
             Some(pace) => {
+                let _room = room.await.ok_or(Failure::Lost)?;
                 let on_link = pace.enter(bytes as u64).await.ok_or(Failure::Lost)?;
                 let mut awaited = link.send(request).ok_or(Failure::Lost)?;
                 awaited.receipt().await;
@@ -119,8 +127,16 @@ impl Links {
                 awaited.reply().await
             }
             None => {
+                let shard = ShardId(request.shard);
+                let full = || Failure::Busy(format!("node {node} has not answered earlier batches yet"));
+                let room = self.clock.timeout(self.config.deadline, room).await.ok_or_else(full)?;
+                let _room = room.ok_or(Failure::Lost)?;
                 let mut awaited = link.send(request).ok_or(Failure::Lost)?;
-                self.clock.timeout(self.config.deadline, awaited.reply()).await.ok_or(Failure::Deadline)?
+                tokio::select! {
+                    biased;
+                    reply = awaited.reply() => reply,
+                    () = self.overdue(|| routes.leader_hint(shard) == Some(node)) => return Err(Failure::Deadline),
+                }
             }
         };
         match reply.ok_or(Failure::Lost)? {
@@ -128,6 +144,15 @@ impl Links {
             Reply::NotLeader(other) => Err(Failure::NotLeader((other.leader != 0).then_some(NodeId(other.leader)))),
             Reply::Unknown(_) => Err(Failure::Unknown),
             Reply::Busy(busy) => Err(Failure::Busy(busy.reason)),
+        }
+    }
+
+    /// Waits until a batch that was just sent is given up.
+    async fn overdue(&self, is_leader: impl Fn() -> bool) {
+        let end = self.clock.now() + LONGEST_WAIT;
+        self.clock.sleep(self.config.deadline).await;
+        while is_leader() && self.clock.now() < end {
+            self.clock.sleep(LEADER_CHECK).await;
         }
     }
 

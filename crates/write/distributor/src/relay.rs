@@ -93,7 +93,7 @@ impl Relay {
             let is_hint = self.routes.leader_hint(shard) == Some(node);
             let request =
                 AppendRequest { shard: shard.0, map_epoch, records: records.clone(), ..AppendRequest::default() };
-            match self.links.append(node, bytes, request).await {
+            match self.links.append(node, bytes, request, &*self.routes).await {
                 Ok(records) => {
                     if !is_hint {
                         self.routes.set_leader_hint(shard, Some(node));

@@ -220,6 +220,24 @@ async fn batches_are_retried_after_the_deadline() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_slow_leader_gets_no_copy_until_another_node_leads() {
+    let test = Test::new(1, Config::default(), Faults::default(), 1).await;
+    test.routes.hints.lock().insert(ShardId(1), model::NodeId(1));
+    test.world.lock().frozen = true;
+    let pending = test.distributor.append(vec![outgoing(0, 1)]);
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    assert_eq!(test.world.lock().asked, [1]);
+
+    test.world.lock().frozen = false;
+    test.world.lock().leaders = [(1, 3)].into();
+    test.routes.hints.lock().insert(ShardId(1), model::NodeId(3));
+    let deliveries = tokio::time::timeout(Duration::from_millis(200), pending).await.unwrap();
+    assert_eq!(outcome(&deliveries[0]), Outcome::Stored);
+    assert_eq!(test.world.lock().asked, [1, 3]);
+    test.end().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_window_is_not_exceeded() {
     let config = Config { batch: ByteSize(1_000), ..Config::default() };
     let faults = Faults { slowest: Duration::from_millis(50), ..Faults::default() };
