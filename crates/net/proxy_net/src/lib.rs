@@ -15,6 +15,9 @@ pub enum ProxyUrlError {
     /// Without a scheme, pages that show flags would not recognize a password.
     #[error("the URL must begin with http://, https:// or socks5://")]
     NoScheme,
+    /// A part of the password would be taken for the host.
+    #[error("the characters /, ? and # in a user or a password must be written as %2F, %3F and %23")]
+    Unescaped,
     /// It is invalid.
     #[error(transparent)]
     Invalid(#[from] HttpError),
@@ -26,9 +29,10 @@ pub enum ProxyUrlError {
 /// # Errors
 /// If `proxy_url` is invalid.
 pub fn uplink(gateway: &str, proxy_url: Option<&str>, clock: Clock) -> Result<Uplink, ProxyUrlError> {
-    if let Some(url) = proxy_url.filter(|url| !url.is_empty()) {
-        if !url.contains("://") {
-            return Err(ProxyUrlError::NoScheme);
+    if let Some(url) = proxy_url.map(str::trim).filter(|url| !url.is_empty()) {
+        let (_, rest) = url.split_once("://").ok_or(ProxyUrlError::NoScheme)?;
+        if rest.rsplit_once('@').is_some_and(|(credentials, _)| credentials.contains(['/', '?', '#'])) {
+            return Err(ProxyUrlError::Unescaped);
         }
         let proxy = Proxy::Url { url: url.to_owned(), no_proxy: String::new(), connect_headers: Vec::new() };
         return Ok(Uplink::through(Arc::new(ProxyNet(Tunnels::new(&proxy)?)), None, clock));

@@ -59,7 +59,8 @@ enum Name {
 pub(crate) struct HandshakeFailure {
     /// The error of the route that was tried first.
     pub(crate) error: io::Error,
-    /// Whether a server was reached, and all handshakes have failed as if it had no certificate.
+    /// Whether the server was reached, and all handshakes have failed as if it had no certificate. Those through a proxy count only
+    /// if there is no direct route.
     pub(crate) speaks_no_tls: bool,
 }
 
@@ -93,10 +94,10 @@ impl Uplink {
     {
         let mut errors = Vec::new();
         let mut all_speak_no_tls = None;
-        for (route, net) in self.routes([Route::Proxy, Route::Direct]) {
+        for (route, net) in self.routes_by_preference() {
             let mut of_route = Vec::new();
             for (name, server_name) in self.names(address) {
-                let connection = match self.dial(net, address).await {
+                let connection = match self.dial(route, net, address).await {
                     Ok(connection) => connection,
                     Err(error) => {
                         of_route.push(error);
@@ -111,7 +112,9 @@ impl Uplink {
                         return Ok(connection);
                     }
                     Err(error) => {
-                        all_speak_no_tls = Some(all_speak_no_tls.unwrap_or(true) && speaks_no_tls(&error));
+                        if route == self.plain_route().0 {
+                            all_speak_no_tls = Some(all_speak_no_tls.unwrap_or(true) && speaks_no_tls(&error));
+                        }
                         of_route.push(error);
                     }
                 }
@@ -122,15 +125,28 @@ impl Uplink {
         Err(HandshakeFailure { error: first(errors), speaks_no_tls: all_speak_no_tls == Some(true) })
     }
 
-    /// The routes that exist, in this order after the one that has worked last.
-    fn routes(&self, mut order: [Route; 2]) -> Vec<(Route, &dyn Net)> {
-        let last = self.0.last.lock().route;
-        order.sort_by_key(|route| Some(*route) != last);
-        let net = |route| match route {
-            Route::Proxy => self.0.proxy.as_deref(),
-            Route::Direct => self.0.direct.as_deref(),
-        };
-        order.into_iter().filter_map(|route| Some((route, net(route)?))).collect()
+    /// Connects in plain text after a [`HandshakeFailure`] that allows it, on the route of those handshakes.
+    pub(crate) async fn connect_without_tls(&self, address: &str) -> io::Result<Io> {
+        let (route, net) = self.plain_route();
+        self.dial(route, net, address).await
+    }
+
+    /// The routes that exist, the direct one first.
+    fn routes(&self) -> impl Iterator<Item = (Route, &dyn Net)> {
+        let all = [(Route::Direct, self.0.direct.as_deref()), (Route::Proxy, self.0.proxy.as_deref())];
+        all.into_iter().filter_map(|(route, net)| Some((route, net?)))
+    }
+
+    fn plain_route(&self) -> (Route, &dyn Net) {
+        self.routes().next().expect("an uplink has a route")
+    }
+
+    /// The routes for TLS, beginning with the one that has worked last, or else with the proxy.
+    fn routes_by_preference(&self) -> Vec<(Route, &dyn Net)> {
+        let preferred = self.0.last.lock().route.unwrap_or(Route::Proxy);
+        let mut routes = Vec::from_iter(self.routes());
+        routes.sort_by_key(|(route, _)| *route != preferred);
+        routes
     }
 
     /// The server names for an address, beginning with the one that has worked last. An IP address is no such name (RFC 6066).
@@ -153,11 +169,12 @@ impl Uplink {
         }
     }
 
-    async fn dial(&self, net: &dyn Net, address: &str) -> io::Result<Io> {
+    async fn dial(&self, route: Route, net: &dyn Net, address: &str) -> io::Result<Io> {
         let clock = &self.0.clock;
         let began = clock.now();
         let dialed = clock.timeout(DIAL_LIMIT, net.connect(address)).await;
-        let connection = dialed.ok_or_else(|| timed_out("connecting", DIAL_LIMIT))??;
+        let what = if route == Route::Proxy { "connecting through the proxy" } else { "connecting" };
+        let connection = dialed.ok_or_else(|| timed_out(what, DIAL_LIMIT))??;
         let inner = self.0.clone();
         let later_limit = move || {
             let delay = (inner.clock.now() - began).min(LONGEST_SILENCE);
@@ -177,13 +194,10 @@ impl Net for Uplink {
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Io>> {
         async move {
             let mut errors = Vec::new();
-            // Without a handshake, nothing shows whether a tunnel leads to the gateway. So the proxy is the second choice.
-            for (route, net) in self.routes([Route::Direct, Route::Proxy]) {
-                match self.dial(net, address).await {
-                    Ok(connection) => {
-                        self.prefer(route, errors.first());
-                        return Ok(connection);
-                    }
+            // Without a handshake, nothing shows whether a tunnel leads to the gateway. So the proxy is always the second choice.
+            for (route, net) in Vec::from_iter(self.routes()) {
+                match self.dial(route, net, address).await {
+                    Ok(connection) => return Ok(connection),
                     Err(error) => errors.push(error),
                 }
             }

@@ -144,6 +144,32 @@ async fn an_uplink_connects_directly_if_its_proxy_fails() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_proxy_that_closes_its_tunnels_gets_no_plain_text_and_does_not_keep_an_edge() {
+    let (direct, proxy) = (MemoryNet::default(), MemoryNet::default());
+    let uplink = || Uplink::through(Arc::new(proxy.clone()), Some(Arc::new(direct.clone())), Clock::system());
+    let mut tunnels = proxy.listen("server").await.unwrap();
+    let closing = async {
+        while let Ok(mut tunnel) = tunnels.accept().await {
+            // The client may have closed the tunnel already.
+            drop(tunnel.read_u8().await);
+        }
+    };
+    let connecting = async {
+        let tls = ClusterTls::load(Authority::new().sign("ringwood:scraper?ring=east"), false).unwrap();
+        assert!(TlsNet::new(Arc::new(uplink()), tls, Clock::system()).connect("server").await.is_err());
+
+        let plain: Arc<dyn Net> = Arc::new(uplink());
+        assert!(plain.connect("server").await.is_ok(), "the proxy accepts while the gateway is down");
+        let gateway: Arc<dyn Net> = Arc::new(direct.clone());
+        assert!(meet(&gateway, &plain).await.is_some());
+    };
+    tokio::select! {
+        () = closing => panic!("the proxy has stopped"),
+        () = connecting => {}
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn only_certificates_of_the_authority_with_the_right_role_are_accepted() {
     let net = MemoryNet::default();
     let authority = Authority::new();

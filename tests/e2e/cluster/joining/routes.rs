@@ -91,6 +91,8 @@ fn a_site_joins_and_delivers_through_a_proxy() {
     assert!(!String::from_utf8_lossy(&without_password.stderr).contains("hush"));
     refused(without_password, "proxy authorization required");
     refused(join(&centre, OUTSIDE, &[("RINGWOOD_CLUSTER_PROXY_URL", "proxy:3128")]), "--proxy-url: the URL must begin");
+    refused(join(&centre, OUTSIDE, &[("RINGWOOD_CLUSTER_PROXY_URL", &url.replace("%2F", "/"))]), "written as %2F");
+    succeeded(join(&centre, OUTSIDE, &[("RINGWOOD_CLUSTER_PROXY_URL", &format!("{url}\n"))]));
     succeeded(join(&centre, OUTSIDE, &[("HTTPS_PROXY", &url), ("NO_PROXY", ".example.org")]));
     assert_delivers(&centre, &format!("--cluster.gateway={OUTSIDE} --cluster.proxy-url={url}"));
 

@@ -66,7 +66,10 @@ impl Net for TlsNet {
                 Ok(connection) => Ok(connection),
                 Err(failure) if failure.speaks_no_tls && !self.tls.is_required => {
                     tracing::debug!(address, "connecting in plain text, because the process has no certificate");
-                    self.inner.connect(address).await
+                    match self.inner.uplink() {
+                        Some(uplink) => uplink.connect_without_tls(address).await,
+                        None => self.inner.connect(address).await,
+                    }
                 }
                 Err(failure) => Err(failure.error),
             }
