@@ -33,6 +33,8 @@ pub use status::{KnownStatus, status_without_leader};
 
 /// The timeout of one attempt of a call. [`Nodes::delay`] is added to this, and to the limits of all calls.
 const TRY_LIMIT: Duration = Duration::from_secs(2);
+/// How long a renewal of a lease may wait in the queue of an uplink, which other scrapers of the site fill too.
+const QUEUED_LEASE_LIMIT: Duration = Duration::from_secs(8);
 /// The largest message: earlier releases send the whole catalog in one.
 const MESSAGE_BYTES: usize = 256 << 20;
 
@@ -165,11 +167,19 @@ impl Client {
         .await
     }
 
-    /// Takes or renews a scraper's lease.
+    /// Takes or renews a scraper's lease. Through a gateway, there is one attempt with a longer limit: renewals overlap there, so a
+    /// repetition could arrive after a newer request.
     ///
     /// # Errors
     /// When no leader answered within `limit`.
     pub async fn lease(&self, request: meta::LeaseRequest, limit: Duration) -> Result<meta::LeaseReply, RpcError> {
+        if self.config.gateway.is_some()
+            && let Some((_, gateway)) = self.candidates().pop()
+        {
+            let mut client = MetaClient::new(gateway).max_decoding_message_size(MESSAGE_BYTES);
+            let limit = QUEUED_LEASE_LIMIT + self.config.nodes.delay();
+            return deadline(&self.config.clock, limit, client.lease(request)).await;
+        }
         self.ask(limit, |mut client| {
             let request = request.clone();
             async move { client.lease(request).await }
