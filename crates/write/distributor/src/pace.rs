@@ -28,13 +28,32 @@ struct Estimate {
     limit: u64,
     /// The round trip without own queues.
     base: Duration,
+    /// The bytes of all batches on the link.
+    on_link: u64,
+}
+
+impl Estimate {
+    /// How long a batch is meant to wait in queues.
+    fn queueing(&self) -> Duration {
+        QUEUEING.max(self.base / 2)
+    }
+
+    /// How much of the limit a batch takes. A record can't be divided, and if a large one took all, the link would be empty for a
+    /// round trip before and after it.
+    fn charge(&self, bytes: u64) -> u64 {
+        let share = self.queueing().div_duration_f64(self.base.saturating_add(self.queueing()));
+        bytes.min((self.limit as f64 * share) as u64)
+    }
 }
 
 /// A batch on the link.
 pub(crate) struct OnLink<'p> {
     pace: &'p Pace,
-    room: Room<'p>,
+    _room: Room<'p>,
     sent: Instant,
+    bytes: u64,
+    /// The bytes that were on the link when it was sent.
+    ahead: u64,
 }
 
 impl Pace {
@@ -42,7 +61,7 @@ impl Pace {
     pub(crate) const FIRST_BATCH_BYTES: u64 = FIRST_BYTES / BATCHES;
 
     pub(crate) fn new(clock: Clock) -> Self {
-        let estimate = Mutex::new(Estimate { limit: FIRST_BYTES, base: Duration::MAX });
+        let estimate = Mutex::new(Estimate { limit: FIRST_BYTES, base: Duration::MAX, on_link: 0 });
         Self { clock, turn: tokio::sync::Mutex::default(), window: Window::new(FIRST_BYTES), estimate }
     }
 
@@ -54,8 +73,12 @@ impl Pace {
     /// Waits until a batch may be sent; `None` once the stream is closed.
     pub(crate) async fn enter(&self, bytes: u64) -> Option<OnLink<'_>> {
         let _turn = self.turn.lock().await;
-        let room = self.window.room(bytes).await?;
-        Some(OnLink { pace: self, room, sent: self.clock.now() })
+        let charge = self.estimate.lock().charge(bytes);
+        let room = self.window.room(charge).await?;
+        let mut estimate = self.estimate.lock();
+        let ahead = estimate.on_link;
+        estimate.on_link += bytes;
+        Some(OnLink { pace: self, _room: room, sent: self.clock.now(), bytes, ahead })
     }
 
     pub(crate) fn close(&self) {
@@ -66,19 +89,25 @@ impl Pace {
 impl OnLink<'_> {
     /// Frees the room of a batch that the gateway has received, and adjusts the limit by its round trip.
     pub(crate) fn received(self) {
-        let Self { pace, room, sent } = self;
+        let Self { pace, sent, bytes, ahead, .. } = self;
         let round_trip = (pace.clock.now() - sent).max(Duration::from_millis(1));
         let mut estimate = pace.estimate.lock();
         // If the round trip is long even now, the route has changed, or the queue is that of other traffic.
-        let has_no_own_queue = estimate.limit == LEAST_BYTES && room.used_before < LEAST_BYTES;
+        let has_no_own_queue = estimate.limit == LEAST_BYTES && ahead < LEAST_BYTES;
         estimate.base = if has_no_own_queue { round_trip } else { estimate.base.min(round_trip) };
-        let wanted = estimate.base + QUEUEING.max(estimate.base / 2);
+        let wanted = estimate.base + estimate.queueing();
         // Within one round trip, the limit at most doubles or halves. One that is not used says nothing about the link.
-        let is_used = 2 * BATCHES * (room.used_before + room.bytes) >= estimate.limit;
+        let is_used = 2 * BATCHES * (ahead + bytes) >= estimate.limit;
         let gain = (wanted.div_duration_f64(round_trip) - 1.0).clamp(-0.5, if is_used { 1.0 } else { 0.0 });
-        let change = gain * room.bytes.min(estimate.limit) as f64;
+        let change = gain * bytes.min(estimate.limit) as f64;
         estimate.limit = estimate.limit.saturating_add_signed(change as i64).max(LEAST_BYTES);
         pace.window.set_limit(estimate.limit);
+    }
+}
+
+impl Drop for OnLink<'_> {
+    fn drop(&mut self) {
+        self.pace.estimate.lock().on_link -= self.bytes;
     }
 }
 
@@ -92,11 +121,13 @@ mod tests {
     struct Link {
         pace: Pace,
         free_at: Mutex<Instant>,
+        /// The size of each shard's batches, if its records can't be divided.
+        sizes: Option<[u64; 16]>,
     }
 
     impl Link {
         fn new() -> Self {
-            Self { pace: Pace::new(Clock::system()), free_at: Mutex::new(Clock::system().now()) }
+            Self { pace: Pace::new(Clock::system()), free_at: Mutex::new(Clock::system().now()), sizes: None }
         }
 
         /// Sends for a minute. Returns the used share of the link, and the longest wait in its queue. That leaves out the batches
@@ -104,10 +135,10 @@ mod tests {
         async fn minute(&self, bytes_per_second: f64, round_trip_ms: u64) -> (f64, Duration) {
             let clock = &self.pace.clock;
             let began = clock.now();
-            let shard = || async {
+            let shard = |number: usize| async move {
                 let (mut sent, mut longest) = (0, Duration::ZERO);
                 while clock.now() < began + Duration::from_secs(60) {
-                    let bytes = self.pace.batch_bytes().min(256 << 10);
+                    let bytes = self.sizes.map_or(self.pace.batch_bytes().min(256 << 10), |sizes| sizes[number]);
                     let on_link = self.pace.enter(bytes).await.unwrap();
                     let start = clock.now().max(*self.free_at.lock());
                     let end = start + Duration::from_secs_f64(bytes as f64 / bytes_per_second);
@@ -121,7 +152,7 @@ mod tests {
                 }
                 (sent, longest)
             };
-            let shards = join_all((0..16).map(|_| shard())).await;
+            let shards = join_all((0..16).map(shard)).await;
             let sent: u64 = shards.iter().map(|(sent, _)| sent).sum();
             let longest = shards.iter().map(|(_, longest)| *longest).max().unwrap();
             (sent as f64 / bytes_per_second / (clock.now() - began).as_secs_f64(), longest)
@@ -137,6 +168,17 @@ mod tests {
                 let (used, queue) = link.minute(rate, round_trip_ms).await;
                 assert!(used > 0.8 && queue < Duration::from_secs(2), "{rate} {round_trip_ms}: {used} {queue:?}");
             }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn large_records_among_small_ones_fill_a_long_link() {
+        for round_trip_ms in [600, 2000] {
+            let sizes = Some(std::array::from_fn(|shard| if shard % 8 < 3 { 40_000 } else { 400 }));
+            let link = Link { sizes, ..Link::new() };
+            link.minute(32e3, round_trip_ms).await;
+            let (used, _) = link.minute(32e3, round_trip_ms).await;
+            assert!(used > 0.8, "{round_trip_ms}: {used}");
         }
     }
 

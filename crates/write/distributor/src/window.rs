@@ -21,9 +21,7 @@ struct State {
 #[derive(Debug)]
 pub(crate) struct Room<'w> {
     window: &'w Window,
-    pub(crate) bytes: u64,
-    /// The bytes that others had reserved at the time.
-    pub(crate) used_before: u64,
+    bytes: u64,
 }
 
 impl Window {
@@ -53,9 +51,8 @@ impl Window {
                     return None;
                 }
                 if state.used == 0 || state.used + bytes <= state.limit {
-                    let used_before = state.used;
                     state.used += bytes;
-                    return Some(Room { window: self, bytes, used_before });
+                    return Some(Room { window: self, bytes });
                 }
             }
             changed.await;
