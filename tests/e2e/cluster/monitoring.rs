@@ -36,6 +36,7 @@ fn dashboard_queries() -> Vec<(String, String)> {
             for target in panel["targets"].as_array().unwrap() {
                 let query = target["expr"].as_str().unwrap();
                 let query = query.replace("$__rate_interval", "1m").replace("$job", "ringwood");
+                let query = query.replace("$__range", "3600s").replace("$__interval", "15s");
                 queries.push((place.clone(), query));
             }
         }
