@@ -7,7 +7,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::release::{Release, chart, items, parse, with};
+use crate::release::{NEW, Release, chart, items, parse, with};
 
 pub(crate) fn read(path: &Path) -> Value {
     parse(&fs::read_to_string(path).unwrap())
@@ -21,6 +21,10 @@ pub(crate) fn standard_rules() -> Vec<Value> {
     let files = fs::read_dir(chart().join("rules/kubernetes")).unwrap();
     let paths: BTreeSet<_> = files.map(|file| file.unwrap().path()).collect();
     paths.iter().flat_map(|path| rules_of(&read(path))).collect()
+}
+
+pub(crate) fn legacy_rules() -> Vec<Value> {
+    rules_of(&read(&chart().join("rules/kubernetes.yml")))
 }
 
 pub(crate) fn name(rule: &Value) -> &str {
@@ -190,4 +194,48 @@ fn labels_of_targets_do_not_change_the_joins() {
     let Some(plain) = Release::new("defaultRules: {additionalAggregationLabels: []}") else { return };
     let changed = Release::new("defaultRules: {additionalAggregationLabels: [node, namespace]}").unwrap();
     assert_eq!(loaded(&changed), loaded(&plain));
+}
+
+/// Asserts the results of queries after 30 hours, with these rules and a sample each hour.
+fn assert_results(rules: &[&Value], series: &[(&str, &str)], results: &[(&str, &[&str])]) {
+    let folder = tempfile::tempdir().unwrap();
+    let input: Vec<_> = series.iter().map(|(series, values)| json!({"series": series, "values": values})).collect();
+    let check = |(query, found): &(&str, &[&str])| {
+        let samples: Vec<_> = found.iter().map(|labels| json!({"labels": labels, "value": 1})).collect();
+        json!({"expr": query, "eval_time": "30h", "exp_samples": samples})
+    };
+    let checks: Vec<_> = results.iter().map(check).collect();
+    let test = json!({"interval": "1h", "input_series": input, "promql_expr_test": checks});
+    let file = json!({"rule_files": ["rules.yml"], "evaluation_interval": "1h", "tests": [test]});
+    fs::write(folder.path().join("rules.yml"), json!({"groups": [{"name": "all", "rules": rules}]}).to_string())
+        .unwrap();
+    fs::write(folder.path().join("test.yml"), file.to_string()).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_ringwood"));
+    let run = command.args(["tool", "test-rules", "test.yml"]).current_dir(&folder).output().unwrap();
+    assert!(run.status.success(), "{}", String::from_utf8_lossy(&[run.stdout, run.stderr].concat()));
+}
+
+#[test]
+fn a_part_that_is_switched_off_is_forgotten_only_in_the_own_cluster() {
+    let Some(release) = Release::with("{clusterName: hub.1, kubeProxy: {enabled: false}}", NEW) else { return };
+    let rules = loaded(&release);
+    let record = with(&rules, "record", "cluster_job:up:last_success_timestamp_seconds");
+    let series = [
+        ("up{cluster='hub.1', job='kubelet'}", "1x30"),
+        ("up{cluster='hub.1', job='kube-proxy'}", "1"),
+        ("up{cluster='hub.1', job='kube-scheduler'}", "1"),
+        ("up{cluster='hub-1', job='kubelet'}", "1x30"),
+        ("up{cluster='hub-1', job='kube-proxy'}", "1"),
+    ];
+    let query = "group by (cluster, job) (cluster_job:up:last_success_timestamp_seconds{job!='kubelet'})";
+    let kept = ["{cluster='hub.1', job='kube-scheduler'}", "{cluster='hub-1', job='kube-proxy'}"];
+    assert_results(&[record], &series, &[(query, &kept)]);
+}
+
+#[test]
+fn kube_state_metrics_reports_scheduling_gates() {
+    let values = read(&chart().join("values.yaml"));
+    let tag = values["kubeStateMetrics"]["image"]["tag"].as_str().unwrap();
+    let version: Vec<u32> = tag.trim_start_matches('v').split('.').map(|part| part.parse().unwrap()).collect();
+    assert!(version >= vec![2, 19], "KubePodNotReady needs the reason SchedulingGated, which {tag} lacks");
 }

@@ -3,9 +3,15 @@
 //! A scene has:
 //! - `series`, with one sample a minute: `NAME{LABELS} VALUES`, or `… HEALTHY | FAILING`. `3` is a constant, `+3` grows by that
 //!   much each minute, and anything else is in promtool's notation. Two instances report each series of kube-state-metrics.
+//! - `step`, if samples and evaluations are that many minutes apart, and `minutes` counts such steps.
 //! - `labels`, which all series and results have unless they set their own.
 //! - `alert`, or `any` for all but Watchdog, and `fires`: exactly the alerts that fire after `minutes`, in the failing cluster.
-//! - or `records`: exactly the recorded series of these names, in the notation of `series`.
+//! - or `records`: exactly the recorded series of these names, in the notation of `series`. `_` is no series.
+//! - `legacy: true`, if it is about the rules in `rules/kubernetes.yml`.
+//! - `sums_scrapes: true`, if its records are totals in which a target counts once for each job that scrapes it.
+//! - `scrapes_succeed: true`, if a failed scrape changes its result.
+//!
+//! Each scene must have the same result with each [`Trouble`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -14,10 +20,23 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::default_rules::{name, read, rules_of, standard_rules};
+use crate::default_rules::{legacy_rules, name, read, rules_of, standard_rules};
 use crate::release::{chart, items};
 
 type Labels<'a> = BTreeMap<&'a str, &'a str>;
+
+/// The job and the instance of a series.
+type Target<'a> = [Option<&'a str>; 2];
+
+/// What happens to the scrapes of a scene.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Trouble<'a> {
+    None,
+    /// Every eighth scrape fails, of one target or of all. The last one is among them if the scene is about alerts.
+    FailedScrapes(Option<Target<'a>>),
+    /// Each target is also scraped with the label `copy`, as through a second Service.
+    Duplicates,
+}
 
 fn scenes() -> Vec<Value> {
     let files = fs::read_dir(testkit::workspace_root().join("tests/e2e/chart/scenes")).unwrap();
@@ -52,30 +71,93 @@ fn series<'a>(scene: &'a Value, list: &str) -> Vec<(Labels<'a>, &'a str)> {
     found
 }
 
-fn input(scene: &Value) -> Vec<Value> {
+fn target<'a>(labels: &Labels<'a>) -> Target<'a> {
+    ["job", "instance"].map(|name| labels.get(name).copied())
+}
+
+fn is_scraped(labels: &Labels<'_>) -> bool {
+    labels["__name__"] != "ALERTS" && !labels["__name__"].contains(':')
+}
+
+fn troubles(scene: &Value) -> Vec<Trouble<'_>> {
+    let mut troubles = vec![Trouble::None, Trouble::Duplicates];
+    if scene["scrapes_succeed"] == true {
+        return troubles;
+    }
+    troubles.push(Trouble::FailedScrapes(None));
+    let targets: BTreeSet<_> = series(scene, "series").iter().map(|(labels, _)| target(labels)).collect();
+    // All rules for each target would be slow.
+    if targets.len() > 1 && scene["alert"] != "any" {
+        troubles.extend(targets.into_iter().map(|target| Trouble::FailedScrapes(Some(target))));
+    }
+    troubles
+}
+
+/// One word of promtool's notation for each minute.
+fn samples(values: &str, minutes: usize) -> Vec<String> {
+    let values = match values.parse::<f64>() {
+        Ok(step) if values.starts_with('+') => format!("0+{step}x{minutes}"),
+        Ok(constant) => format!("{constant}x{minutes}"),
+        Err(_) => values.to_owned(),
+    };
+    let mut samples = Vec::new();
+    for word in values.split(' ') {
+        match word.split_once('x').map(|(start, count)| (start, count.parse::<usize>().unwrap())) {
+            None => samples.push(word.to_owned()),
+            Some(("_", count)) => samples.extend(vec!["_".to_owned(); count]),
+            Some((start, count)) => {
+                let sign = start.rfind(['+', '-']).filter(|index| *index > 0);
+                let (first, step) = sign.map_or((start, "0"), |index| start.split_at(index));
+                let [first, step] = [first, step].map(|number| number.parse::<f64>().unwrap());
+                samples.extend((0..=count).map(|index| (first + step * index as f64).to_string()));
+            }
+        }
+    }
+    samples
+}
+
+fn input(scene: &Value, trouble: Trouble<'_>) -> Vec<Value> {
+    let minutes = scene["minutes"].as_u64().unwrap() as usize;
+    // A recorded series may have a gap, but no wrong value afterwards.
+    let last_failure = if scene["alert"].is_string() { minutes } else { minutes - 3 };
     let mut input = Vec::new();
+    let mut push = |labels: &Labels<'_>, samples: &[String]| {
+        input.push(json!({"series": selector(labels), "values": samples.join(" ")}));
+    };
     for (mut labels, values) in series(scene, "series") {
-        let values = match values.parse::<f64>() {
-            Ok(step) if values.starts_with('+') => format!("0+{step}x{}", scene["minutes"]),
-            Ok(constant) => format!("{constant}+0x{}", scene["minutes"]),
-            Err(_) => values.to_owned(),
-        };
-        input.push(json!({"series": selector(&labels), "values": values}));
-        if labels.get("job") == Some(&"kube-state-metrics") && !labels.contains_key("instance") {
+        let mut samples = samples(values, minutes);
+        if let Trouble::FailedScrapes(failing) = trouble
+            && failing.is_none_or(|failing| failing == target(&labels))
+            && is_scraped(&labels)
+        {
+            let failed = if labels["__name__"] == "up" { "0" } else { "stale" };
+            let at_failures = samples.iter_mut().skip(last_failure % 8).step_by(8);
+            at_failures.filter(|sample| sample.parse::<f64>().is_ok()).for_each(|sample| *sample = failed.to_owned());
+        }
+        push(&labels, &samples);
+        if trouble == Trouble::Duplicates && is_scraped(&labels) {
+            labels.insert("copy", "yes");
+            push(&labels, &samples);
+        }
+        if labels.get("job") == Some(&"kube-state-metrics")
+            && !labels.contains_key("instance")
+            && scene["legacy"] != true
+        {
             labels.insert("instance", "second");
-            input.push(json!({"series": selector(&labels), "values": values}));
+            push(&labels, &samples);
         }
     }
     input
 }
 
 /// The expected samples by query.
-fn expected(scene: &Value) -> BTreeMap<String, Vec<Value>> {
+fn expected(scene: &Value, trouble: Trouble<'_>) -> BTreeMap<String, Vec<Value>> {
     let mut queries = BTreeMap::<_, Vec<_>>::new();
+    let factor = if trouble == Trouble::Duplicates && scene["sums_scrapes"] == true { 2.0 } else { 1.0 };
     for (mut labels, value) in series(scene, "records") {
-        let query = format!("round({}, 0.001)", labels.remove("__name__").unwrap());
-        let sample = json!({"labels": selector(&labels), "value": value.parse::<f64>().unwrap()});
-        queries.entry(query).or_default().push(sample);
+        let query = format!("max without (copy) (round({} / {factor}, 0.001))", labels.remove("__name__").unwrap());
+        let samples = queries.entry(query).or_default();
+        samples.extend(value.parse::<f64>().map(|value| json!({"labels": selector(&labels), "value": value})));
     }
     if let Some(alert) = scene["alert"].as_str() {
         let matcher = if alert == "any" { "!='Watchdog'".to_owned() } else { format!("='{alert}'") };
@@ -85,7 +167,7 @@ fn expected(scene: &Value) -> BTreeMap<String, Vec<Value>> {
             all.extend(labels(own));
             json!({"labels": selector(&all), "value": 1})
         });
-        let query = format!("sum without (alertstate) (ALERTS{{alertstate='firing', alertname{matcher}}})");
+        let query = format!("max without (alertstate, copy) (ALERTS{{alertstate='firing', alertname{matcher}}})");
         queries.insert(query, samples.collect());
     }
     queries
@@ -111,19 +193,27 @@ fn needed<'a>(scene: &Value, rules: &'a [Value]) -> Vec<&'a Value> {
 fn run_scenes(program: PathBuf, arguments: &[&str]) {
     let folder = tempfile::tempdir().unwrap();
     let rules = [standard_rules(), rules_of(&read(&chart().join("rules/ringwood.yml")))].concat();
+    let legacy = legacy_rules();
     let mut command = Command::new(program);
     command.args(arguments).current_dir(&folder);
     for (index, scene) in scenes().iter().enumerate() {
         let rule_file = format!("rules-{index}.yml");
-        let groups = json!({"groups": [{"name": "all", "rules": needed(scene, &rules)}]});
+        let rules = if scene["legacy"] == true { &legacy } else { &rules };
+        let groups = json!({"groups": [{"name": "all", "rules": needed(scene, rules)}]});
         fs::write(folder.path().join(&rule_file), groups.to_string()).unwrap();
-        let time = format!("{}m", scene["minutes"]);
+        let step = scene["step"].as_u64().unwrap_or(1);
+        let (interval, time) = (format!("{step}m"), format!("{}m", step * scene["minutes"].as_u64().unwrap()));
         let check = |(query, samples)| json!({"expr": query, "eval_time": time, "exp_samples": samples});
-        let checks: Vec<_> = expected(scene).into_iter().map(check).collect();
-        assert!(!checks.is_empty(), "{scene}");
-        let test = json!({"interval": "1m", "input_series": input(scene), "promql_expr_test": checks});
+        let test = |trouble| {
+            let checks: Vec<_> = expected(scene, trouble).into_iter().map(check).collect();
+            assert!(!checks.is_empty(), "{scene}");
+            let name = format!("{} with {trouble:?}", scene["alert"].as_str().unwrap_or("records"));
+            json!({"name": name, "interval": interval, "input_series": input(scene, trouble), "promql_expr_test": checks})
+        };
+        let tests: Vec<_> = troubles(scene).into_iter().map(test).collect();
         let test_file = folder.path().join(format!("test-{index}.yml"));
-        fs::write(&test_file, json!({"rule_files": [rule_file], "tests": [test]}).to_string()).unwrap();
+        let file = json!({"rule_files": [rule_file], "evaluation_interval": interval, "tests": tests});
+        fs::write(&test_file, file.to_string()).unwrap();
         command.arg(test_file);
     }
     let run = command.output().unwrap();
@@ -149,8 +239,20 @@ fn each_alert_fires_in_a_scene_with_each_severity() {
     for scene in scenes() {
         fired.extend(items(&scene["fires"]).map(|alert| format!("{} {}", scene["alert"], alert["severity"])));
     }
-    for rule in standard_rules().iter().filter(|rule| rule["alert"].is_string()) {
+    for rule in [standard_rules(), legacy_rules()].concat().iter().filter(|rule| rule["alert"].is_string()) {
         let alert = format!("{} {}", rule["alert"], rule["labels"]["severity"]);
         assert!(fired.contains(&alert), "{alert}");
+    }
+}
+
+#[test]
+fn each_recorded_series_has_a_value_in_a_scene() {
+    let scenes = scenes();
+    for (rules, is_legacy) in [(standard_rules(), false), (legacy_rules(), true)] {
+        let scenes = scenes.iter().filter(|scene| (scene["legacy"] == true) == is_legacy);
+        let records = scenes.flat_map(|scene| series(scene, "records"));
+        let tested: BTreeSet<_> = records.map(|(labels, _)| labels["__name__"]).collect();
+        let missing = rules.iter().filter_map(|rule| rule["record"].as_str()).filter(|name| !tested.contains(name));
+        assert_eq!(missing.collect::<BTreeSet<_>>(), BTreeSet::new(), "legacy: {is_legacy}");
     }
 }

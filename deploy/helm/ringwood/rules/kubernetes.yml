@@ -11,7 +11,7 @@ groups:
             label_replace(
               label_replace(kube_pod_owner{owner_kind="ReplicaSet"}, "replicaset", "$1", "owner_name", "(.+)")
                 * on (cluster, namespace, replicaset) group_left (owner_name)
-              max by (cluster, namespace, replicaset, owner_name) (kube_replicaset_owner{owner_kind="Deployment"}),
+              topk by (cluster, namespace, replicaset) (1, kube_replicaset_owner{owner_kind="Deployment"}),
               "workload", "$1", "owner_name", "(.+)"
             )
           )
@@ -89,18 +89,33 @@ groups:
             * on (cluster, namespace, pod) group_left ()
           max by (cluster, namespace, pod) (kube_pod_status_phase{phase=~"Pending|Running"} == 1)
       - record: namespace_cpu:kube_pod_container_resource_requests:sum
-        expr: sum by (cluster, namespace) (cluster:namespace:pod_cpu:active:kube_pod_container_resource_requests)
+        expr: |
+          sum by (cluster, namespace) (
+            max by (cluster, namespace, pod, container) (cluster:namespace:pod_cpu:active:kube_pod_container_resource_requests)
+          )
       - record: namespace_cpu:kube_pod_container_resource_limits:sum
-        expr: sum by (cluster, namespace) (cluster:namespace:pod_cpu:active:kube_pod_container_resource_limits)
+        expr: |
+          sum by (cluster, namespace) (
+            max by (cluster, namespace, pod, container) (cluster:namespace:pod_cpu:active:kube_pod_container_resource_limits)
+          )
       - record: namespace_memory:kube_pod_container_resource_requests:sum
-        expr: sum by (cluster, namespace) (cluster:namespace:pod_memory:active:kube_pod_container_resource_requests)
+        expr: |
+          sum by (cluster, namespace) (
+            max by (cluster, namespace, pod, container) (cluster:namespace:pod_memory:active:kube_pod_container_resource_requests)
+          )
       - record: namespace_memory:kube_pod_container_resource_limits:sum
-        expr: sum by (cluster, namespace) (cluster:namespace:pod_memory:active:kube_pod_container_resource_limits)
+        expr: |
+          sum by (cluster, namespace) (
+            max by (cluster, namespace, pod, container) (cluster:namespace:pod_memory:active:kube_pod_container_resource_limits)
+          )
 
   - name: kubernetes-nodes
     rules:
       - record: instance:node_num_cpu:sum
-        expr: count by (cluster, instance, job) (node_cpu_seconds_total{job="node-exporter", mode="idle"})
+        expr: |
+          count by (cluster, instance, job) (
+            group by (cluster, instance, job, cpu) (node_cpu_seconds_total{job="node-exporter", mode="idle"})
+          )
       - record: instance:node_cpu_utilisation:rate5m
         expr: 1 - avg by (cluster, instance, job) (rate(node_cpu_seconds_total{job="node-exporter", mode="idle"}[5m]))
       - record: instance:node_load1_per_cpu:ratio
@@ -152,7 +167,7 @@ groups:
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#targetsdown"
       - alert: ObjectsReportedTwice
         expr: |
-          max by (cluster) (count by (cluster, node) (kube_node_info)) > 1
+          max by (cluster) (count by (cluster, node) (last_over_time(kube_node_info[5m]))) > 1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -161,9 +176,15 @@ groups:
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#objectsreportedtwice"
       - alert: NodeNotReady
         expr: |
-          max by (cluster, node) (kube_node_status_condition{condition="Ready", status="true"}) == 0
+          max by (cluster, node) (
+            kube_node_status_condition{condition="Ready", status="true"}
+              or
+            last_over_time(kube_node_status_condition{condition="Ready", status="true"}[5m])
+              unless on (cluster, job, instance)
+            up{job="kube-state-metrics"} == 1
+          ) == 0
             unless on (cluster, node)
-          max by (cluster, node) (kube_node_spec_unschedulable) == 1
+          max by (cluster, node) (last_over_time(kube_node_spec_unschedulable[5m])) == 1
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -173,8 +194,8 @@ groups:
       - alert: NodeDiskFilling
         expr: |
           max by (cluster, instance, device) (
-            node_filesystem_avail_bytes{job="node-exporter", fstype!~"tmpfs|squashfs|overlay"}
-              / node_filesystem_size_bytes{job="node-exporter", fstype!~"tmpfs|squashfs|overlay"} < 0.2
+            last_over_time(node_filesystem_avail_bytes{job="node-exporter", fstype!~"tmpfs|squashfs|overlay"}[5m])
+              / last_over_time(node_filesystem_size_bytes{job="node-exporter", fstype!~"tmpfs|squashfs|overlay"}[5m]) < 0.2
               and
             predict_linear(node_filesystem_avail_bytes{job="node-exporter", fstype!~"tmpfs|squashfs|overlay"}[6h], 24 * 3600) < 0
           )
@@ -185,7 +206,7 @@ groups:
           runbook: docs/kubernetes-alerts.md#nodediskfilling
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#nodediskfilling"
       - alert: NodeMemoryExhausted
-        expr: instance:node_memory_utilisation:ratio > 0.95
+        expr: last_over_time(instance:node_memory_utilisation:ratio[5m]) > 0.95
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -194,10 +215,10 @@ groups:
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#nodememoryexhausted"
       - alert: NodeClockWrong
         expr: |
-          abs(node_timex_offset_seconds{job="node-exporter"}) > 0.1
+          abs(last_over_time(node_timex_offset_seconds{job="node-exporter"}[5m])) > 0.1
             or
           min_over_time(node_timex_sync_status{job="node-exporter"}[5m]) == 0
-            and node_timex_maxerror_seconds{job="node-exporter"} >= 16
+            and last_over_time(node_timex_maxerror_seconds{job="node-exporter"}[5m]) >= 16
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -218,9 +239,15 @@ groups:
       - alert: PodNotReady
         expr: |
           sum by (cluster, namespace, pod) (
-            max by (cluster, namespace, pod) (kube_pod_status_phase{phase=~"Pending|Unknown|Failed"}) > 0
+            max by (cluster, namespace, pod) (
+              kube_pod_status_phase{phase=~"Pending|Unknown|Failed"}
+                or
+              last_over_time(kube_pod_status_phase{phase=~"Pending|Unknown|Failed"}[5m])
+                unless on (cluster, job, instance)
+              up{job="kube-state-metrics"} == 1
+            ) > 0
               unless on (cluster, namespace, pod)
-            kube_pod_owner{owner_kind="Job"}
+            last_over_time(kube_pod_owner{owner_kind="Job"}[5m])
           )
         for: 15m
         labels: {severity: warning}
@@ -230,7 +257,13 @@ groups:
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#podnotready"
       - alert: DeploymentReplicasMissing
         expr: |
-          kube_deployment_spec_replicas > kube_deployment_status_replicas_available
+          (
+            kube_deployment_spec_replicas
+              or
+            last_over_time(kube_deployment_spec_replicas[5m])
+              unless on (cluster, job, instance)
+            up{job="kube-state-metrics"} == 1
+          ) > last_over_time(kube_deployment_status_replicas_available[5m])
             and
           changes(kube_deployment_status_replicas_updated[10m]) == 0
         for: 15m
@@ -241,7 +274,13 @@ groups:
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#replicas-are-missing"
       - alert: StatefulSetReplicasMissing
         expr: |
-          kube_statefulset_replicas > kube_statefulset_status_replicas_ready
+          (
+            kube_statefulset_replicas
+              or
+            last_over_time(kube_statefulset_replicas[5m])
+              unless on (cluster, job, instance)
+            up{job="kube-state-metrics"} == 1
+          ) > last_over_time(kube_statefulset_status_replicas_ready[5m])
             and
           changes(kube_statefulset_status_replicas_updated[10m]) == 0
         for: 15m
@@ -252,7 +291,13 @@ groups:
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#replicas-are-missing"
       - alert: DaemonSetPodsMissing
         expr: |
-          kube_daemonset_status_desired_number_scheduled > kube_daemonset_status_number_available
+          (
+            kube_daemonset_status_desired_number_scheduled
+              or
+            last_over_time(kube_daemonset_status_desired_number_scheduled[5m])
+              unless on (cluster, job, instance)
+            up{job="kube-state-metrics"} == 1
+          ) > last_over_time(kube_daemonset_status_number_available[5m])
             and
           changes(kube_daemonset_status_updated_number_scheduled[10m]) == 0
         for: 15m
@@ -262,7 +307,12 @@ groups:
           runbook: docs/kubernetes-alerts.md#replicas-are-missing
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#replicas-are-missing"
       - alert: JobFailed
-        expr: kube_job_failed{condition="true"} > 0
+        expr: |
+          kube_job_failed{condition="true"} > 0
+            or
+          last_over_time(kube_job_failed{condition="true"}[5m]) > 0
+            unless on (cluster, job, instance)
+          up{job="kube-state-metrics"} == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -272,7 +322,7 @@ groups:
       - alert: VolumeFilling
         expr: |
           min by (cluster, namespace, persistentvolumeclaim) (
-            kubelet_volume_stats_available_bytes / kubelet_volume_stats_capacity_bytes < 0.15
+            last_over_time(kubelet_volume_stats_available_bytes[5m]) / last_over_time(kubelet_volume_stats_capacity_bytes[5m]) < 0.15
               and
             predict_linear(kubelet_volume_stats_available_bytes[6h], 4 * 24 * 3600) < 0
           )

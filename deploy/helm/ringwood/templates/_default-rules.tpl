@@ -5,6 +5,11 @@
 {{- .Values.defaultRules.alerts | default (get (dict "current" "standard" "previous" "legacy" "unknown" "both") (include "ringwood.origin" .)) -}}
 {{- end -}}
 
+{{/* The name of the release's own cluster, if the values have one. */}}
+{{- define "ringwood.ownCluster" -}}
+{{- (include "ringwood.expand" (list . (.Values.prometheus.prometheusSpec.externalLabels | default dict)) | fromYaml).cluster | default .Values.clusterName -}}
+{{- end -}}
+
 {{/* Applies the values to an alert, or prints "disabled". Arguments: root, known, key (of its group), rule. */}}
 {{- define "ringwood.changeAlert" -}}
 {{- $values := .root.Values.defaultRules -}}
@@ -39,11 +44,23 @@
 {{- with ($values.node).fsSelector }}{{ $_ := set $changes `fstype!=""` . }}{{ end -}}
 {{- range $side := list "client" "server" -}}
 {{- $limits := get $values (printf "kubelet%sCertificateExpiration" (title $side)) | default dict -}}
-{{- $comparison := printf `%s_ttl_seconds{job="kubelet"} <` $side -}}
+{{- $comparison := printf `%s_ttl_seconds{job="kubelet"}[5m]) <` $side -}}
 {{- range $severity, $default := dict "warning" 604800 "critical" 86400 -}}
 {{- /* The parentheses keep one replacement from matching the other one's result. */ -}}
 {{- if hasKey $limits $severity }}{{ $_ := set $changes (cat $comparison $default) (printf "%s (%v)" $comparison (get $limits $severity)) }}{{ end -}}
 {{- end -}}
+{{- end -}}
+{{- /* A part that this release does not scrape is forgotten after a day, in its own cluster. */ -}}
+{{- $absent := include "ringwood.absentParts" . | fromYamlArray -}}
+{{- $unscraped := list -}}
+{{- range $part, $job := dict "kube-state-metrics" "kube-state-metrics" "kubeScheduler" "kube-scheduler" "kubeControllerManager" "kube-controller-manager" "kubeProxy" "kube-proxy" -}}
+{{- if or (has $part $absent) (not (include "ringwood.isOn" ((get $.Values $part | default dict).serviceMonitor).enabled)) }}{{ $unscraped = append $unscraped $job }}{{ end -}}
+{{- end -}}
+{{- with $unscraped -}}
+{{- $form := "last_over_time(cluster_job:up:last_success_timestamp_seconds{%s}[2h])" -}}
+{{- $kept := printf $form `job=~"kube-(state-metrics|scheduler|controller-manager|proxy)"` -}}
+{{- $own := printf "cluster=~%q, job=~%q" (include "ringwood.ownCluster" $ | regexQuoteMeta | printf "|%s") (join "|" .) -}}
+{{- $_ := set $changes $kept (printf "%s unless %s" $kept (printf $form $own)) -}}
 {{- end -}}
 {{- /* Labels that differ within a cluster would break the joins between its jobs. */ -}}
 {{- with without ($values.additionalAggregationLabels | default list) "cluster" "job" "instance" "node" "namespace" "service" "endpoint" "pod" "container" "workload" -}}

@@ -177,6 +177,14 @@
     - 'etcd_server_has_leader 1 | 0'
   fires: [{severity: critical}]
 
+# The member loses its leader as it shuts down.
+- alert: etcdNoLeader
+  minutes: 6
+  labels: {job: kube-etcd, instance: a, service: etcd}
+  series:
+    - 'etcd_server_has_leader 1x3 0 stale | 0'
+  fires: [{severity: critical}]
+
 - alert: etcdHighNumberOfFailedGRPCRequests
   minutes: 16
   labels: {job: kube-etcd, instance: a, service: etcd}
@@ -264,4 +272,37 @@
     - 'up{instance="a"} 1 | 1 0x9'
     - 'up{instance="b", namespace="bank"} 1'
     - 'up{instance="c", namespace="bank"} 1'
+  fires: [{severity: critical}]
+
+# It vanished three days ago.
+- alert: KubeSchedulerDown
+  step: 30
+  minutes: 144
+  scrapes_succeed: true
+  labels: {job: kube-scheduler}
+  series:
+    - 'up{job="kubelet"} 1'
+    - 'up 1 | 1 1 stale'
+  fires: [{severity: critical}]
+
+# It vanished three days ago.
+- alert: KubeControllerManagerDown
+  step: 30
+  minutes: 144
+  scrapes_succeed: true
+  labels: {job: kube-controller-manager}
+  series:
+    - 'up{job="kubelet"} 1'
+    - 'up 1 | 1 1 stale'
+  fires: [{severity: critical}]
+
+# It vanished three days ago.
+- alert: KubeProxyDown
+  step: 30
+  minutes: 144
+  scrapes_succeed: true
+  labels: {job: kube-proxy}
+  series:
+    - 'up{job="kubelet"} 1'
+    - 'up 1 | 1 1 stale'
   fires: [{severity: critical}]

@@ -40,6 +40,16 @@
     - 'kube_node_status_capacity{job="kube-state-metrics", resource="pods"} 1 | 110'
   fires: [{severity: info}]
 
+# The job sets no label `node`.
+- alert: KubeletTooManyPods
+  minutes: 21
+  labels: {job: kubelet, instance: a}
+  series:
+    - 'kubelet_running_pods 50 | 108'
+    - 'kubelet_node_name{node="one"} 1'
+    - 'kube_node_status_capacity{job="kube-state-metrics", node="one", resource="pods"} 110'
+  fires: [{severity: info, node: one}]
+
 - alert: KubeNodeEviction
   minutes: 6
   labels: {job: kubelet, node: a, instance: a}

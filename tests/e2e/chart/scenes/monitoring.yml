@@ -48,6 +48,7 @@
 
 # So does a silent ring.
 - alert: any
+  scrapes_succeed: true
   minutes: 35
   labels: {}
   series:
@@ -286,3 +287,25 @@
     - 'kubelet_volume_stats_capacity_bytes 20000'
     - 'kubelet_volume_stats_available_bytes 9000-0.5x70 | 9000-1x70'
   fires: [{severity: warning}]
+
+# It vanished three days ago.
+- alert: KubeStateMetricsDown
+  step: 30
+  minutes: 144
+  scrapes_succeed: true
+  labels: {job: kube-state-metrics}
+  series:
+    - 'up{job="kubelet"} 1'
+    - 'up 1 | 1 1 stale'
+  fires: [{severity: critical}]
+
+# The whole cluster was retired three days ago.
+- step: 30
+  minutes: 144
+  labels: {}
+  series:
+    - 'up{job="kubelet"} _ | 1 1 stale'
+    - 'up{job="kube-state-metrics"} _ | 1 1 stale'
+    - 'up{job="kube-scheduler"} _ | 1 1 stale'
+  records:
+    - 'cluster_job:up:last_success_timestamp_seconds _'

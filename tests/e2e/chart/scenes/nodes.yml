@@ -136,7 +136,7 @@
   minutes: 21
   labels: {job: node-exporter, instance: a}
   series:
-    - 'node_vmstat_pgmajfault +24000 | +36000'
+    - 'node_vmstat_pgmajfault +24000 | +48000'
   fires: [{severity: warning}]
 
 - alert: NodeMemoryHighUtilization
@@ -151,7 +151,7 @@
   minutes: 36
   labels: {job: node-exporter, instance: a}
   series:
-    - 'node_disk_io_time_weighted_seconds_total{device="sda"} +540 | +660'
+    - 'node_disk_io_time_weighted_seconds_total{device="sda"} +540 | +900'
   fires: [{severity: warning, device: sda}]
 
 - alert: NodeSystemdServiceFailed

@@ -6,6 +6,7 @@
   series:
     - 'kube_pod_container_status_waiting_reason{reason="CrashLoopBackOff"} 1x18 stale | 1x8 stale _ 1x20'
     - 'kube_pod_info 1x18 stale | 1'
+    - 'up 1'
   fires: [{severity: warning, reason: CrashLoopBackOff}]
 
 - alert: KubeContainerWaiting
@@ -21,6 +22,24 @@
   series:
     - 'kube_pod_status_phase{phase="Pending"} 1'
     - 'kube_pod_owner{owner_kind="Job"} 1 | _'
+  fires: [{severity: warning}]
+
+# The pod was deleted shortly before the alert was due.
+- alert: KubePodNotReady
+  minutes: 17
+  labels: {job: kube-state-metrics, namespace: shop, pod: web}
+  series:
+    - 'kube_pod_status_phase{phase="Pending"} 1x13 stale | 1'
+    - 'up 1'
+  fires: [{severity: warning}]
+
+# A queue holds the pod.
+- alert: KubePodNotReady
+  minutes: 21
+  labels: {job: kube-state-metrics, namespace: shop, pod: web}
+  series:
+    - 'kube_pod_status_phase{phase="Pending"} 1'
+    - 'kube_pod_status_reason{reason="SchedulingGated"} 1 | 0'
   fires: [{severity: warning}]
 
 # An ended pod had the same name.
@@ -91,6 +110,17 @@
     - 'kube_daemonset_status_desired_number_scheduled 50'
     - 'kube_daemonset_status_number_available 49'
     - 'kube_daemonset_status_updated_number_scheduled +1 | 50'
+  fires: [{severity: warning}]
+
+# A pod stays on a node that is no longer selected. The rollout has stopped after 3 minutes.
+- alert: KubeDaemonSetRolloutStuck
+  minutes: 24
+  labels: {job: kube-state-metrics, namespace: shop, daemonset: web}
+  series:
+    - 'kube_daemonset_status_desired_number_scheduled 3'
+    - 'kube_daemonset_status_number_available 3'
+    - 'kube_daemonset_status_updated_number_scheduled 0+1x3 3x30'
+    - 'kube_daemonset_status_number_misscheduled 0 | 1'
   fires: [{severity: warning}]
 
 - alert: KubeDaemonSetNotScheduled
@@ -222,6 +252,17 @@
     - 'container_cpu_cfs_throttled_periods_total +20 | +30'
   fires: [{severity: info}]
 
+# Only one of the two counters is reported twice.
+- alert: CPUThrottlingHigh
+  minutes: 21
+  labels: {job: kubelet, metrics_path: "/metrics/cadvisor", node: a, instance: a, namespace: shop, pod: web, container: app}
+  series:
+    - 'container_cpu_cfs_periods_total +100'
+    - 'container_cpu_cfs_periods_total{zone="a"} _ | +100'
+    - 'container_cpu_cfs_throttled_periods_total +20 | +30'
+    - 'container_cpu_cfs_throttled_periods_total{zone="a"} +20 | _'
+  fires: [{severity: info}]
+
 - alert: KubePersistentVolumeFillingUp
   minutes: 66
   labels: {job: kubelet, namespace: shop, persistentvolumeclaim: data, node: a, instance: a}
@@ -253,6 +294,16 @@
     - 'kubelet_volume_stats_used_bytes 100'
     - 'kubelet_volume_stats_available_bytes 0'
     - 'kube_persistentvolumeclaim_access_mode{access_mode="ReadOnlyMany"} 1 | _'
+  fires: [{severity: critical}]
+
+# It also may while kube-state-metrics restarts.
+- alert: KubePersistentVolumeFillingUp
+  minutes: 5
+  labels: {job: kubelet, namespace: shop, persistentvolumeclaim: data, node: a, instance: a}
+  series:
+    - 'kubelet_volume_stats_capacity_bytes 100'
+    - 'kubelet_volume_stats_available_bytes 0'
+    - 'kube_persistentvolumeclaim_access_mode{job="kube-state-metrics", access_mode="ReadOnlyMany"} 1x2 stale | _'
   fires: [{severity: critical}]
 
 - alert: KubePersistentVolumeErrors

@@ -91,7 +91,7 @@ groups:
           description: "{{ $value | humanizePercentage }} of the requests from {{ $labels.instance }} get a server error."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeclienterrors
       - alert: KubeAggregatedAPIErrors
-        expr: sum by (cluster, job, instance, name, reason) (increase(aggregator_unavailable_apiservice_total{job="apiserver"}[2m])) > 0
+        expr: sum by (cluster, job, instance, name, reason) (increase(aggregator_unavailable_apiservice_total{job="apiserver"}[3m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -103,7 +103,13 @@ groups:
           max by (cluster, job, namespace, name) (
             avg_over_time(aggregator_unavailable_apiservice{job="apiserver"}[10m]) > 0.15
               and
-            aggregator_unavailable_apiservice{job="apiserver"}
+            (
+              aggregator_unavailable_apiservice{job="apiserver"}
+                or
+              last_over_time(aggregator_unavailable_apiservice{job="apiserver"}[5m])
+                unless on (cluster, job, instance)
+              up{job="apiserver"} == 1
+            )
           )
         for: 5m
         labels: {severity: warning}
@@ -128,7 +134,10 @@ groups:
         expr: |
           count by (cluster) (
             group by (cluster, release) (
-              label_replace(kubernetes_build_info{job!~"coredns|kube-dns"}, "release", "$1", "git_version", "v?([0-9]+[.][0-9]+).*")
+              label_replace(
+                last_over_time(kubernetes_build_info{job!~"coredns|kube-dns"}[5m]),
+                "release", "$1", "git_version", "v?([0-9]+[.][0-9]+).*"
+              )
             )
           ) > 1
         for: 15m
@@ -149,7 +158,7 @@ groups:
           description: "Job apiserver has no target that responds, while the cluster still sends samples."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeapidown
       - alert: KubeAPIInstanceUnreachable
-        expr: up{job="apiserver"} == 0 and on (cluster) up{job="apiserver"} == 1
+        expr: up{job="apiserver"} == 0 and on (cluster) max_over_time(up{job="apiserver"}[5m]) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -173,7 +182,7 @@ groups:
           description: "Job kube-controller-manager has no target that responds, while the cluster still sends samples."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubecontrollermanagerdown
       - alert: KubeControllerManagerInstanceUnreachable
-        expr: up{job="kube-controller-manager"} == 0 and on (cluster) up{job="kube-controller-manager"} == 1
+        expr: up{job="kube-controller-manager"} == 0 and on (cluster) max_over_time(up{job="kube-controller-manager"}[5m]) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -197,7 +206,7 @@ groups:
           description: "Job kube-scheduler has no target that responds, while the cluster still sends samples."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeschedulerdown
       - alert: KubeSchedulerInstanceUnreachable
-        expr: up{job="kube-scheduler"} == 0 and on (cluster) up{job="kube-scheduler"} == 1
+        expr: up{job="kube-scheduler"} == 0 and on (cluster) max_over_time(up{job="kube-scheduler"}[5m]) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -221,7 +230,7 @@ groups:
           description: "Job kube-proxy has no target that responds, while the cluster still sends samples."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeproxydown
       - alert: KubeProxyInstanceUnreachable
-        expr: up{job="kube-proxy"} == 0 and on (cluster) up{job="kube-proxy"} == 1
+        expr: up{job="kube-proxy"} == 0 and on (cluster) max_over_time(up{job="kube-proxy"}[5m]) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -238,7 +247,7 @@ groups:
           cluster_job:up:last_success_timestamp_seconds
             or
           count by (cluster, job, namespace, service) (
-            sum by (cluster, job, namespace, service, To) (rate(etcd_network_peer_sent_failures_total{job=~".*etcd.*"}[2m])) > 0.01
+            sum by (cluster, job, namespace, service, To) (rate(etcd_network_peer_sent_failures_total{job=~".*etcd.*"}[3m])) > 0.01
           )
         for: 20m
         labels: {severity: warning}
@@ -265,8 +274,9 @@ groups:
           summary: etcd often elects a new leader.
           description: "{{ $labels.job }} had {{ $value | humanize }} elections in 15 minutes."
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdhighnumberofleaderchanges
+      # The last value would do for a failed scrape, but a member may lose its leader as it shuts down.
       - alert: etcdNoLeader
-        expr: etcd_server_has_leader{job=~".*etcd.*"} < 1
+        expr: etcd_server_has_leader{job=~".*etcd.*"} < 1 or max_over_time(etcd_server_has_leader{job=~".*etcd.*"}[3m]) < 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -373,7 +383,10 @@ groups:
           description: "The 99th percentile of commits on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdhighcommitdurations
       - alert: etcdDatabaseQuotaLowSpace
-        expr: etcd_mvcc_db_total_size_in_bytes{job=~".*etcd.*"} / etcd_server_quota_backend_bytes{job=~".*etcd.*"} > 0.95
+        expr: |
+          last_over_time(etcd_mvcc_db_total_size_in_bytes{job=~".*etcd.*"}[5m])
+            /
+          last_over_time(etcd_server_quota_backend_bytes{job=~".*etcd.*"}[5m]) > 0.95
         for: 10m
         labels: {severity: critical}
         annotations:
@@ -384,7 +397,7 @@ groups:
         expr: |
           predict_linear(etcd_mvcc_db_total_size_in_bytes{job=~".*etcd.*"}[4h], 4 * 3600)
             /
-          etcd_server_quota_backend_bytes{job=~".*etcd.*"}
+          last_over_time(etcd_server_quota_backend_bytes{job=~".*etcd.*"}[5m])
             > 1
         for: 10m
         labels: {severity: warning}
@@ -394,9 +407,9 @@ groups:
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdexcessivedatabasegrowth
       - alert: etcdDatabaseHighFragmentationRatio
         expr: |
-          (etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*etcd.*"} > 100 * 2 ^ 20)
+          (last_over_time(etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*etcd.*"}[5m]) > 100 * 2 ^ 20)
             /
-          etcd_mvcc_db_total_size_in_bytes{job=~".*etcd.*"}
+          last_over_time(etcd_mvcc_db_total_size_in_bytes{job=~".*etcd.*"}[5m])
             < 0.5
         for: 10m
         labels: {severity: warning}

@@ -6,9 +6,13 @@ groups:
         expr: |
           max by (cluster, job, node, condition, status) (
             kube_node_status_condition{job="kube-state-metrics", condition="Ready", status="true"}
+              or
+            last_over_time(kube_node_status_condition{job="kube-state-metrics", condition="Ready", status="true"}[5m])
+              unless on (cluster, job, instance)
+            up{job="kube-state-metrics"} == 1
           ) == 0
             unless on (cluster, node)
-          kube_node_spec_unschedulable{job="kube-state-metrics"} == 1
+          last_over_time(kube_node_spec_unschedulable{job="kube-state-metrics"}[5m]) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -19,9 +23,13 @@ groups:
         expr: |
           max by (cluster, job, node, condition, status) (
             kube_node_status_condition{job="kube-state-metrics", condition=~"(Disk|Memory|PID)Pressure", status="true"}
+              or
+            last_over_time(kube_node_status_condition{job="kube-state-metrics", condition=~"(Disk|Memory|PID)Pressure", status="true"}[5m])
+              unless on (cluster, job, instance)
+            up{job="kube-state-metrics"} == 1
           ) == 1
             unless on (cluster, node)
-          kube_node_spec_unschedulable{job="kube-state-metrics"} == 1
+          last_over_time(kube_node_spec_unschedulable{job="kube-state-metrics"}[5m]) == 1
         for: 10m
         labels: {severity: info}
         annotations:
@@ -32,11 +40,15 @@ groups:
         expr: |
           group by (cluster, job, node, key, effect) (
             kube_node_spec_taint{job="kube-state-metrics", key="node.kubernetes.io/unreachable", effect="NoSchedule"}
+              or
+            last_over_time(kube_node_spec_taint{job="kube-state-metrics", key="node.kubernetes.io/unreachable", effect="NoSchedule"}[5m])
+              unless on (cluster, job, instance)
+            up{job="kube-state-metrics"} == 1
           )
             unless on (cluster, node)
-          kube_node_spec_taint{
+          last_over_time(kube_node_spec_taint{
             key=~"ToBeDeletedByClusterAutoscaler|karpenter.sh/disrupt.+|.+/impending-node-termination|.+/spot-itn"
-          }
+          }[5m])
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -49,7 +61,7 @@ groups:
             changes(kube_node_status_condition{job="kube-state-metrics", condition="Ready", status="true"}[15m])
           ) > 2
             unless on (cluster, node)
-          kube_node_spec_unschedulable{job="kube-state-metrics"} == 1
+          last_over_time(kube_node_spec_unschedulable{job="kube-state-metrics"}[5m]) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -59,9 +71,15 @@ groups:
       # A node for exactly one pod, as on Fargate, is always full.
       - alert: KubeletTooManyPods
         expr: |
-          max by (cluster, job, node, instance) (kubelet_running_pods{job="kubelet"})
+          max by (cluster, job, node, instance) (
+            last_over_time(kubelet_running_pods{job="kubelet", node!=""}[5m])
+              or
+            last_over_time(kubelet_running_pods{job="kubelet", node=""}[5m])
+              * on (cluster, instance) group_left (node)
+            topk by (cluster, instance) (1, last_over_time(kubelet_node_name{job="kubelet"}[5m]))
+          )
             / on (cluster, node) group_left ()
-          (max by (cluster, node) (kube_node_status_capacity{job="kube-state-metrics", resource="pods"}) > 1)
+          (max by (cluster, node) (last_over_time(kube_node_status_capacity{job="kube-state-metrics", resource="pods"}[5m])) > 1)
             > 0.95
         for: 15m
         labels: {severity: info}
@@ -75,9 +93,11 @@ groups:
           max by (cluster, job, node, instance, eviction_signal) (
             increase(kubelet_evictions{job="kubelet"}[15m]) > 0
               or
-            kubelet_evictions{job="kubelet"} > 0 unless kubelet_evictions{job="kubelet"} offset 15m
+            last_over_time(kubelet_evictions{job="kubelet"}[5m]) > 0
+              unless
+            last_over_time(kubelet_evictions{job="kubelet"}[5m] offset 15m)
               and on (cluster, instance)
-            up{job="kubelet", metrics_path="/metrics"} offset 15m == 1
+            max_over_time(up{job="kubelet", metrics_path="/metrics"}[5m] offset 15m) == 1
           )
         labels: {severity: info}
         annotations:
@@ -107,14 +127,14 @@ groups:
           description: "The 99th percentile of pod syncs on node {{ $labels.node }} is {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletpodstartuplatencyhigh
       - alert: KubeletClientCertificateExpiration
-        expr: kubelet_certificate_manager_client_ttl_seconds{job="kubelet"} < 604800
+        expr: last_over_time(kubelet_certificate_manager_client_ttl_seconds{job="kubelet"}[5m]) < 604800
         labels: {severity: warning}
         annotations:
           summary: The client certificate of a kubelet expires soon.
           description: "The client certificate of node {{ $labels.node }} is valid for another {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletclientcertificateexpiration
       - alert: KubeletClientCertificateExpiration
-        expr: kubelet_certificate_manager_client_ttl_seconds{job="kubelet"} < 86400
+        expr: last_over_time(kubelet_certificate_manager_client_ttl_seconds{job="kubelet"}[5m]) < 86400
         labels: {severity: critical}
         annotations:
           summary: The client certificate of a kubelet expires soon.
@@ -129,14 +149,14 @@ groups:
           description: "Renewals of the client certificate of node {{ $labels.node }} keep failing."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletclientcertificaterenewalerrors
       - alert: KubeletServerCertificateExpiration
-        expr: kubelet_certificate_manager_server_ttl_seconds{job="kubelet"} < 604800
+        expr: last_over_time(kubelet_certificate_manager_server_ttl_seconds{job="kubelet"}[5m]) < 604800
         labels: {severity: warning}
         annotations:
           summary: The server certificate of a kubelet expires soon.
           description: "The server certificate of node {{ $labels.node }} is valid for another {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletservercertificateexpiration
       - alert: KubeletServerCertificateExpiration
-        expr: kubelet_certificate_manager_server_ttl_seconds{job="kubelet"} < 86400
+        expr: last_over_time(kubelet_certificate_manager_server_ttl_seconds{job="kubelet"}[5m]) < 86400
         labels: {severity: critical}
         annotations:
           summary: The server certificate of a kubelet expires soon.
@@ -162,7 +182,7 @@ groups:
           description: "Job kubelet has no target that responds, while the cluster still sends samples."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletdown
       - alert: KubeletInstanceUnreachable
-        expr: up{job="kubelet", metrics_path="/metrics"} == 0 and on (cluster) up{job="kubelet"} == 1
+        expr: up{job="kubelet", metrics_path="/metrics"} == 0 and on (cluster) max_over_time(up{job="kubelet"}[5m]) == 1
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -41,7 +41,7 @@ groups:
           label_replace(
             present_over_time(ringwood_ring_scrapers{job="ringwood", ring!=""}[1d])
               unless on (ring)
-            ringwood_ring_scrapers{job="ringwood", ring!=""} > 0,
+            last_over_time(ringwood_ring_scrapers{job="ringwood", ring!=""}[5m]) > 0,
             "cluster", "$1", "ring", "(.+)"
           )
         for: 5m
@@ -92,9 +92,9 @@ groups:
           runbook: docs/kubernetes-runbooks/monitoring.md#kubestatemetricswatcherrors
       - alert: KubeStateMetricsShardingMismatch
         expr: |
-          max by (cluster, job) (kube_state_metrics_total_shards{job="kube-state-metrics"})
+          max by (cluster, job) (last_over_time(kube_state_metrics_total_shards{job="kube-state-metrics"}[5m]))
             >
-          min by (cluster, job) (kube_state_metrics_total_shards{job="kube-state-metrics"})
+          min by (cluster, job) (last_over_time(kube_state_metrics_total_shards{job="kube-state-metrics"}[5m]))
         for: 15m
         labels: {severity: critical}
         annotations:
@@ -103,10 +103,10 @@ groups:
           runbook: docs/kubernetes-runbooks/monitoring.md#kubestatemetricsshardingmismatch
       - alert: KubeStateMetricsShardsMissing
         expr: |
-          max by (cluster, job) (kube_state_metrics_total_shards{job="kube-state-metrics"})
+          max by (cluster, job) (last_over_time(kube_state_metrics_total_shards{job="kube-state-metrics"}[5m]))
             -
           count by (cluster, job) (
-            count_values by (cluster, job) ("ordinal", kube_state_metrics_shard_ordinal{job="kube-state-metrics"})
+            count_values by (cluster, job) ("ordinal", last_over_time(kube_state_metrics_shard_ordinal{job="kube-state-metrics"}[5m]))
           )
             > 0
         for: 15m
@@ -119,7 +119,7 @@ groups:
   - name: alertmanager
     rules:
       - alert: AlertmanagerFailedReload
-        expr: alertmanager_config_last_reload_successful{job=~".*alertmanager"} < 1
+        expr: last_over_time(alertmanager_config_last_reload_successful{job=~".*alertmanager"}[5m]) < 1
         for: 10m
         labels: {severity: critical}
         annotations:
@@ -128,9 +128,11 @@ groups:
           runbook: docs/kubernetes-runbooks/monitoring.md#alertmanagerfailedreload
       - alert: AlertmanagerMembersInconsistent
         expr: |
-          alertmanager_cluster_members{job=~".*alertmanager"}
+          last_over_time(alertmanager_cluster_members{job=~".*alertmanager"}[5m])
             < on (cluster, job, namespace, service) group_left ()
-          count by (cluster, job, namespace, service) (alertmanager_cluster_members{job=~".*alertmanager"})
+          count by (cluster, job, namespace, service) (
+            group by (cluster, job, namespace, service, instance) (last_over_time(alertmanager_cluster_members{job=~".*alertmanager"}[5m]))
+          )
         for: 15m
         labels: {severity: critical}
         annotations:
@@ -138,7 +140,7 @@ groups:
           description: "{{ $labels.namespace }}/{{ $labels.pod }} knows only {{ $value | humanize }} members."
           runbook: docs/kubernetes-runbooks/monitoring.md#alertmanagermembersinconsistent
       - alert: AlertmanagerClusterFailedPeers
-        expr: alertmanager_cluster_failed_peers{job=~".*alertmanager"} >= 1
+        expr: last_over_time(alertmanager_cluster_failed_peers{job=~".*alertmanager"}[5m]) >= 1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -176,9 +178,9 @@ groups:
           runbook: docs/kubernetes-runbooks/monitoring.md#alertmanagerclusterfailedtosendalerts
       - alert: AlertmanagerConfigInconsistent
         expr: |
-          max by (cluster, job, namespace, service) (alertmanager_config_hash{job=~".*alertmanager"})
+          max by (cluster, job, namespace, service) (last_over_time(alertmanager_config_hash{job=~".*alertmanager"}[5m]))
             !=
-          min by (cluster, job, namespace, service) (alertmanager_config_hash{job=~".*alertmanager"})
+          min by (cluster, job, namespace, service) (last_over_time(alertmanager_config_hash{job=~".*alertmanager"}[5m]))
         for: 20m
         labels: {severity: critical}
         annotations:
@@ -213,7 +215,7 @@ groups:
   - name: configReloaders
     rules:
       - alert: ConfigReloaderSidecarErrors
-        expr: reloader_last_reload_successful < 1
+        expr: last_over_time(reloader_last_reload_successful[5m]) < 1
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -224,7 +226,7 @@ groups:
   - name: prometheusOperator
     rules:
       - alert: RingwoodMonitorsRejected
-        expr: max by (cluster, job) (ringwood_kubernetes_monitors{job="ringwood", state="rejected"}) > 0
+        expr: max by (cluster, job) (last_over_time(ringwood_kubernetes_monitors{job="ringwood", state="rejected"}[5m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -294,9 +296,9 @@ groups:
       - alert: RingwoodRemoteWriteBehind
         expr: |
           max by (cluster, job, remote_name) (
-            prometheus_remote_storage_queue_highest_timestamp_seconds{job="ringwood"}
+            last_over_time(prometheus_remote_storage_queue_highest_timestamp_seconds{job="ringwood"}[5m])
               -
-            prometheus_remote_storage_queue_highest_sent_timestamp_seconds{job="ringwood"}
+            last_over_time(prometheus_remote_storage_queue_highest_sent_timestamp_seconds{job="ringwood"}[5m])
           ) > 120
         for: 15m
         labels: {severity: critical}
@@ -308,7 +310,7 @@ groups:
         expr: |
           avg_over_time(prometheus_engine_queries{job="ringwood"}[5m])
             /
-          prometheus_engine_queries_concurrent_max{job="ringwood"}
+          last_over_time(prometheus_engine_queries_concurrent_max{job="ringwood"}[5m])
             > 0.8
         for: 15m
         labels: {severity: warning}
@@ -323,13 +325,13 @@ groups:
       - alert: RingwoodStoreFilling
         expr: |
           min by (cluster, job, namespace, persistentvolumeclaim) (
-            kubelet_volume_stats_available_bytes{job="kubelet", persistentvolumeclaim="data-ringwood-store-0"}
+            last_over_time(kubelet_volume_stats_available_bytes{job="kubelet", persistentvolumeclaim="data-ringwood-store-0"}[5m])
               /
-            kubelet_volume_stats_capacity_bytes{job="kubelet", persistentvolumeclaim="data-ringwood-store-0"} < 0.7
+            last_over_time(kubelet_volume_stats_capacity_bytes{job="kubelet", persistentvolumeclaim="data-ringwood-store-0"}[5m]) < 0.7
               and
             predict_linear(kubelet_volume_stats_available_bytes{job="kubelet", persistentvolumeclaim="data-ringwood-store-0"}[2d], 7 * 86400)
               <
-            0.05 * kubelet_volume_stats_capacity_bytes{job="kubelet", persistentvolumeclaim="data-ringwood-store-0"}
+            0.05 * last_over_time(kubelet_volume_stats_capacity_bytes{job="kubelet", persistentvolumeclaim="data-ringwood-store-0"}[5m])
           )
         for: 1h
         labels: {severity: warning}
@@ -340,13 +342,13 @@ groups:
       - alert: RingwoodStoreFilling
         expr: |
           min by (cluster, job, namespace, persistentvolumeclaim) (
-            kubelet_volume_stats_available_bytes{job="kubelet", persistentvolumeclaim="data-ringwood-store-0"}
+            last_over_time(kubelet_volume_stats_available_bytes{job="kubelet", persistentvolumeclaim="data-ringwood-store-0"}[5m])
               /
-            kubelet_volume_stats_capacity_bytes{job="kubelet", persistentvolumeclaim="data-ringwood-store-0"} < 0.3
+            last_over_time(kubelet_volume_stats_capacity_bytes{job="kubelet", persistentvolumeclaim="data-ringwood-store-0"}[5m]) < 0.3
               and
             predict_linear(kubelet_volume_stats_available_bytes{job="kubelet", persistentvolumeclaim="data-ringwood-store-0"}[2d], 2 * 86400)
               <
-            0.02 * kubelet_volume_stats_capacity_bytes{job="kubelet", persistentvolumeclaim="data-ringwood-store-0"}
+            0.02 * last_over_time(kubelet_volume_stats_capacity_bytes{job="kubelet", persistentvolumeclaim="data-ringwood-store-0"}[5m])
           )
         for: 1h
         labels: {severity: critical}

@@ -4,13 +4,13 @@ groups:
     rules:
       - alert: NodeFilesystemSpaceFillingUp
         expr: |
-          node_filesystem_avail_bytes{job="node-exporter", fstype!=""}
+          last_over_time(node_filesystem_avail_bytes{job="node-exporter", fstype!=""}[5m])
             /
-          node_filesystem_size_bytes{job="node-exporter", fstype!=""} < 0.15
+          last_over_time(node_filesystem_size_bytes{job="node-exporter", fstype!=""}[5m]) < 0.15
             and
           predict_linear(node_filesystem_avail_bytes{job="node-exporter", fstype!=""}[6h], 24 * 3600) < 0
             unless
-          node_filesystem_readonly{job="node-exporter", fstype!=""} == 1
+          last_over_time(node_filesystem_readonly{job="node-exporter", fstype!=""}[5m]) == 1
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -19,13 +19,13 @@ groups:
           runbook: docs/kubernetes-runbooks/nodes.md#nodefilesystemspacefillingup
       - alert: NodeFilesystemSpaceFillingUp
         expr: |
-          node_filesystem_avail_bytes{job="node-exporter", fstype!=""}
+          last_over_time(node_filesystem_avail_bytes{job="node-exporter", fstype!=""}[5m])
             /
-          node_filesystem_size_bytes{job="node-exporter", fstype!=""} < 0.1
+          last_over_time(node_filesystem_size_bytes{job="node-exporter", fstype!=""}[5m]) < 0.1
             and
           predict_linear(node_filesystem_avail_bytes{job="node-exporter", fstype!=""}[6h], 4 * 3600) < 0
             unless
-          node_filesystem_readonly{job="node-exporter", fstype!=""} == 1
+          last_over_time(node_filesystem_readonly{job="node-exporter", fstype!=""}[5m]) == 1
         for: 1h
         labels: {severity: critical}
         annotations:
@@ -34,11 +34,11 @@ groups:
           runbook: docs/kubernetes-runbooks/nodes.md#nodefilesystemspacefillingup
       - alert: NodeFilesystemAlmostOutOfSpace
         expr: |
-          node_filesystem_avail_bytes{job="node-exporter", fstype!=""}
+          last_over_time(node_filesystem_avail_bytes{job="node-exporter", fstype!=""}[5m])
             /
-          node_filesystem_size_bytes{job="node-exporter", fstype!=""} < 0.05
+          last_over_time(node_filesystem_size_bytes{job="node-exporter", fstype!=""}[5m]) < 0.05
             unless
-          node_filesystem_readonly{job="node-exporter", fstype!=""} == 1
+          last_over_time(node_filesystem_readonly{job="node-exporter", fstype!=""}[5m]) == 1
         for: 30m
         labels: {severity: warning}
         annotations:
@@ -47,11 +47,11 @@ groups:
           runbook: docs/kubernetes-runbooks/nodes.md#nodefilesystemalmostoutofspace
       - alert: NodeFilesystemAlmostOutOfSpace
         expr: |
-          node_filesystem_avail_bytes{job="node-exporter", fstype!=""}
+          last_over_time(node_filesystem_avail_bytes{job="node-exporter", fstype!=""}[5m])
             /
-          node_filesystem_size_bytes{job="node-exporter", fstype!=""} < 0.03
+          last_over_time(node_filesystem_size_bytes{job="node-exporter", fstype!=""}[5m]) < 0.03
             unless
-          node_filesystem_readonly{job="node-exporter", fstype!=""} == 1
+          last_over_time(node_filesystem_readonly{job="node-exporter", fstype!=""}[5m]) == 1
         for: 30m
         labels: {severity: critical}
         annotations:
@@ -60,13 +60,13 @@ groups:
           runbook: docs/kubernetes-runbooks/nodes.md#nodefilesystemalmostoutofspace
       - alert: NodeFilesystemFilesFillingUp
         expr: |
-          node_filesystem_files_free{job="node-exporter", fstype!=""}
+          last_over_time(node_filesystem_files_free{job="node-exporter", fstype!=""}[5m])
             /
-          node_filesystem_files{job="node-exporter", fstype!=""} < 0.4
+          last_over_time(node_filesystem_files{job="node-exporter", fstype!=""}[5m]) < 0.4
             and
           predict_linear(node_filesystem_files_free{job="node-exporter", fstype!=""}[6h], 24 * 3600) < 0
             unless
-          node_filesystem_readonly{job="node-exporter", fstype!=""} == 1
+          last_over_time(node_filesystem_readonly{job="node-exporter", fstype!=""}[5m]) == 1
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -75,13 +75,13 @@ groups:
           runbook: docs/kubernetes-runbooks/nodes.md#nodefilesystemfilesfillingup
       - alert: NodeFilesystemFilesFillingUp
         expr: |
-          node_filesystem_files_free{job="node-exporter", fstype!=""}
+          last_over_time(node_filesystem_files_free{job="node-exporter", fstype!=""}[5m])
             /
-          node_filesystem_files{job="node-exporter", fstype!=""} < 0.2
+          last_over_time(node_filesystem_files{job="node-exporter", fstype!=""}[5m]) < 0.2
             and
           predict_linear(node_filesystem_files_free{job="node-exporter", fstype!=""}[6h], 4 * 3600) < 0
             unless
-          node_filesystem_readonly{job="node-exporter", fstype!=""} == 1
+          last_over_time(node_filesystem_readonly{job="node-exporter", fstype!=""}[5m]) == 1
         for: 1h
         labels: {severity: critical}
         annotations:
@@ -90,11 +90,11 @@ groups:
           runbook: docs/kubernetes-runbooks/nodes.md#nodefilesystemfilesfillingup
       - alert: NodeFilesystemAlmostOutOfFiles
         expr: |
-          node_filesystem_files_free{job="node-exporter", fstype!=""}
+          last_over_time(node_filesystem_files_free{job="node-exporter", fstype!=""}[5m])
             /
-          node_filesystem_files{job="node-exporter", fstype!=""} < 0.05
+          last_over_time(node_filesystem_files{job="node-exporter", fstype!=""}[5m]) < 0.05
             unless
-          node_filesystem_readonly{job="node-exporter", fstype!=""} == 1
+          last_over_time(node_filesystem_readonly{job="node-exporter", fstype!=""}[5m]) == 1
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -103,11 +103,11 @@ groups:
           runbook: docs/kubernetes-runbooks/nodes.md#nodefilesystemalmostoutoffiles
       - alert: NodeFilesystemAlmostOutOfFiles
         expr: |
-          node_filesystem_files_free{job="node-exporter", fstype!=""}
+          last_over_time(node_filesystem_files_free{job="node-exporter", fstype!=""}[5m])
             /
-          node_filesystem_files{job="node-exporter", fstype!=""} < 0.03
+          last_over_time(node_filesystem_files{job="node-exporter", fstype!=""}[5m]) < 0.03
             unless
-          node_filesystem_readonly{job="node-exporter", fstype!=""} == 1
+          last_over_time(node_filesystem_readonly{job="node-exporter", fstype!=""}[5m]) == 1
         for: 1h
         labels: {severity: critical}
         annotations:
@@ -139,14 +139,17 @@ groups:
           description: "{{ $labels.device }} on {{ $labels.instance }} has errors in {{ $value | humanizePercentage }} of the sent packets."
           runbook: docs/kubernetes-runbooks/nodes.md#nodenetworktransmiterrs
       - alert: NodeHighNumberConntrackEntriesUsed
-        expr: node_nf_conntrack_entries{job="node-exporter"} / (node_nf_conntrack_entries_limit{job="node-exporter"} > 0) > 0.75
+        expr: |
+          last_over_time(node_nf_conntrack_entries{job="node-exporter"}[5m])
+            /
+          (last_over_time(node_nf_conntrack_entries_limit{job="node-exporter"}[5m]) > 0) > 0.75
         labels: {severity: warning}
         annotations:
           summary: The connection tracking table is filling up.
           description: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its conntrack entries."
           runbook: docs/kubernetes-runbooks/nodes.md#nodehighnumberconntrackentriesused
       - alert: NodeTextFileCollectorScrapeError
-        expr: node_textfile_scrape_error{job="node-exporter"} > 0
+        expr: last_over_time(node_textfile_scrape_error{job="node-exporter"}[5m]) > 0
         labels: {severity: warning}
         annotations:
           summary: node-exporter cannot read a text file.
@@ -154,9 +157,9 @@ groups:
           runbook: docs/kubernetes-runbooks/nodes.md#nodetextfilecollectorscrapeerror
       - alert: NodeClockSkewDetected
         expr: |
-          abs(node_timex_offset_seconds{job="node-exporter"}) > 0.05
+          abs(last_over_time(node_timex_offset_seconds{job="node-exporter"}[5m])) > 0.05
             unless
-          node_timex_offset_seconds{job="node-exporter"} * delta(node_timex_offset_seconds{job="node-exporter"}[5m]) < 0
+          last_over_time(node_timex_offset_seconds{job="node-exporter"}[5m]) * delta(node_timex_offset_seconds{job="node-exporter"}[5m]) < 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -165,7 +168,7 @@ groups:
           runbook: docs/kubernetes-runbooks/nodes.md#nodeclockskewdetected
       - alert: NodeClockNotSynchronising
         expr: |
-          node_timex_maxerror_seconds{job="node-exporter"} >= 16
+          last_over_time(node_timex_maxerror_seconds{job="node-exporter"}[5m]) >= 16
             unless
           min_over_time(node_timex_sync_status{job="node-exporter"}[5m]) == 1
         for: 10m
@@ -175,7 +178,10 @@ groups:
           description: "The clock of {{ $labels.instance }} is not synchronized."
           runbook: docs/kubernetes-runbooks/nodes.md#nodeclocknotsynchronising
       - alert: NodeRAIDDegraded
-        expr: node_md_disks_required{job="node-exporter"} - sum without (state) (node_md_disks{job="node-exporter", state="active"}) > 0
+        expr: |
+          last_over_time(node_md_disks_required{job="node-exporter"}[5m])
+            -
+          sum without (state) (last_over_time(node_md_disks{job="node-exporter", state="active"}[5m])) > 0
         for: 15m
         labels: {severity: critical}
         annotations:
@@ -183,14 +189,17 @@ groups:
           description: "{{ $labels.device }} on {{ $labels.instance }} lacks {{ $value | humanize }} active disks."
           runbook: docs/kubernetes-runbooks/nodes.md#noderaiddegraded
       - alert: NodeRAIDDiskFailure
-        expr: node_md_disks{job="node-exporter", state="failed"} >= 1
+        expr: last_over_time(node_md_disks{job="node-exporter", state="failed"}[5m]) >= 1
         labels: {severity: warning}
         annotations:
           summary: A disk of a RAID array has failed.
           description: "{{ $labels.device }} on {{ $labels.instance }} has {{ $value | humanize }} failed disks."
           runbook: docs/kubernetes-runbooks/nodes.md#noderaiddiskfailure
       - alert: NodeFileDescriptorLimit
-        expr: node_filefd_allocated{job="node-exporter"} / node_filefd_maximum{job="node-exporter"} > 0.7
+        expr: |
+          last_over_time(node_filefd_allocated{job="node-exporter"}[5m])
+            /
+          last_over_time(node_filefd_maximum{job="node-exporter"}[5m]) > 0.7
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -198,18 +207,22 @@ groups:
           description: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of the kernel's file descriptors."
           runbook: docs/kubernetes-runbooks/nodes.md#nodefiledescriptorlimit
       - alert: NodeFileDescriptorLimit
-        expr: node_filefd_allocated{job="node-exporter"} / node_filefd_maximum{job="node-exporter"} > 0.9
+        expr: |
+          last_over_time(node_filefd_allocated{job="node-exporter"}[5m])
+            /
+          last_over_time(node_filefd_maximum{job="node-exporter"}[5m]) > 0.9
         for: 15m
         labels: {severity: critical}
         annotations:
           summary: A machine is running out of file descriptors.
           description: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of the kernel's file descriptors."
           runbook: docs/kubernetes-runbooks/nodes.md#nodefiledescriptorlimit
+      # A failed scrape lowers both rates alike.
       - alert: NodeCPUHighUsage
         expr: |
           sum without (cpu, mode) (rate(node_cpu_seconds_total{job="node-exporter", mode!~"idle|iowait"}[5m]))
             /
-          count without (cpu, mode) (node_cpu_seconds_total{job="node-exporter", mode="idle"})
+          sum without (cpu, mode) (rate(node_cpu_seconds_total{job="node-exporter"}[5m]))
             > 0.9
         for: 15m
         labels: {severity: info}
@@ -219,9 +232,9 @@ groups:
           runbook: docs/kubernetes-runbooks/nodes.md#nodecpuhighusage
       - alert: NodeSystemSaturation
         expr: |
-          node_load1{job="node-exporter"}
+          last_over_time(node_load1{job="node-exporter"}[5m])
             >
-          2 * count without (cpu, mode) (node_cpu_seconds_total{job="node-exporter", mode="idle"})
+          2 * count without (cpu, mode) (last_over_time(node_cpu_seconds_total{job="node-exporter", mode="idle"}[5m]))
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -237,7 +250,10 @@ groups:
           description: "{{ $labels.instance }} has {{ $value | humanize }} major page faults a second."
           runbook: docs/kubernetes-runbooks/nodes.md#nodememorymajorpagesfaults
       - alert: NodeMemoryHighUtilization
-        expr: node_memory_MemAvailable_bytes{job="node-exporter"} / node_memory_MemTotal_bytes{job="node-exporter"} < 0.1
+        expr: |
+          last_over_time(node_memory_MemAvailable_bytes{job="node-exporter"}[5m])
+            /
+          last_over_time(node_memory_MemTotal_bytes{job="node-exporter"}[5m]) < 0.1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -252,8 +268,12 @@ groups:
           summary: A disk has a long queue.
           description: "{{ $labels.device }} on {{ $labels.instance }} has {{ $value | humanize }} pending requests on average."
           runbook: docs/kubernetes-runbooks/nodes.md#nodediskiosaturation
+      # The last value would do for a failed scrape, but a unit may fail as its machine shuts down.
       - alert: NodeSystemdServiceFailed
-        expr: node_systemd_unit_state{job="node-exporter", state="failed"} > 0
+        expr: |
+          node_systemd_unit_state{job="node-exporter", state="failed"} > 0
+            or
+          min_over_time(node_systemd_unit_state{job="node-exporter", state="failed"}[5m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -269,7 +289,7 @@ groups:
           description: "{{ $labels.name }} on {{ $labels.instance }} restarted {{ $value | humanize }} times in five minutes."
           runbook: docs/kubernetes-runbooks/nodes.md#nodesystemdservicecrashlooping
       - alert: NodeBondingDegraded
-        expr: node_bonding_active{job="node-exporter"} < node_bonding_slaves{job="node-exporter"}
+        expr: last_over_time(node_bonding_active{job="node-exporter"}[5m]) < last_over_time(node_bonding_slaves{job="node-exporter"}[5m])
         for: 5m
         labels: {severity: warning}
         annotations:

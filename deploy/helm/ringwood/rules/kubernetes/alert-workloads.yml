@@ -8,7 +8,13 @@ groups:
           max by (cluster, job, namespace, pod, container, reason) (
             max_over_time(kube_pod_container_status_waiting_reason{job="kube-state-metrics", namespace=~".*", reason="CrashLoopBackOff"}[5m]) > 0
               unless on (cluster, namespace, pod, uid)
-            (present_over_time(kube_pod_info{job="kube-state-metrics"}[6m]) unless on (cluster, namespace, pod, uid) kube_pod_info)
+            (
+              present_over_time(kube_pod_info{job="kube-state-metrics"}[6m])
+                unless on (cluster, namespace, pod, uid)
+              kube_pod_info
+                and on (cluster, job, instance)
+              up{job="kube-state-metrics"} == 1
+            )
           )
         for: 15m
         labels: {severity: warning}
@@ -20,6 +26,10 @@ groups:
         expr: |
           max by (cluster, job, namespace, pod, container, reason) (
             kube_pod_container_status_waiting_reason{job="kube-state-metrics", namespace=~".*", reason!="CrashLoopBackOff"}
+              or
+            last_over_time(kube_pod_container_status_waiting_reason{job="kube-state-metrics", namespace=~".*", reason!="CrashLoopBackOff"}[5m])
+              unless on (cluster, job, instance)
+            up{job="kube-state-metrics"} == 1
           ) == 1
         for: 1h
         labels: {severity: warning}
@@ -30,16 +40,28 @@ groups:
       - alert: KubePodNotReady
         expr: |
           group by (cluster, job, namespace, pod) (
-            kube_pod_status_phase{job="kube-state-metrics", namespace=~".*", phase=~"Pending|Unknown"} == 1
+            (
+              kube_pod_status_phase{job="kube-state-metrics", namespace=~".*", phase=~"Pending|Unknown"}
+                or
+              last_over_time(kube_pod_status_phase{job="kube-state-metrics", namespace=~".*", phase=~"Pending|Unknown"}[5m])
+                unless on (cluster, job, instance)
+              up{job="kube-state-metrics"} == 1
+            ) == 1
               or
-            kube_pod_status_phase{job="kube-state-metrics", namespace=~".*", phase="Running"} == 1
+            last_over_time(kube_pod_status_phase{job="kube-state-metrics", namespace=~".*", phase="Running"}[5m]) == 1
               and on (cluster, namespace, pod, uid)
-            kube_pod_status_ready{job="kube-state-metrics", condition="true"} == 0
+            (
+              kube_pod_status_ready{job="kube-state-metrics", condition="true"}
+                or
+              last_over_time(kube_pod_status_ready{job="kube-state-metrics", condition="true"}[5m])
+                unless on (cluster, job, instance)
+              up{job="kube-state-metrics"} == 1
+            ) == 0
           )
             unless on (cluster, namespace, pod)
-          kube_pod_owner{job="kube-state-metrics", owner_kind="Job"}
+          last_over_time(kube_pod_owner{job="kube-state-metrics", owner_kind="Job"}[5m])
             unless on (cluster, namespace, pod)
-          kube_pod_status_reason{job="kube-state-metrics", reason="SchedulingGated"} == 1
+          last_over_time(kube_pod_status_reason{job="kube-state-metrics", reason="SchedulingGated"}[5m]) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -49,9 +71,15 @@ groups:
       - alert: KubeDeploymentGenerationMismatch
         expr: |
           max by (cluster, job, namespace, deployment) (
-            kube_deployment_metadata_generation{job="kube-state-metrics", namespace=~".*"}
+            (
+              kube_deployment_metadata_generation{job="kube-state-metrics", namespace=~".*"}
+                or
+              last_over_time(kube_deployment_metadata_generation{job="kube-state-metrics", namespace=~".*"}[5m])
+                unless on (cluster, job, instance)
+              up{job="kube-state-metrics"} == 1
+            )
               -
-            kube_deployment_status_observed_generation{job="kube-state-metrics", namespace=~".*"}
+            last_over_time(kube_deployment_status_observed_generation{job="kube-state-metrics", namespace=~".*"}[5m])
           ) > 0
         for: 15m
         labels: {severity: warning}
@@ -62,9 +90,15 @@ groups:
       - alert: KubeDeploymentReplicasMismatch
         expr: |
           max by (cluster, job, namespace, deployment) (
-            kube_deployment_spec_replicas{job="kube-state-metrics", namespace=~".*"}
+            (
+              kube_deployment_spec_replicas{job="kube-state-metrics", namespace=~".*"}
+                or
+              last_over_time(kube_deployment_spec_replicas{job="kube-state-metrics", namespace=~".*"}[5m])
+                unless on (cluster, job, instance)
+              up{job="kube-state-metrics"} == 1
+            )
               -
-            kube_deployment_status_replicas_available{job="kube-state-metrics", namespace=~".*"} > 0
+            last_over_time(kube_deployment_status_replicas_available{job="kube-state-metrics", namespace=~".*"}[5m]) > 0
           )
             unless
           max by (cluster, job, namespace, deployment) (
@@ -80,6 +114,10 @@ groups:
         expr: |
           max by (cluster, job, namespace, deployment, condition, status) (
             kube_deployment_status_condition{job="kube-state-metrics", namespace=~".*", condition="Progressing", status="false"}
+              or
+            last_over_time(kube_deployment_status_condition{job="kube-state-metrics", namespace=~".*", condition="Progressing", status="false"}[5m])
+              unless on (cluster, job, instance)
+            up{job="kube-state-metrics"} == 1
           ) == 1
         for: 15m
         labels: {severity: warning}
@@ -90,9 +128,15 @@ groups:
       - alert: KubeStatefulSetGenerationMismatch
         expr: |
           max by (cluster, job, namespace, statefulset) (
-            kube_statefulset_metadata_generation{job="kube-state-metrics", namespace=~".*"}
+            (
+              kube_statefulset_metadata_generation{job="kube-state-metrics", namespace=~".*"}
+                or
+              last_over_time(kube_statefulset_metadata_generation{job="kube-state-metrics", namespace=~".*"}[5m])
+                unless on (cluster, job, instance)
+              up{job="kube-state-metrics"} == 1
+            )
               -
-            kube_statefulset_status_observed_generation{job="kube-state-metrics", namespace=~".*"}
+            last_over_time(kube_statefulset_status_observed_generation{job="kube-state-metrics", namespace=~".*"}[5m])
           ) > 0
         for: 15m
         labels: {severity: warning}
@@ -103,9 +147,15 @@ groups:
       - alert: KubeStatefulSetReplicasMismatch
         expr: |
           max by (cluster, job, namespace, statefulset) (
-            kube_statefulset_replicas{job="kube-state-metrics", namespace=~".*"}
+            (
+              kube_statefulset_replicas{job="kube-state-metrics", namespace=~".*"}
+                or
+              last_over_time(kube_statefulset_replicas{job="kube-state-metrics", namespace=~".*"}[5m])
+                unless on (cluster, job, instance)
+              up{job="kube-state-metrics"} == 1
+            )
               -
-            kube_statefulset_status_replicas_ready{job="kube-state-metrics", namespace=~".*"} > 0
+            last_over_time(kube_statefulset_status_replicas_ready{job="kube-state-metrics", namespace=~".*"}[5m]) > 0
           )
             unless
           max by (cluster, job, namespace, statefulset) (
@@ -120,14 +170,20 @@ groups:
       - alert: KubeStatefulSetUpdateNotRolledOut
         expr: |
           max by (cluster, job, namespace, statefulset) (
-            kube_statefulset_replicas{job="kube-state-metrics", namespace=~".*"}
+            (
+              kube_statefulset_replicas{job="kube-state-metrics", namespace=~".*"}
+                or
+              last_over_time(kube_statefulset_replicas{job="kube-state-metrics", namespace=~".*"}[5m])
+                unless on (cluster, job, instance)
+              up{job="kube-state-metrics"} == 1
+            )
               -
-            kube_statefulset_status_replicas_updated{job="kube-state-metrics", namespace=~".*"} > 0
+            last_over_time(kube_statefulset_status_replicas_updated{job="kube-state-metrics", namespace=~".*"}[5m]) > 0
               and on (cluster, namespace, statefulset)
             (
-              kube_statefulset_status_update_revision{job="kube-state-metrics", namespace=~".*"}
+              last_over_time(kube_statefulset_status_update_revision{job="kube-state-metrics", namespace=~".*"}[5m])
                 unless
-              kube_statefulset_status_current_revision{job="kube-state-metrics", namespace=~".*"}
+              last_over_time(kube_statefulset_status_current_revision{job="kube-state-metrics", namespace=~".*"}[5m])
             )
           )
             unless
@@ -143,30 +199,52 @@ groups:
       - alert: KubeDaemonSetRolloutStuck
         expr: |
           max by (cluster, job, namespace, daemonset) (
-            kube_daemonset_status_desired_number_scheduled{job="kube-state-metrics", namespace=~".*"}
-              -
-            kube_daemonset_status_number_available{job="kube-state-metrics", namespace=~".*"} > 0
-              or
-            kube_daemonset_status_desired_number_scheduled{job="kube-state-metrics", namespace=~".*"}
-              -
-            kube_daemonset_status_updated_number_scheduled{job="kube-state-metrics", namespace=~".*"} > 0
+            (
+              last_over_time(kube_daemonset_status_desired_number_scheduled{job="kube-state-metrics", namespace=~".*"}[5m])
+                -
+              last_over_time(kube_daemonset_status_number_available{job="kube-state-metrics", namespace=~".*"}[5m]) > 0
+                or
+              last_over_time(kube_daemonset_status_desired_number_scheduled{job="kube-state-metrics", namespace=~".*"}[5m])
+                -
+              last_over_time(kube_daemonset_status_updated_number_scheduled{job="kube-state-metrics", namespace=~".*"}[5m]) > 0
+                or
+              last_over_time(kube_daemonset_status_desired_number_scheduled{job="kube-state-metrics", namespace=~".*"}[5m])
+                -
+              last_over_time(kube_daemonset_status_current_number_scheduled{job="kube-state-metrics", namespace=~".*"}[5m]) > 0
+                or
+              last_over_time(kube_daemonset_status_number_misscheduled{job="kube-state-metrics", namespace=~".*"}[5m]) > 0
+            )
+              and
+            (
+              kube_daemonset_status_desired_number_scheduled{job="kube-state-metrics", namespace=~".*"}
+                or
+              last_over_time(kube_daemonset_status_desired_number_scheduled{job="kube-state-metrics", namespace=~".*"}[5m])
+                unless on (cluster, job, instance)
+              up{job="kube-state-metrics"} == 1
+            )
           )
             unless
           max by (cluster, job, namespace, daemonset) (
-            changes(kube_daemonset_status_updated_number_scheduled{job="kube-state-metrics", namespace=~".*"}[10m])
+            changes(kube_daemonset_status_updated_number_scheduled{job="kube-state-metrics", namespace=~".*"}[5m])
           ) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: A DaemonSet has pods that stay old or unavailable.
-          description: "DaemonSet {{ $labels.namespace }}/{{ $labels.daemonset }} lacks an updated, available pod on {{ $value | humanize }} nodes."
+          description: "DaemonSet {{ $labels.namespace }}/{{ $labels.daemonset }} has a missing, old, unavailable or misplaced pod on {{ $value | humanize }} nodes."
           runbook: docs/kubernetes-runbooks/workloads.md#kubedaemonsetrolloutstuck
       - alert: KubeDaemonSetNotScheduled
         expr: |
           max by (cluster, job, namespace, daemonset) (
-            kube_daemonset_status_desired_number_scheduled{job="kube-state-metrics", namespace=~".*"}
+            (
+              kube_daemonset_status_desired_number_scheduled{job="kube-state-metrics", namespace=~".*"}
+                or
+              last_over_time(kube_daemonset_status_desired_number_scheduled{job="kube-state-metrics", namespace=~".*"}[5m])
+                unless on (cluster, job, instance)
+              up{job="kube-state-metrics"} == 1
+            )
               -
-            kube_daemonset_status_current_number_scheduled{job="kube-state-metrics", namespace=~".*"} > 0
+            last_over_time(kube_daemonset_status_current_number_scheduled{job="kube-state-metrics", namespace=~".*"}[5m]) > 0
           )
             unless
           max by (cluster, job, namespace, daemonset) (
@@ -182,6 +260,10 @@ groups:
         expr: |
           max by (cluster, job, namespace, daemonset) (
             kube_daemonset_status_number_misscheduled{job="kube-state-metrics", namespace=~".*"}
+              or
+            last_over_time(kube_daemonset_status_number_misscheduled{job="kube-state-metrics", namespace=~".*"}[5m])
+              unless on (cluster, job, instance)
+            up{job="kube-state-metrics"} == 1
           ) > 0
         for: 15m
         labels: {severity: warning}
@@ -192,9 +274,15 @@ groups:
       - alert: KubeJobNotCompleted
         expr: |
           max by (cluster, job, namespace, job_name) (
-            time() - kube_job_status_start_time{job="kube-state-metrics", namespace=~".*"} > 12 * 3600
+            time() - (
+              kube_job_status_start_time{job="kube-state-metrics", namespace=~".*"}
+                or
+              last_over_time(kube_job_status_start_time{job="kube-state-metrics", namespace=~".*"}[5m])
+                unless on (cluster, job, instance)
+              up{job="kube-state-metrics"} == 1
+            ) > 12 * 3600
               and
-            kube_job_status_active{job="kube-state-metrics", namespace=~".*"} > 0
+            last_over_time(kube_job_status_active{job="kube-state-metrics", namespace=~".*"}[5m]) > 0
           )
         labels: {severity: warning}
         annotations:
@@ -205,6 +293,10 @@ groups:
         expr: |
           max by (cluster, job, namespace, job_name, condition) (
             kube_job_failed{job="kube-state-metrics", namespace=~".*", condition="true"}
+              or
+            last_over_time(kube_job_failed{job="kube-state-metrics", namespace=~".*", condition="true"}[5m])
+              unless on (cluster, job, instance)
+            up{job="kube-state-metrics"} == 1
           ) == 1
         for: 15m
         labels: {severity: warning}
@@ -215,13 +307,19 @@ groups:
       - alert: KubeHpaReplicasMismatch
         expr: |
           max by (cluster, job, namespace, horizontalpodautoscaler) (
-            kube_horizontalpodautoscaler_status_current_replicas{job="kube-state-metrics", namespace=~".*"}
+            (
+              kube_horizontalpodautoscaler_status_current_replicas{job="kube-state-metrics", namespace=~".*"}
+                or
+              last_over_time(kube_horizontalpodautoscaler_status_current_replicas{job="kube-state-metrics", namespace=~".*"}[5m])
+                unless on (cluster, job, instance)
+              up{job="kube-state-metrics"} == 1
+            )
               !=
-            kube_horizontalpodautoscaler_status_desired_replicas{job="kube-state-metrics", namespace=~".*"}
+            last_over_time(kube_horizontalpodautoscaler_status_desired_replicas{job="kube-state-metrics", namespace=~".*"}[5m])
               >
-            kube_horizontalpodautoscaler_spec_min_replicas{job="kube-state-metrics", namespace=~".*"}
+            last_over_time(kube_horizontalpodautoscaler_spec_min_replicas{job="kube-state-metrics", namespace=~".*"}[5m])
               <
-            kube_horizontalpodautoscaler_spec_max_replicas{job="kube-state-metrics", namespace=~".*"}
+            last_over_time(kube_horizontalpodautoscaler_spec_max_replicas{job="kube-state-metrics", namespace=~".*"}[5m])
           )
             unless
           max by (cluster, job, namespace, horizontalpodautoscaler) (
@@ -236,11 +334,17 @@ groups:
       - alert: KubeHpaMaxedOut
         expr: |
           max by (cluster, job, namespace, horizontalpodautoscaler) (
-            kube_horizontalpodautoscaler_spec_max_replicas{job="kube-state-metrics", namespace=~".*"}
+            (
+              kube_horizontalpodautoscaler_spec_max_replicas{job="kube-state-metrics", namespace=~".*"}
+                or
+              last_over_time(kube_horizontalpodautoscaler_spec_max_replicas{job="kube-state-metrics", namespace=~".*"}[5m])
+                unless on (cluster, job, instance)
+              up{job="kube-state-metrics"} == 1
+            )
               <=
-            kube_horizontalpodautoscaler_status_current_replicas{job="kube-state-metrics", namespace=~".*"}
+            last_over_time(kube_horizontalpodautoscaler_status_current_replicas{job="kube-state-metrics", namespace=~".*"}[5m])
               >
-            kube_horizontalpodautoscaler_spec_min_replicas{job="kube-state-metrics", namespace=~".*"}
+            last_over_time(kube_horizontalpodautoscaler_spec_min_replicas{job="kube-state-metrics", namespace=~".*"}[5m])
           )
         for: 15m
         labels: {severity: warning}
@@ -251,9 +355,15 @@ groups:
       - alert: KubePdbNotEnoughHealthyPods
         expr: |
           max by (cluster, job, namespace, poddisruptionbudget) (
-            kube_poddisruptionbudget_status_desired_healthy{job="kube-state-metrics", namespace=~".*"}
+            (
+              kube_poddisruptionbudget_status_desired_healthy{job="kube-state-metrics", namespace=~".*"}
+                or
+              last_over_time(kube_poddisruptionbudget_status_desired_healthy{job="kube-state-metrics", namespace=~".*"}[5m])
+                unless on (cluster, job, instance)
+              up{job="kube-state-metrics"} == 1
+            )
               -
-            kube_poddisruptionbudget_status_current_healthy{job="kube-state-metrics", namespace=~".*"}
+            last_over_time(kube_poddisruptionbudget_status_current_healthy{job="kube-state-metrics", namespace=~".*"}[5m])
           ) > 0
         for: 15m
         labels: {severity: warning}
@@ -267,13 +377,15 @@ groups:
       # A cluster with one node cannot survive its loss, so it needs no reserve.
       - alert: KubeCPUOvercommit
         expr: |
-          sum by (cluster) (namespace_cpu:kube_pod_container_resource_requests:sum)
+          sum by (cluster) (max by (cluster, namespace) (last_over_time(namespace_cpu:kube_pod_container_resource_requests:sum[5m])))
             -
-          sum by (cluster) (max by (cluster, node) (kube_node_status_allocatable{job="kube-state-metrics", resource="cpu"}))
+          sum by (cluster) (max by (cluster, node) (last_over_time(kube_node_status_allocatable{job="kube-state-metrics", resource="cpu"}[5m])))
             +
-          max by (cluster) (kube_node_status_allocatable{job="kube-state-metrics", resource="cpu"})
+          max by (cluster) (last_over_time(kube_node_status_allocatable{job="kube-state-metrics", resource="cpu"}[5m]))
             *
-          (count by (cluster) (max by (cluster, node) (kube_node_status_allocatable{job="kube-state-metrics", resource="cpu"})) > bool 1)
+          (count by (cluster) (
+            max by (cluster, node) (last_over_time(kube_node_status_allocatable{job="kube-state-metrics", resource="cpu"}[5m]))
+          ) > bool 1)
             > 0
         for: 10m
         labels: {severity: warning}
@@ -284,10 +396,10 @@ groups:
       - alert: KubeCPUQuotaOvercommit
         expr: |
           sum by (cluster) (
-            min by (cluster, namespace) (kube_resourcequota{job="kube-state-metrics", type="hard", resource=~"(requests[.])?cpu"})
+            min by (cluster, namespace) (last_over_time(kube_resourcequota{job="kube-state-metrics", type="hard", resource=~"(requests[.])?cpu"}[5m]))
           )
             /
-          sum by (cluster) (max by (cluster, node) (kube_node_status_allocatable{job="kube-state-metrics", resource="cpu"}))
+          sum by (cluster) (max by (cluster, node) (last_over_time(kube_node_status_allocatable{job="kube-state-metrics", resource="cpu"}[5m])))
             > 1.5
         for: 5m
         labels: {severity: warning}
@@ -297,13 +409,15 @@ groups:
           runbook: docs/kubernetes-runbooks/workloads.md#kubecpuquotaovercommit
       - alert: KubeMemoryOvercommit
         expr: |
-          sum by (cluster) (namespace_memory:kube_pod_container_resource_requests:sum)
+          sum by (cluster) (max by (cluster, namespace) (last_over_time(namespace_memory:kube_pod_container_resource_requests:sum[5m])))
             -
-          sum by (cluster) (max by (cluster, node) (kube_node_status_allocatable{job="kube-state-metrics", resource="memory"}))
+          sum by (cluster) (max by (cluster, node) (last_over_time(kube_node_status_allocatable{job="kube-state-metrics", resource="memory"}[5m])))
             +
-          max by (cluster) (kube_node_status_allocatable{job="kube-state-metrics", resource="memory"})
+          max by (cluster) (last_over_time(kube_node_status_allocatable{job="kube-state-metrics", resource="memory"}[5m]))
             *
-          (count by (cluster) (max by (cluster, node) (kube_node_status_allocatable{job="kube-state-metrics", resource="memory"})) > bool 1)
+          (count by (cluster) (
+            max by (cluster, node) (last_over_time(kube_node_status_allocatable{job="kube-state-metrics", resource="memory"}[5m]))
+          ) > bool 1)
             > 0
         for: 10m
         labels: {severity: warning}
@@ -315,11 +429,11 @@ groups:
         expr: |
           sum by (cluster) (
             min by (cluster, namespace) (
-              kube_resourcequota{job="kube-state-metrics", type="hard", resource=~"(requests[.])?memory"}
+              last_over_time(kube_resourcequota{job="kube-state-metrics", type="hard", resource=~"(requests[.])?memory"}[5m])
             )
           )
             /
-          sum by (cluster) (max by (cluster, node) (kube_node_status_allocatable{job="kube-state-metrics", resource="memory"}))
+          sum by (cluster) (max by (cluster, node) (last_over_time(kube_node_status_allocatable{job="kube-state-metrics", resource="memory"}[5m])))
             > 1.5
         for: 5m
         labels: {severity: warning}
@@ -329,9 +443,17 @@ groups:
           runbook: docs/kubernetes-runbooks/workloads.md#kubememoryquotaovercommit
       - alert: KubeQuotaAlmostFull
         expr: |
-          max by (cluster, job, namespace, resourcequota, resource) (kube_resourcequota{job="kube-state-metrics", type="used"})
+          max by (cluster, job, namespace, resourcequota, resource) (
+            kube_resourcequota{job="kube-state-metrics", type="used"}
+              or
+            last_over_time(kube_resourcequota{job="kube-state-metrics", type="used"}[5m])
+              unless on (cluster, job, instance)
+            up{job="kube-state-metrics"} == 1
+          )
             /
-          (max by (cluster, job, namespace, resourcequota, resource) (kube_resourcequota{job="kube-state-metrics", type="hard"}) > 0)
+          (max by (cluster, job, namespace, resourcequota, resource) (
+            last_over_time(kube_resourcequota{job="kube-state-metrics", type="hard"}[5m])
+          ) > 0)
             > 0.9 < 1
         for: 15m
         labels: {severity: info}
@@ -341,9 +463,17 @@ groups:
           runbook: docs/kubernetes-runbooks/workloads.md#kubequotaalmostfull
       - alert: KubeQuotaFullyUsed
         expr: |
-          max by (cluster, job, namespace, resourcequota, resource) (kube_resourcequota{job="kube-state-metrics", type="used"})
+          max by (cluster, job, namespace, resourcequota, resource) (
+            kube_resourcequota{job="kube-state-metrics", type="used"}
+              or
+            last_over_time(kube_resourcequota{job="kube-state-metrics", type="used"}[5m])
+              unless on (cluster, job, instance)
+            up{job="kube-state-metrics"} == 1
+          )
             /
-          (max by (cluster, job, namespace, resourcequota, resource) (kube_resourcequota{job="kube-state-metrics", type="hard"}) > 0)
+          (max by (cluster, job, namespace, resourcequota, resource) (
+            last_over_time(kube_resourcequota{job="kube-state-metrics", type="hard"}[5m])
+          ) > 0)
             == 1
         for: 15m
         labels: {severity: info}
@@ -353,9 +483,17 @@ groups:
           runbook: docs/kubernetes-runbooks/workloads.md#kubequotafullyused
       - alert: KubeQuotaExceeded
         expr: |
-          max by (cluster, job, namespace, resourcequota, resource) (kube_resourcequota{job="kube-state-metrics", type="used"})
+          max by (cluster, job, namespace, resourcequota, resource) (
+            kube_resourcequota{job="kube-state-metrics", type="used"}
+              or
+            last_over_time(kube_resourcequota{job="kube-state-metrics", type="used"}[5m])
+              unless on (cluster, job, instance)
+            up{job="kube-state-metrics"} == 1
+          )
             /
-          (max by (cluster, job, namespace, resourcequota, resource) (kube_resourcequota{job="kube-state-metrics", type="hard"}) > 0)
+          (max by (cluster, job, namespace, resourcequota, resource) (
+            last_over_time(kube_resourcequota{job="kube-state-metrics", type="hard"}[5m])
+          ) > 0)
             > 1
         for: 15m
         labels: {severity: warning}
@@ -365,11 +503,11 @@ groups:
           runbook: docs/kubernetes-runbooks/workloads.md#kubequotaexceeded
       - alert: CPUThrottlingHigh
         expr: |
-          sum by (cluster, job, service, metrics_path, node, instance, namespace, pod, container) (
+          max by (cluster, job, service, metrics_path, node, instance, namespace, pod, container) (
             rate(container_cpu_cfs_throttled_periods_total{job="kubelet", metrics_path="/metrics/cadvisor", container!~"|POD"}[5m])
           )
             /
-          sum by (cluster, job, service, metrics_path, node, instance, namespace, pod, container) (
+          max by (cluster, job, service, metrics_path, node, instance, namespace, pod, container) (
             rate(container_cpu_cfs_periods_total{job="kubelet", metrics_path="/metrics/cadvisor", container!~"|POD"}[5m])
           )
             > 0.25
@@ -386,15 +524,21 @@ groups:
       - alert: KubePersistentVolumeFillingUp
         expr: |
           min by (cluster, job, service, endpoint, metrics_path, node, instance, namespace, persistentvolumeclaim) (
-            kubelet_volume_stats_available_bytes{job="kubelet", namespace=~".*"}
+            (
+              kubelet_volume_stats_available_bytes{job="kubelet", namespace=~".*"}
+                or
+              last_over_time(kubelet_volume_stats_available_bytes{job="kubelet", namespace=~".*"}[5m])
+                unless on (cluster, job, instance)
+              up{job="kubelet", metrics_path="/metrics"} == 1
+            )
               /
-            kubelet_volume_stats_capacity_bytes{job="kubelet", namespace=~".*"} < 0.03
+            last_over_time(kubelet_volume_stats_capacity_bytes{job="kubelet", namespace=~".*"}[5m]) < 0.03
               unless
-            kubelet_volume_stats_used_bytes{job="kubelet", namespace=~".*"} == 0
+            last_over_time(kubelet_volume_stats_used_bytes{job="kubelet", namespace=~".*"}[5m]) == 0
               unless on (cluster, namespace, persistentvolumeclaim)
-            kube_persistentvolumeclaim_access_mode{access_mode="ReadOnlyMany"}
+            last_over_time(kube_persistentvolumeclaim_access_mode{access_mode="ReadOnlyMany"}[5m])
               unless on (cluster, namespace, persistentvolumeclaim)
-            kube_persistentvolumeclaim_labels{label_excluded_from_alerts="true"}
+            last_over_time(kube_persistentvolumeclaim_labels{label_excluded_from_alerts="true"}[5m])
           )
         for: 1m
         labels: {severity: critical}
@@ -405,17 +549,23 @@ groups:
       - alert: KubePersistentVolumeFillingUp
         expr: |
           min by (cluster, job, service, endpoint, metrics_path, node, instance, namespace, persistentvolumeclaim) (
-            kubelet_volume_stats_available_bytes{job="kubelet", namespace=~".*"}
+            (
+              kubelet_volume_stats_available_bytes{job="kubelet", namespace=~".*"}
+                or
+              last_over_time(kubelet_volume_stats_available_bytes{job="kubelet", namespace=~".*"}[5m])
+                unless on (cluster, job, instance)
+              up{job="kubelet", metrics_path="/metrics"} == 1
+            )
               /
-            kubelet_volume_stats_capacity_bytes{job="kubelet", namespace=~".*"} < 0.15
+            last_over_time(kubelet_volume_stats_capacity_bytes{job="kubelet", namespace=~".*"}[5m]) < 0.15
               and
             predict_linear(kubelet_volume_stats_available_bytes{job="kubelet", namespace=~".*"}[6h], 4 * 86400) < 0
               unless
-            kubelet_volume_stats_used_bytes{job="kubelet", namespace=~".*"} == 0
+            last_over_time(kubelet_volume_stats_used_bytes{job="kubelet", namespace=~".*"}[5m]) == 0
               unless on (cluster, namespace, persistentvolumeclaim)
-            kube_persistentvolumeclaim_access_mode{access_mode="ReadOnlyMany"}
+            last_over_time(kube_persistentvolumeclaim_access_mode{access_mode="ReadOnlyMany"}[5m])
               unless on (cluster, namespace, persistentvolumeclaim)
-            kube_persistentvolumeclaim_labels{label_excluded_from_alerts="true"}
+            last_over_time(kube_persistentvolumeclaim_labels{label_excluded_from_alerts="true"}[5m])
           )
         for: 1h
         labels: {severity: warning}
@@ -426,15 +576,21 @@ groups:
       - alert: KubePersistentVolumeInodesFillingUp
         expr: |
           min by (cluster, job, service, endpoint, metrics_path, node, instance, namespace, persistentvolumeclaim) (
-            kubelet_volume_stats_inodes_free{job="kubelet", namespace=~".*"}
+            (
+              kubelet_volume_stats_inodes_free{job="kubelet", namespace=~".*"}
+                or
+              last_over_time(kubelet_volume_stats_inodes_free{job="kubelet", namespace=~".*"}[5m])
+                unless on (cluster, job, instance)
+              up{job="kubelet", metrics_path="/metrics"} == 1
+            )
               /
-            kubelet_volume_stats_inodes{job="kubelet", namespace=~".*"} < 0.03
+            last_over_time(kubelet_volume_stats_inodes{job="kubelet", namespace=~".*"}[5m]) < 0.03
               unless
-            kubelet_volume_stats_inodes_used{job="kubelet", namespace=~".*"} == 0
+            last_over_time(kubelet_volume_stats_inodes_used{job="kubelet", namespace=~".*"}[5m]) == 0
               unless on (cluster, namespace, persistentvolumeclaim)
-            kube_persistentvolumeclaim_access_mode{access_mode="ReadOnlyMany"}
+            last_over_time(kube_persistentvolumeclaim_access_mode{access_mode="ReadOnlyMany"}[5m])
               unless on (cluster, namespace, persistentvolumeclaim)
-            kube_persistentvolumeclaim_labels{label_excluded_from_alerts="true"}
+            last_over_time(kube_persistentvolumeclaim_labels{label_excluded_from_alerts="true"}[5m])
           )
         for: 1m
         labels: {severity: critical}
@@ -445,17 +601,23 @@ groups:
       - alert: KubePersistentVolumeInodesFillingUp
         expr: |
           min by (cluster, job, service, endpoint, metrics_path, node, instance, namespace, persistentvolumeclaim) (
-            kubelet_volume_stats_inodes_free{job="kubelet", namespace=~".*"}
+            (
+              kubelet_volume_stats_inodes_free{job="kubelet", namespace=~".*"}
+                or
+              last_over_time(kubelet_volume_stats_inodes_free{job="kubelet", namespace=~".*"}[5m])
+                unless on (cluster, job, instance)
+              up{job="kubelet", metrics_path="/metrics"} == 1
+            )
               /
-            kubelet_volume_stats_inodes{job="kubelet", namespace=~".*"} < 0.15
+            last_over_time(kubelet_volume_stats_inodes{job="kubelet", namespace=~".*"}[5m]) < 0.15
               and
             predict_linear(kubelet_volume_stats_inodes_free{job="kubelet", namespace=~".*"}[6h], 4 * 86400) < 0
               unless
-            kubelet_volume_stats_inodes_used{job="kubelet", namespace=~".*"} == 0
+            last_over_time(kubelet_volume_stats_inodes_used{job="kubelet", namespace=~".*"}[5m]) == 0
               unless on (cluster, namespace, persistentvolumeclaim)
-            kube_persistentvolumeclaim_access_mode{access_mode="ReadOnlyMany"}
+            last_over_time(kube_persistentvolumeclaim_access_mode{access_mode="ReadOnlyMany"}[5m])
               unless on (cluster, namespace, persistentvolumeclaim)
-            kube_persistentvolumeclaim_labels{label_excluded_from_alerts="true"}
+            last_over_time(kube_persistentvolumeclaim_labels{label_excluded_from_alerts="true"}[5m])
           )
         for: 1h
         labels: {severity: warning}
@@ -467,6 +629,10 @@ groups:
         expr: |
           max by (cluster, job, persistentvolume, phase) (
             kube_persistentvolume_status_phase{job="kube-state-metrics", phase=~"Pending|Failed"}
+              or
+            last_over_time(kube_persistentvolume_status_phase{job="kube-state-metrics", phase=~"Pending|Failed"}[5m])
+              unless on (cluster, job, instance)
+            up{job="kube-state-metrics"} == 1
           ) == 1
         for: 5m
         labels: {severity: critical}

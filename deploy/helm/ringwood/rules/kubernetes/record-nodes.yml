@@ -8,7 +8,7 @@ groups:
         expr: |
           sum without (cpu, mode) (rate(node_cpu_seconds_total{job="node-exporter", mode!~"idle|iowait|steal"}[5m]))
             /
-          count without (cpu, mode) (node_cpu_seconds_total{job="node-exporter", mode="idle"})
+          count without (cpu, mode) (last_over_time(node_cpu_seconds_total{job="node-exporter", mode="idle"}[5m]))
       - record: instance:node_load1_per_cpu:ratio
         expr: node_load1{job="node-exporter"} / count without (cpu, mode) (node_cpu_seconds_total{job="node-exporter", mode="idle"})
       - record: instance:node_memory_utilisation:ratio
@@ -53,7 +53,8 @@ groups:
       - record: "node_namespace_pod:kube_pod_info:"
         expr: |
           topk by (cluster, namespace, pod) (1, group by (cluster, node, namespace, pod) (kube_pod_info{job="kube-state-metrics", node!=""}))
-      # The chart's job sets the label `node`. For an exporter without it, the node is that of its pod.
+      # The chart's job sets the label `node`. For an exporter without it, the node is that of its pod. `topk` is for a pod that
+      # moves: a ruler that has restarted does not mark the series with its former node as stale.
       - record: node:node_num_cpu:sum
         expr: |
           max by (cluster, node) (
@@ -61,7 +62,7 @@ groups:
               or
             count without (cpu) (node_cpu_seconds_total{job="node-exporter", mode="idle", node=""})
               * on (cluster, namespace, pod) group_left (node)
-            node_namespace_pod:kube_pod_info:
+            topk by (cluster, namespace, pod) (1, node_namespace_pod:kube_pod_info:)
           )
       - record: node:node_cpu_utilization:ratio_rate5m
         expr: |
@@ -70,16 +71,16 @@ groups:
               or
             sum without (cpu, mode) (rate(node_cpu_seconds_total{job="node-exporter", mode!~"idle|iowait|steal", node=""}[5m]))
               * on (cluster, namespace, pod) group_left (node)
-            node_namespace_pod:kube_pod_info:
+            topk by (cluster, namespace, pod) (1, node_namespace_pod:kube_pod_info:)
           )
             / on (cluster, node)
-          node:node_num_cpu:sum
+          max by (cluster, node) (node:node_num_cpu:sum)
       - record: cluster:node_cpu:ratio_rate5m
         expr: |
           avg by (cluster) (
             sum by (cluster, instance) (rate(node_cpu_seconds_total{job="node-exporter", mode!~"idle|iowait|steal"}[5m]))
               /
-            count by (cluster, instance) (node_cpu_seconds_total{job="node-exporter", mode="idle"})
+            count by (cluster, instance) (last_over_time(node_cpu_seconds_total{job="node-exporter", mode="idle"}[5m]))
           )
       - record: ":node_memory_MemAvailable_bytes:sum"
         expr: sum by (cluster) (max by (cluster, instance) (node_memory_MemAvailable_bytes{job="node-exporter"}))
@@ -87,17 +88,32 @@ groups:
   - name: kubePrometheusNodeRecording
     rules:
       - record: instance:node_cpu:rate:sum
-        expr: sum by (cluster, instance) (rate(node_cpu_seconds_total{job="node-exporter", mode!~"idle|iowait|steal"}[3m]))
+        expr: |
+          sum by (cluster, instance) (
+            max by (cluster, instance, cpu, mode) (rate(node_cpu_seconds_total{job="node-exporter", mode!~"idle|iowait|steal"}[3m]))
+          )
       - record: instance:node_network_receive_bytes:rate:sum
-        expr: sum by (cluster, instance) (rate(node_network_receive_bytes_total{job="node-exporter"}[3m]))
+        expr: |
+          sum by (cluster, instance) (
+            max by (cluster, instance, device) (rate(node_network_receive_bytes_total{job="node-exporter"}[3m]))
+          )
       - record: instance:node_network_transmit_bytes:rate:sum
-        expr: sum by (cluster, instance) (rate(node_network_transmit_bytes_total{job="node-exporter"}[3m]))
+        expr: |
+          sum by (cluster, instance) (
+            max by (cluster, instance, device) (rate(node_network_transmit_bytes_total{job="node-exporter"}[3m]))
+          )
       - record: instance:node_cpu:ratio
         expr: avg without (cpu) (sum without (mode) (rate(node_cpu_seconds_total{job="node-exporter", mode!~"idle|iowait|steal"}[5m])))
       - record: cluster:node_cpu:sum_rate5m
-        expr: sum by (cluster) (rate(node_cpu_seconds_total{job="node-exporter", mode!~"idle|iowait|steal"}[5m]))
+        expr: |
+          sum by (cluster) (
+            max by (cluster, instance, cpu, mode) (rate(node_cpu_seconds_total{job="node-exporter", mode!~"idle|iowait|steal"}[5m]))
+          )
       - record: cluster:node_cpu:ratio
-        expr: cluster:node_cpu:sum_rate5m / on (cluster) count by (cluster) (node_cpu_seconds_total{job="node-exporter", mode="idle"})
+        expr: |
+          max by (cluster) (cluster:node_cpu:sum_rate5m)
+            /
+          count by (cluster) (group by (cluster, instance, cpu) (last_over_time(node_cpu_seconds_total{job="node-exporter", mode="idle"}[5m])))
 
   - name: kubelet
     rules:

@@ -56,7 +56,8 @@ groups:
 
   - name: k8sContainerResource
     rules:
-      # The match on `uid` keeps an ended pod apart from its successor of the same name.
+      # The match on `uid` keeps an ended pod apart from its successor of the same name. The sums count a pod once that is
+      # reported on two nodes.
       - record: cluster:namespace:pod_cpu:active:kube_pod_container_resource_requests
         expr: |
           max by (cluster, job, node, namespace, pod, container, resource, unit) (
@@ -65,7 +66,10 @@ groups:
             kube_pod_status_phase{job="kube-state-metrics", phase=~"Pending|Running"} == 1
           )
       - record: namespace_cpu:kube_pod_container_resource_requests:sum
-        expr: sum by (cluster, namespace) (cluster:namespace:pod_cpu:active:kube_pod_container_resource_requests)
+        expr: |
+          sum by (cluster, namespace) (
+            max by (cluster, namespace, pod, container) (cluster:namespace:pod_cpu:active:kube_pod_container_resource_requests)
+          )
       - record: cluster:namespace:pod_cpu:active:kube_pod_container_resource_limits
         expr: |
           max by (cluster, job, node, namespace, pod, container, resource, unit) (
@@ -74,7 +78,10 @@ groups:
             kube_pod_status_phase{job="kube-state-metrics", phase=~"Pending|Running"} == 1
           )
       - record: namespace_cpu:kube_pod_container_resource_limits:sum
-        expr: sum by (cluster, namespace) (cluster:namespace:pod_cpu:active:kube_pod_container_resource_limits)
+        expr: |
+          sum by (cluster, namespace) (
+            max by (cluster, namespace, pod, container) (cluster:namespace:pod_cpu:active:kube_pod_container_resource_limits)
+          )
       - record: cluster:namespace:pod_memory:active:kube_pod_container_resource_requests
         expr: |
           max by (cluster, job, node, namespace, pod, container, resource, unit) (
@@ -83,7 +90,10 @@ groups:
             kube_pod_status_phase{job="kube-state-metrics", phase=~"Pending|Running"} == 1
           )
       - record: namespace_memory:kube_pod_container_resource_requests:sum
-        expr: sum by (cluster, namespace) (cluster:namespace:pod_memory:active:kube_pod_container_resource_requests)
+        expr: |
+          sum by (cluster, namespace) (
+            max by (cluster, namespace, pod, container) (cluster:namespace:pod_memory:active:kube_pod_container_resource_requests)
+          )
       - record: cluster:namespace:pod_memory:active:kube_pod_container_resource_limits
         expr: |
           max by (cluster, job, node, namespace, pod, container, resource, unit) (
@@ -92,7 +102,10 @@ groups:
             kube_pod_status_phase{job="kube-state-metrics", phase=~"Pending|Running"} == 1
           )
       - record: namespace_memory:kube_pod_container_resource_limits:sum
-        expr: sum by (cluster, namespace) (cluster:namespace:pod_memory:active:kube_pod_container_resource_limits)
+        expr: |
+          sum by (cluster, namespace) (
+            max by (cluster, namespace, pod, container) (cluster:namespace:pod_memory:active:kube_pod_container_resource_limits)
+          )
 
   - name: k8sPodOwner
     rules:

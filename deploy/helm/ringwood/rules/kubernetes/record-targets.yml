@@ -2,8 +2,9 @@
 groups:
   - name: clusters
     rules:
-      # When a part of a cluster last answered. It is kept while the part has targets, or else for a day. A part that has never
-      # answered, such as a managed scheduler, has no series, and so no alert.
+      # When a part of a cluster last answered. It is kept while the part has targets, or else for a day. The parts whose `…Down`
+      # alert reads it are kept until their whole cluster has been silent for a day; the chart excepts those that it has switched off.
+      # A part that has never answered, such as a managed scheduler, has no series, and so no alert.
       - record: cluster_job:up:last_success_timestamp_seconds
         expr: |
           max by (cluster, job) (
@@ -12,6 +13,10 @@ groups:
             last_over_time(cluster_job:up:last_success_timestamp_seconds[2h]) > time() - 86400
               or
             last_over_time(cluster_job:up:last_success_timestamp_seconds[2h]) and on (cluster, job) up == 0
+              or
+            last_over_time(cluster_job:up:last_success_timestamp_seconds{job=~"kube-(state-metrics|scheduler|controller-manager|proxy)"}[2h])
+              and on (cluster)
+            last_over_time(cluster_job:up:last_success_timestamp_seconds{job=~"apiserver|kubelet|kube-state-metrics"}[2h]) > time() - 86400
           )
 
   - name: lost-targets
