@@ -5,6 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use promql::{Expr, ParseOptions};
 use serde_json::{Value, json};
 
 use crate::release::{NEW, Release, chart, items, parse, with};
@@ -61,19 +62,40 @@ fn each_alert_has_a_runbook() {
     }
 }
 
+/// Whether no result of an expression depends on series with another value of `cluster`. That label must be the first of its list,
+/// where the chart adds further ones.
+fn keeps_clusters_apart(expression: &Expr) -> bool {
+    let keeps = |labels: &[String], is_listed: bool| {
+        labels.iter().position(|label| label == "cluster") == is_listed.then_some(0)
+    };
+    let is_cluster = |argument: &Expr| matches!(argument, Expr::String(text) if text.value == "cluster");
+    let is_right = match expression {
+        Expr::Aggregation(it) => {
+            keeps(&it.grouping.labels, !it.grouping.without) && !it.param.as_deref().is_some_and(is_cluster)
+        }
+        Expr::Binary(it) => it.matching.as_ref().is_none_or(|matching| keeps(&matching.labels, matching.on)),
+        Expr::Call(it) => match it.function.name {
+            "absent" | "absent_over_time" | "scalar" | "vector" | "info" => false,
+            "label_replace" | "label_join" => !is_cluster(&it.args[1]),
+            _ => true,
+        },
+        _ => true,
+    };
+    is_right && expression.children().all(keeps_clusters_apart)
+}
+
+fn is_divisible(rule: &Value) -> bool {
+    let expression = promql::parse(rule["expr"].as_str().unwrap(), &ParseOptions::default()).unwrap();
+    keeps_clusters_apart(&expression) && rule["labels"]["cluster"].is_null()
+}
+
 #[test]
-fn no_rule_mixes_clusters() {
-    // KubeClusterSilent matches rings, and its scenes cover that.
-    for rule in standard_rules().iter().filter(|rule| name(rule) != "KubeClusterSilent") {
-        let expression = rule["expr"].as_str().unwrap();
-        let pieces: Vec<_> = expression.split('(').collect();
-        for pair in pieces.windows(2) {
-            let mixes = match pair[0].split_whitespace().next_back() {
-                Some("by" | "on") => !pair[1].starts_with("cluster"),
-                Some("sum" | "avg" | "min" | "max" | "count" | "group" | "topk" | "absent" | "scalar") => true,
-                _ => false,
-            };
-            assert!(!mixes, "{expression}");
+fn rules_that_mix_clusters_are_alone_in_their_groups() {
+    let files = fs::read_dir(chart().join("rules/kubernetes")).unwrap().map(|file| file.unwrap().path());
+    for file in files.chain([chart().join("rules/kubernetes.yml")]).map(|path| read(&path)) {
+        for group in items(&file["groups"]).filter(|group| !items(&group["rules"]).all(is_divisible)) {
+            let names: Vec<_> = items(&group["rules"]).map(name).collect();
+            assert!(names == ["Watchdog"] || names == ["KubeClusterSilent"], "{}: {names:?}", group["name"]);
         }
     }
 }

@@ -147,7 +147,9 @@ groups:
       # A target that has left service discovery keeps its labels here for a day. The value is about the time of its last scrape.
       - record: target:lost:timestamp_seconds
         expr: (timestamp(up offset 2m) or target:lost:timestamp_seconds > time() - 86400) unless up
-  - name: kubernetes-alerts
+
+  # It can't be evaluated for each cluster alone, and would keep other rules in its group from that.
+  - name: kubernetes-watchdog
     rules:
       - alert: Watchdog
         expr: vector(1)
@@ -156,6 +158,9 @@ groups:
           summary: "This alert always fires. A receiver that stops getting it knows that no alert arrives."
           runbook: docs/kubernetes-alerts.md#watchdog
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#watchdog"
+
+  - name: kubernetes-alerts
+    rules:
       - alert: TargetsDown
         expr: |
           100 * (1 - avg by (cluster, job, namespace) (up)) > 10

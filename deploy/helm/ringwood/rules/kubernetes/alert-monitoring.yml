@@ -10,13 +10,6 @@ groups:
           summary: Over a tenth of the targets of a job do not respond.
           description: "{{ $value | humanize }}% of the targets of job {{ $labels.job }} cannot be scraped."
           runbook: docs/kubernetes-runbooks/monitoring.md#targetdown
-      - alert: Watchdog
-        expr: vector(1)
-        labels: {severity: none}
-        annotations:
-          summary: This alert always fires.
-          description: "A receiver that stops getting this alert knows that no alert arrives."
-          runbook: docs/kubernetes-runbooks/monitoring.md#watchdog
       - alert: InfoInhibitor
         expr: |
           group by (cluster, namespace) (ALERTS{severity="info"})
@@ -27,6 +20,20 @@ groups:
           summary: A namespace has only alerts of the severity info.
           description: "This alert mutes the info alerts of namespace {{ $labels.namespace }} until a more severe one fires there."
           runbook: docs/kubernetes-runbooks/monitoring.md#infoinhibitor
+
+  # These two can't be evaluated for each cluster alone, and would keep other rules in their groups from that.
+  - name: general.watchdog
+    rules:
+      - alert: Watchdog
+        expr: vector(1)
+        labels: {severity: none}
+        annotations:
+          summary: This alert always fires.
+          description: "A receiver that stops getting this alert knows that no alert arrives."
+          runbook: docs/kubernetes-runbooks/monitoring.md#watchdog
+
+  - name: general.silence
+    rules:
       # RingwoodRingSilent reports a ring without scrapers, and a ring that was removed needs no alert. Series without `cluster` end
       # when the cluster gets a name.
       # `on(cluster)` has no space, so that the chart adds no aggregation labels: the ring's series has those of another cluster.
