@@ -261,3 +261,17 @@ fn kube_state_metrics_reports_scheduling_gates() {
     let version: Vec<u32> = tag.trim_start_matches('v').split('.').map(|part| part.parse().unwrap()).collect();
     assert!(version >= vec![2, 19], "KubePodNotReady needs the reason SchedulingGated, which {tag} lacks");
 }
+
+#[test]
+fn each_alert_names_its_cluster() {
+    for rule in [standard_rules(), legacy_rules()].concat().iter().filter(|rule| rule["alert"].is_string()) {
+        let text = rule["annotations"].get("description").unwrap_or(&rule["annotations"]["summary"]).as_str().unwrap();
+        let names_it = match name(rule) {
+            "Watchdog" => true,
+            "KubeClusterSilent" => text.contains("{{ $labels.cluster }}"),
+            // The series of a single cluster may lack the label.
+            _ => text.starts_with("{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}"),
+        };
+        assert!(names_it, "{}: {text}", name(rule));
+    }
+}

@@ -167,7 +167,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | printf \"%.0f\" }} % of the targets of job {{ $labels.job }} do not respond."
+          summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $value | printf \"%.0f\" }} % of the targets of job {{ $labels.job }} do not respond."
           runbook: docs/kubernetes-alerts.md#targetsdown
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#targetsdown"
       - alert: ObjectsReportedTwice
@@ -176,7 +176,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} instances of kube-state-metrics report the same objects."
+          summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $value }} instances of kube-state-metrics report the same objects."
           runbook: docs/kubernetes-alerts.md#objectsreportedtwice
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#objectsreportedtwice"
       - alert: NodeNotReady
@@ -193,7 +193,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node }} is not ready."
+          summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Node {{ $labels.node }} is not ready."
           runbook: docs/kubernetes-alerts.md#nodenotready
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#nodenotready"
       - alert: NodeDiskFilling
@@ -207,7 +207,7 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.device }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} left, and is full within a day at this rate."
+          summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.device }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} left, and is full within a day at this rate."
           runbook: docs/kubernetes-alerts.md#nodediskfilling
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#nodediskfilling"
       - alert: NodeMemoryExhausted
@@ -215,7 +215,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory: pods will be killed."
+          summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory: pods will be killed."
           runbook: docs/kubernetes-alerts.md#nodememoryexhausted
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#nodememoryexhausted"
       - alert: NodeClockWrong
@@ -227,7 +227,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The clock of {{ $labels.instance }} is wrong, or not synchronised."
+          summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The clock of {{ $labels.instance }} is wrong, or not synchronised."
           runbook: docs/kubernetes-alerts.md#nodeclockwrong
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#nodeclockwrong"
       - alert: PodCrashLooping
@@ -238,7 +238,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Container {{ $labels.container }} of pod {{ $labels.namespace }}/{{ $labels.pod }} ends again and again."
+          summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Container {{ $labels.container }} of pod {{ $labels.namespace }}/{{ $labels.pod }} ends again and again."
           runbook: docs/kubernetes-alerts.md#podcrashlooping
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#podcrashlooping"
       - alert: PodNotReady
@@ -257,7 +257,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Pod {{ $labels.namespace }}/{{ $labels.pod }} does not run."
+          summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Pod {{ $labels.namespace }}/{{ $labels.pod }} does not run."
           runbook: docs/kubernetes-alerts.md#podnotready
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#podnotready"
       - alert: DeploymentReplicasMissing
@@ -274,7 +274,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Deployment {{ $labels.namespace }}/{{ $labels.deployment }} has fewer available pods than it should have."
+          summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Deployment {{ $labels.namespace }}/{{ $labels.deployment }} has fewer available pods than it should have."
           runbook: docs/kubernetes-alerts.md#replicas-are-missing
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#replicas-are-missing"
       - alert: StatefulSetReplicasMissing
@@ -291,7 +291,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "StatefulSet {{ $labels.namespace }}/{{ $labels.statefulset }} has fewer ready pods than it should have."
+          summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}StatefulSet {{ $labels.namespace }}/{{ $labels.statefulset }} has fewer ready pods than it should have."
           runbook: docs/kubernetes-alerts.md#replicas-are-missing
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#replicas-are-missing"
       - alert: DaemonSetPodsMissing
@@ -308,7 +308,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "DaemonSet {{ $labels.namespace }}/{{ $labels.daemonset }} does not run on all its nodes."
+          summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}DaemonSet {{ $labels.namespace }}/{{ $labels.daemonset }} does not run on all its nodes."
           runbook: docs/kubernetes-alerts.md#replicas-are-missing
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#replicas-are-missing"
       - alert: JobFailed
@@ -321,7 +321,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Job {{ $labels.namespace }}/{{ $labels.job_name }} has failed."
+          summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Job {{ $labels.namespace }}/{{ $labels.job_name }} has failed."
           runbook: docs/kubernetes-alerts.md#jobfailed
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#jobfailed"
       - alert: VolumeFilling
@@ -334,7 +334,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "Volume {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} left, and is full within four days at this rate."
+          summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Volume {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} left, and is full within four days at this rate."
           runbook: docs/kubernetes-alerts.md#volumefilling
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#volumefilling"
       - alert: ApiServerErrors
@@ -344,6 +344,6 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "The API server answers {{ $value | humanizePercentage }} of all requests with errors."
+          summary: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The API server answers {{ $value | humanizePercentage }} of all requests with errors."
           runbook: docs/kubernetes-alerts.md#apiservererrors
           runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#apiservererrors"

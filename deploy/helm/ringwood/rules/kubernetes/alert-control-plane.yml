@@ -12,7 +12,7 @@ groups:
         labels: {severity: critical, long: "1h", short: "5m"}
         annotations:
           summary: Too many requests to the API server fail or are slow.
-          description: "The shares of bad reads and bad writes add up to {{ $value | humanizePercentage }}. The objective allows 1%."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The shares of bad reads and bad writes add up to {{ $value | humanizePercentage }}. The objective allows 1%."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeapierrorbudgetburn
       - alert: KubeAPIErrorBudgetBurn
         expr: |
@@ -25,7 +25,7 @@ groups:
         labels: {severity: critical, long: "6h", short: "30m"}
         annotations:
           summary: Too many requests to the API server fail or are slow.
-          description: "The shares of bad reads and bad writes add up to {{ $value | humanizePercentage }}. The objective allows 1%."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The shares of bad reads and bad writes add up to {{ $value | humanizePercentage }}. The objective allows 1%."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeapierrorbudgetburn
       - alert: KubeAPIErrorBudgetBurn
         expr: |
@@ -38,7 +38,7 @@ groups:
         labels: {severity: warning, long: "1d", short: "2h"}
         annotations:
           summary: Too many requests to the API server fail or are slow.
-          description: "The shares of bad reads and bad writes add up to {{ $value | humanizePercentage }}. The objective allows 1%."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The shares of bad reads and bad writes add up to {{ $value | humanizePercentage }}. The objective allows 1%."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeapierrorbudgetburn
       - alert: KubeAPIErrorBudgetBurn
         expr: |
@@ -51,7 +51,7 @@ groups:
         labels: {severity: warning, long: "3d", short: "6h"}
         annotations:
           summary: Too many requests to the API server fail or are slow.
-          description: "The shares of bad reads and bad writes add up to {{ $value | humanizePercentage }}. The objective allows 1%."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The shares of bad reads and bad writes add up to {{ $value | humanizePercentage }}. The objective allows 1%."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeapierrorbudgetburn
 
   - name: kubernetesSystem.apiserver
@@ -65,7 +65,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A client of the API server has a certificate that expires soon.
-          description: "A client of {{ $labels.instance }} has a certificate that is valid for about {{ $value | humanizeDuration }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}A client of {{ $labels.instance }} has a certificate that is valid for about {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeclientcertificateexpiration
       - alert: KubeClientCertificateExpiration
         expr: |
@@ -76,7 +76,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A client of the API server has a certificate that expires soon.
-          description: "A client of {{ $labels.instance }} has a certificate that is valid for about {{ $value | humanizeDuration }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}A client of {{ $labels.instance }} has a certificate that is valid for about {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeclientcertificateexpiration
       - alert: KubeClientErrors
         expr: |
@@ -88,7 +88,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Requests that the API server makes itself fail.
-          description: "{{ $value | humanizePercentage }} of the requests from {{ $labels.instance }} get a server error."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $value | humanizePercentage }} of the requests from {{ $labels.instance }} get a server error."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeclienterrors
       - alert: KubeAggregatedAPIErrors
         expr: sum by (cluster, job, instance, name, reason) (increase(aggregator_unavailable_apiservice_total{job="apiserver"}[3m])) > 0
@@ -96,7 +96,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: An aggregated API keeps becoming unavailable.
-          description: "{{ $labels.name }} repeatedly fails the checks of {{ $labels.instance }} with {{ $labels.reason }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.name }} repeatedly fails the checks of {{ $labels.instance }} with {{ $labels.reason }}."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeaggregatedapierrors
       - alert: KubeAggregatedAPIDown
         expr: |
@@ -115,7 +115,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: An aggregated API is unavailable.
-          description: "{{ $labels.name }} was unavailable for {{ $value | humanizePercentage }} of the last ten minutes."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.name }} was unavailable for {{ $value | humanizePercentage }} of the last ten minutes."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeaggregatedapidown
       # One terminated request for four served ones is a fifth of all.
       - alert: KubeAPITerminatedRequests
@@ -128,7 +128,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The API server terminates over a fifth of its requests.
-          description: "The API server terminates {{ $value | humanize }} requests for each one that it serves."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The API server terminates {{ $value | humanize }} requests for each one that it serves."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeapiterminatedrequests
       - alert: KubeVersionMismatch
         expr: |
@@ -144,7 +144,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Parts of a cluster run different minor versions of Kubernetes.
-          description: "The cluster runs {{ $value | humanize }} minor versions."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The cluster runs {{ $value | humanize }} minor versions."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeversionmismatch
       - alert: KubeAPIDown
         expr: |
@@ -155,7 +155,7 @@ groups:
         labels: {severity: critical, job: apiserver}
         annotations:
           summary: No API server of a cluster responds.
-          description: "Job apiserver has no target that responds, while the cluster still sends samples."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Job apiserver has no target that responds, while the cluster still sends samples."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeapidown
       - alert: KubeAPIInstanceUnreachable
         expr: up{job="apiserver"} == 0 and on (cluster) max_over_time(up{job="apiserver"}[5m]) == 1
@@ -163,7 +163,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: One API server does not respond, while others do.
-          description: "The API server at {{ $labels.instance }} cannot be scraped."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The API server at {{ $labels.instance }} cannot be scraped."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeapiinstanceunreachable
 
   - name: kubeControllerManager
@@ -179,7 +179,7 @@ groups:
         labels: {severity: critical, job: kube-controller-manager}
         annotations:
           summary: No controller manager of a cluster responds.
-          description: "Job kube-controller-manager has no target that responds, while the cluster still sends samples."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Job kube-controller-manager has no target that responds, while the cluster still sends samples."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubecontrollermanagerdown
       - alert: KubeControllerManagerInstanceUnreachable
         expr: up{job="kube-controller-manager"} == 0 and on (cluster) max_over_time(up{job="kube-controller-manager"}[5m]) == 1
@@ -187,7 +187,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: One controller manager does not respond, while others do.
-          description: "The controller manager at {{ $labels.instance }} cannot be scraped."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The controller manager at {{ $labels.instance }} cannot be scraped."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubecontrollermanagerinstanceunreachable
 
   - name: kubeSchedulerAlerting
@@ -203,7 +203,7 @@ groups:
         labels: {severity: critical, job: kube-scheduler}
         annotations:
           summary: No scheduler of a cluster responds.
-          description: "Job kube-scheduler has no target that responds, while the cluster still sends samples."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Job kube-scheduler has no target that responds, while the cluster still sends samples."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeschedulerdown
       - alert: KubeSchedulerInstanceUnreachable
         expr: up{job="kube-scheduler"} == 0 and on (cluster) max_over_time(up{job="kube-scheduler"}[5m]) == 1
@@ -211,7 +211,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: One scheduler does not respond, while others do.
-          description: "The scheduler at {{ $labels.instance }} cannot be scraped."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The scheduler at {{ $labels.instance }} cannot be scraped."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeschedulerinstanceunreachable
 
   - name: kubeProxy
@@ -227,7 +227,7 @@ groups:
         labels: {severity: critical, job: kube-proxy}
         annotations:
           summary: No kube-proxy of a cluster responds.
-          description: "Job kube-proxy has no target that responds, while the cluster still sends samples."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Job kube-proxy has no target that responds, while the cluster still sends samples."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeproxydown
       - alert: KubeProxyInstanceUnreachable
         expr: up{job="kube-proxy"} == 0 and on (cluster) max_over_time(up{job="kube-proxy"}[5m]) == 1
@@ -235,7 +235,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: One kube-proxy does not respond, while others do.
-          description: "The kube-proxy at {{ $labels.instance }} cannot be scraped."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The kube-proxy at {{ $labels.instance }} cannot be scraped."
           runbook: docs/kubernetes-runbooks/control-plane.md#kubeproxyinstanceunreachable
 
   - name: etcd
@@ -253,7 +253,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Members of etcd are down.
-          description: "{{ $value | humanize }} members of {{ $labels.job }} do not answer scrapes or their peers."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $value | humanize }} members of {{ $labels.job }} do not answer scrapes or their peers."
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdmembersdown
       - alert: etcdInsufficientMembers
         expr: |
@@ -264,7 +264,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No majority of etcd responds.
-          description: "Only {{ $value | humanizePercentage }} of the members of {{ $labels.job }} respond."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Only {{ $value | humanizePercentage }} of the members of {{ $labels.job }} respond."
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdinsufficientmembers
       - alert: etcdHighNumberOfLeaderChanges
         expr: max by (cluster, job, namespace, service, endpoint) (increase(etcd_server_leader_changes_seen_total{job=~".*etcd.*"}[15m])) >= 4
@@ -272,7 +272,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: etcd often elects a new leader.
-          description: "{{ $labels.job }} had {{ $value | humanize }} elections in 15 minutes."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.job }} had {{ $value | humanize }} elections in 15 minutes."
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdhighnumberofleaderchanges
       # The last value would do for a failed scrape, but a member may lose its leader as it shuts down.
       - alert: etcdNoLeader
@@ -281,7 +281,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A member of etcd has no leader.
-          description: "{{ $labels.instance }} cannot serve requests, because it knows no leader."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.instance }} cannot serve requests, because it knows no leader."
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdnoleader
       - alert: etcdHighNumberOfFailedGRPCRequests
         expr: |
@@ -299,7 +299,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Requests to etcd fail.
-          description: "{{ $value | humanizePercentage }} of the calls of {{ $labels.grpc_method }} on {{ $labels.instance }} fail."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $value | humanizePercentage }} of the calls of {{ $labels.grpc_method }} on {{ $labels.instance }} fail."
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdhighnumberoffailedgrpcrequests
       - alert: etcdHighNumberOfFailedGRPCRequests
         expr: |
@@ -317,7 +317,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Requests to etcd fail.
-          description: "{{ $value | humanizePercentage }} of the calls of {{ $labels.grpc_method }} on {{ $labels.instance }} fail."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $value | humanizePercentage }} of the calls of {{ $labels.grpc_method }} on {{ $labels.instance }} fail."
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdhighnumberoffailedgrpcrequests
       - alert: etcdGRPCRequestsSlow
         expr: |
@@ -328,7 +328,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Requests to etcd are slow.
-          description: "The 99th percentile of {{ $labels.grpc_method }} on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The 99th percentile of {{ $labels.grpc_method }} on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdgrpcrequestsslow
       - alert: etcdMemberCommunicationSlow
         expr: |
@@ -339,7 +339,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The network between members of etcd is slow.
-          description: "The 99th percentile of round trips from {{ $labels.instance }} to {{ $labels.To }} is {{ $value | humanizeDuration }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The 99th percentile of round trips from {{ $labels.instance }} to {{ $labels.To }} is {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdmembercommunicationslow
       - alert: etcdHighNumberOfFailedProposals
         expr: rate(etcd_server_proposals_failed_total{job=~".*etcd.*"}[15m]) > 5
@@ -347,7 +347,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: etcd fails to commit writes.
-          description: "{{ $value | humanize }} proposals fail each second on {{ $labels.instance }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $value | humanize }} proposals fail each second on {{ $labels.instance }}."
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdhighnumberoffailedproposals
       - alert: etcdHighFsyncDurations
         expr: |
@@ -358,7 +358,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: etcd is slow to sync its log.
-          description: "The 99th percentile of log syncs on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The 99th percentile of log syncs on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdhighfsyncdurations
       - alert: etcdHighFsyncDurations
         expr: |
@@ -369,7 +369,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: etcd is slow to sync its log.
-          description: "The 99th percentile of log syncs on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The 99th percentile of log syncs on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdhighfsyncdurations
       - alert: etcdHighCommitDurations
         expr: |
@@ -380,7 +380,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: etcd is slow to write its database.
-          description: "The 99th percentile of commits on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The 99th percentile of commits on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdhighcommitdurations
       - alert: etcdDatabaseQuotaLowSpace
         expr: |
@@ -391,7 +391,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The database of etcd is almost full.
-          description: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota."
           runbook: docs/kubernetes-runbooks/control-plane.md#etcddatabasequotalowspace
       - alert: etcdExcessiveDatabaseGrowth
         expr: |
@@ -403,7 +403,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The database of etcd is full within four hours.
-          description: "At this rate, {{ $labels.instance }} needs {{ $value | humanizePercentage }} of its quota in four hours."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}At this rate, {{ $labels.instance }} needs {{ $value | humanizePercentage }} of its quota in four hours."
           runbook: docs/kubernetes-runbooks/control-plane.md#etcdexcessivedatabasegrowth
       - alert: etcdDatabaseHighFragmentationRatio
         expr: |
@@ -415,5 +415,5 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Over half of the database file of etcd is unused.
-          description: "{{ $labels.instance }} uses only {{ $value | humanizePercentage }} of its file."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.instance }} uses only {{ $value | humanizePercentage }} of its file."
           runbook: docs/kubernetes-runbooks/control-plane.md#etcddatabasehighfragmentationratio

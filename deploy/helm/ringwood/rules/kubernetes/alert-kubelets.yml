@@ -17,7 +17,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A node is not ready.
-          description: "Node {{ $labels.node }} is not ready, and is not cordoned."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Node {{ $labels.node }} is not ready, and is not cordoned."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubenodenotready
       - alert: KubeNodePressure
         expr: |
@@ -34,7 +34,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: A node is short of memory, disk or process IDs.
-          description: "Node {{ $labels.node }} reports {{ $labels.condition }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Node {{ $labels.node }} reports {{ $labels.condition }}."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubenodepressure
       - alert: KubeNodeUnreachable
         expr: |
@@ -53,7 +53,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A node has stopped reporting.
-          description: "The control plane gets no heartbeat from node {{ $labels.node }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The control plane gets no heartbeat from node {{ $labels.node }}."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubenodeunreachable
       - alert: KubeNodeReadinessFlapping
         expr: |
@@ -66,7 +66,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A node keeps changing between ready and not ready.
-          description: "The readiness of node {{ $labels.node }} changed {{ $value | humanize }} times in 15 minutes."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The readiness of node {{ $labels.node }} changed {{ $value | humanize }} times in 15 minutes."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubenodereadinessflapping
       # A node for exactly one pod, as on Fargate, is always full.
       - alert: KubeletTooManyPods
@@ -85,7 +85,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: A node is near its limit of pods.
-          description: "Node {{ $labels.node }} runs {{ $value | humanizePercentage }} of the pods that it may have."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Node {{ $labels.node }} runs {{ $value | humanizePercentage }} of the pods that it may have."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubelettoomanypods
       # The counter appears with the first eviction, which `increase` cannot see.
       - alert: KubeNodeEviction
@@ -102,7 +102,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: A node evicts pods.
-          description: "Node {{ $labels.node }} has evicted pods because of {{ $labels.eviction_signal }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Node {{ $labels.node }} has evicted pods because of {{ $labels.eviction_signal }}."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubenodeeviction
       - alert: KubeletPlegDurationHigh
         expr: |
@@ -113,7 +113,7 @@ groups:
         labels: {severity: warning, quantile: "0.99"}
         annotations:
           summary: A kubelet is slow to list its containers.
-          description: "The 99th percentile of container listings on node {{ $labels.node }} is {{ $value | humanizeDuration }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The 99th percentile of container listings on node {{ $labels.node }} is {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletplegdurationhigh
       - alert: KubeletPodStartUpLatencyHigh
         expr: |
@@ -124,21 +124,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A kubelet is slow to start pods.
-          description: "The 99th percentile of pod syncs on node {{ $labels.node }} is {{ $value | humanizeDuration }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The 99th percentile of pod syncs on node {{ $labels.node }} is {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletpodstartuplatencyhigh
       - alert: KubeletClientCertificateExpiration
         expr: last_over_time(kubelet_certificate_manager_client_ttl_seconds{job="kubelet"}[5m]) < 604800
         labels: {severity: warning}
         annotations:
           summary: The client certificate of a kubelet expires soon.
-          description: "The client certificate of node {{ $labels.node }} is valid for another {{ $value | humanizeDuration }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The client certificate of node {{ $labels.node }} is valid for another {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletclientcertificateexpiration
       - alert: KubeletClientCertificateExpiration
         expr: last_over_time(kubelet_certificate_manager_client_ttl_seconds{job="kubelet"}[5m]) < 86400
         labels: {severity: critical}
         annotations:
           summary: The client certificate of a kubelet expires soon.
-          description: "The client certificate of node {{ $labels.node }} is valid for another {{ $value | humanizeDuration }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The client certificate of node {{ $labels.node }} is valid for another {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletclientcertificateexpiration
       - alert: KubeletClientCertificateRenewalErrors
         expr: increase(kubelet_certificate_manager_client_expiration_renew_errors{job="kubelet"}[5m]) > 0
@@ -146,21 +146,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A kubelet cannot renew its client certificate.
-          description: "Renewals of the client certificate of node {{ $labels.node }} keep failing."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Renewals of the client certificate of node {{ $labels.node }} keep failing."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletclientcertificaterenewalerrors
       - alert: KubeletServerCertificateExpiration
         expr: last_over_time(kubelet_certificate_manager_server_ttl_seconds{job="kubelet"}[5m]) < 604800
         labels: {severity: warning}
         annotations:
           summary: The server certificate of a kubelet expires soon.
-          description: "The server certificate of node {{ $labels.node }} is valid for another {{ $value | humanizeDuration }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The server certificate of node {{ $labels.node }} is valid for another {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletservercertificateexpiration
       - alert: KubeletServerCertificateExpiration
         expr: last_over_time(kubelet_certificate_manager_server_ttl_seconds{job="kubelet"}[5m]) < 86400
         labels: {severity: critical}
         annotations:
           summary: The server certificate of a kubelet expires soon.
-          description: "The server certificate of node {{ $labels.node }} is valid for another {{ $value | humanizeDuration }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The server certificate of node {{ $labels.node }} is valid for another {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletservercertificateexpiration
       - alert: KubeletServerCertificateRenewalErrors
         expr: increase(kubelet_server_expiration_renew_errors{job="kubelet"}[5m]) > 0
@@ -168,7 +168,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A kubelet cannot renew its server certificate.
-          description: "Renewals of the server certificate of node {{ $labels.node }} keep failing."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Renewals of the server certificate of node {{ $labels.node }} keep failing."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletservercertificaterenewalerrors
       - alert: KubeletDown
         expr: |
@@ -179,7 +179,7 @@ groups:
         labels: {severity: critical, job: kubelet}
         annotations:
           summary: No kubelet of a cluster responds.
-          description: "Job kubelet has no target that responds, while the cluster still sends samples."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Job kubelet has no target that responds, while the cluster still sends samples."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletdown
       - alert: KubeletInstanceUnreachable
         expr: up{job="kubelet", metrics_path="/metrics"} == 0 and on (cluster) max_over_time(up{job="kubelet"}[5m]) == 1
@@ -187,5 +187,5 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: One kubelet does not respond, while others do.
-          description: "The kubelet at {{ $labels.instance }} cannot be scraped."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The kubelet at {{ $labels.instance }} cannot be scraped."
           runbook: docs/kubernetes-runbooks/kubelets.md#kubeletinstanceunreachable

@@ -8,7 +8,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Over a tenth of the targets of a job do not respond.
-          description: "{{ $value | humanize }}% of the targets of job {{ $labels.job }} cannot be scraped."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $value | humanize }}% of the targets of job {{ $labels.job }} cannot be scraped."
           runbook: docs/kubernetes-runbooks/monitoring.md#targetdown
       - alert: InfoInhibitor
         expr: |
@@ -18,7 +18,7 @@ groups:
         labels: {severity: none}
         annotations:
           summary: A namespace has only alerts of the severity info.
-          description: "This alert mutes the info alerts of namespace {{ $labels.namespace }} until a more severe one fires there."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}This alert mutes the info alerts of namespace {{ $labels.namespace }} until a more severe one fires there."
           runbook: docs/kubernetes-runbooks/monitoring.md#infoinhibitor
 
   # These two can't be evaluated for each cluster alone, and would keep other rules in their groups from that.
@@ -71,7 +71,7 @@ groups:
         labels: {severity: critical, job: kube-state-metrics}
         annotations:
           summary: No kube-state-metrics of a cluster responds.
-          description: "Job kube-state-metrics has no target that responds, while the cluster still sends samples."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Job kube-state-metrics has no target that responds, while the cluster still sends samples."
           runbook: docs/kubernetes-runbooks/monitoring.md#kubestatemetricsdown
       - alert: KubeStateMetricsListErrors
         expr: |
@@ -83,7 +83,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: kube-state-metrics cannot list some objects.
-          description: "{{ $value | humanizePercentage }} of its list requests fail, so its metrics may be missing or old."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $value | humanizePercentage }} of its list requests fail, so its metrics may be missing or old."
           runbook: docs/kubernetes-runbooks/monitoring.md#kubestatemetricslisterrors
       - alert: KubeStateMetricsWatchErrors
         expr: |
@@ -95,7 +95,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: kube-state-metrics cannot watch some objects.
-          description: "{{ $value | humanizePercentage }} of its watch requests fail, so its metrics may be missing or old."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $value | humanizePercentage }} of its watch requests fail, so its metrics may be missing or old."
           runbook: docs/kubernetes-runbooks/monitoring.md#kubestatemetricswatcherrors
       - alert: KubeStateMetricsShardingMismatch
         expr: |
@@ -106,7 +106,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The shards of kube-state-metrics disagree about their number.
-          description: "Only some pods expect {{ $value | humanize }} shards, so objects are reported twice or not at all."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Only some pods expect {{ $value | humanize }} shards, so objects are reported twice or not at all."
           runbook: docs/kubernetes-runbooks/monitoring.md#kubestatemetricsshardingmismatch
       - alert: KubeStateMetricsShardsMissing
         expr: |
@@ -120,7 +120,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Shards of kube-state-metrics are missing.
-          description: "The objects of {{ $value | humanize }} shards are not reported."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The objects of {{ $value | humanize }} shards are not reported."
           runbook: docs/kubernetes-runbooks/monitoring.md#kubestatemetricsshardsmissing
 
   - name: alertmanager
@@ -131,7 +131,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: An Alertmanager cannot load its configuration.
-          description: "{{ $labels.namespace }}/{{ $labels.pod }} runs with its previous configuration."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.namespace }}/{{ $labels.pod }} runs with its previous configuration."
           runbook: docs/kubernetes-runbooks/monitoring.md#alertmanagerfailedreload
       - alert: AlertmanagerMembersInconsistent
         expr: |
@@ -144,7 +144,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: An Alertmanager does not know all its peers.
-          description: "{{ $labels.namespace }}/{{ $labels.pod }} knows only {{ $value | humanize }} members."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.namespace }}/{{ $labels.pod }} knows only {{ $value | humanize }} members."
           runbook: docs/kubernetes-runbooks/monitoring.md#alertmanagermembersinconsistent
       - alert: AlertmanagerClusterFailedPeers
         expr: last_over_time(alertmanager_cluster_failed_peers{job=~".*alertmanager"}[5m]) >= 1
@@ -152,7 +152,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: An Alertmanager cannot reach a former peer.
-          description: "{{ $labels.namespace }}/{{ $labels.pod }} has {{ $value | humanize }} failed peers."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.namespace }}/{{ $labels.pod }} has {{ $value | humanize }} failed peers."
           runbook: docs/kubernetes-runbooks/monitoring.md#alertmanagerclusterfailedpeers
       - alert: AlertmanagerFailedToSendAlerts
         expr: |
@@ -164,7 +164,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: An Alertmanager fails to send notifications.
-          description: "{{ $value | humanizePercentage }} of the notifications of {{ $labels.namespace }}/{{ $labels.pod }} to {{ $labels.integration }} fail."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $value | humanizePercentage }} of the notifications of {{ $labels.namespace }}/{{ $labels.pod }} to {{ $labels.integration }} fail."
           runbook: docs/kubernetes-runbooks/monitoring.md#alertmanagerfailedtosendalerts
       - alert: AlertmanagerClusterFailedToSendAlerts
         expr: |
@@ -181,7 +181,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: All Alertmanagers fail to send notifications.
-          description: "At least {{ $value | humanizePercentage }} of the notifications to {{ $labels.integration }} fail on each Alertmanager that sends any."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}At least {{ $value | humanizePercentage }} of the notifications to {{ $labels.integration }} fail on each Alertmanager that sends any."
           runbook: docs/kubernetes-runbooks/monitoring.md#alertmanagerclusterfailedtosendalerts
       - alert: AlertmanagerConfigInconsistent
         expr: |
@@ -192,7 +192,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Alertmanagers have different configurations.
-          description: "The Alertmanagers in {{ $labels.namespace }} may route the same alert differently."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The Alertmanagers in {{ $labels.namespace }} may route the same alert differently."
           runbook: docs/kubernetes-runbooks/monitoring.md#alertmanagerconfiginconsistent
       - alert: AlertmanagerClusterDown
         expr: |
@@ -205,7 +205,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: At least half of the Alertmanagers are down.
-          description: "{{ $value | humanizePercentage }} of the Alertmanagers in {{ $labels.namespace }} do not respond."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $value | humanizePercentage }} of the Alertmanagers in {{ $labels.namespace }} do not respond."
           runbook: docs/kubernetes-runbooks/monitoring.md#alertmanagerclusterdown
       - alert: AlertmanagerClusterCrashlooping
         expr: |
@@ -216,7 +216,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: At least half of the Alertmanagers keep restarting.
-          description: "{{ $value | humanizePercentage }} of the Alertmanagers in {{ $labels.namespace }} restarted five times or more in ten minutes."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $value | humanizePercentage }} of the Alertmanagers in {{ $labels.namespace }} restarted five times or more in ten minutes."
           runbook: docs/kubernetes-runbooks/monitoring.md#alertmanagerclustercrashlooping
 
   - name: configReloaders
@@ -227,7 +227,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A sidecar of prometheus-operator cannot reload its process.
-          description: "Changes of the configuration do not reach pod {{ $labels.namespace }}/{{ $labels.pod }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Changes of the configuration do not reach pod {{ $labels.namespace }}/{{ $labels.pod }}."
           runbook: docs/kubernetes-runbooks/monitoring.md#configreloadersidecarerrors
 
   - name: prometheusOperator
@@ -238,7 +238,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Some monitors are invalid.
-          description: "The targets of {{ $value | humanize }} monitors are not scraped."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The targets of {{ $value | humanize }} monitors are not scraped."
           runbook: docs/kubernetes-runbooks/monitoring.md#ringwoodmonitorsrejected
 
   - name: prometheus
@@ -256,7 +256,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Service discovery keeps failing.
-          description: "Scrapers cannot refresh their targets, or discover invalid ones."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Scrapers cannot refresh their targets, or discover invalid ones."
           runbook: docs/kubernetes-runbooks/monitoring.md#ringwooddiscoveryfailing
       - alert: RingwoodScrapeLimitHit
         expr: |
@@ -273,7 +273,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Scrapes fail because of a limit.
-          description: "Some targets exceed a limit of samples, labels, targets or body size."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Some targets exceed a limit of samples, labels, targets or body size."
           runbook: docs/kubernetes-runbooks/monitoring.md#ringwoodscrapelimithit
       - alert: RingwoodSamplesRejected
         expr: |
@@ -286,7 +286,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Scraped samples are rejected for their timestamps.
-          description: "Some samples repeat a timestamp, or are older than the newest one of their series."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Some samples repeat a timestamp, or are older than the newest one of their series."
           runbook: docs/kubernetes-runbooks/monitoring.md#ringwoodsamplesrejected
       - alert: RingwoodRemoteWriteFailing
         expr: |
@@ -298,7 +298,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A remote write endpoint refuses samples.
-          description: "{{ $labels.remote_name }} refuses {{ $value | humanizePercentage }} of the samples."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.remote_name }} refuses {{ $value | humanizePercentage }} of the samples."
           runbook: docs/kubernetes-runbooks/monitoring.md#ringwoodremotewritefailing
       - alert: RingwoodRemoteWriteBehind
         expr: |
@@ -311,7 +311,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Remote write is over two minutes behind.
-          description: "{{ $labels.remote_name }} lacks the samples of the last {{ $value | humanizeDuration }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.remote_name }} lacks the samples of the last {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/monitoring.md#ringwoodremotewritebehind
       - alert: RingwoodQueryLoadHigh
         expr: |
@@ -323,7 +323,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A querier is near its limit of concurrent queries.
-          description: "{{ $labels.instance }} runs {{ $value | humanizePercentage }} of the queries that it may run at once."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.instance }} runs {{ $value | humanizePercentage }} of the queries that it may run at once."
           runbook: docs/kubernetes-runbooks/monitoring.md#ringwoodqueryloadhigh
 
   - name: prometheus.store
@@ -344,7 +344,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The volume with Ringwood's history is filling up.
-          description: "Claim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} of its space left, and is full within days at this rate."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Claim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} of its space left, and is full within days at this rate."
           runbook: docs/kubernetes-runbooks/monitoring.md#ringwoodstorefilling
       - alert: RingwoodStoreFilling
         expr: |
@@ -361,5 +361,5 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The volume with Ringwood's history is filling up.
-          description: "Claim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} of its space left, and is full within days at this rate."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Claim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} of its space left, and is full within days at this rate."
           runbook: docs/kubernetes-runbooks/monitoring.md#ringwoodstorefilling

@@ -15,7 +15,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A file system is running out of space.
-          description: "{{ $labels.mountpoint }} ({{ $labels.device }}) on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its space left."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.mountpoint }} ({{ $labels.device }}) on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its space left."
           runbook: docs/kubernetes-runbooks/nodes.md#nodefilesystemspacefillingup
       - alert: NodeFilesystemSpaceFillingUp
         expr: |
@@ -30,7 +30,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A file system is running out of space.
-          description: "{{ $labels.mountpoint }} ({{ $labels.device }}) on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its space left."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.mountpoint }} ({{ $labels.device }}) on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its space left."
           runbook: docs/kubernetes-runbooks/nodes.md#nodefilesystemspacefillingup
       - alert: NodeFilesystemAlmostOutOfSpace
         expr: |
@@ -43,7 +43,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A file system has almost no space left.
-          description: "{{ $labels.mountpoint }} ({{ $labels.device }}) on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its space left."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.mountpoint }} ({{ $labels.device }}) on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its space left."
           runbook: docs/kubernetes-runbooks/nodes.md#nodefilesystemalmostoutofspace
       - alert: NodeFilesystemAlmostOutOfSpace
         expr: |
@@ -56,7 +56,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A file system has almost no space left.
-          description: "{{ $labels.mountpoint }} ({{ $labels.device }}) on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its space left."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.mountpoint }} ({{ $labels.device }}) on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its space left."
           runbook: docs/kubernetes-runbooks/nodes.md#nodefilesystemalmostoutofspace
       - alert: NodeFilesystemFilesFillingUp
         expr: |
@@ -71,7 +71,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A file system is running out of inodes.
-          description: "{{ $labels.mountpoint }} ({{ $labels.device }}) on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its inodes left."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.mountpoint }} ({{ $labels.device }}) on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its inodes left."
           runbook: docs/kubernetes-runbooks/nodes.md#nodefilesystemfilesfillingup
       - alert: NodeFilesystemFilesFillingUp
         expr: |
@@ -86,7 +86,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A file system is running out of inodes.
-          description: "{{ $labels.mountpoint }} ({{ $labels.device }}) on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its inodes left."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.mountpoint }} ({{ $labels.device }}) on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its inodes left."
           runbook: docs/kubernetes-runbooks/nodes.md#nodefilesystemfilesfillingup
       - alert: NodeFilesystemAlmostOutOfFiles
         expr: |
@@ -99,7 +99,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A file system has almost no inodes left.
-          description: "{{ $labels.mountpoint }} ({{ $labels.device }}) on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its inodes left."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.mountpoint }} ({{ $labels.device }}) on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its inodes left."
           runbook: docs/kubernetes-runbooks/nodes.md#nodefilesystemalmostoutoffiles
       - alert: NodeFilesystemAlmostOutOfFiles
         expr: |
@@ -112,7 +112,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A file system has almost no inodes left.
-          description: "{{ $labels.mountpoint }} ({{ $labels.device }}) on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its inodes left."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.mountpoint }} ({{ $labels.device }}) on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its inodes left."
           runbook: docs/kubernetes-runbooks/nodes.md#nodefilesystemalmostoutoffiles
       - alert: NodeNetworkReceiveErrs
         expr: |
@@ -124,7 +124,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A network interface has errors in received packets.
-          description: "{{ $labels.device }} on {{ $labels.instance }} has errors in {{ $value | humanizePercentage }} of the received packets."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.device }} on {{ $labels.instance }} has errors in {{ $value | humanizePercentage }} of the received packets."
           runbook: docs/kubernetes-runbooks/nodes.md#nodenetworkreceiveerrs
       - alert: NodeNetworkTransmitErrs
         expr: |
@@ -136,7 +136,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A network interface has errors in sent packets.
-          description: "{{ $labels.device }} on {{ $labels.instance }} has errors in {{ $value | humanizePercentage }} of the sent packets."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.device }} on {{ $labels.instance }} has errors in {{ $value | humanizePercentage }} of the sent packets."
           runbook: docs/kubernetes-runbooks/nodes.md#nodenetworktransmiterrs
       - alert: NodeHighNumberConntrackEntriesUsed
         expr: |
@@ -146,14 +146,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The connection tracking table is filling up.
-          description: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its conntrack entries."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its conntrack entries."
           runbook: docs/kubernetes-runbooks/nodes.md#nodehighnumberconntrackentriesused
       - alert: NodeTextFileCollectorScrapeError
         expr: last_over_time(node_textfile_scrape_error{job="node-exporter"}[5m]) > 0
         labels: {severity: warning}
         annotations:
           summary: node-exporter cannot read a text file.
-          description: "The metrics of a text file on {{ $labels.instance }} are missing."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The metrics of a text file on {{ $labels.instance }} are missing."
           runbook: docs/kubernetes-runbooks/nodes.md#nodetextfilecollectorscrapeerror
       - alert: NodeClockSkewDetected
         expr: |
@@ -164,7 +164,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A clock is wrong, and is not being corrected.
-          description: "The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/nodes.md#nodeclockskewdetected
       - alert: NodeClockNotSynchronising
         expr: |
@@ -175,7 +175,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A clock has no time source.
-          description: "The clock of {{ $labels.instance }} is not synchronized."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The clock of {{ $labels.instance }} is not synchronized."
           runbook: docs/kubernetes-runbooks/nodes.md#nodeclocknotsynchronising
       - alert: NodeRAIDDegraded
         expr: |
@@ -186,14 +186,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A RAID array lacks disks.
-          description: "{{ $labels.device }} on {{ $labels.instance }} lacks {{ $value | humanize }} active disks."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.device }} on {{ $labels.instance }} lacks {{ $value | humanize }} active disks."
           runbook: docs/kubernetes-runbooks/nodes.md#noderaiddegraded
       - alert: NodeRAIDDiskFailure
         expr: last_over_time(node_md_disks{job="node-exporter", state="failed"}[5m]) >= 1
         labels: {severity: warning}
         annotations:
           summary: A disk of a RAID array has failed.
-          description: "{{ $labels.device }} on {{ $labels.instance }} has {{ $value | humanize }} failed disks."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.device }} on {{ $labels.instance }} has {{ $value | humanize }} failed disks."
           runbook: docs/kubernetes-runbooks/nodes.md#noderaiddiskfailure
       - alert: NodeFileDescriptorLimit
         expr: |
@@ -204,7 +204,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A machine is running out of file descriptors.
-          description: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of the kernel's file descriptors."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.instance }} uses {{ $value | humanizePercentage }} of the kernel's file descriptors."
           runbook: docs/kubernetes-runbooks/nodes.md#nodefiledescriptorlimit
       - alert: NodeFileDescriptorLimit
         expr: |
@@ -215,7 +215,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A machine is running out of file descriptors.
-          description: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of the kernel's file descriptors."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.instance }} uses {{ $value | humanizePercentage }} of the kernel's file descriptors."
           runbook: docs/kubernetes-runbooks/nodes.md#nodefiledescriptorlimit
       # A failed scrape lowers both rates alike.
       - alert: NodeCPUHighUsage
@@ -228,7 +228,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: The CPUs of a machine are over 90 % busy.
-          description: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its CPU time."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its CPU time."
           runbook: docs/kubernetes-runbooks/nodes.md#nodecpuhighusage
       - alert: NodeSystemSaturation
         expr: |
@@ -239,7 +239,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The load of a machine is over twice its CPUs.
-          description: "{{ $labels.instance }} has a load of {{ $value | humanize }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.instance }} has a load of {{ $value | humanize }}."
           runbook: docs/kubernetes-runbooks/nodes.md#nodesystemsaturation
       - alert: NodeMemoryMajorPagesFaults
         expr: rate(node_vmstat_pgmajfault{job="node-exporter"}[5m]) > 500
@@ -247,7 +247,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A machine keeps reading memory pages from disk.
-          description: "{{ $labels.instance }} has {{ $value | humanize }} major page faults a second."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.instance }} has {{ $value | humanize }} major page faults a second."
           runbook: docs/kubernetes-runbooks/nodes.md#nodememorymajorpagesfaults
       - alert: NodeMemoryHighUtilization
         expr: |
@@ -258,7 +258,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A machine uses over 90 % of its memory.
-          description: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its memory available."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.instance }} has {{ $value | humanizePercentage }} of its memory available."
           runbook: docs/kubernetes-runbooks/nodes.md#nodememoryhighutilization
       - alert: NodeDiskIOSaturation
         expr: rate(node_disk_io_time_weighted_seconds_total{job="node-exporter", device!~"(loop|ram|zram|sr|fd)[0-9]+"}[5m]) > 10
@@ -266,7 +266,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A disk has a long queue.
-          description: "{{ $labels.device }} on {{ $labels.instance }} has {{ $value | humanize }} pending requests on average."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.device }} on {{ $labels.instance }} has {{ $value | humanize }} pending requests on average."
           runbook: docs/kubernetes-runbooks/nodes.md#nodediskiosaturation
       # The last value would do for a failed scrape, but a unit may fail as its machine shuts down.
       - alert: NodeSystemdServiceFailed
@@ -278,7 +278,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A systemd unit has failed.
-          description: "{{ $labels.name }} on {{ $labels.instance }} has failed."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.name }} on {{ $labels.instance }} has failed."
           runbook: docs/kubernetes-runbooks/nodes.md#nodesystemdservicefailed
       - alert: NodeSystemdServiceCrashlooping
         expr: increase(node_systemd_service_restart_total{job="node-exporter"}[5m]) > 2
@@ -286,7 +286,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A systemd service keeps restarting.
-          description: "{{ $labels.name }} on {{ $labels.instance }} restarted {{ $value | humanize }} times in five minutes."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.name }} on {{ $labels.instance }} restarted {{ $value | humanize }} times in five minutes."
           runbook: docs/kubernetes-runbooks/nodes.md#nodesystemdservicecrashlooping
       - alert: NodeBondingDegraded
         expr: last_over_time(node_bonding_active{job="node-exporter"}[5m]) < last_over_time(node_bonding_slaves{job="node-exporter"}[5m])
@@ -294,7 +294,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A bonded interface has lost a link.
-          description: "{{ $labels.master }} on {{ $labels.instance }} has only {{ $value | humanize }} active links."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.master }} on {{ $labels.instance }} has only {{ $value | humanize }} active links."
           runbook: docs/kubernetes-runbooks/nodes.md#nodebondingdegraded
 
   - name: network
@@ -306,5 +306,5 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A network interface keeps going down and up.
-          description: "{{ $labels.device }} on {{ $labels.instance }} changed its state {{ $value | humanize }} times in five minutes."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $labels.device }} on {{ $labels.instance }} changed its state {{ $value | humanize }} times in five minutes."
           runbook: docs/kubernetes-runbooks/nodes.md#nodenetworkinterfaceflapping

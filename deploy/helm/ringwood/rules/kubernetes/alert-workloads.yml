@@ -20,7 +20,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A container keeps crashing.
-          description: "Container {{ $labels.container }} of pod {{ $labels.namespace }}/{{ $labels.pod }} exits after each restart."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Container {{ $labels.container }} of pod {{ $labels.namespace }}/{{ $labels.pod }} exits after each restart."
           runbook: docs/kubernetes-runbooks/workloads.md#kubepodcrashlooping
       - alert: KubeContainerWaiting
         expr: |
@@ -35,7 +35,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A container has not started for an hour.
-          description: "Container {{ $labels.container }} of pod {{ $labels.namespace }}/{{ $labels.pod }} waits with the reason {{ $labels.reason }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Container {{ $labels.container }} of pod {{ $labels.namespace }}/{{ $labels.pod }} waits with the reason {{ $labels.reason }}."
           runbook: docs/kubernetes-runbooks/workloads.md#kubecontainerwaiting
       - alert: KubePodNotReady
         expr: |
@@ -66,7 +66,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A pod is not ready.
-          description: "Pod {{ $labels.namespace }}/{{ $labels.pod }} is pending, or fails its readiness check."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Pod {{ $labels.namespace }}/{{ $labels.pod }} is pending, or fails its readiness check."
           runbook: docs/kubernetes-runbooks/workloads.md#kubepodnotready
       - alert: KubeDeploymentGenerationMismatch
         expr: |
@@ -85,7 +85,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A change of a Deployment is not processed.
-          description: "The controller has not acted on the latest spec of Deployment {{ $labels.namespace }}/{{ $labels.deployment }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The controller has not acted on the latest spec of Deployment {{ $labels.namespace }}/{{ $labels.deployment }}."
           runbook: docs/kubernetes-runbooks/workloads.md#kubedeploymentgenerationmismatch
       - alert: KubeDeploymentReplicasMismatch
         expr: |
@@ -108,7 +108,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A Deployment lacks pods, and no rollout is in progress.
-          description: "Deployment {{ $labels.namespace }}/{{ $labels.deployment }} lacks {{ $value | humanize }} ready pods."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Deployment {{ $labels.namespace }}/{{ $labels.deployment }} lacks {{ $value | humanize }} ready pods."
           runbook: docs/kubernetes-runbooks/workloads.md#kubedeploymentreplicasmismatch
       - alert: KubeDeploymentRolloutStuck
         expr: |
@@ -123,7 +123,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A rollout has passed its deadline.
-          description: "Deployment {{ $labels.namespace }}/{{ $labels.deployment }} made no progress within its progressDeadlineSeconds."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Deployment {{ $labels.namespace }}/{{ $labels.deployment }} made no progress within its progressDeadlineSeconds."
           runbook: docs/kubernetes-runbooks/workloads.md#kubedeploymentrolloutstuck
       - alert: KubeStatefulSetGenerationMismatch
         expr: |
@@ -142,7 +142,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A change of a StatefulSet is not processed.
-          description: "The controller has not acted on the latest spec of StatefulSet {{ $labels.namespace }}/{{ $labels.statefulset }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The controller has not acted on the latest spec of StatefulSet {{ $labels.namespace }}/{{ $labels.statefulset }}."
           runbook: docs/kubernetes-runbooks/workloads.md#kubestatefulsetgenerationmismatch
       - alert: KubeStatefulSetReplicasMismatch
         expr: |
@@ -165,7 +165,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A StatefulSet lacks pods, and no rollout is in progress.
-          description: "StatefulSet {{ $labels.namespace }}/{{ $labels.statefulset }} lacks {{ $value | humanize }} ready pods."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}StatefulSet {{ $labels.namespace }}/{{ $labels.statefulset }} lacks {{ $value | humanize }} ready pods."
           runbook: docs/kubernetes-runbooks/workloads.md#kubestatefulsetreplicasmismatch
       - alert: KubeStatefulSetUpdateNotRolledOut
         expr: |
@@ -194,7 +194,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The update of a StatefulSet has stopped.
-          description: "{{ $value | humanize }} pods of StatefulSet {{ $labels.namespace }}/{{ $labels.statefulset }} still have the previous revision."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}{{ $value | humanize }} pods of StatefulSet {{ $labels.namespace }}/{{ $labels.statefulset }} still have the previous revision."
           runbook: docs/kubernetes-runbooks/workloads.md#kubestatefulsetupdatenotrolledout
       - alert: KubeDaemonSetRolloutStuck
         expr: |
@@ -231,7 +231,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A DaemonSet has pods that stay old or unavailable.
-          description: "DaemonSet {{ $labels.namespace }}/{{ $labels.daemonset }} has a missing, old, unavailable or misplaced pod on {{ $value | humanize }} nodes."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}DaemonSet {{ $labels.namespace }}/{{ $labels.daemonset }} has a missing, old, unavailable or misplaced pod on {{ $value | humanize }} nodes."
           runbook: docs/kubernetes-runbooks/workloads.md#kubedaemonsetrolloutstuck
       - alert: KubeDaemonSetNotScheduled
         expr: |
@@ -254,7 +254,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A DaemonSet has no pod on some nodes.
-          description: "DaemonSet {{ $labels.namespace }}/{{ $labels.daemonset }} has no pod on {{ $value | humanize }} nodes that should run one."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}DaemonSet {{ $labels.namespace }}/{{ $labels.daemonset }} has no pod on {{ $value | humanize }} nodes that should run one."
           runbook: docs/kubernetes-runbooks/workloads.md#kubedaemonsetnotscheduled
       - alert: KubeDaemonSetMisScheduled
         expr: |
@@ -269,7 +269,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A DaemonSet runs on nodes that it does not select.
-          description: "DaemonSet {{ $labels.namespace }}/{{ $labels.daemonset }} has {{ $value | humanize }} pods on nodes that should not run one."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}DaemonSet {{ $labels.namespace }}/{{ $labels.daemonset }} has {{ $value | humanize }} pods on nodes that should not run one."
           runbook: docs/kubernetes-runbooks/workloads.md#kubedaemonsetmisscheduled
       - alert: KubeJobNotCompleted
         expr: |
@@ -287,7 +287,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A Job has run for over 12 hours.
-          description: "Job {{ $labels.namespace }}/{{ $labels.job_name }} has been active for {{ $value | humanizeDuration }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Job {{ $labels.namespace }}/{{ $labels.job_name }} has been active for {{ $value | humanizeDuration }}."
           runbook: docs/kubernetes-runbooks/workloads.md#kubejobnotcompleted
       - alert: KubeJobFailed
         expr: |
@@ -302,7 +302,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A Job has failed.
-          description: "Job {{ $labels.namespace }}/{{ $labels.job_name }} has used up its retries or its time."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Job {{ $labels.namespace }}/{{ $labels.job_name }} has used up its retries or its time."
           runbook: docs/kubernetes-runbooks/workloads.md#kubejobfailed
       - alert: KubeHpaReplicasMismatch
         expr: |
@@ -329,7 +329,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: An autoscaler does not get the replicas that it wants.
-          description: "Autoscaler {{ $labels.namespace }}/{{ $labels.horizontalpodautoscaler }} stays at {{ $value | humanize }} replicas although it wants another number."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Autoscaler {{ $labels.namespace }}/{{ $labels.horizontalpodautoscaler }} stays at {{ $value | humanize }} replicas although it wants another number."
           runbook: docs/kubernetes-runbooks/workloads.md#kubehpareplicasmismatch
       - alert: KubeHpaMaxedOut
         expr: |
@@ -350,7 +350,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: An autoscaler is at its maximum.
-          description: "Autoscaler {{ $labels.namespace }}/{{ $labels.horizontalpodautoscaler }} cannot add to its {{ $value | humanize }} replicas."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Autoscaler {{ $labels.namespace }}/{{ $labels.horizontalpodautoscaler }} cannot add to its {{ $value | humanize }} replicas."
           runbook: docs/kubernetes-runbooks/workloads.md#kubehpamaxedout
       - alert: KubePdbNotEnoughHealthyPods
         expr: |
@@ -369,7 +369,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A disruption budget is not met.
-          description: "Budget {{ $labels.namespace }}/{{ $labels.poddisruptionbudget }} lacks {{ $value | humanize }} healthy pods."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Budget {{ $labels.namespace }}/{{ $labels.poddisruptionbudget }} lacks {{ $value | humanize }} healthy pods."
           runbook: docs/kubernetes-runbooks/workloads.md#kubepdbnotenoughhealthypods
 
   - name: kubernetesResources
@@ -391,7 +391,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The cluster has too little CPU to lose a node.
-          description: "Without the largest node, the requests of pods exceed the allocatable CPU by {{ $value | humanize }} cores."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Without the largest node, the requests of pods exceed the allocatable CPU by {{ $value | humanize }} cores."
           runbook: docs/kubernetes-runbooks/workloads.md#kubecpuovercommit
       - alert: KubeCPUQuotaOvercommit
         expr: |
@@ -405,7 +405,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Quotas promise much more CPU than the cluster has.
-          description: "The CPU quotas of all namespaces add up to {{ $value | humanizePercentage }} of what the nodes offer."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The CPU quotas of all namespaces add up to {{ $value | humanizePercentage }} of what the nodes offer."
           runbook: docs/kubernetes-runbooks/workloads.md#kubecpuquotaovercommit
       - alert: KubeMemoryOvercommit
         expr: |
@@ -423,7 +423,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The cluster has too little memory to lose a node.
-          description: "Without the largest node, the requests of pods exceed the allocatable memory by {{ $value | humanize }} bytes."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Without the largest node, the requests of pods exceed the allocatable memory by {{ $value | humanize }} bytes."
           runbook: docs/kubernetes-runbooks/workloads.md#kubememoryovercommit
       - alert: KubeMemoryQuotaOvercommit
         expr: |
@@ -439,7 +439,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Quotas promise much more memory than the cluster has.
-          description: "The memory quotas of all namespaces add up to {{ $value | humanizePercentage }} of what the nodes offer."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}The memory quotas of all namespaces add up to {{ $value | humanizePercentage }} of what the nodes offer."
           runbook: docs/kubernetes-runbooks/workloads.md#kubememoryquotaovercommit
       - alert: KubeQuotaAlmostFull
         expr: |
@@ -459,7 +459,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: A quota is over 90 % used.
-          description: "Namespace {{ $labels.namespace }} uses {{ $value | humanizePercentage }} of {{ $labels.resource }} in quota {{ $labels.resourcequota }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Namespace {{ $labels.namespace }} uses {{ $value | humanizePercentage }} of {{ $labels.resource }} in quota {{ $labels.resourcequota }}."
           runbook: docs/kubernetes-runbooks/workloads.md#kubequotaalmostfull
       - alert: KubeQuotaFullyUsed
         expr: |
@@ -479,7 +479,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: A quota is used up.
-          description: "Namespace {{ $labels.namespace }} uses {{ $value | humanizePercentage }} of {{ $labels.resource }} in quota {{ $labels.resourcequota }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Namespace {{ $labels.namespace }} uses {{ $value | humanizePercentage }} of {{ $labels.resource }} in quota {{ $labels.resourcequota }}."
           runbook: docs/kubernetes-runbooks/workloads.md#kubequotafullyused
       - alert: KubeQuotaExceeded
         expr: |
@@ -499,7 +499,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A quota is exceeded.
-          description: "Namespace {{ $labels.namespace }} uses {{ $value | humanizePercentage }} of {{ $labels.resource }} in quota {{ $labels.resourcequota }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Namespace {{ $labels.namespace }} uses {{ $value | humanizePercentage }} of {{ $labels.resource }} in quota {{ $labels.resourcequota }}."
           runbook: docs/kubernetes-runbooks/workloads.md#kubequotaexceeded
       - alert: CPUThrottlingHigh
         expr: |
@@ -515,7 +515,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: A container often reaches its CPU limit.
-          description: "Container {{ $labels.container }} of pod {{ $labels.namespace }}/{{ $labels.pod }} is throttled in {{ $value | humanizePercentage }} of its periods."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Container {{ $labels.container }} of pod {{ $labels.namespace }}/{{ $labels.pod }} is throttled in {{ $value | humanizePercentage }} of its periods."
           runbook: docs/kubernetes-runbooks/workloads.md#cputhrottlinghigh
 
   - name: kubernetesStorage
@@ -544,7 +544,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A volume is running out of space.
-          description: "Claim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} of its space left."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Claim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} of its space left."
           runbook: docs/kubernetes-runbooks/workloads.md#kubepersistentvolumefillingup
       - alert: KubePersistentVolumeFillingUp
         expr: |
@@ -571,7 +571,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A volume is running out of space.
-          description: "Claim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} of its space left."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Claim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} of its space left."
           runbook: docs/kubernetes-runbooks/workloads.md#kubepersistentvolumefillingup
       - alert: KubePersistentVolumeInodesFillingUp
         expr: |
@@ -596,7 +596,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A volume is running out of inodes.
-          description: "Claim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} of its inodes left."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Claim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} of its inodes left."
           runbook: docs/kubernetes-runbooks/workloads.md#kubepersistentvolumeinodesfillingup
       - alert: KubePersistentVolumeInodesFillingUp
         expr: |
@@ -623,7 +623,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A volume is running out of inodes.
-          description: "Claim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} of its inodes left."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Claim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} of its inodes left."
           runbook: docs/kubernetes-runbooks/workloads.md#kubepersistentvolumeinodesfillingup
       - alert: KubePersistentVolumeErrors
         expr: |
@@ -638,5 +638,5 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A volume cannot be provisioned or reclaimed.
-          description: "Volume {{ $labels.persistentvolume }} is in the phase {{ $labels.phase }}."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Volume {{ $labels.persistentvolume }} is in the phase {{ $labels.phase }}."
           runbook: docs/kubernetes-runbooks/workloads.md#kubepersistentvolumeerrors
