@@ -438,6 +438,9 @@ alertmanager:
       - {source_matchers: [severity="warning"], target_matchers: [severity="info"], equal: [__tenant_id__, cluster, namespace, alertname]}
       - {source_matchers: [alertname="InfoInhibitor"], target_matchers: [severity="info"], equal: [__tenant_id__, cluster, namespace]}
       - {target_matchers: [alertname="InfoInhibitor"]}
+  # Adds `cluster` and `__tenant_id__` to each `group_by` and inhibit rule of `config`, so that sites neither share notifications nor
+  # mute each other. Default: on with a gateway. Set it if sites only push their samples.
+  separateSites: null
   # Files beside the configuration. Those named *.tmpl are loaded, unless it has its own `templates`.
   templateFiles: {}
   # AlertmanagerConfig objects: see docs/operate/alertmanager-configs.md.

@@ -130,3 +130,58 @@ alertmanager:
     // Without the cluster, the release may be an existing one.
     assert!(Release::new("").unwrap().pod("-alertmanager")["initContainers"].is_null());
 }
+
+const FOR_ONE_CLUSTER: &str = r#"{
+route: {receiver: "null", group_by: [job], routes: [{routes: [{group_by: []}]}, {group_by: ["..."]}, {receiver: "null"}]},
+inhibit_rules: [
+  {source_matchers: [severity = critical], target_matchers: [severity = warning], equal: [namespace]},
+  {source_match: {alertname: KubeAPIDown}, target_match: {team: cluster}},
+  {source_matchers: [alertname = Uplink, cluster = hub], target_matchers: [alertname = TargetDown]},
+  {source_matchers: [alertname = RingwoodRingSilent], target_matchers: [severity = warning], equal: [ring]},
+  {target_matchers: [alertname = InfoInhibitor]}]}"#;
+
+#[test]
+fn a_central_release_neither_groups_nor_inhibits_across_sites() {
+    let Some(plain) = Release::new("gateway: {enabled: true}") else { return };
+    assert_eq!(config(&plain)["route"]["group_by"], json!(["namespace", "cluster", "__tenant_id__"]));
+
+    let release = Release::new(&format!("alertmanager: {{separateSites: true, config: {FOR_ONE_CLUSTER}}}")).unwrap();
+    assert!(!release.notes.contains("separateSites"), "{}", release.notes);
+    let config = config(&release);
+    let added = json!(["cluster", "__tenant_id__"]);
+    let routes = &config["route"]["routes"];
+    assert_eq!(config["route"]["group_by"], json!(["job", "cluster", "__tenant_id__"]));
+    assert_eq!(routes[0]["routes"][0]["group_by"], added);
+    assert_eq!([&routes[1]["group_by"], &routes[2]["group_by"]], [&json!(["..."]), &Value::Null]);
+    let equal: Value = items(&config["inhibit_rules"]).map(|rule| rule["equal"].clone()).collect();
+    assert_eq!(equal, json!([["namespace", "cluster", "__tenant_id__"], added, null, ["ring"], null]));
+}
+
+#[test]
+fn groups_stay_in_a_single_cluster_and_on_request() {
+    for (gateway, separate) in [(false, "null"), (true, "false")] {
+        let alertmanager = format!("{{separateSites: {separate}, config: {FOR_ONE_CLUSTER}}}");
+        let values = format!("{{gateway: {{enabled: {gateway}}}, alertmanager: {alertmanager}}}");
+        let Some(release) = Release::new(&values) else { return };
+        assert_eq!(config(&release)["route"]["group_by"], json!(["job"]));
+        assert_eq!(config(&release)["inhibit_rules"], parse(FOR_ONE_CLUSTER)["inhibit_rules"]);
+        assert!(!release.notes.contains("separateSites"), "{}", release.notes);
+    }
+}
+
+#[test]
+fn notes_name_what_mixes_sites_and_can_not_be_changed() {
+    let values = json!({
+        "gateway": {"enabled": true},
+        "alertmanager": {"stringConfig": FOR_ONE_CLUSTER},
+        "additionalPrometheusRulesMap": {"a": {"groups": [{"name": "b", "rules": [{"alert": "C", "expr": "up", "labels": {"cluster": "old"}}]}]}},
+        "prometheus": {"prometheusSpec": {"additionalAlertRelabelConfigs": [{"target_label": "cluster", "replacement": "old"}]}},
+    });
+    let Some(release) = Release::new(&values.to_string()) else { return };
+    for part in ["`equal` of inhibit_rules and each group_by", "RulesMap, group b", "AlertRelabelConfigs[0]"] {
+        assert!(release.notes.contains(part), "{part}: {}", release.notes);
+    }
+    let secret =
+        Release::new("{gateway: {enabled: true}, alertmanager: {alertmanagerSpec: {configSecret: a}}}").unwrap();
+    assert!(secret.notes.contains("can't see Alertmanager's configuration"), "{}", secret.notes);
+}

@@ -275,3 +275,30 @@ fn each_alert_names_its_cluster() {
         assert!(names_it, "{}: {text}", name(rule));
     }
 }
+
+#[test]
+fn a_rule_label_renames_only_the_own_cluster() {
+    let values = |more: &str| {
+        let labels =
+            "additionalRuleLabels: {cluster: old}, additionalRuleGroupLabels: {kubePrometheusGeneral: {cluster: old}}";
+        format!("{{defaultRules: {{alerts: both, {labels}}}, {more}}}")
+    };
+    let Some(single) = Release::new(&values("clusterName: hub")) else { return };
+    assert_eq!(with(&loaded(&single), "alert", "TargetDown")["labels"]["cluster"], "old");
+    assert!(!single.notes.contains("additionalRuleLabels"), "{}", single.notes);
+
+    let central = Release::new(&values("clusterName: hub, gateway: {enabled: true}")).unwrap();
+    assert!(central.notes.contains("`cluster` in defaultRules.additionalRuleGroupLabels."), "{}", central.notes);
+    let rules = loaded(&central);
+    assert_results(
+        &[with(&rules, "alert", "TargetDown"), with(&rules, "record", "count:up0")],
+        &[("up{cluster='hub'}", "0x30"), ("up{cluster='east'}", "0x30")],
+        &[
+            ("count by (cluster) (ALERTS)", &["{cluster='old'}", "{cluster='east'}"]),
+            ("count by (cluster) (count:up0)", &["{cluster='hub'}", "{cluster='east'}"]),
+        ],
+    );
+
+    let same_name = Release::new(&values("clusterName: old, gateway: {enabled: true}")).unwrap();
+    assert!(items(&loaded(&same_name)).all(|rule| rule["labels"]["cluster"].is_null()));
+}

@@ -7,7 +7,7 @@ first:
     metricsApi, mode, nameOverride, namespaceOverride, networkPolicy, objectStorage, openshift, platform, querier, scraper, serviceAccount, tls,
     upgradeJob, additionalPrometheusRules, downsampling, import, access, installedWith]
   additionalPrometheusRulesMap.*: [groups]
-  alertmanager: [affinity, config, configObjects, enabled, image, nodeSelector, priorityClassName, resources, templateFiles, tolerations]
+  alertmanager: [affinity, config, configObjects, enabled, image, nodeSelector, priorityClassName, resources, separateSites, templateFiles, tolerations]
   alertmanager.alertmanagerSpec: [externalUrl, replicas, resources, retention, routePrefix]
   alertmanager.alertmanagerSpec.storage.volumeClaimTemplate: [spec]
   alertmanager.ingress: &ingress [annotations, enabled, hosts, ingressClassName, labels, path, pathType, paths, tls]

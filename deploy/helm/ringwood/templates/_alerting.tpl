@@ -17,6 +17,66 @@
 {{- if and $own.stringConfig (or $own.tplConfig (not (include "ringwood.notifies" (toYaml $own.config)))) }}yes{{ end -}}
 {{- end -}}
 
+{{/* Whether Alertmanager is to keep the alerts of sites and tenants apart. */}}
+{{- define "ringwood.separatesSites" -}}
+{{- if ne (toString .Values.alertmanager.separateSites) "false" }}{{ include "ringwood.hasSites" . }}{{ end -}}
+{{- end -}}
+
+{{/* Adds the labels of site and tenant to a list of a map. The argument is the list of the map, the key and the labels. */}}
+{{- define "ringwood.addSiteLabels" -}}
+{{- $names := get (index . 0) (index . 1) | default list -}}
+{{- if not (has "..." $names) }}{{ $_ := set (index . 0) (index . 1) (concat $names (index . 2) | uniq) }}{{ end -}}
+{{- end -}}
+
+{{/* Adds labels to each `group_by` below a route. The argument is the list of the route and the labels. */}}
+{{- define "ringwood.separateRoutes" -}}
+{{- range (first .).routes -}}
+{{- if kindIs "slice" .group_by }}{{ include "ringwood.addSiteLabels" (list . "group_by" (last $)) }}{{ end -}}
+{{- include "ringwood.separateRoutes" (list . (last $)) -}}
+{{- end -}}
+{{- end -}}
+
+{{/*
+Adds labels to the groups and inhibit rules of a configuration. The argument is the list of both. An inhibit rule is left alone if it is
+meant for several sites: if its source is any alert, Watchdog or an alert about Ringwood, or if it has a matcher for `cluster`.
+*/}}
+{{- define "ringwood.separateSites" -}}
+{{- $config := first . -}}
+{{- include "ringwood.addSiteLabels" (list $config.route "group_by" (last .)) -}}
+{{- include "ringwood.separateRoutes" (list $config.route (last .)) -}}
+{{- range $config.inhibit_rules -}}
+{{- $source := list .source_matchers .source_match .source_match_re | compact -}}
+{{- $namesSite := regexMatch `[{,"] *cluster *(\\?" *)?(:|=|!=|!~)` (toJson (omit . "equal")) -}}
+{{- if and $source (not $namesSite) (not (regexMatch "Watchdog|Ringwood" (toJson $source))) -}}
+{{- include "ringwood.addSiteLabels" (list . "equal" (last $)) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* What to say about a configuration that the chart can't change, and that may mix sites. */}}
+{{- define "ringwood.siteMixingWarning" -}}
+{{- $spec := .Values.alertmanager.alertmanagerSpec -}}
+{{- if not (include "ringwood.separatesSites" .) -}}
+{{- else if or $spec.configSecret $spec.alertmanagerConfiguration -}}
+the chart can't see Alertmanager's configuration. Unless each group_by, and `equal` in all inhibit_rules, have `cluster`, the
+alerts of clusters share notifications and mute each other. If they have, set alertmanager.separateSites to false.
+{{- else -}}
+{{- $config := include "ringwood.alertmanagerConfig" . | fromYaml -}}
+{{- if kindIs "map" $config.route -}}
+{{- $separate := deepCopy $config -}}
+{{- include "ringwood.separateSites" (list $separate (list "cluster")) -}}
+{{- $mixing := list -}}
+{{- range $key, $name := dict "route" "group_by" "inhibit_rules" "`equal` of inhibit_rules" -}}
+{{- if ne (toJson (get $config $key)) (toJson (get $separate $key)) }}{{ $mixing = append $mixing $name }}{{ end -}}
+{{- end -}}
+{{- with $mixing -}}
+Alertmanager mixes the alerts of clusters, and the chart can't change a configuration that is a text. Add `cluster` to each
+{{ join " and each " . }}, or set alertmanager.separateSites to false.
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* The text of alertmanager.yaml. */}}
 {{- define "ringwood.alertmanagerConfig" -}}
 {{- $own := .Values.alertmanager -}}
@@ -37,6 +97,7 @@
 {{- $_ := set $config.route "routes" (append ($config.route.routes | default list) $route) -}}
 {{- $receivers = append $receivers (dict "name" $route.receiver) -}}
 {{- end -}}
+{{- if include "ringwood.separatesSites" . }}{{ include "ringwood.separateSites" (list $config (list "cluster" "__tenant_id__")) }}{{ end -}}
 {{- $config = set $config "receivers" $receivers | toYaml -}}
 {{- end -}}
 {{- if $own.tplConfig }}{{ tpl $config . }}{{ else }}{{ $config }}{{ end -}}

@@ -10,6 +10,49 @@
 {{- (include "ringwood.expand" (list . (.Values.prometheus.prometheusSpec.externalLabels | default dict)) | fromYaml).cluster | default .Values.clusterName -}}
 {{- end -}}
 
+{{/* Whether other clusters send their samples to this release. */}}
+{{- define "ringwood.hasSites" -}}
+{{- if and (eq .Values.mode "cluster") (or .Values.gateway.enabled .Values.alertmanager.separateSites) }}yes{{ end -}}
+{{- end -}}
+
+{{/*
+The values of a single cluster may give its name as a rule label, which would rename all others. This keeps that label to the alerts
+of the own cluster. A template is left alone. Arguments: root, rule.
+*/}}
+{{- define "ringwood.keepSiteLabel" -}}
+{{- $name := toString .rule.labels.cluster -}}
+{{- if and (include "ringwood.hasSites" .root) (not (contains "{{" $name)) -}}
+{{- $own := include "ringwood.ownCluster" .root -}}
+{{- if or .rule.record (eq $name $own) (not .rule.labels.cluster) -}}
+{{- $_ := unset .rule.labels "cluster" -}}
+{{- else -}}
+{{- $_ := set .rule.labels "cluster" (printf `{{ if eq $labels.cluster "" %q }}%s{{ else }}{{ $labels.cluster }}{{ end }}` $own $name) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The values that give the results of rules a fixed label `cluster`, as {defaults, others} with their paths. */}}
+{{- define "ringwood.fixedSiteLabels" -}}
+{{- $values := .Values.defaultRules -}}
+{{- $labels := dict "defaults" (dict "defaultRules.additionalRuleLabels" $values.additionalRuleLabels) "others" dict -}}
+{{- range $key, $value := $values.additionalRuleGroupLabels }}{{ $_ := set $labels.defaults (printf "defaultRules.additionalRuleGroupLabels.%s" $key) $value }}{{ end -}}
+{{- $files := dict "additionalPrometheusRulesMap" .Values.additionalPrometheusRulesMap "additionalPrometheusRules" .Values.additionalPrometheusRules -}}
+{{- range $path, $ofPath := $files }}{{ range $ofPath }}{{ range (. | default dict).groups -}}
+{{- $group := .name -}}
+{{- range prepend (.rules | default list) . }}{{ if (.labels).cluster }}{{ $_ := set $labels.others (printf "%s, group %v" $path $group) .labels }}{{ end }}{{ end -}}
+{{- end }}{{ end }}{{ end -}}
+{{- range $index, $step := .Values.prometheus.prometheusSpec.additionalAlertRelabelConfigs -}}
+{{- if and (eq (toString .target_label) "cluster") (not .source_labels) -}}
+{{- $_ := set $labels.others (printf "prometheus.prometheusSpec.additionalAlertRelabelConfigs[%d]" $index) (dict "cluster" .replacement) -}}
+{{- end -}}
+{{- end -}}
+{{- $found := dict -}}
+{{- range $kind, $byPath := $labels }}{{ range $path, $value := $byPath -}}
+{{- with ($value).cluster }}{{ if not (contains "{{" (toString .)) }}{{ $_ := set $found $kind (append (get $found $kind | default list) $path) }}{{ end }}{{ end -}}
+{{- end }}{{ end -}}
+{{- toYaml $found -}}
+{{- end -}}
+
 {{/* Applies the values to an alert, or prints "disabled". Arguments: root, known, key (of its group), rule. */}}
 {{- define "ringwood.changeAlert" -}}
 {{- $values := .root.Values.defaultRules -}}
@@ -128,6 +171,7 @@ Of a name that both sets have, the first file that keeps it wins.
 {{- else -}}
 {{- with get ($values.additionalRuleGroupLabels | default dict) $key }}{{ $_ := set $rule "labels" (merge (dict) ($rule.labels | default dict) .) }}{{ end -}}
 {{- end -}}
+{{- if hasKey ($rule.labels | default dict) "cluster" }}{{ include "ringwood.keepSiteLabel" (dict "root" $ "rule" $rule) }}{{ end -}}
 {{- if or (has $key $off) (has $name $needless) (ne (dig $name $path $owners) $path) }}{{ continue }}{{ end -}}
 {{- $_ := set $owners $name $path -}}
 {{- $rules = append $rules $rule -}}
