@@ -11,7 +11,7 @@
 //! - `sums_scrapes: true`, if its records are totals in which a target counts once for each job that scrapes it.
 //! - `scrapes_succeed: true`, if a failed scrape changes its result.
 //!
-//! Each scene must have the same result with each [`Trouble`].
+//! In Ringwood, each scene must have the same result with each [`Trouble`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -190,7 +190,7 @@ fn needed<'a>(scene: &Value, rules: &'a [Value]) -> Vec<&'a Value> {
     }
 }
 
-fn run_scenes(program: PathBuf, arguments: &[&str]) {
+fn run_scenes(program: PathBuf, arguments: &[&str], troubles: fn(&Value) -> Vec<Trouble<'_>>) {
     let folder = tempfile::tempdir().unwrap();
     let rules = [standard_rules(), rules_of(&read(&chart().join("rules/ringwood.yml")))].concat();
     let legacy = legacy_rules();
@@ -222,7 +222,7 @@ fn run_scenes(program: PathBuf, arguments: &[&str]) {
 
 #[test]
 fn ringwood_passes_the_scenes() {
-    run_scenes(env!("CARGO_BIN_EXE_ringwood").into(), &["tool", "test-rules"]);
+    run_scenes(env!("CARGO_BIN_EXE_ringwood").into(), &["tool", "test-rules"], troubles);
 }
 
 #[test]
@@ -230,7 +230,8 @@ fn promtool_passes_the_scenes() {
     let Some(promtool) = testkit::tool("promtool") else {
         return testkit::skip("the default rules in Prometheus", "there is no promtool: `make real-parts` builds it");
     };
-    run_scenes(promtool, &["test", "rules"]);
+    // It opens a database for each test, so the troubles would take half a minute.
+    run_scenes(promtool, &["test", "rules"], |_| vec![Trouble::None]);
 }
 
 #[test]
