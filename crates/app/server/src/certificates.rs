@@ -47,17 +47,16 @@ pub(crate) fn watch(tls: Option<Arc<ClusterTls>>, registry: &Registry, clock: Cl
     });
 }
 
-/// Refuses the rings that meta has revoked, and closes their connections at once.
+/// Refuses the rings and keys that meta has revoked, and closes their connections at once.
 pub(crate) fn follow_revocations(tls: Option<Arc<ClusterTls>>, client: &Client, tasks: &Tasks) {
     let Some(tls) = tls else { return };
     let mut states = client.watch();
     tasks.spawn_until_stopped("revocations", async move {
         let thread = CpuPool::new(1);
-        let mut known = Vec::new();
-        while let Ok(rings) = states.wait_for(|it| it.edge_rings.revoked != known).await.map(|it| it.edge_rings.clone())
-        {
-            known.clone_from(&rings.revoked);
-            tls.set_revoked_rings(known.iter().cloned().collect());
+        let mut known = Arc::default();
+        while let Ok(rings) = states.wait_for(|it| it.edge_rings != known).await.map(|it| it.edge_rings.clone()) {
+            tls.set_revoked_rings(&rings.revoked, &rings.only_keys);
+            known = rings;
             let checked = tls.clone();
             thread.run(move || checked.check_again()).await;
         }

@@ -21,6 +21,8 @@ use self::store::{Issued, Store};
 /// The pause after the first failure, and the longest one.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+/// How often the file of the token is compared.
+const TOKEN_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The arguments of `ringwood tool join`.
 #[derive(Debug, Args)]
@@ -37,7 +39,7 @@ pub(crate) struct Options {
     /// Tenant of the scrapers, which must be that of the join token.
     #[arg(long, default_value = TenantId::DEFAULT, value_parser = tenant)]
     tenant: TenantId,
-    /// File with the join token. It is read before each request, and may be missing once the ring has joined.
+    /// File with the join token. A new one is used at once. It may be missing once the ring has joined.
     #[arg(long)]
     token_file: PathBuf,
     /// Directory for tls.crt, tls.key and ca.crt, which scrapers take as --cluster.tls-cert, -key and -ca.
@@ -62,6 +64,7 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     };
     let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE, Rng::from_entropy());
     loop {
+        let token = std::fs::read(&options.token_file).ok();
         let pause = match renew(options, &store, &uplink, &clock).await {
             Ok(_) if options.once => return Ok(ExitCode::SUCCESS),
             Ok(interval) => {
@@ -74,7 +77,14 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
                 backoff.next_pause()
             }
         };
-        clock.sleep(pause).await;
+        clock.timeout(pause, token_changed(&options.token_file, token, &clock)).await;
+    }
+}
+
+/// Waits until a file has another content. [`renew`] reports why it can't be read.
+async fn token_changed(file: &Path, known: Option<Vec<u8>>, clock: &Clock) {
+    while std::fs::read(file).ok() == known {
+        clock.sleep(TOKEN_INTERVAL).await;
     }
 }
 
@@ -95,7 +105,8 @@ async fn renew(options: &Options, store: &Store, uplink: &Uplink, clock: &Clock)
         token.as_ref().filter(|token| last.authorities.is_empty() || !last.used_tokens.contains(&token.hash()));
     let trust = Trust::new(&last.authorities, unused, uplink.clone()).with_context(flag)?;
     let key = store.key().await?;
-    let request = RingKey::from_pem(&key)?.request(ring, tenant, token.as_ref())?;
+    let mut request = RingKey::from_pem(&key)?.request(ring, tenant, token.as_ref())?;
+    request.certificate = store.certificate().await?;
     let reply = trust.ask(gateway, request, clock).await;
     let reply = reply.with_context(|| format!("ask the gateway {gateway} for a certificate of ring {ring}"))?;
     let used_tokens = last.used_tokens + &unused.map(|token| token.hash() + "\n").unwrap_or_default();

@@ -1,9 +1,11 @@
 //! Follows the cluster's state and sends requests to the metadata group, for every role.
 
 mod follow;
+mod refusals;
 mod relay;
 mod shards;
 mod status;
+mod successor;
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -23,11 +25,12 @@ use transport::{Client as Connection, ErrorKind, Nodes, RpcError, deadline};
 
 use crate::lifecycle::LifecycleChange;
 use crate::mend::CatalogMend;
-use crate::outside::ThroughGateway;
+use crate::outside::{GATEWAY, ThroughGateway};
 use crate::runs::Replacement;
 use crate::state::ClusterState;
 use crate::wire;
 
+pub use refusals::Refused;
 pub use relay::{Relay, Relayed};
 pub use status::{KnownStatus, status_without_leader};
 
@@ -70,6 +73,8 @@ pub struct Client {
     accepts_last_known: Arc<AtomicBool>,
     /// What was logged since the last current state arrived.
     logged_causes: Arc<RwLock<Vec<stdx::ErrorClass>>>,
+    follows_successor: Arc<AtomicBool>,
+    refusals: Arc<RwLock<BTreeMap<Refused, String>>>,
 }
 
 impl Client {
@@ -85,6 +90,8 @@ impl Client {
             relayed: Arc::default(),
             accepts_last_known: Arc::default(),
             logged_causes: Arc::default(),
+            follows_successor: Arc::default(),
+            refusals: Arc::default(),
         };
         tasks.spawn_until_stopped("meta-client", client.clone().follow(sender));
         client
@@ -123,6 +130,9 @@ impl Client {
 
     /// The last known leader of a shard.
     pub fn leader_hint(&self, shard: ShardId) -> Option<NodeId> {
+        if self.config.gateway.is_some() {
+            return Some(GATEWAY);
+        }
         self.leaders.read().get(&shard).copied()
     }
 
@@ -178,7 +188,13 @@ impl Client {
         {
             let mut client = MetaClient::new(gateway).max_decoding_message_size(MESSAGE_BYTES);
             let limit = QUEUED_LEASE_LIMIT + self.config.nodes.delay();
-            return deadline(&self.config.clock, limit, client.lease(request)).await;
+            let reply = deadline(&self.config.clock, limit, client.lease(request)).await;
+            match &reply {
+                Ok(_) => self.note_accepted(Refused::Lease),
+                Err(error) if error.kind == ErrorKind::Rejected => self.note_refusal(Refused::Lease, &error.message),
+                Err(_) => {}
+            }
+            return reply;
         }
         self.ask(limit, |mut client| {
             let request = request.clone();

@@ -10,7 +10,7 @@ use transport::{ErrorKind, RpcError};
 use crate::state::ClusterState;
 
 /// The highest feature level that this binary supports.
-pub const FEATURE_LEVEL: u32 = 6;
+pub const FEATURE_LEVEL: u32 = 7;
 /// Since this level scrapers announce a shutdown, and stay members until others have taken over their targets.
 pub const LEAVING_SCRAPERS: u32 = 2;
 /// Since this level slots move: older binaries would skip the entries that move them, and report refused samples as stored.
@@ -46,6 +46,8 @@ pub const BRIEF_ALERTS: u32 = 6;
 pub const INHERITED_FENCES: u32 = 6;
 /// The level from which edge clusters join with tokens, and meta keeps revoked rings and the last report of each ring.
 pub const JOIN_TOKENS: u32 = 6;
+/// The level from which meta keeps retired rings, replaced keys and what rings have delivered, and rules are evaluated by site.
+pub const SITES: u32 = 7;
 /// Since this level a new cluster begins with the highest level that its founders support. Older founders can't read that.
 const LEVEL_AT_BIRTH: u32 = 3;
 /// The level of binaries and states that have no levels and report 0.

@@ -145,6 +145,11 @@ impl Scrapers {
         }
     }
 
+    /// Makes all later versions higher than this one.
+    pub fn skip_past(&mut self, epoch: u64) {
+        self.epoch = self.epoch.max(epoch);
+    }
+
     /// Removes a ring with a name.
     pub fn remove_ring(&mut self, ring: &RingName) {
         if ring.is_named() {

@@ -124,6 +124,9 @@ pub struct ClusterState {
     pub adopted_before_ms: Option<i64>,
     /// The feature level that all binaries of the cluster must support. 0 means 1.
     pub feature_level: u32,
+    /// How often the client has received a state that may not follow from the one before, as after a restore. What was derived
+    /// from an earlier generation is void, and its versions say nothing. It is not replicated.
+    pub generation: u64,
 }
 
 /// One change of the state.

@@ -44,6 +44,7 @@ pub(crate) const CHECKS: &[Advice] = &[
     advice(Check::TenantsFileInvalid, "RingwoodTenantsFileInvalid", "ringwood ctl events --kind=reload"),
     advice(Check::TlsFilesInvalid, "RingwoodTlsFilesInvalid", "journalctl --unit=ringwood, or kubectl logs POD"),
     advice(Check::RingSilent, "RingwoodRingSilent", "ringwood ctl clusters list"),
+    advice(Check::RingFallsBehind, "RingwoodRingFallsBehind", "ringwood ctl clusters list"),
     advice(Check::TenantLimitReached, "RingwoodTenantLimitReached", "ringwood ctl tenant show"),
     advice(Check::ScrapeBufferFilling, "RingwoodScrapeBufferFilling", "ringwood ctl clusters list"),
     advice(Check::CompactionInputDamaged, "RingwoodCompactionInputDamaged", "ringwood ctl status"),
@@ -66,6 +67,7 @@ pub(crate) const CHECKS: &[Advice] = &[
         "RingwoodRetentionNeedsConfirmation",
         "ringwood ctl retention confirm --dry-run",
     ),
+    advice(Check::RenewalOverdue, "RingwoodRenewalOverdue", "ringwood ctl clusters list"),
     advice(
         Check::CertificateExpiring,
         "RingwoodCertificateExpiring",

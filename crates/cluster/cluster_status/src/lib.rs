@@ -13,7 +13,7 @@ mod tenants;
 pub use compaction::{CompactionStatus, CompactionWorker};
 pub use events::{Event, add_events};
 pub use problems::{Problem, ProcessStatus};
-pub use rings::{RingReport, RingStatus};
+pub use rings::{RingReport, RingStatus, Shortfall};
 pub use states::{NodeState, ShardStage};
 pub use status::{Blocks, ClusterStatus, NodeStatus, ReplicaStatus, ScraperStatus, ShardStatus, SlotMove};
 pub use tenants::TenantStatus;

@@ -143,9 +143,17 @@ impl Problems {
             let report = ring.last_report.clone().unwrap_or_default();
             if report.certificate_expires_ms.is_some_and(|end_ms| end_ms < now_ms) {
                 self.add(Check::CertificateExpired, format!("The last known certificate of ring {name} has expired."));
+            } else if let Some(end_ms) = report.certificate_expires_ms.filter(|_| report.is_renewal_overdue) {
+                let rest = model::format_duration((end_ms - now_ms) / 1000 * 1000);
+                self.add(
+                    Check::RenewalOverdue,
+                    format!("Ring {name} does not renew its certificate, which ends in {rest}."),
+                );
             }
             if ring.scrapers == 0 {
                 self.add(Check::RingSilent, format!("Ring {name} has no scraper, so none of its samples arrive."));
+            } else if let Some(rates) = report.shortfall {
+                self.add(Check::RingFallsBehind, format!("Ring {name} {rates}."));
             } else if report.has_backlog {
                 self.add(Check::ScrapeBufferFilling, format!("Ring {name} has a backlog of samples."));
             }

@@ -1,6 +1,7 @@
 //! The rings of scrapers, and mistakes in how they are configured.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
@@ -22,7 +23,7 @@ pub struct RingStatus {
     pub external_labels: BTreeSet<String>,
     /// What its scrapers have reported last; `None` if that is not known.
     pub last_report: Option<RingReport>,
-    /// Whether it is listed only because it has joined with a token. No scraper is expected, as after `ctl remove-ring`.
+    /// Whether it has joined with a token, and `ctl remove-ring` has retired it. No scraper is expected.
     pub is_dormant: bool,
 }
 
@@ -44,6 +45,29 @@ pub struct RingReport {
     pub versions: Vec<String>,
     /// When the first of their certificates expires.
     pub certificate_expires_ms: Option<i64>,
+    /// Whether they should have renewed that certificate.
+    pub is_renewal_overdue: bool,
+    /// The time before which all their scrapes are stored.
+    pub delivered_ms: Option<i64>,
+    /// Set while they deliver more slowly than they scrape.
+    pub shortfall: Option<Shortfall>,
+}
+
+/// The rates on the link of scrapers that fall behind.
+#[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Shortfall {
+    /// What the cluster acknowledges.
+    pub delivered_bytes_per_second: u64,
+    /// What the scrapes take.
+    pub needed_bytes_per_second: u64,
+}
+
+impl fmt::Display for Shortfall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [delivered, needed] = [self.delivered_bytes_per_second, self.needed_bytes_per_second].map(|it| it / 125);
+        write!(f, "delivers {delivered} kbit/s and needs {needed} kbit/s, so its backlog grows")
+    }
 }
 
 impl RingReport {
@@ -57,6 +81,12 @@ impl RingReport {
             series: report.series_count,
             versions: report.versions.clone(),
             certificate_expires_ms: report.certificate_expires_ms,
+            is_renewal_overdue: report.is_renewal_overdue,
+            delivered_ms: report.delivered_ms,
+            shortfall: report.shortfall.map(|rates| Shortfall {
+                delivered_bytes_per_second: rates.delivered,
+                needed_bytes_per_second: rates.needed,
+            }),
         })
     }
 }
@@ -86,6 +116,10 @@ pub(crate) fn warnings_of(rings: &[RingStatus], scrapers: &[ScraperStatus]) -> V
              for good, or `ringwood ctl clusters remove {name}` to revoke it, too",
             shown(name)
         ));
+    }
+    for ring in rings {
+        let shortfall = ring.last_report.as_ref().and_then(|report| report.shortfall);
+        warnings.extend(shortfall.map(|rates| format!("{} {rates}: give it a faster link", shown(&ring.name))));
     }
     for (number, one) in rings.iter().enumerate() {
         for other in &rings[number + 1..] {

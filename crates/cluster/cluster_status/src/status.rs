@@ -252,15 +252,17 @@ impl From<&StatusReply> for ClusterStatus {
             .filter(|member| matches!(WorkerRing::of(&member.ring), None | Some(WorkerRing::Rulers)))
             .partition(|member| WorkerRing::of(&member.ring) == Some(WorkerRing::Rulers));
         let named = reply.scrapers.iter().flat_map(|scrapers| &scrapers.rings).map(|ring| ring.name.clone());
-        // After `ctl remove-ring`, a ring with a join token is still listed, and needs no warning.
-        let active = rings_of(named.clone().filter(|name| WorkerRing::of(name).is_none()), &scrapers);
+        let known: BTreeSet<String> = named.collect();
         let reports = reply.ring_reports.clone().unwrap_or_default().rings;
-        let named = named.chain(reports.keys().filter(|name| !name.is_empty()).cloned());
+        let named = known.iter().chain(reports.keys().filter(|name| !name.is_empty())).cloned();
         let mut rings = rings_of(named.filter(|name| WorkerRing::of(name).is_none()), &scrapers);
         for ring in &mut rings {
-            ring.last_report = reports.get(&ring.name).and_then(RingReport::from_proto);
-            ring.is_dormant = !active.iter().any(|it| it.name == ring.name);
+            let report = reports.get(&ring.name);
+            ring.last_report = report.and_then(RingReport::from_proto);
+            let is_expected = known.contains(&ring.name) || report.is_some_and(|report| report.is_awaited);
+            ring.is_dormant = ring.scrapers == 0 && !is_expected;
         }
+        let active: Vec<RingStatus> = rings.iter().filter(|ring| !ring.is_dormant).cloned().collect();
         let findings = reply.findings.clone().unwrap_or_default();
         let risks = findings.problems.into_iter().filter(|problem| problem.check() != Check::BucketFailing);
         let history_warnings: Vec<String> = risks.map(|problem| problem.text).collect();

@@ -32,6 +32,8 @@ pub struct Applicant {
     pub(crate) tenant: TenantId,
     pub(crate) token_hash: Option<String>,
     key: PublicKey,
+    /// Whether it has shown a certificate of its key, ring and tenant that is not revoked.
+    pub(crate) is_certified: bool,
 }
 
 impl Applicant {
@@ -46,6 +48,7 @@ impl Applicant {
             tenant: TenantId::new(&request.tenant).ok_or_else(|| JoinError::InvalidTenant(request.tenant.clone()))?,
             token_hash: (!request.secret.is_empty()).then(|| hash_of(&request.secret)),
             key: signed.map_err(JoinError::InvalidRequest)?.public_key,
+            is_certified: false,
         })
     }
 
@@ -78,6 +81,17 @@ impl Authority {
         Ok(self.tls.authorities().iter().map(|authority| Bytes::copy_from_slice(authority)).collect())
     }
 
+    /// Notes whether `certificate`, as PEM, shows that the applicant's key belongs to its ring. It may have expired.
+    pub fn examine(&self, applicant: Applicant, certificate: &str) -> Applicant {
+        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(certificate.as_bytes()).collect();
+        let owner = chain.ok().and_then(|chain| self.tls.check_former_client(&chain).ok());
+        let is_certified = owner.is_some_and(|owner| {
+            owner.key_hash() == applicant.key_hash()
+                && owner.is_member(applicant.ring.as_str(), applicant.tenant.as_str())
+        });
+        Applicant { is_certified, ..applicant }
+    }
+
     /// Issues the certificate of a scraper. Its serial number follows from its key, so a revoked number stays revoked.
     ///
     /// # Errors
@@ -104,7 +118,7 @@ impl Authority {
         let params = process_params(certificate_params(ring.as_str(), now_ms, self.lifetime), &uris);
         let issued = params.and_then(|params| params.signed_by(key, &issuer)).map_err(in_file(&self.key))?;
         let chain = vec![issued.into(), own];
-        match self.tls.check_client(&chain) {
+        match self.tls.check_issued(&chain) {
             Ok(()) => Ok(chain),
             Err(rustls::Error::InvalidCertificate(CertificateError::Revoked)) => Err(JoinError::Revoked(ring.clone())),
             Err(source) => Err(JoinError::UntrustedAuthority { file: self.key.clone(), source }),

@@ -28,9 +28,12 @@ pub enum JoinError {
     OtherTenant { ring: RingName, allowed: String, asked: String },
     #[error("the join token has reached its ring limit of {0}")]
     RingLimit(u32),
-    #[error("ring {0} exists, and a join token can't take it over: choose another name")]
+    #[error(
+        "ring {0} exists, and a join token can't take it over: choose another name, or `ringwood ctl clusters invite {0} \
+         --replace-key` if the site has lost its key"
+    )]
     RingExists(RingName),
-    #[error("ring {0} was revoked: choose another name")]
+    #[error("ring {0} was revoked: choose another name, or `ringwood ctl clusters invite {0} --replace-key`")]
     Revoked(RingName),
     #[error(
         "this key was revoked with ring {0}: delete tls.key (chart: the Secrets <release>-tls-edge and <release>-ring-key), so that \
@@ -50,6 +53,8 @@ pub enum JoinError {
     InvalidTenant(String),
     #[error("a join token needs a ring limit and a lifetime above zero")]
     UselessToken,
+    #[error("--replace-key needs the name of one ring, and not the pattern {0}")]
+    ReplacingPattern(String),
     #[error("the certificate signing request is invalid: {0}")]
     InvalidRequest(#[source] rcgen::Error),
     #[error("the key of the ring can't be used: {0}")]

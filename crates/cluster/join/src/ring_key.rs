@@ -53,6 +53,7 @@ impl RingKey {
             tenant: tenant.to_string(),
             signing_request: signed.der().to_vec().into(),
             secret: token.map(|token| token.0.secret.clone()).unwrap_or_default(),
+            certificate: String::new(),
         })
     }
 }

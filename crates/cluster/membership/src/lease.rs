@@ -20,6 +20,7 @@ use transport::RpcError;
 
 use crate::balance::Balance;
 use crate::cluster::Cluster;
+use crate::deliveries::{Backlog, Deliveries};
 use crate::ownership::{Ownership, without};
 use crate::worker::{Identity, LeaseEvent, ScraperReport, WorkReport, Worker};
 
@@ -51,28 +52,13 @@ const SUSPICIOUS_SKEW_MS: i64 = 2_000;
 /// With a clock that is off by more, no work is done: the wrong timestamps would block later samples.
 const EXCESSIVE_SKEW_MS: i64 = 30_000;
 
-/// What is known of the backlogs of all scrapers and receivers of the cluster.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Backlog {
-    /// Nothing, because this process has no lease.
-    #[default]
-    Unknown,
-    /// This process has just regained its lease. Others may not have reported their backlogs yet.
-    Returning,
-    /// Some process has a backlog, or has not reported lately.
-    Pending,
-    /// No process that holds a lease has a backlog.
-    Delivered,
-}
-
 /// Renews the lease of a worker, and publishes the ownership that follows from it.
 pub struct LeaseKeeper {
     identity: Identity,
     worker: Arc<dyn Worker>,
     cluster: Arc<dyn Cluster>,
     clock: Clock,
-    /// Meta is asked for the backlogs of all processes while this has receivers.
-    backlog: watch::Sender<Backlog>,
+    deliveries: Deliveries,
     state: watch::Receiver<Arc<ClusterState>>,
     ownership: watch::Sender<Ownership>,
     lease: Option<Lease>,
@@ -147,7 +133,7 @@ impl LeaseKeeper {
             worker,
             cluster,
             clock,
-            backlog: watch::Sender::default(),
+            deliveries: Deliveries::default(),
             state,
             ownership,
             lease: None,
@@ -166,9 +152,9 @@ impl LeaseKeeper {
         (keeper, watched)
     }
 
-    /// Sends to `backlog` what is known of the backlogs of all processes.
-    pub(crate) fn watch_backlogs(&mut self, backlog: watch::Sender<Backlog>) {
-        self.backlog = backlog;
+    /// Publishes what is known of the backlogs of all processes.
+    pub(crate) fn watch_backlogs(&mut self, deliveries: Deliveries) {
+        self.deliveries = deliveries;
     }
 
     /// Continues with the membership from before a restart, unless there is a lease within two seconds.
@@ -264,8 +250,10 @@ impl LeaseKeeper {
         self.worker.observe(LeaseEvent::Renewed);
         self.take(&reply, renewal.sent_ms);
         if renewal.asks_for_backlog {
-            self.publish_backlog(match reply.backlog_is_pending {
+            self.deliveries.publish_rings(reply.ring_labels, reply.late_rings);
+            self.deliveries.publish_backlog(match reply.backlog_is_pending {
                 _ if self.is_returning(REPORT_DELAY) => Backlog::Returning,
+                true if reply.backlog_is_of_sites => Backlog::PendingAtSites,
                 true => Backlog::Pending,
                 false => Backlog::Delivered,
             });
@@ -289,7 +277,8 @@ impl LeaseKeeper {
     fn request(&mut self) -> LeaseRequest {
         let Identity { ring, name, incarnation, address } = self.identity.clone();
         let WorkReport { owned, applied_epoch, known, has_backlog, scraper } = self.worker.report();
-        let ScraperReport { tenant, external_labels, is_behind_gateway } = scraper.unwrap_or_default();
+        let ScraperReport { tenant, external_labels, is_behind_gateway, backlog_age, shortfall } =
+            scraper.unwrap_or_default();
         let now = self.clock.now();
         let sends_items = self.items_sent.is_some_and(|sent| now.duration_since(sent) >= SENDING_ITEMS);
         if sends_items {
@@ -316,7 +305,10 @@ impl LeaseKeeper {
             known_targets: if sends_items { encode_items(&self.worker.known_items()) } else { Bytes::new() },
             behind_gateway: is_behind_gateway,
             has_backlog,
-            asks_for_backlog: self.backlog.receiver_count() > 0,
+            backlog_age_ms: backlog_age.map(|age| age.as_millis() as u64),
+            shortfall,
+            asks_for_backlog: self.deliveries.backlog.receiver_count() > 0,
+            ring_labels_digest: self.deliveries.labels_digest(),
             feature_level: FEATURE_LEVEL,
             ..LeaseRequest::default()
         }
@@ -328,10 +320,6 @@ impl LeaseKeeper {
         }
         let ownership = self.ownership.borrow().clone();
         self.series_count.insert((self.worker.series_count(&|item| ownership.owns(item)), now)).0
-    }
-
-    fn publish_backlog(&self, backlog: Backlog) {
-        self.backlog.send_if_modified(|known| std::mem::replace(known, backlog) != backlog);
     }
 
     /// Whether the lease was regained less long ago than it was missing, and less than `limit` ago.
@@ -370,7 +358,7 @@ impl LeaseKeeper {
                     tracing::warn!(ring = %self.identity.ring, "the lease expired; keeping all work until the cluster is reachable");
                     self.lease = None;
                     self.cut_off_since = until;
-                    self.publish_backlog(Backlog::Unknown);
+                    self.deliveries.publish_backlog(Backlog::Unknown);
                 }
                 Ok(()) = self.state.changed() => {}
             }

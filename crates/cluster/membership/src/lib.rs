@@ -20,6 +20,7 @@
 
 mod balance;
 mod cluster;
+mod deliveries;
 mod last_membership;
 mod lease;
 mod ownership;
@@ -30,8 +31,9 @@ mod worker;
 mod worker_ring;
 
 pub use cluster::Cluster;
+pub use deliveries::{Backlog, Deliveries, Rings};
 pub use last_membership::LastMembership;
-pub use lease::{Backlog, LeaseKeeper};
+pub use lease::LeaseKeeper;
 pub use ownership::{ItemWork, Ownership};
 pub use ring_member::{Assignment, Backlogs, Leaving, RingMember};
 pub use worker::{Identity, ItemDigest, LeaseEvent, ScraperReport, WorkReport, Worker};

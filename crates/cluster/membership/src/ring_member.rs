@@ -10,7 +10,8 @@ use stdx::{Clock, Tasks};
 use tokio::sync::watch;
 
 use crate::cluster::Cluster;
-use crate::lease::{Backlog, LeaseKeeper};
+use crate::deliveries::Deliveries;
+use crate::lease::LeaseKeeper;
 use crate::ownership::{ItemWork, Ownership};
 use crate::worker::{Identity, ItemDigest, WorkReport, Worker};
 
@@ -33,7 +34,7 @@ pub enum Backlogs {
     /// It reports to meta whether it has one, which this function returns, so that rules wait for it.
     Report(Box<dyn Fn() -> bool + Send + Sync>),
     /// It sends here what is known of the backlogs of all processes.
-    Watch(watch::Sender<Backlog>),
+    Watch(Deliveries),
 }
 
 /// Ends a membership.
@@ -64,8 +65,8 @@ impl RingMember {
     ) -> Self {
         let worker = Arc::new(ListWorker { begun: Mutex::default(), backlogs });
         let (mut keeper, ownership) = LeaseKeeper::new(identity, worker.clone(), cluster, clock.clone());
-        if let Backlogs::Watch(backlog) = &worker.backlogs {
-            keeper.watch_backlogs(backlog.clone());
+        if let Backlogs::Watch(deliveries) = &worker.backlogs {
+            keeper.watch_backlogs(deliveries.clone());
         }
         let membership = tasks.child();
         let work = tasks.child();
@@ -161,6 +162,7 @@ mod tests {
     use proto::meta::LeaseRequest;
 
     use super::*;
+    use crate::deliveries::Backlog;
     use crate::test_cluster::{TestCluster, identity};
 
     /// The only member of a ring, once it has its lease.
@@ -207,8 +209,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_member_that_watches_backlogs_asks_meta_for_them() {
         let tasks = Tasks::new();
-        let (sender, backlog) = watch::channel(Backlog::Unknown);
-        let (cluster, _member) = join(Backlogs::Watch(sender), &tasks).await;
+        let deliveries = Deliveries::default();
+        let backlog = deliveries.backlog.subscribe();
+        let (cluster, _member) = join(Backlogs::Watch(deliveries), &tasks).await;
         let request = next_request(&cluster).await;
         assert!(request.asks_for_backlog && !request.has_backlog);
         assert_eq!(*backlog.borrow(), Backlog::Delivered);

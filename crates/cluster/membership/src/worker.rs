@@ -1,6 +1,9 @@
 //! What a worker reports with its lease, and what it is told about it.
 
+use std::time::Duration;
+
 use model::{RingName, TargetId, TenantId};
+use proto::meta::Shortfall;
 
 /// The identity of a worker.
 #[derive(Clone, Debug)]
@@ -62,6 +65,10 @@ pub struct ScraperReport {
     pub external_labels: String,
     /// Whether it reaches the cluster through a gateway.
     pub is_behind_gateway: bool,
+    /// The age of the oldest scrape of its backlog.
+    pub backlog_age: Option<Duration>,
+    /// Its rates, if it falls behind.
+    pub shortfall: Option<Shortfall>,
 }
 
 /// A digest of items. Workers with the same items, in any order, have the same digest.

@@ -1,5 +1,6 @@
 //! The background work of the metadata group's leader.
 
+mod deliveries;
 mod events;
 mod heartbeats;
 mod level;
@@ -84,6 +85,8 @@ pub struct PlacementDelays {
     pub tenants: TenantSizing,
     /// The memory limit of the heads of a node, near which no slots are spread; `None`: there is none.
     pub memory_limit_bytes: Option<u64>,
+    /// How long the certificates of rings that have joined are valid; `None`: this node issues none.
+    pub certificate_lifetime: Option<Duration>,
 }
 
 /// The leader's unreplicated observations: heartbeats and leases. Every metadata node has this object, but only the leader uses

@@ -358,10 +358,16 @@ impl MetaMachine {
         if self.state.edge_rings.revoked.contains(&request.ring) {
             return Err(join::JoinError::Revoked(id.ring).into());
         }
-        if self.state.scrapers.get(&id) == Some(&member) {
+        // Shards compare versions, and the scraper may have delivered a backlog with those of a former state.
+        let former_epoch = request.acting_epoch.filter(|epoch| *epoch > self.state.scrapers.epoch_of(&id.ring));
+        if self.state.scrapers.get(&id) == Some(&member) && former_epoch.is_none() {
             return Ok((Vec::new(), None));
         }
-        Ok((self.with_scrapers(|scrapers| scrapers.set(id, Some(member))), None))
+        let changes = self.with_scrapers(|scrapers| {
+            scrapers.skip_past(former_epoch.unwrap_or(0));
+            scrapers.set(id, Some(member));
+        });
+        Ok((changes, None))
     }
 
     /// Removes a scraper, unless it was restarted in the meantime and has another incarnation.

@@ -4,6 +4,7 @@ mod audit;
 mod contact;
 mod events;
 mod joining;
+mod leases;
 mod relays;
 mod shared_state;
 mod source;
@@ -15,13 +16,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use cluster_state::{
-    Client, ClusterState, LEAVING_SCRAPERS, NAMED_RINGS, Relay, ScraperId, ScraperMember, check_level, how_to_raise,
-    level_of, wire,
-};
+use cluster_state::{Client, ClusterState, NAMED_RINGS, Relay, SITES, check_level, how_to_raise, level_of, wire};
 use consensus::{Group, RaftRole};
 use futures::Stream;
-use model::{NodeId, TargetId};
+use model::NodeId;
 use parking_lot::Mutex;
 use proto::meta::command::Command;
 use proto::meta::meta_server::{Meta, MetaServer};
@@ -35,7 +33,7 @@ use transport::{ErrorKind, RpcError, check_writer, is_operator};
 use self::audit::{audit, lifecycle_text, placement_text};
 use crate::bootstrap::{Belonging, Bootstrap, BootstrapError, Formation, identity_to_proto};
 use crate::identity::{Founding, Identity};
-use crate::leader::{LEASE, Leader, Lease};
+use crate::leader::{Leader, Lease};
 use crate::machine::{MetaMachine, founders_of};
 use contact::LastContact;
 use source::Source;
@@ -53,6 +51,9 @@ struct Inner {
     zone: String,
     bootstrap_expect: u32,
     feature_level: u32,
+    incarnation: u64,
+    /// Held during a change of the registry of edge clusters, so that rings that join at the same time do not conflict.
+    changing_registry: tokio::sync::Mutex<()>,
     identity: OnceLock<Identity>,
     formations: mpsc::Sender<Formation>,
     waiting: Mutex<Option<mpsc::Receiver<Formation>>>,
@@ -83,6 +84,8 @@ impl MetaService {
             zone: bootstrap.zone.clone(),
             bootstrap_expect: bootstrap.expect,
             feature_level: bootstrap.feature_level,
+            incarnation: bootstrap.incarnation,
+            changing_registry: tokio::sync::Mutex::default(),
             identity: OnceLock::new(),
             formations,
             waiting: Mutex::new(Some(waiting)),
@@ -277,58 +280,14 @@ impl Meta for MetaService {
 
     async fn lease(&self, request: Request<meta::LeaseRequest>) -> Result<Response<meta::LeaseReply>, Status> {
         check_writer(request.extensions(), &request.get_ref().ring, "")?;
-        // A deposed leader must not renew leases, since its successor may let them expire.
-        let replica = self.replica()?;
-        match replica.group.confirmed_read_index(crate::leader::RENEWAL_GRACE) {
-            Some(count) => replica.group.applied(count).await,
-            None => _ = self.leading().await?,
-        }
-        let mut request = request.into_inner();
-        let state = replica.group.view().await.1.into_state();
-        let id = scraper_id(&request.ring, &request.name)?;
-        // What would be refused does not take room in the log. The state machine checks again.
-        if state.edge_rings.revoked.contains(&request.ring) {
-            return Err(RpcError::from(join::JoinError::Revoked(id.ring)).into());
-        }
-        // The tenant of a lease decides whose series the rules of its ring read.
-        if let Some(rights) = state.edge_rings.joined.get(&request.ring) {
-            request.tenant.clone_from(&rights.tenant);
-        }
-        let level = request.feature_level.saturating_add(request.behind_gateway.into());
-        check_level(&state, format_args!("scraper {id}"), level)?;
-        if request.leaving && state.feature_level < LEAVING_SCRAPERS {
-            let message = "not all nodes support leaving scrapers yet: leave at once";
-            return Err(RpcError::new(ErrorKind::Rejected, message).into());
-        }
-        if id.ring.is_named() && state.feature_level < NAMED_RINGS {
-            let message = format!("scraper {id} can't join a ring with a name: {}", how_to_raise(&state, NAMED_RINGS));
-            return Err(RpcError::new(ErrorKind::Rejected, message).into());
-        }
-        if state.scrapers.get(&id) != Some(&ScraperMember::asked_for(&request)) {
-            replica.leader.propose(Command::ScraperJoin(replicated(&request))).await?;
-        }
-        let asks_for_backlog = request.asks_for_backlog;
-        let has_targets = replica.leader.renew(id.clone(), request);
-        let state = replica.group.view().await.1.into_state();
-        let (targets_differ, stand_in_targets) = replica.leader.stand_in_targets(&state, &id, has_targets);
-        let bytes = |targets: Vec<TargetId>| targets.iter().flat_map(|target| target.0.to_be_bytes()).collect();
-        Ok(Response::new(meta::LeaseReply {
-            targets_differ,
-            mean_load: replica.leader.mean_load(&state, &id.ring),
-            backlog_is_pending: asks_for_backlog && replica.leader.backlog_is_pending(&state),
-            stand_in_targets: stand_in_targets.map(bytes),
-            epoch: state.scrapers.epoch_of(&id.ring),
-            lease_ms: LEASE.as_millis() as i64,
-            wall_ms: replica.leader.wall_ms(),
-            settled_epoch: replica.leader.settle(&state, &id.ring),
-        }))
+        Ok(Response::new(self.renew_lease(request.into_inner()).await?))
     }
 
     async fn leave(&self, request: Request<meta::LeaveRequest>) -> Result<Response<meta::LeaveReply>, Status> {
         check_writer(request.extensions(), &request.get_ref().ring, "")?;
         let replica = self.leading().await?;
         let request = request.into_inner();
-        let id = scraper_id(&request.ring, &request.name)?;
+        let id = leases::scraper_id(&request.ring, &request.name)?;
         replica.leader.propose(Command::ScraperLeave(request)).await?;
         replica.leader.forget(&id);
         Ok(Response::new(meta::LeaveReply {}))
@@ -350,8 +309,15 @@ impl Meta for MetaService {
         if state.feature_level < NAMED_RINGS {
             return Err(RpcError::new(ErrorKind::Rejected, how_to_raise(&state, NAMED_RINGS)).into());
         }
-        audit(request.extensions(), &format!("remove ring {}", request.get_ref().ring));
-        replica.leader.propose(Command::RemoveRing(request.into_inner().ring)).await?;
+        let (_, client, meta::RemoveRingRequest { ring }) = request.into_parts();
+        audit(&client, &format!("remove ring {ring}"));
+        let has_joined = state.feature_level >= SITES && state.edge_rings.joined.contains_key(&ring);
+        if !has_joined || state.scrapers.rings().any(|(name, _)| name.as_str() == ring) {
+            replica.leader.propose(Command::RemoveRing(ring.clone())).await?;
+        }
+        if has_joined {
+            self.set_retired(&ring, true).await?;
+        }
         Ok(Response::new(meta::RemoveRingReply {}))
     }
 
@@ -378,6 +344,7 @@ impl Meta for MetaService {
         };
         let state = source.current(request.version, request.takes_last_known).await?.state;
         check_level(&state, "a client that watches the cluster's state", request.feature_level)?;
+        let start = watch::Start::of(&request, self.0.incarnation, &state)?;
         if request.route() == meta::WatchRoute::ReplicaOrRelay && self.0.watchers.len() >= relays::DIRECT_WATCHERS {
             let relays = relays::relays_for(&state, watcher, || self.0.relay_turns.fetch_add(1, Ordering::Relaxed));
             if !relays.is_empty() {
@@ -392,7 +359,7 @@ impl Meta for MetaService {
         let counted = watchers.count(level_of(request.feature_level));
         self.0.tasks.spawn_until_stopped("meta-watch", async move {
             let _counted = counted;
-            watch::send_changes(source, map_changes, request, &watchers, clock, sender).await;
+            watch::send_changes(source, map_changes, request, start, &watchers, clock, sender).await;
         });
         Ok(Response::new(Box::pin(ReceiverStream::new(replies))))
     }
@@ -513,17 +480,6 @@ impl Meta for MetaService {
             ..status
         }))
     }
-}
-
-fn scraper_id(ring: &str, name: &str) -> Result<ScraperId, RpcError> {
-    let ring = wire::ring_from_proto(ring).map_err(|error| RpcError::new(ErrorKind::Rejected, error.to_string()))?;
-    Ok(ScraperId { ring, name: name.to_owned() })
-}
-
-/// The fields of a lease request that are replicated: those that do not change with each renewal.
-fn replicated(request: &meta::LeaseRequest) -> meta::LeaseRequest {
-    let meta::LeaseRequest { name, incarnation, address, leaving, ring, released_tokens, .. } = request.clone();
-    meta::LeaseRequest { name, incarnation, address, leaving, ring, released_tokens, ..meta::LeaseRequest::default() }
 }
 
 fn status(state: &ClusterState, replica: &Replica, own: u64) -> meta::StatusReply {

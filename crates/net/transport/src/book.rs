@@ -148,6 +148,11 @@ impl Nodes {
         InterceptedService::new(Route::Remote(self.channel(address)), self.identity.addressed_to(None))
     }
 
+    /// Like [`Self::client_at`], but the node may belong to another cluster than this process.
+    pub fn client_of_any_cluster(&self, address: &str) -> Client {
+        InterceptedService::new(Route::Remote(self.channel(address)), RequestIdentity::new().addressed_to(None))
+    }
+
     fn channel(&self, address: &str) -> Channel {
         let mut state = self.state.lock();
         let channels = &mut state.channels;

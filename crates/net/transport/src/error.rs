@@ -59,8 +59,12 @@ impl RpcError {
 
     /// Whether the two sides reach each other, but their certificates or clusters do not match.
     pub fn is_mismatch(&self) -> bool {
-        self.class() == ErrorClass::Setup
-            || self.status.as_deref().is_some_and(|it| it.code() == Code::FailedPrecondition)
+        self.class() == ErrorClass::Setup || self.is_misaddressed()
+    }
+
+    /// Whether the server is another node than the request names, or belongs to another cluster.
+    pub fn is_misaddressed(&self) -> bool {
+        self.status.as_deref().is_some_and(|it| it.code() == Code::FailedPrecondition)
     }
 
     /// Whether TLS has failed: one side has refused the certificate of the other, or has none.

@@ -46,6 +46,8 @@ pub struct Certified {
     name: String,
     /// When it expires, in seconds since the epoch.
     expiry_s: Option<i64>,
+    /// The SHA-256 hash of its key, in hexadecimal.
+    key_hash: String,
     /// Only roles that have permissions of their own: see [`grants`].
     roles: BTreeSet<Role>,
     /// What a scraper may write.
@@ -107,6 +109,15 @@ impl Certified {
         Self { expiry_s: Some(expiry_s), ..self }
     }
 
+    pub(crate) fn with_key_hash(self, key_hash: String) -> Self {
+        Self { key_hash, ..self }
+    }
+
+    /// The SHA-256 hash of the `SubjectPublicKeyInfo` of its certificate, in hexadecimal.
+    pub fn key_hash(&self) -> &str {
+        &self.key_hash
+    }
+
     /// Whether the client has no certificate, and has connected to ask for one.
     pub(crate) fn is_joining(&self) -> bool {
         self.roles.is_empty()
@@ -162,7 +173,8 @@ impl Certified {
         self.is_any(&[Role::Gateway, Role::Ingester]) || self.is_member(ring, tenant)
     }
 
-    fn is_member(&self, ring: &str, tenant: &str) -> bool {
+    /// Whether it is that of a scraper of this ring and tenant.
+    pub fn is_member(&self, ring: &str, tenant: &str) -> bool {
         let ring = without_tenant(ring);
         let allows = |writes: &Writes| {
             let is_ring = writes.ring == ring || ring == SENDERS && writes.ring == RECEIVERS;

@@ -11,7 +11,7 @@ mod params;
 mod revoked;
 mod verify;
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -135,9 +135,10 @@ impl ClusterTls {
         })
     }
 
-    /// Refuses the certificates of these rings, in addition to those of the file. [`Self::check_again`] closes their connections.
-    pub fn set_revoked_rings(&self, rings: BTreeSet<String>) {
-        self.revoked_rings.set(rings);
+    /// Refuses the certificates of the `revoked` rings, and those of other keys than the `only_keys` of a ring, in addition to those
+    /// of the file. [`Self::check_again`] closes their connections.
+    pub fn set_revoked_rings(&self, revoked: &[String], only_keys: &BTreeMap<String, String>) {
+        self.revoked_rings.set(revoked, only_keys);
     }
 
     /// When the certificates in use expire.
@@ -150,12 +151,22 @@ impl ClusterTls {
         self.current().authorities.clone()
     }
 
-    /// Checks certificates as the handshake of a client would.
+    /// What certificates have allowed a client, which may have expired since.
+    ///
+    /// # Errors
+    /// If their authority is not trusted, or they are revoked.
+    pub fn check_former_client(&self, chain: &[CertificateDer<'_>]) -> Result<Certified, rustls::Error> {
+        let last_valid = Duration::from_secs(verify::expiry_s(chain).max(0).unsigned_abs());
+        let at = UnixTime::now().min(UnixTime::since_unix_epoch(last_valid));
+        self.current().owner_at(chain, Side::Client, at)
+    }
+
+    /// Checks new certificates as the handshake of a client would, apart from what meta has revoked: its leader decides that.
     ///
     /// # Errors
     /// Why they are refused.
-    pub fn check_client(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
-        self.current().owner_of(chain, Side::Client).map(drop)
+    pub fn check_issued(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
+        self.current().check_issued(chain)
     }
 
     /// Reads the files again, and closes the connections that a handshake would refuse. It blocks.

@@ -223,7 +223,7 @@ async fn a_revoked_ring_loses_its_open_connections_and_gets_no_new_ones() {
     assert!(meet(&node, &east).await.is_none());
     assert!(meet(&node, &west).await.is_some());
 
-    tls.set_revoked_rings(["west".to_owned()].into());
+    tls.set_revoked_rings(&["west".to_owned()], &[].into());
     for client in [east, west] {
         let refusal = tokio::select! {
             read = async { client.connect("open").await?.read_u8().await } => read.unwrap_err(),

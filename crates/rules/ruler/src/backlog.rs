@@ -29,23 +29,37 @@ const SLOW: Duration = Duration::from_secs(2);
 pub(crate) struct BacklogWait {
     backlog: watch::Receiver<Backlog>,
     clock: Clock,
-    /// When storage has returned; `None` if all backlogs were delivered since then.
-    since: Mutex<Option<Instant>>,
+    /// `None` if the backlogs were delivered.
+    wait: Mutex<Option<Wait>>,
     /// When this process has last lost its lease.
     lease_lost: Mutex<Option<Instant>>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Wait {
+    since: Instant,
+    /// Whether this process has seen the outage. If it only suspects one, it does not wait for the backlogs of single sites.
+    is_certain: bool,
+}
+
+impl Wait {
+    fn is_ended_by(self, backlog: Backlog) -> bool {
+        backlog == Backlog::Delivered || backlog == Backlog::PendingAtSites && !self.is_certain
+    }
 }
 
 impl BacklogWait {
     /// A wait that has begun, because the process may be starting after an outage.
     pub(crate) fn new(backlog: watch::Receiver<Backlog>, clock: Clock) -> Self {
-        Self { backlog, since: Mutex::new(Some(clock.now())), lease_lost: Mutex::default(), clock }
+        let wait = Mutex::new(Some(Wait { since: clock.now(), is_certain: false }));
+        Self { backlog, wait, lease_lost: Mutex::default(), clock }
     }
 
     /// A wait in the same state, for another tenant: slow queries of one tenant must not make the others wait.
     pub(crate) fn sibling(&self) -> Self {
-        let since = Mutex::new(*self.since.lock());
+        let wait = Mutex::new(*self.wait.lock());
         let lease_lost = Mutex::new(*self.lease_lost.lock());
-        Self { backlog: self.backlog.clone(), clock: self.clock.clone(), since, lease_lost }
+        Self { backlog: self.backlog.clone(), clock: self.clock.clone(), wait, lease_lost }
     }
 
     /// Follows the reports of meta. Calls `lost` when this process loses its lease, which may be the only sign of an outage.
@@ -59,31 +73,31 @@ impl BacklogWait {
                     lost();
                 }
                 Backlog::Returning => self.begin(),
-                Backlog::Pending => {}
-                Backlog::Delivered => *self.since.lock() = None,
+                Backlog::Pending | Backlog::PendingAtSites | Backlog::Delivered => {
+                    self.wait.lock().take_if(|wait| wait.is_ended_by(now));
+                }
             }
         }
     }
 
     /// Reports that storage has returned.
     pub(crate) fn begin(&self) {
-        let mut since = self.since.lock();
-        *since = (!self.is_delivered()).then(|| self.clock.now());
+        let wait = Wait { since: self.clock.now(), is_certain: true };
+        *self.wait.lock() = Some(wait).filter(|wait| !self.has_ended(*wait));
     }
 
     /// Reports that storage has answered a query that began at this time.
     pub(crate) fn note_answer(&self, began: Instant) {
-        let now = self.clock.now();
-        let mut since = self.since.lock();
-        if now.duration_since(began) >= SLOW && !self.is_delivered() {
+        let wait = Wait { since: self.clock.now(), is_certain: false };
+        if wait.since.duration_since(began) >= SLOW && !self.has_ended(wait) {
             // Once the limit is over, expensive rules must not begin another wait.
-            since.get_or_insert(now);
+            self.wait.lock().get_or_insert(wait);
         }
     }
 
     /// Whether queries wait or fail.
     pub(crate) fn is_waiting(&self) -> bool {
-        self.waited().is_some()
+        self.running_wait().is_some()
     }
 
     /// Runs a query once the backlog is delivered.
@@ -93,8 +107,8 @@ impl BacklogWait {
     pub(crate) async fn run<T>(&self, query: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
         let missing = || Failure::temporary("scrapers are delivering the samples that they have kept during an outage");
         self.wait_for_lease().await;
-        if let Some(waited) = self.waited()
-            && !self.delivered_within(WAIT_LIMIT.saturating_sub(waited)).await
+        if let Some(wait) = self.running_wait()
+            && !self.ends_within(wait, WAIT_LIMIT).await
         {
             return Err(missing());
         }
@@ -121,26 +135,26 @@ impl BacklogWait {
 
     /// Waits until missed evaluations can be made up for.
     pub(crate) async fn before_catch_up(&self) {
-        let since = *self.since.lock();
-        if let Some(since) = since {
-            self.delivered_within(CATCH_UP_LIMIT.saturating_sub(self.clock.now().duration_since(since))).await;
+        let wait = *self.wait.lock();
+        if let Some(wait) = wait {
+            self.ends_within(wait, CATCH_UP_LIMIT).await;
         }
     }
 
-    /// How long the wait has lasted; `None` if it is over.
-    fn waited(&self) -> Option<Duration> {
-        let waited = self.clock.now().duration_since((*self.since.lock())?);
-        (waited < LIMIT && !self.is_delivered()).then_some(waited)
+    fn running_wait(&self) -> Option<Wait> {
+        let wait = (*self.wait.lock())?;
+        (self.clock.now() < wait.since + LIMIT && !self.has_ended(wait)).then_some(wait)
     }
 
-    fn is_delivered(&self) -> bool {
-        *self.backlog.borrow() == Backlog::Delivered
+    fn has_ended(&self, wait: Wait) -> bool {
+        wait.is_ended_by(*self.backlog.borrow())
     }
 
-    async fn delivered_within(&self, limit: Duration) -> bool {
+    /// `limit` counts from the beginning of the wait.
+    async fn ends_within(&self, wait: Wait, limit: Duration) -> bool {
         let mut backlog = self.backlog.clone();
-        let delivered = async { backlog.wait_for(|backlog| *backlog == Backlog::Delivered).await.is_ok() };
-        self.clock.timeout(limit, delivered).await == Some(true)
+        let ended = async { backlog.wait_for(|backlog| wait.is_ended_by(*backlog)).await.is_ok() };
+        self.clock.timeout((wait.since + limit).saturating_duration_since(self.clock.now()), ended).await == Some(true)
     }
 }
 
@@ -200,6 +214,17 @@ mod tests {
             test.report(Backlog::Delivered, 0).await;
         };
         assert_eq!(tokio::join!(test.query(0), delivery).0, (true, 3));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_an_outage_that_was_seen_makes_queries_wait_for_a_site() {
+        let test = Test::new().await;
+        test.report(Backlog::PendingAtSites, 1).await;
+        let started = BacklogWait::new(test.reports.subscribe(), test.clock.clone());
+        assert!(!started.is_waiting());
+        assert_eq!([test.query(20).await, test.query(0).await], [(true, 20), (true, 0)]);
+        test.wait.begin();
+        assert_eq!(test.query(0).await, (false, 8));
     }
 
     #[tokio::test(start_paused = true)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_state::ClusterState;
-use membership::{Backlog, Backlogs, Cluster, Identity, ItemWork, RingMember, WorkerRing};
+use membership::{Backlogs, Cluster, Deliveries, Identity, ItemWork, RingMember, WorkerRing};
 use model::{Matcher, TargetId, TenantId, TimeRange};
 use notifier::Notifiers;
 use parking_lot::Mutex;
@@ -170,7 +170,8 @@ impl Ruler {
         let ring = WorkerRing::Rulers.name();
         let Config { name, incarnation, address, tenant, .. } = config.clone();
         let identity = Identity { ring: ring.clone(), name, incarnation, address };
-        let (backlog, reported) = watch::channel(Backlog::Unknown);
+        let deliveries = Deliveries::default();
+        let reported = deliveries.backlog.subscribe();
         let common = Common {
             ring,
             sink,
@@ -198,7 +199,7 @@ impl Ruler {
             changed: changed.clone(),
             started: clock.now(),
             cluster,
-            backlog,
+            deliveries,
             tasks: tasks.clone(),
         };
         let ruler = Self { common, own, tenants, changed, leaving, assigning: tasks.child(), tasks };
@@ -302,7 +303,7 @@ struct Assigning {
     changed: Arc<Notify>,
     started: Instant,
     /// Gets what meta reports of backlogs, in whichever ring this ruler is.
-    backlog: watch::Sender<Backlog>,
+    deliveries: Deliveries,
     cluster: Arc<dyn Cluster>,
     tasks: Tasks,
 }
@@ -322,7 +323,7 @@ impl Assigning {
             let cluster = self.cluster.clone();
             let clock = self.shared.clock.clone();
             let mut member =
-                RingMember::join(identity, Backlogs::Watch(self.backlog.clone()), cluster, clock, &self.tasks);
+                RingMember::join(identity, Backlogs::Watch(self.deliveries.clone()), cluster, clock, &self.tasks);
             let handle = member.leaving();
             let leave = async {
                 let limit = tokio::select! {

@@ -33,6 +33,8 @@ impl Worker for ScrapeWorker {
                 tenant: self.tenant.clone(),
                 external_labels: jobs.external_labels.clone(),
                 is_behind_gateway: self.is_behind_gateway,
+                backlog_age: self.outbox.backlog_age(),
+                shortfall: self.outbox.shortfall(),
             }),
         }
     }

@@ -169,6 +169,8 @@ impl Batching {
             answer_all(batch, || Outcome::NotLeader(status.leader));
             return;
         }
+        // Their senders have given up, and send them again.
+        batch.retain(|request| !request.reply.is_closed());
         let feature_level = self.meta.state().feature_level;
         let is_early =
             |request: &mut Request| request.records.iter().any(|it| record::needed_level(it) > feature_level);

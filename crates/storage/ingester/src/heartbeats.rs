@@ -164,7 +164,6 @@ impl Heartbeats {
         metrics.damaged_shards.set(replicas.damage().all().len() as i64);
         metrics.clock_offset_seconds.set(self.time.own_ahead_seconds());
         let state = self.client.state();
-        metrics.show_rings(&state.scrapers);
         metrics.tsdb.show_heads(reports);
         metrics.tsdb.show_blocks(Some(&*state).filter(|_| self.meta_group.role() == RaftRole::Leader));
     }

@@ -20,6 +20,7 @@ use tonic::{Extensions, Request, Response, Status, Streaming};
 use transport::{ErrorKind, Forbidden, RpcError};
 
 use crate::batch::Outcome;
+use crate::edge_gate::{Admission, EdgeGate};
 use crate::replicas::Replicas;
 use crate::{resizes, slots};
 
@@ -30,7 +31,7 @@ const REPLIES: usize = 64;
 
 /// The service. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct IngestService(pub(crate) Arc<Replicas>);
+pub(crate) struct IngestService(pub(crate) Arc<Replicas>, pub(crate) EdgeGate);
 
 #[tonic::async_trait]
 impl Ingest for IngestService {
@@ -42,7 +43,7 @@ impl Ingest for IngestService {
     ) -> Result<Response<Self::AppendStream>, Status> {
         let (sender, replies) = mpsc::channel(REPLIES);
         let writer = request.extensions().clone();
-        let appending = append(self.0.clone(), request.into_inner(), writer, sender);
+        let appending = append(self.clone(), request.into_inner(), writer, sender);
         self.0.tasks().spawn_until_stopped("ingest-append", appending);
         Ok(Response::new(Box::pin(ReceiverStream::new(replies))))
     }
@@ -128,7 +129,7 @@ impl Ingest for IngestService {
 
 /// Reads requests and answers each as soon as its outcome is known, until the client disconnects.
 async fn append(
-    replicas: Arc<Replicas>,
+    IngestService(replicas, gate): IngestService,
     mut requests: Streaming<ingest::AppendRequest>,
     writer: Extensions,
     replies: mpsc::Sender<Result<ingest::AppendReply, Status>>,
@@ -140,14 +141,15 @@ async fn append(
         tokio::select! {
             request = requests.message(), if open => match request {
                 Ok(Some(mut request)) => match admit(&mut request, &writer) {
-                    Ok(forbidden) => under_way.push(append_one(&replicas, request, forbidden)),
+                    Ok(forbidden) => under_way.push(append_one(&replicas, &gate, request, forbidden)),
                     Err(refused) => {
                         drop(replies.send(Err(refused)).await);
                         return;
                     }
                 },
-                // The client notices a broken stream, and retries the requests that have no reply.
-                Ok(None) | Err(_) => open = false,
+                Ok(None) => open = false,
+                // The client repeats the requests that have no reply, so those that are not proposed yet are dropped.
+                Err(_) => return,
             },
             Some(mut reply) = under_way.next() => {
                 reply.window_bytes = std::mem::take(&mut window_bytes);
@@ -166,7 +168,21 @@ fn admit(request: &mut ingest::AppendRequest, writer: &Extensions) -> Result<For
     Forbidden::take(&mut request.records, writer, |it| (&it.ring, &it.tenant))
 }
 
-async fn append_one(replicas: &Replicas, request: ingest::AppendRequest, forbidden: Forbidden) -> ingest::AppendReply {
+async fn append_one(
+    replicas: &Replicas,
+    gate: &EdgeGate,
+    request: ingest::AppendRequest,
+    forbidden: Forbidden,
+) -> ingest::AppendReply {
+    if request.is_relayed
+        && let Some(busy) = refusal_of_edges(gate.admission().await)
+    {
+        return ingest::AppendReply {
+            sequence: request.sequence,
+            reply: Some(Reply::Busy(busy)),
+            ..Default::default()
+        };
+    }
     let ingest::AppendRequest { sequence, shard, map_epoch, mut records, trace_parents, .. } = request;
     let span = |parent: &String| Span::root("commit to a shard", Some(parent)).with("shard", shard);
     let _spans: Vec<Span> = trace_parents.iter().take(records.len()).map(span).collect();
@@ -190,9 +206,22 @@ async fn append_one(replicas: &Replicas, request: ingest::AppendRequest, forbidd
             Reply::NotLeader(ingest::NotLeader { leader: leader.map_or(0, |leader| leader.0) })
         }
         Outcome::Unknown => Reply::Unknown(ingest::Unknown {}),
-        Outcome::Busy => Reply::Busy(ingest::Busy { reason: format!("the queue of shard {shard} is full") }),
+        Outcome::Busy => {
+            Reply::Busy(ingest::Busy { reason: format!("the queue of shard {shard} is full"), needs_operator: false })
+        }
     };
     ingest::AppendReply { sequence, reply: Some(reply), ..Default::default() }
+}
+
+fn refusal_of_edges(admission: Admission) -> Option<ingest::Busy> {
+    match admission {
+        Admission::Open => None,
+        Admission::Closed(reason) => Some(ingest::Busy { reason: reason.to_string(), needs_operator: true }),
+        Admission::Undecided => {
+            let reason = "it is not known yet whether the cluster owns its data".to_owned();
+            Some(ingest::Busy { reason, needs_operator: false })
+        }
+    }
 }
 
 fn refusal(reason: String) -> RecordAnswer {

@@ -1,6 +1,6 @@
 //! The metrics of an ingester.
 
-use cluster_state::{ClusterState, Scrapers};
+use cluster_state::ClusterState;
 use proto::meta::ReplicaStatus;
 use telemetry::{Counter, Family, FloatGauge, Gauge, Histogram, Registry, latency_histogram};
 
@@ -30,7 +30,6 @@ pub(crate) struct Metrics {
     pub(crate) receiving_limit: Gauge,
     pub(crate) clock_offset_seconds: FloatGauge,
     pub(crate) damaged_shards: Gauge,
-    ring_scrapers: Family<[(&'static str, String); 1], Gauge>,
     structure_bytes: Family<[(&'static str, &'static str); 1], Gauge>,
     pub(crate) tsdb: TsdbMetrics,
 }
@@ -61,9 +60,7 @@ impl Metrics {
         let counter = |name, help| registry.register(name, help, Counter::default());
         let gauge = |name, help| registry.register(name, help, Gauge::default());
         let latency = |name, help| registry.register(name, help, latency_histogram());
-        let help = "Current number of scrapers with a lease by ring; empty: the ring without a name.";
         Self {
-            ring_scrapers: registry.register_family("ring_scrapers", help, ["ring"], Family::default()),
             structure_bytes: registry.register_family(
                 "ingester_head_structure_bytes",
                 "Memory used by each structure of the heads in bytes.",
@@ -132,18 +129,6 @@ impl Metrics {
     pub(crate) fn show_structures(&self, used: &head::MemoryUse) {
         for (structure, bytes) in used.by_structure() {
             self.structure_bytes.get_or_create(&[("structure", structure)]).set(bytes as i64);
-        }
-    }
-
-    /// Sets the number of scrapers of each ring.
-    pub(crate) fn show_rings(&self, scrapers: &Scrapers) {
-        // A ring that was removed has no metric.
-        self.ring_scrapers.clear();
-        // The ring of senders is empty whenever no `remote_write` is configured, and that of queriers if they share no slices.
-        // Neither is a reason for an alert.
-        let rings = scrapers.rings().map(|(name, ring)| (transport::without_tenant(name.as_str()), ring));
-        for (name, ring) in rings.filter(|(name, _)| ![transport::SENDERS, transport::QUERIERS].contains(name)) {
-            self.ring_scrapers.get_or_create(&[("ring", name.to_owned())]).inc_by(ring.members.len() as i64);
         }
     }
 }

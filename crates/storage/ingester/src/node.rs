@@ -36,6 +36,7 @@ use crate::catalog::OfLeader;
 use crate::compaction::{CompactionConfig, CompactionService, start_worker};
 use crate::damage::Damage;
 use crate::deferred::Deferred;
+use crate::edge_gate::EdgeGate;
 use crate::error::{IngesterError, NotReady};
 use crate::fatal::{FatalError, FatalErrors};
 use crate::heartbeats::Heartbeats;
@@ -45,6 +46,7 @@ use crate::metrics::Metrics;
 use crate::owner::OwnerService;
 use crate::quotas::{QuotaService, Quotas, usage};
 use crate::replicas::{Replicas, ReplicasEnv};
+use crate::ring_metrics::RingMetrics;
 use crate::seeds::start_client;
 use crate::select_service::SelectService;
 use crate::shard_steps::shard_steps;
@@ -232,6 +234,7 @@ impl Ingester {
             finalize_after: config.finalize_after,
             tenants: config.tenants,
             memory_limit_bytes: Some(config.memory_limit_bytes),
+            certificate_lifetime: config.authority.as_ref().map(|authority| authority.lifetime),
         };
         let leader = Arc::new(Leader::new(meta_group.clone(), env.clock.clone(), steps, delays));
         service.serve(meta_group.clone(), leader.clone());
@@ -248,6 +251,8 @@ impl Ingester {
         let env = IngesterEnv { bucket: Guard::new(&client, &unguarded, &env.clock).into_bucket(), ..env };
         let compaction = CompactionService::start(service.clone(), catalog, &config, &env);
         keep_shared_state(leader.clone(), meta_group.clone(), &env);
+        let rings = RingMetrics::new(&env.registry).follow(client.clone(), leader.clone());
+        env.tasks.spawn_until_stopped("ring-metrics", rings);
         env.tasks.spawn_until_stopped("meta-leader", async move { leader.run().await });
 
         service.relay(&client);
@@ -282,7 +287,9 @@ impl Ingester {
             max_exemplars: config.max_exemplars.clone(),
         });
         quotas_server.set(QuotasServer::new(QuotaService(replicas.clone())).max_decoding_message_size(MESSAGE_BYTES));
-        ingest_server.set(IngestServer::new(IngestService(replicas.clone())).max_decoding_message_size(MESSAGE_BYTES));
+        let gate = EdgeGate::start(Guard::new(&client, &unguarded, &env.clock), env.clock.clone(), &env.tasks);
+        ingest_server
+            .set(IngestServer::new(IngestService(replicas.clone(), gate)).max_decoding_message_size(MESSAGE_BYTES));
         select_server.set(SelectServer::new(SelectService(replicas.clone())).max_encoding_message_size(MESSAGE_BYTES));
         compaction_server.set(CompactionServer::new(compaction).max_decoding_message_size(MESSAGE_BYTES));
         start_worker(identity.node, &client, &config, &env);

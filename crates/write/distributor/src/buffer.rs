@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::ShardId;
 use parking_lot::Mutex;
 use stdx::Clock;
 use tokio::sync::Notify;
@@ -12,6 +11,7 @@ use tokio::time::Instant;
 
 use crate::batch::{Batch, Dropped, MAX_RECORD_BYTES, Waiting};
 use crate::config::Config;
+use crate::lane::Lane;
 use crate::metrics::Metrics;
 use crate::repair::Repairable;
 
@@ -28,14 +28,14 @@ pub(crate) struct Buffer {
 
 #[derive(Debug, Default)]
 struct State {
-    shards: BTreeMap<ShardId, Queue>,
+    lanes: BTreeMap<Lane, Queue>,
     /// The size of all records, including in-flight ones.
     held_bytes: usize,
     records: usize,
     stopped: bool,
 }
 
-/// The queued records of one shard.
+/// The queued records of one lane.
 #[derive(Debug, Default)]
 struct Queue {
     /// Those of each tenant that has some, the oldest in front.
@@ -71,12 +71,12 @@ impl Buffer {
 
     /// How long the oldest record that is being sent has waited for its answer since it was due.
     pub(crate) fn longest_wait(&self) -> Duration {
-        let oldest = self.state.lock().shards.values().filter_map(|queue| queue.in_flight_since).min();
+        let oldest = self.state.lock().lanes.values().filter_map(|queue| queue.in_flight_since).min();
         oldest.map_or(Duration::ZERO, |since| self.clock.now().duration_since(since))
     }
 
-    /// Adds a record, and drops the oldest ones if the buffer is full. Returns whether this is the first record of its shard.
-    pub(crate) fn push(&self, shard: ShardId, waiting: Waiting) -> bool {
+    /// Adds a record, and drops the oldest ones if the buffer is full. Returns whether this is the first record of its lane.
+    pub(crate) fn push(&self, lane: Lane, waiting: Waiting) -> bool {
         let mut state = self.state.lock();
         if state.stopped {
             self.drop_record(waiting, Dropped::Stopped);
@@ -103,8 +103,8 @@ impl Buffer {
         state.held_bytes += waiting.held_bytes();
         state.records += 1;
         self.metrics.count_in(&waiting);
-        let is_new = !state.shards.contains_key(&shard);
-        let queue = state.shards.entry(shard).or_default();
+        let is_new = !state.lanes.contains_key(&lane);
+        let queue = state.lanes.entry(lane).or_default();
         queue.insert_by_age(waiting, &self.config);
         is_new
     }
@@ -115,14 +115,14 @@ impl Buffer {
         waiting.finish(Err(dropped));
     }
 
-    /// Waits for the next batch of a shard, of about `limit_bytes` at most. The caller hands it to [`Self::finish`] or
+    /// Waits for the next batch of a lane, of about `limit_bytes` at most. The caller hands it to [`Self::finish`] or
     /// [`Self::give_back`].
-    pub(crate) async fn next_batch(&self, shard: ShardId, limit_bytes: usize) -> Batch {
-        let changed = self.state.lock().shards.entry(shard).or_default().changed.clone();
+    pub(crate) async fn next_batch(&self, lane: Lane, limit_bytes: usize) -> Batch {
+        let changed = self.state.lock().lanes.entry(lane).or_default().changed.clone();
         loop {
             // Registered before the check, so that no change in between is missed.
             let change = changed.notified();
-            let next = self.state.lock().shards.entry(shard).or_default().next_batch(
+            let next = self.state.lock().lanes.entry(lane).or_default().next_batch(
                 self.clock.now(),
                 &self.config,
                 limit_bytes,
@@ -154,8 +154,8 @@ impl Buffer {
     }
 
     /// Queues a record again whose slot was moved to another shard, or drops it if the distributor has stopped. Returns whether
-    /// this is the first record of its shard.
-    pub(crate) fn push_again(&self, shard: ShardId, waiting: Waiting) -> bool {
+    /// this is the first record of its lane.
+    pub(crate) fn push_again(&self, lane: Lane, waiting: Waiting) -> bool {
         let mut state = self.state.lock();
         if state.stopped {
             state.remove_size(&waiting);
@@ -163,8 +163,8 @@ impl Buffer {
             self.drop_record(waiting, Dropped::Stopped);
             return false;
         }
-        let is_new = !state.shards.contains_key(&shard);
-        let queue = state.shards.entry(shard).or_default();
+        let is_new = !state.lanes.contains_key(&lane);
+        let queue = state.lanes.entry(lane).or_default();
         queue.insert_by_age(waiting, &self.config);
         is_new
     }
@@ -177,9 +177,9 @@ impl Buffer {
     }
 
     /// Returns records of a batch to the front of their queue: they were repaired, or the distributor stops.
-    pub(crate) fn give_back(&self, shard: ShardId, records: Vec<Waiting>) {
+    pub(crate) fn give_back(&self, lane: Lane, records: Vec<Waiting>) {
         let mut state = self.state.lock();
-        let queue = state.shards.entry(shard).or_default();
+        let queue = state.lanes.entry(lane).or_default();
         records.into_iter().rev().for_each(|waiting| queue.insert(|_| 0, waiting, &self.config));
     }
 
@@ -214,10 +214,10 @@ impl State {
     /// Removes the oldest record that is not in flight.
     fn remove_oldest(&mut self) -> Option<Waiting> {
         // This scans the tenants of all shards, but only when the buffer is full.
-        let all = self.shards.iter().flat_map(|(shard, queue)| queue.records.values().map(move |it| (*shard, &it[0])));
-        let (shard, oldest) = all.min_by_key(|(_, waiting)| waiting.since)?;
+        let all = self.lanes.iter().flat_map(|(lane, queue)| queue.records.values().map(move |it| (*lane, &it[0])));
+        let (lane, oldest) = all.min_by_key(|(_, waiting)| waiting.since)?;
         let tenant = oldest.record.tenant.clone();
-        let queue = self.shards.get_mut(&shard)?;
+        let queue = self.lanes.get_mut(&lane)?;
         let records = queue.records.get_mut(&tenant)?;
         let waiting = records.pop_front()?;
         if records.is_empty() {

@@ -1,6 +1,6 @@
 //! Delivers the batches of one shard.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use model::{NodeId, ShardId};
@@ -8,8 +8,9 @@ use proto::entry::{Outcome, RecordAnswer};
 use stdx::{Backoff, Clock, Rng, Tasks};
 use tokio::sync::oneshot;
 
-use crate::batch::Batch;
+use crate::batch::{Batch, Waiting};
 use crate::buffer::Buffer;
+use crate::lane::{Lane, Lanes};
 use crate::link::{Failure, Links};
 use crate::metrics::Metrics;
 use crate::moved::{follow, moved_answers};
@@ -26,16 +27,31 @@ pub(crate) struct Shared {
     pub(crate) links: Arc<Links>,
     pub(crate) routes: Arc<dyn Routes>,
     pub(crate) order: SlotOrder,
+    pub(crate) lanes: OnceLock<Lanes>,
     pub(crate) metrics: Metrics,
     pub(crate) clock: Clock,
     pub(crate) tasks: Tasks,
 }
 
-/// Sends the records of one shard. It has one batch in flight at a time, which keeps records in order, and lets the
+impl Shared {
+    /// The lane of a record that is routed to a shard.
+    pub(crate) fn lane_of(&self, shard: ShardId, waiting: &Waiting) -> Lane {
+        let lanes = self.lanes.get_or_init(|| match self.routes.shard_map() {
+            Some(map) if self.links.is_over_uplink() => Lanes::over_uplink(map.shards.len().saturating_sub(1)),
+            _ => Lanes::ONE,
+        });
+        lanes.of(shard, waiting.routed.queued.as_ref().map(|queued| queued.slot()))
+    }
+}
+
+/// Sends the records of one lane. It has one batch in flight at a time, which keeps records in order, and lets the
 /// next batch grow meanwhile.
 pub(crate) struct Sender {
     shared: Arc<Shared>,
+    lane: Lane,
     shard: ShardId,
+    /// Whether the last reply was a refusal that lasts.
+    is_refused: bool,
     round: Round,
     backoff: Backoff,
     rng: Rng,
@@ -44,9 +60,18 @@ pub(crate) struct Sender {
 }
 
 impl Sender {
-    pub(crate) fn new(shared: Arc<Shared>, shard: ShardId, rng: Rng) -> Self {
+    pub(crate) fn new(shared: Arc<Shared>, lane: Lane, rng: Rng) -> Self {
         let backoff = Backoff::new(SHORTEST_PAUSE, LONGEST_PAUSE, rng.fork());
-        Self { shared, shard, round: Round::default(), backoff, rng, following: None }
+        Self {
+            shared,
+            lane,
+            shard: lane.shard,
+            is_refused: false,
+            round: Round::default(),
+            backoff,
+            rng,
+            following: None,
+        }
     }
 
     /// Delivers one batch after another until the distributor stops.
@@ -54,12 +79,12 @@ impl Sender {
         let shared = self.shared.clone();
         loop {
             let batch = tokio::select! {
-                batch = shared.buffer.next_batch(self.shard, shared.links.batch_bytes()) => batch,
+                batch = shared.buffer.next_batch(self.lane, shared.links.batch_bytes()) => batch,
                 () = shared.tasks.stopped() => return,
             };
             tokio::select! {
                 answers = self.deliver(&batch) => self.finish(batch, answers),
-                () = shared.tasks.stopped() => return shared.buffer.give_back(self.shard, batch.records),
+                () = shared.tasks.stopped() => return shared.buffer.give_back(self.lane, batch.records),
             }
         }
     }
@@ -75,7 +100,7 @@ impl Sender {
             is_repaired
         });
         if !repaired.is_empty() {
-            self.shared.buffer.give_back(self.shard, repaired);
+            self.shared.buffer.give_back(self.lane, repaired);
         }
         self.shared.buffer.finish(batch, answers);
         if !moved.is_empty() {
@@ -107,6 +132,9 @@ impl Sender {
                 Ok(answers) => {
                     self.backoff.reset();
                     self.round.restart();
+                    if std::mem::take(&mut self.is_refused) {
+                        shared.routes.set_refusal(None);
+                    }
                     if shared.routes.leader_hint(self.shard) != Some(node) {
                         shared.routes.set_leader_hint(self.shard, Some(node));
                     }
@@ -143,7 +171,11 @@ impl Sender {
                 metrics.count_retry("unknown");
                 clock.sleep(self.backoff.next_pause()).await;
             }
-            Failure::Busy(_) => {
+            Failure::Busy(busy) => {
+                if busy.needs_operator {
+                    self.is_refused = true;
+                    routes.set_refusal(Some(&busy.reason));
+                }
                 metrics.count_retry("busy");
                 self.round.forgive(node);
                 clock.sleep(self.backoff.next_pause()).await;

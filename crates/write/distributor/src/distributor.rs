@@ -2,7 +2,7 @@
 
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use crate::batch::{Delivery, Dropped, Outgoing, Routed, Waiting};
 use crate::buffer::Buffer;
 use crate::config::Config;
 use crate::delivery::Shared;
-use crate::link::Links;
+use crate::link::{Acknowledged, Links};
 use crate::metrics::Metrics;
 use crate::moved::start_sender;
 use crate::pushed::{self, Envelope, PushSettings, PushedSeries};
@@ -63,6 +63,7 @@ impl Distributor {
             links: Links::new(nodes, clock.clone(), config, tasks.clone()),
             routes,
             order: SlotOrder::default(),
+            lanes: OnceLock::new(),
             metrics,
             clock,
             tasks,
@@ -89,6 +90,11 @@ impl Distributor {
     /// How long the oldest record that is being sent has waited for its answer, without the delay of an uplink; zero if there is none.
     pub fn longest_wait(&self) -> Duration {
         self.shared.buffer.longest_wait().saturating_sub(self.shared.links.delay())
+    }
+
+    /// What shards have answered so far.
+    pub fn acknowledged(&self) -> Acknowledged {
+        self.shared.links.acknowledged()
     }
 
     /// Queues records for delivery. They are delivered even if the returned future is dropped.
@@ -173,9 +179,10 @@ impl Distributor {
                 self.shared.buffer.drop_record(waiting, Dropped::NoShardMap);
                 continue;
             };
-            let is_new = self.shared.buffer.push(shard, waiting);
+            let lane = self.shared.lane_of(shard, &waiting);
+            let is_new = self.shared.buffer.push(lane, waiting);
             if is_new {
-                start_sender(&self.shared, &self.rng, shard);
+                start_sender(&self.shared, &self.rng, lane);
             }
         }
         Appended::of(pending)

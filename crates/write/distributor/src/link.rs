@@ -8,10 +8,11 @@ use std::time::Duration;
 
 use model::{NodeId, ShardId};
 use parking_lot::Mutex;
+use prost::Message;
 use proto::entry::RecordAnswer;
 use proto::ingest::append_reply::Reply;
 use proto::ingest::ingest_client::IngestClient;
-use proto::ingest::{AppendReply, AppendRequest};
+use proto::ingest::{AppendReply, AppendRequest, Busy};
 use stdx::{Clock, Tasks};
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::UnboundedReceiverStream;
@@ -46,8 +47,17 @@ pub(crate) enum Failure {
     Deadline,
     /// The node does not know whether the batch will be committed.
     Unknown,
-    /// The node is overloaded.
-    Busy(String),
+    /// The node is overloaded, or refuses records for the time being.
+    Busy(Busy),
+}
+
+/// The size of the batches that were answered.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Acknowledged {
+    /// That of their records.
+    pub record_bytes: u64,
+    /// That of their requests, which may be compressed.
+    pub sent_bytes: u64,
 }
 
 /// The streams, one to each node in use.
@@ -57,6 +67,7 @@ pub(crate) struct Links {
     config: Config,
     tasks: Tasks,
     open: Mutex<BTreeMap<NodeId, Arc<Link>>>,
+    acknowledged: Mutex<Acknowledged>,
 }
 
 /// One stream. When it breaks, it is replaced by a new one.
@@ -86,13 +97,21 @@ struct Waiter {
 
 impl Links {
     pub(crate) fn new(nodes: Nodes, clock: Clock, config: Config, tasks: Tasks) -> Arc<Self> {
-        Arc::new(Self { nodes, clock, config, tasks, open: Mutex::default() })
+        Arc::new(Self { nodes, clock, config, tasks, open: Mutex::default(), acknowledged: Mutex::default() })
+    }
+
+    pub(crate) fn is_over_uplink(&self) -> bool {
+        self.nodes.net().uplink().is_some()
+    }
+
+    pub(crate) fn acknowledged(&self) -> Acknowledged {
+        *self.acknowledged.lock()
     }
 
     /// The size of the next batch.
     pub(crate) fn batch_bytes(&self) -> usize {
         let most = self.config.batch.bytes();
-        if self.nodes.net().uplink().is_none() {
+        if !self.is_over_uplink() {
             return most as usize;
         }
         let paced = self.open.lock().values().filter_map(|link| link.pace.as_ref()).map(Pace::batch_bytes).min();
@@ -117,33 +136,42 @@ impl Links {
     ) -> Result<Vec<RecordAnswer>, Failure> {
         let link = self.link(node).ok_or(Failure::Lost)?;
         let room = link.window.room(bytes as u64);
-        let reply = match &link.pace {
+        let (reply, sent_bytes) = match &link.pace {
             Some(pace) => {
                 let _room = room.await.ok_or(Failure::Lost)?;
                 let on_link = pace.enter(bytes as u64).await.ok_or(Failure::Lost)?;
                 let mut awaited = link.send(request).ok_or(Failure::Lost)?;
                 awaited.receipt().await;
                 on_link.received();
-                awaited.reply().await
+                (awaited.reply().await, awaited.sent_bytes)
             }
             None => {
                 let shard = ShardId(request.shard);
-                let full = || Failure::Busy(format!("node {node} has not answered earlier batches yet"));
+                let full = || {
+                    let reason = format!("node {node} has not answered earlier batches yet");
+                    Failure::Busy(Busy { reason, needs_operator: false })
+                };
                 let room = self.clock.timeout(self.config.deadline, room).await.ok_or_else(full)?;
                 let _room = room.ok_or(Failure::Lost)?;
                 let mut awaited = link.send(request).ok_or(Failure::Lost)?;
+                let sent_bytes = awaited.sent_bytes;
                 tokio::select! {
                     biased;
-                    reply = awaited.reply() => reply,
+                    reply = awaited.reply() => (reply, sent_bytes),
                     () = self.overdue(|| routes.leader_hint(shard) == Some(node)) => return Err(Failure::Deadline),
                 }
             }
         };
         match reply.ok_or(Failure::Lost)? {
-            Reply::Answer(answer) => Ok(answer.records),
+            Reply::Answer(answer) => {
+                let mut acknowledged = self.acknowledged.lock();
+                acknowledged.record_bytes += bytes as u64;
+                acknowledged.sent_bytes += sent_bytes;
+                Ok(answer.records)
+            }
             Reply::NotLeader(other) => Err(Failure::NotLeader((other.leader != 0).then_some(NodeId(other.leader)))),
             Reply::Unknown(_) => Err(Failure::Unknown),
-            Reply::Busy(busy) => Err(Failure::Busy(busy.reason)),
+            Reply::Busy(busy) => Err(Failure::Busy(busy)),
         }
     }
 
@@ -218,11 +246,12 @@ impl Link {
 
     /// Queues a request; `None` if the stream is broken.
     fn send(&self, mut request: AppendRequest) -> Option<Awaited<'_>> {
-        let awaited = Awaited::new(self)?;
+        let mut awaited = Awaited::new(self)?;
         request.sequence = awaited.sequence;
         if self.takes_compressed.load(Ordering::Relaxed) {
             record::compress(&mut request);
         }
+        awaited.sent_bytes = request.encoded_len() as u64;
         self.requests.send(request).ok().map(|()| awaited)
     }
 
@@ -240,6 +269,7 @@ impl Link {
 struct Awaited<'l> {
     link: &'l Link,
     sequence: u64,
+    sent_bytes: u64,
     receipt: oneshot::Receiver<()>,
     reply: oneshot::Receiver<Reply>,
 }
@@ -253,7 +283,7 @@ impl<'l> Awaited<'l> {
         let sequence = replies.next_sequence;
         replies.awaited.as_mut()?.insert(sequence, Waiter { receipt: Some(receipt_sender), reply: reply_sender });
         replies.next_sequence += 1;
-        Some(Self { link, sequence, receipt, reply })
+        Some(Self { link, sequence, sent_bytes: 0, receipt, reply })
     }
 
     /// Waits until the request has left the link, or the stream has broken.

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::ShardId;
 use proto::entry::RecordAnswer;
 use ring::ShardMap;
 use stdx::Rng;
@@ -12,6 +11,7 @@ use tokio::sync::oneshot;
 use crate::batch::{Dropped, Waiting};
 use crate::delivery::{Sender, Shared};
 use crate::distributor::Appended;
+use crate::lane::Lane;
 use crate::pushed;
 
 /// The pause between two checks of the shard map.
@@ -43,8 +43,9 @@ pub(crate) async fn follow(shared: Arc<Shared>, rng: Rng, moved: Vec<Waiting>, e
         queued.reroute(&map, |route| {
             waiting.routed.by = route.map_epoch;
             waiting.record.slots = record::encode_slots(route.slots);
-            if shared.buffer.push_again(route.shard, waiting) {
-                start_sender(&shared, &rng, route.shard);
+            let lane = shared.lane_of(route.shard, &waiting);
+            if shared.buffer.push_again(lane, waiting) {
+                start_sender(&shared, &rng, lane);
             }
         });
     }
@@ -57,9 +58,9 @@ async fn newer_map(shared: &Shared, than: u64) {
     }
 }
 
-/// Starts the sender of a shard, before its first record.
-pub(crate) fn start_sender(shared: &Arc<Shared>, rng: &Rng, shard: ShardId) {
-    shared.tasks.spawn("append-shard", Sender::new(shared.clone(), shard, rng.fork()).run());
+/// Starts the sender of a lane, before its first record.
+pub(crate) fn start_sender(shared: &Arc<Shared>, rng: &Rng, lane: Lane) {
+    shared.tasks.spawn("append-shard", Sender::new(shared.clone(), lane, rng.fork()).run());
 }
 
 /// Splits a pushed record into records for the current shards of its series.
@@ -73,8 +74,9 @@ fn split_by_shard(shared: &Arc<Shared>, rng: &Rng, map: &ShardMap, waiting: Wait
     for (shard, (record, samples)) in parts {
         let (part, delivery) = Waiting::new(waiting.routed.clone(), record, samples, waiting.since, waiting.due);
         pending.push(delivery);
-        if shared.buffer.push(shard, part) {
-            start_sender(shared, rng, shard);
+        let lane = shared.lane_of(shard, &part);
+        if shared.buffer.push(lane, part) {
+            start_sender(shared, rng, lane);
         }
     }
     let tasks = shared.tasks.clone();

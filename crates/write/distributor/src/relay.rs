@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{OptionFuture, join_all};
 use model::ShardId;
 use prost::Message;
 use proto::entry::{Answer, Outcome, Record, RecordAnswer};
 use proto::ingest::append_reply::Reply;
-use proto::ingest::{AppendRequest, Busy, Unknown};
+use proto::ingest::{AppendRequest, Unknown};
 use ring::ShardMap;
 use stdx::{Backoff, Clock, Rng, Tasks};
 use transport::Nodes;
@@ -19,6 +19,7 @@ use crate::link::{Failure, Links};
 use crate::moved::{malformed, merge, moved_answers};
 use crate::pushed;
 use crate::route::{Round, Routes};
+use crate::turns::{Turns, backlog_ring};
 
 /// How long the leader of a shard is looked for. Shorter than the deadline of a sender of release 0.3.0.
 const LIMIT: Duration = Duration::from_millis(1500);
@@ -28,6 +29,7 @@ const LIMIT: Duration = Duration::from_millis(1500);
 pub struct Relay {
     links: Arc<Links>,
     routes: Arc<dyn Routes>,
+    turns: Arc<Turns>,
     clock: Clock,
     rng: Rng,
 }
@@ -36,20 +38,24 @@ impl Relay {
     /// A relay that uses the connections of this process.
     pub fn new(nodes: Nodes, routes: Arc<dyn Routes>, clock: Clock, rng: Rng, tasks: &Tasks) -> Self {
         let config = Config { deadline: LIMIT, ..Config::default() };
-        Self { links: Links::new(nodes, clock.clone(), config, tasks.clone()), routes, clock, rng }
+        let links = Links::new(nodes, clock.clone(), config, tasks.clone());
+        Self { links, routes, turns: Arc::new(Turns::new()), clock, rng }
     }
 
     /// Passes a batch on to the leader of its shard, and returns the answer. [`Reply::Unknown`] if no leader answered in time: the
     /// batch may be stored nevertheless.
     pub async fn append(&self, shard: ShardId, map_epoch: u64, records: Vec<Record>) -> Reply {
-        let has_resized = |map: &Arc<ShardMap>| records.iter().any(|record| is_resized(map, &record.tenant));
-        match self.routes.shard_map().filter(has_resized) {
+        let needs_routing = |map: &Arc<ShardMap>| {
+            records.iter().any(|record| is_resized(map, &record.tenant) || is_misrouted(record, shard, map))
+        };
+        match self.routes.shard_map().filter(needs_routing) {
             Some(map) => self.route(&map, records).await,
             None => self.append_to(shard, map_epoch, records).await,
         }
     }
 
-    /// Passes each record on to its own shard: senders do not know the slots of tenants.
+    /// Passes each record on to its own shard: senders do not know the slots of tenants, and may have the map of a
+    /// former cluster.
     async fn route(&self, map: &ShardMap, records: Vec<Record>) -> Reply {
         let mut answers: Vec<Option<RecordAnswer>> = vec![None; records.len()];
         // The records for each shard, with their positions in the batch.
@@ -79,7 +85,8 @@ impl Relay {
 
     async fn append_to(&self, shard: ShardId, map_epoch: u64, records: Vec<Record>) -> Reply {
         let bytes = records.iter().map(Message::encoded_len).sum();
-        let until = self.clock.now() + LIMIT;
+        let backlog = backlog_ring(&records, self.clock.wall_ms());
+        let mut until = self.clock.now() + LIMIT;
         let mut backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(200), self.rng.fork());
         let mut round = Round::default();
         while self.clock.now() < until {
@@ -91,8 +98,12 @@ impl Relay {
                 continue;
             };
             let is_hint = self.routes.leader_hint(shard) == Some(node);
+            let queued = self.clock.now();
+            let _credit = OptionFuture::from(backlog.map(|ring| self.turns.take(ring, bytes))).await;
+            until += self.clock.now() - queued;
+            let records = records.clone();
             let request =
-                AppendRequest { shard: shard.0, map_epoch, records: records.clone(), ..AppendRequest::default() };
+                AppendRequest { shard: shard.0, map_epoch, records, is_relayed: true, ..AppendRequest::default() };
             match self.links.append(node, bytes, request, &*self.routes).await {
                 Ok(records) => {
                     if !is_hint {
@@ -100,7 +111,7 @@ impl Relay {
                     }
                     return Reply::Answer(Answer { records });
                 }
-                Err(Failure::Busy(reason)) => return Reply::Busy(Busy { reason }),
+                Err(Failure::Busy(busy)) => return Reply::Busy(busy),
                 Err(Failure::NotLeader(leader)) if leader.is_some() || is_hint => {
                     self.routes.set_leader_hint(shard, leader);
                 }
@@ -114,6 +125,10 @@ impl Relay {
 
 fn is_resized(map: &ShardMap, tenant: &str) -> bool {
     map.slots_of(tenant).resize() > 0 || map.resizing.as_ref().is_some_and(|(resizing, _)| resizing.as_str() == tenant)
+}
+
+fn is_misrouted(record: &Record, shard: ShardId, map: &ShardMap) -> bool {
+    record::key_slot(record).map_or_else(|| !map.shards.contains_key(&shard), |key| map.shard_of(key) != shard)
 }
 
 /// The record with its shard, or its parts if it has pushed series.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cluster_state::Refused;
 use model::{NodeId, ShardId};
 use ring::ShardMap;
 
@@ -20,6 +21,9 @@ pub trait Routes: Send + Sync + 'static {
 
     /// Stores the leader of a shard; `None` clears an outdated hint.
     fn set_leader_hint(&self, shard: ShardId, leader: Option<NodeId>);
+
+    /// Stores why the cluster refuses records until an operator acts; `None`: it accepts them again.
+    fn set_refusal(&self, _why: Option<&str>) {}
 }
 
 impl Routes for cluster_state::Client {
@@ -37,6 +41,13 @@ impl Routes for cluster_state::Client {
 
     fn set_leader_hint(&self, shard: ShardId, leader: Option<NodeId>) {
         cluster_state::Client::set_leader_hint(self, shard, leader);
+    }
+
+    fn set_refusal(&self, why: Option<&str>) {
+        match why {
+            Some(why) => self.note_refusal(Refused::Samples, why),
+            None => self.note_accepted(Refused::Samples),
+        }
     }
 }
 

@@ -59,6 +59,10 @@ pub(crate) struct Queued {
 }
 
 impl Queued {
+    pub(crate) fn slot(&self) -> Slot {
+        self.key.0
+    }
+
     /// Calls `send` with the next route of a record that was refused.
     pub(crate) fn reroute(&self, map: &ShardMap, send: impl FnOnce(Route)) {
         let _rerouting = self.rerouting.lock();

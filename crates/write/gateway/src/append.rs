@@ -3,7 +3,7 @@
 use std::pin::Pin;
 use std::time::Duration;
 
-use distributor::{RECEIPTS, Relay};
+use distributor::{RECEIPTS, Relay, backlog_ring};
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{Stream, StreamExt};
@@ -19,9 +19,8 @@ use tonic::{Extensions, Request, Response, Status, Streaming};
 use transport::Forbidden;
 
 use crate::refused;
+use crate::windows::{Window, Windows};
 
-/// How many bytes a scraper may have unanswered on one stream.
-const WINDOW_BYTES: u64 = 16 << 20;
 /// The most replies that are queued for the connection.
 const REPLIES: usize = 64;
 /// While a large batch is on a slow link, only heartbeats tell its sender that the connection is alive.
@@ -29,6 +28,7 @@ const HEARTBEAT: Duration = Duration::from_secs(1);
 
 pub(crate) struct AppendService {
     pub(crate) relay: Relay,
+    pub(crate) windows: Windows,
     pub(crate) clock: Clock,
     pub(crate) tasks: Tasks,
 }
@@ -47,7 +47,7 @@ impl Ingest for AppendService {
         Self: 'future,
     {
         let (sender, replies) = mpsc::channel(REPLIES);
-        let passing = pass_on(self.relay.clone(), request, self.clock.clone(), sender);
+        let passing = pass_on(self.relay.clone(), self.windows.open(), request, self.clock.clone(), sender);
         self.tasks.spawn_until_stopped("gateway-append", passing);
         Box::pin(async { Ok(Response::new(Box::pin(ReceiverStream::new(replies)) as Replies)) })
     }
@@ -66,6 +66,7 @@ impl Ingest for AppendService {
 /// Passes the batches of a stream on at the same time, and returns each answer when it arrives.
 async fn pass_on(
     relay: Relay,
+    mut window: Window,
     stream: Request<Streaming<AppendRequest>>,
     clock: Clock,
     replies: mpsc::Sender<Result<AppendReply, Status>>,
@@ -73,7 +74,6 @@ async fn pass_on(
     let (metadata, writer, mut requests) = stream.into_parts();
     let sends_receipts = metadata.contains_key(RECEIPTS);
     let mut under_way = FuturesUnordered::new();
-    let mut window_bytes = WINDOW_BYTES;
     let mut is_open = true;
     while is_open || !under_way.is_empty() {
         let (sequence, reply) = tokio::select! {
@@ -81,6 +81,7 @@ async fn pass_on(
                 Ok(Some(mut request)) => match admit(&mut request, &writer) {
                     Ok(forbidden) => {
                         let sequence = request.sequence;
+                        window.set_backlog(backlog_ring(&request.records, clock.wall_ms()).is_some());
                         under_way.push(pass_on_one(&relay, request, forbidden));
                         (sequence, None)
                     }
@@ -89,11 +90,12 @@ async fn pass_on(
                         return;
                     }
                 },
-                // The scraper repeats what has no answer, on another stream.
-                Ok(None) | Err(_) => {
+                Ok(None) => {
                     is_open = false;
                     continue;
                 }
+                // The scraper repeats what has no answer, on another stream.
+                Err(_) => return,
             },
             Some((sequence, reply)) = under_way.next() => (sequence, Some(reply)),
             () = clock.sleep(HEARTBEAT), if sends_receipts => (0, None),
@@ -101,7 +103,7 @@ async fn pass_on(
         if reply.is_none() && !sends_receipts {
             continue;
         }
-        let window_bytes = std::mem::take(&mut window_bytes);
+        let window_bytes = window.take_change();
         let reply = AppendReply { sequence, reply, window_bytes, takes_compressed: window_bytes > 0 };
         if replies.send(Ok(reply)).await.is_err() {
             return;

@@ -13,7 +13,7 @@ use tonic::{Request, Response, Status};
 use crate::refused;
 
 /// The largest request.
-pub(crate) const REQUEST_BYTES: usize = 8 << 10;
+pub(crate) const REQUEST_BYTES: usize = 16 << 10;
 /// How long meta may take: longer than an election.
 const LIMIT: Duration = Duration::from_secs(5);
 /// How many requests are passed on at once. Anybody can send them, and they must not delay the leases of scrapers.

@@ -1,8 +1,8 @@
 //! One address for scrapers of other networks.
 //!
-//! To a scraper, a [`Gateway`] looks like a cluster of one node that leads all shards. It passes records on to the leaders of their
-//! shards and returns the answers of these, passes lease requests on to meta, and sends the part of the cluster's state that the
-//! scraper needs. It keeps nothing and acknowledges nothing by itself, so any gateway can continue for another one.
+//! To a scraper, a [`Gateway`] looks like a cluster of one node that leads all shards. It forwards records to the shard leaders and
+//! leases to meta, relays the replies, and sends the part of the cluster's state that the scraper needs. It keeps nothing and
+//! acknowledges nothing by itself, so any gateway can continue for another one.
 //!
 //! Processes of the cluster can't connect to such scrapers. They read their pages through the gateway: see [`ScraperPages`].
 
@@ -10,9 +10,9 @@ mod append;
 mod joining;
 mod meta_service;
 mod pages;
+mod windows;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use cluster_state::{Client, GATEWAY};
 use distributor::Relay;
@@ -29,6 +29,7 @@ pub use pages::{AnswerPage, PageError, ScraperPages, scraper_key, serve_pages};
 use append::AppendService;
 use joining::JoinService;
 use meta_service::MetaService;
+use windows::Windows;
 
 /// The largest message: a batch of records, or the targets of a scraper.
 const MESSAGE_BYTES: usize = 64 << 20;
@@ -59,7 +60,7 @@ impl Gateway {
         let pages = ScraperPages::new(clock.clone(), tasks.clone());
         let relay = Relay::new(nodes, Arc::new(client.clone()), clock.clone(), rng, &tasks);
         let meta = MetaService { client: client.clone(), http_address, clock: clock.clone(), tasks: tasks.clone() };
-        let append = AppendService { relay, clock: clock.clone(), tasks: tasks.clone() };
+        let append = AppendService { relay, windows: Windows::default(), clock: clock.clone(), tasks: tasks.clone() };
         let routes = Routes::new(MetaServer::new(meta).max_decoding_message_size(MESSAGE_BYTES))
             .add_service(IngestServer::new(append).max_decoding_message_size(MESSAGE_BYTES))
             .add_service(
@@ -68,12 +69,16 @@ impl Gateway {
             .add_service(GatewayServer::new(pages.clone()).max_decoding_message_size(MESSAGE_BYTES));
         let identity = RequestIdentity::new();
         transport::serve_other_networks(listener, routes, identity.clone(), &clock, &tasks);
+        client.follow_successors();
+        let mut states = client.watch();
         tasks.spawn_until_stopped("gateway-identity", async move {
             // Requests are refused until it is known for which cluster they are.
-            while client.state().cluster_id == 0 {
-                clock.sleep(Duration::from_millis(50)).await;
+            let mut known = 0;
+            while let Ok(id) = states.wait_for(|it| ![0, known].contains(&it.cluster_id)).await.map(|it| it.cluster_id)
+            {
+                identity.set(id, Some(GATEWAY));
+                known = id;
             }
-            identity.set(client.state().cluster_id, Some(GATEWAY));
         });
         Self { pages }
     }

@@ -22,6 +22,9 @@ use crate::refused;
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a request to meta may take: as long as a scraper waits.
 const LIMIT: Duration = Duration::from_secs(1);
+/// If the current state stays older than that of a scraper for this long, the cluster was restored. Until then, the scraper may
+/// come from a gateway that was ahead of this one.
+const RESTORED_AFTER: Duration = Duration::from_secs(5);
 
 pub(crate) struct MetaService {
     pub(crate) client: Client,
@@ -91,8 +94,16 @@ impl Meta for MetaService {
                     "the scraper supports feature level {level}, and the gateway level {FEATURE_LEVEL}: upgrade the scraper"
                 )));
             }
+            let state = self.client.state();
+            if request.is_of_other_cluster && !knows(&state, &ring) {
+                return Err(refuse(format!(
+                    "the gateway belongs to cluster {:032x} now, which does not know ring {ring}: invite the ring, or restart this \
+                     process if it has no join token",
+                    state.cluster_id
+                )));
+            }
             let (sender, replies) = mpsc::channel(4);
-            let sending = send_state(self.client.clone(), ring, self.clock.clone(), sender);
+            let sending = send_state(self.client.clone(), ring, request, self.clock.clone(), sender);
             self.tasks.spawn_until_stopped("gateway-watch", sending);
             Ok(Response::new(Box::pin(ReceiverStream::new(replies)) as Replies))
         })
@@ -118,22 +129,49 @@ impl Meta for MetaService {
     }
 }
 
-/// Sends the state that scrapers of a ring need, whenever it changes, until the scraper disconnects.
-async fn send_state(client: Client, ring: RingName, clock: Clock, sender: mpsc::Sender<Result<WatchReply, Status>>) {
+/// Whether a ring with a name has joined, or has had a lease.
+fn knows(state: &ClusterState, ring: &RingName) -> bool {
+    ring.is_named() && (state.edge_rings.joined.contains_key(ring.as_str()) || state.scrapers.ring(ring).is_some())
+}
+
+/// Sends the state that scrapers of a ring need, whenever it changes, until the scraper disconnects or the state is replaced.
+async fn send_state(
+    client: Client,
+    ring: RingName,
+    request: WatchRequest,
+    clock: Clock,
+    sender: mpsc::Sender<Result<WatchReply, Status>>,
+) {
     let mut states = client.watch();
+    let first = client.state();
     let mut sent = ClusterState::default();
+    // The scraper ignores states before this version.
+    let mut known_version = request.version;
+    let mut replaces = request.is_of_other_cluster;
+    let mut current_since = clock.now();
     loop {
-        let state = states.borrow_and_update().for_outsiders(&ring);
+        let whole_state = states.borrow_and_update().clone();
+        if whole_state.generation != first.generation {
+            return;
+        }
+        let state = whole_state.for_outsiders(&ring);
+        if !client.is_current() {
+            current_since = clock.now();
+        }
+        replaces |= state.version < known_version && clock.now() >= current_since + RESTORED_AFTER;
         if state.version > 0 {
-            let whole = ClusterState { version: state.version, ..sent } != state;
+            let whole = replaces || ClusterState { version: state.version, ..sent } != state;
             let changes = if whole { state.whole(false).collect() } else { Vec::new() };
             let changes = changes.iter().map(wire::change_to_proto).collect();
-            let reply = WatchReply { version: state.version, whole, changes, ..WatchReply::default() };
+            let reply = WatchReply { version: state.version, whole, replaces, changes, ..WatchReply::default() };
             if sender.send(Ok(reply)).await.is_err() {
                 return;
             }
+            if std::mem::take(&mut replaces) {
+                known_version = 0;
+            }
         }
-        sent = state;
+        sent = if state.version >= known_version { state } else { ClusterState::default() };
         tokio::select! {
             changed = states.changed() => if changed.is_err() { return },
             () = clock.sleep(WATCH_INTERVAL) => {}

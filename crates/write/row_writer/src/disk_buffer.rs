@@ -69,12 +69,19 @@ pub(crate) struct DiskBuffer {
     in_use: watch::Sender<bool>,
     /// Scrapes that are not written yet, the oldest first. Locked together with changes of `in_use`.
     unsaved: Mutex<Vec<Vec<Shipment>>>,
-    /// The files whose records were read and wait for their answers, with the number of their samples.
-    under_way: Mutex<BTreeMap<u64, u64>>,
+    /// The files whose records were read and wait for their answers.
+    under_way: Mutex<BTreeMap<u64, ReadFile>>,
+    /// The time of the oldest scrape of the last file that was read, in ms. Later files have later ones.
+    last_read_ms: Mutex<Option<i64>>,
     /// The size of these records.
     waiting_bytes: AtomicU64,
     /// The layout that was sent last for each part of a target.
     sent_layouts: Mutex<HashMap<(TargetId, u32), LayoutHash>>,
+}
+
+struct ReadFile {
+    samples: u64,
+    oldest_ms: Option<i64>,
 }
 
 impl DiskBuffer {
@@ -105,6 +112,7 @@ impl DiskBuffer {
             in_use: watch::channel(has_records).0,
             unsaved: Mutex::default(),
             under_way: Mutex::default(),
+            last_read_ms: Mutex::default(),
             waiting_bytes: AtomicU64::new(0),
             sent_layouts: Mutex::default(),
         }))
@@ -118,6 +126,12 @@ impl DiskBuffer {
     /// Whether scrapes pass through the files.
     pub(crate) fn is_in_use(&self) -> bool {
         *self.in_use.borrow()
+    }
+
+    /// The time in ms before which all scrapes of the files are delivered; `None` until one was read.
+    pub(crate) fn oldest_ms(&self) -> Option<i64> {
+        let under_way = self.under_way.lock().values().filter_map(|file| file.oldest_ms).min();
+        under_way.or(*self.last_read_ms.lock())
     }
 
     /// Makes all scrapes pass through the files from now on.
@@ -172,7 +186,7 @@ impl DiskBuffer {
         self.files.lock().numbers().for_each(|number| {
             lost.remove(&number);
         });
-        self.note_full(lost.into_values().sum());
+        self.note_full(lost.into_values().map(|file| file.samples).sum());
     }
 
     /// Waits until scrapes pass through the files and have done so for a while.
@@ -206,6 +220,7 @@ impl DiskBuffer {
             tasks.spawn("deliver-scrape", async move { metrics.count_answers(&sent.await) });
         }
         self.in_use.send_replace(false);
+        *self.last_read_ms.lock() = None;
         *self.sent_layouts.lock() = HashMap::new();
         tracing::info!("all samples that were kept on disk are delivered");
     }
@@ -296,7 +311,9 @@ impl DiskBuffer {
                     let mut sent = self.sent_layouts.lock();
                     shipments.iter_mut().for_each(|shipment| shipment.define_if_new(&mut sent));
                     let samples = shipments.iter().map(|shipment| u64::from(shipment.samples())).sum();
-                    self.under_way.lock().insert(number, samples);
+                    let oldest_ms = shipments.iter().map(Shipment::timestamp_ms).min();
+                    *self.last_read_ms.lock() = oldest_ms;
+                    self.under_way.lock().insert(number, ReadFile { samples, oldest_ms });
                     return Some((number, shipments));
                 }
                 Err(why) => {

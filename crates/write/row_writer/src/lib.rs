@@ -17,6 +17,7 @@ mod computed;
 mod definition;
 mod disk_buffer;
 mod families;
+mod flow;
 mod handshake;
 mod metrics;
 mod numbers;

@@ -5,12 +5,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use distributor::RECORD_OVERHEAD;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{RingName, TenantId};
+use proto::meta::Shortfall;
 use stdx::{Clock, CpuPool, Tasks};
 
 use crate::disk_buffer::{DiskBuffer, DiskBufferConfig};
+use crate::flow::Flow;
 use crate::metrics::DeliveryMetrics;
 use crate::shipment::{PartOrder, Shipment, Shipped, ship_within};
 use crate::sink::Sink;
@@ -29,6 +32,7 @@ pub struct Outbox {
     disk: Option<Arc<DiskBuffer>>,
     /// The size of the scrapes that were sent directly, wait for their answers, and are not kept on disk.
     waiting_bytes: Arc<AtomicU64>,
+    flow: Flow,
 }
 
 /// The size of one of these scrapes.
@@ -46,7 +50,7 @@ impl Drop for WaitingBytes {
 impl Outbox {
     /// An outbox whose scrapes wait in the memory of the sink.
     pub fn new(sink: Arc<dyn Sink>, clock: Clock) -> Self {
-        Self { sink, clock, disk: None, waiting_bytes: Arc::default() }
+        Self { sink, clock, disk: None, waiting_bytes: Arc::default(), flow: Flow::default() }
     }
 
     /// Adds a disk buffer, which one of `tasks` writes and delivers. Scrapes that an earlier process has left in it are sent first.
@@ -68,6 +72,18 @@ impl Outbox {
     /// Whether samples wait for shards that did not accept them in time.
     pub fn has_backlog(&self) -> bool {
         self.is_on_disk() || self.sink.has_backlog()
+    }
+
+    /// While there is a backlog, the age of the oldest scrape that is not acknowledged, if that is known.
+    pub fn backlog_age(&self) -> Option<Duration> {
+        let on_disk = self.disk.as_ref().and_then(|disk| disk.oldest_ms());
+        let oldest_ms = self.flow.oldest_ms().into_iter().chain(on_disk).min().filter(|_| self.has_backlog())?;
+        Some(Duration::from_millis(self.clock.wall_ms().saturating_sub(oldest_ms).max(0).unsigned_abs()))
+    }
+
+    /// The rates, if scrapes are delivered more slowly than they are made. It has to be called about each second.
+    pub fn shortfall(&self) -> Option<Shortfall> {
+        self.flow.shortfall(self.clock.now(), self.backlog_age(), self.sink.acknowledged())
     }
 
     /// Whether scrapes pass through the disk buffer.
@@ -98,8 +114,12 @@ impl Outbox {
         part_order: PartOrder,
         limit: Duration,
     ) -> BoxFuture<'static, Vec<Shipped>> {
-        let Some(disk) = self.disk.clone() else { return ship_within(self.sink.clone(), shipments, part_order, limit) };
-        let own = shipments.iter().map(|shipment| shipment.size_bytes() as u64).sum();
+        let own: u64 = shipments.iter().map(|shipment| shipment.size_bytes() as u64).sum();
+        let record_bytes = own - (shipments.len() * RECORD_OVERHEAD) as u64;
+        let in_flow = shipments.first().map(|first| self.flow.add(first.timestamp_ms(), record_bytes));
+        let Some(disk) = self.disk.clone() else {
+            return ship_within(self.sink.clone(), shipments, part_order, limit).inspect(|_| drop(in_flow)).boxed();
+        };
         if !self.sink.is_ready() || self.waiting_bytes.load(Ordering::Relaxed) + own > disk.memory_limit() {
             disk.begin();
         }
@@ -112,6 +132,7 @@ impl Outbox {
         let mut sent = ship_within(self.sink.clone(), shipments, part_order, limit);
         let clock = self.clock.clone();
         async move {
+            let _in_flow = in_flow;
             tokio::select! {
                 shipped = &mut sent => return shipped,
                 () = disk.begun() => {}

@@ -205,6 +205,10 @@ impl Shipment {
         &self.header.tenant
     }
 
+    pub(crate) fn timestamp_ms(&self) -> i64 {
+        self.header.stamp.timestamp_ms
+    }
+
     pub(crate) fn interval(&self) -> Duration {
         Duration::from_millis(self.header.interval_ms.unsigned_abs())
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use distributor::{Delivery, Distributor, Outgoing, PushedSeries};
+use distributor::{Acknowledged, Delivery, Distributor, Outgoing, PushedSeries};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{RingName, TenantId};
@@ -36,6 +36,11 @@ pub trait Sink: Send + Sync + 'static {
         Duration::ZERO
     }
 
+    /// What shards have answered so far.
+    fn acknowledged(&self) -> Acknowledged {
+        Acknowledged::default()
+    }
+
     /// Whether records wait for shards that did not accept them in time.
     fn has_backlog(&self) -> bool {
         self.longest_wait() > BACKLOG_AFTER
@@ -65,5 +70,9 @@ impl Sink for Distributor {
 
     fn longest_wait(&self) -> Duration {
         Distributor::longest_wait(self)
+    }
+
+    fn acknowledged(&self) -> Acknowledged {
+        Distributor::acknowledged(self)
     }
 }

@@ -25,7 +25,7 @@ pub(crate) enum ClustersCommand {
     Invite(invite::Options),
     /// List all rings with their last contact, backlog, targets, series, version and the end of their certificate.
     List,
-    /// Remove the ring of a cluster, and revoke its certificates. Its samples are kept. Its name can't be used again.
+    /// Remove the ring of a cluster, and revoke its certificates. Its samples are kept.
     Remove {
         /// Name of the ring.
         #[arg(value_parser = shared_flags::scrape_ring, required_unless_present = "join_token")]
@@ -44,7 +44,7 @@ pub(crate) async fn run(place: &Place, command: ClustersCommand) -> Result<Comma
         ClustersCommand::Invite(options) => invite::run(place, &options).await,
         ClustersCommand::List => list(place).await,
         ClustersCommand::Remove { ring: Some(ring), yes, .. } => {
-            confirm_on_terminal(yes, &format!("Ring {ring} will be refused for good."))?;
+            confirm_on_terminal(yes, &format!("Ring {ring} and its key will be refused."))?;
             revoke(place, &format!("remove ring {ring}"), Subject::Ring(ring.as_str().to_owned())).await?;
             Ok(CommandOutput::good(json!({"ring": ring.as_str()}), format!("ring {ring} is removed and revoked\n")))
         }

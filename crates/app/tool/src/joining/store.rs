@@ -78,6 +78,11 @@ impl Store {
         })
     }
 
+    /// The last certificate as PEM; empty before the first one.
+    pub(super) async fn certificate(&self) -> Result<String> {
+        Ok(self.read(CERTIFICATE).await?.unwrap_or_default())
+    }
+
     pub(super) async fn save(&self, key: &str, certificate: &str, issued: &Issued) -> Result<()> {
         let Issued { authorities, used_tokens } = issued;
         match self {

@@ -12,7 +12,7 @@ use stdx::Classified;
 use tokio::sync::watch;
 use transport::{Client as Connection, ErrorKind, RpcError, deadline};
 
-use super::{Client, MESSAGE_BYTES, TRY_LIMIT};
+use super::{Client, MESSAGE_BYTES, Refused, TRY_LIMIT};
 use crate::feature::FEATURE_LEVEL;
 use crate::scrapers::Scrapers;
 use crate::state::{Change, ClusterState, NodeState};
@@ -28,10 +28,22 @@ const LAST_KNOWN_AFTER: Duration = Duration::from_secs(5);
 const FORMATION: Duration = Duration::from_secs(10);
 
 /// How a stream has ended.
-enum Ended {
+pub(super) enum Ended {
     Broken,
     /// The replica has sent the addresses of relays instead of the state.
     WithRelays(Vec<String>),
+}
+
+/// How the first state of a stream relates to that of the client.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Expected {
+    /// It continues that, unless the server says otherwise.
+    #[default]
+    Continuation,
+    /// It replaces that.
+    Replacement,
+    /// It replaces that if the server says so. A gateway of an earlier release does not check the ring, and never does.
+    InvitedReplacement,
 }
 
 /// What the earlier messages of one stream had.
@@ -45,6 +57,7 @@ struct Received {
     shard_map: Option<Arc<ShardMap>>,
     /// Whether the state may be of any age.
     is_last_known: bool,
+    expected: Expected,
 }
 
 impl Received {
@@ -81,14 +94,25 @@ impl Client {
         let mut last_known_at = self.config.clock.now() + LAST_KNOWN_AFTER;
         let formed_at = self.config.clock.now() + FORMATION;
         loop {
+            let mut has_met_other_cluster = false;
             for candidate in self.watch_candidates() {
-                match self.follow_at(candidate, &sender).await {
+                let followed = match (self.follow_at(candidate, &sender).await, &self.config.gateway) {
+                    (Err(error), Some(gateway)) if error.is_misaddressed() => {
+                        self.follow_successor_at_gateway(&gateway.address, &sender).await
+                    }
+                    (followed, _) => followed,
+                };
+                match followed {
                     Ok(()) => {
                         backoff.reset();
                         failures = 0;
                     }
+                    Err(error) if self.config.gateway.is_some() && is_refusal(&error) => {
+                        self.note_refusal(Refused::Connection, &error.message);
+                    }
                     Err(error) => {
                         failures += 1;
+                        has_met_other_cluster |= error.is_misaddressed();
                         let may_be_forming = self.state().version == 0
                             && self.config.clock.now() < formed_at
                             && error.class() != stdx::ErrorClass::Setup;
@@ -98,6 +122,9 @@ impl Client {
                         }
                     }
                 }
+            }
+            if has_met_other_cluster && self.age().is_some_and(|age| age >= LAST_KNOWN_AFTER) {
+                self.follow_successor_at_seeds(&sender).await;
             }
             if self.age().is_none_or(|age| age >= LAST_KNOWN_AFTER)
                 && self.accepts_last_known.load(Ordering::Relaxed)
@@ -126,7 +153,8 @@ impl Client {
                 return;
             }
             let request = meta::WatchRequest { takes_last_known: true, ..self.watch_request(WatchRoute::Replica) };
-            if let Err(error) = self.follow_one(self.config.nodes.client_at(&address), request, sender).await {
+            let node = self.config.nodes.client_at(&address);
+            if let Err(error) = self.follow_one(node, request, Expected::Continuation, sender).await {
                 tracing::debug!(%error, address, "can't read the last known state of the cluster");
             }
         }
@@ -145,7 +173,8 @@ impl Client {
     /// Follows the state at a replica of meta, or at one of the relays that it names, until the stream breaks. Fails only if nothing
     /// was received.
     async fn follow_at(&self, replica: Connection, sender: &watch::Sender<Arc<ClusterState>>) -> Result<(), RpcError> {
-        let follow = |connection, route| self.follow_one(connection, self.watch_request(route), sender);
+        let follow =
+            |connection, route| self.follow_one(connection, self.watch_request(route), Expected::Continuation, sender);
         let Ended::WithRelays(relays) = follow(replica.clone(), WatchRoute::ReplicaOrRelay).await? else {
             return Ok(());
         };
@@ -158,8 +187,12 @@ impl Client {
         follow(replica, WatchRoute::Replica).await.map(drop)
     }
 
-    fn watch_request(&self, route: WatchRoute) -> meta::WatchRequest {
-        let version = self.state().version;
+    pub(super) fn watch_request(&self, route: WatchRoute) -> meta::WatchRequest {
+        let state = self.state();
+        let version = state.version;
+        let node = self.config.nodes.identity().node();
+        // An ingester is restored together with the state.
+        let others = state.nodes.values().filter(|other| node.is_none() && other.state != NodeState::Gone);
         let catalog = self.config.catalog;
         let ring = self.config.gateway.as_ref().map_or_else(String::new, |gateway| gateway.ring.as_str().to_owned());
         meta::WatchRequest {
@@ -170,21 +203,24 @@ impl Client {
             takes_scraper_changes: true,
             takes_map_changes: true,
             route: route.into(),
-            node_id: self.config.nodes.identity().node().map_or(0, |node| node.0),
+            node_id: node.map_or(0, |node| node.0),
             takes_last_known: false,
+            known_incarnations: others.map(|other| other.incarnation).collect(),
+            is_of_other_cluster: false,
             feature_level: FEATURE_LEVEL,
         }
     }
 
     /// Follows the state on one connection until it breaks. Fails only if nothing was received.
-    async fn follow_one(
+    pub(super) async fn follow_one(
         &self,
         connection: Connection,
         request: meta::WatchRequest,
+        expected: Expected,
         sender: &watch::Sender<Arc<ClusterState>>,
     ) -> Result<Ended, RpcError> {
         let mut client = MetaClient::new(connection).max_decoding_message_size(MESSAGE_BYTES);
-        let mut earlier = Received { is_last_known: request.takes_last_known, ..Received::default() };
+        let mut earlier = Received { is_last_known: request.takes_last_known, expected, ..Received::default() };
         let limit = TRY_LIMIT + self.config.nodes.delay();
         let mut replies = deadline(&self.config.clock, limit, client.watch(request)).await?;
         let mut received = false;
@@ -211,6 +247,16 @@ impl Client {
         sender: &watch::Sender<Arc<ClusterState>>,
     ) -> Result<(), RpcError> {
         let changes = earlier.changes(&mut reply)?;
+        let replaces = reply.replaces || earlier.expected == Expected::Replacement;
+        if earlier.expected == Expected::InvitedReplacement && !replaces {
+            let why =
+                "the gateway belongs to another cluster, of an earlier release: restart this process to follow it";
+            return Err(RpcError::new(ErrorKind::Rejected, why));
+        }
+        if replaces && earlier.partial.is_none() {
+            self.leaders.write().clear();
+        }
+        self.note_accepted(Refused::Connection);
         if let Some(relayed) = &mut *self.relayed.write() {
             relayed.take_leaders(&reply.leaders, self.config.clock.now());
         }
@@ -224,7 +270,7 @@ impl Client {
             }
         }
         let old = self.state();
-        if reply.version < old.version {
+        if reply.version < old.version && !replaces {
             // This replica lags behind the one before, so its state is already known.
             return Ok(());
         }
@@ -241,6 +287,11 @@ impl Client {
             earlier.partial = Some(state);
             return Ok(());
         }
+        earlier.expected = Expected::Continuation;
+        state.generation = old.generation + u64::from(replaces);
+        if replaces {
+            self.leave_behind(&old, &state);
+        }
         if !Arc::ptr_eq(&state.nodes, &old.nodes) {
             self.learn_addresses(&state);
         }
@@ -253,6 +304,19 @@ impl Client {
         }
         sender.send_replace(state);
         Ok(())
+    }
+
+    /// Forgets what holds only for a state that was replaced.
+    fn leave_behind(&self, old: &ClusterState, new: &ClusterState) {
+        let nodes = &self.config.nodes;
+        old.nodes.keys().filter(|id| !new.nodes.contains_key(id)).for_each(|id| nodes.remove(*id));
+        if new.cluster_id != old.cluster_id && new.cluster_id != 0 {
+            nodes.identity().set(new.cluster_id, None);
+            let [from, to] = [old, new].map(|state| format!("{:032x}", state.cluster_id));
+            tracing::warn!(from, to, "another cluster has replaced the former one; following it");
+        } else if new.version < old.version {
+            tracing::warn!(from = old.version, to = new.version, "the cluster has an earlier state; following it");
+        }
     }
 
     fn learn_addresses(&self, state: &ClusterState) {
@@ -271,4 +335,9 @@ impl Client {
             }
         }
     }
+}
+
+/// Whether trying again does not help until somebody changes a setting, a certificate or a binary.
+fn is_refusal(error: &RpcError) -> bool {
+    error.kind == ErrorKind::Rejected || error.class() == stdx::ErrorClass::Setup
 }

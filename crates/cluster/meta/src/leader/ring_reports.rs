@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster_state::JOIN_TOKENS;
+use cluster_state::{JOIN_TOKENS, SITES};
 use proto::meta::command::Command;
 use proto::meta::{LeaseRequest, RingReport, RingReports};
 use tokio::time::Instant;
@@ -15,6 +15,12 @@ use crate::machine::MetaView;
 const SAVE_INTERVAL: Duration = Duration::from_secs(30);
 /// How many characters of a scraper's version are kept. The text comes from other networks, and reaches terminals.
 const VERSION_LENGTH: usize = 64;
+/// Longer external labels are not kept, so that one ring can't fill the log of meta.
+const LABELS_BYTES: usize = 4 << 10;
+/// A ring that has joined renews its certificate each hour. One of this age, or of half its lifetime, is overdue.
+const OVERDUE_AGE: Duration = Duration::from_secs(6 * 3600);
+/// The certificate of another ring is overdue this long before its end.
+const OVERDUE_REST: Duration = Duration::from_secs(14 * 86_400);
 
 /// The reports since this node became the leader.
 #[derive(Default)]
@@ -26,19 +32,51 @@ pub(super) struct Observed {
 }
 
 impl Leader {
+    /// The reports of all rings, if this node is the leader.
+    pub async fn leading_ring_reports(&self) -> Option<RingReports> {
+        self.observed.lock().led_since?;
+        Some(self.ring_reports(&self.group.view().await.1))
+    }
+
     /// The last report of each ring, and an empty one for each ring that has joined and has none.
     pub(crate) fn ring_reports(&self, view: &MetaView) -> RingReports {
-        let edges = &view.state().edge_rings;
-        let joined = edges.joined.keys().filter(|name| !edges.revoked.contains(name));
-        let mut rings: BTreeMap<_, _> = joined.map(|name| (name.clone(), RingReport::default())).collect();
+        let state = view.state();
+        let edges = &state.edge_rings;
+        let unseen = |name: &String| {
+            let is_awaited = state.feature_level >= SITES && !edges.retired.contains(name);
+            (name.clone(), RingReport { is_awaited, ..RingReport::default() })
+        };
+        let mut rings: BTreeMap<_, _> =
+            edges.joined.keys().filter(|name| !edges.revoked.contains(name)).map(unseen).collect();
         let saved = view.ring_reports();
+        let now_ms = self.time_for_shared_state();
         let observed = &self.observed.lock().ring_reports;
-        for (name, _) in view.state().scrapers.rings() {
+        for (name, ring) in state.scrapers.rings() {
             let name = name.as_str();
-            let report = observed.rings.get(name).map(|(_, report)| report).or_else(|| saved.rings.get(name));
-            rings.extend(report.map(|report| (name.to_owned(), report.clone())));
+            let seen = observed.rings.get(name).map(|(_, report)| report);
+            let Some(mut report) = seen.or_else(|| saved.rings.get(name)).cloned() else {
+                rings.entry(name.to_owned()).and_modify(|report| report.is_awaited = false);
+                continue;
+            };
+            if ring.members.is_empty() {
+                report.shortfall = None;
+            } else if is_named(name) && seen.is_some() {
+                report.is_renewal_overdue = self.is_overdue(&report, edges.joined.contains_key(name), now_ms);
+            }
+            rings.insert(name.to_owned(), report);
         }
         RingReports { rings }
+    }
+
+    fn is_overdue(&self, report: &RingReport, has_joined: bool, now_ms: i64) -> bool {
+        let least_rest = match self.delays.certificate_lifetime {
+            Some(lifetime) if has_joined => lifetime - OVERDUE_AGE.min(lifetime / 2),
+            Some(lifetime) => OVERDUE_REST.min(lifetime / 2),
+            None => OVERDUE_REST,
+        };
+        report
+            .certificate_expires_ms
+            .is_some_and(|end_ms| end_ms.saturating_sub(now_ms) < least_rest.as_millis() as i64)
     }
 
     /// Sums up the leases of each ring before they expire, and saves the sums from time to time.
@@ -57,8 +95,9 @@ impl Leader {
         {
             return;
         }
-        let mut reports = self.ring_reports(&view);
-        reports.rings.retain(|name, _| is_saved(name));
+        let named = self.ring_reports(&view).rings.into_iter().filter(|(name, _)| is_named(name));
+        let level = view.state().feature_level;
+        let reports = RingReports { rings: named.map(|(name, report)| (name, to_save(report, level))).collect() };
         if reports != *view.ring_reports() {
             self.try_propose(Command::RingReports(reports)).await;
         }
@@ -69,20 +108,35 @@ impl Leader {
         let now = self.clock.now();
         let saved = view.ring_reports();
         self.observed.lock().ring_reports.rings.iter().any(|(name, (at, report))| {
-            is_saved(name) && now.duration_since(*at) > LEASE / 2 && saved.rings.get(name) != Some(report)
+            let saved_contact = || saved.rings.get(name).and_then(|saved| saved.contact_ms);
+            is_named(name) && now.duration_since(*at) > LEASE / 2 && saved_contact() != report.contact_ms
         })
     }
 
     fn sum_leases(&self, view: &MetaView) {
         let now_ms = self.time_for_shared_state();
         let now = self.clock.now();
+        let time_of = |at: Instant| now_ms - now.duration_since(at).as_millis() as i64;
+        let saved = view.ring_reports();
         let observed = &mut *self.observed.lock();
         let mut sums: BTreeMap<&str, (Instant, RingReport)> = BTreeMap::new();
         for (id, lease) in &observed.leases {
-            let empty = RingReport { series_count: Some(0), ..RingReport::default() };
-            let (newest, sum) = sums.entry(id.ring.as_str()).or_insert((lease.at, empty));
+            let name = id.ring.as_str();
+            let before = observed.ring_reports.rings.get(name).map(|(_, report)| report);
+            let before = before.or_else(|| saved.rings.get(name));
+            // A scraper that has just started has no jobs, and reports no labels.
+            let external_labels = before.map(|report| report.external_labels.clone()).unwrap_or_default();
+            let empty = RingReport { series_count: Some(0), external_labels, ..RingReport::default() };
+            let (newest, sum) = sums.entry(name).or_insert((lease.at, empty));
             *newest = lease.at.max(*newest);
-            sum.contact_ms = Some(now_ms - now.duration_since(*newest).as_millis() as i64);
+            sum.contact_ms = Some(time_of(*newest));
+            let delivered_ms = match (lease.request.has_backlog, lease.request.backlog_age_ms) {
+                (false, _) => Some(time_of(lease.at)),
+                (true, Some(age_ms)) => Some(time_of(lease.at).saturating_sub_unsigned(age_ms).max(0)),
+                // An earlier release does not say how far it has come.
+                (true, None) => before.and_then(|report| report.delivered_ms),
+            };
+            sum.delivered_ms = sum.delivered_ms.into_iter().chain(delivered_ms).min();
             add(sum, &lease.request);
         }
         let mut before = std::mem::take(&mut observed.ring_reports.rings);
@@ -95,9 +149,18 @@ impl Leader {
     }
 }
 
-/// Only named rings of scrapers are saved, so that a cluster without them writes nothing.
-fn is_saved(ring: &str) -> bool {
+/// Whether a ring is one of scrapers with a name. Only these are saved, so that a cluster without them writes nothing.
+pub(super) fn is_named(ring: &str) -> bool {
     !ring.is_empty() && !ring.starts_with('_')
+}
+
+/// The fields that are saved at a feature level. Replicas of an earlier release would drop the others.
+fn to_save(report: RingReport, level: u32) -> RingReport {
+    let report = RingReport { is_renewal_overdue: false, is_awaited: false, ..report };
+    if level >= SITES {
+        return report;
+    }
+    RingReport { delivered_ms: None, tenant: String::new(), external_labels: String::new(), shortfall: None, ..report }
 }
 
 /// Whether an interval has passed since `last`, which then becomes `now`.
@@ -115,6 +178,15 @@ fn add(sum: &mut RingReport, lease: &LeaseRequest) {
     sum.has_backlog |= lease.has_backlog;
     sum.backlog_bytes = sum.backlog_bytes.saturating_add(lease.backlog_bytes);
     sum.certificate_expires_ms = sum.certificate_expires_ms.into_iter().chain(lease.certificate_expires_ms).min();
+    sum.tenant = lease.tenant.chars().take(LABELS_BYTES).collect();
+    if (1..=LABELS_BYTES).contains(&lease.external_labels.len()) {
+        sum.external_labels.clone_from(&lease.external_labels);
+    }
+    if let Some(own) = lease.shortfall {
+        let sum = sum.shortfall.get_or_insert_default();
+        sum.delivered = sum.delivered.saturating_add(own.delivered);
+        sum.needed = sum.needed.saturating_add(own.needed);
+    }
     let version: String = lease.version.chars().take(VERSION_LENGTH).filter(char::is_ascii_graphic).collect();
     if !version.is_empty() && !sum.versions.contains(&version) {
         sum.versions.push(version);

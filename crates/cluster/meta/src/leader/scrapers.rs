@@ -58,14 +58,6 @@ impl Leader {
         self.observed.lock().leases.clone()
     }
 
-    /// Whether a member of some ring has a backlog, or may have one because it has not reported lately.
-    pub(crate) fn backlog_is_pending(&self, state: &ClusterState) -> bool {
-        let now = self.clock.now();
-        let observed = self.observed.lock();
-        let has_none = |lease: &Lease| !lease.request.has_backlog && now.duration_since(lease.at) <= LEASE;
-        state.scrapers.iter().any(|(id, _)| !observed.leases.get(&id).is_some_and(has_none))
-    }
-
     /// The newest membership version of a ring whose targets are all scraped by their new owners: all scrapers had applied it
     /// while it was the latest version. `None`: some scraper does not report its version.
     ///

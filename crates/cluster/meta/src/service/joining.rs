@@ -1,6 +1,6 @@
 //! The gRPC service for join tokens and the certificates of edge clusters.
 
-use cluster_state::{JOIN_TOKENS, how_to_raise};
+use cluster_state::{JOIN_TOKENS, SITES, how_to_raise};
 use join::{Applicant, Authority, JoinError, Registry};
 use model::RingName;
 use proto::join::join_server::{Join, JoinServer};
@@ -9,7 +9,6 @@ use proto::join::{CertifyReply, CertifyRequest, InviteReply, InviteRequest, Revo
 use proto::state::SwapRequest;
 use proto::state::change::Change;
 use shared_state::{Space, compress};
-use tokio::sync::Mutex;
 use tonic::{Request, Response, Status};
 use transport::{ErrorKind, RpcError};
 
@@ -19,8 +18,6 @@ use crate::machine::edge_rings::{registry_key, registry_of};
 struct JoinService {
     meta: MetaService,
     authority: Option<Authority>,
-    /// Held during a change, so that rings that join at the same time do not conflict.
-    changing: Mutex<()>,
 }
 
 /// Whether meta has a ring.
@@ -29,36 +26,25 @@ type Exists<'a> = &'a dyn Fn(&RingName) -> bool;
 impl MetaService {
     /// The service for edge clusters, to be added to a server. Without an authority, it only revokes.
     pub fn join_server(&self, authority: Option<Authority>) -> JoinServer<impl Join + use<>> {
-        JoinServer::new(JoinService { meta: self.clone(), authority, changing: Mutex::default() })
-    }
-}
-
-impl JoinService {
-    fn authority(&self) -> Result<&Authority, JoinError> {
-        self.authority.as_ref().ok_or(JoinError::NoAuthority)
+        JoinServer::new(JoinService { meta: self.clone(), authority })
     }
 
-    /// Protects the central cluster's own ring, which is listed among the edge clusters.
-    async fn check_removable(&self, ring: &str) -> Result<(), RpcError> {
-        let replica = self.meta.leading().await?;
-        let state = replica.group.view().await.1.into_state();
-        if state.edge_rings.joined.contains_key(ring) {
-            return Ok(());
-        }
-        let leases = replica.leader.leases();
-        let direct = leases.iter().find(|(id, lease)| {
-            id.ring.as_str() == ring && !lease.request.behind_gateway && state.scrapers.get(id).is_some()
+    /// Records whether the silence of a ring that has joined is intended.
+    pub(super) async fn set_retired(&self, ring: &str, is_retired: bool) -> Result<(), RpcError> {
+        let changed = self.change_registry(|registry, _, _| {
+            registry.set_retired(ring, is_retired);
+            Ok(())
         });
-        direct.map_or(Ok(()), |(id, _)| Err(JoinError::CentralRing(id.ring.clone()).into()))
+        changed.await
     }
 
     /// Calls `edit` with the registry and the cluster's time in ms, and returns its result once its changes are committed.
-    async fn change<T>(
+    async fn change_registry<T>(
         &self,
         edit: impl FnOnce(&mut Registry, i64, Exists<'_>) -> Result<T, JoinError>,
     ) -> Result<T, RpcError> {
-        let replica = self.meta.leading().await?;
-        let _changing = self.changing.lock().await;
+        let replica = self.leading().await?;
+        let _changing = self.0.changing_registry.lock().await;
         let view = replica.group.view().await.1;
         let state = view.state().clone();
         let unavailable = |why| RpcError::new(ErrorKind::Unavailable, why);
@@ -82,26 +68,56 @@ impl JoinService {
     }
 }
 
+impl JoinService {
+    fn authority(&self) -> Result<&Authority, JoinError> {
+        self.authority.as_ref().ok_or(JoinError::NoAuthority)
+    }
+
+    /// Protects the central cluster's own ring, which is listed among the edge clusters.
+    async fn check_removable(&self, ring: &str) -> Result<(), RpcError> {
+        let replica = self.meta.leading().await?;
+        let state = replica.group.view().await.1.into_state();
+        if state.edge_rings.joined.contains_key(ring) {
+            return Ok(());
+        }
+        let leases = replica.leader.leases();
+        let direct = leases.iter().find(|(id, lease)| {
+            id.ring.as_str() == ring && !lease.request.behind_gateway && state.scrapers.get(id).is_some()
+        });
+        direct.map_or(Ok(()), |(id, _)| Err(JoinError::CentralRing(id.ring.clone()).into()))
+    }
+}
+
 #[tonic::async_trait]
 impl Join for JoinService {
     async fn invite(&self, request: Request<InviteRequest>) -> Result<Response<InviteReply>, Status> {
         let (_, client, request) = request.into_parts();
         let terms = request.terms.clone().unwrap_or_default();
-        let invited = self.change(|registry, now_ms, exists| {
+        if terms.replaces_key {
+            let state = self.meta.leader_state().await?;
+            if state.feature_level < SITES {
+                return Err(RpcError::new(ErrorKind::Rejected, how_to_raise(&state, SITES)).into());
+            }
+            self.check_removable(&terms.rings).await?;
+        }
+        let invited = self.meta.change_registry(|registry, now_ms, _| {
             let authorities = self.authority()?.pins_for(&terms.rings.parse()?, now_ms)?;
-            Ok(InviteReply { authorities, expires_ms: registry.invite(&request, now_ms, exists)? })
+            Ok(InviteReply { authorities, expires_ms: registry.invite(&request, now_ms)? })
         });
         let reply = invited.await?;
-        audit(&client, &format!("a join token for {}", terms.rings));
+        let purpose = if terms.replaces_key { " that replaces its key" } else { "" };
+        audit(&client, &format!("a join token for {}{purpose}", terms.rings));
         Ok(Response::new(reply))
     }
 
     async fn certify(&self, request: Request<CertifyRequest>) -> Result<Response<CertifyReply>, Status> {
         let (_, client, request) = request.into_parts();
         let applicant = Applicant::new(&request).map_err(RpcError::from)?;
-        let certified = self.change(|registry, now_ms, exists| {
+        let certified = self.meta.change_registry(|registry, now_ms, exists| {
+            let authority = self.authority()?;
+            let applicant = authority.examine(applicant, &request.certificate);
             registry.admit(&applicant, now_ms, exists)?;
-            self.authority()?.issue(&applicant, now_ms)
+            authority.issue(&applicant, now_ms)
         });
         let reply = certified.await?;
         audit(&client, &format!("a certificate for ring {} and tenant {}", request.ring, request.tenant));
@@ -116,11 +132,11 @@ impl Join for JoinService {
         {
             Subject::Ring(ring) => {
                 self.check_removable(&ring).await?;
-                self.change(|registry, _, exists| registry.revoke_ring(&ring, exists)).await?;
+                self.meta.change_registry(|registry, _, exists| registry.revoke_ring(&ring, exists)).await?;
                 audit(&client, &format!("revoke ring {ring}"));
             }
             Subject::TokenHash(hash) => {
-                self.change(|registry, now_ms, _| registry.revoke_token(&hash, now_ms)).await?;
+                self.meta.change_registry(|registry, now_ms, _| registry.revoke_token(&hash, now_ms)).await?;
                 audit(&client, "revoke a join token");
             }
         }

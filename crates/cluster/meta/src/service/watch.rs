@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{Change, Scrapers, wire};
+use cluster_state::{Change, ClusterState, Scrapers, wire};
 use model::{NodeId, ShardId};
 use parking_lot::Mutex;
 use proto::meta;
@@ -12,6 +12,7 @@ use ring::ShardMap;
 use stdx::{Clock, Instant};
 use tokio::sync::mpsc;
 use tonic::Status;
+use transport::{ErrorKind, RpcError};
 
 use super::source::{Current, Source};
 use super::watchers::Watchers;
@@ -108,17 +109,42 @@ impl Sent {
     }
 }
 
+/// With what a stream begins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Start {
+    /// The version after which changes are sent; 0: the whole state is.
+    version: u64,
+    replaces: bool,
+}
+
+impl Start {
+    /// A restore restarts the process, so a watcher whose state has its `incarnation` has followed the same history.
+    ///
+    /// Otherwise the whole state replaces the watcher's. In the same history it is the newer one, because it has that incarnation.
+    pub(super) fn of(request: &meta::WatchRequest, incarnation: u64, state: &ClusterState) -> Result<Self, RpcError> {
+        if request.known_incarnations.is_empty() || request.known_incarnations.contains(&incarnation) {
+            return Ok(Self { version: request.version, replaces: false });
+        }
+        let is_registered = state.nodes.values().any(|node| node.incarnation == incarnation);
+        if !is_registered && !request.takes_last_known {
+            return Err(RpcError::new(ErrorKind::Unavailable, "this node has not registered since its start"));
+        }
+        Ok(Self { version: 0, replaces: is_registered })
+    }
+}
+
 /// Sends a watcher the whole state and then changes, until it disconnects or the source loses contact to meta.
 pub(super) async fn send_changes(
     mut source: Source,
     map_changes: MapChanges,
     request: meta::WatchRequest,
+    start: Start,
     watchers: &Watchers,
     clock: Clock,
     sender: mpsc::Sender<Result<meta::WatchReply, Status>>,
 ) {
     let mut sent = Sent { map_changes, ..Sent::default() };
-    let mut version = request.version;
+    let Start { mut version, mut replaces } = start;
     loop {
         let mut current = match source.current(version, request.takes_last_known).await {
             Ok(current) => current,
@@ -133,11 +159,12 @@ pub(super) async fn send_changes(
             let part = sent.reply(changes.by_ref().take(part), &request);
             has_more = changes.peek().is_some();
             let leaders = sent.leaders(current.leaders.clone(), clock.now());
-            let reply = meta::WatchReply { version, whole, leaders, has_more, ..part };
+            let reply = meta::WatchReply { version, whole, replaces, leaders, has_more, ..part };
             if sender.send(Ok(reply)).await.is_err() {
                 return;
             }
         }
+        replaces = false;
         if request.takes_last_known {
             return;
         }
@@ -214,6 +241,17 @@ mod tests {
                 assert_eq!((reply.changes.len(), reply.shard_map.and_then(|it| Some(it.map?.shards.len()))), expected);
             }
         }
+    }
+
+    #[test]
+    fn a_process_that_the_watcher_does_not_know_replaces_its_state_once_it_has_registered() {
+        let request = meta::WatchRequest { version: 9, known_incarnations: vec![1], ..meta::WatchRequest::default() };
+        let state = cluster_state::NodeState::Up;
+        let node = cluster_state::Node { address: String::new(), zone: String::new(), incarnation: 2, state, nonce: 0 };
+        let state = ClusterState { version: 5, nodes: Arc::new([(NodeId(1), node)].into()), ..ClusterState::default() };
+        assert_eq!(Start::of(&request, 1, &state), Ok(Start { version: 9, replaces: false }));
+        assert_eq!(Start::of(&request, 2, &state), Ok(Start { version: 0, replaces: true }));
+        assert_eq!(Start::of(&request, 3, &state).unwrap_err().kind, ErrorKind::Unavailable);
     }
 
     #[test]

@@ -107,14 +107,27 @@ impl Loaded {
 
     /// What the certificates of another process allow at present.
     pub(super) fn owner_of(&self, chain: &[CertificateDer<'_>], side: Side) -> Result<Certified, rustls::Error> {
+        self.owner_at(chain, side, UnixTime::now())
+    }
+
+    pub(super) fn owner_at(
+        &self,
+        chain: &[CertificateDer<'_>],
+        side: Side,
+        at: UnixTime,
+    ) -> Result<Certified, rustls::Error> {
         let (own, intermediates) = chain.split_first().ok_or(rustls::Error::NoCertificatesPresented)?;
         match side {
-            Side::Client => self.clients.verify_client_cert(own, intermediates, UnixTime::now()).map(drop),
-            Side::Server => {
-                self.nodes.verify_server_cert(own, intermediates, &server_name(), &[], UnixTime::now()).map(drop)
-            }
+            Side::Client => self.clients.verify_client_cert(own, intermediates, at).map(drop),
+            Side::Server => self.nodes.verify_server_cert(own, intermediates, &server_name(), &[], at).map(drop),
         }?;
         self.revocations.check(own)
+    }
+
+    pub(super) fn check_issued(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
+        let (own, intermediates) = chain.split_first().ok_or(rustls::Error::NoCertificatesPresented)?;
+        self.clients.chains.verify_client_cert(own, intermediates, UnixTime::now())?;
+        self.revocations.check_file(own).map(drop)
     }
 }
 

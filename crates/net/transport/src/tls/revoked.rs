@@ -5,7 +5,7 @@
 //! serial 3f:a2:09    # one certificate
 //! ```
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -50,20 +50,22 @@ impl Revoked {
     }
 }
 
-/// The rings that meta has revoked, in addition to those of the file. Clones share them.
+/// The rings that meta has restricted, each with the hash of its only valid key, or `None` if it is revoked. Clones share them.
 #[derive(Clone, Default)]
-pub(super) struct RevokedRings(Arc<Mutex<BTreeSet<String>>>);
+pub(super) struct RevokedRings(Arc<Mutex<BTreeMap<String, Option<String>>>>);
 
 impl RevokedRings {
-    pub(super) fn set(&self, rings: BTreeSet<String>) {
-        *self.0.lock() = rings;
+    pub(super) fn set(&self, revoked: &[String], only_keys: &BTreeMap<String, String>) {
+        let replaced = only_keys.iter().map(|(ring, key)| (ring.clone(), Some(key.clone())));
+        *self.0.lock() = replaced.chain(revoked.iter().map(|ring| (ring.clone(), None))).collect();
     }
 
     /// A process with further roles stays connected, and meta refuses only its lease. Otherwise an order that can't be undone
     /// could separate the ingesters from each other.
     pub(super) fn has(&self, owner: &Certified) -> bool {
         let rings = self.0.lock();
-        owner.is_only_scraper() && owner.rings().any(|ring| rings.contains(ring))
+        let is_refused = |ring| rings.get(ring).is_some_and(|valid| valid.as_deref() != Some(owner.key_hash()));
+        owner.is_only_scraper() && owner.rings().any(is_refused)
     }
 }
 

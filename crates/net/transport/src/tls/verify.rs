@@ -10,6 +10,7 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{VerifierBuilderError, WebPkiClientVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
+use sha2::{Digest, Sha256};
 use x509_parser::extensions::{GeneralName, ParsedExtension};
 
 use super::revoked::{Revoked, RevokedRings};
@@ -31,7 +32,9 @@ pub(super) fn certified(certificate: &CertificateDer<'_>) -> Result<Certified, p
         _ => None,
     });
     let name = format!("{}, serial {}", parsed.subject(), parsed.raw_serial_as_string());
-    Ok(Certified::from_uris(uris)?.named(name).expiring(parsed.validity().not_after.timestamp()))
+    let key_hash = Sha256::digest(parsed.public_key().raw).iter().map(|byte| format!("{byte:02x}")).collect();
+    let certified = Certified::from_uris(uris)?.named(name).with_key_hash(key_hash);
+    Ok(certified.expiring(parsed.validity().not_after.timestamp()))
 }
 
 /// When the first of some certificates expires, in seconds since the epoch.
@@ -53,9 +56,14 @@ pub(super) struct Revocations {
 impl Revocations {
     /// What a certificate allows, unless it is revoked.
     pub(super) fn check(&self, certificate: &CertificateDer<'_>) -> Result<Certified, Error> {
+        let owner = self.check_file(certificate)?;
+        if self.of_meta.has(&owner) { Err(CertificateError::Revoked.into()) } else { Ok(owner) }
+    }
+
+    pub(super) fn check_file(&self, certificate: &CertificateDer<'_>) -> Result<Certified, Error> {
         let owner = certified(certificate).map_err(|_| refused())?;
         let (_, parsed) = x509_parser::parse_x509_certificate(certificate).map_err(|_| refused())?;
-        if self.of_file.has(&owner, &parsed.raw_serial_as_string()) || self.of_meta.has(&owner) {
+        if self.of_file.has(&owner, &parsed.raw_serial_as_string()) {
             return Err(CertificateError::Revoked.into());
         }
         Ok(owner)
@@ -64,7 +72,7 @@ impl Revocations {
 
 /// Accepts clients with a certificate of the cluster's authority. The others get an alert with the reason.
 pub(super) struct ClientsOfCluster {
-    chains: Arc<dyn ClientCertVerifier>,
+    pub(super) chains: Arc<dyn ClientCertVerifier>,
     revocations: Arc<Revocations>,
 }
 

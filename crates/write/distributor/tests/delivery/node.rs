@@ -99,7 +99,7 @@ impl FakeNode {
             return Plan::Silence;
         }
         if falls(faults.busy) {
-            return Plan::Reply(Reply::Busy(Busy { reason: "test".to_owned() }));
+            return Plan::Reply(Reply::Busy(Busy { reason: "test".to_owned(), needs_operator: false }));
         }
         let [unknown, lost, broken] = [falls(faults.unknown), falls(faults.lose_reply), falls(faults.break_stream)];
         // A failed request may or may not have been applied.

@@ -35,6 +35,9 @@ pub(crate) struct Options {
     /// Allow rules of the rings to read all series of the tenant.
     #[arg(long)]
     global_rules: bool,
+    /// Let a site that has lost its key, or was removed, join again under its name. Its former key is refused from then on.
+    #[arg(long)]
+    replace_key: bool,
     /// Chart in the printed command.
     #[arg(long, default_value = "deploy/helm/ringwood")]
     chart: String,
@@ -51,7 +54,12 @@ pub(super) async fn run(place: &Place, options: &Options) -> Result<CommandOutpu
     let rights = Rights { tenant: options.tenant.to_string(), global_rules: options.global_rules };
     let request = InviteRequest {
         token_hash: token.hash(),
-        terms: Some(Terms { rings: rings.to_owned(), ring_limit, rights: Some(rights) }),
+        terms: Some(Terms {
+            rings: rings.to_owned(),
+            ring_limit,
+            rights: Some(rights),
+            replaces_key: options.replace_key,
+        }),
         valid_for_ms: options.valid_for.as_millis() as u64,
     };
     let cluster = Cluster::connect(place).await?;

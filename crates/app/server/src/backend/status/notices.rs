@@ -37,6 +37,7 @@ impl ProcessBackend {
         }
         problems.extend(crate::access_control::warning(&self.flags).map(str::to_owned));
         problems.extend(self.settings.remote().into_iter().flat_map(|remote| remote.sender.problems()));
+        public.extend(self.client.refusals());
         match ClusterStatus::load(&self.client, LEADER_LIMIT).await {
             Ok(status) => {
                 for problem in status.problems.into_iter().flatten() {

@@ -1,0 +1,88 @@
+//! Grants and renews the leases of scrapers and other workers.
+
+use cluster_state::{
+    ClusterState, LEAVING_SCRAPERS, NAMED_RINGS, SITES, ScraperId, ScraperMember, check_level, how_to_raise, wire,
+};
+use model::TargetId;
+use proto::meta;
+use proto::meta::command::Command;
+use transport::{ErrorKind, RpcError};
+
+use super::MetaService;
+use crate::leader::LEASE;
+
+/// No cluster reaches this version of a membership. A scraper must not be able to use up the counter.
+const IMPOSSIBLE_EPOCH: u64 = 1 << 48;
+
+impl MetaService {
+    pub(super) async fn renew_lease(&self, mut request: meta::LeaseRequest) -> Result<meta::LeaseReply, RpcError> {
+        // A deposed leader must not renew leases, since its successor may let them expire.
+        let replica = self.replica()?;
+        match replica.group.confirmed_read_index(crate::leader::RENEWAL_GRACE) {
+            Some(count) => replica.group.applied(count).await,
+            None => _ = self.leading().await?,
+        }
+        let state = replica.group.view().await.1.into_state();
+        let id = scraper_id(&request.ring, &request.name)?;
+        // What would be refused does not take room in the log. The state machine checks again.
+        if state.edge_rings.revoked.contains(&request.ring) {
+            return Err(join::JoinError::Revoked(id.ring).into());
+        }
+        // The tenant of a lease decides whose series the rules of its ring read.
+        if let Some(rights) = state.edge_rings.joined.get(&request.ring) {
+            request.tenant.clone_from(&rights.tenant);
+        }
+        let level = request.feature_level.saturating_add(request.behind_gateway.into());
+        check_level(&state, format_args!("scraper {id}"), level)?;
+        if request.leaving && state.feature_level < LEAVING_SCRAPERS {
+            let message = "not all nodes support leaving scrapers yet: leave at once";
+            return Err(RpcError::new(ErrorKind::Rejected, message));
+        }
+        if id.ring.is_named() && state.feature_level < NAMED_RINGS {
+            let message = format!("scraper {id} can't join a ring with a name: {}", how_to_raise(&state, NAMED_RINGS));
+            return Err(RpcError::new(ErrorKind::Rejected, message));
+        }
+        if state.edge_rings.retired.contains(&request.ring) {
+            self.set_retired(&request.ring, false).await?;
+        }
+        let former_epoch = former_epoch(&request, &id, &state);
+        if state.scrapers.get(&id) != Some(&ScraperMember::asked_for(&request)) || former_epoch.is_some() {
+            let replicated = meta::LeaseRequest { acting_epoch: former_epoch, ..replicated(&request) };
+            replica.leader.propose(Command::ScraperJoin(replicated)).await?;
+        }
+        let known_digest = request.asks_for_backlog.then_some(request.ring_labels_digest);
+        let has_targets = replica.leader.renew(id.clone(), request);
+        let view = replica.group.view().await.1;
+        let deliveries = known_digest.map(|digest| replica.leader.deliveries(&view, digest)).unwrap_or_default();
+        let state = view.into_state();
+        let (targets_differ, stand_in_targets) = replica.leader.stand_in_targets(&state, &id, has_targets);
+        let bytes = |targets: Vec<TargetId>| targets.iter().flat_map(|target| target.0.to_be_bytes()).collect();
+        Ok(meta::LeaseReply {
+            targets_differ,
+            mean_load: replica.leader.mean_load(&state, &id.ring),
+            stand_in_targets: stand_in_targets.map(bytes),
+            epoch: state.scrapers.epoch_of(&id.ring),
+            lease_ms: LEASE.as_millis() as i64,
+            wall_ms: replica.leader.wall_ms(),
+            settled_epoch: replica.leader.settle(&state, &id.ring),
+            ..deliveries
+        })
+    }
+}
+
+/// The version of the membership that a scraper acts on, if only a former state of the cluster can have had it.
+fn former_epoch(request: &meta::LeaseRequest, id: &ScraperId, state: &ClusterState) -> Option<u64> {
+    let later = state.scrapers.epoch_of(&id.ring) + 1..IMPOSSIBLE_EPOCH;
+    request.acting_epoch.filter(|epoch| state.feature_level >= SITES && later.contains(epoch))
+}
+
+pub(super) fn scraper_id(ring: &str, name: &str) -> Result<ScraperId, RpcError> {
+    let ring = wire::ring_from_proto(ring).map_err(|error| RpcError::new(ErrorKind::Rejected, error.to_string()))?;
+    Ok(ScraperId { ring, name: name.to_owned() })
+}
+
+/// The fields of a lease request that are replicated: those that do not change with each renewal.
+fn replicated(request: &meta::LeaseRequest) -> meta::LeaseRequest {
+    let meta::LeaseRequest { name, incarnation, address, leaving, ring, released_tokens, .. } = request.clone();
+    meta::LeaseRequest { name, incarnation, address, leaving, ring, released_tokens, ..meta::LeaseRequest::default() }
+}
