@@ -14,9 +14,9 @@ use series::Consistency;
 use stdx::Instant;
 use tokio::sync::watch;
 
-use crate::Event;
 use crate::scrapers::{GatewayNode, Place, ScraperNode, TimePages};
 use crate::simulation::Shared;
+use crate::{Event, Line};
 
 const GATEWAY: &str = "gateway";
 const SCRAPERS: [&str; 2] = ["east-1", "east-2"];
@@ -24,8 +24,13 @@ const TENANTS: [&str; 2] = ["team-a", "team-b"];
 const INTERVAL: Duration = Duration::from_secs(4);
 /// The longest time between two events.
 const LONGEST_STEP: Duration = Duration::from_secs(12);
-/// How long the delivery of all scrapes may take in a healthy cluster.
+/// How long the delivery of all scrapes may take in a healthy cluster, apart from their time on the line.
 const DELIVERY_LIMIT: Duration = Duration::from_secs(60);
+/// The most bytes of a scrape on the line.
+const SCRAPE_BYTES: u64 = 400;
+/// The lines to the gateway: their bytes per second, and their delays in ms.
+const RATES: [u64; 3] = [32_000, 250_000, 12_000_000];
+const DELAYS_MS: [u64; 4] = [1, 20, 300, 1000];
 /// How much the timestamp of a sample may differ from the time of its request, in ms.
 const TOLERANCE_MS: u64 = 50;
 
@@ -37,6 +42,7 @@ pub(crate) struct RemoteRing {
     discovered: watch::Sender<Discovered>,
     /// The scrapers whose links are cut.
     cut: &'static [&'static str],
+    bytes_per_second: u64,
 }
 
 /// Pages that record the host and the time in ms of each request.
@@ -82,6 +88,14 @@ impl RemoteRing {
     }
 
     async fn start(shared: &Shared) -> Self {
+        let bytes_per_second = RATES[shared.rng.below(RATES.len() as u64) as usize];
+        let delay = Duration::from_millis(DELAYS_MS[shared.rng.below(DELAYS_MS.len() as u64) as usize]);
+        shared.trace.note(format!("remote ring: a line of {bytes_per_second} bytes a second, and {delay:?}"));
+        let [up, down] = [(); 2].map(|()| Line::new(bytes_per_second, delay));
+        for scraper in SCRAPERS {
+            shared.world.wires.lay(scraper, GATEWAY, &up);
+            shared.world.wires.lay(GATEWAY, scraper, &down);
+        }
         let gateway = shared.world.start_gateway(GATEWAY).await;
         let pages = Arc::new(RecordedPages { pages: TimePages(shared.clock.clone()), requests: Mutex::default() });
         let discovered = watch::Sender::new(discovered(1));
@@ -89,7 +103,15 @@ impl RemoteRing {
         let job = Job { interval: INTERVAL, timeout: INTERVAL, ..Job::new("remote") };
         let start =
             |name| shared.world.run_scraper(&place, name, job.clone(), discovered.subscribe(), None, pages.clone());
-        Self { shared: shared.clone(), gateway, scrapers: SCRAPERS.map(start), pages, discovered, cut: &[] }
+        Self {
+            shared: shared.clone(),
+            gateway,
+            scrapers: SCRAPERS.map(start),
+            pages,
+            discovered,
+            cut: &[],
+            bytes_per_second,
+        }
     }
 
     fn cut(&mut self, scrapers: &'static [&'static str]) {
@@ -112,8 +134,9 @@ impl RemoteRing {
     /// Checks that all scrapes so far become readable, and stops the ring.
     pub(crate) async fn finish(self) {
         let shared = &self.shared;
-        let until = shared.clock.now() + DELIVERY_LIMIT;
         let mut missing = self.pages.requests.lock().clone();
+        let on_line = Duration::from_secs(missing.len() as u64 * SCRAPE_BYTES / self.bytes_per_second);
+        let until = shared.clock.now() + DELIVERY_LIMIT + on_line;
         shared.world.coverage.add(Event::RemoteScrapeRead, missing.len() as u64);
         while !missing.is_empty() && !shared.is_over() {
             if shared.clock.now() > until {

@@ -14,7 +14,7 @@ use http_body_util::{BodyExt, Full};
 use http_client::{Body, HttpClient, HttpError, Outgoing, Transport};
 use model::{RingName, TenantId};
 use scraper::{Config, Environment, Job, Scraper};
-use stdx::{Clock, CpuPool, Tasks};
+use stdx::{Clock, CpuPool, Rng, Tasks};
 use telemetry::Registry;
 use tokio::sync::watch;
 use transport::{Nodes, RequestIdentity, Uplink};
@@ -29,6 +29,21 @@ impl Transport for TimePages {
     fn round_trip(&self, _: Outgoing) -> BoxFuture<'_, Result<http::Response<Body>, HttpError>> {
         let page = format!("# TYPE asked_ms gauge\nasked_ms {0}\nasked_again_ms{{a=\"b\"}} {0}\n", self.0.wall_ms());
         respond("text/plain", page)
+    }
+}
+
+/// Responses with the time of the scrape, and this many series whose values do not compress.
+#[derive(Debug)]
+pub struct NoisyPages(pub Clock, pub u32);
+
+impl Transport for NoisyPages {
+    fn round_trip(&self, request: Outgoing) -> BoxFuture<'_, Result<http::Response<Body>, HttpError>> {
+        let now_ms = self.0.wall_ms();
+        let host = request.request.uri().host().unwrap_or_default().bytes();
+        let rng =
+            Rng::from_seed(host.fold(now_ms.unsigned_abs(), |seed, byte| seed.wrapping_mul(257) ^ u64::from(byte)));
+        let noise: String = (0..self.1).map(|number| format!("noise{{n=\"{number}\"}} {}\n", rng.u64())).collect();
+        respond("text/plain", format!("asked_ms {now_ms}\n{noise}"))
     }
 }
 
@@ -151,7 +166,8 @@ impl World {
         self.run_scraper(&Place::default(), name, job, groups, journal, pages)
     }
 
-    pub(crate) fn run_scraper(
+    /// Starts a scraper in a ring or another network, of a job whose targets answer with `pages`.
+    pub fn run_scraper(
         &self,
         place: &Place,
         name: &str,

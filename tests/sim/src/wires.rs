@@ -9,9 +9,11 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use stdx::{Clock, Rng, Tasks};
-use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, DuplexStream, ReadHalf, WriteHalf};
 use tokio::sync::{mpsc, watch};
 use transport::{Io, Listener, Net};
+
+use crate::Line;
 
 /// All links. Clones share them.
 ///
@@ -26,6 +28,7 @@ struct Inner {
     tasks: Tasks,
     listeners: Mutex<BTreeMap<String, mpsc::Sender<Io>>>,
     links: watch::Sender<Links>,
+    lines: Mutex<BTreeMap<(String, String), Line>>,
     observer: OnceLock<Observer>,
 }
 
@@ -69,6 +72,7 @@ impl Wires {
             tasks: Tasks::new(),
             listeners: Mutex::default(),
             links,
+            lines: Mutex::default(),
             observer: OnceLock::new(),
         }))
     }
@@ -86,6 +90,11 @@ impl Wires {
     /// Sets the latency of all links.
     pub fn set_latency(&self, least: Duration, most: Duration) {
         self.0.links.send_modify(|links| links.latency = [least, most]);
+    }
+
+    /// Leads the data of new connections from one machine to another over a line.
+    pub fn lay(&self, from: &str, to: &str, line: &Line) {
+        self.0.lines.lock().insert((from.to_owned(), to.to_owned()), line.clone());
     }
 
     /// Cuts a link.
@@ -125,11 +134,21 @@ impl Wires {
         self.0.links.send_modify(|links| *links.resets.entry(machine.to_owned()).or_default() += 1);
     }
 
+    fn start_carrying(&self, source: ReadHalf<DuplexStream>, sink: WriteHalf<DuplexStream>, from: &str, to: &str) {
+        let Inner { clock, tasks, lines, .. } = &*self.0;
+        let link = (from.to_owned(), to.to_owned());
+        let source: Box<dyn AsyncRead + Send + Unpin> = match lines.lock().get(&link) {
+            Some(line) => Box::new(line.carry(source, clock, tasks)),
+            None => Box::new(source),
+        };
+        tasks.spawn("wire", self.clone().carry(source, sink, link.0, link.1));
+    }
+
     /// Transfers data in one direction of a connection.
     async fn carry(
         self,
-        mut source: ReadHalf<tokio::io::DuplexStream>,
-        mut sink: WriteHalf<tokio::io::DuplexStream>,
+        mut source: Box<dyn AsyncRead + Send + Unpin>,
+        mut sink: WriteHalf<DuplexStream>,
         from: String,
         to: String,
     ) {
@@ -176,10 +195,8 @@ impl Wires {
         listener.send(Io::new(there)).await.map_err(|_| refused())?;
         let (near_out, near_in) = tokio::io::split(near);
         let (far_out, far_in) = tokio::io::split(far);
-        let from = from.to_owned();
-        let to = to.to_owned();
-        self.0.tasks.spawn("wire", self.clone().carry(near_out, far_in, from.clone(), to.clone()));
-        self.0.tasks.spawn("wire", self.clone().carry(far_out, near_in, to, from));
+        self.start_carrying(near_out, far_in, from, to);
+        self.start_carrying(far_out, near_in, to, from);
         Ok(Io::new(here))
     }
 }

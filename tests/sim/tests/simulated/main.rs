@@ -10,3 +10,4 @@ mod scraping;
 mod seeds;
 mod slots;
 mod tenant_limits;
+mod uplinks;
