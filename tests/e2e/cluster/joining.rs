@@ -1,6 +1,7 @@
 //! Edge clusters that join with tokens.
 
 mod centre;
+mod recovery;
 mod routes;
 mod trial;
 

@@ -45,15 +45,28 @@ impl Centre {
         self.processes.clear();
     }
 
-    pub(super) fn resume(&mut self) {
-        let Self { web, ingester, gateway, lifetime_s, .. } = *self;
-        let store = format!(
+    /// Kills the ingester, and starts it again after `meanwhile`. The gateway keeps running.
+    pub(super) fn restart_store(&mut self, meanwhile: impl FnOnce(&Self)) {
+        drop(self.processes.remove(0));
+        meanwhile(self);
+        self.processes.insert(0, self.spawn("store", &self.store_flags()));
+        wait_until("the store is ready", TIMEOUT, || get(self.web, "/-/ready").filter(|(status, _)| *status == 200));
+    }
+
+    fn store_flags(&self) -> String {
+        let Self { web, ingester, lifetime_s, .. } = *self;
+        format!(
             "--role=ingester,querier,ruler --grpc.listen-address=127.0.0.1:{ingester} --web.listen-address=127.0.0.1:{web} \
              --cluster.bootstrap-expect=1 --shards=1 --replication-factor=1 --bucket.url=file://{} --join.authority-cert=../ca.pem \
              --join.authority-key=../ca-key.pem --join.certificate-lifetime={lifetime_s}s {}",
             self.folder_of("bucket").display(),
             self.flags_of("store")
-        );
+        )
+    }
+
+    pub(super) fn resume(&mut self) {
+        let Self { web, gateway, .. } = *self;
+        let store = self.store_flags();
         let port = free_ports(1)[0];
         let gateway = format!(
             "--role=gateway --grpc.listen-address=127.0.0.1:{gateway} --web.listen-address=127.0.0.1:{port} {}",

@@ -1,0 +1,143 @@
+//! Edge sites that nobody visits, while the centre is recovered or restored, and sites that have lost their key.
+
+use std::fs;
+use std::process::Command;
+
+use serde_json::json;
+
+use super::HOUR_S;
+use super::centre::{Centre, refused, succeeded};
+use crate::cluster::{TIMEOUT, wait_until};
+use crate::http::get;
+use crate::pages::Pages;
+
+fn scrape(centre: &Centre, pages: &Pages) {
+    let target = json!({"targets": [format!("127.0.0.1:{}", pages.port)], "labels": {"__metrics_path__": "/0"}});
+    let job = json!({"job_name": "app", "scrape_interval": "250ms", "static_configs": [target]});
+    centre.write("scrape.yml", &json!({"scrape_configs": [job]}).to_string());
+}
+
+fn wait_for_delivery(centre: &Centre, ring: &str) {
+    wait_until("the ring delivers", TIMEOUT, || centre.value(&format!("count_over_time(up{{cluster='{ring}'}}[2s])")));
+}
+
+fn wait_for_text(port: u16, path: &str, text: &str) {
+    wait_until(text, TIMEOUT, || get(port, path).filter(|(_, page)| page.contains(text)));
+}
+
+fn wait_for_saved_ring(centre: &Centre, ring: &str) {
+    wait_until("the bucket has the ring", TIMEOUT, || {
+        let found = Command::new("grep").args(["-rq", ring]).arg(centre.path("bucket/settings")).output().unwrap();
+        found.status.success().then_some(())
+    });
+}
+
+#[test]
+fn an_edge_follows_a_recovered_centre_that_knows_it_and_is_missed_otherwise() {
+    let mut centre = Centre::start(HOUR_S);
+    let pages = Pages::start(1, 3);
+    scrape(&centre, &pages);
+    for ring in ["shop", "absent"] {
+        succeeded(centre.join(ring, &centre.invite(ring), &format!("--ring={ring}")));
+    }
+    let _scraper = centre.scraper("shop", "a", "");
+    wait_for_delivery(&centre, "shop");
+    wait_for_saved_ring(&centre, "absent");
+    centre.restart_store(|centre| fs::remove_dir_all(centre.path("store")).unwrap());
+    let returned_s = centre.value("vector(time())").unwrap();
+    wait_for_delivery(&centre, "shop");
+    let buffered = format!("count_over_time(up[1m] @ {returned_s})");
+    wait_until("the buffer is delivered", TIMEOUT, || centre.value(&buffered));
+
+    wait_for_text(centre.web, "/metrics", "ringwood_ring_scrapers{ring=\"absent\"} 0");
+    let doctor = || String::from_utf8(centre.ctl("doctor").stdout).unwrap();
+    assert!(doctor().contains("Ring absent has no scraper"), "{}", doctor());
+    succeeded(centre.ctl("remove-ring absent"));
+    assert!(!doctor().contains("absent"), "{}", doctor());
+}
+
+#[test]
+fn a_site_that_the_centre_has_forgotten_is_told_so_and_returns_with_a_new_token() {
+    let mut centre = Centre::start(HOUR_S);
+    let pages = Pages::start(1, 3);
+    scrape(&centre, &pages);
+    let _joining = centre.keep_joined("shop", &centre.invite("shop"));
+    let (scraper, port) = centre.scraper("shop", "a", "");
+    wait_for_delivery(&centre, "shop");
+    centre.kill();
+    for folder in ["store", "bucket"] {
+        fs::remove_dir_all(centre.path(folder)).unwrap();
+    }
+    centre.resume();
+    wait_for_text(port, "/api/v1/notifications", "does not know ring shop");
+    assert!(centre.read("shop/a/log").contains("does not know ring shop"));
+
+    // After a restart it delivers with its certificate, so the ring exists before it is invited.
+    drop(scraper);
+    let _scraper = centre.scraper("shop", "a", "");
+    wait_for_delivery(&centre, "shop");
+    let token = centre.invite("shop");
+    refused(centre.join("thief", &token, "--ring=shop"), "can't take it over");
+    let before = centre.read("shop/tls/tls.crt");
+    centre.write("shop/token", &token);
+    wait_until("the certificate is renewed", TIMEOUT, || (centre.read("shop/tls/tls.crt") != before).then_some(()));
+}
+
+#[test]
+fn a_read_only_copy_gets_no_samples_of_an_edge() {
+    let mut centre = Centre::start(HOUR_S);
+    let pages = Pages::start(1, 3);
+    scrape(&centre, &pages);
+    succeeded(centre.join("shop", &centre.invite("shop"), "--ring=shop"));
+    let (_scraper, port) = centre.scraper("shop", "a", "");
+    wait_for_delivery(&centre, "shop");
+    let run = |centre: &Centre, line: &str| {
+        succeeded(Command::new("sh").args(["-c", line]).current_dir(centre.path("")).output().unwrap());
+    };
+    centre.restart_store(|centre| run(centre, "cp -a store earlier"));
+    wait_for_delivery(&centre, "shop");
+    centre.restart_store(|centre| run(centre, "mv store later && mv earlier store"));
+    let restored_s = centre.value("vector(time())").unwrap();
+    wait_for_text(port, "/api/v1/notifications", "only reads");
+    let refused_s = centre.value("vector(time())").unwrap();
+    assert!(centre.value("timestamp(up)").is_none_or(|newest_s| newest_s < restored_s));
+
+    centre.restart_store(|centre| run(centre, "rm -r store && mv later store"));
+    let buffered = format!("count_over_time(up[1s] @ {refused_s})");
+    wait_until("the buffer is delivered", TIMEOUT, || centre.value(&buffered));
+}
+
+#[test]
+fn a_site_that_has_lost_its_key_keeps_its_name_and_the_old_key_is_refused() {
+    let centre = Centre::start(HOUR_S);
+    let first = centre.invite("shop");
+    succeeded(centre.join("shop", &first, "--ring=shop"));
+    let (_scraper, port) = centre.scraper("shop", "a", "");
+    wait_until("the ring has contact", TIMEOUT, || centre.report("shop")["contactMs"].as_i64());
+    refused(centre.clusters("invite shop --gateway=a:1"), "--replace-key");
+    refused(centre.clusters("invite * --ring-limit=1 --replace-key --gateway=a:1"), "needs the name of one ring");
+
+    let second = centre.invite("shop --replace-key");
+    succeeded(centre.join("rebuilt", &second, "--ring=shop"));
+    wait_for_text(port, "/api/v1/notifications", "CertificateRevoked");
+    refused(centre.join("third", &second, "--ring=shop"), "ring limit of 1");
+    refused(centre.join("shop", &centre.invite("shop --replace-key"), "--ring=shop"), "this key was revoked");
+    refused(centre.join("shop", &centre.invite("other"), "--ring=other"), "this key was revoked");
+
+    let unused = centre.invite("shop --replace-key");
+    succeeded(centre.clusters("remove shop"));
+    refused(centre.join("third", &unused, "--ring=shop"), "does not know this join token");
+    let last = centre.invite("shop --replace-key");
+    refused(centre.join("rebuilt", &last, "--ring=shop"), "ring shop was revoked");
+    succeeded(centre.join("third", &last, "--ring=shop"));
+}
+
+#[test]
+fn a_certificate_that_is_not_renewed_is_reported_before_it_ends() {
+    let centre = Centre::start(16);
+    succeeded(centre.join("shop", &centre.invite("shop"), "--ring=shop"));
+    let _scraper = centre.scraper("shop", "a", "");
+    wait_for_text(centre.web, "/metrics", "ringwood_ring_renewal_overdue{ring=\"shop\"} 1");
+    let doctor = String::from_utf8(centre.ctl("doctor").stdout).unwrap();
+    assert!(doctor.contains("Ring shop does not renew its certificate"), "{doctor}");
+}
