@@ -276,6 +276,34 @@ tests:
               summary: "s scrapes 3 targets in place of their owners, which have not discovered them."
               runbook: docs/runbooks/RingwoodTargetsDiffer.md
               runbook_url: "/docs/runbooks/RingwoodTargetsDiffer.md"
+  - name: a ring behind a slow link, whose certificate is not renewed
+    interval: 1m
+    input_series:
+      - series: ringwood_ring_needed_bytes_per_second{job="ringwood", instance="a", ring="east"}
+        values: 50000x100
+      - series: ringwood_ring_delivered_bytes_per_second{job="ringwood", instance="a", ring="east"}
+        values: 30000x100
+      - series: ringwood_ring_renewal_overdue{job="ringwood", instance="a", ring="east"}
+        values: 1x100
+      - series: ringwood_ring_renewal_overdue{job="ringwood", instance="a", ring="west"}
+        values: 1x60 0x40
+    alert_rule_test:
+      - eval_time: 11m
+        alertname: RingwoodRingFallsBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, ring: east}
+            exp_annotations:
+              summary: "Ring east falls behind: it needs 400kbit/s and delivers 240kbit/s."
+              runbook: docs/runbooks/RingwoodRingFallsBehind.md
+              runbook_url: "/docs/runbooks/RingwoodRingFallsBehind.md"
+      - eval_time: 95m
+        alertname: RingwoodRenewalOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, ring: east}
+            exp_annotations:
+              summary: "Ring east does not renew its certificate: its samples stop when that expires."
+              runbook: docs/runbooks/RingwoodRenewalOverdue.md
+              runbook_url: "/docs/runbooks/RingwoodRenewalOverdue.md"
   - name: rules that fail, rules that are too slow, and an Alertmanager that is away
     interval: 1m
     input_series:

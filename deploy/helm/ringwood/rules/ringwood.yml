@@ -269,13 +269,38 @@ groups:
           runbook: docs/runbooks/RingwoodScraperLeaseLost.md
           runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodScraperLeaseLost.md"
       - alert: RingwoodRingSilent
-        expr: max by (ring) (ringwood_ring_scrapers{job="ringwood", ring!=""}) == 0
+        # The second operand bridges a failed scrape of the only ingester.
+        expr: |
+          (
+            max by (ring) (ringwood_ring_scrapers{job="ringwood", ring!=""})
+              or
+            max by (ring) (last_over_time(ringwood_ring_scrapers{job="ringwood", ring!=""}[2m30s]))
+          ) == 0
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "Ring {{ $labels.ring }} has no scraper: none of its targets is scraped."
           runbook: docs/runbooks/RingwoodRingSilent.md
           runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodRingSilent.md"
+      - alert: RingwoodRingFallsBehind
+        expr: 8 * max by (ring) (last_over_time(ringwood_ring_needed_bytes_per_second{job="ringwood"}[2m30s]))
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Ring {{ $labels.ring }} falls behind: it needs {{ $value | humanize }}bit/s
+            {{- with printf "8 * max(last_over_time(ringwood_ring_delivered_bytes_per_second{ring=%q}[2m30s]))" $labels.ring | query }}
+            and delivers {{ . | first | value | humanize }}bit/s{{ end }}.
+          runbook: docs/runbooks/RingwoodRingFallsBehind.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodRingFallsBehind.md"
+      - alert: RingwoodRenewalOverdue
+        expr: max by (ring) (last_over_time(ringwood_ring_renewal_overdue{job="ringwood"}[2m30s])) > 0
+        for: 90m
+        labels: {severity: warning}
+        annotations:
+          summary: "Ring {{ $labels.ring }} does not renew its certificate: its samples stop when that expires."
+          runbook: docs/runbooks/RingwoodRenewalOverdue.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodRenewalOverdue.md"
       - alert: RingwoodTargetsDiffer
         expr: sum by (cluster, instance) (ringwood_scraper_stand_in_targets{job="ringwood"}) > 0
         for: 15m

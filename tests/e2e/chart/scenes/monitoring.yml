@@ -48,7 +48,6 @@
 
 # So does a silent ring.
 - alert: any
-  scrapes_succeed: true
   minutes: 35
   labels: {}
   series:
