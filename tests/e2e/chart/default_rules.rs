@@ -62,31 +62,20 @@ fn each_alert_has_a_runbook() {
     }
 }
 
-/// Whether no result of an expression depends on series with another value of `cluster`. That label must be the first of its list,
-/// where the chart adds further ones.
-fn keeps_clusters_apart(expression: &Expr) -> bool {
-    let keeps = |labels: &[String], is_listed: bool| {
-        labels.iter().position(|label| label == "cluster") == is_listed.then_some(0)
+/// Whether `cluster` is the first label of each list that has it, where the chart adds further ones.
+fn has_cluster_first(expression: &Expr) -> bool {
+    let labels = match expression {
+        Expr::Aggregation(it) => &it.grouping.labels[..],
+        Expr::Binary(it) => it.matching.as_ref().map_or(&[][..], |matching| &matching.labels),
+        _ => &[],
     };
-    let is_cluster = |argument: &Expr| matches!(argument, Expr::String(text) if text.value == "cluster");
-    let is_right = match expression {
-        Expr::Aggregation(it) => {
-            keeps(&it.grouping.labels, !it.grouping.without) && !it.param.as_deref().is_some_and(is_cluster)
-        }
-        Expr::Binary(it) => it.matching.as_ref().is_none_or(|matching| keeps(&matching.labels, matching.on)),
-        Expr::Call(it) => match it.function.name {
-            "absent" | "absent_over_time" | "scalar" | "vector" | "info" => false,
-            "label_replace" | "label_join" => !is_cluster(&it.args[1]),
-            _ => true,
-        },
-        _ => true,
-    };
-    is_right && expression.children().all(keeps_clusters_apart)
+    labels.iter().skip(1).all(|label| label != "cluster") && expression.children().all(has_cluster_first)
 }
 
 fn is_divisible(rule: &Value) -> bool {
     let expression = promql::parse(rule["expr"].as_str().unwrap(), &ParseOptions::default()).unwrap();
-    keeps_clusters_apart(&expression) && rule["labels"]["cluster"].is_null()
+    let is_preserving = rules::mixing_part(&expression, "cluster").is_none() && rule["labels"]["cluster"].is_null();
+    is_preserving && has_cluster_first(&expression)
 }
 
 #[test]

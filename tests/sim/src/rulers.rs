@@ -227,6 +227,8 @@ fn config(number: u64, tenant: &TenantId) -> ruler::Config {
         grace_period: Duration::ZERO,
         optional_metrics: None,
         optional_metrics_in: None,
+        site_label: "cluster".to_owned(),
+        late_site_limit: hour,
     }
 }
 

@@ -151,6 +151,17 @@ export interface RuleGroup {
   limit: number;
   evaluationTime: number;
   lastEvaluation: string;
+  /** One for each ruler that evaluates the group for some sites. */
+  siteSets?: SiteSet[];
+  /** Why the group is not divided by site. */
+  undivided?: string;
+}
+
+export interface SiteSet {
+  ruler: string;
+  sites: string[];
+  late: string[];
+  failing: string[];
 }
 
 export interface Count {

@@ -91,6 +91,7 @@ function GroupView({ group, shown, canBackfill }: { group: RuleGroup; shown: Rul
         </span>
       </summary>
       {isSlow && <p class="remark warning">The evaluation takes longer than the interval, so that some are missed.</p>}
+      <Sites group={group} />
       <GrowingTable
         label={`Rules of ${group.name}`}
         rows={shown}
@@ -112,6 +113,27 @@ function GroupView({ group, shown, canBackfill }: { group: RuleGroup; shown: Rul
         ]}
       />
     </details>
+  );
+}
+
+function Sites({ group }: { group: RuleGroup }) {
+  const sets = group.siteSets ?? [];
+  const [late, failing] = [sets.flatMap((set) => set.late).sort(), sets.flatMap((set) => set.failing).sort()];
+  return (
+    <>
+      {group.undivided && <p class="remark">All sites are evaluated together and on time, because {group.undivided}.</p>}
+      {late.length > 0 && <p class="remark warning">Rules wait for the samples of {late.join(", ")}.</p>}
+      {failing.length > 0 && <p class="remark warning">Rules fail for {failing.join(", ")}.</p>}
+      {sets.length > 0 && (
+        <Disclosure title={`${count(new Set(sets.flatMap((set) => set.sites)).size, "site")} on ${count(sets.length, "ruler")}`}>
+          {sets.map((set) => (
+            <p key={set.ruler}>
+              <b>{set.ruler}</b>: {set.sites.join(", ") || "only series without a known site"}
+            </p>
+          ))}
+        </Disclosure>
+      )}
+    </>
   );
 }
 

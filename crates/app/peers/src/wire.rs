@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use api::{
     ActiveTarget, Alert, AlertState, AlertingRule, DroppedTarget, Health, Rule, RuleGroup, RuleGroups, RuleHealth,
-    TargetMetadata, TargetOwner, TargetStates, Targets,
+    SiteSet, TargetMetadata, TargetOwner, TargetStates, Targets,
 };
 use bytes::Bytes;
 use discovery::{Polled, TargetGroup};
@@ -229,11 +229,15 @@ impl Wire for RuleGroup {
             limit: self.limit,
             evaluation_time_ns: nanoseconds(self.evaluation_time),
             last_evaluation_ms: self.last_evaluation.map(|time| time.0),
+            site_sets: self.site_sets.into_wire(),
+            undivided: self.undivided,
         }
     }
 
     fn from_wire(message: Self::Message) -> Option<Self> {
         Some(Self {
+            site_sets: Wire::from_wire(message.site_sets)?,
+            undivided: message.undivided,
             name: message.name,
             file: message.file,
             matchers: message.matchers,
@@ -244,6 +248,19 @@ impl Wire for RuleGroup {
             evaluation_time: Duration::from_nanos(message.evaluation_time_ns),
             last_evaluation: message.last_evaluation_ms.map(Timestamp),
         })
+    }
+}
+
+impl Wire for SiteSet {
+    type Message = peer::SiteSet;
+
+    fn into_wire(self) -> Self::Message {
+        let Self { ruler, sites, late, failing } = self;
+        peer::SiteSet { ruler, sites, late, failing }
+    }
+
+    fn from_wire(peer::SiteSet { ruler, sites, late, failing }: Self::Message) -> Option<Self> {
+        Some(Self { ruler, sites, late, failing })
     }
 }
 

@@ -114,7 +114,8 @@ impl Backfill {
         if last_ms <= first_ms {
             return Ok(batch);
         }
-        let queries = RuleQueries::new(&self.shared.storage.queries(Consistency::Strong), rule, &group.scope);
+        let storage = self.shared.storage.queries(Consistency::Strong);
+        let queries = RuleQueries::new(&storage, rule, &group.scope);
         let mut by_time: BTreeMap<i64, Vec<Sample>> = BTreeMap::new();
         for series in queries.range(first_ms, last_ms, schedule.interval_ms).await?.iter() {
             let floats = series.floats.into_iter().map(|(time, value)| (time, Value::Float(value)));

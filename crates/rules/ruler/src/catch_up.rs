@@ -2,235 +2,257 @@
 //!
 //! That happens beside the present evaluations, so that these are never late. The results are stored under ids of their own: a shard
 //! refuses rows that are much older than the newest one of their target. Each gap ends with the tick after it, where the series go on
-//! under their usual ids.
+//! under their usual ids. The gap of a site that is still late is *open*: it ends where its delivered samples do, and grows.
 
-use std::collections::{BTreeSet, HashMap};
+mod inputs;
+mod late_group;
+
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::{Labels, STALE_NAN, TargetId, Value};
+use model::TargetId;
+use parking_lot::Mutex;
 use rules::{Alerts, At, Group};
-use series::Consistency;
-use tokio::sync::{mpsc, watch};
+use stdx::Instant;
+use tokio::sync::{Notify, watch};
 
+use self::inputs::Inputs;
+use self::late_group::{LateGroup, Step};
+use crate::division::Part;
 use crate::failure::Failure;
 use crate::group_loop::{Order, Shared};
-use crate::progress::{Gap, Progress, find_gaps};
-use crate::queries::EngineQueries;
-use crate::rule_state::{RuleState, Tick, group_id, ids_of, late_id};
+use crate::progress::{Gap, find_gaps};
 use crate::schedule::Schedule;
+use crate::sites::Pace;
 
 /// The pause before the first attempt: after an outage of storage, scrapers deliver the samples that they have kept.
 /// Those of earlier versions do not report that.
 const SETTLE_TIME: Duration = Duration::from_secs(15);
 /// The pause before a failed attempt is repeated.
 const PAUSE: Duration = Duration::from_secs(10);
+/// The pause while the groups that a part reads have not caught up.
+const INPUT_PAUSE: Duration = Duration::from_secs(1);
+/// How far back the ticks of a late site are filled in: as far as shards take a backlog.
+const LONGEST_BACKLOG: Duration = Duration::from_secs(7 * 86_400);
 
-/// An order to make up for what was missed before a tick.
-#[derive(Clone)]
-pub(crate) struct Request {
-    pub(crate) order: Order,
-    pub(crate) until_ms: i64,
+/// An order to make up for what a part has missed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Wanted {
+    since_ms: i64,
+    until_ms: i64,
+    due: Instant,
 }
 
-/// The alerts of a group as of its last missed tick.
+/// The alerts of a part as of its last missed tick.
 pub(crate) struct CaughtUp {
     /// The tick after that.
     pub(crate) until_ms: i64,
     pub(crate) alerts: HashMap<TargetId, Alerts>,
+    /// Whether the part is still late.
+    pub(crate) is_open: bool,
 }
 
-/// Carries out requests; a newer one replaces that before it. Ends when there can be no more.
-pub(crate) async fn run(
-    shared: Arc<Shared>,
-    mut requests: watch::Receiver<Option<Request>>,
-    results: mpsc::Sender<CaughtUp>,
-) {
-    loop {
-        let request = requests.borrow_and_update().clone();
-        let work = async {
-            match request {
-                Some(request) => attempt(&shared, &request, &results).await,
-                None => std::future::pending().await,
-            }
-        };
-        tokio::select! {
-            () = work => {}
-            changed = requests.changed() => match changed {
-                Ok(()) => continue,
-                Err(_) => return,
-            },
-        }
-        if requests.changed().await.is_err() {
-            return;
-        }
+/// What the loop of a group and its catch-up tell each other.
+#[derive(Default)]
+pub(crate) struct Requests {
+    wanted: Mutex<BTreeMap<Part, Wanted>>,
+    changed: Notify,
+    results: Mutex<BTreeMap<Part, CaughtUp>>,
+}
+
+impl Wanted {
+    /// The ticks before `until_ms` that no ruler or no storage was there for.
+    pub(crate) fn after_outage(until_ms: i64, shared: &Shared) -> Self {
+        Self { since_ms: before(until_ms, shared.max_catch_up), until_ms, due: shared.clock.now() + SETTLE_TIME }
+    }
+
+    /// The same for a part whose samples have been late since a time.
+    pub(crate) fn of_late_part(since_ms: i64, until_ms: i64, shared: &Shared) -> Self {
+        let since_ms = since_ms.max(before(until_ms, LONGEST_BACKLOG)).min(before(until_ms, shared.max_catch_up));
+        Self { since_ms, until_ms, due: shared.clock.now() }
     }
 }
 
-/// Repeats a request until it is carried out.
-async fn attempt(shared: &Arc<Shared>, request: &Request, results: &mpsc::Sender<CaughtUp>) {
-    let Group { file, name, .. } = &*request.order.group;
-    shared.clock.sleep(SETTLE_TIME).await;
-    loop {
-        shared.outage.backlog.before_catch_up().await;
-        match catch_up(shared, request).await {
-            Ok((0, _)) => return,
-            Ok((count, caught_up)) => {
-                tracing::info!(file, group = name, count, "missed evaluations of a rule group were made up for");
-                if let Some(caught_up) = caught_up {
-                    // The group's loop may have ended.
-                    drop(results.send(caught_up).await);
+fn before(time_ms: i64, duration: Duration) -> i64 {
+    time_ms.saturating_sub(i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)).max(0)
+}
+
+impl Requests {
+    /// A newer request for a part includes the one before.
+    pub(crate) fn add(&self, part: &Part, new: Wanted) {
+        let mut wanted = self.wanted.lock();
+        let since_ms = wanted.get(part).map_or(new.since_ms, |earlier| earlier.since_ms.min(new.since_ms));
+        wanted.insert(part.clone(), Wanted { since_ms, ..new });
+        self.changed.notify_one();
+    }
+
+    pub(crate) fn take_result(&self, part: &Part) -> Option<CaughtUp> {
+        self.results.lock().remove(part)
+    }
+
+    /// Waits until some requests are due, and returns these.
+    async fn due(&self, shared: &Shared) -> BTreeMap<Part, Wanted> {
+        loop {
+            let mut wanted = self.wanted.lock().clone();
+            let now = shared.clock.now();
+            match wanted.values().map(|it| it.due).min() {
+                Some(first) if first <= now => {
+                    wanted.retain(|_, it| it.due <= now);
+                    return wanted;
                 }
-                return;
+                Some(first) => drop(shared.clock.timeout(first - now, self.changed.notified()).await),
+                None => self.changed.notified().await,
+            }
+        }
+    }
+
+    /// Removes a request unless there is a newer one.
+    fn finish(&self, part: &Part, done: Wanted) {
+        self.wanted.lock().retain(|other, wanted| other != part || *wanted != done);
+    }
+}
+
+/// Carries out requests. Never returns.
+pub(crate) async fn run(shared: Arc<Shared>, orders: watch::Receiver<Order>, requests: &Requests) {
+    let mut late: Option<LateGroup> = None;
+    let mut inputs = Inputs::default();
+    loop {
+        requests.due(&shared).await;
+        shared.outage.backlog.before_catch_up().await;
+        let wanted = requests.due(&shared).await;
+        let order = orders.borrow().clone();
+        late.take_if(|late| !late.is_for(&order));
+        let group = late.get_or_insert_with(|| LateGroup::new(&order));
+        let round = Round { shared: &shared, order: &order, orders: &orders, requests };
+        let Group { file, name, .. } = &*order.group;
+        match round.run(&wanted, group, &mut inputs).await {
+            Ok(Outcome { closed_ticks, is_blocked }) => {
+                if closed_ticks > 0 {
+                    tracing::info!(
+                        file,
+                        group = name,
+                        count = closed_ticks,
+                        "missed evaluations of a rule group were made up for"
+                    );
+                }
+                if is_blocked {
+                    shared.clock.sleep(INPUT_PAUSE).await;
+                }
             }
             Err(error) => {
                 tracing::warn!(file, group = name, %error, "can't make up for missed evaluations of a rule group yet");
+                late = None;
                 shared.clock.sleep(PAUSE).await;
             }
         }
     }
 }
 
-/// Evaluates all missing ticks. Returns their number, and the alerts if the last tick was among them.
-async fn catch_up(shared: &Arc<Shared>, request: &Request) -> Result<(u64, Option<CaughtUp>), Failure> {
-    let group = &request.order.group;
-    let until_ms = request.until_ms;
-    let interval_ms = Schedule::of(group).interval_ms;
-    let mut count = 0;
-    let mut caught_up = None;
-    for Gap { first_ms, last_ms } in find_gaps(group, until_ms, shared).await? {
-        let mut late = LateGroup::begin(shared, &request.order, first_ms).await?;
-        let mut tick_ms = first_ms;
-        while tick_ms <= last_ms {
-            late.evaluate(tick_ms).await?;
-            count += 1;
-            tick_ms += interval_ms;
-        }
-        late.end(tick_ms).await?;
-        caught_up = (tick_ms >= until_ms).then(|| CaughtUp { until_ms, alerts: late.into_alerts() });
-    }
-    Ok((count, caught_up))
-}
-
-/// A group in the past.
-struct LateGroup<'a> {
+/// One attempt to carry out the requests that are due.
+struct Round<'a> {
     shared: &'a Arc<Shared>,
     order: &'a Order,
-    queries: EngineQueries,
-    interval_ms: i64,
-    rules: Vec<LateRule>,
-    progress: Progress,
-    /// Why shards refused a result first, such as that it is older than what they keep.
-    refused: Option<Failure>,
+    orders: &'a watch::Receiver<Order>,
+    requests: &'a Requests,
 }
 
-struct LateRule {
-    id: TargetId,
-    state: RuleState,
-    /// The series of the evaluation before the gap, which end if the first one in it lacks them.
-    before: Vec<Labels>,
+#[derive(Default)]
+struct Outcome {
+    /// How many ticks of gaps with a known end were evaluated.
+    closed_ticks: u64,
+    /// Whether some part waits for another group.
+    is_blocked: bool,
 }
 
-impl<'a> LateGroup<'a> {
-    /// The group as it was before `first_ms`.
-    async fn begin(shared: &'a Arc<Shared>, order: &'a Order, first_ms: i64) -> Result<Self, Failure> {
-        let group = &order.group;
-        let interval_ms = Schedule::of(group).interval_ms;
-        let queries = shared.storage.queries(Consistency::Strong);
-        let at = at(group, first_ms - interval_ms);
-        let mut rules = Vec::with_capacity(group.rules.len());
-        for (id, rule) in ids_of(group).into_iter().zip(&group.rules) {
-            let _permit = shared.late_permits.acquire().await;
-            let mut state = RuleState::new(shared, late_id(id));
-            state.restore_from_series(rule, order, at, shared, &queries).await?;
-            let before = match state.results(rule, group, at, shared, &queries).await {
-                Ok(series) => series.into_iter().map(|(labels, _)| labels).collect(),
-                Err(failure) if failure.is_temporary => return Err(failure),
-                Err(_) => Vec::new(),
-            };
-            rules.push(LateRule { id, state, before });
-        }
-        let progress = Progress::new(shared, late_id(group_id(group)));
-        Ok(Self { shared, order, queries, interval_ms, rules, progress, refused: None })
-    }
+/// What is left to do for a part.
+struct Work {
+    wanted: Wanted,
+    gaps: VecDeque<Gap>,
+    /// The end of the ticks that have their samples.
+    until_ms: i64,
+    is_late: bool,
+    /// The first tick for which another group has not stored its results yet.
+    blocked_from_ms: i64,
+}
 
-    async fn evaluate(&mut self, tick_ms: i64) -> Result<(), Failure> {
-        let group = &self.order.group;
-        let tick = self.tick(tick_ms);
-        // All groups take turns, one tick each, so that none waits for another with a longer gap.
-        let _permit = self.shared.late_permits.acquire().await;
-        for (late, rule) in self.rules.iter_mut().zip(&group.rules) {
-            let outcome = late.evaluate(rule, group, tick, self.shared, &self.queries).await;
-            match outcome {
-                Err(failure) if failure.is_temporary => return Err(failure),
-                Err(error) => {
-                    let labels = self.shared.metrics.labels_of(group);
-                    self.shared.metrics.failures.get_or_create(&labels).inc();
-                    tracing::debug!(file = group.file, group = group.name, rule = rule.name, %error, tick_ms, "evaluating a rule failed");
-                }
-                Ok(()) => {}
+impl Round<'_> {
+    /// Evaluates the missing ticks in order. Parts that lack the same tick share its queries.
+    async fn run(
+        &self,
+        wanted: &BTreeMap<Part, Wanted>,
+        late: &mut LateGroup,
+        inputs: &mut Inputs,
+    ) -> Result<Outcome, Failure> {
+        let Self { shared, order, requests, .. } = *self;
+        let interval_ms = Schedule::of(&order.group).interval_ms;
+        let mut work = self.find_work(wanted, inputs).await?;
+        let mut outcome = Outcome::default();
+        loop {
+            let newest = self.orders.borrow().clone();
+            if !late.is_for(&newest) {
+                return Ok(outcome);
             }
-        }
-        keep_permanent(self.progress.record_late(group, tick, self.shared).await, &mut self.refused)?;
-        let labels = self.shared.metrics.labels_of(group);
-        self.shared.metrics.evaluations.get_or_create(&labels).inc_by(self.rules.len() as u64);
-        self.shared.metrics.caught_up.get_or_create(&labels).inc();
-        Ok(())
-    }
-
-    /// Ends the series at the tick after the gap. Those that have a sample there go on.
-    async fn end(&mut self, next_ms: i64) -> Result<(), Failure> {
-        let tick = self.tick(next_ms);
-        for late in &mut self.rules {
-            keep_permanent(late.state.store(Vec::new(), tick, self.shared).await, &mut self.refused)?;
-        }
-        keep_permanent(self.progress.end(tick.without_offset(), self.shared).await, &mut self.refused)?;
-        if let Some(error) = &self.refused {
-            let Group { file, name, .. } = &*self.order.group;
-            tracing::warn!(file, group = name, %error, "some late evaluations of a rule group could not be stored");
-        }
-        Ok(())
-    }
-
-    fn into_alerts(self) -> HashMap<TargetId, Alerts> {
-        self.rules.into_iter().map(|late| (late.id, late.state.into_alerts())).collect()
-    }
-
-    fn tick(&self, tick_ms: i64) -> Tick {
-        Tick {
-            at: at(&self.order.group, tick_ms),
-            interval_ms: self.interval_ms,
-            owner_epoch: self.order.owner_epoch,
-            may_wait: Duration::ZERO,
+            late.keep(&newest.parts);
+            let is_done = |part: &Part, work: &mut Work| work.gaps.is_empty() || !newest.parts.contains(part);
+            work.extract_if(.., is_done).for_each(|(part, done)| requests.finish(&part, done.wanted));
+            let next = |work: &Work| work.gaps.front().copied().filter(|gap| gap.first_ms < work.blocked_from_ms);
+            let Some(tick_ms) = work.values().filter_map(next).map(|gap| gap.first_ms).min() else {
+                return Ok(Outcome { is_blocked: !work.is_empty(), ..outcome });
+            };
+            let step_of = |(part, work): (&Part, &Work)| {
+                let end_ms = next(work).filter(|gap| gap.first_ms == tick_ms)?.last_ms + interval_ms;
+                let is_open = work.is_late && end_ms >= work.until_ms;
+                Some((part.clone(), Step { end_ms: (!is_open).then_some(end_ms) }))
+            };
+            let steps: BTreeMap<Part, Step> = work.iter().filter_map(step_of).collect();
+            late.evaluate(&steps, tick_ms, order, shared).await?;
+            outcome.closed_ticks += u64::from(steps.values().any(|step| step.end_ms.is_some()));
+            let next_ms = tick_ms + interval_ms;
+            let mut ended = Vec::new();
+            for (part, work) in work.iter_mut().filter(|(part, _)| steps.contains_key(part)) {
+                work.gaps[0].first_ms = next_ms;
+                if work.gaps.pop_front_if(|gap| gap.first_ms > gap.last_ms).is_none() {
+                    continue;
+                }
+                let is_open = steps[part].end_ms.is_none();
+                if next_ms >= work.until_ms {
+                    let caught_up = CaughtUp { until_ms: next_ms, alerts: late.alerts_of(part), is_open };
+                    requests.results.lock().insert(part.clone(), caught_up);
+                }
+                ended.extend((!is_open).then(|| part.clone()));
+            }
+            late.end(&ended, next_ms, order, shared).await?;
         }
     }
-}
 
-impl LateRule {
-    async fn evaluate(
-        &mut self,
-        rule: &rules::Rule,
-        group: &Group,
-        tick: Tick,
-        shared: &Arc<Shared>,
-        queries: &EngineQueries,
-    ) -> Result<(), Failure> {
-        let mut series = self.state.results(rule, group, tick.at, shared, queries).await?;
-        let present: BTreeSet<Labels> = series.iter().map(|(labels, _)| labels.clone()).collect();
-        let ended = std::mem::take(&mut self.before).into_iter().filter(|labels| !present.contains(labels));
-        series.extend(ended.map(|labels| (labels, Value::Float(STALE_NAN))));
-        self.state.store(series, tick, shared).await
-    }
-}
-
-/// Keeps the first failure that another attempt would not avoid, instead of returning it.
-fn keep_permanent(outcome: Result<(), Failure>, refused: &mut Option<Failure>) -> Result<(), Failure> {
-    match outcome {
-        Err(failure) if !failure.is_temporary => {
-            refused.get_or_insert(failure);
-            Ok(())
+    async fn find_work(
+        &self,
+        wanted: &BTreeMap<Part, Wanted>,
+        inputs: &mut Inputs,
+    ) -> Result<BTreeMap<Part, Work>, Failure> {
+        let Self { shared, order, .. } = *self;
+        let sites = shared.sites.get().unwrap_or_default();
+        let mut work = BTreeMap::new();
+        let mut ranges = BTreeMap::new();
+        for (part, wanted) in wanted {
+            let lateness = sites.lateness(&order.group, part);
+            let until_ms = lateness.map_or(wanted.until_ms, |lateness| lateness.delivered_ms.min(wanted.until_ms));
+            // Otherwise the loop of the group asks again once the part trails or is on time.
+            if order.parts.contains(part) && lateness.is_none_or(|lateness| lateness.pace == Pace::Trailing) {
+                ranges.insert(part.clone(), (wanted.since_ms, until_ms));
+            }
+            let is_late = lateness.is_some();
+            let gaps = VecDeque::new();
+            work.insert(part.clone(), Work { wanted: *wanted, gaps, until_ms, is_late, blocked_from_ms: i64::MAX });
         }
-        outcome => outcome,
+        let gaps = find_gaps(&order.group, &ranges, shared).await?;
+        let blocked = inputs.blocked_from(&gaps, order, shared).await?;
+        for (part, work) in &mut work {
+            work.gaps.extend(gaps.get(part).into_iter().flatten());
+            work.blocked_from_ms = blocked.get(part).copied().unwrap_or(i64::MAX);
+        }
+        Ok(work)
     }
 }
 

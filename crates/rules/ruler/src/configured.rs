@@ -1,6 +1,7 @@
 //! What a rule has in common with the other rules of the configuration.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use model::Labels;
@@ -9,9 +10,14 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::rule_state::{add, add_restriction};
 
-/// The rules of all groups, by name.
+/// The rules of all groups.
 #[derive(Debug, Default)]
-pub(crate) struct Configured(BTreeMap<String, Vec<Namesake>>);
+pub(crate) struct Configured {
+    by_name: BTreeMap<String, Vec<Namesake>>,
+    /// The exact hashes of the rules that [react to silence](rules::reacting_to_silence).
+    reacting: BTreeSet<u128>,
+    groups: Vec<Arc<Group>>,
+}
 
 #[derive(Debug)]
 struct Namesake {
@@ -19,6 +25,8 @@ struct Namesake {
     scope: Labels,
     interval: Duration,
     is_alerting: bool,
+    /// The position of its group.
+    group: usize,
 }
 
 /// Identifies a rule whatever its group and its file are called.
@@ -57,17 +65,53 @@ impl Identity {
 }
 
 impl Configured {
-    pub(crate) fn new(groups: &[Group]) -> Self {
+    pub(crate) fn new(groups: &[Arc<Group>]) -> Self {
         let mut rules: BTreeMap<String, Vec<Namesake>> = BTreeMap::new();
-        for Group { rules: of_group, scope, interval, .. } in groups {
+        for (group, Group { rules: of_group, scope, interval, .. }) in groups.iter().map(Arc::as_ref).enumerate() {
             for rule in of_group {
                 let identity = Identity::of(rule);
                 let is_alerting = rule.alerting().is_some();
-                let namesake = Namesake { identity, scope: scope.clone(), interval: *interval, is_alerting };
+                let namesake = Namesake { identity, scope: scope.clone(), interval: *interval, is_alerting, group };
                 rules.entry(rule.name.clone()).or_default().push(namesake);
             }
         }
-        Self(rules)
+        let central: Vec<&Rule> = groups.iter().filter(|it| it.scope.is_empty()).flat_map(|it| &it.rules).collect();
+        let reacting = central.iter().zip(rules::reacting_to_silence(&central)).filter(|(_, reacts)| *reacts);
+        let reacting = reacting.map(|(rule, _)| Identity::of(rule).exact).collect();
+        Self { by_name: rules, reacting, groups: groups.to_vec() }
+    }
+
+    /// Whether a rule must run on time although the samples of a site are late.
+    pub(crate) fn reacts_to_silence(&self, rule: &Rule) -> bool {
+        self.reacting.contains(&Identity::of(rule).exact)
+    }
+
+    /// The other groups whose recorded series a group reads, apart from those that depend on it in turn.
+    pub(crate) fn inputs_of(&self, group: &Group) -> Vec<Arc<Group>> {
+        let is_same = |at: &usize| self.groups[*at].file == group.file && self.groups[*at].name == group.name;
+        let depends_on_it = |first: usize| {
+            let mut reached = BTreeSet::new();
+            let mut next = vec![first];
+            while let Some(at) = next.pop() {
+                if reached.insert(at) {
+                    next.extend(self.recording_for(&self.groups[at]));
+                }
+            }
+            reached.iter().any(is_same)
+        };
+        self.recording_for(group)
+            .into_iter()
+            .filter(|at| !depends_on_it(*at))
+            .map(|at| self.groups[at].clone())
+            .collect()
+    }
+
+    /// The positions of the groups that record a metric which a group selects.
+    fn recording_for(&self, group: &Group) -> BTreeSet<usize> {
+        let metrics = rules::selected_metrics(&group.rules);
+        let named = metrics.iter().filter_map(|metric| self.by_name.get(metric)).flatten();
+        let is_read = |other: &&Namesake| !other.is_alerting && (other.scope.is_empty() || other.scope == group.scope);
+        named.filter(is_read).map(|other| other.group).collect()
     }
 
     /// The hash under which the alerts of a rule are saved: the general one, unless a different rule has that too.
@@ -104,7 +148,7 @@ impl Configured {
 
     fn namesakes(&self, rule: &Rule) -> impl Iterator<Item = &Namesake> {
         let is_alerting = rule.alerting().is_some();
-        self.0.get(&rule.name).into_iter().flatten().filter(move |other| other.is_alerting == is_alerting)
+        self.by_name.get(&rule.name).into_iter().flatten().filter(move |other| other.is_alerting == is_alerting)
     }
 }
 

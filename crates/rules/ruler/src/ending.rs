@@ -22,6 +22,7 @@ const LONGEST_WAIT: Duration = Duration::from_secs(300);
 pub(crate) struct Ending {
     pub(crate) id: TargetId,
     pub(crate) rule: Rule,
+    /// The labels that all its series have: those of its ring, or its site.
     pub(crate) scope: Labels,
     pub(crate) state: RuleState,
     /// The first tick without the rule, which is the time of the markers.
@@ -69,7 +70,9 @@ impl Ending {
         if has_continued {
             // A final record would end all series of the target.
             let markers = ended.into_iter().map(|labels| (labels, Value::Float(STALE_NAN))).collect();
-            RuleState::new(shared, derived_id(self.id, "ended")).store(markers, self.tick, shared).await?;
+            RuleState::new(shared, derived_id(self.id, "ended"), self.state.part())
+                .store(markers, self.tick, shared)
+                .await?;
         } else if !ended.is_empty() && matches!(successor, Successor::Certain(_)) && waited < LONGEST_WAIT {
             // The owner of the successor may not have loaded it yet.
             return Ok(false);
@@ -86,7 +89,9 @@ impl Ending {
             Some(_) => format!("{METRIC_NAME}=~\"{ALERTS}|{ALERTS_FOR_STATE}|{KEEP_FIRING_SINCE}\",{ALERTNAME}={name}"),
             None => format!("{METRIC_NAME}={name}"),
         };
-        let selector = format!("{{{matchers}}}[{}ms]", (now.at.tick_ms - last_ms).max(0) + 1);
+        let scope: String =
+            self.scope.iter().map(|(name, value)| format!(",{}={}", quote(name), quote(value))).collect();
+        let selector = format!("{{{matchers}{scope}}}[{}ms]", (now.at.tick_ms - last_ms).max(0) + 1);
         let queries = shared.storage.queries(Consistency::Strong).restricted(&self.rule.restriction);
         let found = queries.matrix(&selector, now.at.tick_ms).await?;
         let mut ended = Vec::new();

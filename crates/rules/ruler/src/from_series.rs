@@ -8,6 +8,7 @@ use rules::{ALERTS_FOR_STATE, Alerts, At, KEEP_FIRING_SINCE, RESOLVED_RETENTION_
 use series::Consistency;
 
 use crate::catch_up::at;
+use crate::division::Part;
 use crate::failure::Failure;
 use crate::group_loop::{Order, Shared};
 use crate::queries::{EngineQueries, RuleQueries};
@@ -37,7 +38,7 @@ pub(crate) async fn restore(
         }
     }
     // Annotations are not stored. They come from the last evaluation in which the expression had a result for the alert.
-    let context = shared.context_of(group);
+    let context = shared.context_of(group, &Part::Rest);
     let queries = RuleQueries::new(queries, rule, &group.scope);
     let started = shared.clock.now();
     for tick_ms in ticks.into_iter().rev() {

@@ -1,36 +1,38 @@
 //! The periodic evaluation of one rule group.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::join_all;
-use model::{Matcher, RingName, TargetId, TenantId};
+use model::{Matcher, RingName, TenantId};
 use notifier::Notifiers;
 use parking_lot::Mutex;
 use row_writer::Sink;
 use rules::{Context, Group, Restoring, Rule};
-use series::Consistency;
 use shared_state::SharedState;
-use stdx::Clock;
-use telemetry::Span;
-use tokio::sync::{Semaphore, mpsc, watch};
+use stdx::{Clock, Instant};
+use tokio::sync::{Semaphore, watch};
 
-use crate::catch_up::{self, CaughtUp, Request, at};
+use crate::catch_up::{self, CaughtUp, Requests, Wanted, at};
 use crate::configured::Configured;
-use crate::ending::Ending;
+use crate::division::{Division, Part};
+use crate::evaluation::{Timings, evaluate};
 use crate::lint;
 use crate::metrics::Metrics;
 use crate::outage::Outage;
-use crate::plan::Plan;
+use crate::parts::Parts;
 use crate::progress::Progress;
 use crate::queries::with_scope;
-use crate::restore;
-use crate::rule_state::{RuleState, Tick, group_id};
+use crate::restore::Continuity;
+use crate::rule_state::{Tick, group_id};
 use crate::schedule::Schedule;
+use crate::sites::{Pace, SiteWatch};
 use crate::status::GroupStatus;
 use crate::tenant::{Permits, Storage};
+use crate::timing::{Timing, timings};
 
+/// Rulers learn of a new site within this time of each other, in ms. At a tick in between, none may have evaluated it.
+const NEW_SITE_MS: i64 = 3_000;
 /// After this many slow evaluations in a row, the group itself is too slow. Fewer may have waited for the election of a shard's leader.
 const TOO_SLOW: u32 = 4;
 
@@ -68,13 +70,19 @@ pub(crate) struct Shared {
     pub(crate) optional_metrics: Option<Matcher>,
     pub(crate) optional_metrics_in: Option<Matcher>,
     pub(crate) context: Mutex<Context>,
+    /// See [`crate::Config::site_label`].
+    pub(crate) site_label: String,
+    pub(crate) late_site_limit: Duration,
+    pub(crate) sites: SiteWatch,
 }
 
 impl Shared {
     /// What the templates of a group can use.
-    pub(crate) fn context_of(&self, group: &Group) -> Context {
+    pub(crate) fn context_of(&self, group: &Group, part: &Part) -> Context {
         let context = self.context.lock().clone();
-        Context { external_labels: with_scope(context.external_labels, &group.scope), ..context }
+        let of_site = part.site().and_then(|site| self.sites.get()?.labels_of(site).cloned());
+        let own = of_site.as_ref().unwrap_or(&group.scope);
+        Context { external_labels: with_scope(context.external_labels, own), ..context }
     }
 }
 
@@ -86,6 +94,12 @@ pub(crate) struct Order {
     pub(crate) owner_epoch: u64,
     pub(crate) group: Arc<Group>,
     pub(crate) configured: Arc<Configured>,
+    pub(crate) is_divisible: bool,
+    pub(crate) division: Arc<Division>,
+    /// The parts that this ruler evaluates.
+    pub(crate) parts: Arc<BTreeSet<Part>>,
+    /// Whether another ruler may have evaluated new ones of them until now.
+    pub(crate) takes_over: bool,
 }
 
 impl Order {
@@ -114,61 +128,39 @@ pub(crate) struct GroupLoop {
     pub(crate) shared: Arc<Shared>,
     pub(crate) orders: watch::Receiver<Order>,
     pub(crate) status: Arc<Mutex<GroupStatus>>,
-    /// Whether another ruler may have evaluated the group until now.
-    pub(crate) takes_over: bool,
 }
 
 /// What a group's loop keeps between two ticks.
-struct State {
-    rules: BTreeMap<TargetId, RuleState>,
-    /// The rules that were removed, until their series have ended.
-    ending: Vec<Ending>,
+struct State<'a> {
+    parts: Parts,
     progress: Progress,
+    requests: &'a Requests,
     /// How many evaluations in a row took longer than an interval.
     slow_in_a_row: u32,
-}
-
-impl State {
-    /// Begins to end the rules of a former plan that the current one lacks; all of them if the group was removed.
-    fn remove_rules(&mut self, former: &Plan, current: Option<&Plan>, tick: Tick) {
-        let kept: BTreeSet<&TargetId> = current.iter().flat_map(|plan| &plan.ids).collect();
-        for (id, rule) in former.ids.iter().zip(&former.group.rules).filter(|(id, _)| !kept.contains(id)) {
-            let Some(state) = self.rules.remove(id) else { continue };
-            let rule = rule.clone();
-            let scope = former.group.scope.clone();
-            self.ending.push(Ending { id: *id, rule, scope, state, tick, is_of_removed_group: current.is_none() });
-        }
-    }
 }
 
 impl GroupLoop {
     /// Evaluates the group until it is ordered to stop.
     pub(crate) async fn run(self) {
-        let (requests, requested) = watch::channel(None);
-        let (sender, caught_up) = mpsc::channel(1);
-        let catching_up = catch_up::run(self.shared.clone(), requested, sender);
+        let requests = Requests::default();
+        let catching_up = catch_up::run(self.shared.clone(), self.orders.clone(), &requests);
         let linting = lint::run(self.shared.clone(), self.orders.clone(), self.status.clone());
         tokio::select! {
-            () = self.evaluate_ticks(requests, caught_up) => {}
+            () = self.evaluate_ticks(&requests) => {}
             () = catching_up => {}
             () = linting => {}
         }
     }
 
-    async fn evaluate_ticks(
-        mut self,
-        requests: watch::Sender<Option<Request>>,
-        mut caught_up: mpsc::Receiver<CaughtUp>,
-    ) {
+    async fn evaluate_ticks(mut self, requests: &Requests) {
         let clock = self.shared.clock.clone();
         let mut order = self.orders.borrow_and_update().clone();
         let schedule = Schedule::of(&order.group);
         let last = schedule.at_or_before(clock.wall_ms());
         // The former owner may have ended before it evaluated the last tick. If it did, the result is a duplicate.
-        let mut last_tick = if self.takes_over { last - schedule.interval_ms } else { last };
+        let mut last_tick = if order.takes_over { last - schedule.interval_ms } else { last };
         let progress = Progress::new(&self.shared, group_id(&order.group));
-        let mut state = State { rules: BTreeMap::new(), ending: Vec::new(), progress, slow_in_a_row: 0 };
-        let mut plan = Plan::new(order.group.clone());
+        let mut state = State { parts: Parts::new(&order), progress, requests, slow_in_a_row: 0 };
         loop {
             let schedule = Schedule::of(&order.group);
             let (tick_ms, missed) = schedule.next(last_tick, clock.wall_ms());
@@ -180,73 +172,57 @@ impl GroupLoop {
                     () = clock.sleep(pause) => {}
                     changed = self.orders.changed() => is_over = changed.is_err(),
                 }
-                let next = self.orders.borrow_and_update().clone();
-                let has_changed = next.work != order.work || !Arc::ptr_eq(&next.group, &order.group);
-                order = next;
+                let before = std::mem::replace(&mut order, self.orders.borrow_and_update().clone());
+                let has_changed = before.work != order.work || !Arc::ptr_eq(&before.group, &order.group);
                 is_over |= order.work == Work::Stop;
-                if !is_over && (has_changed || clock.wall_ms() < start_ms) {
+                if !is_over && !has_changed && clock.wall_ms() < start_ms {
+                    self.take_over(&before, &order, &mut state, last_tick).await;
+                    continue;
+                }
+                if !is_over && has_changed {
                     continue;
                 }
             }
             if is_over {
                 self.shared.metrics.stopped(&self.shared.metrics.labels_of(&order.group));
+                self.status.lock().stop();
                 return;
             }
             last_tick = tick_ms;
-            let tick = Tick {
-                at: at(&order.group, tick_ms),
-                interval_ms: schedule.interval_ms,
-                owner_epoch: order.owner_epoch,
-                may_wait: Duration::ZERO,
-            };
+            let tick = tick_of(&order, tick_ms);
             if order.work == Work::End {
-                self.end(&plan, &mut state, tick).await;
-                if self.end_removed(&order, &mut state, tick).await {
+                self.end(&mut state, tick).await;
+                if state.parts.end_removed(&order, tick, &self.shared).await {
                     return;
                 }
                 continue;
             }
             self.note_missed(&order.group, &mut state, missed);
-            if let Ok(CaughtUp { until_ms, alerts }) = caught_up.try_recv() {
-                for (id, before) in alerts {
-                    state.rules.entry(id).and_modify(|rule| rule.correct(&before, until_ms));
-                }
-            }
-            if !Arc::ptr_eq(&plan.group, &order.group) {
-                let former = std::mem::replace(&mut plan, Plan::new(order.group.clone()));
-                state.remove_rules(&former, Some(&plan), tick);
-            }
-            for (id, rule) in plan.ids.iter().zip(&plan.group.rules) {
-                state.rules.entry(*id).or_insert_with(|| RuleState::taken_over(&self.shared, *id, rule));
-            }
             let started = clock.now();
-            restore::restore(&plan, &order, &mut state.rules, tick, &self.shared).await;
-            let is_complete = self.evaluate(&plan, &mut state.rules, tick).await;
-            restore::save(&plan, &order, &mut state.rules, tick, &self.shared).await;
-            self.end_removed(&order, &mut state, tick).await;
-            if self.may_have_gaps(&order.group, &mut state.progress, is_complete, tick).await {
-                requests.send_replace(Some(Request { order: order.clone(), until_ms: tick_ms }));
-            }
+            let complete = self.evaluate(&order, &mut state, &order.parts, tick).await;
+            state.parts.end_removed(&order, tick, &self.shared).await;
+            self.record(&order, &mut state, complete, tick).await;
             // All waits for the cluster count. Otherwise an outage would look like a pause of this process, which forgets alerts.
             let was_slow = clock.now().duration_since(started) > order.group.interval;
             state.slow_in_a_row = if was_slow { state.slow_in_a_row.saturating_add(1) } else { 0 };
         }
     }
 
-    /// Ends the series of removed rules, as far as it is time for that. Returns whether all have ended.
-    async fn end_removed(&self, order: &Order, state: &mut State, tick: Tick) -> bool {
-        for mut ending in std::mem::take(&mut state.ending) {
-            // A rule that is back writes the same target again.
-            if !state.rules.contains_key(&ending.id) && !ending.advance(&order.configured, tick, &self.shared).await {
-                state.ending.push(ending);
-            }
+    /// Evaluates the last tick for the parts that are new to this ruler, as a loop does that has just begun.
+    async fn take_over(&self, before: &Order, order: &Order, state: &mut State<'_>, last_ms: i64) {
+        let was_missable = self.shared.clock.wall_ms() - last_ms < NEW_SITE_MS && !before.parts.contains(&Part::Rest);
+        let new = order.parts.difference(&before.parts).filter(|part| was_missable || before.division.has(part));
+        let new: BTreeSet<Part> = new.cloned().collect();
+        // The series of a former site end at the next tick.
+        let has_former_site = state.parts.states.keys().any(|part| !order.division.has(part));
+        if order.takes_over && order.work == Work::Evaluate && !new.is_empty() && !has_former_site {
+            self.evaluate(order, state, &new, tick_of(order, last_ms)).await;
         }
-        state.ending.is_empty()
     }
 
     /// Begins to end a group that was removed.
-    async fn end(&self, plan: &Plan, state: &mut State, tick: Tick) {
-        state.remove_rules(plan, None, tick);
+    async fn end(&self, state: &mut State<'_>, tick: Tick) {
+        state.parts.remove_all(tick);
         if !self.shared.max_catch_up.is_zero()
             && let Err(error) = state.progress.end(tick.without_offset(), &self.shared).await
         {
@@ -255,7 +231,7 @@ impl GroupLoop {
     }
 
     /// Handles ticks that have passed since the last one.
-    fn note_missed(&self, group: &Group, state: &mut State, missed: u64) {
+    fn note_missed(&self, group: &Group, state: &mut State<'_>, missed: u64) {
         let labels = self.shared.metrics.labels_of(group);
         if missed == 0 {
             // The counter must exist before its first increase.
@@ -266,12 +242,12 @@ impl GroupLoop {
             // The process was paused. Another ruler may have evaluated the group meanwhile: the states of alerts are restored, and
             // what is missing is made up for.
             tracing::info!(file = group.file, group = group.name, missed, "this process did not run for a while");
-            state.rules.clear();
-            state.progress.note_gap();
+            state.parts.states.values_mut().for_each(|part| part.rules.clear());
+            state.progress.note_gaps(|_| true);
             return;
         }
         if state.slow_in_a_row < TOO_SLOW {
-            state.progress.note_gap();
+            state.progress.note_gaps(|_| true);
         } else {
             state.progress.skip(missed);
         }
@@ -279,82 +255,107 @@ impl GroupLoop {
         tracing::warn!(file = group.file, group = group.name, missed, "evaluations of a rule group were missed");
     }
 
-    /// Records that a tick was evaluated. Returns whether there is something to make up for.
-    async fn may_have_gaps(&self, group: &Group, progress: &mut Progress, is_complete: bool, tick: Tick) -> bool {
-        if self.shared.max_catch_up.is_zero() {
-            return false;
-        }
-        let recorded = if is_complete { progress.record(group, tick, &self.shared).await } else { Ok(false) };
-        if let Err(error) = &recorded {
-            tracing::warn!(file = group.file, group = group.name, %error, "can't record the evaluation of a rule group");
-        }
-        if !is_complete || recorded.is_err() {
-            progress.note_gap();
-        }
-        recorded.unwrap_or(false)
+    /// Evaluates all rules for some parts. Returns those for which nothing has to be made up for.
+    async fn evaluate(
+        &self,
+        order: &Order,
+        state: &mut State<'_>,
+        chosen: &BTreeSet<Part>,
+        tick: Tick,
+    ) -> BTreeSet<Part> {
+        let shared = &self.shared;
+        state.parts.prepare(order, tick, shared).await;
+        let (started, started_ms) = (shared.clock.now(), shared.clock.wall_ms());
+        let timings = self.timings(order, state, chosen, tick);
+        let incomplete = evaluate(&mut state.parts, &timings, order, tick, shared).await;
+        self.show(order, &state.parts, started, started_ms);
+        Continuity { plan: &state.parts.plan, order, tick, shared }.save(&mut state.parts.states).await;
+        let on_time = timings.into_iter().filter(|(_, timings)| timings.is_none()).map(|(part, _)| part);
+        on_time.filter(|part| !incomplete.contains(part)).collect()
     }
 
-    /// Evaluates all rules. Returns false if storage was unavailable for one of them.
-    async fn evaluate(&self, plan: &Plan, states: &mut BTreeMap<TargetId, RuleState>, tick: Tick) -> bool {
-        let shared = &self.shared;
-        let started = self.shared.clock.now();
-        let started_ms = shared.clock.wall_ms();
-        let Plan { group, ids, .. } = plan;
-        let mut current: Vec<RuleState> =
-            ids.iter().map(|id| states.remove(id).expect("each rule of the plan has a state")).collect();
-        let is_complete = self.evaluate_stages(plan, &mut current, tick).await;
-        let labels = shared.metrics.labels_of(group);
-        let failures = current.iter().filter(|state| !state.status.last_error.is_empty()).count();
-        shared.metrics.evaluations.get_or_create(&labels).inc_by(current.len() as u64);
-        shared.metrics.failures.get_or_create(&labels).inc_by(failures as u64);
-        let ended = current.iter().filter_map(|state| state.ended).max();
-        let took = ended.map_or(Duration::ZERO, |ended| ended.duration_since(started));
-        shared.metrics.evaluated(group, started_ms, took);
-        let mut status = self.status.lock();
-        *status = GroupStatus {
-            findings: status.findings.clone(),
-            group: group.clone(),
-            evaluation_time: took,
-            last_evaluation_ms: Some(started_ms),
-            rules: current.iter().map(|state| state.status.clone()).collect(),
-        };
-        states.extend(ids.iter().copied().zip(current));
-        is_complete
-    }
-
-    async fn evaluate_stages(&self, plan: &Plan, states: &mut [RuleState], tick: Tick) -> bool {
-        let shared = &self.shared;
-        let group = &plan.group;
-        let mut is_complete = true;
-        let mut bounded =
-            shared.storage.queries_of_group(group, Consistency::Bounded, plan.metrics.clone()).sharing(&plan.repeated);
-        // Only a few rules of a group queue for the tenant's permits, so that a small group does not wait for all of a large one.
-        let turns = Semaphore::new(shared.max_concurrency);
-        for (number, stage) in plan.stages.iter().enumerate() {
-            // The next stage waits for these results.
-            let is_last = number + 1 == plan.stages.len();
-            let tick = if is_last { tick.with_scrapes() } else { tick };
-            // A strong read costs a round trip between replicas. Only rules that read results of this tick need one.
-            let reads_results = |at: &usize| plan.inputs[*at].iter().any(|input| !states[*input].is_idle());
-            let readers: BTreeSet<usize> = stage.iter().copied().filter(reads_results).collect();
-            let metrics = rules::selected_metrics(readers.iter().map(|at| &group.rules[*at]));
-            let mut strong =
-                shared.storage.queries_of_group(group, Consistency::Strong, metrics).sharing(&plan.repeated);
-            if !is_complete && shared.outage.cause().is_none() {
-                // These rules would store results that are based on those of the previous tick.
-                strong.outage =
-                    Arc::new(shared.outage.because("storage was unavailable for an earlier rule of the group"));
-                bounded.outage = strong.outage.clone();
+    /// Decides what waits for late samples, and takes over what the evaluations of earlier ticks have found.
+    fn timings(&self, order: &Order, state: &mut State<'_>, chosen: &BTreeSet<Part>, tick: Tick) -> Timings {
+        let sites = self.shared.sites.get().unwrap_or_default();
+        let Parts { plan, states, .. } = &mut state.parts;
+        let mut all = Timings::new();
+        for (part, kept) in states.iter_mut().filter(|(part, _)| chosen.contains(part)) {
+            let lateness = sites.lateness(&order.group, part);
+            let is_trailing = lateness.is_some_and(|lateness| lateness.pace == Pace::Trailing);
+            let caught_up = state.requests.take_result(part);
+            kept.is_followed = is_trailing && (kept.is_followed || caught_up.as_ref().is_some_and(|it| it.is_open));
+            let of_rules =
+                lateness.map(|lateness| timings(plan, order, part, lateness, kept.is_followed, &self.shared));
+            if let Some(CaughtUp { until_ms, alerts, is_open }) = caught_up {
+                for (id, behind) in alerts {
+                    let (Some(rule), Some(at)) = (kept.rules.get_mut(&id), plan.positions.get(&id)) else { continue };
+                    if !is_open {
+                        rule.alerts_mut().correct(&behind, until_ms);
+                    } else if is_trailing && of_rules.as_ref().is_some_and(|it| it[*at] == Timing::Waiting) {
+                        rule.alerts_mut().follow(&behind, until_ms - tick.interval_ms, tick.at.tick_ms);
+                    }
+                }
             }
-            let work = states.iter_mut().enumerate().filter(|(at, _)| stage.binary_search(at).is_ok());
-            let work = work.map(|(at, state)| {
-                let queries = if readers.contains(&at) { &strong } else { &bounded };
-                let rule = &group.rules[at];
-                let span = Span::root("rule", None).with("name", &rule.name).with("group", &group.name);
-                span.with("tenant", &shared.tenant).run(state.evaluate(rule, group, tick, shared, queries, &turns))
-            });
-            is_complete &= join_all(work).await.into_iter().all(|is_complete| is_complete);
+            if let Some(lateness) = lateness {
+                let since_ms = kept.late_since_ms.get_or_insert(lateness.delivered_ms);
+                *since_ms = lateness.delivered_ms.min(*since_ms);
+                if is_trailing && !self.shared.max_catch_up.is_zero() {
+                    state.requests.add(part, Wanted::of_late_part(*since_ms, tick.at.tick_ms, &self.shared));
+                }
+            }
+            all.insert(part.clone(), of_rules);
         }
-        is_complete
+        all
+    }
+
+    /// Records for which parts a tick was evaluated, and asks for what they have missed.
+    async fn record(&self, order: &Order, state: &mut State<'_>, complete: BTreeSet<Part>, tick: Tick) {
+        let (shared, group) = (&self.shared, &order.group);
+        if shared.max_catch_up.is_zero() {
+            return;
+        }
+        state.progress.keep(&order.parts);
+        state.progress.note_gaps(|part| !complete.contains(part));
+        match state.progress.record(group, &complete, tick, shared).await {
+            Ok(with_gaps) => {
+                for part in with_gaps {
+                    let late_since_ms = state.parts.states.get_mut(&part).and_then(|kept| kept.late_since_ms.take());
+                    let wanted = match late_since_ms {
+                        Some(since_ms) => Wanted::of_late_part(since_ms, tick.at.tick_ms, shared),
+                        None => Wanted::after_outage(tick.at.tick_ms, shared),
+                    };
+                    state.requests.add(&part, wanted);
+                }
+            }
+            Err(error) => {
+                tracing::warn!(file = group.file, group = group.name, %error, "can't record the evaluation of a rule group");
+                state.progress.note_gaps(|_| true);
+            }
+        }
+    }
+
+    /// Updates the metrics and the status after an evaluation.
+    fn show(&self, order: &Order, parts: &Parts, started: Instant, started_ms: i64) {
+        let metrics = &self.shared.metrics;
+        let ended = parts.states.values().flat_map(|part| part.rules.values()).filter_map(|rule| rule.ended).max();
+        let took = ended.map_or(Duration::ZERO, |ended| ended.saturating_duration_since(started));
+        let sites = self.shared.sites.get().unwrap_or_default();
+        let evaluated = GroupStatus::of(parts, &order.division, &sites, started_ms, took);
+        let labels = metrics.labels_of(&order.group);
+        let failures = evaluated.rules.iter().filter(|rule| !rule.last_error.is_empty()).count();
+        metrics.evaluations.get_or_create(&labels).inc_by(evaluated.rules.len() as u64);
+        metrics.failures.get_or_create(&labels).inc_by(failures as u64);
+        metrics.evaluated(&order.group, started_ms, took);
+        let mut status = self.status.lock();
+        *status = GroupStatus { findings: status.findings.clone(), ..evaluated };
+    }
+}
+
+pub(crate) fn tick_of(order: &Order, tick_ms: i64) -> Tick {
+    Tick {
+        at: at(&order.group, tick_ms),
+        interval_ms: Schedule::of(&order.group).interval_ms,
+        owner_epoch: order.owner_epoch,
+        may_wait: Duration::ZERO,
     }
 }

@@ -14,6 +14,7 @@ use tokio::sync::watch;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::catch_up::at;
+use crate::division::Part;
 use crate::group_loop::{Order, Shared};
 use crate::queries::{EngineQueries, RuleQueries};
 use crate::status::GroupStatus;
@@ -59,6 +60,9 @@ pub(crate) async fn run(shared: Arc<Shared>, orders: watch::Receiver<Order>, sta
     loop {
         let group = orders.borrow().group.clone();
         shared.clock.sleep(group.interval * EVALUATIONS).await;
+        if !orders.borrow().parts.contains(&Part::Rest) {
+            continue;
+        }
         let keys: Vec<u64> = group.rules.iter().map(key).collect();
         let current: HashSet<u64> = keys.iter().copied().collect();
         checked.retain(|key, _| current.contains(key));
@@ -102,7 +106,7 @@ impl Linter<'_> {
             checked.findings.push(failed(error));
         }
         checked.delay.take_if(|_| checked.probes.is_empty());
-        let context = self.shared.context_of(self.group);
+        let context = self.shared.context_of(self.group, &Part::Rest);
         let queries = RuleQueries::new(&self.queries, rule, &self.group.scope);
         let now = at(self.group, self.shared.clock.wall_ms());
         let found = queries.expanding(rule.lint_templates(now, &context, &queries)).await;

@@ -52,11 +52,6 @@ impl Outage {
         Self { backlog: Arc::new(backlog), cause: Mutex::default(), suspected: Notify::new() }
     }
 
-    /// An outage that does not end, for one evaluation.
-    pub(crate) fn because(&self, cause: &str) -> Self {
-        Self { backlog: self.backlog.clone(), cause: Mutex::new(Some(cause.into())), suspected: Notify::new() }
-    }
-
     /// Why storage is unavailable; `None` if it is not. Evaluations then fail at once, instead of each waiting for the storage.
     pub(crate) fn cause(&self) -> Option<Arc<str>> {
         self.cause.lock().clone()

@@ -1,6 +1,6 @@
 //! The order in which the rules of a group are evaluated.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use engine::Repeated;
@@ -13,6 +13,7 @@ use crate::rule_state::ids_of;
 pub(crate) struct Plan {
     pub(crate) group: Arc<Group>,
     pub(crate) ids: Vec<TargetId>,
+    pub(crate) positions: BTreeMap<TargetId, usize>,
     /// The metrics that the rules select.
     pub(crate) metrics: BTreeSet<String>,
     pub(crate) repeated: Arc<Repeated>,
@@ -40,6 +41,8 @@ impl Plan {
         }
         let see_alike = rules.windows(2).all(|two| two[0].restriction == two[1].restriction);
         let repeated = Repeated::of(rules.iter().filter(|_| see_alike).map(|rule| (&*rule.query, &rule.expr))).into();
-        Self { ids: ids_of(&group), repeated, metrics: rules::selected_metrics(rules), inputs, stages, group }
+        let ids = ids_of(&group);
+        let positions = ids.iter().copied().zip(0..).collect();
+        Self { ids, positions, repeated, metrics: rules::selected_metrics(rules), inputs, stages, group }
     }
 }

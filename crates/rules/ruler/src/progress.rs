@@ -1,8 +1,9 @@
 //! Which evaluations of a group are finished, and which are missing.
 //!
-//! An evaluation without results leaves no trace in the series of its rules. So a group has a series of its own, with a sample for
-//! each finished evaluation: the number of seconds before it in which none is missing.
+//! An evaluation without results leaves no trace in the series of its rules. So each part of a group has a series of its own, with a
+//! sample for each finished evaluation: the number of seconds before it in which none is missing.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use go_compat::quote;
@@ -12,22 +13,28 @@ use rules::Group;
 use series::Consistency;
 
 use crate::catch_up::at;
+use crate::division::Part;
 use crate::failure::Failure;
 use crate::group_loop::Shared;
 use crate::metrics::of_group;
-use crate::rule_state::{Tick, store};
+use crate::rule_state::{Tick, derived_id, store};
 use crate::schedule::Schedule;
 
-/// The metric of finished evaluations.
+/// The metric of finished evaluations, and its label for the site.
 const EVALUATED: &str = "RULE_GROUP_EVALUATED";
+const SITE: &str = "site";
 /// A group without an evaluation for this long counts as new.
 const KNOWN_FOR: Duration = Duration::from_secs(86_400);
 
 /// The finished evaluations of a group.
 #[derive(Debug)]
 pub(crate) struct Progress {
-    series: ComputedSeries,
-    history: History,
+    of_rest: ComputedSeries,
+    /// The sites of this ruler share one row; `None` until it has had one.
+    of_sites: Option<ComputedSeries>,
+    id: TargetId,
+    /// A part is missing until storage was read for it.
+    histories: BTreeMap<Part, History>,
     /// How many ticks before the next one were skipped for good.
     skipped: u32,
 }
@@ -35,8 +42,6 @@ pub(crate) struct Progress {
 /// What is known about the evaluations before the next one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum History {
-    /// Nothing: storage could not be read yet.
-    Unknown,
     /// There are none: the group is new.
     None,
     /// Some may be missing.
@@ -55,97 +60,174 @@ pub(crate) struct Gap {
 impl Progress {
     /// `id` identifies the series in storage.
     pub(crate) fn new(shared: &Shared, id: TargetId) -> Self {
-        let series = ComputedSeries::new(shared.ring.clone(), shared.tenant.clone(), id);
-        Self { series, history: History::Unknown, skipped: 0 }
+        let of_rest = ComputedSeries::new(shared.ring.clone(), shared.tenant.clone(), id);
+        Self { of_rest, of_sites: None, id, histories: BTreeMap::new(), skipped: 0 }
     }
 
-    /// Notes that evaluations before the next one may be missing.
-    pub(crate) fn note_gap(&mut self) {
-        if self.history == History::Complete {
-            self.history = History::MayHaveGaps;
-        }
+    /// Forgets the parts that other rulers evaluate.
+    pub(crate) fn keep(&mut self, parts: &BTreeSet<Part>) {
+        self.histories.retain(|part, _| parts.contains(part));
+    }
+
+    /// Notes that evaluations of some parts before the next one may be missing.
+    pub(crate) fn note_gaps(&mut self, has_gap: impl Fn(&Part) -> bool) {
+        let complete = self.histories.iter_mut().filter(|(_, history)| **history == History::Complete);
+        complete.filter(|(part, _)| has_gap(part)).for_each(|(_, history)| *history = History::MayHaveGaps);
     }
 
     /// Notes that ticks before the next one were skipped because evaluation is too slow. Making up for them would make it worse.
     pub(crate) fn skip(&mut self, count: u64) {
-        if self.history == History::Complete {
-            self.skipped = u32::try_from(count).unwrap_or(u32::MAX);
-        }
+        self.skipped = u32::try_from(count).unwrap_or(u32::MAX);
     }
 
-    /// Records that a tick was evaluated. Returns whether earlier ones may be missing.
-    pub(crate) async fn record(&mut self, group: &Group, tick: Tick, shared: &Shared) -> Result<bool, Failure> {
-        if self.history == History::Unknown {
-            let queries = shared.storage.queries(Consistency::Strong);
-            let newest =
-                queries.evaluate(&selector(&group.file, &group.name), tick.at.tick_ms, Some(KNOWN_FOR)).await?;
-            self.history = if newest.is_empty() { History::None } else { History::MayHaveGaps };
+    /// Records that a tick was evaluated for some parts. Returns those for which earlier ones may be missing.
+    pub(crate) async fn record(
+        &mut self,
+        group: &Group,
+        parts: &BTreeSet<Part>,
+        tick: Tick,
+        shared: &Shared,
+    ) -> Result<Vec<Part>, Failure> {
+        self.read_histories(group, parts, tick, shared).await?;
+        let skipped = std::mem::take(&mut self.skipped);
+        let complete_for = |part: &Part| match self.histories[part] {
+            // A second ruler that evaluates this tick looks for gaps, up to and including the tick that long before it.
+            History::None => shared.max_catch_up + group.interval,
+            History::MayHaveGaps => group.interval,
+            History::Complete => group.interval.saturating_mul(skipped.saturating_add(1)),
+        };
+        let samples = parts.iter().map(|part| (part, complete_for(part))).collect();
+        let is_routine = parts.iter().all(|part| self.histories[part] == History::Complete);
+        self.store(group, if is_routine { tick.with_scrapes() } else { tick }, samples, shared).await?;
+        let mut had_gaps =
+            |part: &Part| self.histories.insert(part.clone(), History::Complete) == Some(History::MayHaveGaps);
+        Ok(parts.iter().filter(|part| had_gaps(part)).cloned().collect())
+    }
+
+    async fn read_histories(
+        &mut self,
+        group: &Group,
+        parts: &BTreeSet<Part>,
+        tick: Tick,
+        shared: &Shared,
+    ) -> Result<(), Failure> {
+        let unknown: Vec<Part> = parts.iter().filter(|part| !self.histories.contains_key(part)).cloned().collect();
+        if unknown.is_empty() {
+            return Ok(());
         }
-        if self.history == History::None
-            && let Some(last_ms) = last_under_former_name(group, tick, shared).await?
+        let queries = shared.storage.queries(Consistency::Strong);
+        let last = async |parts: &[Part], range: Duration| {
+            let selector = selector(&group.file, &group.name, parts);
+            let found = queries
+                .evaluate(&format!("last_over_time({selector}[{}ms])", range.as_millis()), tick.at.tick_ms, None)
+                .await?;
+            Ok::<BTreeSet<Part>, Failure>(found.iter().map(|sample| part_of(&sample.labels)).collect())
+        };
+        // A day of samples is read only for the parts that have none of late.
+        let mut evaluated = last(&unknown, 8 * group.interval).await?;
+        let others: Vec<Part> = unknown.iter().filter(|part| !evaluated.contains(part)).cloned().collect();
+        if !others.is_empty() {
+            evaluated.extend(last(&others, KNOWN_FOR).await?);
+        }
+        let new: Vec<Part> = unknown.iter().filter(|part| !evaluated.contains(part)).cloned().collect();
+        if !new.is_empty()
+            && let Some(last_ms) = last_under_former_name(group, &new, tick, shared).await?
         {
             // Rulers that load a new name at different times may each leave the group to the other.
             let last = Tick { at: at(group, Schedule::of(group).at_or_before(last_ms)), ..tick };
-            self.store(group, last, shared.max_catch_up + group.interval, shared).await?;
-            self.history = History::MayHaveGaps;
+            let samples = new.iter().map(|part| (part, shared.max_catch_up + group.interval)).collect();
+            self.store(group, last, samples, shared).await?;
+            evaluated.extend(new);
         }
-        let complete = match self.history {
-            // A second ruler that evaluates this tick looks for gaps, up to and including the tick that long before it.
-            History::None => shared.max_catch_up + group.interval,
-            _ => group.interval.saturating_mul(self.skipped.saturating_add(1)),
-        };
-        let tick = if self.history == History::Complete { tick.with_scrapes() } else { tick };
-        self.store(group, tick, complete, shared).await?;
-        self.skipped = 0;
-        Ok(std::mem::replace(&mut self.history, History::Complete) == History::MayHaveGaps)
-    }
-
-    /// Records a tick that was evaluated late.
-    pub(crate) async fn record_late(&mut self, group: &Group, tick: Tick, shared: &Shared) -> Result<(), Failure> {
-        self.store(group, tick, group.interval, shared).await
+        for part in unknown {
+            let history = if evaluated.contains(&part) { History::MayHaveGaps } else { History::None };
+            self.histories.insert(part, history);
+        }
+        Ok(())
     }
 
     /// Ends the series.
     pub(crate) async fn end(&mut self, tick: Tick, shared: &Shared) -> Result<(), Failure> {
-        store(&mut self.series, Vec::new(), tick, shared).await.map(drop)
+        for series in [Some(&mut self.of_rest), self.of_sites.as_mut()].into_iter().flatten() {
+            store(series, Vec::new(), tick, shared).await?;
+        }
+        Ok(())
     }
 
-    async fn store(&mut self, group: &Group, tick: Tick, complete: Duration, shared: &Shared) -> Result<(), Failure> {
-        let sample = (labels(group), Value::Float(complete.as_secs_f64()));
-        // The time of an evaluation is that of its tick, whatever the query offset of the group is.
-        store(&mut self.series, vec![sample], tick.without_offset(), shared).await.map(drop)
+    async fn store(
+        &mut self,
+        group: &Group,
+        tick: Tick,
+        complete: Vec<(&Part, Duration)>,
+        shared: &Shared,
+    ) -> Result<(), Failure> {
+        let (of_rest, of_sites): (Vec<_>, Vec<_>) = complete.into_iter().partition(|(part, _)| **part == Part::Rest);
+        if !of_sites.is_empty() {
+            let id = derived_id(self.id, &format!("sites of {}", shared.name));
+            self.of_sites.get_or_insert_with(|| ComputedSeries::new(shared.ring.clone(), shared.tenant.clone(), id));
+        }
+        let store_row = async |series: Option<&mut ComputedSeries>, parts: Vec<(&Part, Duration)>| {
+            let Some(series) = series.filter(|_| !parts.is_empty()) else { return Ok(()) };
+            let samples = parts.into_iter().map(|(part, complete)| sample(group, part, complete)).collect();
+            // The time of an evaluation is that of its tick, whatever the query offset of the group is.
+            store(series, samples, tick.without_offset(), shared).await.map(drop)
+        };
+        let both =
+            tokio::join!(store_row(Some(&mut self.of_rest), of_rest), store_row(self.of_sites.as_mut(), of_sites));
+        both.0.and(both.1)
     }
 }
 
-fn labels(group: &Group) -> Labels {
+/// The sample that says that no evaluation of a part is missing for some time.
+pub(crate) fn sample(group: &Group, part: &Part, complete: Duration) -> (Labels, Value) {
     let [(name, value)] = of_group(&group.file, &group.name);
-    Labels::from_pairs([(METRIC_NAME, EVALUATED), (name, value.as_str())])
+    let pairs =
+        [(METRIC_NAME, EVALUATED), (name, value.as_str())].into_iter().chain(part.site().map(|site| (SITE, site)));
+    (Labels::from_pairs(pairs), Value::Float(complete.as_secs_f64()))
+}
+
+fn part_of(labels: &Labels) -> Part {
+    labels.get(SITE).map_or(Part::Rest, |site| Part::Site(site.into()))
 }
 
 /// When a renamed group was last evaluated under its former name, if ticks were missed since.
-async fn last_under_former_name(group: &Group, tick: Tick, shared: &Shared) -> Result<Option<i64>, Failure> {
+async fn last_under_former_name(
+    group: &Group,
+    parts: &[Part],
+    tick: Tick,
+    shared: &Shared,
+) -> Result<Option<i64>, Failure> {
     let Some((file, name)) = &group.renamed_from else { return Ok(None) };
-    let selector = format!("{}[{}ms]", selector(file, name), shared.max_catch_up.as_millis());
+    let selector = format!("{}[{}ms]", selector(file, name, parts), shared.max_catch_up.as_millis());
     let evaluated = shared.storage.queries(Consistency::Strong).matrix(&selector, tick.at.tick_ms).await?;
     let last_ms = evaluated.iter().flat_map(|series| series.floats).map(|(time_ms, _)| time_ms).max();
     Ok(last_ms.filter(|last_ms| tick.at.tick_ms - last_ms >= 2 * tick.interval_ms))
 }
 
-fn selector(file: &str, group: &str) -> String {
+fn selector(file: &str, group: &str, parts: &[Part]) -> String {
     let [(name, value)] = of_group(file, group);
-    format!("{EVALUATED}{{{name}={}}}", quote(&value))
+    let sites: Vec<String> = parts.iter().map(|part| regex_syntax::escape(&part.to_string())).collect();
+    format!("{EVALUATED}{{{name}={},{SITE}=~{}}}", quote(&value), quote(&sites.join("|")))
 }
 
-/// The missing ticks of a group before `until_ms`, as far back as they are made up for.
-pub(crate) async fn find_gaps(group: &Group, until_ms: i64, shared: &Shared) -> Result<Vec<Gap>, Failure> {
-    let queries = shared.storage.queries(Consistency::Strong);
-    let back_ms = shared.max_catch_up.as_millis();
-    // A range does not include its start.
-    let selector = format!("{}[{}ms]", selector(&group.file, &group.name), back_ms + 1);
-    let evaluated: Vec<_> =
-        queries.matrix(&selector, until_ms).await?.iter().flat_map(|series| series.floats).collect();
-    let since_ms = until_ms - i64::try_from(back_ms).unwrap_or(i64::MAX);
-    Ok(gaps(Schedule::of(group), &evaluated, since_ms, until_ms))
+/// The missing ticks of some parts of a group, each from a time in ms and before another one.
+pub(crate) async fn find_gaps(
+    group: &Group,
+    ranges: &BTreeMap<Part, (i64, i64)>,
+    shared: &Shared,
+) -> Result<BTreeMap<Part, Vec<Gap>>, Failure> {
+    let Some(first_ms) = ranges.values().map(|(since_ms, _)| *since_ms).min() else { return Ok(BTreeMap::new()) };
+    let parts: Vec<Part> = ranges.keys().cloned().collect();
+    // Samples after a range may cover its end. A selector does not include its start.
+    let now_ms = shared.clock.wall_ms();
+    let selector = format!("{}[{}ms]", selector(&group.file, &group.name, &parts), (now_ms - first_ms).max(0) + 1);
+    let found = shared.storage.queries(Consistency::Strong).matrix(&selector, now_ms).await?;
+    let evaluated: BTreeMap<Part, Vec<_>> = found.iter().map(|it| (part_of(&it.labels), it.floats.to_vec())).collect();
+    let gaps_of = |(part, (since_ms, until_ms)): (&Part, &(i64, i64))| {
+        let evaluated = evaluated.get(part).map_or(&[][..], Vec::as_slice);
+        (part.clone(), gaps(Schedule::of(group), evaluated, *since_ms, *until_ms))
+    };
+    Ok(ranges.iter().map(gaps_of).collect())
 }
 
 /// The ticks from `since_ms` on and before `until_ms` that are not covered by finished evaluations: the time of each, and the seconds

@@ -20,9 +20,11 @@ use tenant_settings::Settings;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::block_in_place;
 
+use crate::division::Part;
 use crate::failure::Failure;
 use crate::outage::Outage;
 use crate::query_log::{EndedQuery, GroupLog};
+use crate::sets::{Found, SetQueries};
 
 /// The most memory for the repeated operands of a group.
 const SHARED_BYTES: u64 = 8 << 20;
@@ -152,13 +154,18 @@ fn vector(value: Value) -> Result<Vec<Sample>, Failure> {
     }
 }
 
-/// The queries of one evaluation of a rule.
+/// The queries of one evaluation of a rule. They see only series that the rule may read and that have the labels in `scope`, and
+/// their results have these labels.
 pub(crate) struct RuleQueries<'a> {
-    queries: EngineQueries,
+    queries: &'a EngineQueries,
+    /// The parts that the rule's expression sees; `None`: all that `queries` have.
+    set: Option<(&'a SetQueries, &'a [Part])>,
+    /// The result of that expression, if it was evaluated together with other parts.
+    found: Mutex<Option<Found>>,
     rule: &'a Rule,
     scope: &'a Labels,
     storage_failed: AtomicBool,
-    operands: Mutex<Option<Arc<SharedOperands>>>,
+    has_asked: AtomicBool,
     charge: Arc<Mutex<Charge>>,
 }
 
@@ -175,21 +182,55 @@ pub(crate) fn with_scope(labels: Labels, scope: &Labels) -> Labels {
 }
 
 impl<'a> RuleQueries<'a> {
-    /// The queries see only series that the rule may read and that have the labels in `scope`. Their results have these labels.
-    pub(crate) fn new(queries: &EngineQueries, rule: &'a Rule, scope: &'a Labels) -> Self {
-        let mut queries = queries.clone().restricted(&rule.restriction);
-        if !scope.is_empty() {
-            queries.storage = Arc::new(Scoped { all: queries.storage, scope: scope.clone() });
-        }
-        let charge = Arc::new(Mutex::new(queries.results.empty_charge()));
+    pub(crate) fn new(queries: &'a EngineQueries, rule: &'a Rule, scope: &'a Labels) -> Self {
         Self {
-            operands: queries.operands.take().into(),
             queries,
+            set: None,
+            found: Mutex::default(),
             rule,
             scope,
             storage_failed: AtomicBool::new(false),
-            charge,
+            has_asked: AtomicBool::new(false),
+            charge: Arc::new(Mutex::new(queries.results.empty_charge())),
         }
+    }
+
+    /// The same for an expression that sees only the series of some parts.
+    pub(crate) fn of_set(queries: &'a SetQueries, set: &'a [Part], rule: &'a Rule, scope: &'a Labels) -> Self {
+        Self { set: Some((queries, set)), ..Self::new(&queries.whole, rule, scope) }
+    }
+
+    /// The same with the result of the rule's expression, if that is known.
+    pub(crate) fn having(self, found: Option<Found>) -> Self {
+        Self { found: Mutex::new(found), ..self }
+    }
+
+    /// The result of the rule's expression, or of a query of a template.
+    pub(crate) async fn samples(&self, expression: &str, time_ms: i64) -> Found {
+        let parsed = (expression == self.rule.query).then_some(&self.rule.expr);
+        // Later queries are those of templates, which have another time.
+        let is_first = !self.has_asked.swap(true, Ordering::Relaxed) && parsed.is_some();
+        if let Some(found) = self.found.lock().take_if(|_| is_first) {
+            return found;
+        }
+        let mut queries = self.storage_for(expression)?;
+        let shared = queries.operands.take().filter(|_| is_first);
+        let request = QueryRequest { shared, ..QueryRequest::instant(expression, time_ms) };
+        let found = queries.run(request, parsed).await.and_then(vector)?;
+        queries.check_size(found.len())?;
+        Ok(found.into_iter().map(|sample| Sample { labels: with_scope(sample.labels, self.scope), ..sample }).collect())
+    }
+
+    fn storage_for(&self, expression: &str) -> Result<EngineQueries, Failure> {
+        let queries = match self.set.filter(|_| self.rule.is_own_query(expression)) {
+            Some((queries, set)) => queries.of(set)?,
+            None => self.queries.clone(),
+        };
+        let mut queries = queries.restricted(&self.rule.restriction);
+        if !self.scope.is_empty() {
+            queries.storage = Arc::new(Scoped { all: queries.storage, scope: self.scope.clone() });
+        }
+        Ok(queries)
     }
 
     /// The same for results that replace those of a charge, and stay after the evaluation.
@@ -200,7 +241,7 @@ impl<'a> RuleQueries<'a> {
     /// The results of the rule's expression at several times, without the labels of the scope.
     pub(crate) async fn range(&self, start_ms: i64, end_ms: i64, step_ms: i64) -> Result<Matrix, Failure> {
         let request = QueryRequest::range(&self.rule.query, start_ms, end_ms, step_ms);
-        let found = matrix(self.queries.run(request, Some(&self.rule.expr)).await?)?;
+        let found = matrix(self.storage_for(&self.rule.query)?.run(request, Some(&self.rule.expr)).await?)?;
         self.queries.check_size(found.len()).map(|()| found)
     }
 
@@ -238,19 +279,10 @@ impl Queries for RuleQueries<'_> {
 
     fn query<'a>(&'a self, expression: &'a str, time_ms: i64) -> BoxFuture<'a, Result<Vec<Sample>, QueryFailure>> {
         async move {
-            let parsed = (expression == self.rule.query).then_some(&self.rule.expr);
-            // Later queries are those of templates, which have another time.
-            let shared = self.operands.lock().take().filter(|_| parsed.is_some());
-            let request = QueryRequest { shared, ..QueryRequest::instant(expression, time_ms) };
-            let found = self.queries.run(request, parsed).await.and_then(vector);
-            let found = found.inspect_err(|failure| {
+            let found = self.samples(expression, time_ms).await;
+            Ok(found.inspect_err(|failure| {
                 self.storage_failed.fetch_or(failure.is_temporary, Ordering::Relaxed);
-            })?;
-            self.queries.check_size(found.len())?;
-            Ok(found
-                .into_iter()
-                .map(|sample| Sample { labels: with_scope(sample.labels, self.scope), ..sample })
-                .collect())
+            })?)
         }
         .boxed()
     }

@@ -1,17 +1,21 @@
-//! Continues the alerts of rules that another ruler, or a former process, has evaluated.
+//! Continues the alerts of rules that another ruler, a former process or another part has evaluated.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::join_all;
 use futures::{StreamExt, stream};
-use model::TargetId;
-use rules::Rule;
+use rules::{Alerts, Rule};
+use shared_state::{Found, SharedState, StateError};
 
+use crate::division::Part;
 use crate::failure::Failure;
 use crate::group_loop::{Order, Shared};
+use crate::parts::PartState;
 use crate::plan::Plan;
 use crate::rule_state::{RuleState, Tick};
+use crate::saved::{Loaded, Saved};
+use crate::sets::SetQueries;
 use crate::{from_series, saved};
 
 /// The longest time that a group waits for meta.
@@ -19,38 +23,78 @@ const LONGEST_WAIT: Duration = Duration::from_secs(5);
 /// How many rules of a group are saved at once.
 const CONCURRENCY: usize = 32;
 
-/// The alerting rules of a group with their states.
-fn alerting<'a>(
-    plan: &'a Plan,
-    states: &'a mut BTreeMap<TargetId, RuleState>,
-) -> impl Iterator<Item = (&'a Rule, &'a mut RuleState)> {
-    let all = plan.ids.iter().zip(&plan.group.rules);
-    let rules: BTreeMap<&TargetId, &Rule> = all.filter(|(_, rule)| rule.alerting().is_some()).collect();
-    states.iter_mut().filter_map(move |(id, state)| Some((*rules.get(id)?, state)))
+/// The alerts of a group at a tick.
+#[derive(Clone, Copy)]
+pub(crate) struct Continuity<'a> {
+    pub(crate) plan: &'a Plan,
+    pub(crate) order: &'a Order,
+    pub(crate) tick: Tick,
+    pub(crate) shared: &'a Shared,
 }
 
-/// Restores the alerts of those rules that have not done so yet. A rule for which that fails is not evaluated, and tries again.
-pub(crate) async fn restore(
-    plan: &Plan,
-    order: &Order,
-    states: &mut BTreeMap<TargetId, RuleState>,
-    tick: Tick,
-    shared: &Shared,
-) {
-    if !states.values().any(RuleState::needs_restoring) {
-        return;
+impl<'a> Continuity<'a> {
+    /// The alerting rules with their states in some parts.
+    fn alerting<'p>(self, parts: impl IntoIterator<Item = &'p mut PartState>) -> Vec<(&'a Rule, &'p mut RuleState)> {
+        let states = parts.into_iter().flat_map(|part| &mut part.rules);
+        let states =
+            states.filter_map(|(id, state)| Some((&self.plan.group.rules[*self.plan.positions.get(id)?], state)));
+        states.filter(|(rule, _)| rule.alerting().is_some()).collect()
     }
-    let waiting: Vec<_> = alerting(plan, states).filter(|(_, state)| state.needs_restoring()).collect();
-    let state = shared.state.with_limit(order.group.interval.min(LONGEST_WAIT));
-    let rules: Vec<&Rule> = waiting.iter().map(|(rule, _)| *rule).collect();
-    let found = saved::read(rules.into_iter(), &state, &shared.tenant).await;
-    let queries = from_series::queries(shared);
-    let restore_rule = async |rule: &Rule, state: &mut RuleState| {
-        let found = found.as_ref().map_err(|error| Failure::temporary(error.to_string()))?;
-        if let Some(mut loaded) = saved::load(found, rule, order, tick.at.tick_ms, shared) {
+
+    fn meta(self) -> SharedState {
+        self.shared.state.with_limit(self.order.group.interval.min(LONGEST_WAIT))
+    }
+
+    fn load(self, found: &Found, rule: &Rule, part: &Part) -> Option<Loaded> {
+        saved::load(found, rule, part, self.order, self.tick.at.tick_ms, self.shared)
+    }
+
+    /// Restores the alerts of those rules that have not done so yet. A rule for which that fails is not evaluated, and tries again.
+    pub(crate) async fn restore(self, parts: &mut BTreeMap<Part, PartState>) {
+        let mut waiting = self.alerting(parts.values_mut());
+        waiting.retain(|(_, state)| state.needs_restoring());
+        if waiting.is_empty() {
+            return;
+        }
+        let wanted: Vec<(&Rule, &Part)> =
+            waiting.iter().flat_map(|(rule, state)| [(*rule, state.part()), (*rule, &Part::Rest)]).collect();
+        let found = saved::read(wanted.into_iter(), &self.meta(), &self.shared.tenant).await;
+        let outcome: Result<(), Failure> = match found {
+            Ok(found) => {
+                let queries = SetQueries::new(from_series::queries(self.shared), &self.order.division, None);
+                let work = waiting.into_iter().map(|(rule, state)| self.restore_rule(rule, state, &found, &queries));
+                join_all(work.collect::<Vec<_>>()).await.into_iter().collect()
+            }
+            Err(error) => Err(Failure::temporary(error.to_string())),
+        };
+        if let Err(error) = outcome {
+            let group = &self.plan.group;
+            tracing::warn!(file = group.file, group = group.name, %error, "can't restore the state of alerts");
+        }
+    }
+
+    async fn restore_rule(
+        self,
+        rule: &Rule,
+        state: &mut RuleState,
+        found: &Found,
+        queries: &SetQueries,
+    ) -> Result<(), Failure> {
+        let Self { order, shared, tick, .. } = self;
+        let part = state.part().clone();
+        let from_series = async || {
+            let _permit = shared.permits.acquire().await;
+            from_series::restore(rule, order, tick.at, shared, &queries.of(std::slice::from_ref(&part))?).await
+        };
+        // A site that is new has its alerts in the rest.
+        let of_rest = || {
+            let Loaded { mut alerts, tick_ms, .. } = self.load(found, rule, &Part::Rest)?;
+            alerts.take_if(|labels| order.division.part_of(labels) != part);
+            Some(Loaded { saved: Saved::of(&part), alerts, tick_ms })
+        };
+        if let Some(mut loaded) = self.load(found, rule, &part).or_else(of_rest) {
             if loaded.alerts.has_unnamed() {
-                let _permit = shared.permits.acquire().await;
-                match from_series::restore(rule, order, tick.at, shared, &queries).await {
+                match from_series().await {
                     Ok(of_series) => loaded.alerts.name_like(of_series),
                     Err(error) => tracing::warn!(
                         rule = rule.name,
@@ -64,43 +108,74 @@ pub(crate) async fn restore(
             || order.configured.has_twin(rule)
         {
             // Earlier releases have left only series, and the key of a rule with a twin changes with its expression.
-            let _permit = shared.permits.acquire().await;
-            state.restore_from_series(rule, order, tick.at, shared, &queries).await?;
+            state.begin_with(from_series().await?);
         } else {
-            state.begin_without_alerts();
+            state.begin_with(Alerts::default());
         }
-        Ok::<(), Failure>(())
-    };
-    let work: Vec<_> = waiting.into_iter().map(|(rule, state)| restore_rule(rule, state)).collect();
-    if let Some(error) = join_all(work).await.into_iter().find_map(Result::err) {
-        tracing::warn!(file = plan.group.file, group = plan.group.name, %error, "can't restore the state of alerts");
+        Ok(())
     }
-}
 
-/// Saves the alerts of the rules that were evaluated at a tick. What fails is saved with the next one.
-pub(crate) async fn save(
-    plan: &Plan,
-    order: &Order,
-    states: &mut BTreeMap<TargetId, RuleState>,
-    tick: Tick,
-    shared: &Shared,
-) {
-    if !states.values().any(RuleState::has_something_to_save) {
-        return;
-    }
-    let saving = async {
-        if !shared.state.is_replicated().await? {
-            return Ok(());
+    /// Saves those alerts of the rest that belong to a site for that site, and forgets them.
+    pub(crate) async fn give_to_sites(self, rest: &mut PartState) {
+        let Self { order, shared, .. } = self;
+        let mut saving = Vec::new();
+        for (rule, state) in self.alerting([rest]) {
+            let mut by_site: BTreeMap<Part, Vec<_>> = BTreeMap::new();
+            for alert in state.alerts_mut().take_if(|labels| order.division.part_of(labels) != Part::Rest) {
+                by_site.entry(order.division.part_of(&alert.labels)).or_default().push(alert);
+            }
+            let tick_ms = state.alerts_tick_ms().max(self.tick.at.tick_ms - self.tick.interval_ms);
+            saving.extend(by_site.into_iter().map(|(site, alerts)| async move {
+                Saved::of(&site).save(rule, &Alerts::from_iter(alerts), tick_ms, order, shared).await
+            }));
         }
-        let work: Vec<_> = alerting(plan, states).map(|(rule, state)| state.save(rule, tick, order, shared)).collect();
-        let outcomes: Vec<_> = stream::iter(work).buffer_unordered(CONCURRENCY).collect().await;
-        outcomes.into_iter().collect()
-    };
-    let limit = LONGEST_WAIT.min(order.group.interval / 2);
-    let error = match shared.clock.timeout(limit, saving).await {
-        Some(Ok::<(), shared_state::StateError>(())) => return,
-        Some(Err(error)) => error.to_string(),
-        None => format!("meta has not answered within {limit:?}"),
-    };
-    tracing::warn!(file = plan.group.file, group = plan.group.name, error, "can't save the state of alerts");
+        self.write("can't hand alerts over to their sites", saving).await;
+    }
+
+    /// Adds the alerts of sites that are no parts any more to the rest. Returns false if they can't be read.
+    pub(crate) async fn take_from_sites(self, rest: &mut PartState, sites: &BTreeSet<Part>) -> bool {
+        let rules = self.alerting([rest]);
+        let wanted: Vec<_> = rules.iter().flat_map(|(rule, _)| sites.iter().map(|site| (*rule, site))).collect();
+        let is_restored = rules.iter().all(|(_, state)| !state.needs_restoring());
+        let found = saved::read(wanted.into_iter(), &self.meta(), &self.shared.tenant).await;
+        let Some(found) = found.ok().filter(|_| is_restored) else { return false };
+        let mut deleting = Vec::new();
+        for (rule, state) in rules {
+            for Loaded { saved, alerts, .. } in sites.iter().filter_map(|site| self.load(&found, rule, site)) {
+                state.alerts_mut().absorb(alerts);
+                deleting.push(async move { saved.delete(self.shared).await });
+            }
+        }
+        self.write("the saved alerts of a former site stay until they expire", deleting).await;
+        true
+    }
+
+    /// Saves the alerts of the rules that were evaluated at the tick. What fails is saved with the next one.
+    pub(crate) async fn save(self, parts: &mut BTreeMap<Part, PartState>) {
+        let rules = self.alerting(parts.values_mut()).into_iter().filter(|(_, state)| state.has_something_to_save());
+        let saving = rules.map(|(rule, state)| state.save(rule, self.tick, self.order, self.shared));
+        self.write("can't save the state of alerts", saving.collect()).await;
+    }
+
+    /// Runs changes of the shared state for a limited time, and logs a failure.
+    async fn write(self, problem: &str, changes: Vec<impl Future<Output = Result<(), StateError>>>) {
+        if changes.is_empty() {
+            return;
+        }
+        let writing = async {
+            if !self.shared.state.is_replicated().await? {
+                return Ok(());
+            }
+            let outcomes: Vec<_> = stream::iter(changes).buffer_unordered(CONCURRENCY).collect().await;
+            outcomes.into_iter().collect()
+        };
+        let group = &self.plan.group;
+        let limit = LONGEST_WAIT.min(group.interval / 2);
+        let error = match self.shared.clock.timeout(limit, writing).await {
+            Some(Ok::<(), StateError>(())) => return,
+            Some(Err(error)) => error.to_string(),
+            None => format!("meta has not answered within {limit:?}"),
+        };
+        tracing::warn!(file = group.file, group = group.name, error, "{problem}");
+    }
 }

@@ -15,12 +15,15 @@ use stdx::Instant;
 use tokio::sync::Semaphore;
 use xxhash_rust::xxh3::Xxh3;
 
+use crate::division::Part;
 use crate::failure::Failure;
 use crate::group_loop::{Order, Shared};
 use crate::links::graph_link;
-use crate::queries::{EngineQueries, RuleQueries};
+use crate::queries::RuleQueries;
 use crate::saved::{Loaded, Saved};
+use crate::sets::{Found, SetQueries};
 use crate::status::{Health, RuleStatus};
+use crate::timing::Timing;
 
 /// How long alerts wait for the answer that tells whether another ruler has stored their tick, and sends them.
 const ANSWER_LIMIT: Duration = Duration::from_millis(250);
@@ -28,6 +31,7 @@ const ANSWER_LIMIT: Duration = Duration::from_millis(250);
 /// A rule with its alerts and its stored series.
 #[derive(Debug)]
 pub(crate) struct RuleState {
+    part: Part,
     series: ComputedSeries,
     alerts: Alerts,
     /// Whether another ruler, or a former process, may have had alerts that are not known yet.
@@ -46,6 +50,24 @@ pub(crate) struct RuleState {
     /// When the last evaluation ended, without the wait for the entries of scrapes.
     pub(crate) ended: Option<Instant>,
     pub(crate) status: RuleStatus,
+}
+
+/// What the evaluation of a rule for a part reads.
+pub(crate) struct Input<'a> {
+    pub(crate) queries: &'a SetQueries,
+    /// The result of its expression, if that was evaluated together with other parts.
+    pub(crate) found: Option<Found>,
+}
+
+/// How a rule is evaluated for a part at the present tick.
+#[derive(Clone, Copy)]
+pub(crate) struct Turn<'a> {
+    pub(crate) tick: Tick,
+    pub(crate) timing: Timing,
+    /// When the evaluation of the rule began.
+    pub(crate) started: Instant,
+    /// Limits how many rules of the group queue for the tenant's permits.
+    pub(crate) places: &'a Semaphore,
 }
 
 /// One evaluation of a group.
@@ -134,13 +156,16 @@ pub(crate) fn add(hash: &mut Xxh3, text: &str) {
 }
 
 impl RuleState {
-    pub(crate) fn new(shared: &Shared, id: TargetId) -> Self {
-        let series = ComputedSeries::new(shared.ring.clone(), shared.tenant.clone(), id).written_by(shared.writer);
+    /// `id` is that of the rule in its group.
+    pub(crate) fn new(shared: &Shared, id: TargetId, part: &Part) -> Self {
+        let target = part.id(id);
+        let series = ComputedSeries::new(shared.ring.clone(), shared.tenant.clone(), target).written_by(shared.writer);
         Self {
+            part: part.clone(),
             series,
             alerts: Alerts::default(),
             needs_restoring: false,
-            saved: Saved::default(),
+            saved: Saved::of(part),
             charge: Arc::new(Mutex::new(shared.storage.results.empty_charge())),
             save_refusal: None,
             alerts_tick_ms: i64::MIN,
@@ -152,8 +177,25 @@ impl RuleState {
     }
 
     /// The same for a rule that may have been evaluated before: by another ruler, by a former process, or in another group.
-    pub(crate) fn taken_over(shared: &Shared, id: TargetId, rule: &Rule) -> Self {
-        Self { needs_restoring: rule.alerting().is_some(), ..Self::new(shared, id) }
+    pub(crate) fn taken_over(shared: &Shared, id: TargetId, rule: &Rule, part: &Part) -> Self {
+        Self { needs_restoring: rule.alerting().is_some(), ..Self::new(shared, id, part) }
+    }
+
+    pub(crate) fn part(&self) -> &Part {
+        &self.part
+    }
+
+    pub(crate) fn alerts(&self) -> &Alerts {
+        &self.alerts
+    }
+
+    pub(crate) fn alerts_mut(&mut self) -> &mut Alerts {
+        &mut self.alerts
+    }
+
+    /// The tick that the alerts are of.
+    pub(crate) fn alerts_tick_ms(&self) -> i64 {
+        self.alerts_tick_ms
     }
 
     /// Whether alerts have to be restored before the next evaluation.
@@ -169,8 +211,9 @@ impl RuleState {
         self.needs_restoring = false;
     }
 
-    /// Records that there is nothing to restore.
-    pub(crate) fn begin_without_alerts(&mut self) {
+    /// Begins with alerts that are not saved for this part.
+    pub(crate) fn begin_with(&mut self, alerts: Alerts) {
+        self.alerts = alerts;
         self.needs_restoring = false;
     }
 
@@ -203,37 +246,19 @@ impl RuleState {
         self.last_result_ms
     }
 
-    /// Restores the alerts of an alerting rule from their series.
-    ///
-    /// # Errors
-    /// If these can't be read. The next evaluation begins here again.
-    pub(crate) async fn restore_from_series(
-        &mut self,
-        rule: &Rule,
-        order: &Order,
-        now: At,
-        shared: &Shared,
-        queries: &EngineQueries,
-    ) -> Result<(), Failure> {
-        if rule.alerting().is_some() {
-            self.alerts = crate::from_series::restore(rule, order, now, shared, queries).await?;
-        }
-        self.needs_restoring = false;
-        Ok(())
-    }
-
-    /// Corrects since when pending alerts are active: see [`Alerts::correct`].
-    pub(crate) fn correct(&mut self, before: &Alerts, from_ms: i64) {
-        self.alerts.correct(before, from_ms);
-    }
-
     /// Whether the rule has had no results for several ticks.
     pub(crate) fn is_idle(&self) -> bool {
         self.series.has_ended()
     }
 
-    pub(crate) fn into_alerts(self) -> Alerts {
-        self.alerts
+    /// Whether [`Self::evaluate`] needs the result of the expression.
+    pub(crate) fn needs_result(&self, tick: Tick, timing: Timing) -> bool {
+        timing != Timing::Waiting && !self.needs_restoring && !self.is_ahead_of(tick)
+    }
+
+    /// A group that has taken a rule over may have an earlier tick than the last one of that rule.
+    fn is_ahead_of(&self, tick: Tick) -> bool {
+        (1..=tick.interval_ms).contains(&self.alerts_tick_ms.saturating_sub(tick.at.tick_ms))
     }
 
     /// Evaluates the rule, stores the result, and notifies Alertmanagers. Returns false if storage was unavailable.
@@ -241,25 +266,30 @@ impl RuleState {
         &mut self,
         rule: &Rule,
         group: &Group,
-        tick: Tick,
+        turn: Turn<'_>,
         shared: &Arc<Shared>,
-        queries: &EngineQueries,
-        turns: &Semaphore,
+        input: Input<'_>,
     ) -> bool {
-        // A group that has taken a rule over may have an earlier tick than the last one of that rule.
-        if (1..=tick.interval_ms).contains(&self.alerts_tick_ms.saturating_sub(tick.at.tick_ms)) {
+        let Turn { tick, timing, started, places } = turn;
+        if self.is_ahead_of(tick) {
             self.show_alerts(rule);
             return true;
         }
-        let started = shared.clock.now();
+        if timing == Timing::Waiting {
+            self.alerts_tick_ms = tick.at.tick_ms;
+            notify(&mut self.alerts, rule, group, tick.at.tick_ms, shared);
+            self.show_alerts(rule);
+            return true;
+        }
         self.status.last_evaluation_ms = Some(shared.clock.wall_ms());
+        self.alerts.set_holding(timing != Timing::OnTime);
         let evaluated = if self.needs_restoring {
             // An evaluation would take alerts that fire for new ones.
             Err(Failure::temporary("the state of the alerts is not restored yet"))
         } else {
-            let _turn = turns.acquire().await.expect("the semaphore is never closed");
+            let _place = places.acquire().await.expect("the semaphore is never closed");
             let _permit = shared.permits.acquire().await;
-            self.results(rule, group, tick.at, shared, queries).await
+            self.results(rule, group, tick.at, shared, input).await
         };
         if !evaluated.as_ref().is_err_and(|error| error.is_temporary) {
             self.alerts_tick_ms = tick.at.tick_ms;
@@ -268,6 +298,10 @@ impl RuleState {
         let tick = if is_urgent { Tick { may_wait: Duration::ZERO, ..tick } } else { tick };
         self.ended = (!tick.may_wait.is_zero()).then(|| shared.clock.now());
         let outcome = match evaluated {
+            Ok(_) if timing == Timing::Unstored => {
+                notify(&mut self.alerts, rule, group, tick.at.tick_ms, shared);
+                Ok(())
+            }
             Ok(series) => {
                 self.last_result_ms = (!series.is_empty()).then_some(tick.at.time_ms);
                 match rule.alerting() {
@@ -296,7 +330,8 @@ impl RuleState {
             Err(error)
                 if error.is_temporary && (shared.outage.cause().is_some() || shared.outage.backlog.is_waiting()) => {}
             Err(error) => {
-                tracing::warn!(file = group.file, group = group.name, rule = rule.name, %error, "evaluating a rule failed");
+                let site = self.part.site();
+                tracing::warn!(file = group.file, group = group.name, rule = rule.name, site, %error, "evaluating a rule failed");
                 if error.is_temporary {
                     shared.outage.suspect();
                 }
@@ -318,10 +353,11 @@ impl RuleState {
         group: &Group,
         at: At,
         shared: &Shared,
-        queries: &EngineQueries,
+        input: Input<'_>,
     ) -> Result<Vec<(Labels, Value)>, Failure> {
-        let context = shared.context_of(group);
-        let queries = RuleQueries::new(queries, rule, &group.scope).charging(self.charge.clone());
+        let context = shared.context_of(group, &self.part);
+        let queries = RuleQueries::of_set(input.queries, std::slice::from_ref(&self.part), rule, &group.scope);
+        let queries = queries.having(input.found).charging(self.charge.clone());
         let evaluated = queries.expanding(rule.evaluate(at, group.limit, &mut self.alerts, &context, &queries)).await;
         let kept_bytes: usize = match &evaluated {
             Ok(series) if rule.alerting().is_none() => series.iter().map(|(labels, _)| labels.size_bytes()).sum(),
@@ -385,6 +421,10 @@ fn notify(alerts: &mut Alerts, rule: &Rule, group: &Group, now_ms: i64, shared: 
         due.rotate_left(first as usize);
     }
     let generator_url = shared.context.lock().external_url.clone() + &graph_link(&rule.query);
+    let sites = shared.sites.get().unwrap_or_default();
+    for alert in &mut due {
+        alert.labels = sites.complete(std::mem::take(&mut alert.labels));
+    }
     let alerts = due.into_iter().map(|alert| notifier::Alert {
         annotations: Labels::from_pairs(alert.annotations.iter().map(|(name, value)| (&**name, &**value))),
         starts_at_ms: alert.fired_at_ms.unwrap_or(alert.active_at_ms),

@@ -1,39 +1,35 @@
 //! The ruler: the entry point of the crate.
 
+mod assigning;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::ClusterState;
-use membership::{Backlogs, Cluster, Deliveries, Identity, ItemWork, RingMember, WorkerRing};
+use membership::{Cluster, Deliveries, Identity, WorkerRing};
 use model::{Matcher, TargetId, TenantId, TimeRange};
 use notifier::Notifiers;
 use parking_lot::Mutex;
 use receiver::WriteError;
 use row_writer::Sink;
-use rules::{Context, Group};
+use rules::{Context, Group, Undivided};
 use shared_state::SharedState;
 use stdx::{ByteSize, Clock, Tasks};
 use telemetry::Registry;
 use tokio::sync::{Notify, Semaphore, watch};
-use tokio::time::Instant;
-use tracing::Instrument;
 
+use self::assigning::Assigning;
 use crate::backfill::Backfill;
 use crate::backlog::BacklogWait;
 use crate::configured::{Configured, note_renames};
-use crate::group_loop::{GroupLoop, Order, Shared, Work};
+use crate::group_loop::{Order, Shared};
 use crate::metrics::Metrics;
 use crate::outage::watch as watch_outage;
 use crate::query_log::QueryLog;
 use crate::rule_state::{derived_id, group_id};
+use crate::sites::{self, Sources};
 use crate::status::GroupStatus;
 use crate::tenant::{Common, EngineOf, SeriesOf};
-
-/// How long a ruler that changes its ring waits for others to take its groups over. They change their ring, too.
-const CHANGE_LIMIT: Duration = Duration::from_secs(1);
-/// How long after its start a ruler does not assume that other rulers have evaluated its groups until then.
-const FIRST_MOMENTS: Duration = Duration::from_secs(10);
 
 /// The identity and settings of a ruler.
 #[derive(Clone, Debug)]
@@ -66,6 +62,10 @@ pub struct Config {
     pub optional_metrics: Option<Matcher>,
     /// Matches the paths of the files in which that holds for all metrics.
     pub optional_metrics_in: Option<Matcher>,
+    /// The label that names the site of a series; empty: groups are not divided, and never wait for a ring.
+    pub site_label: String,
+    /// How long the rules of a site that delivers nothing wait for its samples.
+    pub late_site_limit: Duration,
 }
 
 impl Config {
@@ -111,7 +111,7 @@ pub struct Ruler {
     /// Of its own tenant.
     own: Arc<Shared>,
     tenants: Arc<Mutex<BTreeMap<TenantId, Tenant>>>,
-    changed: Arc<Notify>,
+    sources: Sources,
     /// Set to the time limit of the hand-over when the ruler is to leave.
     leaving: watch::Sender<Option<Duration>>,
     /// The task that follows assignments.
@@ -125,14 +125,15 @@ struct Tenant {
     /// By their ids in the ring.
     entries: BTreeMap<TargetId, Entry>,
     configured: Arc<Configured>,
-    /// The task that notices outages.
+    /// The tasks that notice outages, and follow the sites.
     watching: Tasks,
 }
 
 impl Tenant {
-    fn start(shared: Arc<Shared>, tasks: &Tasks) -> Self {
+    fn start(shared: Arc<Shared>, sources: &Sources, tasks: &Tasks) -> Self {
         let watching = tasks.child();
         watching.spawn_until_stopped("storage-outage", watch_outage(shared.clone()));
+        watching.spawn_until_stopped("sites", sites::follow(shared.clone(), sources.clone()));
         Self { shared, entries: BTreeMap::new(), configured: Arc::default(), watching }
     }
 
@@ -144,9 +145,18 @@ impl Tenant {
 
 struct Entry {
     group: Arc<Group>,
+    /// Why the results for one site may depend on another; `None` if they do not.
+    undivided: Option<Undivided>,
     is_configured: bool,
     status: Arc<Mutex<GroupStatus>>,
     orders: Option<watch::Sender<Order>>,
+}
+
+impl Entry {
+    /// The rules of a ring see only one site.
+    fn is_divisible(&self) -> bool {
+        self.group.scope.is_empty() && self.undivided.is_none()
+    }
 }
 
 impl Ruler {
@@ -190,70 +200,79 @@ impl Ruler {
             config,
         };
         let own = Arc::new(common.shared_of(&tenant, BacklogWait::new(reported, clock.clone())));
-        let tenants = Arc::new(Mutex::new(BTreeMap::from([(tenant, Tenant::start(own.clone(), &tasks))])));
-        let (leaving, left) = watch::channel(None);
         let changed = Arc::<Notify>::default();
+        let sources =
+            Sources { rings: deliveries.rings.subscribe(), states: cluster.watch(), changed: changed.clone() };
+        let tenants = Arc::new(Mutex::new(BTreeMap::from([(tenant, Tenant::start(own.clone(), &sources, &tasks))])));
+        let (leaving, left) = watch::channel(None);
         let assigning = Assigning {
             shared: own.clone(),
             tenants: tenants.clone(),
-            changed: changed.clone(),
+            changed,
             started: clock.now(),
+            undivided: Arc::default(),
             cluster,
             deliveries,
             tasks: tasks.clone(),
         };
-        let ruler = Self { common, own, tenants, changed, leaving, assigning: tasks.child(), tasks };
+        let ruler = Self { common, own, tenants, sources, leaving, assigning: tasks.child(), tasks };
         ruler.assigning.spawn_until_stopped("ruler", assigning.run(identity, left));
         ruler
     }
 
     /// Replaces the groups of a tenant, and the URLs of its own Alertmanagers. Must be called within a runtime.
     pub fn apply(&self, tenant: &TenantId, mut groups: Vec<Group>, context: Context, alertmanagers: &[String]) {
-        let configured = Arc::new(Configured::new(&groups));
         let mut tenants = self.tenants.lock();
         if groups.is_empty() && !tenants.contains_key(tenant) {
             return;
         }
         self.common.notifiers.set_urls(tenant, alertmanagers);
         let state = tenants.entry(tenant.clone()).or_insert_with(|| {
-            Tenant::start(Arc::new(self.common.shared_of(tenant, self.own.outage.backlog.sibling())), &self.tasks)
+            let shared = self.common.shared_of(tenant, self.own.outage.backlog.sibling());
+            Tenant::start(Arc::new(shared), &self.sources, &self.tasks)
         });
         *state.shared.context.lock() = context;
-        state.configured = configured;
         note_renames(&mut groups, state.current().map(|(_, entry)| &*entry.group));
+        let groups: Vec<Arc<Group>> = groups.into_iter().map(Arc::new).collect();
+        state.configured = Arc::new(Configured::new(&groups));
         self.common.metrics.groups.inc_by(groups.len() as i64 - state.current().count() as i64);
         state.entries.values_mut().for_each(|entry| entry.is_configured = false);
-        for group in groups.into_iter().map(Arc::new) {
+        for group in groups {
             let id = group_id(&group);
             // Tenants may have groups with the same file and name.
             let item = if *tenant == self.own.tenant { id } else { derived_id(id, tenant.as_str()) };
             let status = || Arc::new(Mutex::new(GroupStatus::new(group.clone())));
             let entry = state.entries.entry(item).or_insert_with(|| Entry {
                 group: group.clone(),
+                undivided: None,
                 is_configured: true,
                 status: status(),
                 orders: None,
             });
+            entry.undivided = group.check_divisible(&self.own.site_label).err().filter(|_| group.scope.is_empty());
             entry.group = group;
             entry.is_configured = true;
         }
-        self.changed.notify_one();
+        let divisible = state.current().filter(|(_, entry)| entry.is_divisible());
+        let interval = divisible.map(|(_, entry)| entry.group.interval).min();
+        state.shared.sites.interval.send_if_modified(|known| std::mem::replace(known, interval) != interval);
+        self.sources.changed.notify_one();
     }
 
     /// The status of all groups of a tenant, sorted by file and name. Groups of other rulers have no last evaluation.
     pub fn groups(&self, tenant: &TenantId) -> Vec<GroupStatus> {
         let tenants = self.tenants.lock();
         let configured = tenants.get(tenant).into_iter().flat_map(Tenant::current).map(|(_, entry)| entry);
+        let sites = tenants.get(tenant).and_then(|tenant| tenant.shared.sites.get());
+        let has_sites = sites.is_some_and(|sites| !sites.division.sites.is_empty());
         let mut groups: Vec<GroupStatus> = configured
             .map(|entry| {
                 let status = entry.status.lock().clone();
                 // After a reload, the status is that of the former rules until the next evaluation.
                 let is_current = status.group.rules.len() == entry.group.rules.len();
-                if is_current {
-                    GroupStatus { group: entry.group.clone(), ..status }
-                } else {
-                    GroupStatus::new(entry.group.clone())
-                }
+                let status = if is_current { status } else { GroupStatus::new(entry.group.clone()) };
+                let undivided = entry.undivided.clone().filter(|_| has_sites);
+                GroupStatus { group: entry.group.clone(), undivided, ..status }
             })
             .collect();
         groups.sort_by(|a, b| (&a.group.file, &a.group.name).cmp(&(&b.group.file, &b.group.name)));
@@ -292,126 +311,5 @@ impl Ruler {
         self.leaving.send_replace(Some(limit));
         self.assigning.wait().await;
         self.common.notifiers.drain(limit).await;
-    }
-}
-
-/// Starts and stops the loops of groups.
-struct Assigning {
-    /// Of the ruler's own tenant.
-    shared: Arc<Shared>,
-    tenants: Arc<Mutex<BTreeMap<TenantId, Tenant>>>,
-    changed: Arc<Notify>,
-    started: Instant,
-    /// Gets what meta reports of backlogs, in whichever ring this ruler is.
-    deliveries: Deliveries,
-    cluster: Arc<dyn Cluster>,
-    tasks: Tasks,
-}
-
-impl Assigning {
-    /// Evaluates groups as a member of its tenant's ring until it has left. That ring changes with the feature level.
-    async fn run(self, identity: Identity, mut leaving: watch::Receiver<Option<Duration>>) {
-        let mut states = self.cluster.watch();
-        let ring_in = |state: &ClusterState| WorkerRing::Rulers.of_tenant(&self.shared.tenant, state.feature_level);
-        let mut is_leaving = tokio::select! {
-            _ = states.wait_for(|state| state.version > 0 || state.feature_level > 0) => false,
-            _ = leaving.wait_for(Option::is_some) => true,
-        };
-        while !is_leaving {
-            let ring = ring_in(&states.borrow());
-            let identity = Identity { ring: ring.clone(), ..identity.clone() };
-            let cluster = self.cluster.clone();
-            let clock = self.shared.clock.clone();
-            let mut member =
-                RingMember::join(identity, Backlogs::Watch(self.deliveries.clone()), cluster, clock, &self.tasks);
-            let handle = member.leaving();
-            let leave = async {
-                let limit = tokio::select! {
-                    limit = leaving.wait_for(Option::is_some) => limit.map_or(Some(Duration::ZERO), |limit| *limit),
-                    Ok(_) = states.wait_for(|state| ring_in(state) != ring) => None,
-                };
-                handle.leave(limit.unwrap_or(CHANGE_LIMIT)).await;
-                limit.is_some()
-            };
-            is_leaving = tokio::select! {
-                is_leaving = leave => is_leaving,
-                () = self.follow(&mut member) => true,
-            };
-        }
-    }
-
-    /// Never returns.
-    async fn follow(&self, member: &mut RingMember) {
-        loop {
-            self.assign(member);
-            tokio::select! {
-                () = member.changed() => {}
-                () = self.changed.notified() => {}
-            }
-        }
-    }
-
-    fn assign(&self, member: &mut RingMember) {
-        let mut tenants = self.tenants.lock();
-        let items: Vec<TargetId> = tenants.values().flat_map(|tenant| tenant.entries.keys().copied()).collect();
-        let assignment = member.assign(&items);
-        let mut works = assignment.work.iter();
-        for Tenant { shared, entries, configured, .. } in tenants.values_mut() {
-            for (entry, work) in entries.values_mut().zip(&mut works) {
-                if entry.orders.as_ref().is_some_and(watch::Sender::is_closed) {
-                    entry.orders = None;
-                }
-                let work = match work {
-                    ItemWork::Own | ItemWork::HandOver if !entry.is_configured => Work::End,
-                    ItemWork::Own => Work::Evaluate,
-                    ItemWork::HandOver if entry.orders.is_some() => Work::Evaluate,
-                    ItemWork::HandOver | ItemWork::Stop => Work::Stop,
-                };
-                let owner_epoch = assignment.epoch;
-                let group = entry.group.clone();
-                let order = Order { work, owner_epoch, group, configured: configured.clone() };
-                match &entry.orders {
-                    Some(orders) => drop(orders.send_replace(order)),
-                    None if work == Work::Evaluate => {
-                        entry.orders = Some(self.start(shared, order, entry.status.clone(), member.work()))
-                    }
-                    None => {}
-                }
-            }
-            for (_, removed) in entries.extract_if(.., |_, entry| !entry.is_configured && entry.orders.is_none()) {
-                shared.metrics.remove(&shared.metrics.labels_of(&removed.group));
-            }
-        }
-        for (id, removed) in tenants.extract_if(.., |id, tenant| *id != self.shared.tenant && tenant.entries.is_empty())
-        {
-            removed.watching.stop();
-            self.shared.notifiers.remove(&id);
-        }
-        // Only its owner still knows a removed group, which is no difference between the rules of rulers.
-        let configured: Vec<TargetId> = tenants.values().flat_map(Tenant::current).map(|(id, _)| *id).collect();
-        member.begun(&configured, &assignment);
-    }
-
-    fn start(
-        &self,
-        shared: &Arc<Shared>,
-        order: Order,
-        status: Arc<Mutex<GroupStatus>>,
-        work: &Tasks,
-    ) -> watch::Sender<Order> {
-        let (sender, orders) = watch::channel(order);
-        let takes_over = shared.clock.now().duration_since(self.started) > FIRST_MOMENTS;
-        let span = tracing::warn_span!("rules", tenant = %shared.tenant);
-        let span = if shared.tenant == self.shared.tenant { tracing::Span::none() } else { span };
-        let group_loop = GroupLoop { shared: shared.clone(), orders, status, takes_over };
-        let tasks = work.clone();
-        let changed = self.changed.clone();
-        work.spawn("rule-group", async move {
-            tokio::select! {
-                () = group_loop.run().instrument(span) => changed.notify_one(),
-                () = tasks.stopped() => {}
-            }
-        });
-        sender
     }
 }

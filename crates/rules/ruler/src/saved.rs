@@ -7,9 +7,11 @@ use std::time::Duration;
 use model::TenantId;
 use rules::{Alerts, Rule};
 use shared_state::{Entry, Found, Key, SharedState, Space, StateError, Version};
+use xxhash_rust::xxh3::xxh3_64;
 
 use self::format::{Times, decode, encode, essence};
 use crate::configured::{Configured, Identity};
+use crate::division::Part;
 use crate::group_loop::{Order, Shared};
 
 /// The rate at which alerts are saved while only their values and annotations change. Few alerts are saved at every tick.
@@ -18,10 +20,13 @@ const BYTES_PER_SECOND: u64 = 1 << 10;
 const WHOLE_BYTES: usize = 256 << 10;
 /// The longest time between two saves of active alerts.
 const LONGEST_PAUSE: Duration = Duration::from_secs(600);
+/// The shortest one for a site, of which there may be hundreds.
+const SITE_PAUSE: Duration = Duration::from_secs(120);
 
 /// What was saved of a rule's alerts.
 #[derive(Debug, Default)]
 pub(crate) struct Saved {
+    part: Part,
     /// `None` if there is no value.
     place: Option<Place>,
     /// The [`essence`] of the saved alerts.
@@ -45,23 +50,37 @@ pub(crate) struct Loaded {
     pub(crate) tick_ms: i64,
 }
 
-/// Reads whatever is saved for these rules.
+/// Reads whatever is saved for these rules and parts.
 pub(crate) async fn read<'a>(
-    rules: impl Iterator<Item = &'a Rule>,
+    wanted: impl Iterator<Item = (&'a Rule, &'a Part)>,
     state: &SharedState,
     tenant: &TenantId,
 ) -> Result<Found, StateError> {
-    let names = rules.map(Identity::of).flat_map(|identity| [identity.general, identity.exact]).map(name_of);
-    state.get_many(Space::Alerts, tenant, names.collect()).await
+    let names_of = |(rule, part)| {
+        let identity = Identity::of(rule);
+        [identity.general, identity.exact].map(|hash| name_of(hash, part))
+    };
+    let mut names: Vec<String> = wanted.flat_map(names_of).collect();
+    // Alerts are saved for their site before they leave the rest, whose name sorts first. So one of the two has them.
+    names.sort_unstable();
+    names.dedup();
+    state.get_many(Space::Alerts, tenant, names).await
 }
 
-/// The alerts of a rule for the tick `now_ms`, if some are saved.
-pub(crate) fn load(found: &Found, rule: &Rule, order: &Order, now_ms: i64, shared: &Shared) -> Option<Loaded> {
+/// The alerts of a rule and a part for the tick `now_ms`, if some are saved.
+pub(crate) fn load(
+    found: &Found,
+    rule: &Rule,
+    part: &Part,
+    order: &Order,
+    now_ms: i64,
+    shared: &Shared,
+) -> Option<Loaded> {
     let identity = Identity::of(rule);
     let own = order.configured.key_of(rule, identity);
     // The rule had the other key if a rule with its name and labels has been added or removed since.
     [own, identity.general, identity.exact].into_iter().find_map(|hash| {
-        let Entry { version, value } = found.entries.get(&name_of(hash))?;
+        let Entry { version, value } = found.entries.get(&name_of(hash, part))?;
         let Some((times, exact, alerts)) = decode(value) else {
             tracing::error!(rule = rule.name, "the saved alerts of a rule are damaged");
             return None;
@@ -72,12 +91,17 @@ pub(crate) fn load(found: &Found, rule: &Rule, order: &Order, now_ms: i64, share
         // Ticks before the one at which the next save was due may have been evaluated.
         let last_ms = times.tick_ms.max(times.due_ms.min(now_ms) - order.group.interval.as_millis() as i64);
         let alerts = Alerts::resume(rule, alerts, last_ms, now_ms, &order.restoring(rule, shared));
-        let saved = Saved { place: Some(Place { hash, version: *version }), ..Saved::default() };
+        let saved = Saved { place: Some(Place { hash, version: *version }), ..Saved::of(part) };
         Some(Loaded { saved, alerts, tick_ms: times.tick_ms })
     })
 }
 
 impl Saved {
+    /// Nothing is saved for a part.
+    pub(crate) fn of(part: &Part) -> Self {
+        Self { part: part.clone(), ..Self::default() }
+    }
+
     pub(crate) fn exists(&self) -> bool {
         self.place.is_some()
     }
@@ -109,7 +133,8 @@ impl Saved {
             return Ok(());
         }
         let longest = LONGEST_PAUSE.min(shared.outage_tolerance / 2);
-        let pause = |bytes: usize| Duration::from_secs(bytes as u64 / BYTES_PER_SECOND).min(longest);
+        let shortest = self.part.site().map_or(Duration::ZERO, |_| SITE_PAUSE);
+        let pause = |bytes: usize| Duration::from_secs(bytes as u64 / BYTES_PER_SECOND).max(shortest).min(longest);
         let may_be_brief = shared.state.feature_level().await? >= cluster_state::BRIEF_ALERTS;
         let whole_bytes = if may_be_brief { WHOLE_BYTES } else { usize::MAX };
         let (value, due_ms) = encode(alerts, identity.exact, whole_bytes, |bytes| Times {
@@ -118,15 +143,22 @@ impl Saved {
         });
         let interval = order.group.interval;
         let keep_for = shared.outage_tolerance + longest + interval;
-        let writer = Writer { shared, tick_ms, interval_ms: interval.as_millis() as i64, keep_for };
+        let writer = Writer { shared, part: &self.part, tick_ms, interval_ms: interval.as_millis() as i64, keep_for };
         let (former, current) = match self.place {
             Some(place) if place.hash == hash => (None, place.version),
             former => (former, Version::Absent),
         };
         let Some(version) = writer.write(hash, current, (!is_empty).then_some(value)).await? else { return Ok(()) };
-        *self = Self { place: (version != Version::Absent).then_some(Place { hash, version }), essence, due_ms };
+        let place = (version != Version::Absent).then_some(Place { hash, version });
+        *self = Self { place, essence, due_ms, part: self.part.clone() };
         let Some(former) = former else { return Ok(()) };
-        delete(former, shared).await
+        delete(former, &self.part, shared).await
+    }
+
+    /// Deletes the alerts, which another part has taken over.
+    pub(crate) async fn delete(&self, shared: &Shared) -> Result<(), StateError> {
+        let Some(place) = self.place else { return Ok(()) };
+        delete(place, &self.part, shared).await
     }
 
     /// Deletes the alerts of a removed rule, unless another rule continues them. If the rule is added again, it begins without alerts.
@@ -137,12 +169,12 @@ impl Saved {
         shared: &Shared,
     ) -> Result<(), StateError> {
         let Some(place) = self.place.filter(|place| !configured.reads_key(rule, place.hash)) else { return Ok(()) };
-        delete(place, shared).await
+        delete(place, &self.part, shared).await
     }
 }
 
-async fn delete(Place { hash, version }: Place, shared: &Shared) -> Result<(), StateError> {
-    match shared.state.swap(&key_of(hash, shared), version, None).await {
+async fn delete(Place { hash, version }: Place, part: &Part, shared: &Shared) -> Result<(), StateError> {
+    match shared.state.swap(&key_of(hash, part, shared), version, None).await {
         // A conflict means that another rule has that key.
         Ok(_) | Err(StateError::Conflict) => Ok(()),
         Err(error) => Err(error),
@@ -151,6 +183,7 @@ async fn delete(Place { hash, version }: Place, shared: &Shared) -> Result<(), S
 
 struct Writer<'a> {
     shared: &'a Shared,
+    part: &'a Part,
     tick_ms: i64,
     interval_ms: i64,
     keep_for: Duration,
@@ -165,7 +198,7 @@ impl Writer<'_> {
         value: Option<Vec<u8>>,
     ) -> Result<Option<Version>, StateError> {
         let state = &self.shared.state;
-        let key = key_of(hash, self.shared);
+        let key = key_of(hash, self.part, self.shared);
         let value = value.map(Into::into);
         match state.swap_expiring(&key, expected, value.clone(), self.keep_for).await {
             Err(StateError::Conflict) => {}
@@ -185,10 +218,13 @@ impl Writer<'_> {
     }
 }
 
-fn key_of(hash: u128, shared: &Shared) -> Key {
-    Key { space: Space::Alerts, tenant: shared.tenant.clone(), name: name_of(hash) }
+fn key_of(hash: u128, part: &Part, shared: &Shared) -> Key {
+    Key { space: Space::Alerts, tenant: shared.tenant.clone(), name: name_of(hash, part) }
 }
 
-fn name_of(hash: u128) -> String {
-    format!("{hash:032x}")
+fn name_of(hash: u128, part: &Part) -> String {
+    match part {
+        Part::Rest => format!("{hash:032x}"),
+        Part::Site(site) => format!("{hash:032x}-{:016x}", xxh3_64(site.as_bytes())),
+    }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use engine::Engine;
 use model::{RingName, TenantId};
@@ -23,6 +24,7 @@ use crate::outage::Outage;
 use crate::queries::EngineQueries;
 use crate::query_log::{GroupLog, QueryLog};
 use crate::ruler::Config;
+use crate::sites::SiteWatch;
 
 /// The metrics that a batch of queries is known to select. `None`: each query needs the consistency by itself.
 pub(crate) type Batch = Option<BTreeSet<String>>;
@@ -97,6 +99,9 @@ impl Common {
             optional_metrics: config.optional_metrics.clone(),
             optional_metrics_in: config.optional_metrics_in.clone(),
             context: Mutex::default(),
+            site_label: config.site_label.clone(),
+            late_site_limit: config.late_site_limit,
+            sites: SiteWatch::default(),
             clock: self.clock.clone(),
         }
     }
@@ -134,6 +139,11 @@ pub(crate) struct Storage {
 }
 
 impl Storage {
+    /// For how long a sample counts as present.
+    pub(crate) fn lookback(&self) -> Duration {
+        self.engine.options().lookback
+    }
+
     /// The engine over the series of the tenant.
     pub(crate) fn queries(&self, consistency: Consistency) -> EngineQueries {
         self.engine_queries(consistency, None)

@@ -8,6 +8,7 @@ use model::{Labels, LabelsBuilder, METRIC_NAME, Value};
 use crate::evaluate::{At, RuleError};
 use crate::group::{AlertingRule, Rule};
 
+mod late;
 mod missing;
 mod restore;
 #[cfg(test)]
@@ -87,6 +88,8 @@ pub struct Alerts {
     alerts: BTreeMap<Labels, Alert>,
     /// Resumed alerts of which only the times are known, by [`Alert::key`]. The next evaluation gives them their labels.
     unnamed: BTreeMap<u64, Alert>,
+    /// See [`Self::set_holding`].
+    is_holding: bool,
 }
 
 /// A result of an alerting rule's expression.
@@ -145,6 +148,11 @@ impl Alerts {
         let mut series = Vec::new();
         self.alerts.retain(|labels, alert| {
             alert.rewind(settings.hold, now_ms);
+            if self.is_holding && !present.contains(labels) && alert.state != AlertState::Inactive {
+                active += 1;
+                series.extend(alert.series(rule));
+                return true;
+            }
             let is_kept = if present.contains(labels) {
                 alert.keep_firing_since_ms = None;
                 alert.is_assumed = false;
@@ -185,10 +193,7 @@ impl Alerts {
 
 impl FromIterator<Alert> for Alerts {
     fn from_iter<I: IntoIterator<Item = Alert>>(alerts: I) -> Self {
-        Self {
-            alerts: alerts.into_iter().map(|alert| (alert.labels.clone(), alert)).collect(),
-            unnamed: BTreeMap::new(),
-        }
+        Self { alerts: alerts.into_iter().map(|alert| (alert.labels.clone(), alert)).collect(), ..Self::default() }
     }
 }
 

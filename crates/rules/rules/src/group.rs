@@ -228,6 +228,12 @@ impl Rule {
         })
     }
 
+    /// Whether a query of an evaluation is of its expression, and not of a template.
+    pub fn is_own_query(&self, query: &str) -> bool {
+        let comparison = self.alerting().and_then(|alerting| alerting.comparison.as_ref());
+        query == self.query || comparison.is_some_and(|comparison| comparison.query == query)
+    }
+
     /// The settings of an alerting rule; `None` for a recording rule.
     pub fn alerting(&self) -> Option<&AlertingRule> {
         match &self.kind {

@@ -19,12 +19,14 @@ mod alerts;
 mod check;
 mod comparison;
 mod dependencies;
+mod division;
 mod evaluate;
 mod file;
 mod group;
 mod lint;
 mod mistake;
 mod restriction;
+mod silence;
 mod single;
 
 pub use alerts::{
@@ -32,9 +34,11 @@ pub use alerts::{
     Restoring, SavedAlerts, StoredAlert, WRONG_CLOCK_MS,
 };
 pub use dependencies::{needs, selected_metrics};
+pub use division::{Undivided, mixing_part};
 pub use evaluate::{At, Context, Queries, QueryFailure, RuleError};
 pub use file::{FileOptions, GroupSpec, RuleFile, RuleSpec, read_file};
 pub use group::{AlertingRule, Defaults, Group, Rule, RuleKind};
 pub use mistake::Mistake;
 pub use restriction::Restriction;
+pub use silence::reacting_to_silence;
 pub use single::SingleGroup;

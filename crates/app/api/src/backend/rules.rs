@@ -105,6 +105,23 @@ pub struct RuleGroup {
     pub evaluation_time: Duration,
     /// When the last evaluation began; `None` before the first.
     pub last_evaluation: Option<Timestamp>,
+    /// One for each ruler that evaluates it for some sites; none unless it is divided.
+    pub site_sets: Vec<SiteSet>,
+    /// Why it is not divided although there are sites; otherwise empty.
+    pub undivided: String,
+}
+
+/// The sites for which one ruler evaluates a group.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SiteSet {
+    /// The name of the ruler.
+    pub ruler: String,
+    /// The sites.
+    pub sites: Vec<String>,
+    /// Those of them whose samples are late.
+    pub late: Vec<String>,
+    /// Those for which a rule fails.
+    pub failing: Vec<String>,
 }
 
 /// The user of the configuration API.

@@ -45,6 +45,7 @@ fn visible(matchers: &[Matcher], mut all: RuleGroups) -> RuleGroups {
         return all;
     }
     all.groups.retain_mut(|group| {
+        (group.site_sets, group.undivided) = Default::default();
         let bound = promql::parse_selector(&group.matchers, &ParseOptions::default());
         if bound.is_ok_and(|bound| matchers.iter().all(|matcher| implies(&bound, matcher))) {
             group.rules.iter_mut().for_each(|rule| hide_growth(matchers, &mut rule.last_error));

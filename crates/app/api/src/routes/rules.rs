@@ -13,7 +13,7 @@ use model::{TimeRange, Timestamp};
 
 use crate::answer::{success, success_with};
 use crate::app::App;
-use crate::backend::{Alert, AlertingRule, Alertmanagers, Backfilled, Rule, RuleGroup, WriteError};
+use crate::backend::{Alert, AlertingRule, Alertmanagers, Backfilled, Rule, RuleGroup, SiteSet, WriteError};
 use crate::caller::Caller;
 use crate::description::{Origin, Parameter, Right};
 use crate::error::{ApiError, ErrorKind};
@@ -40,7 +40,8 @@ pub(crate) fn routes() -> Vec<Route> {
                 Parameter::texts("file[]", "Rule file names."),
                 Parameter::MATCH,
                 Parameter::boolean("exclude_alerts", "Whether to omit active alerts."),
-                Parameter::boolean("lint", "Whether to include warnings about rules.").extension(),
+                Parameter::boolean("lint", "Whether to include warnings about rules, and the sites of groups.")
+                    .extension(),
                 Parameter::integer("group_limit", "The maximum number of groups per page."),
                 Parameter::text("group_next_token", "The token for the next page."),
             ])
@@ -84,6 +85,7 @@ async fn groups(State(app): State<Arc<App>>, caller: Caller, params: Params) -> 
     let (mut groups, annotations) = visible_groups(&app, &caller, params.scope()).await?;
     if !params.is_set("lint")? {
         groups.iter_mut().flat_map(|group| &mut group.rules).for_each(|rule| rule.warnings.clear());
+        groups.iter_mut().for_each(|group| (group.site_sets, group.undivided) = Default::default());
     }
     // Only other processes need this, and Prometheus does not have it.
     groups.iter_mut().for_each(|group| group.is_read_only &= params.scope() == crate::backend::Scope::Process);
@@ -199,6 +201,23 @@ impl ToJson for RuleGroup {
             json.member("limit", self.limit);
             json.member("evaluationTime", self.evaluation_time.as_secs_f64());
             json.member("lastEvaluation", rfc3339_or_zero(self.last_evaluation));
+            if !self.site_sets.is_empty() {
+                json.member("siteSets", &self.site_sets);
+            }
+            if !self.undivided.is_empty() {
+                json.member("undivided", &self.undivided);
+            }
+        });
+    }
+}
+
+impl ToJson for SiteSet {
+    fn write(&self, json: &mut Json) {
+        json.object(|json| {
+            json.member("ruler", &self.ruler);
+            json.member("sites", &self.sites);
+            json.member("late", &self.late);
+            json.member("failing", &self.failing);
         });
     }
 }

@@ -115,6 +115,10 @@ struct RuleGroupJson {
     matchers: String,
     #[serde(default)]
     is_read_only: bool,
+    #[serde(skip)]
+    site_sets: Vec<api::SiteSet>,
+    #[serde(skip)]
+    undivided: String,
     #[serde(deserialize_with = "rules")]
     rules: Vec<Rule>,
     #[serde(deserialize_with = "seconds")]

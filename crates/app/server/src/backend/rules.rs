@@ -2,13 +2,14 @@
 
 mod alertmanager;
 mod backfill;
+mod merging;
 mod stored;
 
 use std::collections::BTreeMap;
 
 use api::{
     Alert, AlertState, AlertingRule, AlertmanagerRequest, Alertmanagers, BackendError, Backfilled, Rule,
-    RuleConfigError, RuleConfigRequest, RuleGroup, RuleGroups, RuleHealth, RulesBackend, Scope, WriteError,
+    RuleConfigError, RuleConfigRequest, RuleGroup, RuleGroups, RuleHealth, RulesBackend, Scope, SiteSet, WriteError,
 };
 use bytes::Bytes;
 use cluster_state::ScraperId;
@@ -16,7 +17,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use membership::WorkerRing;
 use model::{Matcher, TenantId, TimeRange, Timestamp};
-use ruler::{GroupStatus, Health, RuleStatus};
+use ruler::{GroupStatus, Health, RuleStatus, SitesStatus};
 use series::QueryError;
 
 use super::ProcessBackend;
@@ -82,12 +83,12 @@ impl ProcessBackend {
         }
     }
 
-    /// All groups, each with the status that its owner has.
+    /// All groups, each with the status that its owners have.
     async fn all_rule_groups(&self, tenant: &TenantId, scope: Scope) -> RuleGroups {
         let ruler = self.settings.ruler();
         let own_warnings = ruler.map_or_else(Vec::new, |role| role.warnings(tenant));
         let own = ruler.map_or_else(Vec::new, |role| role.ruler.groups(tenant));
-        let own = own.iter().map(group_of);
+        let own = own.iter().map(|status| group_of(status, &self.scraper.name));
         let mut groups: BTreeMap<(String, String), RuleGroup> =
             own.map(|group| ((group.file.clone(), group.name.clone()), group)).collect();
         if scope == Scope::Process {
@@ -103,10 +104,7 @@ impl ProcessBackend {
         warnings.extend(own_warnings);
         warnings.extend(answers.iter().flat_map(|answer| answer.warnings.clone()));
         for group in answers.into_iter().flat_map(|answer| answer.groups) {
-            let known = groups.entry((group.file.clone(), group.name.clone())).or_default();
-            if known.name.is_empty() || group.last_evaluation > known.last_evaluation {
-                *known = group;
-            }
+            merging::add(groups.entry((group.file.clone(), group.name.clone())).or_default(), group);
         }
         let groups: Vec<RuleGroup> = groups.into_values().collect();
         if warnings.is_empty() {
@@ -116,8 +114,10 @@ impl ProcessBackend {
     }
 }
 
-fn group_of(status: &GroupStatus) -> RuleGroup {
+fn group_of(status: &GroupStatus, ruler: &str) -> RuleGroup {
     let group = &status.group;
+    let set_of =
+        |SitesStatus { owned, late, failing }| SiteSet { ruler: ruler.to_owned(), sites: owned, late, failing };
     RuleGroup {
         name: group.name.clone(),
         file: group.file.clone(),
@@ -133,6 +133,8 @@ fn group_of(status: &GroupStatus) -> RuleGroup {
         limit: group.limit as u64,
         evaluation_time: status.evaluation_time,
         last_evaluation: status.last_evaluation_ms.map(Timestamp),
+        site_sets: status.sites.clone().map(set_of).into_iter().collect(),
+        undivided: status.undivided.as_ref().map(ToString::to_string).unwrap_or_default(),
     }
 }
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use clap::Args;
 use model::{METRIC_NAME, MatchOp, Matcher, TenantId};
 use shared_flags::duration;
@@ -71,6 +71,17 @@ pub(crate) struct RuleFlags {
         value_parser = duration
     )]
     pub(crate) max_catch_up: Duration,
+    /// Label that names the site of a series. Groups whose rules preserve it are evaluated by site. Empty: no group is.
+    #[arg(long = "rules.site-label", env = "RINGWOOD_RULES_SITE_LABEL", default_value = "cluster", value_parser = site_label)]
+    pub(crate) site_label: String,
+    /// How long the rules of a site that delivers nothing wait for its samples, and its firing alerts are kept. 0: rules never wait.
+    #[arg(
+        long = "rules.late-site-limit",
+        env = "RINGWOOD_RULES_LATE_SITE_LIMIT",
+        default_value = "1h",
+        value_parser = duration
+    )]
+    pub(crate) late_site_limit: Duration,
     /// Maximum number of alerts that wait for an Alertmanager. Above it, the oldest are dropped.
     #[arg(
         long = "alertmanager.notification-queue-capacity",
@@ -139,4 +150,10 @@ impl NamespaceTenant {
 
 fn names(pattern: &str) -> Result<Matcher> {
     Ok(Matcher::new(MatchOp::Regex, METRIC_NAME, pattern)?)
+}
+
+fn site_label(name: &str) -> Result<String> {
+    let is_reserved = name.starts_with("__") || ["alertname", "alertstate", "le"].contains(&name);
+    ensure!(!is_reserved, "the label {name} has another meaning");
+    Ok(name.to_owned())
 }

@@ -93,6 +93,8 @@ impl RulerRole {
             grace_period: rules.grace_period,
             optional_metrics: rules.optional_metrics.clone(),
             optional_metrics_in: rules.optional_metrics_in.clone(),
+            site_label: rules.site_label.clone(),
+            late_site_limit: rules.late_site_limit,
         };
         let notifiers = Notifiers::new(Notifier::new(clock.clone(), registry, tasks), own.clone());
         let state = process.shared_state(client);

@@ -13,6 +13,7 @@ use model::{RingName, TenantId};
 use serde::{Deserialize, Serialize};
 use shared_state::{Key, SharedState, Space, StateError};
 use stdx::Clock;
+use tokio::sync::OnceCell;
 use transport::RpcError;
 
 use super::{Offer, RingRules};
@@ -109,6 +110,9 @@ enum LoadError {
     Tenant(Key, String),
 }
 
+/// The status of the cluster, which all rings of a round share. Meta is asked when the first of them needs it.
+type RoundStatus = OnceCell<Result<ClusterStatus, RpcError>>;
+
 /// Fetches the rules that the scrapers of named rings offer.
 pub struct RingRulesFetcher {
     /// The connection to meta, which has the rings.
@@ -157,8 +161,9 @@ impl RingRulesFetcher {
         {
             rings.entry(name.clone()).or_default();
         }
+        let status = &RoundStatus::new();
         let updates = rings.iter_mut().map(|(name, known)| async move {
-            let why = match self.update(name, known).await {
+            let why = match self.update(name, known, status).await {
                 Ok(()) if !known.forbidden.is_empty() => format!(
                     "its join token allows no global rules, so an object needs the external label cluster=\"{name}\" and must not have \
                      the scope global. These are not evaluated: {}",
@@ -174,8 +179,8 @@ impl RingRulesFetcher {
         warnings
     }
 
-    async fn update(&self, name: &RingName, known: &mut Known) -> Result<(), FetchError> {
-        let fetched = self.fetch(name, known).await;
+    async fn update(&self, name: &RingName, known: &mut Known, status: &RoundStatus) -> Result<(), FetchError> {
+        let fetched = self.fetch(name, known, status).await;
         if !known.is_loaded {
             self.load(name, known).await?;
             known.is_loaded = true;
@@ -224,7 +229,7 @@ impl RingRulesFetcher {
         self.state.put(&own, (has_rules && known.tenant.is_none()).then(|| known.rules.to_json().into())).await
     }
 
-    async fn fetch(&self, name: &RingName, known: &mut Known) -> Result<(), FetchError> {
+    async fn fetch(&self, name: &RingName, known: &mut Known, status: &RoundStatus) -> Result<(), FetchError> {
         let state = self.client.state();
         let mut rules = match state.scrapers.ring(name) {
             // An operator has removed the ring.
@@ -232,7 +237,7 @@ impl RingRulesFetcher {
             Some(ring) => {
                 let addresses: Vec<&str> = ring.members.values().map(|member| member.address.as_str()).collect();
                 // The tenant of a refused ring may change while its rules do not.
-                if known.refusal.is_some() && !addresses.is_empty() && self.owner_of(name).await?.is_ok() {
+                if known.refusal.is_some() && !addresses.is_empty() && self.owner_of(name, status).await?.is_ok() {
                     known.hash.clear();
                 }
                 let incarnations = ring.members.values().map(|member| member.incarnation).collect();
@@ -245,7 +250,7 @@ impl RingRulesFetcher {
                 rules
             }
         };
-        let owner = if rules.files.is_empty() { Ok(None) } else { self.owner_of(name).await? };
+        let owner = if rules.files.is_empty() { Ok(None) } else { self.owner_of(name, status).await? };
         let tenant = owner.as_ref().ok().cloned().flatten();
         known.refusal = owner.err();
         known.hash = rules.hash();
@@ -278,11 +283,15 @@ impl RingRulesFetcher {
 
     /// The tenant of a ring's rules, unless it is that of the ruler, or why they are refused. It is taken from the ring's leases,
     /// which certificates limit. The outer error means that it is not known.
-    async fn owner_of(&self, ring: &RingName) -> Result<Result<Option<TenantId>, Refusal>, FetchError> {
-        let status = self.client.status(STATUS_LIMIT).await?;
-        let scrapers =
-            ClusterStatus::from(&status).scrapers.into_iter().filter(|scraper| scraper.ring == ring.as_str());
-        let tenants: Vec<String> = scrapers.map(|scraper| scraper.tenant).collect();
+    async fn owner_of(
+        &self,
+        ring: &RingName,
+        status: &RoundStatus,
+    ) -> Result<Result<Option<TenantId>, Refusal>, FetchError> {
+        let ask = || async { self.client.status(STATUS_LIMIT).await.map(|status| ClusterStatus::from(&status)) };
+        let status = status.get_or_init(ask).await.as_ref().map_err(RpcError::clone)?;
+        let scrapers = status.scrapers.iter().filter(|scraper| scraper.ring == ring.as_str());
+        let tenants: Vec<String> = scrapers.map(|scraper| scraper.tenant.clone()).collect();
         if tenants.is_empty() || tenants.iter().any(String::is_empty) {
             return Err(FetchError::UnknownTenant);
         }

@@ -125,3 +125,20 @@ async fn a_renamed_group_makes_up_for_the_ticks_since_the_last_one_under_its_for
     let [expected, ..] = undisturbed(world.newest_tick(&ruler), 18);
     assert_eq!(world.at_ticks(&ruler, "now", 18).await, expected);
 }
+
+#[tokio::test(start_paused = true)]
+async fn present_queries_do_not_see_a_series_that_has_ended_within_the_gap() {
+    let rules = "{record: over, expr: 'vector(time()) > 1700000330 < 1700000420'}, {record: slow, expr: over + 1}";
+    let world = World::new();
+    let ruler = world.start(rules, HOUR);
+    world.sleep(5).await;
+    ruler.kill().await;
+    world.sleep(3).await;
+    world.storage.set_write_time(Duration::from_secs(1));
+    let ruler = world.start(rules, HOUR);
+    for _ in 0..240 {
+        world.clock.sleep(Duration::from_millis(500)).await;
+        assert_eq!(world.at_ticks(&ruler, "over", 1).await, [None]);
+    }
+    assert_eq!(world.at_ticks(&ruler, "count_over_time(over[1h])", 1).await, [Some(6.0)]);
+}

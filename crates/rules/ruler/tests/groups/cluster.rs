@@ -1,5 +1,6 @@
 //! A cluster that grants every lease.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,24 +9,44 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use membership::{Cluster, WorkerRing};
 use parking_lot::Mutex;
-use proto::meta::{LeaseReply, LeaseRequest, LeaveRequest};
+use proto::meta::{AllRingLabels, LateRing, LeaseReply, LeaseRequest, LeaveRequest, RingLabels};
 use tokio::sync::watch;
 use transport::{ErrorKind, RpcError};
 
 pub(crate) struct FakeCluster {
     state: watch::Sender<Arc<ClusterState>>,
     is_away: Mutex<bool>,
+    /// The external labels of each named ring, and its report while it is late.
+    rings: Mutex<BTreeMap<String, (String, Option<LateRing>)>>,
 }
 
 impl FakeCluster {
     pub(crate) fn new() -> Arc<Self> {
         let state = ClusterState { feature_level: FEATURE_LEVEL, ..ClusterState::default() };
-        Arc::new(Self { state: watch::channel(Arc::new(state)).0, is_away: Mutex::default() })
+        Arc::new(Self { state: watch::channel(Arc::new(state)).0, is_away: Mutex::default(), rings: Mutex::default() })
     }
 
     /// Lets all requests fail, or ends that.
     pub(crate) fn set_away(&self, is_away: bool) {
         *self.is_away.lock() = is_away;
+    }
+
+    pub(crate) fn report(&self, ring: &str, external_labels: String, late: Option<LateRing>) {
+        self.rings.lock().insert(ring.to_owned(), (external_labels, late));
+    }
+
+    fn report_of_rings(&self) -> LeaseReply {
+        let known = self.rings.lock();
+        let rings = known.iter().map(|(ring, (labels, _))| RingLabels {
+            ring: ring.clone(),
+            tenant: model::TenantId::default().to_string(),
+            external_labels: labels.clone(),
+        });
+        LeaseReply {
+            ring_labels: Some(AllRingLabels { digest: known.len() as u64, rings: rings.collect() }),
+            late_rings: known.values().filter_map(|(_, late)| late.clone()).collect(),
+            ..LeaseReply::default()
+        }
     }
 
     fn set(&self, name: &str, member: Option<ScraperMember>) {
@@ -54,7 +75,7 @@ impl Cluster for FakeCluster {
             let LeaseRequest { name, incarnation, address, leaving, .. } = request;
             self.set(&name, Some(ScraperMember { incarnation, address, is_leaving: leaving, released: [].into() }));
             let epoch = self.state.borrow().scrapers.epoch();
-            Ok(LeaseReply { epoch, lease_ms: 2_000, settled_epoch: Some(epoch), ..LeaseReply::default() })
+            Ok(LeaseReply { epoch, lease_ms: 2_000, settled_epoch: Some(epoch), ..self.report_of_rings() })
         }
         .boxed()
     }

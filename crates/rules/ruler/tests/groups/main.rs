@@ -5,11 +5,14 @@
 mod alertmanager;
 mod catch_up;
 mod cluster;
+mod divided;
 mod on_call;
 mod order;
 mod outage;
 mod renames;
 mod restore;
+mod site;
+mod sites;
 mod storage;
 mod tenants;
 mod writers;
@@ -58,6 +61,7 @@ struct World {
     bucket: Bucket,
     storage: Arc<FakeStorage>,
     alertmanager: Arc<FakeAlertmanager>,
+    scrapers: Tasks,
 }
 
 /// A running ruler.
@@ -86,11 +90,16 @@ impl World {
             cluster: FakeCluster::new(),
             storage: FakeStorage::new(),
             alertmanager: Arc::default(),
+            scrapers: Tasks::new(),
         }
     }
 
     /// Starts a ruler that evaluates these rules.
     fn start(&self, rules: &str, max_catch_up: Duration) -> Running {
+        self.start_named("ruler", rules, max_catch_up)
+    }
+
+    fn start_named(&self, name: &str, rules: &str, max_catch_up: Duration) -> Running {
         let registry = Registry::new();
         let tasks = Tasks::new();
         let clock = self.clock.clone();
@@ -111,7 +120,7 @@ impl World {
         notifier.apply(settings, vec![alertmanagers]).unwrap();
         notifier.set_targets("config-0", vec![Labels::from_pairs([("__address__", "alertmanager:9093")])]);
         let config = Config {
-            name: "ruler".to_owned(),
+            name: name.to_owned(),
             incarnation: self.clock.wall_ms().unsigned_abs(),
             address: String::new(),
             tenant: TenantId::default(),
@@ -125,6 +134,8 @@ impl World {
             grace_period: Duration::from_secs(600),
             optional_metrics: Some(model::Matcher::equal("__name__", "optional_errors")),
             optional_metrics_in: Some(model::Matcher::equal("", "defaults.yml")),
+            site_label: "cluster".to_owned(),
+            late_site_limit: Duration::from_secs(3600),
         };
         let storage = self.storage.clone();
         let engine = self.engine();

@@ -10,7 +10,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 const RULES: &str = "{record: now, expr: time()}, {alert: Fires, expr: now > 0}, {alert: Ends, expr: now < 1700000900}";
 
 /// The alerts with a name, and how many seconds each is valid.
-fn validity(alerts: &[Value], name: &str, now_ms: i64) -> Vec<i64> {
+pub(crate) fn validity(alerts: &[Value], name: &str, now_ms: i64) -> Vec<i64> {
     let seconds = |time: &str| {
         // All tests run on one day.
         let number = |at: usize| time[at..at + 2].parse::<i64>().unwrap();

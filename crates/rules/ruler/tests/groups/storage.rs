@@ -1,6 +1,7 @@
 //! One shard in memory, which can be away.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use consensus::StateMachine;
 use distributor::{Delivery, Dropped, Outgoing, PushedSeries};
@@ -27,6 +28,7 @@ pub(crate) struct FakeStorage {
     tenant: TenantId,
     is_away: Arc<Mutex<bool>>,
     copies: Mutex<Option<CopyOf>>,
+    write_time: Mutex<Duration>,
 }
 
 /// The sender of a copy that the shard gets before each record.
@@ -40,12 +42,23 @@ pub(crate) enum CopyOf {
 impl FakeStorage {
     pub(crate) fn new() -> Arc<Self> {
         let shard = Arc::new(Mutex::new(ShardMachine::new(HeadLimits::default())));
-        Arc::new(Self { shard, tenant: TenantId::default(), is_away: Arc::default(), copies: Mutex::default() })
+        Arc::new(Self {
+            shard,
+            tenant: TenantId::default(),
+            is_away: Arc::default(),
+            copies: Mutex::default(),
+            write_time: Mutex::default(),
+        })
     }
 
     /// Makes all records duplicates, or ends that.
     pub(crate) fn set_copies(&self, copies: Option<CopyOf>) {
         *self.copies.lock() = copies;
+    }
+
+    /// Delays the answers to writes.
+    pub(crate) fn set_write_time(&self, time: Duration) {
+        *self.write_time.lock() = time;
     }
 
     /// Lets all reads and writes fail, or ends that.
@@ -59,7 +72,13 @@ impl FakeStorage {
             Consistency::Strong => self.shard.clone(),
             _ => Arc::new(Mutex::new(self.shard.lock().clone())),
         };
-        Arc::new(Self { shard, tenant: tenant.clone(), is_away: self.is_away.clone(), copies: Mutex::default() })
+        Arc::new(Self {
+            shard,
+            tenant: tenant.clone(),
+            is_away: self.is_away.clone(),
+            copies: Mutex::default(),
+            write_time: Mutex::default(),
+        })
     }
 
     fn apply(&self, outgoing: Outgoing) -> Delivery {
@@ -84,7 +103,14 @@ impl FakeStorage {
 impl Sink for FakeStorage {
     fn append(&self, records: Vec<Outgoing>) -> BoxFuture<'static, Vec<Delivery>> {
         let deliveries: Vec<Delivery> = records.into_iter().map(|outgoing| self.apply(outgoing)).collect();
-        async move { deliveries }.boxed()
+        let write_time = *self.write_time.lock();
+        async move {
+            if !write_time.is_zero() {
+                stdx::Clock::system().sleep(write_time).await;
+            }
+            deliveries
+        }
+        .boxed()
     }
 
     fn push(&self, _: &TenantId, _: &RingName, _: &[PushedSeries]) -> BoxFuture<'static, Vec<Delivery>> {
@@ -100,7 +126,7 @@ impl SeriesSource for FakeStorage {
     fn series(&self, select: Select, _: &Budget) -> QueryFuture<'_, SeriesStream> {
         async move {
             if self.tenant.as_str() == SLOW {
-                stdx::Clock::system().sleep(std::time::Duration::from_secs(15)).await;
+                stdx::Clock::system().sleep(Duration::from_secs(15)).await;
             }
             if *self.is_away.lock() || self.tenant.as_str() == AWAY {
                 return Err(QueryError::Unavailable("no replica of shard 1 answers".to_owned()));

@@ -1,0 +1,123 @@
+//! Evaluates the rules of a group for its parts at the present tick.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use futures::future::join_all;
+use rules::Rule;
+use series::Consistency;
+use telemetry::Span;
+use tokio::sync::Semaphore;
+
+use crate::division::Part;
+use crate::failure::Failure;
+use crate::group_loop::{Order, Shared};
+use crate::parts::Parts;
+use crate::rule_state::{Input, RuleState, Tick, Turn};
+use crate::sets::{SetQueries, Sizing};
+use crate::status::Health;
+use crate::timing::Timing;
+
+/// The timing of each rule for the parts that are evaluated; `None`: all rules are on time.
+pub(crate) type Timings = BTreeMap<Part, Option<Vec<Timing>>>;
+
+/// One rule in all these parts.
+struct Column<'a> {
+    states: Vec<(&'a mut RuleState, Timing)>,
+    sizing: &'a mut Sizing,
+}
+
+/// What the rules of a stage have in common.
+#[derive(Clone, Copy)]
+struct Stage<'a> {
+    order: &'a Order,
+    tick: Tick,
+    shared: &'a Arc<Shared>,
+    places: &'a Semaphore,
+    /// The parts for which storage was unavailable in an earlier stage.
+    incomplete: &'a BTreeSet<Part>,
+}
+
+/// Returns the parts for which storage was unavailable.
+pub(crate) async fn evaluate(
+    parts: &mut Parts,
+    timings: &Timings,
+    order: &Order,
+    tick: Tick,
+    shared: &Arc<Shared>,
+) -> BTreeSet<Part> {
+    let Parts { plan, states, sizings, .. } = parts;
+    let mut columns: Vec<Column<'_>> = sizings.iter_mut().map(|sizing| Column { states: Vec::new(), sizing }).collect();
+    for (part, state) in states {
+        let Some(timings) = timings.get(part) else { continue };
+        for (id, state) in &mut state.rules {
+            let at = plan.positions[id];
+            columns[at].states.push((state, timings.as_ref().map_or(Timing::OnTime, |timings| timings[at])));
+        }
+    }
+    let group = &plan.group;
+    let queries_of = |consistency, metrics| {
+        let whole = shared.storage.queries_of_group(group, consistency, metrics);
+        SetQueries::new(whole, &order.division, Some(&plan.repeated))
+    };
+    let bounded = queries_of(Consistency::Bounded, plan.metrics.clone());
+    // Only a few rules of a group queue for the tenant's permits, so that a small group does not wait for all of a large one.
+    let places = Semaphore::new(shared.max_concurrency);
+    let mut incomplete = BTreeSet::new();
+    for (number, members) in plan.stages.iter().enumerate() {
+        // The next stage waits for these results.
+        let is_last = number + 1 == plan.stages.len();
+        let tick = if is_last { tick.with_scrapes() } else { tick };
+        // A strong read costs a round trip between replicas. Only rules that read results of this tick need one.
+        let has_results = |at: &usize| columns[*at].states.iter().any(|(state, _)| !state.is_idle());
+        let readers: BTreeSet<usize> =
+            members.iter().copied().filter(|at| plan.inputs[*at].iter().any(has_results)).collect();
+        let strong =
+            queries_of(Consistency::Strong, rules::selected_metrics(readers.iter().map(|at| &group.rules[*at])));
+        let stage = Stage { order, tick, shared, places: &places, incomplete: &incomplete };
+        let work = columns.iter_mut().enumerate().filter(|(at, _)| members.binary_search(at).is_ok());
+        let work = work.map(|(at, column)| {
+            let queries = if readers.contains(&at) { &strong } else { &bounded };
+            let rule = &group.rules[at];
+            let span = Span::root("rule", None).with("name", &rule.name).with("group", &group.name);
+            span.with("tenant", &shared.tenant).run(column.evaluate(rule, stage, queries))
+        });
+        let failed = join_all(work.collect::<Vec<_>>()).await;
+        incomplete.extend(failed.into_iter().flatten());
+    }
+    incomplete
+}
+
+impl Column<'_> {
+    /// Returns the parts for which storage was unavailable.
+    async fn evaluate(&mut self, rule: &Rule, stage: Stage<'_>, queries: &SetQueries) -> Vec<Part> {
+        let Stage { order, tick, shared, places, incomplete } = stage;
+        let started = shared.clock.now();
+        let asking = self.states.iter().filter(|(state, timing)| state.needs_result(tick, *timing));
+        // These would store results that are based on those of the previous tick.
+        let is_skipped = |part: &Part| incomplete.contains(part) && shared.outage.cause().is_none();
+        let (skipped, asking): (Vec<Part>, Vec<Part>) =
+            asking.map(|(state, _)| state.part().clone()).partition(is_skipped);
+        let mut found = BTreeMap::new();
+        if asking.len() > 1 {
+            let _place = places.acquire().await.expect("the semaphore is never closed");
+            let _permit = shared.permits.acquire().await;
+            found = queries.evaluate(rule, &order.group, tick.at, &asking, self.sizing).await;
+        }
+        let failure = Failure::temporary("storage was unavailable for an earlier rule of the group");
+        found.extend(skipped.into_iter().map(|part| (part, Err(failure.clone()))));
+        let work = self.states.iter_mut().map(|(state, timing)| {
+            let input = Input { queries, found: found.remove(state.part()) };
+            state.evaluate(rule, &order.group, Turn { tick, timing: *timing, started, places }, shared, input)
+        });
+        let outcomes = join_all(work.collect::<Vec<_>>()).await;
+        let states = || self.states.iter().map(|(state, _)| state).zip(&outcomes);
+        let fails_in_rest = states().any(|(state, is_complete)| {
+            *is_complete && *state.part() == Part::Rest && state.status.health == Health::Bad
+        });
+        if fails_in_rest && order.is_divisible {
+            shared.sites.suspect(rules::selected_metrics([rule]));
+        }
+        states().filter(|(_, is_complete)| !**is_complete).map(|(state, _)| state.part().clone()).collect()
+    }
+}

@@ -1,0 +1,140 @@
+//! What the loop of a group keeps for its parts between two ticks.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use futures::future::join_all;
+use model::{Labels, TargetId};
+
+use crate::division::{Division, Part};
+use crate::ending::Ending;
+use crate::group_loop::{Order, Shared};
+use crate::plan::Plan;
+use crate::restore::Continuity;
+use crate::rule_state::{RuleState, Tick};
+use crate::sets::Sizing;
+
+/// The state of a group in this ruler.
+pub(crate) struct Parts {
+    pub(crate) plan: Plan,
+    pub(crate) states: BTreeMap<Part, PartState>,
+    /// For each rule of the plan.
+    pub(crate) sizings: Vec<Sizing>,
+    /// The rules that were removed, until their series have ended.
+    ending: Vec<Ending>,
+    division: Arc<Division>,
+    /// The sites that have become part of the rest, until that has their alerts.
+    former_sites: BTreeSet<Part>,
+}
+
+#[derive(Default)]
+pub(crate) struct PartState {
+    /// By the ids of the rules in their group.
+    pub(crate) rules: BTreeMap<TargetId, RuleState>,
+    /// The time from which its ticks are to be filled in, because its samples have been late.
+    pub(crate) late_since_ms: Option<i64>,
+    /// Whether its alerts come from evaluations at the time up to which its samples are delivered.
+    pub(crate) is_followed: bool,
+}
+
+impl Parts {
+    pub(crate) fn new(order: &Order) -> Self {
+        Self {
+            plan: Plan::new(order.group.clone()),
+            states: BTreeMap::new(),
+            sizings: Vec::new(),
+            ending: Vec::new(),
+            division: order.division.clone(),
+            former_sites: BTreeSet::new(),
+        }
+    }
+
+    /// Follows changes of the rules and the parts, and restores the alerts of those that are new.
+    pub(crate) async fn prepare(&mut self, order: &Order, tick: Tick, shared: &Shared) {
+        if !Arc::ptr_eq(&self.plan.group, &order.group) {
+            let former = std::mem::replace(&mut self.plan, Plan::new(order.group.clone()));
+            self.remove_rules(&former, false, tick);
+            self.sizings.clear();
+        }
+        self.sizings.resize_with(self.plan.ids.len(), Sizing::default);
+        let before = std::mem::replace(&mut self.division, order.division.clone());
+        if before != order.division {
+            self.former_sites.extend(before.parts().filter(|part| !order.division.has(part)));
+        }
+        self.former_sites.retain(|part| !order.division.has(part) && order.parts.contains(&Part::Rest));
+        self.drop_other_parts(order, tick, shared).await;
+        for part in order.parts.iter() {
+            let rules = &mut self.states.entry(part.clone()).or_default().rules;
+            if rules.len() < self.plan.ids.len() {
+                for (id, rule) in self.plan.ids.iter().zip(&self.plan.group.rules) {
+                    rules.entry(*id).or_insert_with(|| RuleState::taken_over(shared, *id, rule, part));
+                }
+            }
+        }
+        let continuity = Continuity { plan: &self.plan, order, tick, shared };
+        continuity.restore(&mut self.states).await;
+        let Some(rest) = self.states.get_mut(&Part::Rest) else { return };
+        if !order.division.sites.is_empty() {
+            continuity.give_to_sites(rest).await;
+        }
+        if !self.former_sites.is_empty() && continuity.take_from_sites(rest, &self.former_sites).await {
+            self.former_sites.clear();
+        }
+    }
+
+    /// Another ruler continues the series of a part. If the rest does, the markers at this tick give way to its samples.
+    async fn drop_other_parts(&mut self, order: &Order, tick: Tick, shared: &Shared) {
+        let others = self.states.extract_if(.., |part, _| !order.parts.contains(part));
+        let ended =
+            others.filter(|(part, _)| !order.division.has(part)).flat_map(|(_, state)| state.rules.into_values());
+        let ending: Vec<_> =
+            ended.map(async |mut rule: RuleState| rule.store(Vec::new(), tick, shared).await).collect();
+        if let Some(error) = join_all(ending).await.into_iter().find_map(Result::err) {
+            tracing::warn!(file = order.group.file, group = order.group.name, %error, "can't end the series of a former site");
+        }
+    }
+
+    /// Begins to end all rules, because the group was removed.
+    pub(crate) fn remove_all(&mut self, tick: Tick) {
+        self.remove_rules(&Plan::new(self.plan.group.clone()), true, tick);
+    }
+
+    /// Begins to end the rules of a former plan that the present one lacks.
+    fn remove_rules(&mut self, former: &Plan, is_of_removed_group: bool, tick: Tick) {
+        let is_removed = |id: &TargetId| is_of_removed_group || !self.plan.positions.contains_key(id);
+        for (id, rule) in former.ids.iter().zip(&former.group.rules).filter(|(id, _)| is_removed(id)) {
+            for (part, state) in &mut self.states {
+                let Some(state) = state.rules.remove(id) else { continue };
+                let of_site = part.site().map(|site| Labels::from_pairs([(self.division.label.as_str(), site)]));
+                let scope = of_site.unwrap_or_else(|| former.group.scope.clone());
+                self.ending.push(Ending { id: *id, rule: rule.clone(), scope, state, tick, is_of_removed_group });
+            }
+        }
+    }
+
+    /// Ends the series of removed rules, as far as it is time for that. Returns whether all have ended.
+    pub(crate) async fn end_removed(&mut self, order: &Order, tick: Tick, shared: &Shared) -> bool {
+        let mut by_part: BTreeMap<Part, Vec<Ending>> = BTreeMap::new();
+        for ending in std::mem::take(&mut self.ending) {
+            let part = ending.state.part().clone();
+            // A rule that is back writes the same target again.
+            if !self.states.get(&part).is_some_and(|state| state.rules.contains_key(&ending.id)) {
+                by_part.entry(part).or_default().push(ending);
+            }
+        }
+        let advancing: Vec<_> = by_part.into_values().map(|endings| advance(endings, order, tick, shared)).collect();
+        self.ending = join_all(advancing).await.into_iter().flatten().collect();
+        self.ending.is_empty()
+    }
+}
+
+/// Returns those that have not ended yet.
+async fn advance(endings: Vec<Ending>, order: &Order, tick: Tick, shared: &Shared) -> Vec<Ending> {
+    let mut left = Vec::new();
+    for mut ending in endings {
+        if !ending.advance(&order.configured, tick, shared).await {
+            left.push(ending);
+        }
+    }
+    left
+}

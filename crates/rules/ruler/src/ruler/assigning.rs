@@ -1,0 +1,175 @@
+//! Shares the parts of all groups with the other rulers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster_state::ClusterState;
+use membership::{Backlogs, Cluster, Deliveries, Identity, ItemWork, RingMember, WorkerRing};
+use model::{TargetId, TenantId};
+use parking_lot::Mutex;
+use stdx::{Instant, Tasks};
+use tokio::sync::{Notify, watch};
+use tracing::Instrument;
+
+use super::{Entry, Tenant};
+use crate::division::{Division, Part};
+use crate::group_loop::{GroupLoop, Order, Shared, Work};
+use crate::sites::Sites;
+use crate::status::GroupStatus;
+
+/// How long a ruler that changes its ring waits for others to take its groups over. They change their ring, too.
+const CHANGE_LIMIT: Duration = Duration::from_secs(1);
+/// How long after its start a ruler does not assume that other rulers have evaluated its groups until then.
+const FIRST_MOMENTS: Duration = Duration::from_secs(10);
+
+/// Starts and stops the loops of groups.
+pub(super) struct Assigning {
+    /// Of the ruler's own tenant.
+    pub(super) shared: Arc<Shared>,
+    pub(super) tenants: Arc<Mutex<BTreeMap<TenantId, Tenant>>>,
+    pub(super) changed: Arc<Notify>,
+    pub(super) started: Instant,
+    /// The division of the groups that have none.
+    pub(super) undivided: Arc<Division>,
+    /// Gets what meta reports of backlogs, in whichever ring this ruler is.
+    pub(super) deliveries: Deliveries,
+    pub(super) cluster: Arc<dyn Cluster>,
+    pub(super) tasks: Tasks,
+}
+
+impl Assigning {
+    /// Evaluates groups as a member of its tenant's ring until it has left. That ring changes with the feature level.
+    pub(super) async fn run(self, identity: Identity, mut leaving: watch::Receiver<Option<Duration>>) {
+        let mut states = self.cluster.watch();
+        let ring_in = |state: &ClusterState| WorkerRing::Rulers.of_tenant(&self.shared.tenant, state.feature_level);
+        let mut is_leaving = tokio::select! {
+            _ = states.wait_for(|state| state.version > 0 || state.feature_level > 0) => false,
+            _ = leaving.wait_for(Option::is_some) => true,
+        };
+        while !is_leaving {
+            let ring = ring_in(&states.borrow());
+            let identity = Identity { ring: ring.clone(), ..identity.clone() };
+            let cluster = self.cluster.clone();
+            let clock = self.shared.clock.clone();
+            let mut member =
+                RingMember::join(identity, Backlogs::Watch(self.deliveries.clone()), cluster, clock, &self.tasks);
+            let handle = member.leaving();
+            let leave = async {
+                let limit = tokio::select! {
+                    limit = leaving.wait_for(Option::is_some) => limit.map_or(Some(Duration::ZERO), |limit| *limit),
+                    Ok(_) = states.wait_for(|state| ring_in(state) != ring) => None,
+                };
+                handle.leave(limit.unwrap_or(CHANGE_LIMIT)).await;
+                limit.is_some()
+            };
+            is_leaving = tokio::select! {
+                is_leaving = leave => is_leaving,
+                () = self.follow(&mut member) => true,
+            };
+        }
+    }
+
+    /// Never returns.
+    async fn follow(&self, member: &mut RingMember) {
+        loop {
+            self.assign(member);
+            tokio::select! {
+                () = member.changed() => {}
+                () = self.changed.notified() => {}
+            }
+        }
+    }
+
+    fn assign(&self, member: &mut RingMember) {
+        let mut tenants = self.tenants.lock();
+        let known: Vec<Option<Arc<Sites>>> = tenants.values().map(|tenant| tenant.shared.sites.get()).collect();
+        let division_of = |entry: &Entry, sites: &Option<Arc<Sites>>| match sites {
+            Some(sites) if entry.is_divisible() => sites.division.clone(),
+            _ => self.undivided.clone(),
+        };
+        let mut items = Vec::new();
+        // Only its owner still knows a removed group, which is no difference between the rules of rulers.
+        let mut configured_items = Vec::new();
+        for (tenant, sites) in tenants.values().zip(&known) {
+            for (id, entry) in &tenant.entries {
+                let of_group: Vec<TargetId> = division_of(entry, sites).parts().map(|part| part.id(*id)).collect();
+                configured_items.extend(of_group.iter().filter(|_| entry.is_configured));
+                items.extend(of_group);
+            }
+        }
+        let assignment = member.assign(&items);
+        let mut works = assignment.work.iter();
+        let takes_over = self.shared.clock.now().duration_since(self.started) > FIRST_MOMENTS;
+        for (Tenant { shared, entries, configured, .. }, sites) in tenants.values_mut().zip(&known) {
+            for entry in entries.values_mut() {
+                entry.orders.take_if(|orders| orders.is_closed());
+                let running = entry.orders.as_ref().map(|orders| orders.borrow().parts.clone()).unwrap_or_default();
+                let division = division_of(entry, sites);
+                let is_kept = |(part, work): &(Part, &ItemWork)| match work {
+                    ItemWork::Own => true,
+                    ItemWork::HandOver => running.contains(part),
+                    ItemWork::Stop => false,
+                };
+                let parts: BTreeSet<Part> =
+                    division.parts().zip(&mut works).filter(is_kept).map(|(part, _)| part).collect();
+                let work = match entry.is_configured {
+                    _ if parts.is_empty() => Work::Stop,
+                    true => Work::Evaluate,
+                    false => Work::End,
+                };
+                let order = Order {
+                    work,
+                    owner_epoch: assignment.epoch,
+                    group: entry.group.clone(),
+                    configured: configured.clone(),
+                    is_divisible: entry.is_divisible(),
+                    division,
+                    parts: Arc::new(parts),
+                    takes_over,
+                };
+                match &entry.orders {
+                    Some(orders) => drop(orders.send_replace(order)),
+                    // Otherwise the rest would take the alerts of the sites for new ones.
+                    None if work == Work::Evaluate && sites.is_some() => {
+                        entry.orders = Some(self.start(shared, order, entry.status.clone(), member.work()))
+                    }
+                    None => {}
+                }
+            }
+            for (_, removed) in entries.extract_if(.., |_, entry| !entry.is_configured && entry.orders.is_none()) {
+                shared.metrics.remove(&shared.metrics.labels_of(&removed.group));
+            }
+        }
+        for (id, removed) in tenants.extract_if(.., |id, tenant| *id != self.shared.tenant && tenant.entries.is_empty())
+        {
+            removed.watching.stop();
+            self.shared.notifiers.remove(&id);
+        }
+        if known.iter().all(Option::is_some) {
+            member.begun(&configured_items, &assignment);
+        }
+    }
+
+    fn start(
+        &self,
+        shared: &Arc<Shared>,
+        order: Order,
+        status: Arc<Mutex<GroupStatus>>,
+        work: &Tasks,
+    ) -> watch::Sender<Order> {
+        let (sender, orders) = watch::channel(order);
+        let span = tracing::warn_span!("rules", tenant = %shared.tenant);
+        let span = if shared.tenant == self.shared.tenant { tracing::Span::none() } else { span };
+        let group_loop = GroupLoop { shared: shared.clone(), orders, status };
+        let tasks = work.clone();
+        let changed = self.changed.clone();
+        work.spawn("rule-group", async move {
+            tokio::select! {
+                () = group_loop.run().instrument(span) => changed.notify_one(),
+                () = tasks.stopped() => {}
+            }
+        });
+        sender
+    }
+}

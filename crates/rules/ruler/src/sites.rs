@@ -1,0 +1,182 @@
+//! The sites of a tenant, and which of them are late: docs/adr/0023-rules-by-site.md.
+
+mod lateness;
+mod other_senders;
+mod pushed;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster_state::{ClusterState, SITES};
+use membership::Rings;
+use model::{Labels, LabelsBuilder, TenantId};
+use parking_lot::Mutex;
+use promql::ParseOptions;
+use proto::meta::AllRingLabels;
+use rules::Group;
+use tokio::sync::{Notify, watch};
+
+use self::lateness::Tracker;
+pub(crate) use self::lateness::{Lateness, Pace};
+pub(crate) use self::other_senders::{OtherSenders, Senders};
+use crate::division::{Division, Part};
+use crate::group_loop::Shared;
+
+/// Longer values of the label name no site.
+const SITE_BYTES: usize = 128;
+
+/// What a ruler knows about the sites of a tenant.
+#[derive(Default)]
+pub(crate) struct SiteWatch {
+    /// `None` until they are known.
+    known: watch::Sender<Option<Arc<Sites>>>,
+    other_senders: Mutex<BTreeMap<Arc<str>, Arc<OtherSenders>>>,
+    /// The shortest interval of the divisible groups; `None`: there are none.
+    pub(crate) interval: watch::Sender<Option<Duration>>,
+    /// The metrics of rules that have failed for the series of no known site.
+    suspects: Mutex<BTreeSet<String>>,
+}
+
+/// The sites at one time.
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct Sites {
+    /// How divisible groups are divided.
+    pub(crate) division: Arc<Division>,
+    /// The external labels of each site that has a ring.
+    labels: Arc<BTreeMap<String, Labels>>,
+    late: BTreeMap<Arc<str>, Lateness>,
+    /// The late rings by their external labels, which are the scope of their own rules.
+    late_rings: BTreeMap<Labels, Lateness>,
+}
+
+impl SiteWatch {
+    /// `None` until they are known.
+    pub(crate) fn get(&self) -> Option<Arc<Sites>> {
+        self.known.borrow().clone()
+    }
+
+    /// The series of a late site that do not come from its ring.
+    pub(crate) fn other_senders(&self, site: &str) -> Option<Arc<OtherSenders>> {
+        self.other_senders.lock().get(site).cloned()
+    }
+
+    /// Asks for a search for further sites among the series of these metrics.
+    pub(crate) fn suspect(&self, metrics: BTreeSet<String>) {
+        self.suspects.lock().extend(metrics);
+    }
+}
+
+impl Sites {
+    /// How late the samples are that a part of a group reads.
+    pub(crate) fn lateness(&self, group: &Group, part: &Part) -> Option<Lateness> {
+        match part {
+            Part::Site(site) => self.late.get(site).copied(),
+            Part::Rest => self.late_rings.get(&group.scope).copied(),
+        }
+    }
+
+    /// The external labels of a site.
+    pub(crate) fn labels_of(&self, site: &str) -> Option<&Labels> {
+        self.labels.get(site)
+    }
+
+    /// Adds to an alert those external labels of its site that it lacks, as the site's own Prometheus would.
+    pub(crate) fn complete(&self, alert: Labels) -> Labels {
+        let Some(external) = self.labels_of(alert.value(&self.division.label)) else { return alert };
+        let mut all = LabelsBuilder::from(external.clone());
+        for (name, value) in alert.iter() {
+            all.set(name, value);
+        }
+        all.build()
+    }
+}
+
+/// The sources of [`Sites`].
+#[derive(Clone)]
+pub(crate) struct Sources {
+    pub(crate) rings: watch::Receiver<Option<Rings>>,
+    pub(crate) states: watch::Receiver<Arc<ClusterState>>,
+    /// Is notified when groups have other parts.
+    pub(crate) changed: Arc<Notify>,
+}
+
+/// Keeps the sites of a tenant current. Never returns.
+pub(crate) async fn follow(shared: Arc<Shared>, sources: Sources) {
+    if shared.site_label.is_empty() {
+        shared.sites.known.send_replace(Some(Arc::default()));
+        sources.changed.notify_one();
+        return std::future::pending().await;
+    }
+    let (pushed, listed) = watch::channel(None);
+    let listing = pushed::follow(&shared, sources.states.clone(), pushed);
+    tokio::join!(listing, combine(&shared, sources, listed), other_senders::follow(&shared));
+}
+
+async fn combine(shared: &Shared, sources: Sources, mut pushed: watch::Receiver<Option<BTreeSet<Arc<str>>>>) {
+    let Sources { mut rings, mut states, changed } = sources;
+    let mut tracker = Tracker::default();
+    let mut parsed = (Arc::<AllRingLabels>::default(), BTreeMap::new(), Arc::default());
+    loop {
+        let can_divide = states.borrow_and_update().feature_level >= SITES;
+        let known = rings.borrow_and_update().clone().zip(pushed.borrow_and_update().clone());
+        if let Some((Rings { labels, late }, pushed)) = known {
+            if !Arc::ptr_eq(&parsed.0, &labels) {
+                let of_rings = labels_of_rings(&labels, &shared.tenant);
+                let of_sites = Arc::new(labels_of_sites(&of_rings, &shared.site_label));
+                parsed = (labels, of_rings, of_sites);
+            }
+            let (_, of_rings, of_sites) = &parsed;
+            let names = of_sites.keys().map(|site| Arc::from(site.as_str())).chain(pushed).filter(|_| can_divide);
+            let division = Arc::new(Division { label: shared.site_label.clone(), sites: names.collect() });
+            let before = shared.sites.get().map(|sites| sites.division.clone()).filter(|before| *before == division);
+            let has_changed = before.is_none();
+            let mut sites =
+                Sites { division: before.unwrap_or(division), labels: of_sites.clone(), ..Sites::default() };
+            for (ring, lateness) in tracker.update(&late, shared.clock.wall_ms()) {
+                let Some(labels) = of_rings.get(ring).filter(|labels| !labels.is_empty()) else { continue };
+                sites.late_rings.insert(labels.clone(), lateness);
+                if let Part::Site(site) = sites.division.part_of(labels) {
+                    let latest = sites.late.entry(site).or_insert(lateness);
+                    *latest = std::cmp::min_by_key(*latest, lateness, |it| it.delivered_ms);
+                }
+            }
+            shared.sites.known.send_replace(Some(Arc::new(sites)));
+            if has_changed {
+                changed.notify_one();
+            }
+        }
+        tokio::select! {
+            biased;
+            Ok(()) = rings.changed() => {}
+            Ok(()) = pushed.changed() => {}
+            true = async { states.wait_for(|it| (it.feature_level >= SITES) != can_divide).await.is_ok() } => {}
+            else => return std::future::pending().await,
+        }
+    }
+}
+
+/// The external labels of the rings of a tenant, by ring. Those that can't be parsed count as none.
+fn labels_of_rings(all: &AllRingLabels, tenant: &TenantId) -> BTreeMap<String, Labels> {
+    let parse = |text: &str| {
+        let matchers = promql::parse_selector(text, &ParseOptions::default()).unwrap_or_default();
+        Labels::from_pairs(matchers.iter().map(|matcher| (matcher.name(), matcher.value())))
+    };
+    let own = all.rings.iter().filter(|ring| ring.tenant == tenant.as_str());
+    own.map(|ring| (ring.ring.clone(), parse(&ring.external_labels))).collect()
+}
+
+/// A site with several rings has the labels on which these agree. A ring can't set reserved labels, such as that of the tenant.
+fn labels_of_sites(of_rings: &BTreeMap<String, Labels>, label: &str) -> BTreeMap<String, Labels> {
+    let mut sites: BTreeMap<String, Labels> = BTreeMap::new();
+    for labels in of_rings.values().filter(|labels| is_site(labels.value(label))) {
+        let common = sites.entry(labels.value(label).to_owned()).or_insert_with(|| labels.clone());
+        let agreed = common.iter().filter(|(name, value)| labels.value(name) == *value && !name.starts_with("__"));
+        *common = Labels::from_sorted(agreed);
+    }
+    sites
+}
+
+fn is_site(value: &str) -> bool {
+    (1..=SITE_BYTES).contains(&value.len()) && !value.contains('\n')
+}

@@ -1,0 +1,89 @@
+//! The scraper of a site, whose link can be cut or slow.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::{Labels, RingName, TargetId, TenantId, Value};
+use parking_lot::Mutex;
+use proto::meta::LateRing;
+use row_writer::{ComputedSeries, ComputedTick, Sink};
+
+use crate::{START, World};
+
+const SCRAPE_MS: i64 = 5_000;
+
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Link {
+    Up,
+    Cut,
+    /// Scrapes arrive after this many seconds.
+    Behind(i64),
+    /// The site pushes, so meta knows nothing of it.
+    Pushing,
+}
+
+/// Sends `up`, the counter `requests`, `age` (the seconds since the start of the test), and `owner`.
+#[derive(Clone)]
+pub(crate) struct Site {
+    link: Arc<Mutex<Link>>,
+    owners: Arc<Mutex<usize>>,
+}
+
+impl Site {
+    pub(crate) fn start(world: &World, name: &'static str, link: Link) -> Self {
+        let site = Self { link: Arc::new(Mutex::new(link)), owners: Arc::new(Mutex::new(1)) };
+        let (this, clock, cluster) = (site.clone(), world.clock.clone(), world.cluster.clone());
+        let sink: Arc<dyn Sink> = world.storage.clone();
+        let id = TargetId(u128::from(xxhash_rust::xxh3::xxh3_64(name.as_bytes())));
+        let mut target = ComputedSeries::new(RingName::default(), TenantId::default(), id);
+        let labels = format!("{{cluster=\"{name}\", environment=\"of {name}\"}}");
+        let scrape = async move {
+            let mut buffer = VecDeque::new();
+            for tick_ms in (START * 1000..).step_by(SCRAPE_MS as usize) {
+                clock.sleep(Duration::from_millis((tick_ms - clock.wall_ms()).max(0).unsigned_abs())).await;
+                buffer.push_back((tick_ms, this.page(name, tick_ms)));
+                let link = *this.link.lock();
+                let until_ms = match link {
+                    Link::Up | Link::Pushing => tick_ms,
+                    Link::Cut => 0,
+                    Link::Behind(seconds) => tick_ms - seconds * 1000,
+                };
+                while let Some((tick_ms, page)) = buffer.pop_front_if(|(tick_ms, _)| *tick_ms <= until_ms) {
+                    let at = ComputedTick { tick_ms, timestamp_ms: tick_ms, interval_ms: SCRAPE_MS, owner_epoch: 1 };
+                    target.store(&sink, at, page).await.unwrap();
+                }
+                let late = buffer.front().map(|(delivered_ms, _)| LateRing {
+                    ring: name.to_owned(),
+                    delivered_ms: *delivered_ms,
+                    is_silent: link == Link::Cut,
+                });
+                if link != Link::Pushing {
+                    cluster.report(name, labels.clone(), late);
+                }
+            }
+        };
+        world.scrapers.spawn("scraper", scrape);
+        site
+    }
+
+    pub(crate) fn set_link(&self, link: Link) {
+        *self.link.lock() = link;
+    }
+
+    /// More than one series of `owner` fail a join.
+    pub(crate) fn set_owners(&self, count: usize) {
+        *self.owners.lock() = count;
+    }
+
+    fn page(&self, site: &str, time_ms: i64) -> Vec<(Labels, Value)> {
+        let series = |name, team: &str, value| {
+            let labels = [("__name__", name), ("cluster", site), ("team", team)];
+            (Labels::from_pairs(labels.into_iter().filter(|(_, value)| !value.is_empty())), Value::Float(value))
+        };
+        let age = (time_ms / 1000 - START) as f64;
+        let mut page = vec![series("up", "", 1.0), series("requests", "", 1e6 + 2.0 * age), series("age", "", age)];
+        page.extend((0..*self.owners.lock()).map(|team| series("owner", &team.to_string(), 1.0)));
+        page
+    }
+}

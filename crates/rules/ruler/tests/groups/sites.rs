@@ -1,0 +1,230 @@
+//! Each site gets the results of a Prometheus of its own, whatever happens to the others.
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use crate::site::{Link, Site};
+use crate::{Running, START, World};
+
+const HOUR: Duration = Duration::from_secs(3600);
+const RULES: &str = "{record: speed, expr: 'round(rate(requests[30s]))'}, {record: double, expr: speed * 2}, \
+                     {alert: Busy, expr: 'rate(requests[30s]) > 1', for: 1m}";
+
+fn start_sites<const N: usize>(world: &World, names: [&'static str; N]) -> [Site; N] {
+    names.map(|name| Site::start(world, name, Link::Up))
+}
+
+/// When each message about an alert of a site ends, in seconds from now.
+fn ends(world: &World, sent: &[Value], name: &str, site: &str) -> Vec<i64> {
+    let of_site: Vec<Value> = sent.iter().filter(|alert| alert["labels"]["cluster"] == site).cloned().collect();
+    crate::outage::validity(&of_site, name, world.clock.wall_ms())
+}
+
+/// Waits, and asserts that Alertmanager has the alert of a site all the time.
+async fn assert_keeps_firing(world: &World, site: &str, minutes: u64) {
+    for minute in (0..minutes).step_by(2) {
+        world.sleep(2).await;
+        let ends = ends(world, &world.alertmanager.take(), "Busy", site);
+        assert!(!ends.is_empty() && ends.iter().all(|seconds| *seconds > 60), "minute {minute}: {ends:?}");
+    }
+}
+
+async fn assert_is_whole(world: &World, ruler: &Running, site: &str, minutes: i64) {
+    for (series, value) in [("speed", 2.0), ("double", 4.0), ("ALERTS", 1.0)] {
+        let others = "alertname=~'|Busy', alertstate!='pending'";
+        let stored = format!("last_over_time({series}{{cluster='{site}', {others}}}[1s])");
+        let values = world.at_ticks(ruler, &stored, minutes * 4).await;
+        assert_eq!(values, vec![Some(value); values.len()], "{series} of {site}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_outage_resolves_no_alert_and_leaves_no_gap() {
+    let world = World::new();
+    let [east, _] = start_sites(&world, ["east", "west"]);
+    let ruler = world.start(RULES, HOUR);
+    world.sleep(5).await;
+    world.alertmanager.take();
+    east.set_link(Link::Cut);
+    assert_keeps_firing(&world, "east", 20).await;
+    assert_is_whole(&world, &ruler, "west", 21).await;
+    assert_eq!(ruler.groups()[0].sites.as_ref().unwrap().late, ["east"]);
+    east.set_link(Link::Up);
+    assert_keeps_firing(&world, "east", 4).await;
+    assert_is_whole(&world, &ruler, "east", 25).await;
+    assert_eq!(ruler.metric("rule_evaluation_failures"), 0.0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restart_during_an_outage_changes_nothing() {
+    let world = World::new();
+    let [east, _] = start_sites(&world, ["east", "west"]);
+    let ruler = world.start(RULES, HOUR);
+    world.sleep(5).await;
+    east.set_link(Link::Cut);
+    world.sleep(8).await;
+    ruler.kill().await;
+    world.alertmanager.take();
+    let ruler = world.start(RULES, HOUR);
+    assert_keeps_firing(&world, "east", 8).await;
+    east.set_link(Link::Up);
+    assert_keeps_firing(&world, "east", 4).await;
+    assert_is_whole(&world, &ruler, "east", 21).await;
+    assert_is_whole(&world, &ruler, "west", 21).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn alerts_end_after_an_hour_and_results_are_filled_in_as_far_as_the_backlog_goes() {
+    let world = World::new();
+    let [east, _] = start_sites(&world, ["east", "west"]);
+    let ruler = world.start(RULES, HOUR / 6);
+    world.sleep(5).await;
+    world.alertmanager.take();
+    east.set_link(Link::Cut);
+    assert_keeps_firing(&world, "east", 58).await;
+    world.sleep(4).await;
+    let ends = ends(&world, &world.alertmanager.take(), "Busy", "east");
+    assert!(ends.last().is_some_and(|seconds| *seconds <= 0), "{ends:?}");
+    world.sleep(20).await;
+    east.set_link(Link::Up);
+    world.sleep(3).await;
+    let recorded = world.at_ticks(&ruler, "last_over_time(double{cluster='east'}[1s])", 86 * 4).await;
+    assert_eq!(recorded, vec![Some(4.0); recorded.len()]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn alerts_about_silence_start_on_time() {
+    let world = World::new();
+    let [east, _] = start_sites(&world, ["east", "west"]);
+    let rules = "{record: seen, expr: 'count_over_time(up[1m])'}, \
+                 {alert: Gone, expr: 'last_over_time(up[1h]) unless seen'}, \
+                 {alert: Old, expr: 'time() - timestamp(up) > 60'}";
+    let _ruler = world.start(rules, HOUR);
+    world.sleep(5).await;
+    assert!(world.alertmanager.take().is_empty());
+    east.set_link(Link::Cut);
+    world.clock.sleep(Duration::from_secs(95)).await;
+    let sent = world.alertmanager.take();
+    for name in ["Gone", "Old"] {
+        assert_eq!(
+            (ends(&world, &sent, name, "east").len(), ends(&world, &sent, name, "west").len()),
+            (1, 0),
+            "{name}"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn alerts_of_a_site_that_stays_late_start_and_end() {
+    let world = World::new();
+    let [east, _] = start_sites(&world, ["east", "west"]);
+    let ruler = world.start(&format!("{RULES}, {{alert: Phase, expr: 'age > 900 < 1200'}}"), HOUR);
+    world.sleep(5).await;
+    east.set_link(Link::Behind(420));
+    world.sleep(16).await;
+    assert_eq!(ends(&world, &world.alertmanager.take(), "Phase", "east"), [0; 0]);
+    world.sleep(3).await;
+    let firing = ends(&world, &world.alertmanager.take(), "Phase", "east");
+    assert!(firing.last().is_some_and(|seconds| *seconds > 0), "{firing:?}");
+    world.sleep(5).await;
+    let resolved = ends(&world, &world.alertmanager.take(), "Phase", "east");
+    assert!(resolved.last().is_some_and(|seconds| *seconds <= 0), "{resolved:?}");
+    east.set_link(Link::Up);
+    assert_keeps_firing(&world, "east", 4).await;
+    assert_is_whole(&world, &ruler, "east", 29).await;
+    let ticks = |site| format!("count_over_time(ALERTS{{alertname='Phase', cluster='{site}'}}[1h])");
+    assert_eq!(world.at_ticks(&ruler, &ticks("east"), 1).await, world.at_ticks(&ruler, &ticks("west"), 1).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backlog_starts_no_alert_whose_condition_has_ended() {
+    let world = World::new();
+    let [east, _] = start_sites(&world, ["east", "west"]);
+    let ruler = world.start("{record: early, expr: 'age > 360 < 480'}, {alert: Early, expr: early}", HOUR);
+    world.sleep(5).await;
+    east.set_link(Link::Cut);
+    world.sleep(4).await;
+    east.set_link(Link::Up);
+    world.sleep(3).await;
+    let sent = world.alertmanager.take();
+    assert!(!ends(&world, &sent, "Early", "west").is_empty());
+    assert_eq!(ends(&world, &sent, "Early", "east"), [0; 0]);
+    let ticks = |site| format!("count_over_time(ALERTS{{cluster='{site}'}}[1h])");
+    assert_eq!(world.at_ticks(&ruler, &ticks("east"), 1).await, world.at_ticks(&ruler, &ticks("west"), 1).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rule_fails_only_for_the_site_that_causes_it() {
+    for link in [Link::Up, Link::Pushing] {
+        let world = World::new();
+        let [east, ..] = ["east", "north", "west"].map(|name| Site::start(&world, name, link));
+        let ruler = world.start("{record: owned, expr: 'up * on (cluster) group_left (team) owner'}", HOUR);
+        world.sleep(5).await;
+        east.set_owners(2);
+        world.sleep(5).await;
+        assert_eq!(world.at_ticks(&ruler, "count(last_over_time(owned[1s]))", 18).await, [Some(2.0); 18]);
+        let status = &ruler.groups()[0];
+        assert!(status.rules[0].last_error.starts_with("site east: found duplicate series"), "{:?}", status.rules);
+        assert_eq!(status.sites.as_ref().unwrap().failing, ["east"]);
+        east.set_owners(1);
+        world.sleep(1).await;
+        assert_eq!(world.at_ticks(&ruler, "count(last_over_time(owned[1s]))", 1).await, [Some(3.0)]);
+        assert_eq!(ruler.groups()[0].rules[0].last_error, "");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn rulers_share_the_sites_and_hand_alerts_over() {
+    let world = World::new();
+    let names = ["a", "b", "c", "d", "e", "f", "g", "h"];
+    start_sites(&world, names);
+    let first = world.start(RULES, HOUR);
+    world.sleep(5).await;
+    let active = |rulers: &[&Running]| {
+        let alerts = rulers.iter().flat_map(|ruler| ruler.groups().remove(0).rules.remove(2).alerts);
+        let mut found: Vec<_> = alerts.map(|alert| (alert.labels, alert.active_at_ms, alert.state)).collect();
+        found.sort();
+        found
+    };
+    let before = active(&[&first]);
+    assert_eq!(before.len(), names.len());
+    let second = world.start_named("second", RULES, HOUR);
+    world.sleep(3).await;
+    let owned = [&first, &second].map(|ruler| ruler.groups().remove(0).sites.unwrap().owned.len());
+    assert!(owned[0] + owned[1] == names.len() && !owned.contains(&0), "{owned:?}");
+    assert_eq!(active(&[&first, &second]), before);
+    for site in names {
+        assert_is_whole(&world, &first, site, 5).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_alert_keeps_its_start_when_its_site_becomes_known_and_gets_its_labels() {
+    let world = World::new();
+    let site = Site::start(&world, "east", Link::Pushing);
+    let ruler = world.start(RULES, HOUR);
+    world.sleep(5).await;
+    assert!(ruler.groups()[0].sites.is_none());
+    let active_at_ms = ruler.groups()[0].rules[2].alerts[0].active_at_ms;
+    assert!(active_at_ms < (START + 60) * 1000);
+    world.alertmanager.take();
+    site.set_link(Link::Up);
+    world.sleep(3).await;
+    assert_eq!(ruler.groups()[0].sites.as_ref().unwrap().owned, ["east"]);
+    assert_eq!(ruler.groups()[0].rules[2].alerts.iter().map(|it| it.active_at_ms).collect::<Vec<_>>(), [active_at_ms]);
+    assert_is_whole(&world, &ruler, "east", 5).await;
+    let sent = world.alertmanager.take();
+    assert_eq!(sent.last().unwrap()["labels"]["environment"], "of east");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_that_mixes_sites_says_so() {
+    let world = World::new();
+    start_sites(&world, ["east", "west"]);
+    let ruler = world.start("{record: all, expr: sum(up)}", HOUR);
+    world.sleep(2).await;
+    assert_eq!(world.at_ticks(&ruler, "all", 1).await, [Some(2.0)]);
+    let reason = ruler.groups().remove(0).undivided.unwrap().to_string();
+    assert_eq!(reason, "in rule all, sum(up) does not preserve the label cluster");
+}
