@@ -94,6 +94,7 @@ impl Shipper {
         loop {
             self.clock.sleep_about(self.rng.duration(CHECK_INTERVAL / 2, CHECK_INTERVAL)).await;
             if !replica.leads() {
+                schedule.note_follower();
                 continue;
             }
             match self.step(&replica, &mut schedule, &mut rewinds).await {
@@ -124,7 +125,10 @@ impl Shipper {
         }
         self.handle_future(replica, rewinds).await?;
         let (_, view) = replica.group.view().await;
-        if let Some(cut) = schedule.due(&view, self.clock.wall_ms(), self.clock.now()) {
+        let (wall_ms, now) = (self.clock.wall_ms(), self.clock.now());
+        if let Some(cut) =
+            schedule.due(&view, wall_ms, now).filter(|cut| !schedule.awaits_backlogs(cut, &view, wall_ms, now))
+        {
             propose(replica, Command::Cut(cut)).await?;
             schedule.note_cut(self.clock.now());
             self.metrics.cuts.inc();

@@ -15,6 +15,8 @@ const CUTS_PER_WINDOW: u32 = 4;
 const LARGE_BACKLOG_BYTES: usize = 128 << 20;
 /// How many past windows get cuts of their own. Older ones share the first cut.
 const SEPARATE_WINDOWS: i64 = 16;
+/// How long senders take to find a new leader.
+const FINDING_TIME: Duration = Duration::from_secs(3);
 
 /// What the leader of a shard remembers between two checks.
 #[derive(Debug, Default)]
@@ -23,12 +25,15 @@ pub(super) struct CutSchedule {
     last_cut: Option<Instant>,
     /// The last part of a window in which a search found nothing to cut.
     searched: Option<i64>,
+    /// The first check since this node leads.
+    first_check: Option<Instant>,
 }
 
 impl CutSchedule {
     /// The cut that is due, if any: at the end of the first window with open data, once its grace period is over. Samples of
     /// windows that were cut before are gathered for a part of a window, and then share one cut.
     pub(super) fn due(&mut self, view: &HeadView, wall_ms: i64, now: Instant) -> Option<Cut> {
+        self.first_check.get_or_insert(now);
         let limits = view.limits();
         let window_ms = limits.window_ms;
         let closed_ms = wall_ms - limits.tick_window_ms.max(limits.out_of_order_ms);
@@ -55,6 +60,18 @@ impl CutSchedule {
         let first = (after.div_euclid(window_ms) + 1) * window_ms;
         let mut ends = (0..).map(|number| first + number * window_ms).take_while(|end| *end < latest);
         Some(Cut { cut, end_ms: ends.find(|end| view.has_open_before(*end)).unwrap_or(latest) })
+    }
+
+    /// Whether a cut that an outage has delayed waits a moment longer. It drops the targets without newer samples, and a buffered
+    /// final record finds nothing to end after that.
+    pub(super) fn awaits_backlogs(&self, cut: &Cut, view: &HeadView, wall_ms: i64, now: Instant) -> bool {
+        let limits = view.limits();
+        let is_overdue = wall_ms.saturating_sub(cut.end_ms) > limits.window_ms + limits.tick_window_ms;
+        is_overdue && self.first_check.is_some_and(|first| now < first + FINDING_TIME)
+    }
+
+    pub(super) fn note_follower(&mut self) {
+        self.first_check = None;
     }
 
     pub(super) fn note_cut(&mut self, now: Instant) {
