@@ -230,15 +230,21 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn work_in_the_background_has_a_large_stack_and_its_panic_reaches_the_caller() {
+    async fn a_panic_in_the_background_reaches_the_caller() {
         let account = Account::default();
         for _ in 0..=*PROCESSORS {
             let failing = account.clone().run_in_background(Box::new(|| panic!("on purpose")));
             let panic = AssertUnwindSafe(failing).catch_unwind().await.unwrap_err();
             assert_eq!(panic.downcast_ref(), Some(&"on purpose"));
         }
+        assert_eq!(restore::<u8>(account.run_in_background(erase(|| 1u8)).await), 1);
+    }
+
+    /// It is the first work of its process. Later work gets normal priority if the machine is busy.
+    #[tokio::test]
+    async fn work_in_the_background_has_a_large_stack() {
         let deep = || (is_in_background(), black_box(&[black_box(1u8); 4 << 20])[7]);
-        assert_eq!(restore::<(bool, u8)>(account.run_in_background(erase(deep)).await), (true, 1));
+        assert_eq!(restore::<(bool, u8)>(Account::default().run_in_background(erase(deep)).await), (true, 1));
     }
 
     #[test]

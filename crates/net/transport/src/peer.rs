@@ -109,7 +109,9 @@ impl Certified {
         Self { expiry_s: Some(expiry_s), ..self }
     }
 
-    pub(crate) fn with_key_hash(self, key_hash: String) -> Self {
+    /// The same with the hash of its public key.
+    #[must_use]
+    pub fn with_key_hash(self, key_hash: String) -> Self {
         Self { key_hash, ..self }
     }
 

@@ -104,7 +104,8 @@ async fn processes_with_and_without_certificates_work_together_unless_tls_is_req
 
     for server in [&optional, &required] {
         let Some(Peer::Certified(certified)) = meet(server, &client).await else { panic!("it has a certificate") };
-        let unnamed = Certified::clone(&certified).named(String::new());
+        assert_eq!(certified.key_hash().len(), 64);
+        let unnamed = Certified::clone(&certified).named(String::new()).with_key_hash(String::new());
         assert_eq!(
             unnamed,
             Certified::from_uris(["ringwood:scraper?ring=east"].into_iter()).unwrap().expiring(YEAR_4000)
@@ -193,7 +194,7 @@ async fn a_ruler_is_known_by_its_own_uri_and_by_the_issued_ones() {
     for uris in ["ringwood:ruler", "urn:ringwood:ruler", &Certified::uris(&[Role::Ruler], "", &[]).join(" ")] {
         let ruler = with_tls(&net, authority.sign(uris), true);
         let Some(Peer::Certified(certified)) = meet(&node, &ruler).await else { panic!("{uris} is refused") };
-        assert_eq!(Certified::clone(&certified).named(String::new()), expected, "{uris}");
+        assert_eq!(Certified::clone(&certified).named(String::new()).with_key_hash(String::new()), expected, "{uris}");
     }
 }
 
