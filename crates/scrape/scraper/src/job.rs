@@ -29,6 +29,8 @@ pub struct Job {
     pub honor_timestamps: bool,
     /// Whether series with timestamps of their own get staleness markers when they disappear from the page.
     pub track_timestamps_staleness: bool,
+    /// Prometheus' `out_of_order_time_window`, for samples with timestamps of their own, in ms.
+    pub out_of_order_ms: i64,
     /// The scrape protocols, most preferred first.
     pub protocols: Vec<ScrapeProtocol>,
     /// The format of pages without a usable `Content-Type`.
@@ -113,6 +115,7 @@ impl Job {
             honor_labels: false,
             honor_timestamps: true,
             track_timestamps_staleness: false,
+            out_of_order_ms: 0,
             protocols: ScrapeProtocol::DEFAULT.to_vec(),
             fallback_protocol: None,
             enable_compression: true,

@@ -232,7 +232,12 @@ impl Pages {
         scratch: &mut Scratch,
     ) -> PageRows {
         let track_timestamps_staleness = job.track_timestamps_staleness;
-        let numbers = Numbers { track_timestamps_staleness, report: &report.values(), ..numbers };
+        let numbers = Numbers {
+            track_timestamps_staleness,
+            out_of_order_ms: job.out_of_order_ms,
+            report: &report.values(),
+            ..numbers
+        };
         let (parts, out_of_bounds) = self.layouts.rows(&numbers, stamp, scratch);
         counts.out_of_bounds += out_of_bounds;
         PageRows { parts, separate: Vec::new(), counts, result: Ok(()) }

@@ -4,6 +4,7 @@
 //! [`coverage`] has the rules from the feature level [`COVERED_TIMES`] on, and this file those of entries with lower levels.
 
 mod coverage;
+mod failures;
 
 use model::{TargetId, TenantId};
 use proto::entry::{Claim, Term};
@@ -41,6 +42,9 @@ pub(crate) struct Election {
     returned: Vec<Term>,
     /// The probes of the replicas, the most recently used one last.
     probes: Vec<head::Probe>,
+    /// The times at which failed scrapes are stored, ascending.
+    failures: Vec<Term>,
+    last_scrapes: Vec<head::LastScrapes>,
 }
 
 impl Head {
@@ -58,7 +62,7 @@ impl Head {
         }
         Some(self.with_tenant(tenant, |head, _| {
             if feature_level >= COVERED_TIMES {
-                return coverage::claim(&mut head.elections, target, claim);
+                return coverage::claim(&mut head.elections, target, claim, feature_level);
             }
             head.elections.entry(target).or_insert_with(|| Election::new(claim)).claim(claim, feature_level)
         }))
@@ -79,16 +83,19 @@ impl Election {
             interval_ms: DEFAULT_INTERVAL_MS,
             returned: Vec::new(),
             probes: Vec::new(),
+            failures: Vec::new(),
+            last_scrapes: Vec::new(),
         }
     }
 
     pub(crate) fn size_bytes(&self) -> usize {
-        ELECTION_BYTES + size_of_val(&self.past[..]) + self.probes.len() * PROBE_BYTES
+        let of_failures = size_of_val(&self.failures[..]) + size_of_val(&self.last_scrapes[..]);
+        ELECTION_BYTES + size_of_val(&self.past[..]) + self.probes.len() * PROBE_BYTES + of_failures
     }
 
-    /// The time of the newest sample of the elected replica, in ms.
+    /// The time of the newest sample that was stored, in ms.
     pub(crate) fn newest_ms(&self) -> i64 {
-        self.current.last_ms
+        self.failures.last().map_or(i64::MIN, |term| term.last_ms).max(self.current.last_ms)
     }
 
     fn claim(&mut self, claim: &Claim, feature_level: u32) -> Vec<Term> {
@@ -164,6 +171,8 @@ impl Election {
             interval_ms: self.interval_ms,
             returned: self.returned.clone(),
             probes: self.probes.clone(),
+            failures: self.failures.clone(),
+            last_scrapes: self.last_scrapes.clone(),
         }
     }
 
@@ -176,11 +185,13 @@ impl Election {
             interval_ms,
             returned,
             probes,
+            failures,
+            last_scrapes,
             ..
         } = saved;
         let target = record::decode_target(&target_id, "").map_err(|error| damaged(error.to_string()))?;
         let current = past.pop().ok_or_else(|| damaged("an election has no term"))?;
-        Ok((target, Self { past, current, probe, probe_times, interval_ms, returned, probes }))
+        Ok((target, Self { past, current, probe, probe_times, interval_ms, returned, probes, failures, last_scrapes }))
     }
 }
 

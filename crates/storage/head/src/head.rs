@@ -40,7 +40,7 @@ impl Default for HeadLimits {
 pub(crate) struct Rules {
     pub(crate) window_ms: i64,
     pub(crate) tick_window_ms: i64,
-    out_of_order_ms: i64,
+    pub(crate) out_of_order_ms: i64,
     /// The time of the oldest accepted sample. Older data are only in the bucket, so duplicates of them can't be detected.
     pub(crate) oldest_ms: i64,
     /// From this time on, rows and samples that are in order are accepted nevertheless. Queries read the head at all times, and

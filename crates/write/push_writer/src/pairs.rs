@@ -4,14 +4,32 @@
 
 use std::collections::BTreeMap;
 
-use model::Labels;
+use model::{Labels, Value};
 use proto::entry::record::Record as Body;
 use proto::entry::{Claim, RecordAnswer};
-use record::{COVERED_TIMES, PushedBatch, PushedRef};
+use record::{COVERED_TIMES, FAILED_SCRAPES, PushedBatch, PushedRef};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 /// How many timestamps a claim has for measuring the scrape interval.
 const PROBE_TIMES: usize = 3;
+/// The series besides `up` that Prometheus stores for each scrape, even a failed one.
+const REPORT_METRICS: [&str; 7] = [
+    "scrape_body_size_bytes",
+    "scrape_duration_seconds",
+    "scrape_sample_limit",
+    "scrape_samples_post_metric_relabeling",
+    "scrape_samples_scraped",
+    "scrape_series_added",
+    "scrape_timeout_seconds",
+];
+
+/// What the samples of a time show about their scrape. A later variant is stronger evidence.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Scrape {
+    Unknown,
+    Failed,
+    Succeeded,
+}
 
 /// The names of the labels by which series belong to an HA pair. A series needs both.
 #[derive(Clone, Copy, Debug)]
@@ -27,6 +45,7 @@ pub(crate) struct Paired<'a> {
     /// By the hashes of their target and their replica.
     paired: BTreeMap<(u128, u64), Vec<Member<'a>>>,
     others: Vec<PushedRef<'a>>,
+    feature_level: u32,
 }
 
 /// The series of a request that are stored.
@@ -61,12 +80,14 @@ impl<'a> Paired<'a> {
             let target = target_of(&labels, names.cluster, feature_level);
             paired.entry((target, xxh3_64(replica.as_bytes()))).or_default().push(Member { labels, sent });
         }
-        Some(Self { paired, others })
+        Some(Self { paired, others, feature_level })
     }
 
     /// A claim for each target and replica.
     pub(crate) fn claims(&self) -> Vec<Body> {
-        self.paired.iter().map(|((target, replica), series)| Body::Claim(claim(*target, *replica, series))).collect()
+        let claims =
+            self.paired.iter().map(|((target, replica), series)| claim(*target, *replica, series, self.feature_level));
+        claims.map(Body::Claim).collect()
     }
 
     /// The request without what replicas have sent while they were not elected, by the answers to the claims.
@@ -101,7 +122,7 @@ fn target_of(labels: &Labels, cluster: &str, feature_level: u32) -> u128 {
     }
 }
 
-fn claim(target: u128, replica: u64, series: &[Member<'_>]) -> Claim {
+fn claim(target: u128, replica: u64, series: &[Member<'_>], feature_level: u32) -> Claim {
     // `up` has the times of the scrapes. Other series may be results of rules, or have timestamps of their own.
     let rank = |one: &Member<'_>| u64::from(one.labels.metric() != "up") << 63 | one.labels.series_hash().0 >> 1;
     let probe = series.iter().min_by_key(|one| rank(one)).expect("a target has a series");
@@ -110,12 +131,34 @@ fn claim(target: u128, replica: u64, series: &[Member<'_>]) -> Claim {
     probe_times_ms.drain(..probe_times_ms.len().saturating_sub(PROBE_TIMES));
     let exemplar_times =
         || series.iter().flat_map(|one| one.sent.exemplars).map(|sent| sent.exemplar.timestamp.as_ms());
-    let mut times_ms: Vec<i64> = series.iter().flat_map(times).collect();
-    times_ms.sort_unstable();
-    times_ms.dedup();
-    let newest_ms = times_ms.last().copied().or_else(|| exemplar_times().max()).unwrap_or(i64::MIN);
-    let target_id = target.to_be_bytes().to_vec().into();
-    Claim { target_id, replica, newest_ms, probe: rank(probe), probe_times_ms, times_ms }
+    let mut scrapes: BTreeMap<i64, Scrape> = BTreeMap::new();
+    for one in series {
+        let metric = one.labels.metric();
+        for (time_ms, value) in one.sent.samples {
+            let shown = if feature_level >= FAILED_SCRAPES { scrape_of(metric, value) } else { Scrape::Succeeded };
+            let known = scrapes.entry(*time_ms).or_insert(shown);
+            *known = shown.max(*known);
+        }
+    }
+    let times_of = |kind| scrapes.iter().filter(|(_, scrape)| **scrape == kind).map(|(time_ms, _)| *time_ms).collect();
+    Claim {
+        target_id: target.to_be_bytes().to_vec().into(),
+        replica,
+        newest_ms: scrapes.keys().next_back().copied().or_else(|| exemplar_times().max()).unwrap_or(i64::MIN),
+        probe: rank(probe),
+        probe_times_ms,
+        times_ms: times_of(Scrape::Succeeded),
+        failed_times_ms: times_of(Scrape::Failed),
+        unknown_times_ms: times_of(Scrape::Unknown),
+    }
+}
+
+fn scrape_of(metric: &str, value: &Value) -> Scrape {
+    match value {
+        _ if value.is_stale() || REPORT_METRICS.contains(&metric) => Scrape::Unknown,
+        Value::Float(up) if metric == "up" && *up == 0.0 => Scrape::Failed,
+        _ => Scrape::Succeeded,
+    }
 }
 
 fn times(series: &Member<'_>) -> impl Iterator<Item = i64> {

@@ -72,6 +72,7 @@ pub fn decode_scrape<'a>(
         becomes_reference: scrape.becomes_reference,
         timed: crate::decode_times(scrape, feature_level)?,
         track_timestamps_staleness: scrape.track_timestamps_staleness,
+        out_of_order_ms: if feature_level >= crate::LATE_SCRAPED_SAMPLES { scrape.out_of_order_window_ms } else { 0 },
         histograms: histograms(scrape)?,
         starts: starts(scrape)?,
         exemplars: exemplars(&scrape.exemplars)?,

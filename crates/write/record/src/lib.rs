@@ -23,9 +23,9 @@ pub use proto::entry::DeltaRange;
 pub use pushed::{PushedBatch, PushedRef, PushedSeries};
 pub use routing::{METADATA_SLOT, decode_slots, encode_slots, key_slot, route};
 pub use row::{
-    BACKLOG_MS, BACKLOGS, CARRIED_REFERENCES, CONTINUED_SERIES, COVERED_TIMES, LONG_INTERVALS, LayoutChange,
-    LayoutDefinition, Outcome, PARTS_ARE_KEPT, POSTPONED, PROMPT_RETRIES, PUSH_OPTIONS, PushOptions,
-    REFUSED_ARE_ASKED_FOR, RESERVATIONS, REWINDS, RecordResult, Rejected, SUMMED_DELTAS, ScrapeKind, ScrapeRow,
-    SentExemplar, TIME_GROUPS, carried_reference, reference_hash, without_slots,
+    BACKLOG_MS, BACKLOGS, CARRIED_REFERENCES, CONTINUED_SERIES, COVERED_TIMES, FAILED_SCRAPES, LATE_SCRAPED_SAMPLES,
+    LONG_INTERVALS, LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, POSTPONED, PROMPT_RETRIES, PUSH_OPTIONS,
+    PushOptions, REFUSED_ARE_ASKED_FOR, RESERVATIONS, REWINDS, RecordResult, Rejected, SUMMED_DELTAS, ScrapeKind,
+    ScrapeRow, SentExemplar, TIME_GROUPS, carried_reference, reference_hash, without_slots,
 };
 pub use times::{decode_times, pack_times};

@@ -24,6 +24,10 @@ pub const CONTINUED_SERIES: u32 = 5;
 pub const LONG_INTERVALS: u32 = 5;
 /// From this feature level on, a sample of an HA pair is dropped only if the other replica has covered its time.
 pub const COVERED_TIMES: u32 = 6;
+/// From this feature level on, a failed scrape of one replica of an HA pair gives way to a successful one of the other.
+pub const FAILED_SCRAPES: u32 = 7;
+/// From this feature level on, a scrape has a window for late samples.
+pub const LATE_SCRAPED_SAMPLES: u32 = 7;
 /// From this feature level on, shards add up deltas.
 pub const SUMMED_DELTAS: u32 = 6;
 /// From this feature level on, shards take records of the kind [`ScrapeKind::Reservation`].
@@ -89,6 +93,8 @@ pub struct ScrapeRow<'a> {
     pub timed: Vec<(u32, i64)>,
     /// Whether series with their own timestamps get staleness markers when they are missing from a scrape.
     pub track_timestamps_staleness: bool,
+    /// How far samples with timestamps of their own may be out of order, in ms.
+    pub out_of_order_ms: i64,
     /// Slots that hold a histogram, ascending.
     pub histograms: Vec<(u32, Arc<Histogram>)>,
     /// The start timestamps by slot, in ms since the epoch, slots ascending; 0: unknown. A row with any of them, or with a

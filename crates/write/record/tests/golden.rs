@@ -81,6 +81,7 @@ fn golden(feature_level: u32, ring: &str) -> entry::Entry {
             probe: 2,
             probe_times_ms: vec![15_000, 30_000],
             times_ms: Vec::new(),
+            ..entry::Claim::default()
         };
         let families = layout.families.iter().map(|(name, metadata)| record::encode_family(name, metadata)).collect();
         records.extend([Body::Claim(claim), Body::Metadata(entry::Families { families })].map(record));

@@ -30,6 +30,8 @@ pub struct Numbers<'a> {
     pub timestamps: &'a [Option<Timestamp>],
     /// Whether series with timestamps of their own get staleness markers when they disappear.
     pub track_timestamps_staleness: bool,
+    /// How far their samples may be out of order, in ms.
+    pub out_of_order_ms: i64,
     /// The histograms. They must be valid, and together have at most [`chunk::histograms::MAX_CELLS`] cells.
     pub histograms: &'a [Option<Arc<Histogram>>],
     /// The start timestamps; `None`: as in the previous result.

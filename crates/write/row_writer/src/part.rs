@@ -62,6 +62,7 @@ impl Part {
         let mut out_of_bounds = 0;
         if !numbers.timestamps.is_empty() {
             extras.track_timestamps_staleness = numbers.track_timestamps_staleness;
+            extras.out_of_order_ms = numbers.out_of_order_ms;
             out_of_bounds = self.put_timestamps(numbers, stamp, &mut present, &mut extras);
         }
         self.put_histograms(numbers, present.as_deref(), &mut extras);

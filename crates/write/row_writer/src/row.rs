@@ -65,6 +65,7 @@ pub(crate) struct Extras {
     pub(crate) histograms: Vec<Arc<model::Histogram>>,
     pub(crate) exemplars: Vec<entry::Exemplar>,
     pub(crate) track_timestamps_staleness: bool,
+    pub(crate) out_of_order_ms: i64,
 }
 
 /// The bitmap of a row whose slots all have samples.

@@ -369,6 +369,7 @@ fn scrape_of_row(header: &Header, part: u32, parts: u32, row: &PartRow) -> entry
         timed_slots: extras.timed_slots.clone(),
         timed_offsets: extras.timed_offsets.clone(),
         track_timestamps_staleness: extras.track_timestamps_staleness,
+        out_of_order_window_ms: extras.out_of_order_ms,
         histogram_slots: extras.histogram_slots.clone(),
         histograms: histograms.into(),
         exemplars: extras.exemplars.clone(),

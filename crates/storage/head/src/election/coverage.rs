@@ -7,20 +7,34 @@ use imbl::OrdMap;
 use model::TargetId;
 use proto::entry::{Claim, Term};
 use proto::head::Probe;
+use record::FAILED_SCRAPES;
 
 use super::{Election, PROBE_TIMES, keep_last};
 
 /// How many terms are kept. The time of an older one is not covered, so that a backlog for it is stored, if need be twice.
-const TERMS: usize = 32;
+pub(super) const TERMS: usize = 32;
 /// For how many replicas the interval is measured. The names of replicas may change with each restart.
-const PROBES: usize = 4;
+pub(super) const PROBES: usize = 4;
 
 /// Gives the replica of a claim the times that no other one has covered. Returns its terms.
-pub(super) fn claim(elections: &mut OrdMap<TargetId, Election>, target: TargetId, claim: &Claim) -> Vec<Term> {
-    if let Some(first_ms) = claim.times_ms.first().copied().filter(|_| !elections.contains_key(&target)) {
+pub(super) fn claim(
+    elections: &mut OrdMap<TargetId, Election>,
+    target: TargetId,
+    claim: &Claim,
+    feature_level: u32,
+) -> Vec<Term> {
+    let has_others = !claim.failed_times_ms.is_empty() || !claim.unknown_times_ms.is_empty();
+    // An election needs a term. The earliest time covers nothing.
+    let first_ms = claim.times_ms.first().copied().or(has_others.then_some(i64::MIN));
+    if let Some(first_ms) = first_ms.filter(|_| !elections.contains_key(&target)) {
         elections.insert(target, Election::with(Term { replica: claim.replica, first_ms, last_ms: first_ms }));
     }
-    elections.get_mut(&target).map_or_else(Vec::new, |election| election.cover(claim))
+    let Some(election) = elections.get_mut(&target) else { return Vec::new() };
+    let mut terms = election.cover(claim);
+    if feature_level >= FAILED_SCRAPES {
+        terms.extend(election.judge_failures(claim));
+    }
+    terms
 }
 
 impl Election {
@@ -67,12 +81,17 @@ impl Election {
     }
 }
 
+/// How far a time is outside of a term, in ms.
+pub(super) fn distance(term: &Term, time_ms: i64) -> u64 {
+    time_ms.abs_diff(time_ms.max(term.first_ms).min(term.last_ms))
+}
+
 /// Adds a time to the terms of a replica, unless another one has covered it.
-fn add_time(terms: &mut Vec<Term>, replica: u64, time_ms: i64, interval_ms: u64) {
+pub(super) fn add_time(terms: &mut Vec<Term>, replica: u64, time_ms: i64, interval_ms: u64) {
     let at = terms.partition_point(|term| term.first_ms <= time_ms);
     let before = at.checked_sub(1).map(|before| terms[before]);
     let after = terms.get(at).copied();
-    let distance = |term: &Term| time_ms.abs_diff(time_ms.max(term.first_ms).min(term.last_ms));
+    let distance = |term: &Term| distance(term, time_ms);
     let covers = |term: &Term| distance(term) == 0 || term.replica != replica && distance(term) < interval_ms;
     if before.iter().chain(&after).any(covers) {
         return;
@@ -100,7 +119,9 @@ mod tests {
             let time = second * 1000;
             let sent =
                 Claim { replica: *replica, times_ms: vec![time], probe_times_ms: vec![time], ..Claim::default() };
-            claim(&mut elections, TargetId(1), &sent).iter().any(|term| (term.first_ms..=term.last_ms).contains(&time))
+            claim(&mut elections, TargetId(1), &sent, FAILED_SCRAPES)
+                .iter()
+                .any(|term| (term.first_ms..=term.last_ms).contains(&time))
         };
         scrapes.iter().copied().filter(is_stored).collect()
     }

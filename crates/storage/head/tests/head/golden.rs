@@ -59,6 +59,7 @@ fn scrape(head: &mut Head, target: u128, tick: i64, is_gone: bool) {
         becomes_reference: true,
         timed: vec![],
         track_timestamps_staleness: false,
+        out_of_order_ms: 0,
         histograms: vec![(
             last,
             Arc::new(Histogram { count: 3.0, zero_count: 3.0, sum: tick as f64, ..Histogram::default() }),

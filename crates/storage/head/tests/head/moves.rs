@@ -155,6 +155,7 @@ impl World {
             becomes_reference: false,
             timed,
             track_timestamps_staleness: true,
+            out_of_order_ms: 0,
             histograms: vec![],
             starts: vec![],
             exemplars: vec![],

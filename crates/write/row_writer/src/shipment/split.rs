@@ -28,9 +28,8 @@ pub(super) fn split(scrape: &Scrape, row: &PartRow, parts: u32) -> Vec<(u32, Par
     for sample in samples_of(scrape, row) {
         samples[(ring::part_of(&sample.labels, parts) / scrape.parts) as usize].push(sample);
     }
-    let tracks = scrape.track_timestamps_staleness;
     let numbered = (scrape.part..).step_by(scrape.parts as usize).zip(samples);
-    numbered.map(|(part, samples)| (part, row_of(samples, &families, tracks))).collect()
+    numbered.map(|(part, samples)| (part, row_of(samples, &families, scrape))).collect()
 }
 
 fn samples_of(scrape: &Scrape, row: &PartRow) -> Vec<Sample> {
@@ -58,7 +57,7 @@ fn samples_of(scrape: &Scrape, row: &PartRow) -> Vec<Sample> {
     samples.into_iter().enumerate().filter(|(slot, _)| is_present(*slot)).map(|(_, sample)| sample).collect()
 }
 
-fn row_of(samples: Vec<Sample>, families: &[(Box<str>, Metadata)], tracks: bool) -> PartRow {
+fn row_of(samples: Vec<Sample>, families: &[(Box<str>, Metadata)], whole: &Scrape) -> PartRow {
     let labels: Vec<&Labels> = samples.iter().map(|sample| &sample.labels).collect();
     let definition = Arc::new(Definition::new(&labels, families));
     // The float value of a histogram is ignored; zero is the cheapest to encode.
@@ -67,7 +66,11 @@ fn row_of(samples: Vec<Sample>, families: &[(Box<str>, Metadata)], tracks: bool)
     let mut row = Vec::new();
     chunk::row::encode(&values, None, None, &mut row);
 
-    let mut extras = Extras { track_timestamps_staleness: tracks, ..Extras::default() };
+    let mut extras = Extras {
+        track_timestamps_staleness: whole.track_timestamps_staleness,
+        out_of_order_ms: whole.out_of_order_window_ms,
+        ..Extras::default()
+    };
     let mut starts = Vec::new();
     for (slot, sample) in (0..).zip(samples) {
         if let Some(offset) = sample.offset {

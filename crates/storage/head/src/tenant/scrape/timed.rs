@@ -53,6 +53,7 @@ impl Scrape<'_, '_, '_> {
         let of_row = self.row.timestamp_ms.saturating_sub(self.rules.window_ms / 2);
         let mut rules = *self.rules;
         rules.oldest_backlog_ms = rules.oldest_backlog_ms.max(of_row);
+        rules.out_of_order_ms = rules.out_of_order_ms.max(self.row.out_of_order_ms);
         rules
     }
 

@@ -22,6 +22,7 @@ pub(crate) fn row_of(time_ms: i64, definition: LayoutDefinition, row: &[u8]) -> 
         becomes_reference: false,
         timed: Vec::new(),
         track_timestamps_staleness: false,
+        out_of_order_ms: 0,
         histograms: Vec::new(),
         starts: Vec::new(),
         exemplars: Vec::new(),

@@ -22,6 +22,7 @@ struct Shard {
     head: Head,
     feature_level: u32,
     tracks_staleness: bool,
+    out_of_order_ms: i64,
     shipped: Stored,
 }
 
@@ -31,6 +32,7 @@ impl Shard {
             head: Head::new(limits),
             feature_level,
             tracks_staleness,
+            out_of_order_ms: 0,
             shipped: Stored::new(),
         })
     }
@@ -44,6 +46,7 @@ impl Shard {
         let row = ScrapeRow {
             timed: (0..).zip(lines).filter_map(|(slot, line)| Some((slot, -line.2?))).collect(),
             track_timestamps_staleness: self.tracks_staleness,
+            out_of_order_ms: self.out_of_order_ms,
             feature_level: self.feature_level,
             ..row_of(time_ms, LayoutDefinition { series, ..LayoutDefinition::default() }, &row)
         };
@@ -133,6 +136,20 @@ fn series_whose_samples_were_dropped_get_their_markers_unless_their_target_stays
         assert_eq!(shard.head.view().series_count(), 10);
         shard.ship(300, 300);
         assert_eq!(shard.head.view().series_count(), 0);
+    }
+}
+
+#[test]
+fn late_samples_are_stored_within_the_window_of_their_scrape() {
+    for (out_of_order_ms, expected) in [(0, 2), (100_000, 3), (3_600_000, 4)] {
+        for shard in Shard::pair(HeadLimits::default(), false) {
+            let mut shard = Shard { out_of_order_ms, ..shard };
+            for (time_ms, age_ms) in (1_000_000..).step_by(1000).zip([60_000, 180_000, 120_000, 30_000]) {
+                shard.scrape(time_ms, &Vec::from_iter((0..10).map(|series| (series, 1.0, Some(age_ms)))));
+            }
+            let counts: Vec<usize> = shard.read(TimeRange::ALL).values().map(|samples| samples.len()).collect();
+            assert_eq!(counts, [expected; 10], "within {out_of_order_ms} ms");
+        }
     }
 }
 

@@ -1,0 +1,158 @@
+//! Stores a failed scrape of an HA pair only if the other replica does not reach the target either.
+//!
+//! Failed scrapes cover no time for successful ones. They have terms of their own, so that only one replica's are stored.
+
+use proto::entry::{Claim, Term};
+use proto::head::LastScrapes;
+
+use super::coverage::{PROBES, TERMS, add_time, distance};
+use super::{Election, keep_last};
+
+/// How much later than those of the other the samples of a working replica may arrive, in ms. Prometheus waits five seconds for a
+/// full request.
+const SENDING_MS: i64 = 10_000;
+
+impl Election {
+    /// Returns the times of a claim without a successful scrape that are stored.
+    pub(super) fn judge_failures(&mut self, claim: &Claim) -> Vec<Term> {
+        let replica = claim.replica;
+        let own = self.note_scrapes(claim);
+        // Prometheus spreads the samples of a scrape over several requests.
+        let is_failing_at = |time_ms: &i64| own.failed_ms == Some(*time_ms) || own.failed_ms > own.succeeded_ms;
+        let (also_failed, others): (Vec<i64>, Vec<i64>) =
+            claim.unknown_times_ms.iter().copied().partition(is_failing_at);
+        let mut stored: Vec<i64> = others.into_iter().filter(|time_ms| !self.is_covered(replica, *time_ms)).collect();
+        for time_ms in claim.failed_times_ms.iter().copied().chain(also_failed) {
+            if self.is_covered(replica, time_ms) || self.expects_success(replica, time_ms) {
+                continue;
+            }
+            add_time(&mut self.failures, replica, time_ms, self.interval_ms.unsigned_abs());
+            let is_own = self.failures.iter().any(|term| term.replica == replica && distance(term, time_ms) == 0);
+            stored.extend(is_own.then_some(time_ms));
+        }
+        keep_last(&mut self.failures, TERMS);
+        stored.into_iter().map(|time_ms| Term { replica, first_ms: time_ms, last_ms: time_ms }).collect()
+    }
+
+    fn note_scrapes(&mut self, claim: &Claim) -> LastScrapes {
+        let known = self.last_scrapes.iter().position(|last| last.replica == claim.replica);
+        let before = known.map(|at| self.last_scrapes.remove(at)).unwrap_or_default();
+        let last = LastScrapes {
+            replica: claim.replica,
+            succeeded_ms: before.succeeded_ms.max(claim.times_ms.last().copied()),
+            failed_ms: before.failed_ms.max(claim.failed_times_ms.last().copied()),
+        };
+        self.last_scrapes.push(last);
+        keep_last(&mut self.last_scrapes, PROBES);
+        last
+    }
+
+    /// Whether a successful scrape of another replica is stored less than an interval away.
+    fn is_covered(&self, replica: u64, time_ms: i64) -> bool {
+        self.terms().any(|term| term.replica != replica && distance(&term, time_ms) < self.interval_ms.unsigned_abs())
+    }
+
+    /// Whether another replica has reached the target shortly before a time. If it fails next, its own failure is stored.
+    fn expects_success(&self, replica: u64, time_ms: i64) -> bool {
+        let since_ms = time_ms.saturating_sub(self.interval_ms).saturating_sub(SENDING_MS);
+        let working =
+            self.last_scrapes.iter().filter(|last| last.replica != replica && last.succeeded_ms > last.failed_ms);
+        working.filter_map(|last| last.succeeded_ms).any(|succeeded_ms| (since_ms..=time_ms).contains(&succeeded_ms))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use imbl::OrdMap;
+    use model::TargetId;
+    use proptest::prelude::*;
+    use record::FAILED_SCRAPES;
+
+    use super::super::coverage::claim;
+    use super::*;
+
+    #[derive(Clone, Copy, Debug, PartialEq)]
+    enum Sent {
+        Success,
+        Failure,
+        Markers,
+    }
+    use Sent::*;
+
+    /// Which of these requests, each with its replica and its time in seconds, are stored.
+    fn stored(requests: &[(u64, i64, Sent)]) -> Vec<(u64, i64, Sent)> {
+        let mut elections = OrdMap::new();
+        let is_stored = |(replica, second, sent): &(u64, i64, Sent)| {
+            let times = |kinds: &[Sent]| Vec::from_iter(kinds.contains(sent).then_some(second * 1000));
+            let sent = Claim {
+                replica: *replica,
+                times_ms: times(&[Success]),
+                failed_times_ms: times(&[Failure]),
+                unknown_times_ms: times(&[Markers]),
+                probe_times_ms: times(&[Success, Failure]),
+                ..Claim::default()
+            };
+            claim(&mut elections, TargetId(1), &sent, FAILED_SCRAPES)
+                .iter()
+                .any(|term| distance(term, second * 1000) == 0)
+        };
+        requests.iter().copied().filter(is_stored).collect()
+    }
+
+    const BEGINNING: [(u64, i64, Sent); 4] = [(1, 0, Success), (2, 3, Success), (1, 10, Success), (2, 13, Success)];
+
+    fn stored_next(requests: &[(u64, i64, Sent)]) -> Vec<(u64, i64, Sent)> {
+        stored(&[&BEGINNING[..], requests].concat()).split_off(2)
+    }
+
+    #[test]
+    fn a_replica_that_can_not_reach_its_target_gives_way() {
+        let requests = [(1, 20, Failure), (1, 20, Markers), (2, 23, Success), (1, 30, Failure), (2, 33, Success)];
+        assert_eq!(stored_next(&requests), [(2, 23, Success), (2, 33, Success)]);
+    }
+
+    #[test]
+    fn a_target_that_is_down_is_stored_once_with_its_markers() {
+        let requests = [
+            (1, 20, Failure),
+            (1, 20, Markers),
+            (2, 23, Failure),
+            (2, 23, Markers),
+            (1, 30, Failure),
+            (2, 33, Failure),
+        ];
+        assert_eq!(stored_next(&requests), [(2, 23, Failure), (2, 23, Markers), (2, 33, Failure)]);
+        assert_eq!(stored(&[(1, 0, Failure), (2, 3, Failure), (1, 10, Failure)]), [(1, 0, Failure), (1, 10, Failure)]);
+    }
+
+    #[test]
+    fn failures_are_stored_once_the_other_replica_is_overdue() {
+        assert_eq!(stored_next(&[(1, 20, Failure), (1, 30, Failure), (1, 40, Failure)]), [(1, 40, Failure)]);
+    }
+
+    #[test]
+    fn a_series_that_ends_gets_the_marker_of_the_elected_replica() {
+        let requests = [(1, 20, Markers), (1, 20, Success), (2, 23, Markers), (2, 23, Success)];
+        assert_eq!(stored_next(&requests), [(1, 20, Markers), (1, 20, Success)]);
+    }
+
+    proptest! {
+        #[test]
+        fn no_successful_scrape_is_lost_to_a_failed_one(
+            scrapes in prop::collection::vec((any::<bool>(), any::<bool>()), 1..24),
+            delays in (0i64..100, 0i64..100),
+        ) {
+            let mut requests = Vec::new();
+            for (tick, (first, second)) in (2..).zip(scrapes) {
+                let sent = |has_succeeded| if has_succeeded { Success } else { Failure };
+                requests.extend([(1, tick * 10, sent(first)), (2, tick * 10 + 3, sent(second))]);
+            }
+            requests.sort_by_key(|(replica, second, _)| second + if *replica == 1 { delays.0 } else { delays.1 });
+            let mut kept = stored(&[&BEGINNING[..], &requests].concat());
+            kept.retain(|(_, _, sent)| *sent == Success);
+            for (_, second, _) in requests.iter().filter(|(_, _, sent)| *sent == Success) {
+                prop_assert!(kept.iter().any(|(_, at, _)| at.abs_diff(*second) < 10), "{} in {:?}", second, kept);
+            }
+        }
+    }
+}
