@@ -30,10 +30,8 @@ function files(address: string, sink: string) {
 
 const login = (user: number) => ({ __name__: "logins", app: "shop", user: String(user) });
 
-async function push(own: Tenant, team: Tenant): Promise<void> {
+async function push(team: Tenant): Promise<void> {
   const samples: [number, number][] = [[Date.now() / 1000, 1]];
-  const disk = ["avail", "size"].map((what) => ({ __name__: `node_filesystem_${what}_bytes`, mountpoint: "/var/lib/ringwood" }));
-  await own.write(disk.map((labels) => ({ labels, samples })));
   const tooMany = Array.from({ length: SERIES_LIMIT + 1 }, (_, user) => login(user));
   await assert.rejects(team.write(tooMany.map((labels) => ({ labels, samples }))), /max_global_series_per_user/);
 }
@@ -57,7 +55,7 @@ test("each query about Ringwood has data", async (context) => {
   });
   const filled = new Set<string>();
   await eventually(async () => {
-    await push(own, team);
+    await push(team);
     const empty = [];
     for (const { uid } of tagged("ringwood")) {
       const view = await open(uid);

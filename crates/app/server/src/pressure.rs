@@ -4,13 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ingester::{Ingester, Resource};
-use stdx::{ByteSize, Machine};
+use stdx::{ByteSize, Machine, event};
 use telemetry::{Counter, Gauge};
 
+use crate::flags::ServerFlags;
 use crate::process::Process;
 use crate::sizes::Sizes;
 
 const INTERVAL: Duration = Duration::from_millis(200);
+/// How often the limit of the control group is read. It can be resized while the process runs.
+const RESIZE_INTERVAL: Duration = Duration::from_secs(3);
 /// From this percentage of the memory on, caches are emptied, ...
 const CACHES_PERCENT: u64 = 75;
 /// ... queries get nothing beyond this one, ...
@@ -22,9 +25,11 @@ const LEAST_FOR_QUERIES: u64 = 32;
 
 /// Measures the process until it stops.
 pub(crate) fn watch(process: &Process, ingester: Option<Arc<Ingester>>) {
-    let sizes = process.sizes;
+    let mut sizes = process.sizes;
+    let flags = process.flags.clone();
     let gauge = |name, help| -> Gauge { process.registry.register(name, help, Gauge::default()) };
-    gauge("memory_limit_bytes", "Memory that the process may use.").set(sizes.memory.bytes().cast_signed());
+    let limit = gauge("memory_limit_bytes", "Memory that the process may use.");
+    limit.set(sizes.memory.bytes().cast_signed());
     let used = gauge("memory_used_bytes", "Resident memory of the process that the kernel can't drop.");
     let of_queries = gauge("memory_queries_bytes", "Memory that is charged to the queries of the process.");
     let help = "Requests for memory that were refused to a query, because the process had too little.";
@@ -33,7 +38,13 @@ pub(crate) fn watch(process: &Process, ingester: Option<Arc<Ingester>>) {
     let clock = process.clock.clone();
     process.tasks.spawn_until_stopped("memory-pressure", async move {
         let machine = Machine::default();
+        let mut resize_at = clock.now() + RESIZE_INTERVAL;
         loop {
+            if clock.now() >= resize_at {
+                resize_at = clock.now() + RESIZE_INTERVAL;
+                sizes = resized(sizes, &flags, ingester.as_deref());
+                limit.set(sizes.memory.bytes().cast_signed());
+            }
             // The file can't be opened while the process has no free file descriptor.
             let used_bytes = machine.anonymous_bytes().unwrap_or(used.get().cast_unsigned());
             used.set(used_bytes.cast_signed());
@@ -51,6 +62,20 @@ pub(crate) fn watch(process: &Process, ingester: Option<Arc<Ingester>>) {
             clock.sleep_about(if is_low { 5 * INTERVAL } else { INTERVAL }).await;
         }
     });
+}
+
+/// Follows a change of the memory. Caches and buffers keep their sizes.
+fn resized(sizes: Sizes, flags: &ServerFlags, ingester: Option<&Ingester>) -> Sizes {
+    let new = Sizes::of(flags);
+    // Without a free file descriptor, the limits can't be read.
+    if new.memory == sizes.memory || Machine::default().anonymous_bytes().is_none() {
+        return sizes;
+    }
+    tracing::info!(name: event::LIMIT, from = %sizes.memory.rounded(), to = %new.memory.rounded(), "the memory of the process was resized");
+    if let Some(ingester) = ingester.filter(|_| new.heads != sizes.heads) {
+        ingester.set_memory_limit(new.heads.bytes());
+    }
+    new
 }
 
 /// The size of the pool of queries, of which `charged_bytes` are in use.
@@ -82,7 +107,6 @@ mod tests {
     use clap::Parser;
 
     use super::*;
-    use crate::flags::ServerFlags;
 
     #[test]
     fn queries_get_what_the_rest_of_the_process_leaves() {

@@ -48,6 +48,8 @@ pub struct Nodes {
 #[derive(Default)]
 struct State {
     addresses: BTreeMap<NodeId, String>,
+    /// The addresses that nodes are known to have left.
+    outdated: BTreeMap<NodeId, String>,
     channels: HashMap<String, Channel>,
     /// The second connections over an uplink.
     bulk_channels: HashMap<String, Channel>,
@@ -56,6 +58,12 @@ struct State {
 }
 
 impl State {
+    fn set_address(&mut self, node: NodeId, address: &str) {
+        if let Some(old) = self.addresses.insert(node, address.to_owned()).filter(|old| old != address) {
+            self.disconnect(&old);
+        }
+    }
+
     fn disconnect(&mut self, address: &str) {
         self.channels.remove(address);
         self.bulk_channels.remove(address);
@@ -83,13 +91,22 @@ impl Nodes {
         self.net.uplink().map_or(Duration::ZERO, Uplink::delay)
     }
 
-    /// Sets the address of a node.
+    /// Sets the address of a node, unless the node was [found](Self::correct_address) to have left it.
     pub fn set_address(&self, node: NodeId, address: &str) {
         let mut state = self.state.lock();
-        let old = state.addresses.insert(node, address.to_owned());
-        if let Some(old) = old.filter(|old| old != address) {
-            state.disconnect(&old);
+        if state.outdated.get(&node).is_none_or(|outdated| outdated != address) {
+            state.outdated.remove(&node);
+            state.set_address(node, address);
         }
+    }
+
+    /// Sets the address at which a node has answered, while the cluster's state has another one. Returns whether it has changed.
+    pub fn correct_address(&self, node: NodeId, address: &str) -> bool {
+        let mut state = self.state.lock();
+        let Some(old) = state.addresses.get(&node).filter(|old| *old != address).cloned() else { return false };
+        state.outdated.entry(node).or_insert(old);
+        state.set_address(node, address);
+        true
     }
 
     /// Removes the address of a node.

@@ -13,6 +13,8 @@ use stdx::event;
 const SERIES_BYTES: u64 = 600;
 /// A node has opened its replicas after this many measurements, which take five minutes.
 pub(crate) const MEASUREMENTS_AT_START: u32 = 60;
+/// Refused series count as needed for this many measurements, which outlast the usual intervals of scrapes.
+const MEASUREMENTS_AFTER_REFUSAL: u32 = 24;
 
 /// Decides whether new series are admitted. Cheap to clone.
 ///
@@ -34,6 +36,8 @@ struct State {
     /// Whether series were refused since the last measurement, and whether that was logged.
     has_refused: bool,
     is_logged: bool,
+    /// What the last refused record would have taken, and for how many more measurements that counts.
+    refused: Option<(u64, u32)>,
     /// Why new series are refused although the heads are below their limit.
     refusals: BTreeMap<Resource, String>,
     /// The limit for a node that starts with larger heads, and for how many more measurements it counts as starting.
@@ -101,6 +105,18 @@ impl MemoryBudget {
         self.0.lock().limit_bytes
     }
 
+    pub(crate) fn set_limit(&self, limit_bytes: u64) {
+        self.0.lock().limit_bytes = limit_bytes;
+    }
+
+    /// The number that is compared with the limit. Refused series raise it to the limit at most.
+    pub(crate) fn charged_bytes(&self) -> u64 {
+        let state = self.0.lock();
+        let admitted_bytes = state.needed_bytes.saturating_add(state.reserved_bytes);
+        let refused_bytes = state.refused.map_or(0, |(bytes, _)| bytes);
+        admitted_bytes.saturating_add(refused_bytes).min(state.limit_bytes).max(admitted_bytes)
+    }
+
     /// Reserves memory for a record with up to `new_series` new series, or returns why its new series are refused.
     ///
     /// A record that defines no series reserves nothing; its new series, if any, are refused while the heads exceed the limit.
@@ -113,6 +129,7 @@ impl MemoryBudget {
         let State { limit_bytes: limit, needed_bytes: needed, reserved_bytes: reserved, .. } = *state;
         if needed.saturating_add(reserved).saturating_add(bytes) > limit {
             state.has_refused = true;
+            state.refused = Some((bytes, MEASUREMENTS_AFTER_REFUSAL));
             return Err(Refusal::Memory { needed, reserved, limit });
         }
         state.reserved_bytes += bytes;
@@ -154,6 +171,7 @@ impl MemoryBudget {
         let mut state = self.0.lock();
         state.needed_bytes = bytes.max(series * SERIES_BYTES);
         state.reserved_bytes -= found_bytes;
+        state.refused = state.refused.and_then(|(bytes, left)| Some((bytes, left.checked_sub(1)?)));
         if let Some((limit_bytes, left)) = state.at_start.take().filter(|(limit, _)| *limit > state.limit_bytes) {
             // Admissions stop at the limit, so only series from before the start can be this far above it.
             if series * SERIES_BYTES > state.limit_bytes + state.limit_bytes / 20 {
@@ -219,6 +237,19 @@ mod tests {
             budget.set_measured(0, series, Vec::new());
             assert_eq!(budget.admit(1).is_ok(), admits, "{series} series after {measurements_before}");
         }
+    }
+
+    #[test]
+    fn the_charge_is_at_the_limit_while_series_are_refused() {
+        let budget = MemoryBudget::new(100 * SERIES_BYTES);
+        budget.set_measured(SERIES_BYTES, 30, Vec::new());
+        assert_eq!(budget.charged_bytes(), 30 * SERIES_BYTES);
+        budget.admit(80).unwrap_err();
+        for _ in 0..=MEASUREMENTS_AFTER_REFUSAL {
+            assert_eq!(budget.charged_bytes(), budget.limit_bytes());
+            budget.set_measured(SERIES_BYTES, 30, Vec::new());
+        }
+        assert_eq!(budget.charged_bytes(), 30 * SERIES_BYTES);
     }
 
     #[test]

@@ -77,7 +77,7 @@ impl Heartbeats {
             let all = replicas.all();
             self.budget.set_shards(all.len(), all.iter().filter(|replica| replica.leads()).count());
             let mut reports = join_all(all.iter().map(|replica| replica.report())).await;
-            self.show(replicas, &reports, memory_bytes);
+            self.show(replicas, &reports);
             note_damage(&mut reports, replicas.damage().all());
             let meta_status = self.meta_group.status();
             if meta_status.voters.contains(&self.own) || meta_status.learners.contains(&self.own) {
@@ -149,7 +149,7 @@ impl Heartbeats {
         self.receiving.bytes_per_second().map_or(0, NonZeroU64::get)
     }
 
-    fn show(&self, replicas: &Replicas, reports: &[wire::ReplicaStatus], memory_bytes: u64) {
+    fn show(&self, replicas: &Replicas, reports: &[wire::ReplicaStatus]) {
         let metrics = replicas.metrics();
         metrics.shards.set(reports.len() as i64);
         metrics.leaderships.set(reports.iter().filter(|report| report.is_leader).count() as i64);
@@ -159,7 +159,7 @@ impl Heartbeats {
         let received = self.receiving.taken_bytes();
         metrics.received_bytes.inc_by(received.saturating_sub(metrics.received_bytes.get()));
         metrics.receiving_limit.set(i64::try_from(self.receives_bytes_per_second()).unwrap_or(i64::MAX));
-        metrics.memory_bytes.set(memory_bytes as i64);
+        metrics.memory_bytes.set(i64::try_from(self.budget.charged_bytes()).unwrap_or(i64::MAX));
         metrics.memory_limit_bytes.set(i64::try_from(self.budget.limit_bytes()).unwrap_or(i64::MAX));
         metrics.damaged_shards.set(replicas.damage().all().len() as i64);
         metrics.clock_offset_seconds.set(self.time.own_ahead_seconds());

@@ -94,7 +94,10 @@ impl Metrics {
                 "Maximum number of committed entries that a follower lacks, over the shards that this node leads.",
             ),
             series: gauge("ingester_series", "Series in memory in all shards."),
-            memory_bytes: gauge("ingester_head_memory_bytes", "Memory used by the heads in bytes."),
+            memory_bytes: gauge(
+                "ingester_head_memory_bytes",
+                "Memory that counts against the limit of the heads: at least 600 bytes for each series, and what refused series would take.",
+            ),
             memory_limit_bytes: gauge(
                 "ingester_head_memory_limit_bytes",
                 "Memory limit of the heads in bytes, above which new series are refused.",

@@ -47,7 +47,7 @@ use crate::owner::OwnerService;
 use crate::quotas::{QuotaService, Quotas, usage};
 use crate::replicas::{Replicas, ReplicasEnv};
 use crate::ring_metrics::RingMetrics;
-use crate::seeds::start_client;
+use crate::seeds::{find_moved_peers, start_client};
 use crate::select_service::SelectService;
 use crate::shard_steps::shard_steps;
 use crate::shared::keep_shared_state;
@@ -256,7 +256,11 @@ impl Ingester {
         env.tasks.spawn_until_stopped("meta-leader", async move { leader.run().await });
 
         service.relay(&client);
-        register(&config, &env, &client, &time, identity, bootstrap.incarnation).await?;
+        tokio::select! {
+            biased;
+            registered = register(&config, &env, &client, &time, identity, bootstrap.incarnation) => registered?,
+            () = find_moved_peers(&config, &env, identity.cluster_id) => {}
+        }
         let budget = MemoryBudget::new(config.memory_limit_bytes);
         budget.allow_at_start(config.former_memory_limit_bytes);
         let receiving = group_env.receiving.clone();
@@ -347,6 +351,11 @@ impl Ingester {
     /// Makes the shards that this node leads refuse new series for lack of a resource, with a message; `None` ends that.
     pub fn refuse_new_series(&self, resource: Resource, reason: Option<String>) {
         self.replicas.budget().set_refusal(resource, reason);
+    }
+
+    /// Changes the memory of the heads above which new series are refused.
+    pub fn set_memory_limit(&self, limit_bytes: u64) {
+        self.replicas.budget().set_limit(limit_bytes);
     }
 
     /// Waits for a fatal error of this node.

@@ -4,11 +4,21 @@ use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use cluster_state::{Client, ClientConfig, ClusterState, NodeState};
+use futures::future::join_all;
+use model::NodeId;
+use proto::meta::DiscoverRequest;
+use proto::meta::meta_client::MetaClient;
 use stdx::{CpuPool, Disk};
+use transport::deadline;
 
 use crate::node::{IngesterConfig, IngesterEnv};
+
+/// How long a node waits for meta before it looks for its peers, and between two searches.
+const SEARCH_PAUSE: Duration = Duration::from_secs(5);
+const ANSWER_LIMIT: Duration = Duration::from_secs(2);
 
 /// Starts to follow the cluster's state. `own_state` is that of this node's replica of meta, and empty if it never had one.
 pub(crate) fn start_client(config: &IngesterConfig, env: &IngesterEnv, own_state: &ClusterState) -> Client {
@@ -32,6 +42,26 @@ pub(crate) fn start_client(config: &IngesterConfig, env: &IngesterEnv, own_state
     let keeping = file.keep_current(client.clone(), configured, stored, env.saving.clone());
     env.tasks.spawn_until_stopped("meta-addresses", keeping);
     client
+}
+
+/// Asks the configured peers which nodes they are. Only a leader of meta can store a new address, and replicas that all have one
+/// can't elect it otherwise. Never returns.
+pub(crate) async fn find_moved_peers(config: &IngesterConfig, env: &IngesterEnv, cluster_id: u128) {
+    let ask = async |address: &String| {
+        let mut peer = MetaClient::new(env.nodes.client_at(address));
+        let reply = deadline(&env.clock, ANSWER_LIMIT, peer.discover(DiscoverRequest {})).await.ok()?;
+        let identity = reply.identity.filter(|identity| identity.cluster_id[..] == cluster_id.to_be_bytes())?;
+        Some((NodeId(identity.node_id), reply.address))
+    };
+    loop {
+        env.clock.sleep(SEARCH_PAUSE).await;
+        let asking: Vec<_> = config.peers.iter().chain([&config.address]).map(&ask).collect();
+        for (node, address) in join_all(asking).await.into_iter().flatten() {
+            if env.nodes.correct_address(node, &address) {
+                tracing::info!(%node, address, "an ingester has another address than meta has stored");
+            }
+        }
+    }
 }
 
 /// The file with the addresses of those replicas of meta that are not configured, one on each line.

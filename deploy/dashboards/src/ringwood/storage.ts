@@ -1,9 +1,7 @@
 import type { Definition } from "../dashboard.ts";
 import { CRITICAL, graph, NEARLY_FULL, row, stat, WARNING } from "../panels.ts";
-import { events, lastHour, max, quantile, ratio, selector, sum, sumRate } from "../promql.ts";
+import { events, lastHour, max, quantile, ratio, sum, sumRate } from "../promql.ts";
 import { job, own } from "./job.ts";
-
-const disk = selector('mountpoint=~".*ringwood.*"');
 
 export const storage: Definition = {
   name: "storage",
@@ -45,8 +43,8 @@ export const storage: Definition = {
     graph("Series in memory", "short", { "{{instance}}": own("ingester_series") }),
     graph("Snapshots", "cps", { "{{instance}}": sumRate(own("ingester_snapshots_total"), "instance") }),
     graph("Free disk space", "percentunit", {
-      "{{instance}} {{mountpoint}}": ratio(disk("node_filesystem_avail_bytes"), disk("node_filesystem_size_bytes")),
-    }).description("From node_exporter, for mount points with ringwood in their name."),
+      "{{instance}}": ratio(own("ingester_filesystem_free_bytes"), own("ingester_filesystem_size_bytes")),
+    }),
     row("Compaction"),
     graph("Blocks that are not merged", "short", {
       "not merged": max(own("compaction_unmerged_blocks")),
