@@ -70,7 +70,8 @@ pub(crate) async fn run(question: ToolCommand) -> Result<ExitCode> {
     let is_empty = |list: &Json| list.as_array().is_some_and(Vec::is_empty);
     if is_empty(&data) || is_empty(&data["result"]) {
         // The hint is optional, so a failure of its request is no failure of the command.
-        if ask(&server, "/api/v1/labels", &[("limit", "1")]).await.is_ok_and(|names| is_empty(&names)) {
+        let names = server.client()?.post("/api/v1/labels", &[("limit", "1")]).await;
+        if names.is_ok_and(|answer| is_empty(&answer["data"])) {
             eprintln!("note: this tenant has no series at all; --tenant chooses another one");
         }
     }

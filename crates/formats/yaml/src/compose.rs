@@ -21,6 +21,9 @@ pub struct SyntaxError {
     pub message: String,
 }
 
+/// Text that is copied from a web page often has it in place of a space.
+pub(crate) const NO_BREAK_SPACE: char = '\u{a0}';
+
 /// The maximum nesting of values. Real files stay below 20; the limit prevents a stack overflow.
 const MAX_DEPTH: usize = 100;
 
@@ -42,7 +45,7 @@ const MAX_REPEATED_BYTES: usize = 64 << 20;
 /// # Errors
 /// The first mistake in the syntax. Further documents are not parsed.
 pub fn parse(text: &str) -> Result<Option<Arc<Node>>, SyntaxError> {
-    parse_documents(text, false)
+    parse_documents(text, false).map_err(|error| error.with_cause_in(text))
 }
 
 /// Like [`parse`], for a format that need not ignore further documents as Prometheus does.
@@ -50,7 +53,19 @@ pub fn parse(text: &str) -> Result<Option<Arc<Node>>, SyntaxError> {
 /// # Errors
 /// Also if a further document has content.
 pub fn parse_single(text: &str) -> Result<Option<Arc<Node>>, SyntaxError> {
-    parse_documents(text, true)
+    parse_documents(text, true).map_err(|error| error.with_cause_in(text))
+}
+
+impl SyntaxError {
+    /// Names a no-break space near the mistake, which looks like a space in an editor.
+    fn with_cause_in(mut self, text: &str) -> Self {
+        let mut near = (1usize..).zip(text.lines()).filter(|(number, _)| number.abs_diff(self.line) <= 1);
+        if let Some((number, _)) = near.find(|(_, line)| line.contains(NO_BREAK_SPACE)) {
+            self.message +=
+                &format!(" (line {number} has a no-break space, U+00A0, which YAML does not take for a space)");
+        }
+        self
+    }
 }
 
 fn parse_documents(text: &str, is_single: bool) -> Result<Option<Arc<Node>>, SyntaxError> {

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use crate::SyntaxError;
+use crate::compose::NO_BREAK_SPACE;
 
 /// One thing that is wrong.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,7 +42,11 @@ impl fmt::Display for Mistake {
         if self.kind == MistakeKind::Value && !self.path.is_empty() {
             write!(f, "{}: ", self.path)?;
         }
-        f.write_str(&self.message)
+        f.write_str(&self.message)?;
+        if matches!(self.kind, MistakeKind::UnknownKey | MistakeKind::Shape) && self.message.contains(NO_BREAK_SPACE) {
+            f.write_str(" (it has a no-break space, U+00A0, which YAML does not take for a space)")?;
+        }
+        Ok(())
     }
 }
 
