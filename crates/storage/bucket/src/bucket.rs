@@ -321,7 +321,7 @@ impl Bucket {
             metrics.failed(operation, error.kind());
             let may_pass = match error.is_refused_certificate() {
                 true => clock.now() + pause < *refused_since.get_or_insert(started) + CERTIFICATE_LIMIT,
-                false => error.is_retryable(),
+                false => error.is_retryable() && !error.is_full(),
             };
             if !may_pass || clock.now() + pause >= too_late {
                 return Err(error);

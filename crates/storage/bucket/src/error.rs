@@ -123,6 +123,11 @@ impl BucketError {
         matches!(&*self.cause, Failure::Store(error) if http_client::is_tls_refusal(error))
     }
 
+    /// Whether the store has no room, which seconds of retries do not change.
+    pub(crate) fn is_full(&self) -> bool {
+        matches!(&*self.cause, Failure::Store(error) if response::is_full(error))
+    }
+
     /// The key of the object or directory.
     pub fn key(&self) -> &str {
         &self.key

@@ -63,6 +63,11 @@ pub(crate) fn is_refusal(error: &Error) -> bool {
     }
 }
 
+/// Whether the store has no room.
+pub(crate) fn is_full(error: &Error) -> bool {
+    status_and_body(&error.to_string()).is_some_and(|(status, _)| status.starts_with("507"))
+}
+
 /// Whether there was no response: the store may have applied the request, or may still be doing so.
 pub(crate) fn is_lost(error: &Error) -> bool {
     causes(error).any(|cause| cause.is::<HttpError>())

@@ -1,13 +1,14 @@
 //! Deletes the blocks, runs and manifests that compaction or retention has taken out of the catalog.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bucket::{BlockKeys, Bucket, Listed, delete_block};
 use cluster_state::{ClusterState, ManifestRef};
 use futures::future::try_join_all;
 use model::{BlockId, TenantId, TimeRange};
-use runs::{Manifests, Removal, RemovedRecords, RunKeys, RunsError, copies_of};
+use runs::{Manifests, Removal, RemovedRecord, RemovedRecords, RunKeys, RunsError, copies_of};
 
 use crate::retention::REQUESTS;
 use crate::sweep::is_abandoned;
@@ -63,6 +64,21 @@ impl Removals {
         for (at_ms, _) in self.all.values_mut().filter(|(at_ms, _)| *at_ms > latest_ms) {
             *at_ms = now_ms;
         }
+    }
+
+    /// Deletes the files of records that were deleted without a removal, as far as nothing else needs them.
+    pub(crate) async fn delete_files_of(
+        &mut self,
+        records: &[Arc<RemovedRecord>],
+        manifests: &Manifests,
+        state: &ClusterState,
+    ) -> Result<u64, RunsError> {
+        self.update(manifests.bucket(), state).await?;
+        // No other removal is due at that time: those may need a saved catalog.
+        self.all.extend(records.iter().map(|record| (record.key.clone(), (i64::MIN, record.removed.removal()))));
+        let listed = state.blocks.values().filter_map(|block| BlockKeys::pack_of(&block.key));
+        let needed_packs = listed.chain(self.packs_after(i64::MIN)).collect();
+        self.delete_due(manifests, state, i64::MIN, &needed_packs).await
     }
 
     /// The keys of the files that can be brought back.

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bucket::{Bucket, BucketError};
+use bucket::{Bucket, BucketError, Operation};
 use cluster_state::{ClusterState, Configured, FOREVER_MS, Lifecycle, LifecycleChange, Limits, Policies};
 use runs::{Editor, Filter, LeaderCatalog, RunsError, SavedCatalog};
 use series::QueryError;
@@ -64,6 +64,12 @@ pub enum RetentionError {
     /// Runs could not be read or changed.
     #[error(transparent)]
     Runs(#[from] RunsError),
+}
+
+impl RetentionError {
+    fn is_failed_write(&self) -> bool {
+        matches!(self, Self::Bucket(error) | Self::Runs(RunsError::Bucket(error)) if error.operation() == Operation::Create)
+    }
 }
 
 impl Classified for RetentionError {
@@ -241,6 +247,14 @@ impl Retention {
     /// # Errors
     /// If a request fails. The next call continues.
     pub async fn check(&mut self, state: &ClusterState, now_ms: i64) -> Result<(), RetentionError> {
+        let outcome = self.take_steps(state, now_ms).await;
+        if outcome.as_ref().is_err_and(RetentionError::is_failed_write) {
+            self.make_room(state, now_ms).await?;
+        }
+        outcome
+    }
+
+    async fn take_steps(&mut self, state: &ClusterState, now_ms: i64) -> Result<(), RetentionError> {
         let Some(inputs) = self.inputs(state) else { return Ok(()) };
         let now = self.clock.now();
         let wanted = inputs.configured.clone();

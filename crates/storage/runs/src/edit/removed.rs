@@ -114,8 +114,16 @@ impl Editor {
         let bucket = self.manifests.bucket();
         let key = RunKeys(cluster_id).removal(at_ms, BlockId::new(at_ms, self.rng.u128()));
         bucket.create(&key, record.removed.removal().encode()).await?;
+        self.delete_record(record).await
+    }
+
+    /// Deletes a record. Its files stay, and nothing names them any more.
+    ///
+    /// # Errors
+    /// If a request fails.
+    pub async fn delete_record(&self, record: &RemovedRecord) -> Result<(), RunsError> {
         for key in document::copies_of(&record.key) {
-            bucket.delete(&key).await?;
+            self.manifests.bucket().delete(&key).await?;
         }
         Ok(())
     }

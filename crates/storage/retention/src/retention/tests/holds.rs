@@ -264,3 +264,28 @@ async fn an_upgrade_keeps_the_aggregates_that_the_limit_has_kept() {
         assert_eq!((stored.raw_ms, stored.hourly_ms), (2 * DAY_MS, Some(hourly_days * DAY_MS)));
     }
 }
+
+/// A store without room.
+struct Full;
+
+impl bucket::Faults for Full {
+    fn next(&self, operation: Operation, _: &str) -> bucket::Fault {
+        if operation == Operation::Create { bucket::Fault::Refused } else { bucket::Fault::None }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn removed_data_whose_undo_is_over_leave_a_store_that_takes_no_objects() {
+    let mut fixture = Fixture::with_removed().await;
+    let full = fixture.bucket.with_faults(Arc::new(Full));
+    let editor = Editor::new(Manifests::new(full), Rng::from_seed(2));
+    let settings = fixture.retention.settings.clone();
+    fixture.retention = Retention::new(fixture.catalog.clone(), editor, settings, Clock::system(), &Registry::new());
+    let state = fixture.catalog.0.lock().clone();
+    let files = async |bucket: &Bucket| bucket::list_blocks(bucket).await.unwrap().len();
+    for (hour, expected) in [(8, 4), (100, 2)] {
+        crate::confirm_time(&fixture.bucket, CLUSTER, hour * HOUR_MS).await.unwrap();
+        fixture.retention.check(&state, hour * HOUR_MS).await.unwrap_err();
+        assert_eq!(files(&fixture.bucket).await, expected, "after {hour} hours");
+    }
+}
