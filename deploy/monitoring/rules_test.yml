@@ -211,7 +211,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: q}
             exp_annotations:
-              summary: "q cannot read some shards from any replica: queries fail."
+              summary: "q cannot read some shards or the bucket: queries fail."
               runbook: docs/runbooks/RingwoodReadsFailing.md
               runbook_url: "/docs/runbooks/RingwoodReadsFailing.md"
       - eval_time: 20m
@@ -225,17 +225,17 @@ tests:
   - name: a disk that will be full tomorrow
     interval: 2m
     input_series:
-      - series: node_filesystem_avail_bytes{instance="n", mountpoint="/var/lib/ringwood"}
+      - series: ringwood_ingester_filesystem_free_bytes{job="ringwood", instance="n"}
         values: 2000-4x400
-      - series: node_filesystem_size_bytes{instance="n", mountpoint="/var/lib/ringwood"}
+      - series: ringwood_ingester_filesystem_size_bytes{job="ringwood", instance="n"}
         values: 10000x400
     alert_rule_test:
       - eval_time: 10h
         alertname: RingwoodDiskFilling
         exp_alerts:
-          - exp_labels: {severity: warning, instance: n, mountpoint: /var/lib/ringwood}
+          - exp_labels: {severity: warning, job: ringwood, instance: n}
             exp_annotations:
-              summary: "The disk at /var/lib/ringwood of n is filling up."
+              summary: "The disk of n is filling up."
               runbook: docs/runbooks/RingwoodDiskFilling.md
               runbook_url: "/docs/runbooks/RingwoodDiskFilling.md"
   - name: an ingester near its disk limit

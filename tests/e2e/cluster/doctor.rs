@@ -80,6 +80,23 @@ fn an_ingester_that_can_not_start_is_named_with_its_error() {
 }
 
 #[test]
+fn stopped_scrapers_are_missed_until_their_role_is_removed() {
+    let fleet = Fleet::start(2);
+    let mut cluster = Cluster::start(&fleet, Options::default());
+    wait_for_report(&cluster, "the doctor has seen the work", 0, |report| {
+        let seen = report["seen"].to_string();
+        ["rings that scrape", "store samples", "read recent samples"].iter().all(|work| seen.contains(work))
+    });
+    // The leader saves the roles every two seconds, after the next reports.
+    cluster.wait_for_more_scrapes(20 * fleet.targets);
+    cluster.end("scraper-1");
+    cluster.end("scraper-2");
+    first_problem(&cluster, &["No scraper runs any more"]);
+    cluster.order(&["remove-role", "scraper"]);
+    wait_for_report(&cluster, "the doctor expects no scraper", 0, |_| true);
+}
+
+#[test]
 fn changes_and_a_failed_backup_are_events() {
     let fleet = Fleet::start(1);
     let cluster = Cluster::start(&fleet, Options::default());

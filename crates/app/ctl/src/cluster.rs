@@ -13,6 +13,8 @@ use ownership::Guard;
 use peers::{ApiClient, PeerError};
 use proto::meta::ReplicaStatus;
 use querier::{CacheLimits, Querier, QuerierEnv};
+use shared_state::SharedState;
+use stdx::CpuPool;
 use stdx::{Classified, Clock, ErrorClass, Rng, Tasks};
 use telemetry::Registry;
 use transport::{Net, Nodes, RequestIdentity, RpcError, Socket, TcpNet};
@@ -122,6 +124,12 @@ impl Cluster {
     /// The same bucket, in which nothing is written or deleted unless the cluster owns its data there.
     pub fn guarded(&self, bucket: &Bucket) -> Bucket {
         self.guard(bucket).into_bucket()
+    }
+
+    /// The shared state. Below feature level 5, that is in `bucket`.
+    pub(crate) fn shared_state(&self, bucket: &Bucket) -> SharedState {
+        SharedState::new(Arc::new(self.client.clone()), bucket, CpuPool::inline(), self.clock.clone())
+            .with_limit(ORDER_LIMIT)
     }
 
     pub(crate) fn guard(&self, bucket: &Bucket) -> Guard {

@@ -117,6 +117,12 @@ pub(crate) enum CtlCommand {
         #[arg(value_parser = ring)]
         ring: model::RingName,
     },
+    /// Tell the doctor that a role was stopped for good. It is expected again once it has work.
+    RemoveRole {
+        /// The role.
+        #[arg(value_parser = ["querier", "ruler", "scraper"])]
+        role: String,
+    },
     /// Check a data directory or a bucket for damage, without changing anything.
     Verify {
         /// The --storage.path of a stopped ingester, or the URL of a bucket. With --cluster.peers or --url, a bucket is

@@ -1,10 +1,14 @@
 //! Makes a copy or an outdated state of a cluster the owner of its data in the bucket.
 
+use std::collections::BTreeMap;
+
 use anyhow::{Context, Result, bail};
 use bucket::Bucket;
+use bytes::Bytes;
 use cluster_state::{PROTECTED_HISTORY, how_to_raise};
 use ownership::{NotOwner, Ownership, OwnershipError, Records, WATCH_LIMIT, is_running};
 use proto::ownership::{Claim, Incarnation};
+use shared_state::{Key, SettingsFolder};
 use stdx::Rng;
 
 use crate::cluster::{Cluster, failed};
@@ -16,6 +20,7 @@ pub(crate) struct HandOver {
     bucket: Bucket,
     cluster_id: u128,
     claim: Claim,
+    reason: NotOwner,
     /// The records before the watch.
     records: Records,
     incarnation: Incarnation,
@@ -61,13 +66,23 @@ impl HandOver {
             );
         }
         let incarnation = records.superseding(&claim, &Rng::from_entropy());
-        Ok(Some(Self { bucket: bucket.clone(), cluster_id: state.cluster_id, claim, records, incarnation }))
+        Ok(Some(Self { bucket: bucket.clone(), cluster_id: state.cluster_id, claim, reason, records, incarnation }))
     }
 
     /// The last sequence number that this state has in common with the former owner, if it ever was the owner. Its own number may
     /// be higher, because policies and deletions can be changed while it only reads.
     pub(crate) fn shared_sequence(&self) -> Option<u64> {
         self.claim.current.map(|_| self.claim.sequence)
+    }
+
+    /// The changes of the settings that the former owner has saved after this state was its own; `None` deletes a value.
+    pub(crate) async fn later_settings(&self, cluster: &Cluster) -> Result<BTreeMap<Key, Option<Bytes>>> {
+        if self.reason != NotOwner::Outdated {
+            return Ok(BTreeMap::new());
+        }
+        let saved = SettingsFolder::Of(self.cluster_id).read(&self.bucket).await.context("read the saved settings")?;
+        let changes = cluster.shared_state(&self.bucket).changes_to_later(&saved, self.claim.settings_version).await;
+        changes.context("compare the settings with the saved ones")
     }
 
     /// Takes the ownership from the former owner. No state has it until [`Self::complete`].

@@ -4,12 +4,13 @@ mod checks;
 mod failed_start;
 mod identity;
 mod panics;
+mod probe;
 mod readings;
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use cluster_state::{Client, PROTECTED_HISTORY};
+use cluster_state::PROTECTED_HISTORY;
 use cluster_status::add_events;
 use model::NodeId;
 use ownership::Reporter;
@@ -24,6 +25,7 @@ pub(crate) use self::panics::record_panics;
 use crate::agreement;
 use crate::process::Process;
 use crate::reload::Settings;
+use crate::services::Services;
 
 const EVENT_INTERVAL: Duration = Duration::from_secs(1);
 const EVENT_LIMIT: Duration = Duration::from_secs(5);
@@ -47,7 +49,7 @@ impl Health {
     /// `None` for a scraper behind a gateway, which has a configuration of its own and reports with its lease.
     pub(crate) fn start(
         process: &Process,
-        client: &Client,
+        services: &Services,
         node: Option<NodeId>,
         settings: Arc<Settings>,
     ) -> Option<Arc<Self>> {
@@ -56,7 +58,9 @@ impl Health {
             return None;
         }
         let identity = identity(process, node);
-        let examiner = Mutex::new(Examiner::new(process, &settings));
+        let client = &services.client;
+        let reads = services.querier.as_ref().map(|querier| probe::start(process, client, querier)).unwrap_or_default();
+        let examiner = Mutex::new(Examiner::new(process, &settings, reads));
         let end = Arc::new(OnceLock::new());
         let ending = end.clone();
         let examine = move || wire::Process {

@@ -82,7 +82,7 @@ impl Roles {
         let reloaded = ReloadedRoles { scraper: scraper.clone(), ruler: ruler.clone(), remote };
         let settings = Arc::new(Settings::load(process, security.as_ref(), reloaded)?);
         let node = ingester.as_ref().map(|role| role.ingester.identity().node);
-        let health = Health::start(process, &services.client, node, settings.clone());
+        let health = Health::start(process, &services, node, settings.clone());
         monitors::follow(process, &settings)?;
         rule_objects::follow(process, &settings)?;
         if let Some(role) = &ruler {

@@ -13,6 +13,7 @@ use kubernetes::{Kubernetes, ServiceAccount};
 use promql::ParseOptions;
 use push_writer::Writer;
 use querier::{CacheLimits, Querier, QuerierEnv};
+use series::MemoryPool;
 use stdx::CpuPool;
 use tenant_settings::Tenants;
 use transport::Role;
@@ -110,6 +111,18 @@ pub(crate) fn connect(process: &Process, catalog: bool) -> Result<Client> {
     Ok(Client::start(config, &process.tasks))
 }
 
+/// Cached results are identified by versions of the cluster's state, which a restored state uses again.
+async fn clear_caches_when_replaced(client: Client, pool: MemoryPool) {
+    let mut states = client.watch();
+    loop {
+        let known = states.borrow().generation;
+        if states.wait_for(|state| state.generation != known).await.is_err() {
+            return;
+        }
+        pool.clear_caches().await;
+    }
+}
+
 fn querier(process: &Process, client: &Client, ingester: Option<&Ingester>) -> Result<Querier> {
     let page_bytes = process.sizes.page_cache.bytes();
     let mut bucket = process.bucket.clone();
@@ -141,6 +154,10 @@ fn querier(process: &Process, client: &Client, ingester: Option<&Ingester>) -> R
         registry: process.registry.clone(),
     });
     querier.give_way_to(&process.query_memory);
+    process.tasks.spawn_until_stopped(
+        "replaced-state",
+        clear_caches_when_replaced(client.clone(), process.query_memory.clone()),
+    );
     Ok(querier.in_zone(&process.flags.cluster.zone))
 }
 

@@ -24,8 +24,10 @@ pub(crate) const CHECKS: &[Advice] = &[
     ),
     advice(Check::ConnectionRefused, "RingwoodDown", "ringwood ctl doctor --cluster.peers=INGESTERS"),
     advice(Check::ProcessFailed, "RingwoodDown", "ringwood ctl events --kind=node"),
+    advice(Check::ZoneDown, "RingwoodDown", "ringwood ctl nodes"),
     advice(Check::NodeDown, "RingwoodDown", "ringwood ctl events --kind=node"),
     advice(Check::ProcessDown, "RingwoodDown", "ringwood ctl events --kind=node"),
+    advice(Check::RoleMissing, "RingwoodDown", "start it, or ringwood ctl remove-role ROLE"),
     advice(Check::ClockSkew, "RingwoodClockSkew", "timedatectl status"),
     advice(Check::DiskFilling, "RingwoodDiskFilling", "df -h"),
     advice(Check::MemoryShort, "RingwoodMemoryShort", "ringwood tool query ringwood_memory_used_bytes"),
@@ -38,6 +40,7 @@ pub(crate) const CHECKS: &[Advice] = &[
     advice(Check::ReplicaDamaged, "RingwoodReplicaDamaged", "ringwood ctl shards"),
     advice(Check::Panicked, "RingwoodDown", "ringwood ctl doctor --bundle=bundle.tar.gz"),
     advice(Check::ShardWithoutLeader, "RingwoodShardWithoutLeader", "ringwood ctl shards"),
+    advice(Check::ReadsFailing, "RingwoodReadsFailing", "ringwood ctl status"),
     advice(Check::FollowerLagging, "RingwoodFollowerLagging", "ringwood ctl shards"),
     advice(Check::ShippingStuck, "RingwoodShippingStuck", "ringwood ctl shards"),
     advice(Check::ConfigReloadFailed, "RingwoodConfigReloadFailed", "ringwood ctl events --kind=reload"),
@@ -46,7 +49,9 @@ pub(crate) const CHECKS: &[Advice] = &[
     advice(Check::RingSilent, "RingwoodRingSilent", "ringwood ctl clusters list"),
     advice(Check::RingFallsBehind, "RingwoodRingFallsBehind", "ringwood ctl clusters list"),
     advice(Check::TenantLimitReached, "RingwoodTenantLimitReached", "ringwood ctl tenant show"),
+    advice(Check::SeriesRefused, "RingwoodSeriesRefused", "ringwood ctl events --kind=limit"),
     advice(Check::ScrapeBufferFilling, "RingwoodScrapeBufferFilling", "ringwood ctl clusters list"),
+    advice(Check::ScrapesMissed, "RingwoodScrapesMissed", "ringwood tool query 'topk(5, scrape_duration_seconds)'"),
     advice(Check::CompactionInputDamaged, "RingwoodCompactionInputDamaged", "ringwood ctl status"),
     advice(Check::CompactionFailing, "RingwoodCompactionFailing", "ringwood ctl status"),
     advice(
@@ -59,6 +64,7 @@ pub(crate) const CHECKS: &[Advice] = &[
         "RingwoodRuleGroupsPaused",
         "ringwood tool query 'ringwood_rule_groups_paused > 0'",
     ),
+    advice(Check::RulesMissed, "RingwoodRulesMissed", "ringwood tool query ringwood_rule_group_last_duration_seconds"),
     advice(Check::NotificationsFailing, "RingwoodNotificationsFailing", "amtool cluster show"),
     advice(Check::BackupFailing, "RingwoodBackupFailing", "ringwood ctl events --kind=backup"),
     advice(Check::AbandonedHistory, "RingwoodAbandonedHistory", "ringwood ctl recover bucket --dry-run"),
@@ -67,6 +73,13 @@ pub(crate) const CHECKS: &[Advice] = &[
         "RingwoodRetentionNeedsConfirmation",
         "ringwood ctl retention confirm --dry-run",
     ),
+    advice(Check::DeletionFailing, "RingwoodDeletionFailing", "ringwood ctl status"),
+    advice(
+        Check::SharedStateFilling,
+        "RingwoodSharedStateFilling",
+        "ringwood tool query ringwood_shared_state_usage_ratio",
+    ),
+    advice(Check::TargetsDiffer, "RingwoodTargetsDiffer", "ringwood ctl status"),
     advice(Check::RenewalOverdue, "RingwoodRenewalOverdue", "ringwood ctl clusters list"),
     advice(
         Check::CertificateExpiring,
@@ -80,7 +93,28 @@ pub(crate) const CHECKS: &[Advice] = &[
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
+
+    /// The alerts without a check of their name, each with the check that finds the same cause.
+    const FOUND_BY: [(&str, Check); 4] = [
+        ("RingwoodCompactionStuck", Check::CompactionFailing),
+        ("RingwoodScraperLeaseLost", Check::ProcessDown),
+        ("RingwoodTenantNearLimit", Check::TenantLimitReached),
+        ("RingwoodTenantRateLimited", Check::TenantLimitReached),
+    ];
+    /// No metric has the outcome of `ctl backup`, and versions differ during each upgrade.
+    const WITHOUT_ALERT: [&str; 2] = ["RingwoodBackupFailing", "RingwoodVersionsDiffer"];
+
+    #[test]
+    fn alerts_and_checks_are_one_list() {
+        let rules = std::fs::read_to_string("../../../deploy/helm/ringwood/rules/ringwood.yml").unwrap();
+        let alerts = rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: "));
+        let alerts: BTreeSet<&str> = alerts.chain(WITHOUT_ALERT).collect();
+        let checks: BTreeSet<&str> = CHECKS.iter().map(|it| it.id).chain(FOUND_BY.map(|(alert, _)| alert)).collect();
+        assert_eq!(alerts, checks);
+    }
 
     #[test]
     fn each_check_has_a_runbook() {

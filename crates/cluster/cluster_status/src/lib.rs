@@ -6,6 +6,7 @@ mod events;
 mod liveness;
 mod problems;
 mod rings;
+mod seen;
 mod states;
 mod status;
 mod tenants;

@@ -7,6 +7,7 @@ use proto::ownership::Findings;
 use serde::{Deserialize, Serialize};
 
 use crate::checks::CHECKS;
+use crate::seen::seen;
 use crate::{ClusterStatus, NodeState, NodeStatus, ShardStage};
 
 /// One block is uploaded at a time. More than one waits only if the bucket fails.
@@ -72,6 +73,8 @@ impl ClusterStatus {
         let mut found = Problems::default();
         findings.problems.iter().for_each(|it| found.add(it.check(), format!("Warning: {}.", it.text)));
         self.nodes.iter().filter(|node| node.state != NodeState::Gone).for_each(|node| found.of_node(node));
+        found.of_zones(&self);
+        findings.missing_roles.iter().for_each(|role| found.of_missing_role(role));
         if let Some(refusal) = &self.refusal {
             found.add(Check::ConnectionRefused, format!("The cluster can't be examined from here: {refusal}."));
         } else {
@@ -86,7 +89,11 @@ impl ClusterStatus {
         }
         found.of_backups(&findings.backups, now_ms);
         found.0.sort_by_key(|problem| rank(problem.check));
-        Self { problems: Some(found.0), ..self }
+        // `ctl status` shows these, too: they wait for an operator.
+        let waiting =
+            found.0.iter().filter(|it| matches!(it.check, Check::ZoneDown | Check::RetentionNeedsConfirmation));
+        let warnings = self.warnings.iter().cloned().chain(waiting.map(|it| it.text.clone())).collect();
+        Self { seen: seen(&self, &findings.processes), warnings, problems: Some(found.0), ..self }
     }
 }
 
@@ -113,6 +120,31 @@ impl Problems {
         for replica in node.replicas.iter().filter(|replica| !replica.damage.is_empty()) {
             self.add(Check::ReplicaDamaged, format!("{name}: shard {} is damaged: {}", replica.shard, replica.damage));
         }
+    }
+
+    fn of_zones(&mut self, status: &ClusterStatus) {
+        let mut zones: BTreeMap<&str, Vec<&NodeStatus>> = BTreeMap::new();
+        for node in status.nodes.iter().filter(|node| node.state != NodeState::Gone && !node.zone.is_empty()) {
+            zones.entry(&node.zone).or_default().push(node);
+        }
+        for (zone, nodes) in
+            zones.iter().filter(|(_, nodes)| nodes.len() > 1 && nodes.iter().all(|node| node.is_silent))
+        {
+            let text = format!(
+                "None of the {} ingesters of zone {zone} answers. Their replicas are not replaced until you remove them.",
+                nodes.len()
+            );
+            self.add(Check::ZoneDown, text);
+        }
+    }
+
+    fn of_missing_role(&mut self, role: &str) {
+        let effect = match role {
+            "scraper" => "the targets of the ring without a name are not scraped",
+            "ruler" => "no rule is evaluated, and no alert is sent",
+            _ => "no query is answered",
+        };
+        self.add(Check::RoleMissing, format!("No {role} runs any more, so {effect}."));
     }
 
     /// All tenants see these texts.

@@ -55,6 +55,8 @@ pub struct ClusterStatus {
     pub settings: BTreeMap<String, String>,
     /// The checks that have failed, causes first; `None` from an earlier release, which has no checks.
     pub problems: Option<Vec<Problem>>,
+    /// The work that the checks have seen done.
+    pub seen: Vec<String>,
     /// All processes but the scrapers behind gateways.
     pub processes: Vec<ProcessStatus>,
     /// For a stale state: the HTTP addresses of the processes that meta knew last.
@@ -280,6 +282,7 @@ impl From<&StatusReply> for ClusterStatus {
             warnings: [history_warnings.clone(), warnings_of(&active, &scrapers)].concat(),
             history_warnings,
             problems: None,
+            seen: Vec::new(),
             processes: findings.processes.into_iter().map(Into::into).collect(),
             last_addresses: findings.last_addresses,
             settings: findings.settings,

@@ -11,6 +11,7 @@ mod processes;
 mod quarantine;
 mod reshard;
 mod ring_reports;
+mod roles;
 mod roster;
 mod scrapers;
 mod shared_state;
@@ -257,7 +258,8 @@ impl Leader {
     }
 
     /// Ends the identities of nodes without a heartbeat for too long, if other nodes can take their replicas. Otherwise it is
-    /// better to wait for the node: its data are still needed, and a node whose identity has ended can't use them.
+    /// better to wait for the node: its data are still needed, and a node whose identity has ended can't use them. Several nodes
+    /// that are all of a zone are waited for, too: their disks are probably whole.
     async fn remove_dead_nodes(&self, state: &ClusterState) {
         let Some(limit) = self.delays.replace_after else { return };
         let silences = self.silences(state);
@@ -265,8 +267,12 @@ impl Leader {
         let observed: BTreeSet<NodeId> =
             state.nodes_in_service().map(|(node, _)| node).filter(|node| silence(node) < LEASE).collect();
         let takes_part = |node: &Node| node.state != NodeState::Gone;
+        let is_zone_down = |zone: &str| {
+            let members = || state.nodes.iter().filter(|(_, node)| takes_part(node) && node.zone == zone);
+            !zone.is_empty() && members().count() > 1 && members().all(|(id, _)| silence(id) > LEASE)
+        };
         for (lost, node) in state.nodes.iter().filter(|(id, node)| takes_part(node) && silence(id) > limit) {
-            if placement::can_do_without(state, *lost, &observed) {
+            if !is_zone_down(&node.zone) && placement::can_do_without(state, *lost, &observed) {
                 let silent = silence(lost);
                 if self.try_propose(Command::NodeGone(lost.0)).await {
                     tracing::warn!(name: event::NODE, node = %lost, address = node.address, ?silent, "a node is unreachable; replacing its replicas");

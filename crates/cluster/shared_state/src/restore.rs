@@ -1,9 +1,12 @@
-//! Adds the values of a backup or of a lost cluster to those that a cluster has.
+//! Adds the values of a backup, of a lost cluster or of a later state to those that a cluster has.
+
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use join::Registry;
 
-use crate::{Key, SharedState, Space, StateError, Version};
+use crate::key::SETTINGS;
+use crate::{Key, Listing, SharedState, Space, StateError, Version};
 
 /// The value of a key after `saved` is restored; `None` if it does not change.
 ///
@@ -24,6 +27,40 @@ pub fn restored(key: &Key, saved: &Bytes, present: Option<&Bytes>) -> Result<Opt
 }
 
 impl SharedState {
+    /// The changes that give a restored state the settings that a later state of its cluster has `saved`; `None` deletes a value.
+    /// Both states had the values up to `common_version`. Those that were changed here since are treated as in [`restored`].
+    ///
+    /// # Errors
+    /// See [`StateError`].
+    pub async fn changes_to_later(
+        &self,
+        saved: &BTreeMap<Key, Bytes>,
+        common_version: u64,
+    ) -> Result<BTreeMap<Key, Option<Bytes>>, StateError> {
+        let mut keys: Vec<Key> = saved.keys().cloned().collect();
+        for space in SETTINGS {
+            let mut listing = Listing::default();
+            self.list(space, None, &mut listing).await?;
+            keys.extend(listing.versions.into_keys().filter(|key| !saved.contains_key(key)));
+        }
+        let mut changes = BTreeMap::new();
+        for key in keys {
+            let present = self.get(&key).await?;
+            let is_common =
+                present.as_ref().is_none_or(|it| matches!(it.version, Version::Replicated(at) if at <= common_version));
+            let present = present.map(|entry| entry.value);
+            let wanted = match saved.get(&key) {
+                later if is_common => later.cloned(),
+                Some(later) => restored(&key, later, present.as_ref())?.or_else(|| present.clone()),
+                None => continue,
+            };
+            if wanted != present {
+                changes.insert(key, wanted);
+            }
+        }
+        Ok(changes)
+    }
+
     /// Adds what the cluster lacks of a saved value: see [`restored`].
     ///
     /// # Errors

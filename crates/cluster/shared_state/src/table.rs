@@ -96,6 +96,11 @@ impl Table {
         self.spaces[space as usize].1
     }
 
+    /// A number that rises with each change of a setting, and that the version of no present setting exceeds.
+    pub fn settings_version(&self) -> u64 {
+        crate::key::SETTINGS.into_iter().map(|space| self.version_of(space)).max().unwrap_or(0)
+    }
+
     /// Applies a command.
     ///
     /// # Errors

@@ -92,6 +92,10 @@ impl ownership::Meta for Replica {
         self.leader.claim().boxed()
     }
 
+    fn settings_version(&self) -> BoxFuture<'_, u64> {
+        self.leader.settings_version().boxed()
+    }
+
     fn confirm(&self) -> BoxFuture<'_, Result<(), RpcError>> {
         async { self.meta.leader_state().await.map(drop) }.boxed()
     }

@@ -13,7 +13,7 @@ use runs::RunsError;
 use stdx::Instant;
 use telemetry::{Gauge, Registry};
 
-use crate::records::HEARTBEAT_INTERVAL;
+use crate::heartbeat::HEARTBEAT_INTERVAL;
 use crate::reports::{Reports, other_bucket};
 use crate::{History, Keeper, Ownership, Records, WATCH_LIMIT};
 

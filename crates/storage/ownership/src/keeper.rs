@@ -4,16 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bucket::{Bucket, ErrorKind};
-use cluster_state::{ClusterState, PROTECTED_HISTORY};
+use cluster_state::{ClusterState, PROTECTED_HISTORY, SITES};
 use futures::future::BoxFuture;
 use proto::ownership::{Claim, Findings, Incarnation};
 use runs::{RunKeys, RunsError, SavedCatalog};
-use stdx::{Clock, Instant, Rng};
+use stdx::{Clock, Instant, Rng, event};
 use tokio::sync::watch;
 use transport::RpcError;
 
 use crate::contact::Contact;
-use crate::records::HEARTBEAT_INTERVAL;
+use crate::heartbeat::{self, HEARTBEAT_INTERVAL, Heartbeat, MOST_RECORDS};
 use crate::{NotOwner, Ownership, OwnershipError, Records, is_running};
 
 /// The time between two looks at the state. They cause no requests unless there is something to do.
@@ -27,6 +27,9 @@ const DEADLINE: Duration = Duration::from_secs(5);
 pub trait Meta: Send + Sync {
     /// The newest state and its claim, if this replica is the leader.
     fn leading(&self) -> BoxFuture<'_, Option<(ClusterState, Claim)>>;
+
+    /// A number that rises with each change of the settings that are saved in the bucket.
+    fn settings_version(&self) -> BoxFuture<'_, u64>;
 
     /// Returns once the replica has all committed changes. Fails if it is not the leader any more.
     fn confirm(&self) -> BoxFuture<'_, Result<(), RpcError>>;
@@ -70,25 +73,20 @@ pub struct Keeper {
 struct Term {
     checked: Option<Instant>,
     heartbeat: Option<Instant>,
+    heartbeat_key: Heartbeat,
     /// The catalog when the current incarnation began; `None`: this leader has begun none.
     catalog: Option<CatalogMark>,
     has_failed: bool,
     has_heartbeat_failed: bool,
 }
 
-/// Changes with the catalog.
+/// Changes with the catalog and the settings.
 #[derive(Clone, Copy, PartialEq)]
 struct CatalogMark {
     sequence: u64,
     block_count: usize,
     block_bytes: u64,
-}
-
-impl CatalogMark {
-    fn of(state: &ClusterState) -> Self {
-        let sequence = state.runs.history.sequence;
-        Self { sequence, block_count: state.blocks.len(), block_bytes: state.blocks.size_bytes() }
-    }
+    settings_version: u64,
 }
 
 impl Keeper {
@@ -148,7 +146,7 @@ impl Keeper {
                 self.ownership.send_replace(Ownership::Undecided);
                 continue;
             };
-            if !self.is_due(&term, &state) {
+            if !self.is_due(&term, &state).await {
                 continue;
             }
             term.checked = Some(self.clock.now());
@@ -180,7 +178,7 @@ impl Keeper {
         if claim.current.is_some_and(|current| current.number >= incarnation.number) {
             return Ok(());
         }
-        let new = Claim { current: Some(incarnation), next: None, sequence: state.runs.history.sequence };
+        let new = self.mark(&state).await.claim(incarnation);
         Records::read(&self.bucket, state.cluster_id).await?.check(&new)?;
         self.meta.change_claim(claim, new).await?;
         tracing::warn!("an operator has made this state of the cluster the owner of its data in the bucket");
@@ -190,11 +188,28 @@ impl Keeper {
         Ok(())
     }
 
-    fn is_due(&self, term: &Term, state: &ClusterState) -> bool {
+    async fn mark(&self, state: &ClusterState) -> CatalogMark {
+        CatalogMark {
+            sequence: state.runs.history.sequence,
+            block_count: state.blocks.len(),
+            block_bytes: state.blocks.size_bytes(),
+            // Replicas of an earlier release would drop it from the claim.
+            settings_version: if state.feature_level >= SITES { self.meta.settings_version().await } else { 0 },
+        }
+    }
+
+    /// Whether a copy of the state from before now could not be told from the state.
+    async fn needs_incarnation(&self, term: &Term, state: &ClusterState) -> bool {
+        state.feature_level >= PROTECTED_HISTORY && term.catalog != Some(self.mark(state).await)
+    }
+
+    async fn is_due(&self, term: &Term, state: &ClusterState) -> bool {
         let is_urgent = match self.ownership() {
             Ownership::Undecided => true,
             Ownership::Owner => {
-                term.has_failed || needs_incarnation(term, state) || self.has_passed(term.heartbeat, HEARTBEAT_INTERVAL)
+                term.has_failed
+                    || self.needs_incarnation(term, state).await
+                    || self.has_passed(term.heartbeat, HEARTBEAT_INTERVAL)
             }
             Ownership::ReadOnly(_) => false,
         };
@@ -231,7 +246,7 @@ impl Keeper {
             checked => checked?,
         }
         self.check_directory(state.cluster_id).await?;
-        if needs_incarnation(term, &state) {
+        if self.needs_incarnation(term, &state).await {
             if term.catalog.is_none() {
                 match SavedCatalog::check_current(&self.bucket, &state).await {
                     Err(RunsError::Outdated { .. }) => return Err(NotOwner::Outdated.into()),
@@ -245,15 +260,38 @@ impl Keeper {
             term.catalog = Some(self.advance(&records).await?);
         }
         if self.has_passed(term.heartbeat, HEARTBEAT_INTERVAL) {
-            // The ownership does not depend on it: on a full disk, the owner has to delete first.
-            let written = self.writes.observe(&self.clock, records.write_heartbeat(&self.bucket, &self.rng)).await;
-            if let Some(error) = written.as_ref().err().filter(|_| !term.has_heartbeat_failed) {
-                tracing::warn!(%error, "can't write the heartbeat; a recovery can't see that this cluster runs");
-            }
-            term.has_heartbeat_failed = written.is_err();
-            term.heartbeat = Some(self.clock.now());
+            self.beat(term, &state, &records).await;
         }
         Ok(())
+    }
+
+    /// Shows that the owner runs. The ownership does not depend on it: on a full disk, the owner has to delete first.
+    async fn beat(&self, term: &mut Term, state: &ClusterState, records: &Records) {
+        let Self { bucket, clock, rng, .. } = self;
+        let (written, for_earlier_releases) = if state.feature_level >= SITES {
+            let retired = heartbeat::retire_first(records, bucket).await;
+            (self.writes.observe(clock, term.heartbeat_key.write(records, bucket, rng)).await, retired)
+        } else {
+            let written = self.writes.observe(clock, heartbeat::write_first(records, bucket, rng)).await;
+            (written.clone(), written)
+        };
+        // All releases also watch the incarnations, each of which has a new key.
+        let is_refused = for_earlier_releases.is_err_and(|error| error.kind() == ErrorKind::Rejected);
+        let has_substitute = is_refused && (1..MOST_RECORDS).contains(&records.incarnations.len());
+        if has_substitute {
+            term.catalog = None;
+        }
+        match written.as_ref().err().filter(|_| !term.has_heartbeat_failed) {
+            Some(error) if has_substitute => {
+                tracing::warn!(name: event::LIMIT, %error, "the bucket refuses the heartbeat; writing new records instead");
+            }
+            Some(error) => {
+                tracing::warn!(%error, "can't write the heartbeat; a recovery can't see that this cluster runs")
+            }
+            None => {}
+        }
+        term.has_heartbeat_failed = written.is_err();
+        term.heartbeat = Some(clock.now());
     }
 
     /// Whether a bucket without the current incarnation has all that the cluster needs: neither it nor the catalog has samples, or
@@ -303,6 +341,7 @@ impl Keeper {
     /// next leader recognizes it after a crash at any step.
     async fn advance(&self, records: &Records) -> Result<CatalogMark, OwnershipError> {
         let (state, before) = self.newest().await?;
+        let mark = self.mark(&state).await;
         let number = before.current.map_or(0, |current| current.number) + 1;
         let next = before.next.unwrap_or(Incarnation { number, token: self.rng.u64() });
         let claim = Claim { next: Some(next), ..before };
@@ -316,20 +355,21 @@ impl Keeper {
             self.bucket.delete(&records.key_of(next)).await?;
             return Err(reason.into());
         }
-        let sequence = state.runs.history.sequence;
-        self.meta.change_claim(claim, Claim { current: Some(next), next: None, sequence }).await?;
+        self.meta.change_claim(claim, mark.claim(next)).await?;
         for earlier in records.incarnations.iter().filter(|it| it.number < next.number) {
-            match self.bucket.delete(&records.key_of(*earlier)).await {
-                // The probe of the bucket reports a store that deletes nothing.
-                Err(error) if error.kind() == ErrorKind::Rejected => break,
-                deleted => deleted?,
+            // The probe of the bucket reports a store that deletes nothing. The next incarnation tries again.
+            if let Err(error) = self.bucket.delete(&records.key_of(*earlier)).await {
+                tracing::debug!(%error, "can't delete an earlier incarnation");
+                break;
             }
         }
-        Ok(CatalogMark::of(&state))
+        Ok(mark)
     }
 }
 
-/// Whether a copy of the state from before now could not be told from the state.
-fn needs_incarnation(term: &Term, state: &ClusterState) -> bool {
-    state.feature_level >= PROTECTED_HISTORY && term.catalog != Some(CatalogMark::of(state))
+impl CatalogMark {
+    /// The claim of an incarnation that begins with this catalog.
+    fn claim(self, current: Incarnation) -> Claim {
+        Claim { current: Some(current), next: None, sequence: self.sequence, settings_version: self.settings_version }
+    }
 }

@@ -8,6 +8,7 @@
 mod contact;
 mod findings;
 mod guard;
+mod heartbeat;
 mod history;
 mod keeper;
 mod ownership;
@@ -19,9 +20,10 @@ mod tests;
 
 pub use findings::Auditor;
 pub use guard::Guard;
+pub use heartbeat::{WATCH_LIMIT, is_running};
 pub use history::History;
 pub use keeper::{Directory, Keeper, Meta};
 pub use ownership::{NotOwner, Ownership, OwnershipError};
-pub use records::{Records, WATCH_LIMIT, is_running};
+pub use records::Records;
 pub use reporter::Reporter;
 pub use reports::Settings;

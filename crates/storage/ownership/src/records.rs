@@ -3,33 +3,24 @@
 //! ```text
 //! owners/<cluster>/incarnation-<number>-<token>   the newest one may change the data
 //! owners/<cluster>/adopted-by-<cluster>           another cluster has the data for good
-//! owners/<cluster>/heartbeat                      overwritten while the owner runs
+//! owners/<cluster>/heartbeat[-<token>]            overwritten while the owner runs
 //! ```
 //!
 //! Everything is in the keys, so that one list request reads it. No two writers use the same key for different facts, so that no
 //! conditional write is needed.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use bucket::{Bucket, BucketError, ErrorKind, Listed, OWNERS_FOLDER};
+use bucket::{Bucket, BucketError, Listed, OWNERS_FOLDER};
 use bytes::Bytes;
 use proto::ownership::{Claim, Incarnation};
-use stdx::{Clock, Rng};
+use stdx::Rng;
 
 use crate::NotOwner;
-
-/// How often the owner writes its heartbeat.
-pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
-/// An owner without a heartbeat for this long is taken to be gone. It outlasts a failed heartbeat and an election.
-pub const WATCH_LIMIT: Duration = Duration::from_secs(30);
-/// The pause between two looks at the heartbeat.
-const WATCH_INTERVAL: Duration = Duration::from_secs(1);
-const HEARTBEAT_LIMIT_BYTES: u64 = 1024;
+use crate::heartbeat::{HEARTBEAT, LIMIT_BYTES};
 
 const INCARNATION: &str = "incarnation-";
 const ADOPTED_BY: &str = "adopted-by-";
-const HEARTBEAT: &str = "heartbeat";
 
 /// The records of one cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -40,6 +31,9 @@ pub struct Records {
     pub adopters: Vec<u128>,
     /// When its owner last wrote a record, in ms, by the clock of the store; `None`: never, as in earlier releases.
     pub ran_ms: Option<i64>,
+    /// The keys of the heartbeats with a token.
+    pub(crate) heartbeats: Vec<String>,
+    pub(crate) is_first_heartbeat_retired: bool,
 }
 
 impl Records {
@@ -68,6 +62,11 @@ impl Records {
                 records.adopters.extend(u128::from_str_radix(adopter, 16));
             } else {
                 records.incarnations.extend(parse_incarnation(name));
+                match name.strip_prefix(HEARTBEAT) {
+                    Some("") => records.is_first_heartbeat_retired = object.size_bytes > LIMIT_BYTES,
+                    Some(_) => records.heartbeats.push(object.key.clone()),
+                    None => {}
+                }
                 records.ran_ms = records.ran_ms.max(Some(object.modified_ms));
             }
         }
@@ -133,54 +132,14 @@ impl Records {
             || self.incarnations.iter().any(|it| *it != own && !earlier.incarnations.contains(it))
     }
 
-    pub(crate) async fn write_heartbeat(&self, bucket: &Bucket, rng: &Rng) -> Result<(), BucketError> {
-        bucket.overwrite(&heartbeat_key(self.cluster_id), format!("{:016x}\n", rng.u64()).into()).await
-    }
-}
-
-/// Whether the owner of a cluster's data runs: watches its records until they change, for [`WATCH_LIMIT`] at most. Compares no
-/// clocks. A cluster without records, which an earlier release has run, counts as stopped.
-///
-/// # Errors
-/// If a request fails.
-pub async fn is_running(bucket: &Bucket, cluster_id: u128, clock: &Clock) -> Result<bool, BucketError> {
-    let first = Activity::read(bucket, cluster_id).await?;
-    if first == Activity::default() {
-        return Ok(false);
-    }
-    let end = clock.now() + WATCH_LIMIT;
-    while clock.now() < end {
-        clock.sleep(WATCH_INTERVAL).await;
-        if Activity::read(bucket, cluster_id).await? != first {
-            return Ok(true);
-        }
-    }
-    Ok(false)
-}
-
-/// What changes while an owner runs.
-#[derive(Default, PartialEq)]
-struct Activity {
-    incarnations: Vec<Incarnation>,
-    heartbeat: Option<Bytes>,
-}
-
-impl Activity {
-    async fn read(bucket: &Bucket, cluster_id: u128) -> Result<Self, BucketError> {
-        let heartbeat = match bucket.read(&heartbeat_key(cluster_id), HEARTBEAT_LIMIT_BYTES).await {
-            Err(error) if error.kind() == ErrorKind::NotFound => None,
-            read => Some(read?),
-        };
-        Ok(Self { incarnations: Records::read(bucket, cluster_id).await?.incarnations, heartbeat })
+    /// The key of the heartbeat below feature level 7.
+    pub(crate) fn first_heartbeat_key(&self) -> String {
+        format!("{}/{HEARTBEAT}", folder(self.cluster_id))
     }
 }
 
 fn folder(cluster_id: u128) -> String {
     format!("{OWNERS_FOLDER}/{cluster_id:032x}")
-}
-
-fn heartbeat_key(cluster_id: u128) -> String {
-    format!("{}/{HEARTBEAT}", folder(cluster_id))
 }
 
 fn parse_incarnation(name: &str) -> Option<Incarnation> {

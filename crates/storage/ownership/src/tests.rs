@@ -65,6 +65,11 @@ impl Meta for Stored {
         ready(Some(self.0.lock().clone())).boxed()
     }
 
+    fn settings_version(&self) -> BoxFuture<'_, u64> {
+        // These tests change the settings through the version of the state.
+        ready(self.0.lock().0.version).boxed()
+    }
+
     fn confirm(&self) -> BoxFuture<'_, Result<(), RpcError>> {
         ready(Ok(())).boxed()
     }
@@ -312,4 +317,65 @@ async fn a_clone_is_recognized_below_the_feature_level_of_incarnations() {
 
 fn warnings_of(process: &Process) -> Vec<String> {
     process.auditor.findings().problems.into_iter().map(|problem| problem.text).collect()
+}
+
+/// Counts the writes of each key, and fails all deletions if `refuses_deletions`.
+#[derive(Default)]
+struct Versions {
+    writes: Mutex<std::collections::BTreeMap<String, u32>>,
+    refuses_deletions: bool,
+}
+
+impl Faults for Versions {
+    fn next(&self, operation: Operation, key: &str) -> Fault {
+        *self.writes.lock().entry(key.to_owned()).or_default() += u32::from(operation == Operation::Create);
+        if operation == Operation::Delete && self.refuses_deletions { Fault::Refused } else { Fault::None }
+    }
+}
+
+fn newest_cluster() -> Arc<Stored> {
+    let stored = Stored::new(1);
+    stored.0.lock().0.feature_level = cluster_state::SITES;
+    stored
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_key_gets_many_versions_and_earlier_releases_can_not_read_the_heartbeat() {
+    let (bucket, versions) = (bucket(), Arc::new(Versions::default()));
+    let process = Process::start(&newest_cluster(), &bucket.with_faults(versions.clone()), Directory::Original, 1);
+    sleep(3_600_000).await;
+    assert_eq!(versions.writes.lock().values().max(), Some(&60));
+    let records = Records::read(&bucket, 1).await.unwrap();
+    assert_eq!(records.heartbeats.len(), 1);
+    bucket.read(&records.first_heartbeat_key(), 1024).await.unwrap_err();
+    assert!(crate::is_running(&bucket, 1, &Clock::system()).await.unwrap());
+    drop(process);
+    assert!(!crate::is_running(&bucket, 1, &Clock::system()).await.unwrap());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_store_that_fails_to_delete_has_an_owner_and_few_heartbeats() {
+    let (bucket, stored) = (bucket(), newest_cluster());
+    let first = Process::start(&stored, &bucket, Directory::Original, 1);
+    assert_eq!(first.settled().await, Ownership::Owner);
+    drop(first);
+    let faults = Arc::new(Versions { refuses_deletions: true, ..Versions::default() });
+    let process = Process::start(&stored, &bucket.with_faults(faults), Directory::Original, 2);
+    assert_eq!(process.settled().await, Ownership::Owner);
+    sleep(3 * 3_600_000).await;
+    assert_eq!(Records::read(&bucket, 1).await.unwrap().heartbeats.len(), 8);
+    assert!(crate::is_running(&bucket, 1, &Clock::system()).await.unwrap());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_from_before_a_change_of_settings_is_outdated() {
+    let (bucket, stored) = (bucket(), newest_cluster());
+    let process = Process::start(&stored, &bucket, Directory::Original, 1);
+    assert_eq!(process.settled().await, Ownership::Owner);
+    let copy = stored.copy();
+    stored.0.lock().0.version += 1;
+    sleep(3000).await;
+    drop(process);
+    let restored = Process::start(&copy, &bucket, Directory::Original, 2);
+    assert_eq!(restored.settled().await, Ownership::ReadOnly(NotOwner::Outdated));
 }

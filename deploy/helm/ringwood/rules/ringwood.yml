@@ -136,13 +136,17 @@ groups:
         expr: |
           ringwood_ingester_disk_bytes{job="ringwood"} / (ringwood_ingester_disk_limit_bytes{job="ringwood"} > 0) > 0.9
             or
-          predict_linear(node_filesystem_avail_bytes{mountpoint=~".*ringwood.*"}[6h], 24 * 3600) < 0
+          ringwood_ingester_filesystem_free_bytes{job="ringwood"} / ringwood_ingester_filesystem_size_bytes{job="ringwood"} < 0.1
             and
-          node_filesystem_avail_bytes{mountpoint=~".*ringwood.*"} / node_filesystem_size_bytes{mountpoint=~".*ringwood.*"} < 0.3
+          ringwood_ingester_filesystem_free_bytes{job="ringwood"} < 2 * 1024 ^ 3
+            or
+          predict_linear(ringwood_ingester_filesystem_free_bytes{job="ringwood"}[6h], 24 * 3600) < 0
+            and
+          ringwood_ingester_filesystem_free_bytes{job="ringwood"} / ringwood_ingester_filesystem_size_bytes{job="ringwood"} < 0.3
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "The disk {{ with $labels.mountpoint }}at {{ . }} {{ end }}of {{ $labels.instance }} is filling up."
+          summary: "The disk of {{ $labels.instance }} is filling up."
           runbook: docs/runbooks/RingwoodDiskFilling.md
           runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodDiskFilling.md"
       - alert: RingwoodMemoryBudgetReached
@@ -321,11 +325,14 @@ groups:
           runbook: docs/runbooks/RingwoodClockSkew.md
           runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodClockSkew.md"
       - alert: RingwoodReadsFailing
-        expr: sum by (instance) (increase(ringwood_querier_shard_failures_total{job="ringwood"}[5m])) > 0
+        expr: |
+          sum by (instance) (increase(ringwood_querier_shard_failures_total{job="ringwood"}[5m])) > 0
+            or
+          sum by (instance) (ringwood_querier_failing_probes{job="ringwood"}) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} cannot read some shards from any replica: queries fail."
+          summary: "{{ $labels.instance }} cannot read some shards or the bucket: queries fail."
           runbook: docs/runbooks/RingwoodReadsFailing.md
           runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodReadsFailing.md"
       - alert: RingwoodLogSlow

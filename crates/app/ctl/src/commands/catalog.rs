@@ -1,6 +1,6 @@
 //! `ringwood ctl catalog`: makes the catalog match the blocks and runs in the bucket.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result};
 use cluster_state::{Block, CatalogMend, ClusterState, ManifestRef, NO_SHARD, RUNS, RunHistory};
@@ -65,6 +65,10 @@ pub(crate) async fn rebuild(
     }
     let difference = Difference::of(&repaired, &blocks, |block| objects.contains_key(&block.key));
     let lifecycle = later.as_ref().map(|saved| LifecyclePlan::of_later(&state.lifecycle, &saved.lifecycle));
+    let settings = match &hand_over {
+        Some(hand_over) => hand_over.later_settings(cluster).await?,
+        None => BTreeMap::new(),
+    };
     let is_recovery = hand_over.is_some() || later.is_some();
     if !dry_run {
         if let Some(hand_over) = &hand_over {
@@ -81,6 +85,9 @@ pub(crate) async fn rebuild(
         }
         if let Some(lifecycle) = &lifecycle {
             lifecycle.apply(cluster).await?;
+        }
+        for (key, value) in &settings {
+            cluster.shared_state(&bucket).put(key, value.clone()).await.with_context(|| format!("restore {key}"))?;
         }
         if let Some(saved) = &later {
             restore(cluster, &state, saved).await?;
@@ -102,6 +109,9 @@ pub(crate) async fn rebuild(
         notes.extend(warning_of_deleted(&state.lifecycle));
     }
     let will = if dry_run { "would be" } else { "is" };
+    notes.extend(settings.iter().map(|(key, value)| {
+        format!("{key} {will} {} as in the later state", if value.is_some() { "set" } else { "deleted" })
+    }));
     notes.extend(
         hand_over.as_ref().map(|_| format!("this state of the cluster {will} the owner of its data in the bucket")),
     );

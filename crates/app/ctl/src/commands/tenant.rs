@@ -1,17 +1,14 @@
 //! Shows and changes the settings of tenants.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow, bail};
 use clap::Subcommand;
 use model::TenantId;
 use serde_json::json;
-use shared_state::SharedState;
-use stdx::CpuPool;
 use tenant_settings::{Layer, Source, Stored};
 
-use crate::cluster::{Cluster, ORDER_LIMIT};
+use crate::cluster::Cluster;
 use crate::events::note_change;
 use crate::flags::{BucketSettings, tenant};
 use crate::output::CommandOutput;
@@ -63,8 +60,7 @@ pub(crate) async fn run(cluster: &Cluster, command: TenantCommand) -> Result<Com
     cluster.state().await?;
     // Clusters that keep their shared state in the bucket have no settings of tenants.
     let unused = crate::open_bucket::open("memory://", &BucketSettings { settings: Vec::new() })?;
-    let state = SharedState::new(Arc::new(cluster.client.clone()), &unused, CpuPool::inline(), cluster.clock.clone());
-    let state = state.with_limit(ORDER_LIMIT);
+    let state = cluster.shared_state(&unused);
     let what = "the settings of tenants";
     let shown = match command {
         TenantCommand::Show { tenant } => tenant,

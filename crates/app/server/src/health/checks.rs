@@ -7,12 +7,14 @@ use std::time::Duration;
 
 use http_security::WebSecurity;
 use model::Timestamp;
-use proto::health::{self as wire, Check, Problem};
+use parking_lot::Mutex;
+use proto::health::{self as wire, Check, Problem, Work};
 use stdx::{ByteSize, Clock, Instant, event};
 use telemetry::Registry;
 use transport::Role;
 
 use super::panics::first_panic;
+use super::probe::{Read, Reads};
 use super::readings::Readings;
 use crate::addresses::web_security;
 use crate::process::Process;
@@ -38,6 +40,9 @@ pub(super) struct Examiner {
     folder: Option<PathBuf>,
     web: Option<WebSecurity>,
     clock: Clock,
+    /// Has the roles of the process.
+    idle: Work,
+    reads: Arc<Mutex<Reads>>,
     readings: Readings,
     found: Found,
     started: Instant,
@@ -45,8 +50,16 @@ pub(super) struct Examiner {
 }
 
 impl Examiner {
-    pub(super) fn new(process: &Process, settings: &Arc<Settings>) -> Self {
+    pub(super) fn new(process: &Process, settings: &Arc<Settings>, reads: Arc<Mutex<Reads>>) -> Self {
+        let flags = &process.flags;
         Self {
+            idle: Work {
+                has_targets: (flags.has(Role::Scraper) && !flags.scrape.ring.is_named()).then_some(false),
+                has_rules: flags.has(Role::Ruler).then_some(false),
+                is_querier: flags.has(Role::Querier),
+                ..Work::default()
+            },
+            reads,
             registry: process.registry.clone(),
             settings: Arc::downgrade(settings),
             folder: process.flags.has(Role::Ingester).then(|| process.flags.storage.path.clone()),
@@ -77,7 +90,24 @@ impl Examiner {
             uptime_seconds: self.clock.now().duration_since(self.started).as_secs(),
             is_certificate_ending: (1..self.clock.wall_ms() + ENDING_MS)
                 .contains(&expiry_ms(&self.readings, "cluster")),
+            work: Some(self.work()),
             ..identity.clone()
+        }
+    }
+
+    fn work(&self) -> Work {
+        let Self { idle, readings, .. } = self;
+        let reads = self.reads.lock();
+        Work {
+            has_targets: idle.has_targets.map(|_| readings.value("target_scrape_pool_targets") > 0.0),
+            has_rules: idle.has_rules.map(|_| readings.value("rule_groups") > 0.0),
+            is_querier: idle.is_querier,
+            has_read_shards: reads.shards == Read::Works,
+            has_read_bucket: reads.bucket == Read::Works,
+            has_stored_samples: readings.risen("ingester_stored_samples_total").is_some(),
+            has_evaluated_rules: readings.risen("rule_evaluations_total").is_some(),
+            has_sent_alerts: readings.risen("notifications_sent_total").is_some()
+                && readings.risen("notifications_errors_total").is_none(),
         }
     }
 
@@ -100,6 +130,8 @@ impl Examiner {
         }
         of_resources(&self.readings, &mut found);
         of_work(&self.readings, &mut found);
+        of_losses(&self.readings, &mut found);
+        of_reads(&self.reads.lock(), &mut found);
         of_certificates(&self.readings, self.clock.wall_ms(), &mut found);
         found.extend(self.full_disk().map(|text| ((Check::DiskFilling, "disk"), text)));
         if self.web.as_ref().is_some_and(|web| web.expiry_s().is_err()) {
@@ -203,6 +235,16 @@ fn of_work(readings: &Readings, found: &mut Found) {
         (Check::ConfigReloadFailed, value("config_last_reload_successful") == 0.0, "can't load its configuration"),
         (Check::TenantsFileInvalid, value("tenants_file_valid") == 0.0, "can't load --tenants.file"),
         (Check::TlsFilesInvalid, value("cluster_tls_files_invalid") > 0.0, "can't load the files of --cluster.tls-*"),
+        (
+            Check::SharedStateFilling,
+            value("shared_state_usage_ratio") > 0.8,
+            "has shared state at over 80 % of a limit",
+        ),
+        (
+            Check::TargetsDiffer,
+            value("scraper_stand_in_targets") > 0.0,
+            "scrapes targets that their owners have not discovered",
+        ),
         (Check::RuleGroupsPaused, value("rule_groups_paused") > 0.0, "has paused rule groups"),
         (
             Check::RetentionNeedsConfirmation,
@@ -217,9 +259,42 @@ fn of_work(readings: &Readings, found: &mut Found) {
         (Check::TenantLimitReached, "tenant_rate_limited_scrapes_total", "delays scrapes at the rate limit of"),
         (Check::TenantLimitReached, "tenant_refused_series_total", "refuses series at the limit"),
         (Check::RulesFailing, "rule_evaluation_failures_total", "has lately failed to evaluate rules of"),
+        (Check::RulesMissed, "rule_group_iterations_missed_total", "has lately missed evaluations of"),
+        (Check::NotificationsFailing, "notifications_dropped_total", "has lately dropped alerts for"),
         (Check::NotificationsFailing, "notifications_errors_total", "has lately failed to send alerts to"),
     ] {
         found.extend(readings.risen(counter).map(|labels| ((check, counter), format!("{text} {labels}"))));
+    }
+}
+
+fn of_losses(readings: &Readings, found: &mut Found) {
+    for (check, counter, least, what) in [
+        (Check::SeriesRefused, "target_scrapes_refused_series_total", 1, "has lately had new series refused"),
+        (
+            Check::ScrapeBufferFilling,
+            "scraper_disk_buffer_dropped_samples_total",
+            1,
+            "has lately dropped buffered samples",
+        ),
+        // A pause of the process makes each target miss one.
+        (Check::ScrapesMissed, "scraper_missed_scrapes_total", 3, "keeps missing scrapes"),
+        // The first attempt of a new leader may come too early.
+        (
+            Check::DeletionFailing,
+            "retention_failures_total",
+            2,
+            "keeps failing to save the catalog or to delete blocks",
+        ),
+    ] {
+        found.extend((readings.recent_rises(counter) >= least).then(|| ((check, counter), what.to_owned())));
+    }
+}
+
+fn of_reads(reads: &Reads, found: &mut Found) {
+    for (read, what) in [(&reads.shards, "recent samples"), (&reads.bucket, "the bucket")] {
+        if let Read::Fails(why) = read {
+            found.insert((Check::ReadsFailing, what), format!("can't read {what}: {why}"));
+        }
     }
 }
 

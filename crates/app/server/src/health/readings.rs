@@ -27,6 +27,8 @@ struct Reading {
     increase: f64,
     /// When it last rose, if that was recently.
     rose: Option<Instant>,
+    /// On how many pages it has risen since it last rested for a while.
+    rises: u32,
 }
 
 impl Readings {
@@ -36,7 +38,8 @@ impl Readings {
             let value: f64 = value.parse().ok()?;
             let before = self.series.get(series).copied().unwrap_or_default();
             let rose = if value > before.value { Some(now) } else { before.rose.filter(|at| now < *at + RECENT) };
-            Some((series.to_owned(), Reading { value, increase: value - before.value, rose }))
+            let rises = rose.map_or(0, |_| before.rises.saturating_add(u32::from(value > before.value)));
+            Some((series.to_owned(), Reading { value, increase: value - before.value, rose, rises }))
         });
         self.series = series.collect();
     }
@@ -64,6 +67,11 @@ impl Readings {
     /// By how much all series of a counter have risen since the page before.
     pub(super) fn increase(&self, name: &str) -> f64 {
         self.of(name).map(|(_, it)| it.increase).sum()
+    }
+
+    /// On how many pages a series of a counter has risen recently.
+    pub(super) fn recent_rises(&self, name: &str) -> u32 {
+        self.of(name).map(|(_, it)| it.rises).max().unwrap_or(0)
     }
 
     /// The labels of the series of a counter that have risen recently, the latest first.

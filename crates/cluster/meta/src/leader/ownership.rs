@@ -23,6 +23,11 @@ impl Leader {
         view.state().params.is_some().then(|| (view.into_state(), claim))
     }
 
+    /// See [`shared_state::Table::settings_version`].
+    pub async fn settings_version(&self) -> u64 {
+        self.group.view().await.1.into_shared_state().map_or(0, |table| table.settings_version())
+    }
+
     /// Replaces the claim.
     ///
     /// # Errors
@@ -46,6 +51,7 @@ impl Leader {
         let mut backups = self.events(event::kind(event::BACKUP)).await;
         backups.drain(..backups.len().saturating_sub(SHOWN_BACKUPS));
         let processes = self.processes();
-        Findings { processes, backups, ..self.observed.lock().findings.clone() }
+        let missing_roles = self.missing_roles().await;
+        Findings { processes, backups, missing_roles, ..self.observed.lock().findings.clone() }
     }
 }

@@ -17,7 +17,7 @@ const INTERVAL: Duration = Duration::from_secs(2);
 #[derive(Default)]
 pub(super) struct Progress {
     compared_at: Option<Instant>,
-    has_taken_over: bool,
+    pub(super) has_taken_over: bool,
 }
 
 impl Leader {
@@ -34,6 +34,7 @@ impl Leader {
             return;
         }
         self.observed.lock().roster.compared_at = Some(now);
+        self.keep_roles().await;
         let (version, saved) = self.saved::<Roster>(NAME).await;
         let mut processes = self.take_over(&saved, led_since);
         let identity = |Process { address, node_id, roles, is_certificate_ending, .. }| Process {

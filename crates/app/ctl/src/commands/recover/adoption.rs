@@ -2,17 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::num::ParseIntError;
-use std::sync::Arc;
 
 use anyhow::{Context, Result, bail};
 use bucket::{Bucket, Listed};
 use bytes::Bytes;
 use cluster_state::ClusterState;
 use ownership::{History, Records, is_running};
-use shared_state::{Key, SettingsFolder, SharedState, restored};
-use stdx::CpuPool;
+use shared_state::{Key, SettingsFolder, restored};
 
-use crate::cluster::{Cluster, ORDER_LIMIT};
+use crate::cluster::Cluster;
 use crate::hand_over::watching;
 use crate::output::{Output, progress};
 
@@ -113,7 +111,7 @@ impl Adoption {
         if saved.is_empty() && !has_own {
             saved = SettingsFolder::Common.read(&self.bucket).await.context(what)?;
         }
-        let state = shared_state(cluster, &self.bucket);
+        let state = cluster.shared_state(&self.bucket);
         let mut missing = BTreeMap::new();
         for (key, value) in saved {
             let present = state.get(&key).await.with_context(|| format!("read {key}"))?;
@@ -127,16 +125,11 @@ impl Adoption {
 
 /// Stores settings in the cluster.
 pub(crate) async fn add_settings(cluster: &Cluster, bucket: &Bucket, settings: BTreeMap<Key, Bytes>) -> Result<()> {
-    let state = shared_state(cluster, bucket);
+    let state = cluster.shared_state(bucket);
     for (key, value) in settings {
         state.restore(&key, &value).await.with_context(|| format!("adopt {key}"))?;
     }
     Ok(())
-}
-
-fn shared_state(cluster: &Cluster, bucket: &Bucket) -> SharedState {
-    SharedState::new(Arc::new(cluster.client.clone()), bucket, CpuPool::inline(), cluster.clock.clone())
-        .with_limit(ORDER_LIMIT)
 }
 
 /// Whether the other cluster has written an object after the own one began to, by the clock of the store.
@@ -174,6 +167,8 @@ fn choose<'a>(histories: &'a [History], named: Option<u128>, state: &ClusterStat
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use cluster_state::RunHistory;
 
     use super::*;

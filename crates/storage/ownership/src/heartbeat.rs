@@ -1,0 +1,122 @@
+//! The objects that change while an owner runs: docs/formats/owners.md.
+
+use std::time::Duration;
+
+use bucket::{Bucket, BucketError, ErrorKind};
+use bytes::Bytes;
+use proto::ownership::Incarnation;
+use stdx::{Clock, Rng, event};
+
+use crate::Records;
+
+/// How often the owner writes its heartbeat.
+pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
+/// An owner without a heartbeat for this long is taken to be gone. It outlasts a failed heartbeat and an election.
+pub const WATCH_LIMIT: Duration = Duration::from_secs(30);
+/// The pause between two looks at the heartbeat.
+const WATCH_INTERVAL: Duration = Duration::from_secs(1);
+/// The name of the only heartbeat below feature level 7, and the beginning of the names from then on.
+pub(crate) const HEARTBEAT: &str = "heartbeat";
+/// All releases refuse to read a larger heartbeat.
+pub(crate) const LIMIT_BYTES: u64 = 1024;
+/// How often a key is written. Stores limit the versions of an object, and some rewrite all of them for a new one.
+const MOST_VERSIONS: u32 = 60;
+/// With this many records of a kind, the store does not delete them, so no more are written in place of a heartbeat.
+pub(crate) const MOST_RECORDS: usize = 8;
+const NOTICE: &str = "This cluster has feature level 7 or higher. Releases before 0.4.0 can't tell whether it runs.\n";
+
+/// The key that a leader writes, and how often it has done that.
+#[derive(Default)]
+pub(crate) struct Heartbeat(Option<(String, u32)>);
+
+impl Heartbeat {
+    /// Overwrites the present key. It is replaced after a while, or if the store refuses it.
+    pub(crate) async fn write(&mut self, records: &Records, bucket: &Bucket, rng: &Rng) -> Result<(), BucketError> {
+        let may_add = records.heartbeats.len() < MOST_RECORDS;
+        if !may_add && self.0.is_none() {
+            self.0 = records.heartbeats.last().map(|key| (key.clone(), 0));
+        }
+        if let Some((key, versions)) = self.0.as_mut().filter(|(_, versions)| *versions < MOST_VERSIONS || !may_add) {
+            *versions = versions.saturating_add(1);
+            match bucket.overwrite(key, content(rng)).await {
+                Err(error) if error.kind() == ErrorKind::Rejected && may_add => {
+                    tracing::warn!(name: event::LIMIT, %error, "the bucket refuses a version of the heartbeat; using another key");
+                }
+                written => return written,
+            }
+        }
+        self.0 = None;
+        let key = format!("{}-{:016x}", records.first_heartbeat_key(), rng.u64());
+        bucket.overwrite(&key, content(rng)).await?;
+        self.0 = Some((key, 1));
+        for earlier in &records.heartbeats {
+            if let Err(error) = bucket.delete(earlier).await {
+                tracing::debug!(%error, "can't delete an earlier heartbeat");
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Writes the heartbeat that earlier releases watch.
+pub(crate) async fn write_first(records: &Records, bucket: &Bucket, rng: &Rng) -> Result<(), BucketError> {
+    bucket.overwrite(&records.first_heartbeat_key(), content(rng)).await
+}
+
+/// Makes that object too large for them, so that they fail instead of taking the owner for stopped.
+pub(crate) async fn retire_first(records: &Records, bucket: &Bucket) -> Result<(), BucketError> {
+    if records.is_first_heartbeat_retired {
+        return Ok(());
+    }
+    let padded = format!("{NOTICE:width$}\n", width = LIMIT_BYTES as usize);
+    bucket.overwrite(&records.first_heartbeat_key(), padded.into()).await
+}
+
+fn content(rng: &Rng) -> Bytes {
+    format!("{:016x}\n", rng.u64()).into()
+}
+
+/// Whether the owner of a cluster's data runs: watches its records until they change, for [`WATCH_LIMIT`] at most. Compares no
+/// clocks. A cluster without records, which an earlier release has run, counts as stopped.
+///
+/// # Errors
+/// If a request fails.
+pub async fn is_running(bucket: &Bucket, cluster_id: u128, clock: &Clock) -> Result<bool, BucketError> {
+    let first = Activity::read(bucket, cluster_id).await?;
+    if first == Activity::default() {
+        return Ok(false);
+    }
+    let end = clock.now() + WATCH_LIMIT;
+    while clock.now() < end {
+        clock.sleep(WATCH_INTERVAL).await;
+        if Activity::read(bucket, cluster_id).await? != first {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// What changes while an owner runs.
+#[derive(Default, PartialEq)]
+struct Activity {
+    incarnations: Vec<Incarnation>,
+    heartbeats: Vec<Bytes>,
+}
+
+impl Activity {
+    async fn read(bucket: &Bucket, cluster_id: u128) -> Result<Self, BucketError> {
+        let records = Records::read(bucket, cluster_id).await?;
+        let mut heartbeats = Vec::new();
+        let first = Some(records.first_heartbeat_key()).filter(|_| !records.is_first_heartbeat_retired);
+        for key in records.heartbeats.iter().chain(&first) {
+            // The first one may have been retired since the listing.
+            match bucket.read(key, 2 * LIMIT_BYTES).await {
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
+                read => heartbeats.push(read?),
+            }
+        }
+        heartbeats.sort();
+        Ok(Self { incarnations: records.incarnations, heartbeats })
+    }
+}
