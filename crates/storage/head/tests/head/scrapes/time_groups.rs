@@ -147,8 +147,8 @@ fn late_samples_are_stored_within_the_window_of_their_scrape() {
             for (time_ms, age_ms) in (1_000_000..).step_by(1000).zip([60_000, 180_000, 120_000, 30_000]) {
                 shard.scrape(time_ms, &Vec::from_iter((0..10).map(|series| (series, 1.0, Some(age_ms)))));
             }
-            let counts: Vec<usize> = shard.read(TimeRange::ALL).values().map(|samples| samples.len()).collect();
-            assert_eq!(counts, [expected; 10], "within {out_of_order_ms} ms");
+            let count = shard.read(TimeRange::ALL).len();
+            assert_eq!(count, 10 * expected, "within {out_of_order_ms} ms");
         }
     }
 }
