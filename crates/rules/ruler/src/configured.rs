@@ -25,8 +25,9 @@ struct Namesake {
     scope: Labels,
     interval: Duration,
     is_alerting: bool,
-    /// The position of its group.
+    /// The position of its group, and its own in that.
     group: usize,
+    position: usize,
 }
 
 /// Identifies a rule whatever its group and its file are called.
@@ -68,10 +69,11 @@ impl Configured {
     pub(crate) fn new(groups: &[Arc<Group>]) -> Self {
         let mut rules: BTreeMap<String, Vec<Namesake>> = BTreeMap::new();
         for (group, Group { rules: of_group, scope, interval, .. }) in groups.iter().map(Arc::as_ref).enumerate() {
-            for rule in of_group {
+            for (position, rule) in of_group.iter().enumerate() {
                 let identity = Identity::of(rule);
                 let is_alerting = rule.alerting().is_some();
-                let namesake = Namesake { identity, scope: scope.clone(), interval: *interval, is_alerting, group };
+                let namesake =
+                    Namesake { identity, scope: scope.clone(), interval: *interval, is_alerting, group, position };
                 rules.entry(rule.name.clone()).or_default().push(namesake);
             }
         }
@@ -84,6 +86,13 @@ impl Configured {
     /// Whether a rule must run on time although the samples of a site are late.
     pub(crate) fn reacts_to_silence(&self, rule: &Rule) -> bool {
         self.reacting.contains(&Identity::of(rule).exact)
+    }
+
+    /// The rules that record a metric for the groups with a scope.
+    pub(crate) fn recordings(&self, metric: &str, scope: &Labels) -> Vec<(&Group, &Rule)> {
+        let named = self.by_name.get(metric).into_iter().flatten();
+        let read = named.filter(|other| !other.is_alerting && (other.scope.is_empty() || other.scope == *scope));
+        read.map(|other| (&*self.groups[other.group], &self.groups[other.group].rules[other.position])).collect()
     }
 
     /// The other groups whose recorded series a group reads, apart from those that depend on it in turn.

@@ -20,7 +20,7 @@ use crate::evaluation::{Timings, evaluate};
 use crate::lint;
 use crate::metrics::Metrics;
 use crate::outage::Outage;
-use crate::parts::Parts;
+use crate::parts::{PartOutage, Parts};
 use crate::progress::Progress;
 use crate::queries::with_scope;
 use crate::restore::Continuity;
@@ -29,7 +29,7 @@ use crate::schedule::Schedule;
 use crate::sites::{Pace, SiteWatch};
 use crate::status::GroupStatus;
 use crate::tenant::{Permits, Storage};
-use crate::timing::{Timing, timings};
+use crate::timing::{Timing, after_return, timings};
 
 /// Rulers learn of a new site within this time of each other, in ms. At a tick in between, none may have evaluated it.
 const NEW_SITE_MS: i64 = 3_000;
@@ -284,7 +284,7 @@ impl GroupLoop {
             let is_trailing = lateness.is_some_and(|lateness| lateness.pace == Pace::Trailing);
             let caught_up = state.requests.take_result(part);
             kept.is_followed = is_trailing && (kept.is_followed || caught_up.as_ref().is_some_and(|it| it.is_open));
-            let of_rules =
+            let mut of_rules =
                 lateness.map(|lateness| timings(plan, order, part, lateness, kept.is_followed, &self.shared));
             if let Some(CaughtUp { until_ms, alerts, is_open }) = caught_up {
                 for (id, behind) in alerts {
@@ -296,7 +296,17 @@ impl GroupLoop {
                     }
                 }
             }
+            if let Some(outage) = kept.outage.filter(|_| lateness.is_none()) {
+                let ended_ms = if let PartOutage::Ended(tick_ms) = outage { tick_ms } else { tick.at.tick_ms };
+                let since = Duration::from_millis(tick.at.tick_ms.abs_diff(ended_ms));
+                of_rules = after_return(plan, order, part, since);
+                kept.outage = of_rules.as_ref().map(|_| PartOutage::Ended(ended_ms));
+            }
             if let Some(lateness) = lateness {
+                let is_waited_for = !self.shared.max_catch_up.is_zero() && !self.shared.late_site_limit.is_zero();
+                if is_waited_for && tick.at.tick_ms - lateness.delivered_ms >= tick.interval_ms {
+                    kept.outage = Some(PartOutage::Lasts);
+                }
                 let since_ms = kept.late_since_ms.get_or_insert(lateness.delivered_ms);
                 *since_ms = lateness.delivered_ms.min(*since_ms);
                 if is_trailing && !self.shared.max_catch_up.is_zero() {

@@ -35,6 +35,15 @@ pub(crate) struct PartState {
     pub(crate) late_since_ms: Option<i64>,
     /// Whether its alerts come from evaluations at the time up to which its samples are delivered.
     pub(crate) is_followed: bool,
+    pub(crate) outage: Option<PartOutage>,
+}
+
+/// A time of more than an interval in which the samples of a part were late.
+#[derive(Clone, Copy)]
+pub(crate) enum PartOutage {
+    Lasts,
+    /// At this tick, in ms. Some rules still wait for the results of other groups.
+    Ended(i64),
 }
 
 impl Parts {

@@ -1,9 +1,20 @@
 //! What each rule does at a tick at which the samples of its site are late.
 
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use rules::{Group, Rule};
+
+use crate::configured::Configured;
 use crate::division::Part;
 use crate::group_loop::{Order, Shared};
 use crate::plan::Plan;
 use crate::sites::{Lateness, Pace, Senders};
+
+/// How long the results of a tick may take to become readable.
+const STORING: Duration = Duration::from_secs(2);
+/// The longest wait for the results of other groups.
+const LONGEST_WAIT: Duration = Duration::from_secs(600);
 
 /// How a rule is evaluated for a part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,12 +50,63 @@ pub(crate) fn timings(
     let Some(site) = part.site() else { return vec![Timing::Waiting; rules.len()] };
     let others = shared.sites.other_senders(site);
     let may_start_alerts = lateness.pace == Pace::Silent || lateness.pace == Pace::Trailing && !is_followed;
-    let timing_of = |rule| match others.as_ref().map_or(Senders::LateRing, |others| others.senders_of(rule)) {
-        Senders::Others => Timing::OnTime,
-        Senders::Both => Timing::Holding,
-        Senders::LateRing if order.configured.reacts_to_silence(rule) => Timing::Holding,
-        Senders::LateRing if rule.alerting().is_some() && may_start_alerts => Timing::Unstored,
-        Senders::LateRing => Timing::Waiting,
-    };
+    let timing_of =
+        |rule| match others.as_ref().map_or(Senders::LateRing, |others| others.senders_of(rule, &order.configured)) {
+            Senders::Others => Timing::OnTime,
+            Senders::Both => Timing::Holding,
+            Senders::LateRing if order.configured.reacts_to_silence(rule) => Timing::Holding,
+            Senders::LateRing if rule.alerting().is_some() && may_start_alerts => Timing::Unstored,
+            Senders::LateRing => Timing::Waiting,
+        };
     rules.iter().map(timing_of).collect()
+}
+
+/// The timing of each rule when a part has been on time again for a while; `None` once all are. Until other groups have had their
+/// ticks, the series that they record are missing, or are those from before the outage.
+pub(crate) fn after_return(plan: &Plan, order: &Order, part: &Part, since: Duration) -> Option<Vec<Timing>> {
+    let mut waits = Waits { configured: &order.configured, known: BTreeMap::new() };
+    let timing_of = |rule| match part {
+        _ if waits.of(rule, &plan.group).min(LONGEST_WAIT) <= since => Timing::OnTime,
+        Part::Site(_) if order.configured.reacts_to_silence(rule) => Timing::Holding,
+        Part::Site(_) if rule.alerting().is_some() => Timing::Unstored,
+        _ => Timing::Waiting,
+    };
+    let timings: Vec<Timing> = plan.group.rules.iter().map(timing_of).collect();
+    timings.iter().any(|timing| *timing != Timing::OnTime).then_some(timings)
+}
+
+/// How long after the return of a site the recorded series that rules read are current.
+struct Waits<'a> {
+    configured: &'a Configured,
+    /// By the address of a recording rule. It is zero while it is being computed, which ends cycles.
+    known: BTreeMap<usize, Duration>,
+}
+
+impl Waits<'_> {
+    fn of(&mut self, rule: &Rule, group: &Group) -> Duration {
+        let configured = self.configured;
+        let metrics = rules::selected_metrics([rule]);
+        let inputs = metrics.iter().flat_map(|metric| configured.recordings(metric, &group.scope));
+        let wait_for = |(other, recording): (&Group, &Rule)| {
+            let own = self.of_recording(recording, other);
+            match (other.file == group.file && other.name == group.name, own.is_zero()) {
+                (true, _) => own,
+                (false, true) => other.interval + STORING,
+                // That group learns of the return at one tick, and ends its own wait at another.
+                (false, false) => own + 2 * other.interval + STORING,
+            }
+        };
+        inputs.map(wait_for).max().unwrap_or_default()
+    }
+
+    fn of_recording(&mut self, rule: &Rule, group: &Group) -> Duration {
+        let key = std::ptr::from_ref(rule).addr();
+        if let Some(known) = self.known.get(&key) {
+            return *known;
+        }
+        self.known.insert(key, Duration::ZERO);
+        let wait = self.of(rule, group).min(LONGEST_WAIT);
+        self.known.insert(key, wait);
+        wait
+    }
 }

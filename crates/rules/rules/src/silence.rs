@@ -46,7 +46,7 @@ pub fn reacting_to_silence(rules: &[&Rule]) -> Vec<bool> {
 /// The parts of an expression whose missing samples can add a result. Comparisons count only with `recordings`.
 fn watched_parts<'a>(expr: &'a Expr, recordings: Option<&Recordings<'_>>) -> Vec<&'a Expr> {
     let mut parts = Vec::new();
-    let may_fall = |side: &&Expr| recordings.is_some_and(|it| has(side, is_falling) || !it.read_by(side).is_empty());
+    let may_fall = |side: &&Expr| recordings.is_some_and(|it| has(side, is_falling) || it.reads_falling(side));
     visit(expr, &mut |part| match part {
         Expr::Call(call) if call.function.name.starts_with("absent") => parts.push(part),
         Expr::Binary(binary) => {
@@ -122,6 +122,12 @@ impl<'a> Recordings<'a> {
             }
         });
         found
+    }
+
+    /// Whether an expression reads a recording whose values fall when samples are missing.
+    fn reads_falling(&self, expr: &Expr) -> bool {
+        let is_read = self.with_inputs(self.read_by(expr));
+        self.rules.iter().zip(is_read).any(|(rule, is_read)| is_read && has(&rule.expr, is_falling))
     }
 
     /// For each rule, whether it is one of these recordings, or they depend on it.

@@ -48,3 +48,10 @@ fn a_recording_reacts_if_an_alert_depends_on_its_absence() {
                  {alert: Silent, expr: absent(seen)}, {alert: Errors, expr: other > 1}, {alert: Gone, expr: gone}";
     assert_eq!(reacting(rules), ["base", "seen", "gone", "Silent"]);
 }
+
+#[test]
+fn a_comparison_with_a_recording_reacts_only_if_that_can_fall() {
+    let rules = "{record: level, expr: 'max by (cluster) (free)'}, {record: speed, expr: 'rate(orders[5m])'}, \
+                 {record: double, expr: speed * 2}, {alert: Low, expr: level < 1}, {alert: Slow, expr: double < 1}";
+    assert_eq!(reacting(rules), ["speed", "double", "Slow"]);
+}

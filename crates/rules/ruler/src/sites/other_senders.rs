@@ -11,6 +11,7 @@ use rules::Rule;
 use series::Consistency;
 
 use super::{Lateness, Pace};
+use crate::configured::Configured;
 use crate::failure::Failure;
 use crate::group_loop::Shared;
 
@@ -43,18 +44,33 @@ pub(crate) enum Senders {
 }
 
 impl OtherSenders {
-    pub(crate) fn senders_of(&self, rule: &Rule) -> Senders {
+    pub(crate) fn senders_of(&self, rule: &Rule, configured: &Configured) -> Senders {
         let Some(series) = &self.series else { return Senders::Both };
+        let recordings = |name: &str| configured.recordings(name, &Labels::empty());
+        // The results of rules keep arriving, too. They are as late as what these rules read.
+        let is_sent = |name: &str| !name.starts_with("ALERTS") && recordings(name).is_empty();
         let (mut reads_others, mut reads_ring) = (false, false);
-        rule.expr.walk(&mut |expr, _| {
-            let Some(selector) = expr.selector() else { return Descend::Into };
-            let allows = |name: &str| selector.matchers.iter().all(|it| it.name() != METRIC_NAME || it.matches(name));
-            let matches = |labels: &Labels| selector.matchers.iter().all(|it: &Matcher| it.matches_labels(labels));
-            let mut of_metrics = series.iter().filter(|(name, _)| allows(name));
-            reads_others |= of_metrics.any(|(_, series)| series.iter().any(matches));
-            reads_ring |= !self.whole_metrics.contains(selector.name());
-            Descend::Over
-        });
+        let mut followed = BTreeSet::new();
+        let mut next = vec![rule];
+        while let Some(rule) = next.pop() {
+            rule.expr.walk(&mut |expr, _| {
+                let Some(selector) = expr.selector() else { return Descend::Into };
+                let name = selector.name();
+                let recording = recordings(name);
+                if recording.is_empty() {
+                    let allows =
+                        |name: &str| selector.matchers.iter().all(|it| it.name() != METRIC_NAME || it.matches(name));
+                    let matches =
+                        |labels: &Labels| selector.matchers.iter().all(|it: &Matcher| it.matches_labels(labels));
+                    let mut of_metrics = series.iter().filter(|(name, _)| allows(name) && is_sent(name));
+                    reads_others |= of_metrics.any(|(_, series)| series.iter().any(matches));
+                    reads_ring |= !self.whole_metrics.contains(name) || !is_sent(name);
+                } else if followed.insert(name.to_owned()) {
+                    next.extend(recording.into_iter().map(|(_, rule)| rule));
+                }
+                Descend::Over
+            });
+        }
         match (reads_others, reads_ring) {
             (false, _) => Senders::LateRing,
             (true, true) => Senders::Both,

@@ -228,3 +228,42 @@ async fn a_group_that_mixes_sites_says_so() {
     let reason = ruler.groups().remove(0).undivided.unwrap().to_string();
     assert_eq!(reason, "in rule all, sum(up) does not preserve the label cluster");
 }
+
+#[tokio::test(start_paused = true)]
+async fn alerts_on_the_results_of_other_groups_keep_firing_through_an_outage_and_the_return() {
+    for more in ["", ", {alert: Gone, expr: 'last_over_time(up[1h]) unless on (cluster) double'}"] {
+        let world = World::new();
+        let [east, _] = start_sites(&world, ["east", "west"]);
+        let ruler = world.start(RULES, HOUR);
+        ruler.load(&format!(
+            "{{name: a, rules: [{{alert: Busy, expr: double > 1, for: 5m}}{more}]}}, \
+             {{name: b, interval: 30s, rules: [{{record: double, expr: speed * 2}}]}}, \
+             {{name: c, interval: 1m, rules: [{{record: speed, expr: 'round(rate(requests[30s]))'}}]}}"
+        ));
+        world.sleep(10).await;
+        world.alertmanager.take();
+        east.set_link(Link::Cut);
+        assert_keeps_firing(&world, "east", 12).await;
+        east.set_link(Link::Up);
+        assert_keeps_firing(&world, "east", 8).await;
+        let samples = |site| format!("count_over_time(double{{cluster='{site}'}}[25m])");
+        assert_eq!(
+            world.at_ticks(&ruler, &samples("east"), 1).await,
+            world.at_ticks(&ruler, &samples("west"), 1).await
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_alert_that_begins_in_an_outage_gets_its_start() {
+    let world = World::new();
+    let [east, _] = start_sites(&world, ["east", "west"]);
+    let ruler = world.start("{alert: Old, expr: age > 400}", HOUR);
+    world.sleep(5).await;
+    east.set_link(Link::Cut);
+    world.sleep(4).await;
+    east.set_link(Link::Up);
+    world.sleep(2).await;
+    let starts: Vec<i64> = ruler.groups()[0].rules[0].alerts.iter().map(|alert| alert.active_at_ms).collect();
+    assert_eq!(starts, [starts[0]; 2]);
+}

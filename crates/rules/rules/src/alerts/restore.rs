@@ -181,14 +181,16 @@ impl Alerts {
         })
     }
 
-    /// Corrects since when pending alerts are active, once the evaluations before `from_ms` were made up for. `before` are the alerts
-    /// after the last of these. Firing alerts stay as they are.
+    /// Corrects since when alerts are active, once the evaluations before `from_ms` were made up for. `before` are the alerts
+    /// after the last of these. Firing alerts keep firing, and their time only moves back.
     pub fn correct(&mut self, before: &Self, from_ms: i64) {
-        let pending = self.alerts.values_mut().filter(|alert| alert.state == AlertState::Pending);
+        let active = self.alerts.values_mut().filter(|alert| alert.state != AlertState::Inactive);
         // Alerts that became active later have nothing to do with those before.
-        for alert in pending.filter(|alert| alert.active_at_ms <= from_ms) {
+        for alert in active.filter(|alert| alert.active_at_ms <= from_ms) {
             let before = before.alerts.get(&alert.labels).filter(|before| before.state != AlertState::Inactive);
-            alert.active_at_ms = before.map_or(from_ms, |before| before.active_at_ms);
+            let since_ms = before.map_or(from_ms, |before| before.active_at_ms);
+            alert.active_at_ms =
+                if alert.state == AlertState::Firing { since_ms.min(alert.active_at_ms) } else { since_ms };
         }
     }
 }
