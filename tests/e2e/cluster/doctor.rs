@@ -87,8 +87,6 @@ fn stopped_scrapers_are_missed_until_their_role_is_removed() {
         let seen = report["seen"].to_string();
         ["rings that scrape", "store samples", "read recent samples"].iter().all(|work| seen.contains(work))
     });
-    // The leader saves the roles every two seconds, after the next reports.
-    cluster.wait_for_more_scrapes(20 * fleet.targets);
     cluster.end("scraper-1");
     cluster.end("scraper-2");
     first_problem(&cluster, &["No scraper runs any more"]);

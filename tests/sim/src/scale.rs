@@ -161,10 +161,15 @@ impl Cluster {
         let zone = self.leader().zone;
         let lost: Vec<_> = self.ingesters.extract_if(.., |ingester| ingester.zone == zone).collect();
         lost.iter().for_each(|ingester| env.shards.lose(ingester.node));
+        let lost_nodes: Vec<_> = lost.iter().map(|ingester| ingester.node).collect();
         join_all(lost.into_iter().map(LightIngester::kill)).await;
         self.restart_scrapers().await;
         end_phase("a zone is lost, and all scrapers restart");
 
+        // Meta waits for a whole zone until an operator gives it up.
+        for node in lost_nodes {
+            self.operator.remove(node, true, LIMIT).await.unwrap();
+        }
         self.until("all replicas are replaced", || env.shards.are_whole(REPLICAS as usize)).await;
         end_phase("its replicas are replaced");
         assert!(self.all_targets_have_owners(), "the scrapers have kept their leases");

@@ -67,7 +67,7 @@ impl Health {
             memory_bytes: stdx::Machine::default().anonymous_bytes().unwrap_or(0),
             is_stopping: ending.get() == Some(&End::Stop),
             fatal_error: if let Some(End::Failure(why)) = ending.get() { why.clone() } else { String::new() },
-            ..examiner.lock().report(&identity)
+            ..examiner.lock().report(&identity, ending.get().is_some())
         };
         let health = Arc::new(Self { reporter: agreement::reporter(process, client, node, Box::new(examine)), end });
         let running = health.clone();

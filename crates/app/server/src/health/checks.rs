@@ -74,9 +74,9 @@ impl Examiner {
         }
     }
 
-    /// Adds the results to the identity of the process.
-    pub(super) fn report(&mut self, identity: &wire::Process) -> wire::Process {
-        if self.clock.now() >= self.due {
+    /// Adds the results to the identity of the process. Those of the last report are new.
+    pub(super) fn report(&mut self, identity: &wire::Process, is_last: bool) -> wire::Process {
+        if is_last || self.clock.now() >= self.due {
             self.examine();
         }
         let problems =
@@ -99,8 +99,8 @@ impl Examiner {
         let Self { idle, readings, .. } = self;
         let reads = self.reads.lock();
         Work {
-            has_targets: idle.has_targets.map(|_| readings.value("target_scrape_pool_targets") > 0.0),
-            has_rules: idle.has_rules.map(|_| readings.value("rule_groups") > 0.0),
+            has_targets: idle.has_targets.map(|_| readings.value("scraper_samples_total") > 0.0),
+            has_rules: idle.has_rules.map(|_| readings.value("rule_evaluations_total") > 0.0),
             is_querier: idle.is_querier,
             has_read_shards: reads.shards == Read::Works,
             has_read_bucket: reads.bucket == Read::Works,

@@ -35,6 +35,7 @@ pub(super) struct Seen {
 impl Leader {
     /// Records the report of a process.
     pub fn note_process(&self, process: Process) {
+        self.note_work(process.work.unwrap_or_default());
         let mut observed = self.observed.lock();
         let processes = &mut observed.seen.processes;
         let Process { address, roles, node_id, .. } = &process;

@@ -16,17 +16,23 @@ fn roles_of(work: Work) -> impl Iterator<Item = (&'static str, bool)> {
 }
 
 impl Leader {
-    /// Adds the roles that have work to the saved ones. Only an operator removes one.
+    /// Notes the roles for which a process has had work. Its last report may be its first with some.
+    pub(super) fn note_work(&self, work: Work) {
+        let working = roles_of(work).filter(|(_, has_work)| *has_work).map(|(role, _)| role);
+        self.observed.lock().roster.working_roles.extend(working);
+    }
+
+    /// Adds these roles to the saved ones. Only an operator removes one.
     pub(super) async fn keep_roles(&self) {
+        let working = std::mem::take(&mut self.observed.lock().roster.working_roles);
         let (version, saved) = self.saved::<Roles>(NAME).await;
-        let running =
-            self.processes().into_iter().filter(|it| !it.is_silent).filter_map(|it| it.work).flat_map(roles_of);
-        let mut names: BTreeSet<String> = saved.names.iter().cloned().collect();
-        names.extend(running.filter(|(_, has_work)| *has_work).map(|(role, _)| role.to_owned()));
+        let names: BTreeSet<String> =
+            saved.names.iter().cloned().chain(working.iter().map(|it| (*it).to_owned())).collect();
         if names.len() > saved.names.len()
             && let Err(error) = self.save(NAME, version, &Roles { names: names.into_iter().collect() }).await
         {
             tracing::debug!(%error, "the list of roles is saved later");
+            self.observed.lock().roster.working_roles.extend(working);
         }
     }
 

@@ -1,5 +1,6 @@
 //! Saves which processes run, for the next leader and for a replica without a majority.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cluster_state::{ClusterState, PROTECTED_HISTORY};
@@ -18,6 +19,8 @@ const INTERVAL: Duration = Duration::from_secs(2);
 pub(super) struct Progress {
     compared_at: Option<Instant>,
     pub(super) has_taken_over: bool,
+    /// The roles that have reported work since the last comparison.
+    pub(super) working_roles: BTreeSet<&'static str>,
 }
 
 impl Leader {

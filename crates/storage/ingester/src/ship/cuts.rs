@@ -66,7 +66,8 @@ impl CutSchedule {
     /// final record finds nothing to end after that.
     pub(super) fn awaits_backlogs(&self, cut: &Cut, view: &HeadView, wall_ms: i64, now: Instant) -> bool {
         let limits = view.limits();
-        let is_overdue = wall_ms.saturating_sub(cut.end_ms) > limits.window_ms + limits.tick_window_ms;
+        let first_end_ms = view.cut_end_ms().map_or(cut.end_ms, |last_ms| last_ms.saturating_add(limits.window_ms));
+        let is_overdue = wall_ms.saturating_sub(first_end_ms) > limits.window_ms + limits.tick_window_ms;
         is_overdue && self.first_check.is_some_and(|first| now < first + FINDING_TIME)
     }
 

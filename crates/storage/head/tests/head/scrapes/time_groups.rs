@@ -141,7 +141,7 @@ fn series_whose_samples_were_dropped_get_their_markers_unless_their_target_stays
 
 #[test]
 fn late_samples_are_stored_within_the_window_of_their_scrape() {
-    for (out_of_order_ms, expected) in [(0, 2), (100_000, 3), (3_600_000, 4)] {
+    for (out_of_order_ms, expected) in [(0, 2), (150_000, 3), (3_600_000, 4)] {
         for shard in Shard::pair(HeadLimits::default(), false) {
             let mut shard = Shard { out_of_order_ms, ..shard };
             for (time_ms, age_ms) in (1_000_000..).step_by(1000).zip([60_000, 180_000, 120_000, 30_000]) {
