@@ -249,7 +249,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
-              summary: 2 instances of kube-state-metrics report the same objects.
+              summary: "Cluster a: 2 instances of kube-state-metrics report the same objects."
               runbook: docs/kubernetes-alerts.md#objectsreportedtwice
               runbook_url: "/docs/kubernetes-alerts.md#objectsreportedtwice"
   - name: a lost target is remembered until it returns

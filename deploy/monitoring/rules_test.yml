@@ -643,3 +643,28 @@ tests:
               summary: "a does not evaluate some rule groups, because their owner was removed."
               runbook: docs/runbooks/RingwoodRuleGroupsPaused.md
               runbook_url: "/docs/runbooks/RingwoodRuleGroupsPaused.md"
+  - name: rejected pushes, and an endpoint that rejects samples
+    interval: 1m
+    input_series:
+      - {series: 'ringwood_api_received_samples_total{job="ringwood", protocol="otlp"}', values: 0+1000x30}
+      - {series: 'ringwood_api_rejected_samples_total{job="ringwood", protocol="otlp"}', values: 0+50x30}
+      - {series: 'ringwood_api_received_samples_total{job="ringwood", protocol="influx"}', values: 0+1000x30}
+      - {series: 'ringwood_api_rejected_samples_total{job="ringwood", protocol="influx"}', values: 0+5x30}
+      - {series: 'ringwood_remote_storage_samples_failed_total{job="ringwood", remote_name="far"}', values: 0+5x30}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: RingwoodPushesRefused
+        exp_alerts:
+          - exp_labels: {severity: warning, protocol: otlp}
+            exp_annotations:
+              summary: "More than 1 % of the samples that are pushed by otlp are rejected."
+              runbook: docs/runbooks/RingwoodPushesRefused.md
+              runbook_url: "/docs/runbooks/RingwoodPushesRefused.md"
+      - eval_time: 20m
+        alertname: RingwoodRemoteWriteFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, remote_name: far}
+            exp_annotations:
+              summary: "The remote_write endpoint far does not accept samples."
+              runbook: docs/runbooks/RingwoodRemoteWriteFailing.md
+              runbook_url: "/docs/runbooks/RingwoodRemoteWriteFailing.md"

@@ -67,8 +67,10 @@ describe("dashboards about Kubernetes", () => {
     ringwood = await startRingwood([], () => ({ "prometheus.yml": {} }));
     const healthy = (name: string) => scene({ name, isBroken: false, stateReplicas: 1 });
     const silent = healthy("silent").map(({ labels, samples }) => ({ labels, samples: samples.slice(0, 2) }));
+    const centre = new Source();
+    for (const ring of ["west", "no-cluster"]) centre.gauge("ringwood_ring_lateness_seconds", 90, { ring });
     const tenants = {
-      fleet: [...healthy("east"), ...scene({ name: "west", isBroken: true, stateReplicas: 2 }), ...healthy(""), ...silent],
+      fleet: [...healthy("east"), ...scene({ name: "west", isBroken: true, stateReplicas: 2 }), ...healthy(""), ...silent, ...centre.series],
       alone: scene({ name: "", isBroken: true, stateReplicas: 1 }),
     };
     for (const [name, series] of Object.entries(tenants)) {
@@ -131,6 +133,7 @@ describe("dashboards about Kubernetes", () => {
       Critical: 1,
       Warnings: 1,
       "Last scrape": 0,
+      "Late by": 90,
       "Nodes not ready": 1,
       "Pods not ready": 2,
       "Targets down": 2,

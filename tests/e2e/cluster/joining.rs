@@ -3,6 +3,7 @@
 mod centre;
 mod recovery;
 mod routes;
+mod site_rules;
 mod trial;
 
 use std::fs;

@@ -82,6 +82,13 @@ pub(crate) fn check_metrics(cluster: &Cluster, has_rulers: bool) {
         "ringwood_remote_storage_",
     ];
     names.retain(|name| !optional.iter().any(|prefix| name.starts_with(*prefix)));
+    // These have series only for named rings, as in the tests of `joining`. The reference lists what processes register.
+    let reference = std::fs::read_to_string(testkit::workspace_root().join("docs/reference/metrics.md")).unwrap();
+    for name in ["delivered_bytes_per_second", "lateness_seconds", "needed_bytes_per_second", "renewal_overdue"] {
+        let name = format!("ringwood_ring_{name}");
+        assert!(reference.contains(&format!("`{name}`")), "{name}");
+        names.remove(&name);
+    }
     assert!(names.len() > if has_rulers { 2 } else { 50 }, "{names:?}");
     for name in names {
         let has = |page: &String| {

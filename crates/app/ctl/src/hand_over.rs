@@ -80,8 +80,8 @@ impl HandOver {
         if self.reason != NotOwner::Outdated {
             return Ok(BTreeMap::new());
         }
-        let saved = SettingsFolder::Of(self.cluster_id).read(&self.bucket).await.context("read the saved settings")?;
-        let changes = cluster.shared_state(&self.bucket).changes_to_later(&saved, self.claim.settings_version).await;
+        let (state, folder) = (cluster.shared_state(&self.bucket), SettingsFolder::Of(self.cluster_id));
+        let changes = state.changes_to_later(folder, &self.bucket, self.claim.settings_version).await;
         changes.context("compare the settings with the saved ones")
     }
 

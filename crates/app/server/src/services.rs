@@ -70,6 +70,9 @@ impl Services {
         let writer = distributor.as_deref().map(|distributor| {
             Arc::new(Writer::new(distributor.clone(), client.clone(), process.clock.clone(), &process.registry))
         });
+        if let Some(writer) = writer.clone() {
+            process.tasks.spawn_until_stopped("undecided-scrapes", async move { writer.run().await });
+        }
         let tenants = process.tenants.clone();
         if [Role::Ingester, Role::Querier, Role::Ruler, Role::Receiver].into_iter().any(|role| process.flags.has(role))
         {

@@ -66,6 +66,12 @@ pub(crate) const CHECKS: &[Advice] = &[
     ),
     advice(Check::RulesMissed, "RingwoodRulesMissed", "ringwood tool query ringwood_rule_group_last_duration_seconds"),
     advice(Check::NotificationsFailing, "RingwoodNotificationsFailing", "amtool cluster show"),
+    advice(
+        Check::PushesRefused,
+        "RingwoodPushesRefused",
+        "ringwood tool query 'rate(ringwood_api_rejected_samples_total[5m])'",
+    ),
+    advice(Check::RemoteWriteFailing, "RingwoodRemoteWriteFailing", "journalctl --unit=ringwood, or kubectl logs POD"),
     advice(Check::BackupFailing, "RingwoodBackupFailing", "ringwood ctl events --kind=backup"),
     advice(Check::AbandonedHistory, "RingwoodAbandonedHistory", "ringwood ctl recover bucket --dry-run"),
     advice(

@@ -131,7 +131,7 @@ impl Problems {
             zones.iter().filter(|(_, nodes)| nodes.len() > 1 && nodes.iter().all(|node| node.is_silent))
         {
             let text = format!(
-                "None of the {} ingesters of zone {zone} answers. Their replicas are not replaced until you remove them.",
+                "Zone {zone} does not answer. The replicas of its {} ingesters are not replaced until you remove these.",
                 nodes.len()
             );
             self.add(Check::ZoneDown, text);

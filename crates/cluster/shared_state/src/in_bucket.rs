@@ -56,13 +56,17 @@ impl SettingsFolder {
     /// # Errors
     /// If a request fails, or a value is too large.
     pub async fn read(self, bucket: &Bucket) -> Result<BTreeMap<Key, Bytes>, StateError> {
+        Ok(self.read_entries(bucket).await?.into_iter().map(|(key, entry)| (key, entry.value)).collect())
+    }
+
+    pub(crate) async fn read_entries(self, bucket: &Bucket) -> Result<BTreeMap<Key, Entry>, StateError> {
         // The id names only the folders of other spaces.
         let objects = InBucket { bucket: bucket.clone(), cluster: 0, settings: self };
         let mut values = BTreeMap::new();
         for space in SETTINGS {
             for key in objects.list(space, None).await?.into_keys() {
                 let entry = objects.get(&key).await?;
-                values.extend(entry.map(|entry| (key, entry.value)));
+                values.extend(entry.map(|entry| (key, entry)));
             }
         }
         Ok(values)

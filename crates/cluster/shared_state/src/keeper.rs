@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bucket::Bucket;
+use bucket::{Bucket, BucketError, OWNERS_FOLDER};
 use futures::future::{BoxFuture, join_all};
 use futures::{StreamExt, TryStreamExt, stream};
 use proto::state::SwapRequest;
@@ -24,6 +24,9 @@ const INTERVAL: Duration = Duration::from_millis(200);
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 /// How many objects are read or deleted at once, unless one of them is large.
 const CONCURRENCY: usize = 16;
+/// An owner writes a heartbeat every ten seconds. One that is this old needs no watch, even if the clocks differ.
+const HEARTBEAT_WATCH: Duration = Duration::from_secs(14);
+const LONG_STOPPED_MS: i64 = 300_000;
 
 /// The replica of meta on this node.
 pub trait Leader: Send + Sync {
@@ -104,8 +107,18 @@ impl Keeper {
             return Ok(self.leader.change(Change::TakenOver(space.into())).await?);
         };
         let objects = &InBucket { bucket: self.bucket.clone(), cluster, settings };
-        let sizes: BTreeMap<Key, u64> =
+        let mut sizes: BTreeMap<Key, u64> =
             objects.objects(space, "").await?.into_iter().map(|object| (object.key, object.size_bytes)).collect();
+        if let SettingsFolder::Of(other) = settings
+            && !sizes.is_empty()
+            && self.is_running(other).await?
+        {
+            tracing::warn!(
+                state = purpose(space),
+                "the other cluster in the bucket is running, so its settings are not taken over"
+            );
+            sizes.clear();
+        }
         let has_large = sizes.values().any(|bytes| *bytes > MAX_PLAIN_BYTES);
         let work: Vec<_> = sizes.keys().map(|key| self.take_over_value(objects, key)).collect();
         stream::iter(work).buffer_unordered(if has_large { 1 } else { CONCURRENCY }).try_collect::<()>().await?;
@@ -114,6 +127,20 @@ impl Keeper {
             tracing::info!(state = purpose(space), count = sizes.len(), "shared state was taken over from the bucket");
         }
         Ok(())
+    }
+
+    /// Whether the records of a cluster's owner change, which they do with each heartbeat.
+    async fn is_running(&self, cluster: u128) -> Result<bool, BucketError> {
+        let folder = format!("{OWNERS_FOLDER}/{cluster:032x}");
+        let newest_ms = async || {
+            Ok::<_, BucketError>(self.bucket.list(&folder).await?.iter().map(|object| object.modified_ms).max())
+        };
+        let first_ms = newest_ms().await?;
+        if first_ms.is_none_or(|first_ms| self.clock.wall_ms() - first_ms > LONG_STOPPED_MS) {
+            return Ok(false);
+        }
+        self.clock.sleep(HEARTBEAT_WATCH).await;
+        Ok(newest_ms().await? != first_ms)
     }
 
     async fn take_over_value(&self, objects: &InBucket, key: &Key) -> Result<(), StateError> {

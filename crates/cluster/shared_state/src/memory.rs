@@ -40,6 +40,11 @@ impl MemoryMeta {
         Self { table: Mutex::new(Some(table)), ..Self::of_previous_release(clock) }
     }
 
+    /// The meta of a new cluster, whose [`Keeper`](crate::Keeper) has to take over the settings in the bucket.
+    pub fn without_settings(clock: Clock) -> Self {
+        Self { table: Mutex::new(Some(Table::of_new_cluster())), ..Self::of_previous_release(clock) }
+    }
+
     /// The meta of a cluster that keeps shared state in the bucket.
     pub fn of_previous_release(clock: Clock) -> Self {
         Self { table: Mutex::default(), is_away: Mutex::default(), clock }

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use bucket::Bucket;
 use bytes::Bytes;
 use join::Registry;
 
 use crate::key::SETTINGS;
-use crate::{Key, Listing, SharedState, Space, StateError, Version};
+use crate::{Entry, Key, Listing, SettingsFolder, SharedState, Space, StateError, Version};
 
 /// The value of a key after `saved` is restored; `None` if it does not change.
 ///
@@ -27,16 +28,18 @@ pub fn restored(key: &Key, saved: &Bytes, present: Option<&Bytes>) -> Result<Opt
 }
 
 impl SharedState {
-    /// The changes that give a restored state the settings that a later state of its cluster has `saved`; `None` deletes a value.
+    /// The changes that give a restored state the settings that a later state of its cluster has saved; `None` deletes a value.
     /// Both states had the values up to `common_version`. Those that were changed here since are treated as in [`restored`].
     ///
     /// # Errors
     /// See [`StateError`].
     pub async fn changes_to_later(
         &self,
-        saved: &BTreeMap<Key, Bytes>,
+        folder: SettingsFolder,
+        bucket: &Bucket,
         common_version: u64,
     ) -> Result<BTreeMap<Key, Option<Bytes>>, StateError> {
+        let saved = folder.read_entries(bucket).await?;
         let mut keys: Vec<Key> = saved.keys().cloned().collect();
         for space in SETTINGS {
             let mut listing = Listing::default();
@@ -45,11 +48,16 @@ impl SharedState {
         }
         let mut changes = BTreeMap::new();
         for key in keys {
+            // The later state has not changed it. The objects of schedules have no versions.
+            let is_unchanged = |it: &Entry| matches!(it.version, Version::InBucket(at) if at <= common_version);
+            if key.space != Space::Schedules && saved.get(&key).is_some_and(is_unchanged) {
+                continue;
+            }
             let present = self.get(&key).await?;
             let is_common =
                 present.as_ref().is_none_or(|it| matches!(it.version, Version::Replicated(at) if at <= common_version));
             let present = present.map(|entry| entry.value);
-            let wanted = match saved.get(&key) {
+            let wanted = match saved.get(&key).map(|entry| &entry.value) {
                 later if is_common => later.cloned(),
                 Some(later) => restored(&key, later, present.as_ref())?.or_else(|| present.clone()),
                 None => continue,

@@ -258,3 +258,50 @@ async fn a_new_cluster_takes_over_settings_only_from_its_one_predecessor() {
         assert_eq!(inherited, expected.map(Bytes::from), "{predecessors:?}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_new_cluster_does_not_take_the_settings_of_a_running_one() {
+    for (heartbeat_key, expected) in [(None, true), (Some("heartbeat-1"), false)] {
+        let bucket =
+            Bucket::open(BucketConfig::new("memory://"), Clock::system(), &Rng::from_seed(1), &Registry::new())
+                .unwrap();
+        let other = format!("{:032x}", 0xabc);
+        bucket.create(&format!("settings/{other}/silence-schedules/a/ff"), "schedule".into()).await.unwrap();
+        bucket.create(&format!("owners/{other}/heartbeat"), "0".into()).await.unwrap();
+        let first_ms = bucket.list("owners").await.unwrap()[0].modified_ms;
+        let world = World::with_bucket(MemoryMeta::without_settings, bucket.clone());
+        world.wait().await;
+        // The store has the real time.
+        while let Some(key) = heartbeat_key
+            && bucket.list("owners").await.unwrap().iter().all(|object| object.modified_ms == first_ms)
+        {
+            bucket.overwrite(&format!("owners/{other}/{key}"), "1".into()).await.unwrap();
+        }
+        world.wait().await;
+        assert_eq!(world.state.get(&key(Space::Schedules, "a", "ff")).await.unwrap().is_some(), expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_state_gets_the_later_settings_and_keeps_its_own_changes() {
+    let group = |name: &str| key(Space::RuleGroups, "a", name);
+    let [later, restored] = [1, 2].map(|seed| World::new(MemoryMeta::new, seed));
+    let put = async |world: &World, name, value: Option<&'static str>| {
+        world.state.put(&group(name), value.map(Bytes::from)).await.unwrap();
+    };
+    for name in ["changed", "deleted", "changed_here", "deleted_here", "same"] {
+        put(&later, name, Some("first")).await;
+        put(&restored, name, Some("first")).await;
+    }
+    let Version::Replicated(common) = later.state.get(&group("same")).await.unwrap().unwrap().version else { panic!() };
+    for (name, value) in [("changed", Some("later")), ("deleted", None), ("added", Some("later"))] {
+        put(&later, name, value).await;
+    }
+    for (name, value) in [("changed_here", Some("here")), ("deleted_here", None), ("added_here", Some("here"))] {
+        put(&restored, name, value).await;
+    }
+    later.wait().await;
+    let changes = restored.state.changes_to_later(crate::SettingsFolder::Common, &later.bucket, common).await.unwrap();
+    let expected = [("added", Some("later")), ("changed", Some("later")), ("deleted", None)];
+    assert_eq!(changes, expected.map(|(name, value)| (group(name), value.map(Bytes::from))).into());
+}

@@ -137,7 +137,9 @@ impl Destination {
         let probe = format!("{}/probe-{:032x}", keys.folder(), rng.u128());
         bucket.create(&probe, bytes::Bytes::new()).await?;
         let reply = configured_storage(&client, &clock, &probe).await;
-        bucket.delete(&probe).await?;
+        if let Err(error) = bucket.delete(&probe).await {
+            tracing::warn!(%error, "can't delete the empty probe object; it stays in the bucket");
+        }
         let wire::StorageReply { bucket_url, has_key, retention_ms, .. } = reply?;
         if !has_key {
             return Err(DestinationError::OtherBucket { own: bucket.url().to_owned(), theirs: bucket_url });

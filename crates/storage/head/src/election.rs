@@ -67,6 +67,12 @@ impl Head {
             head.elections.entry(target).or_insert_with(|| Election::new(claim)).claim(claim, feature_level)
         }))
     }
+
+    /// After how many ms a claim that was just handled should be repeated; 0: its answer is final.
+    pub fn undecided_ms(&self, tenant: &TenantId, target: TargetId, claim: &Claim) -> u64 {
+        let election = self.tenants.get(tenant).and_then(|head| head.elections.get(&target));
+        election.map_or(0, |election| election.undecided_ms(claim))
+    }
 }
 
 impl Election {

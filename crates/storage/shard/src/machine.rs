@@ -108,7 +108,10 @@ impl ShardMachine {
             Some(Body::Claim(claim)) => {
                 let target = record::decode_target(&claim.target_id, &record.ring)?;
                 match self.head.claim(&tenant, record::decode_slots(record)?, target, claim, feature_level) {
-                    Some(terms) => return Ok(entry::RecordAnswer { terms, ..entry::RecordAnswer::default() }),
+                    Some(terms) => {
+                        let undecided_ms = self.head.undecided_ms(&tenant, target, claim);
+                        return Ok(entry::RecordAnswer { terms, undecided_ms, ..entry::RecordAnswer::default() });
+                    }
                     None => RecordResult::of(Outcome::Moved),
                 }
             }
@@ -315,6 +318,7 @@ fn answer_to_proto(answer: RecordResult) -> entry::RecordAnswer {
         parts_since_ms: answer.parts_since_ms,
         rejected: answer.rejected.into_iter().map(rejected_to_proto).collect(),
         terms: Vec::new(),
+        undecided_ms: 0,
         writer: answer.writer,
         needs_room: answer.needs_room,
         limit: answer.limit.unwrap_or_default().to_owned(),

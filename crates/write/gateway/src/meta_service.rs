@@ -49,6 +49,10 @@ impl Meta for MetaService {
     {
         Box::pin(async move {
             check_writer(request.extensions(), &request.get_ref().ring, "")?;
+            // Until then, the request of a scraper of another cluster is not recognized.
+            if self.client.state().version == 0 {
+                return Err(RpcError::new(ErrorKind::Unavailable, "the gateway does not know its cluster yet").into());
+            }
             let (_, scraper, mut request) = request.into_parts();
             // A scraper of an earlier release does not report its certificate.
             let of_connection = certificate_expiry_s(&scraper).map(|expiry_s| expiry_s * 1000);

@@ -3,6 +3,7 @@
 //! The series of a target are spread over shards, so one shard elects its replica before any of them is sent.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use model::{Labels, Value};
 use proto::entry::record::Record as Body;
@@ -49,11 +50,16 @@ pub(crate) struct Paired<'a> {
 }
 
 /// The series of a request that are stored.
+#[derive(Default)]
 pub(crate) struct Kept {
     /// Those of elected replicas, without the label of the replica.
     pub(crate) elected: PushedBatch,
     /// Those of no pair.
     pub(crate) others: PushedBatch,
+    /// Failed scrapes, as they were sent, that are stored unless the other replica has a result for their time, ...
+    pub(crate) undecided: PushedBatch,
+    /// ... which is known after this long.
+    pub(crate) undecided_for: Duration,
 }
 
 /// A series of a pair.
@@ -95,17 +101,22 @@ impl<'a> Paired<'a> {
         let mut others = PushedBatch::default();
         self.others.into_iter().for_each(|series| others.add_series(series, |_| true));
         let mut elected = PushedBatch::default();
+        let mut undecided = PushedBatch::default();
         for (series, answer) in self.paired.into_values().zip(answers) {
             let is_elected = |time| answer.terms.iter().any(|term| (term.first_ms..=term.last_ms).contains(&time));
             // Exemplars are older than their scrape, which may be the first one of a term.
             let has_elected_samples = series.iter().flat_map(times).any(is_elected);
             for Member { labels, sent } in series {
+                if answer.undecided_ms > 0 {
+                    undecided.add_series(PushedRef { exemplars: &[], ..sent }, |time| !is_elected(time));
+                }
                 let sent = PushedRef { labels: labels.borrowed(), ..sent };
                 elected.add_series(PushedRef { exemplars: &[], ..sent }, is_elected);
                 elected.add_series(PushedRef { samples: &[], ..sent }, |time| has_elected_samples || is_elected(time));
             }
         }
-        Kept { elected, others }
+        let undecided_ms = answers.iter().map(|answer| answer.undecided_ms).max().unwrap_or(0);
+        Kept { elected, others, undecided, undecided_for: Duration::from_millis(undecided_ms) }
     }
 }
 

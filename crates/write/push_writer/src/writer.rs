@@ -19,6 +19,7 @@ use crate::aggregated::reject_covered;
 use crate::metadata::StoredMetadata;
 use crate::pairs::{Kept, PairLabels, Paired};
 use crate::rejections::rejections;
+use crate::undecided::{Scrapes, Undecided};
 
 /// How long a client waits for the cluster: Prometheus gives up after thirty seconds.
 const LIMIT: Duration = Duration::from_secs(20);
@@ -39,6 +40,7 @@ pub struct Writer {
     clock: Clock,
     stored_metadata: StoredMetadata,
     deduplicated_samples: Counter,
+    undecided: Undecided,
 }
 
 /// The settings for a request.
@@ -66,7 +68,43 @@ impl Writer {
     pub fn new(distributor: Distributor, client: Client, clock: Clock, registry: &Registry) -> Self {
         let help = "Pushed samples that were dropped because the other replica of their HA pair is elected.";
         let deduplicated_samples = registry.register("receiver_deduplicated_samples", help, Counter::default());
-        Self { distributor, client, stored_metadata: StoredMetadata::new(clock.clone()), clock, deduplicated_samples }
+        Self {
+            distributor,
+            client,
+            stored_metadata: StoredMetadata::new(clock.clone()),
+            clock,
+            deduplicated_samples,
+            undecided: Undecided::new(),
+        }
+    }
+
+    /// Stores the failed scrapes of HA pairs whose other replica turns out to have stopped. Never returns.
+    pub async fn run(&self) {
+        let decide = |scrapes: Scrapes| async move {
+            let timed_out = || Err(WriteError::Unavailable("the shards did not answer in time".to_owned()));
+            if let Err(error) =
+                self.clock.timeout(LIMIT, self.store_undecided(&scrapes)).await.unwrap_or_else(timed_out)
+            {
+                tracing::warn!(tenant = %scrapes.tenant, %error, "can't store the failed scrapes of an HA pair");
+            }
+        };
+        self.undecided.run(&self.clock, decide).await;
+    }
+
+    async fn store_undecided(&self, scrapes: &Scrapes) -> Result<(), WriteError> {
+        let Some(paired) = Paired::find(&scrapes.series, scrapes.pairs(), self.client.state().feature_level) else {
+            return Ok(());
+        };
+        let answers = self.append(&scrapes.tenant, paired.claims()).await?;
+        let settings = PushSettings {
+            out_of_order_window: Duration::from_millis(BACKLOG_MS.unsigned_abs()),
+            postpones_new_series: false,
+        };
+        let rejections = self.store_series(&scrapes.tenant, paired.keep_elected(&answers).elected, settings).await?;
+        if let Some(first) = rejections.first() {
+            tracing::debug!(tenant = %scrapes.tenant, first.reason, "shards reject the failed scrapes of an HA pair");
+        }
+        Ok(())
     }
 
     /// Stores a request, and returns what the shards have rejected.
@@ -109,7 +147,9 @@ impl Writer {
             return Ok(rejections);
         }
         let sent = series.sample_count();
-        let Kept { elected, others } = self.admit(tenant, series, options, state.feature_level).await?;
+        let Kept { elected, others, undecided, undecided_for } =
+            self.admit(tenant, series, options, state.feature_level).await?;
+        self.undecided.add(tenant, undecided, options.pairs, undecided_for);
         let kept = elected.sample_count() + others.sample_count();
         // A replica fills the gaps of the other one, whose later samples may be stored already.
         let gaps_ms = if state.feature_level >= COVERED_TIMES { BACKLOG_MS.unsigned_abs() } else { 0 };
@@ -145,7 +185,7 @@ impl Writer {
         if series.sample_count() > 0 {
             self.check_rate(tenant, Counted::Refusable(series.sample_count()), options.rate).await?;
         }
-        Ok(Kept { elected: PushedBatch::default(), others: series })
+        Ok(Kept { others: series, ..Kept::default() })
     }
 
     /// Counts samples at the leader of the tenant's home shard. Without its answer they pass.

@@ -19,6 +19,11 @@ const usageOf = (resource: Resource) => `namespace_${resource}:container_usage:s
 const usedShare = (resource: Resource) => ofAllocatable(usageOf(resource), resource);
 const requestedShare = (resource: Resource) => ofAllocatable(`namespace_${resource}:kube_pod_container_resource_requests:sum`, resource);
 
+// A ring has the name of its cluster, unless its external labels say otherwise.
+const latenessOfRings = 'label_replace(ringwood_ring_lateness_seconds, "cluster", "$1", "ring", "(.+)")';
+const lateness = `${max(latenessOfRings, "cluster")} and on (cluster) ${RECENT_CLUSTERS}`;
+
+const LATE_SECONDS = 60;
 const SILENT_SECONDS = 300;
 const TO_CLUSTER = linkTo("cluster", [], { cluster: "cluster" });
 
@@ -44,6 +49,7 @@ export const clusters: Definition = {
         ["Critical", "short", alerts("critical"), CRITICAL],
         ["Warnings", "short", alerts("warning"), WARNING],
         ["Last scrape", "s", silence, { critical: SILENT_SECONDS }],
+        ["Late by", "s", lateness, { warning: LATE_SECONDS }],
         ["Nodes not ready", "short", nodesNotReady, CRITICAL],
         ["Pods not ready", "short", podsNotReady, WARNING],
         ["Targets down", "short", targetsDown, WARNING],

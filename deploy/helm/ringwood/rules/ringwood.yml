@@ -174,6 +174,27 @@ groups:
           summary: "{{ $value | humanize }} new series were rejected in five minutes."
           runbook: docs/runbooks/RingwoodSeriesRefused.md
           runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodSeriesRefused.md"
+      - alert: RingwoodPushesRefused
+        expr: |
+          sum by (protocol) (rate(ringwood_api_rejected_samples_total{job="ringwood"}[5m]))
+            > sum by (protocol) (rate(ringwood_api_received_samples_total{job="ringwood"}[5m])) / 100
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than 1 % of the samples that are pushed by {{ $labels.protocol }} are rejected."
+          runbook: docs/runbooks/RingwoodPushesRefused.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodPushesRefused.md"
+      - alert: RingwoodRemoteWriteFailing
+        expr: |
+          sum by (remote_name) (rate(ringwood_remote_storage_samples_failed_total{job="ringwood"}[5m])) > 0
+            or
+          sum by (remote_name) (rate(ringwood_remote_storage_samples_retried_total{job="ringwood"}[5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The remote_write endpoint {{ $labels.remote_name }} does not accept samples."
+          runbook: docs/runbooks/RingwoodRemoteWriteFailing.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodRemoteWriteFailing.md"
       - alert: RingwoodTenantNearLimit
         expr: |
           sum by (tenant, limit, selector) (ringwood_tenant_limited_series{job="ringwood"})

@@ -31,6 +31,7 @@ impl Centre {
         centre.write("trusted.pem", &centre.read("ca.pem"));
         centre.write("revoked", "ring listed");
         centre.write("scrape.yml", "");
+        centre.write("store.yml", "");
         centre.resume();
         centre
     }
@@ -58,7 +59,7 @@ impl Centre {
         format!(
             "--role=ingester,querier,ruler --grpc.listen-address=127.0.0.1:{ingester} --web.listen-address=127.0.0.1:{web} \
              --cluster.bootstrap-expect=1 --shards=1 --replication-factor=1 --bucket.url=file://{} --join.authority-cert=../ca.pem \
-             --join.authority-key=../ca-key.pem --join.certificate-lifetime={lifetime_s}s {}",
+             --config.file=../store.yml --join.authority-key=../ca-key.pem --join.certificate-lifetime={lifetime_s}s {}",
             self.folder_of("bucket").display(),
             self.flags_of("store")
         )

@@ -94,8 +94,10 @@ fn a_read_only_copy_gets_no_samples_of_an_edge() {
     let run = |centre: &Centre, line: &str| {
         succeeded(Command::new("sh").args(["-c", line]).current_dir(centre.path("")).output().unwrap());
     };
-    centre.restart_store(|centre| run(centre, "cp -a store earlier"));
-    wait_for_delivery(&centre, "shop");
+    centre.restart_store(|centre| run(centre, "cp -a store earlier && : > store/log"));
+    wait_until("the later state is the owner", TIMEOUT, || {
+        centre.read("store/log").contains("cluster owns its data").then_some(())
+    });
     centre.restart_store(|centre| run(centre, "mv store later && mv earlier store"));
     let restored_s = centre.value("vector(time())").unwrap();
     wait_for_text(port, "/api/v1/notifications", "only reads");

@@ -226,6 +226,7 @@ fn of_work(readings: &Readings, found: &mut Found) {
     let is_unanswered = readings.increase("bucket_errors_total")
         >= readings.increase("bucket_request_duration_seconds_count")
         && readings.risen_by("bucket_errors_total", 1.0).iter().any(|labels| labels.contains("unavailable"));
+    let has_lost_targets = value("scraper_samples_total") > 0.0 && value("target_scrape_pool_targets") == 0.0;
     let fails_to_ship =
         value("ingester_unshipped_cuts") > 0.0 && readings.risen("ingester_ship_failures_total").is_some();
     for (check, has_failed, text) in [
@@ -245,6 +246,7 @@ fn of_work(readings: &Readings, found: &mut Found) {
             value("scraper_stand_in_targets") > 0.0,
             "scrapes targets that their owners have not discovered",
         ),
+        (Check::RingSilent, has_lost_targets, "has scraped before, and discovers no targets any more"),
         (Check::RuleGroupsPaused, value("rule_groups_paused") > 0.0, "has paused rule groups"),
         (
             Check::RetentionNeedsConfirmation,
@@ -275,6 +277,20 @@ fn of_losses(readings: &Readings, found: &mut Found) {
             "scraper_disk_buffer_dropped_samples_total",
             1,
             "has lately dropped buffered samples",
+        ),
+        // Single samples that are out of order are common.
+        (Check::PushesRefused, "api_rejected_samples_total", 3, "keeps rejecting pushed samples"),
+        (
+            Check::RemoteWriteFailing,
+            "remote_storage_samples_failed_total",
+            1,
+            "has lately had samples rejected by a remote_write endpoint",
+        ),
+        (
+            Check::RemoteWriteFailing,
+            "remote_storage_samples_retried_total",
+            3,
+            "keeps repeating requests to a remote_write endpoint",
         ),
         // A pause of the process makes each target miss one.
         (Check::ScrapesMissed, "scraper_missed_scrapes_total", 3, "keeps missing scrapes"),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bucket::{Bucket, ErrorKind};
+use bucket::Bucket;
 use cluster_state::Client;
 use model::{METRIC_NAME, Matcher, TenantId, TimeRange, Timestamp};
 use parking_lot::Mutex;
@@ -109,14 +109,20 @@ impl Probe {
 
     async fn read_bucket(&self) -> Read {
         let state = self.client.state();
-        let manifest = state.runs.manifests().next().map(|manifest| &manifest.key);
-        let Some(key) = manifest.or_else(|| state.blocks.values().next().map(|block| &block.key)) else {
-            return Read::NotTried;
-        };
-        match self.bucket.read_range(key, 0..1).await {
-            // A manifest has a second copy.
-            Err(error) if error.kind() == ErrorKind::NotFound && manifest.is_some() => Read::NotTried,
-            outcome => Read::of(outcome),
+        let manifest = state.runs.manifests().next().map(|manifest| runs::copies_of(&manifest.key).to_vec());
+        let block = state.blocks.values().next().map(|block| vec![block.key.clone()]);
+        let mut read = Read::NotTried;
+        for copies in manifest.into_iter().chain(block) {
+            for key in copies {
+                read = Read::of(self.bucket.read_range(&key, 0..1).await);
+                if read == Read::Works {
+                    break;
+                }
+            }
+            if read.has_failed() {
+                break;
+            }
         }
+        read
     }
 }

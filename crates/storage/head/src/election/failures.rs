@@ -34,6 +34,16 @@ impl Election {
         stored.into_iter().map(|time_ms| Term { replica, first_ms: time_ms, last_ms: time_ms }).collect()
     }
 
+    /// The other replica may have stopped. That shows once this one has sent two more scrapes.
+    pub(super) fn undecided_ms(&self, claim: &Claim) -> u64 {
+        let own = self.last_scrapes.iter().find(|last| last.replica == claim.replica);
+        let is_failing = own.is_some_and(|own| own.failed_ms > own.succeeded_ms);
+        let mut failed = claim.failed_times_ms.iter().chain(claim.unknown_times_ms.iter().filter(|_| is_failing));
+        let waits = failed
+            .any(|time_ms| !self.is_covered(claim.replica, *time_ms) && self.expects_success(claim.replica, *time_ms));
+        if waits { self.interval_ms.saturating_add(SENDING_MS).saturating_mul(2).unsigned_abs() } else { 0 }
+    }
+
     fn note_scrapes(&mut self, claim: &Claim) -> LastScrapes {
         let known = self.last_scrapes.iter().position(|last| last.replica == claim.replica);
         let before = known.map(|at| self.last_scrapes.remove(at)).unwrap_or_default();
@@ -52,9 +62,12 @@ impl Election {
         self.terms().any(|term| term.replica != replica && distance(&term, time_ms) < self.interval_ms.unsigned_abs())
     }
 
-    /// Whether another replica has reached the target shortly before a time. If it fails next, its own failure is stored.
+    /// Whether another replica has reached the target before a time, and its next scrape is not overdue. If that fails, it is stored.
     fn expects_success(&self, replica: u64, time_ms: i64) -> bool {
-        let since_ms = time_ms.saturating_sub(self.interval_ms).saturating_sub(SENDING_MS);
+        let own = self.last_scrapes.iter().find(|last| last.replica == replica);
+        let newest_ms =
+            own.and_then(|own| own.succeeded_ms.max(own.failed_ms)).map_or(time_ms, |newest_ms| newest_ms.max(time_ms));
+        let since_ms = newest_ms.saturating_sub(self.interval_ms).saturating_sub(SENDING_MS);
         let working =
             self.last_scrapes.iter().filter(|last| last.replica != replica && last.succeeded_ms > last.failed_ms);
         working.filter_map(|last| last.succeeded_ms).any(|succeeded_ms| (since_ms..=time_ms).contains(&succeeded_ms))
@@ -128,6 +141,15 @@ mod tests {
     #[test]
     fn failures_are_stored_once_the_other_replica_is_overdue() {
         assert_eq!(stored_next(&[(1, 20, Failure), (1, 30, Failure), (1, 40, Failure)]), [(1, 40, Failure)]);
+    }
+
+    #[test]
+    fn a_repeated_failure_is_stored_only_if_the_other_replica_has_stopped() {
+        let first = [(1, 20, Failure), (1, 20, Markers)];
+        let later = [(1, 30, Success), (1, 40, Success)];
+        assert_eq!(stored_next(&[first, later, first].concat()), [later, first].concat());
+        let other = [(2, 23, Success), (2, 33, Success)];
+        assert_eq!(stored_next(&[first, other, first].concat()), other);
     }
 
     #[test]

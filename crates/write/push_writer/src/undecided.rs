@@ -1,0 +1,76 @@
+//! Keeps the failed scrapes of an HA pair until it is known whether the other replica has stopped.
+//!
+//! Prometheus sends the staleness markers of a target only once. They are kept in memory, so a restart loses them.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use futures::StreamExt;
+use futures::channel::mpsc;
+use model::TenantId;
+use parking_lot::Mutex;
+use record::PushedBatch;
+use stdx::Clock;
+
+use crate::pairs::PairLabels;
+
+/// About 50 MiB. Further samples are dropped, as they would be if the other replica works.
+const MOST_SAMPLES: usize = 250_000;
+
+pub(crate) struct Undecided {
+    sender: mpsc::UnboundedSender<Scrapes>,
+    receiver: Mutex<Option<mpsc::UnboundedReceiver<Scrapes>>>,
+    sample_count: AtomicUsize,
+}
+
+/// The undecided samples of one request.
+pub(crate) struct Scrapes {
+    pub(crate) tenant: TenantId,
+    pub(crate) series: PushedBatch,
+    cluster_label: String,
+    replica_label: String,
+    wait: Duration,
+}
+
+impl Scrapes {
+    pub(crate) fn pairs(&self) -> PairLabels<'_> {
+        PairLabels { cluster: &self.cluster_label, replica: &self.replica_label }
+    }
+}
+
+impl Undecided {
+    pub(crate) fn new() -> Self {
+        let (sender, receiver) = mpsc::unbounded();
+        Self { sender, receiver: Mutex::new(Some(receiver)), sample_count: AtomicUsize::new(0) }
+    }
+
+    pub(crate) fn add(&self, tenant: &TenantId, series: PushedBatch, pairs: PairLabels<'_>, wait: Duration) {
+        let count = series.sample_count();
+        let with_these = |kept: usize| Some(kept + count).filter(|all| *all <= MOST_SAMPLES);
+        if count == 0 || self.sample_count.fetch_update(Ordering::Relaxed, Ordering::Relaxed, with_these).is_err() {
+            return;
+        }
+        let (cluster_label, replica_label) = (pairs.cluster.to_owned(), pairs.replica.to_owned());
+        // The receiver is gone only when the process stops.
+        drop(self.sender.unbounded_send(Scrapes {
+            tenant: tenant.clone(),
+            series,
+            cluster_label,
+            replica_label,
+            wait,
+        }));
+    }
+
+    /// Passes each request to `decide` after its wait. Only the first call does that, and it never returns.
+    pub(crate) async fn run<F: Future<Output = ()>>(&self, clock: &Clock, decide: impl Fn(Scrapes) -> F) {
+        let Some(receiver) = self.receiver.lock().take() else { return };
+        let decide = &decide;
+        let after_wait = |scrapes: Scrapes| async move {
+            let count = scrapes.series.sample_count();
+            clock.sleep(scrapes.wait).await;
+            decide(scrapes).await;
+            self.sample_count.fetch_sub(count, Ordering::Relaxed);
+        };
+        receiver.for_each_concurrent(None, after_wait).await;
+    }
+}

@@ -1,0 +1,83 @@
+//! The rules of the centre, while the link of one site is cut.
+
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
+use std::time::Duration;
+
+use processes::free_ports;
+use serde_json::json;
+
+use super::HOUR_S;
+use super::centre::{Centre, succeeded};
+use crate::cluster::{TIMEOUT, wait_until};
+use crate::http::{get, get_json};
+use crate::pages::Pages;
+
+/// Relays a port to the gateway until the returned value is dropped.
+fn link(port: u16, gateway: u16) -> Sender<()> {
+    let listener = TcpListener::bind(("127.0.0.1", port)).unwrap();
+    listener.set_nonblocking(true).unwrap();
+    let (open, closed) = channel();
+    std::thread::spawn(move || {
+        let mut clients = Vec::new();
+        while closed.recv_timeout(Duration::from_millis(10)) != Err(RecvTimeoutError::Disconnected) {
+            let Ok((client, _)) = listener.accept() else { continue };
+            let gateway = TcpStream::connect(("127.0.0.1", gateway)).unwrap();
+            for (from, to) in [(&client, &gateway), (&gateway, &client)] {
+                let (mut from, mut to) = (from.try_clone().unwrap(), to.try_clone().unwrap());
+                // Either side may have closed its connection.
+                std::thread::spawn(move || drop((std::io::copy(&mut from, &mut to), to.shutdown(Shutdown::Both))));
+            }
+            clients.push(client);
+        }
+        clients.iter().for_each(|client| drop(client.shutdown(Shutdown::Both)));
+    });
+    open
+}
+
+#[test]
+fn a_cut_link_resolves_no_alert_and_leaves_no_gap() {
+    let mut centre = Centre::start(HOUR_S);
+    let pages = Pages::start(1, 3);
+    let target = json!({"targets": [format!("127.0.0.1:{}", pages.port)], "labels": {"__metrics_path__": "/0"}});
+    let job = json!({"job_name": "app", "scrape_interval": "500ms", "static_configs": [target]});
+    centre.write("scrape.yml", &json!({"scrape_configs": [job]}).to_string());
+    let rules = json!([{"record": "seen", "expr": "max_over_time(up[10s])"}, {"alert": "Seen", "expr": "seen"}]);
+    centre.write("rules.yml", &json!({"groups": [{"name": "all", "interval": "2s", "rules": rules}]}).to_string());
+    centre.restart_store(|centre| centre.write("store.yml", "rule_files: [rules.yml]"));
+    for ring in ["cut", "whole"] {
+        succeeded(centre.join(ring, &centre.invite(ring), &format!("--ring={ring}")));
+    }
+    let _whole = centre.scraper("whole", "a", "");
+    let (gateway, port) = (centre.gateway, free_ports(1)[0]);
+    let open = link(port, gateway);
+    centre.gateway = port;
+    let _cut = centre.scraper("cut", "a", "");
+
+    let group = || Some(get_json(centre.web, "/api/v1/rules?lint=true")?["data"]["groups"][0].clone());
+    let start_of_alert = || {
+        let group = group()?;
+        let alerts = group["rules"][1]["alerts"].as_array()?;
+        Some(alerts.iter().find(|alert| alert["labels"]["cluster"] == "cut")?["activeAt"].clone())
+    };
+    let ticks = |site: &str, range: &str| centre.value(&format!("count_over_time(seen{{cluster='{site}'}}{range})"));
+    wait_until("both sites have results", TIMEOUT, || {
+        (ticks("cut", "[1m]")?.min(ticks("whole", "[1m]")?) >= 3.0).then_some(())
+    });
+    let started = start_of_alert().unwrap();
+
+    drop(open);
+    let cut_s = centre.value("vector(time())").unwrap();
+    wait_until("the site is late", TIMEOUT, || (group()?["siteSets"][0]["late"] == json!(["cut"])).then_some(()));
+    wait_until("its range is empty", TIMEOUT, || centre.value(&format!("vector(time()) > {cut_s} + 20")));
+    assert_eq!(start_of_alert(), Some(started.clone()));
+    let (_, metrics) = get(centre.web, "/metrics").unwrap();
+    let lateness = metrics.lines().find_map(|line| line.strip_prefix("ringwood_ring_lateness_seconds{ring=\"cut\"} "));
+    assert!(lateness.unwrap().parse::<f64>().unwrap() > 15.0, "{lateness:?}");
+
+    let _open = link(port, gateway);
+    let outage = format!("[20s] @ {}", cut_s + 20.0);
+    wait_until("the results are filled in", TIMEOUT, || (ticks("cut", &outage)? == 10.0).then_some(()));
+    assert_eq!(ticks("whole", &outage), Some(10.0));
+    assert_eq!(start_of_alert(), Some(started));
+}
