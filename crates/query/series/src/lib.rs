@@ -48,7 +48,7 @@ pub use queryable::{
 };
 pub use restricted::Restricted;
 pub use samples::Samples;
-pub use scoped::{Scoped, narrow};
+pub use scoped::{PartlyLabeled, Scoped, narrow};
 pub use series::{Chunk, Series};
 pub use shard_work::{ShardPart, ShardResult, ShardWork};
 pub use source::SeriesSource;

@@ -88,6 +88,12 @@ impl Configured {
         self.reacting.contains(&Identity::of(rule).exact)
     }
 
+    /// The metrics that are recorded for all sites, and by no ring's own rules.
+    pub(crate) fn recorded_centrally(&self) -> BTreeSet<String> {
+        let is_central = |rules: &[Namesake]| rules.iter().all(|rule| !rule.is_alerting && rule.scope.is_empty());
+        self.by_name.iter().filter(|(_, rules)| is_central(rules)).map(|(name, _)| name.clone()).collect()
+    }
+
     /// The rules that record a metric for the groups with a scope.
     pub(crate) fn recordings(&self, metric: &str, scope: &Labels) -> Vec<(&Group, &Rule)> {
         let named = self.by_name.get(metric).into_iter().flatten();

@@ -13,7 +13,7 @@ use model::{Labels, LabelsBuilder};
 use parking_lot::Mutex;
 use promql::Expr;
 use rules::{Queries, QueryFailure, Restriction, Rule};
-use series::{Budget, Charge, QueryError, Queryable, Restricted, Scoped, Trace};
+use series::{Budget, Charge, PartlyLabeled, QueryError, Queryable, Restricted, Scoped, Trace};
 use stdx::{Account, ByteSize};
 use template::Sample;
 use tenant_settings::Settings;
@@ -50,6 +50,8 @@ pub(crate) struct EngineQueries {
     /// For the expressions of the rules of one group at one tick.
     pub(crate) operands: Option<Arc<SharedOperands>>,
     pub(crate) log: Option<GroupLog>,
+    /// The rules of a ring read these series of its site, even if they lack its other external labels.
+    pub(crate) recorded_centrally: Arc<PartlyLabeled>,
 }
 
 impl EngineQueries {
@@ -228,7 +230,11 @@ impl<'a> RuleQueries<'a> {
         };
         let mut queries = queries.restricted(&self.rule.restriction);
         if !self.scope.is_empty() {
-            queries.storage = Arc::new(Scoped { all: queries.storage, scope: self.scope.clone() });
+            queries.storage = Arc::new(Scoped {
+                all: queries.storage,
+                scope: self.scope.clone(),
+                partly_labeled: queries.recorded_centrally.clone(),
+            });
         }
         Ok(queries)
     }

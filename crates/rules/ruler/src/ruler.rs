@@ -235,6 +235,11 @@ impl Ruler {
         note_renames(&mut groups, state.current().map(|(_, entry)| &*entry.group));
         let groups: Vec<Arc<Group>> = groups.into_iter().map(Arc::new).collect();
         state.configured = Arc::new(Configured::new(&groups));
+        let recorded = series::PartlyLabeled {
+            label: state.shared.site_label.clone(),
+            metrics: state.configured.recorded_centrally(),
+        };
+        *state.shared.storage.recorded_centrally.lock() = Arc::new(recorded);
         self.common.metrics.groups.inc_by(groups.len() as i64 - state.current().count() as i64);
         state.entries.values_mut().for_each(|entry| entry.is_configured = false);
         for group in groups {

@@ -80,6 +80,7 @@ impl Common {
                 query_log: self.query_log.clone(),
                 outage: outage.clone(),
                 isolates_templates: config.has_other_tenants,
+                recorded_centrally: parking_lot::Mutex::default(),
             },
             outage,
             notifiers: self.notifiers.clone(),
@@ -136,6 +137,7 @@ pub(crate) struct Storage {
     query_log: watch::Receiver<Option<QueryLog>>,
     outage: Arc<Outage>,
     isolates_templates: bool,
+    pub(crate) recorded_centrally: parking_lot::Mutex<Arc<series::PartlyLabeled>>,
 }
 
 impl Storage {
@@ -179,6 +181,7 @@ impl Storage {
             isolates_templates: self.isolates_templates,
             operands: None,
             log: None,
+            recorded_centrally: self.recorded_centrally.lock().clone(),
         }
     }
 }

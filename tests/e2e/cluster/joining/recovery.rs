@@ -1,4 +1,4 @@
-//! Edge sites that nobody visits, while the centre is recovered or restored, and sites that have lost their key.
+//! Edge sites that keep running unattended while the centre is recovered or restored, and sites that have lost their key.
 
 use std::fs;
 use std::process::Command;
@@ -94,7 +94,7 @@ fn a_read_only_copy_gets_no_samples_of_an_edge() {
     let run = |centre: &Centre, line: &str| {
         succeeded(Command::new("sh").args(["-c", line]).current_dir(centre.path("")).output().unwrap());
     };
-    centre.restart_store(|centre| run(centre, "cp -a store earlier && : > store/log"));
+    centre.restart_store(|centre| run(centre, "cp -a store earlier"));
     wait_until("the later state is the owner", TIMEOUT, || {
         centre.read("store/log").contains("cluster owns its data").then_some(())
     });

@@ -117,8 +117,11 @@ async fn compare_counts(outsider: &Outsider, clock: &Clock, age_ms: i64) -> usiz
 /// were pushed down.
 async fn compare_in_scope(outsider: &Outsider, clock: &Clock) -> usize {
     let before = pushdowns(outsider);
-    let storage =
-        Arc::new(Scoped { all: outsider.storage(Consistency::Strong), scope: Labels::from_pairs([("instance", "3")]) });
+    let storage = Arc::new(Scoped {
+        all: outsider.storage(Consistency::Strong),
+        scope: Labels::from_pairs([("instance", "3")]),
+        partly_labeled: Arc::default(),
+    });
     for query in SCOPED {
         let request = QueryRequest::instant(query, clock.wall_ms());
         assert_same_vector(storage.clone(), clock, request).await;

@@ -337,7 +337,7 @@ impl Client {
     }
 }
 
-/// Whether trying again does not help until somebody changes a setting, a certificate or a binary.
+/// Whether trying again does not help until an operator changes a setting, a certificate or a binary.
 fn is_refusal(error: &RpcError) -> bool {
     error.kind == ErrorKind::Rejected || error.class() == stdx::ErrorClass::Setup
 }

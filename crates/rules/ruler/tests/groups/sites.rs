@@ -267,3 +267,22 @@ async fn an_alert_that_begins_in_an_outage_gets_its_start() {
     let starts: Vec<i64> = ruler.groups()[0].rules[0].alerts.iter().map(|alert| alert.active_at_ms).collect();
     assert_eq!(starts, [starts[0]; 2]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_rules_of_a_ring_read_what_is_recorded_centrally_for_its_site() {
+    let world = World::new();
+    start_sites(&world, ["east", "west"]);
+    let ruler = world.start(RULES, HOUR);
+    let central = "{record: targets, expr: 'count by (cluster) (up)'}, \
+                   {record: foreign, expr: 'count by (cluster) (up)', labels: {environment: other}}";
+    let own = "{record: seen, expr: 'sum(targets) * 2'}, {record: joined, expr: 'targets + vector(2)'}, {record: wrong, expr: foreign}";
+    let mut groups = crate::parse(&format!("{{name: central, rules: [{central}]}}, {{name: own, rules: [{own}]}}"));
+    let scope = model::Labels::from_pairs([("cluster", "east"), ("environment", "of east")]);
+    let own = groups.pop().unwrap().within(&scope);
+    groups.push(own);
+    ruler.ruler.apply(&model::TenantId::default(), groups, rules::Context::default(), &[]);
+    world.sleep(2).await;
+    for (query, expected) in [("seen{environment='of east'}", Some(2.0)), ("joined", Some(3.0)), ("wrong", None)] {
+        assert_eq!(world.at_ticks(&ruler, query, 1).await, [expected], "{query}");
+    }
+}

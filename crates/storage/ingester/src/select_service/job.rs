@@ -88,7 +88,7 @@ impl Job<'_> {
             storage = Arc::new(Restricted::new(storage, restriction.into()));
         }
         if !scope.is_empty() {
-            storage = Arc::new(Scoped { all: storage, scope });
+            storage = Arc::new(Scoped { all: storage, scope, partly_labeled: Arc::default() });
         }
         let select = Select { matchers: matchers.into(), ..self.select.clone() };
         let budget = self.memory.of_tenant(self.tenant).limited_part(self.limit_bytes);
