@@ -36,6 +36,16 @@ pub(crate) struct MetaService {
 
 type Replies = Pin<Box<dyn Stream<Item = Result<WatchReply, Status>> + Send>>;
 
+impl MetaService {
+    /// Until then, the request of a scraper of another cluster is not recognized.
+    fn check_cluster_is_known(&self) -> Result<(), RpcError> {
+        if self.client.state().cluster_id == 0 {
+            return Err(RpcError::new(ErrorKind::Unavailable, "the gateway does not know its cluster yet"));
+        }
+        Ok(())
+    }
+}
+
 impl Meta for MetaService {
     type WatchStream = Replies;
 
@@ -49,10 +59,7 @@ impl Meta for MetaService {
     {
         Box::pin(async move {
             check_writer(request.extensions(), &request.get_ref().ring, "")?;
-            // Until then, the request of a scraper of another cluster is not recognized.
-            if self.client.state().version == 0 {
-                return Err(RpcError::new(ErrorKind::Unavailable, "the gateway does not know its cluster yet").into());
-            }
+            self.check_cluster_is_known()?;
             let (_, scraper, mut request) = request.into_parts();
             // A scraper of an earlier release does not report its certificate.
             let of_connection = certificate_expiry_s(&scraper).map(|expiry_s| expiry_s * 1000);
@@ -98,6 +105,7 @@ impl Meta for MetaService {
                     "the scraper supports feature level {level}, and the gateway level {FEATURE_LEVEL}: upgrade the scraper"
                 )));
             }
+            self.check_cluster_is_known()?;
             let state = self.client.state();
             if request.is_of_other_cluster && !knows(&state, &ring) {
                 return Err(refuse(format!(
