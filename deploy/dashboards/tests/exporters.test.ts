@@ -64,6 +64,8 @@ test("panels have data for the scrapes of a real cluster", async (context) => {
     target.gauge("up", 1);
     replay(target, readFileSync(join(shared, `corpus/expositions/${file}.prom`), "utf8"));
   }
+  // The corpus has no page of Ringwood.
+  cluster.gauge("ringwood_ring_lateness_seconds", 0, { ring: "real" });
   const tenant = ringwood.tenant("anonymous");
   await tenant.write(cluster.series.map(({ labels, samples }) => ({ labels, samples: samples.slice(-3) })));
   await record(tenant, RANGE);

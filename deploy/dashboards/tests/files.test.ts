@@ -47,8 +47,9 @@ test("links above the panels are visible, and keep the time and the variables", 
 
 test("all clusters are shown from recorded totals only", () => {
   assert.deepEqual(metricsOf('sum by (job) (rate(a:b{c="d"}[5m])) or 0 * up'), ["a:b", "up"]);
+  // The lateness has one series for each ring.
   for (const name of expressions(byUid("ringwood-kubernetes-clusters")).flatMap(metricsOf))
-    assert.match(name, /^(cluster|namespace)(_[a-z]+)?:\w+:\w+$/);
+    assert.match(name, /^(cluster|namespace)(_[a-z]+)?:\w+:\w+$|^ringwood_ring_lateness_seconds$/);
 });
 
 test("dashboards fit into ConfigMaps, and take at most a fifth of a Helm release", () => {

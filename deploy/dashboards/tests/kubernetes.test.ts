@@ -68,10 +68,10 @@ describe("dashboards about Kubernetes", () => {
     const healthy = (name: string) => scene({ name, isBroken: false, stateReplicas: 1 });
     const silent = healthy("silent").map(({ labels, samples }) => ({ labels, samples: samples.slice(0, 2) }));
     const centre = new Source();
-    for (const ring of ["west", "no-cluster"]) centre.gauge("ringwood_ring_lateness_seconds", 90, { ring });
+    centre.gauge("ringwood_ring_lateness_seconds", 90, { ring: "west" });
     const tenants = {
       fleet: [...healthy("east"), ...scene({ name: "west", isBroken: true, stateReplicas: 2 }), ...healthy(""), ...silent, ...centre.series],
-      alone: scene({ name: "", isBroken: true, stateReplicas: 1 }),
+      alone: [...scene({ name: "", isBroken: true, stateReplicas: 1 }), ...centre.series],
     };
     for (const [name, series] of Object.entries(tenants)) {
       await ringwood.tenant(name).write(series);
@@ -128,12 +128,12 @@ describe("dashboards about Kubernetes", () => {
 
   test("links lead from all clusters to the crashing pod and its node", async () => {
     const clusters = await open("clusters");
+    assert.deepEqual(await clusters.read("Most delayed sites"), { west: 90 });
     assert.deepEqual(await clusters.read("Clusters", { cluster: "silent" }), { Critical: 0, Warnings: 0, "Last scrape": 1140 });
     assert.deepEqual(await clusters.read("Clusters", { cluster: "west" }), {
       Critical: 1,
       Warnings: 1,
       "Last scrape": 0,
-      "Late by": 90,
       "Nodes not ready": 1,
       "Pods not ready": 2,
       "Targets down": 2,

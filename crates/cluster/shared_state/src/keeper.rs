@@ -24,9 +24,9 @@ const INTERVAL: Duration = Duration::from_millis(200);
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 /// How many objects are read or deleted at once, unless one of them is large.
 const CONCURRENCY: usize = 16;
-/// An owner writes a heartbeat every ten seconds. One that is this old needs no watch, even if the clocks differ.
-const HEARTBEAT_WATCH: Duration = Duration::from_secs(14);
-const LONG_STOPPED_MS: i64 = 300_000;
+/// An owner writes a heartbeat every ten seconds.
+const HEARTBEAT_WATCH: Duration = Duration::from_secs(13);
+const WATCH_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The replica of meta on this node.
 pub trait Leader: Send + Sync {
@@ -111,7 +111,7 @@ impl Keeper {
             objects.objects(space, "").await?.into_iter().map(|object| (object.key, object.size_bytes)).collect();
         if let SettingsFolder::Of(other) = settings
             && !sizes.is_empty()
-            && self.is_running(other).await?
+            && self.is_running(other, cluster).await?
         {
             tracing::warn!(
                 state = purpose(space),
@@ -129,18 +129,28 @@ impl Keeper {
         Ok(())
     }
 
-    /// Whether the records of a cluster's owner change, which they do with each heartbeat.
-    async fn is_running(&self, cluster: u128) -> Result<bool, BucketError> {
-        let folder = format!("{OWNERS_FOLDER}/{cluster:032x}");
-        let newest_ms = async || {
-            Ok::<_, BucketError>(self.bucket.list(&folder).await?.iter().map(|object| object.modified_ms).max())
+    /// Whether the records of another cluster's owner change, which they do with each heartbeat.
+    async fn is_running(&self, other: u128, own: u128) -> Result<bool, BucketError> {
+        let newest_ms = async |cluster: u128| {
+            let records = self.bucket.list(&format!("{OWNERS_FOLDER}/{cluster:032x}")).await?;
+            Ok::<_, BucketError>(records.iter().map(|object| object.modified_ms).max())
         };
-        let first_ms = newest_ms().await?;
-        if first_ms.is_none_or(|first_ms| self.clock.wall_ms() - first_ms > LONG_STOPPED_MS) {
-            return Ok(false);
+        let Some(first_ms) = newest_ms(other).await? else { return Ok(false) };
+        let mut waited = Duration::ZERO;
+        let mut until = HEARTBEAT_WATCH;
+        while waited < until {
+            // The records of this cluster show the time of the store, so that no clocks are compared.
+            if let Some(own_ms) = newest_ms(own).await? {
+                let silence = Duration::from_millis(own_ms.saturating_sub(first_ms).max(0).unsigned_abs());
+                until = until.min(waited + HEARTBEAT_WATCH.saturating_sub(silence));
+            }
+            self.clock.sleep(WATCH_INTERVAL).await;
+            waited += WATCH_INTERVAL;
+            if newest_ms(other).await? != Some(first_ms) {
+                return Ok(true);
+            }
         }
-        self.clock.sleep(HEARTBEAT_WATCH).await;
-        Ok(newest_ms().await? != first_ms)
+        Ok(false)
     }
 
     async fn take_over_value(&self, objects: &InBucket, key: &Key) -> Result<(), StateError> {

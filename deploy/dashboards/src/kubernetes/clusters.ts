@@ -19,11 +19,6 @@ const usageOf = (resource: Resource) => `namespace_${resource}:container_usage:s
 const usedShare = (resource: Resource) => ofAllocatable(usageOf(resource), resource);
 const requestedShare = (resource: Resource) => ofAllocatable(`namespace_${resource}:kube_pod_container_resource_requests:sum`, resource);
 
-// A ring has the name of its cluster, unless its external labels say otherwise.
-const latenessOfRings = 'label_replace(ringwood_ring_lateness_seconds, "cluster", "$1", "ring", "(.+)")';
-const lateness = `${max(latenessOfRings, "cluster")} and on (cluster) ${RECENT_CLUSTERS}`;
-
-const LATE_SECONDS = 60;
 const SILENT_SECONDS = 300;
 const TO_CLUSTER = linkTo("cluster", [], { cluster: "cluster" });
 
@@ -49,7 +44,6 @@ export const clusters: Definition = {
         ["Critical", "short", alerts("critical"), CRITICAL],
         ["Warnings", "short", alerts("warning"), WARNING],
         ["Last scrape", "s", silence, { critical: SILENT_SECONDS }],
-        ["Late by", "s", lateness, { warning: LATE_SECONDS }],
         ["Nodes not ready", "short", nodesNotReady, CRITICAL],
         ["Pods not ready", "short", podsNotReady, WARNING],
         ["Targets down", "short", targetsDown, WARNING],
@@ -65,6 +59,9 @@ export const clusters: Definition = {
     topGraph("Most targets down", "short", "{{cluster}}", targetsDown, WHOLE_RANGE),
     topGraph("Highest CPU usage", "percentunit", "{{cluster}}", usedShare("cpu")),
     topGraph("Highest memory usage", "percentunit", "{{cluster}}", usedShare("memory")),
+    topGraph("Most delayed sites", "s", "{{ring}}", max("ringwood_ring_lateness_seconds", "ring"), WHOLE_RANGE)
+      .noValue("No edge sites")
+      .description("How far the samples of an edge site are behind. Its rules wait for as long."),
   ],
 };
 
