@@ -109,7 +109,9 @@ impl Keeper {
         let objects = &InBucket { bucket: self.bucket.clone(), cluster, settings };
         let mut sizes: BTreeMap<Key, u64> =
             objects.objects(space, "").await?.into_iter().map(|object| (object.key, object.size_bytes)).collect();
+        // Revocations must apply at once.
         if let SettingsFolder::Of(other) = settings
+            && space != Space::EdgeClusters
             && !sizes.is_empty()
             && self.is_running(other, cluster).await?
         {
