@@ -43,10 +43,15 @@ fn an_edge_follows_a_recovered_centre_that_knows_it_and_is_missed_otherwise() {
     let _scraper = centre.scraper("shop", "a", "");
     wait_for_delivery(&centre, "shop");
     wait_for_saved_ring(&centre, "absent");
-    centre.restart_store(|centre| fs::remove_dir_all(centre.path("store")).unwrap());
+    centre.restart_store(|centre| {
+        fs::remove_dir_all(centre.path("store")).unwrap();
+        // A restart alone can be shorter than the interval of scrapes.
+        let has_buffer = || centre.read("shop/a/log").contains("keeping them on disk").then_some(());
+        wait_until("the edge buffers", TIMEOUT, has_buffer);
+    });
     let returned_s = centre.value("vector(time())").unwrap();
     wait_for_delivery(&centre, "shop");
-    let buffered = format!("count_over_time(up[1m] @ {returned_s})");
+    let buffered = format!("count_over_time(up[1m] @ {returned_s}) >= 8");
     wait_until("the buffer is delivered", TIMEOUT, || centre.value(&buffered));
 
     wait_for_text(centre.web, "/metrics", "ringwood_ring_scrapers{ring=\"absent\"} 0");
