@@ -55,6 +55,8 @@ pub struct World {
     pub(crate) longest_step: Duration,
     pub(crate) clock: Clock,
     pub(crate) rng: Rng,
+    /// How tenants and sites get their slots, on nodes that start from now on.
+    pub sizing: TenantSizing,
     /// The bucket.
     pub bucket: Bucket,
     pub(crate) files: Files,
@@ -106,6 +108,7 @@ impl World {
             local_retention: Duration::ZERO,
             has_compaction: false,
             longest_step: Duration::ZERO,
+            sizing: TENANT_SIZING,
             log_tail: [4, consensus::LOG_TAIL][rng.below(2) as usize],
             clock,
             rng,
@@ -164,7 +167,7 @@ impl World {
             compaction: crate::compactors::config(self.has_compaction),
             replace_after: Some(REPLACE_AFTER),
             move_slots_after: None,
-            tenants: TENANT_SIZING,
+            tenants: self.sizing,
             finalize_after: Duration::ZERO,
             move_bytes_per_second: None,
             timing: Timing::default(),

@@ -10,6 +10,7 @@ use proto::ingest::AppendRequest;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use crate::lane::Lane;
 use crate::repair::Repair;
 use crate::slot_order::Queued;
 
@@ -22,7 +23,7 @@ pub struct Outgoing {
     pub record: Record,
     /// The number of its samples, to count dropped ones.
     pub samples: u32,
-    /// For a scrape that must be stored before later ones of its target, even if its shard lacks its layout or reference.
+    /// Keeps a scrape before later ones of its target, even if its shard lacks its layout or reference.
     pub repair: Option<Arc<dyn Repair>>,
 }
 
@@ -108,6 +109,11 @@ impl Waiting {
             Self { routed, record, samples, repair: None, bytes, first_bytes: bytes, since, due, trace_parent, answer },
             delivery,
         )
+    }
+
+    /// Its lane in a shard.
+    pub(crate) fn lane_in(&self, shard: ShardId) -> Lane {
+        Lane { shard, number: self.routed.queued.as_ref().map(|queued| queued.lane).unwrap_or_default() }
     }
 
     /// Its approximate size in memory.

@@ -1,6 +1,6 @@
 //! Delivers the batches of one shard.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use model::{NodeId, ShardId};
@@ -8,9 +8,9 @@ use proto::entry::{Outcome, RecordAnswer};
 use stdx::{Backoff, Clock, Rng, Tasks};
 use tokio::sync::oneshot;
 
-use crate::batch::{Batch, Waiting};
+use crate::batch::Batch;
 use crate::buffer::Buffer;
-use crate::lane::{Lane, Lanes};
+use crate::lane::Lane;
 use crate::link::{Failure, Links};
 use crate::metrics::Metrics;
 use crate::moved::{follow, moved_answers};
@@ -27,21 +27,9 @@ pub(crate) struct Shared {
     pub(crate) links: Arc<Links>,
     pub(crate) routes: Arc<dyn Routes>,
     pub(crate) order: SlotOrder,
-    pub(crate) lanes: OnceLock<Lanes>,
     pub(crate) metrics: Metrics,
     pub(crate) clock: Clock,
     pub(crate) tasks: Tasks,
-}
-
-impl Shared {
-    /// The lane of a record that is routed to a shard.
-    pub(crate) fn lane_of(&self, shard: ShardId, waiting: &Waiting) -> Lane {
-        let lanes = self.lanes.get_or_init(|| match self.routes.shard_map() {
-            Some(map) if self.links.is_over_uplink() => Lanes::over_uplink(map.shards.len().saturating_sub(1)),
-            _ => Lanes::ONE,
-        });
-        lanes.of(shard, waiting.routed.queued.as_ref().map(|queued| queued.slot()))
-    }
 }
 
 /// Sends the records of one lane. It has one batch in flight at a time, which keeps records in order, and lets the

@@ -2,7 +2,7 @@
 
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -19,6 +19,7 @@ use crate::batch::{Delivery, Dropped, Outgoing, Routed, Waiting};
 use crate::buffer::Buffer;
 use crate::config::Config;
 use crate::delivery::Shared;
+use crate::lane::Lanes;
 use crate::link::{Acknowledged, Links};
 use crate::metrics::Metrics;
 use crate::moved::start_sender;
@@ -58,12 +59,12 @@ impl Distributor {
     ) -> Self {
         let metrics = Metrics::register(registry, config.buffer.bytes());
         let tasks = tasks.child();
+        let links = Links::new(nodes, clock.clone(), config, tasks.clone());
         let shared = Shared {
             buffer: Buffer::new(config, clock.clone(), metrics.clone()),
-            links: Links::new(nodes, clock.clone(), config, tasks.clone()),
+            order: SlotOrder::new(Lanes::new(links.is_over_uplink())),
+            links,
             routes,
-            order: SlotOrder::default(),
-            lanes: OnceLock::new(),
             metrics,
             clock,
             tasks,
@@ -178,7 +179,7 @@ impl Distributor {
                 self.shared.buffer.drop_record(waiting, Dropped::NoShardMap);
                 continue;
             };
-            let lane = self.shared.lane_of(shard, &waiting);
+            let lane = waiting.lane_in(shard);
             let is_new = self.shared.buffer.push(lane, waiting);
             if is_new {
                 start_sender(&self.shared, &self.rng, lane);

@@ -43,7 +43,7 @@ pub(crate) async fn follow(shared: Arc<Shared>, rng: Rng, moved: Vec<Waiting>, e
         queued.reroute(&map, |route| {
             waiting.routed.by = route.map_epoch;
             route.to.write_into(&mut waiting.record);
-            let lane = shared.lane_of(route.to.shard, &waiting);
+            let lane = waiting.lane_in(route.to.shard);
             if shared.buffer.push_again(lane, waiting) {
                 start_sender(&shared, &rng, lane);
             }
@@ -74,7 +74,7 @@ fn split_by_shard(shared: &Arc<Shared>, rng: &Rng, map: &ShardMap, waiting: Wait
     for (shard, (record, samples)) in parts {
         let (part, delivery) = Waiting::new(waiting.routed.clone(), record, samples, waiting.since, waiting.due);
         pending.push(delivery);
-        let lane = shared.lane_of(shard, &part);
+        let lane = part.lane_in(shard);
         if shared.buffer.push(lane, part) {
             start_sender(shared, rng, lane);
         }

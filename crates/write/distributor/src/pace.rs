@@ -9,6 +9,11 @@ use crate::window::{Room, Window};
 
 /// The limit of a new stream: half a second at 256 kbit/s.
 const FIRST_BYTES: u64 = 16 << 10;
+/// The first round trip raises the limit to what the slowest supported link carries in that time. Growing to it would take 15 s on a
+/// long link.
+const SLOWEST_BYTES_PER_SECOND: f64 = 32_000.0;
+/// A longer first round trip shows a queue, so it does not raise the limit.
+const LONGEST_ROUND_TRIP: Duration = Duration::from_millis(2600);
 const LEAST_BYTES: u64 = 4 << 10;
 /// How many full batches fit into the limit. With fewer, the link would often wait for room for the next one.
 const BATCHES: u64 = 4;
@@ -19,7 +24,8 @@ const QUEUEING: Duration = Duration::from_millis(500);
 pub(crate) struct Pace {
     clock: Clock,
     /// Batches are sent in the order of their arrival, so that small ones can't starve a large one.
-    turn: tokio::sync::Mutex<()>,
+    /// It holds the earliest time for the next one.
+    turn: tokio::sync::Mutex<Instant>,
     window: Window,
     estimate: Mutex<Estimate>,
 }
@@ -44,6 +50,16 @@ impl Estimate {
         let share = self.queueing().div_duration_f64(self.base.saturating_add(self.queueing()));
         bytes.min((self.limit as f64 * share) as u64)
     }
+
+    /// The pause after a batch that spreads the limit over a round trip. Sent at once, it would delay the renewals of the lease by
+    /// that long. Large records keep the limit small, so the pause is at most the batch's time on the slowest supported link.
+    fn pause_after(&self, charge: u64) -> Duration {
+        if self.base == Duration::MAX {
+            return Duration::ZERO;
+        }
+        let bytes_per_second = SLOWEST_BYTES_PER_SECOND.max(self.limit as f64 / self.base.as_secs_f64());
+        Duration::from_secs_f64(charge as f64 / bytes_per_second)
+    }
 }
 
 /// A batch on the link.
@@ -62,7 +78,7 @@ impl Pace {
 
     pub(crate) fn new(clock: Clock) -> Self {
         let estimate = Mutex::new(Estimate { limit: FIRST_BYTES, base: Duration::MAX, on_link: 0 });
-        Self { clock, turn: tokio::sync::Mutex::default(), window: Window::new(FIRST_BYTES), estimate }
+        Self { turn: tokio::sync::Mutex::new(clock.now()), clock, window: Window::new(FIRST_BYTES), estimate }
     }
 
     /// The size of the next batch.
@@ -72,13 +88,18 @@ impl Pace {
 
     /// Waits until a batch may be sent; `None` once the stream is closed.
     pub(crate) async fn enter(&self, bytes: u64) -> Option<OnLink<'_>> {
-        let _turn = self.turn.lock().await;
+        let mut earliest = self.turn.lock().await;
+        if *earliest > self.clock.now() {
+            self.clock.sleep_until(*earliest).await;
+        }
         let charge = self.estimate.lock().charge(bytes);
         let room = self.window.room(charge).await?;
         let mut estimate = self.estimate.lock();
         let ahead = estimate.on_link;
         estimate.on_link += bytes;
-        Some(OnLink { pace: self, _room: room, sent: self.clock.now(), bytes, ahead })
+        let sent = self.clock.now();
+        *earliest = sent + estimate.pause_after(charge);
+        Some(OnLink { pace: self, _room: room, sent, bytes, ahead })
     }
 
     pub(crate) fn close(&self) {
@@ -92,6 +113,9 @@ impl OnLink<'_> {
         let Self { pace, sent, bytes, ahead, .. } = self;
         let round_trip = (pace.clock.now() - sent).max(Duration::from_millis(1));
         let mut estimate = pace.estimate.lock();
+        if estimate.base == Duration::MAX && round_trip <= LONGEST_ROUND_TRIP {
+            estimate.limit = estimate.limit.max((SLOWEST_BYTES_PER_SECOND * round_trip.as_secs_f64()) as u64);
+        }
         // If the round trip is long even now, the route has changed, or the queue is that of other traffic.
         let has_no_own_queue = estimate.limit == LEAST_BYTES && ahead < LEAST_BYTES;
         estimate.base = if has_no_own_queue { round_trip } else { estimate.base.min(round_trip) };
@@ -130,8 +154,7 @@ mod tests {
             Self { pace: Pace::new(Clock::system()), free_at: Mutex::new(Clock::system().now()), sizes: None }
         }
 
-        /// Sends for a minute. Returns the used share of the link, and the longest wait in its queue. That leaves out the batches
-        /// at the start, where an idle stream sends its whole limit at once.
+        /// Sends for a minute. Returns the used share of the link, and the longest wait in its queue.
         async fn minute(&self, bytes_per_second: f64, round_trip_ms: u64) -> (f64, Duration) {
             let clock = &self.pace.clock;
             let began = clock.now();
@@ -144,9 +167,7 @@ mod tests {
                     let end = start + Duration::from_secs_f64(bytes as f64 / bytes_per_second);
                     *self.free_at.lock() = end;
                     sent += bytes;
-                    if clock.now() > began {
-                        longest = longest.max(start - clock.now());
-                    }
+                    longest = longest.max(start - clock.now());
                     clock.sleep_until(end + Duration::from_millis(round_trip_ms)).await;
                     on_link.received();
                 }
@@ -169,6 +190,12 @@ mod tests {
                 assert!(used > 0.8 && queue < Duration::from_secs(2), "{rate} {round_trip_ms}: {used} {queue:?}");
             }
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_long_link_is_full_within_its_first_minute() {
+        let (used, queue) = Link::new().minute(32e3, 2000).await;
+        assert!(used > 0.92 && queue < Duration::from_millis(1500), "{used} {queue:?}");
     }
 
     #[tokio::test(start_paused = true)]

@@ -13,6 +13,8 @@ use proto::entry::Record;
 use ring::ShardMap;
 use tokio::time::Instant;
 
+use crate::lane::{LaneNumber, Lanes};
+
 /// Where a record goes.
 #[derive(Clone, Debug)]
 pub(crate) struct Route {
@@ -42,6 +44,7 @@ struct Queue {
     routes: BTreeMap<u64, Route>,
     /// When the last record was appended.
     last_since: Instant,
+    lane: LaneNumber,
 }
 
 /// The place of a record in its queue.
@@ -49,6 +52,8 @@ struct Queue {
 pub(crate) struct Queued {
     /// When the record was appended. The buffer sorts by it, so it is never before that of an earlier record of the queue.
     pub(crate) since: Instant,
+    /// The lane of its queue, in any shard.
+    pub(crate) lane: LaneNumber,
     order: SlotOrder,
     key: Key,
     number: u64,
@@ -57,19 +62,18 @@ pub(crate) struct Queued {
 }
 
 impl Queued {
-    pub(crate) fn slot(&self) -> Slot {
-        self.key.0.slot
-    }
-
     /// Calls `send` with the next route of a record that was refused.
     pub(crate) fn reroute(&self, map: &ShardMap, send: impl FnOnce(&Route)) {
         let _rerouting = self.rerouting.lock();
-        let before =
-            self.order.0.lock()[&self.key].routes.range(..self.number).next_back().map(|(_, route)| route.clone());
+        let before = self.order.0.lock().queues[&self.key]
+            .routes
+            .range(..self.number)
+            .next_back()
+            .map(|(_, route)| route.clone());
         let route = Route::of(&self.key, map).behind(before.as_ref());
         send(&route);
         // Only now may later records take this route.
-        self.order.0.lock().get_mut(&self.key).expect(QUEUE_EXISTS).routes.insert(self.number, route);
+        self.order.0.lock().queues.get_mut(&self.key).expect(QUEUE_EXISTS).routes.insert(self.number, route);
     }
 }
 
@@ -77,7 +81,7 @@ const QUEUE_EXISTS: &str = "a queue exists as long as it has a record";
 
 impl Drop for Queued {
     fn drop(&mut self) {
-        let mut queues = self.order.0.lock();
+        let queues = &mut self.order.0.lock().queues;
         let queue = queues.get_mut(&self.key).expect(QUEUE_EXISTS);
         queue.routes.remove(&self.number);
         if queue.routes.is_empty() {
@@ -87,22 +91,37 @@ impl Drop for Queued {
 }
 
 /// The queues of all records that wait.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct SlotOrder(Arc<Mutex<BTreeMap<Key, Queue>>>);
+#[derive(Clone, Debug)]
+pub(crate) struct SlotOrder(Arc<Mutex<State>>);
+
+#[derive(Debug)]
+struct State {
+    queues: BTreeMap<Key, Queue>,
+    lanes: Lanes,
+}
 
 impl SlotOrder {
+    pub(crate) fn new(lanes: Lanes) -> Self {
+        Self(Arc::new(Mutex::new(State { queues: BTreeMap::new(), lanes })))
+    }
+
     /// Adds a new record to the end of its queue.
     pub(crate) fn join(&self, record: &Record, slot: Slot, map: &ShardMap, now: Instant) -> (Arc<Queued>, Route) {
         let key = (ring::Key { site: record::site_of(record), slot }, Arc::from(&*record.tenant));
         let current = Route::of(&key, map);
-        let mut queues = self.0.lock();
-        let queue = queues.entry(key.clone()).or_insert(Queue { routes: BTreeMap::new(), last_since: now });
+        let State { queues, lanes } = &mut *self.0.lock();
+        let queue = queues.entry(key.clone()).or_insert_with(|| Queue {
+            routes: BTreeMap::new(),
+            last_since: now,
+            lane: lanes.choose(slot, current.to.shard, map.epoch),
+        });
         let (last_number, last_route) = queue.routes.last_key_value().unzip();
         let number = last_number.map_or(0, |last| last + 1);
         let route = current.behind(last_route);
         queue.routes.insert(number, route.clone());
         queue.last_since = queue.last_since.max(now);
-        let queued = Queued { since: queue.last_since, order: self.clone(), key, number, rerouting: Mutex::default() };
+        let Queue { last_since: since, lane, .. } = *queue;
+        let queued = Queued { since, lane, order: self.clone(), key, number, rerouting: Mutex::default() };
         (Arc::new(queued), route)
     }
 }

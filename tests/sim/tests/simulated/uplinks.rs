@@ -1,14 +1,16 @@
 //! An edge site behind a line of 256 kbit/s.
 
+use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_state::ClusterParams;
 use discovery::{Discovered, TargetGroup};
-use model::{Labels, RingName};
+use model::{Labels, RingName, TenantId};
 use proto::meta::RingReport;
+use ring::SiteId;
 use scraper::Job;
-use sim::{Line, NoisyPages, Outsider, Place, World, virtual_clock};
+use sim::{Line, NoisyPages, Outsider, Place, ScraperNode, World, virtual_clock};
 use stdx::Clock;
 use tokio::sync::watch;
 
@@ -37,21 +39,28 @@ impl Site {
     }
 }
 
+/// Runs a scraper of a ring.
+fn scrape(world: &World, clock: &Clock, place: &Place, targets: u32, series: u32, interval: Duration) -> ScraperNode {
+    let addresses: Vec<String> = (0..targets).map(|number| format!("{}-{number}:80", place.ring)).collect();
+    let group = TargetGroup::new("test", addresses.iter().map(String::as_str), Labels::empty());
+    let (_, discovered) = watch::channel(Discovered { groups: [Arc::new(group)].into(), is_complete: true });
+    let job = Job { interval, timeout: INTERVAL, ..Job::new("job") };
+    let name = if place.gateway.is_some() { "edge" } else { place.ring.as_str() };
+    world.run_scraper(place, name, job, discovered, None, Arc::new(NoisyPages(clock.clone(), series)))
+}
+
 async fn with_site(shards: u32, round_trip_ms: u64, series: u32, test: impl AsyncFnOnce(&Site)) {
     let clock = virtual_clock(1_790_000_000_000);
-    let world = World::new(&["a"], ClusterParams { shards, replication: 1, block_window_ms: 7_200_000 }, clock.clone());
+    let mut world =
+        World::new(&["a"], ClusterParams { shards, replication: 1, block_window_ms: 7_200_000 }, clock.clone());
+    world.sizing.series_per_slot = NonZeroU64::new(100_000);
     let ingesters = world.start_all().await;
     let [uplink, downlink] = [(); 2].map(|()| Line::new(BYTES_PER_SECOND, Duration::from_millis(round_trip_ms / 2)));
     world.wires.lay("edge", "gateway", &uplink);
     world.wires.lay("gateway", "edge", &downlink);
     let gateway = world.start_gateway("gateway").await;
-    let addresses: Vec<String> = (0..TARGETS).map(|number| format!("target-{number}:80")).collect();
-    let group = TargetGroup::new("test", addresses.iter().map(String::as_str), Labels::empty());
-    let (_found, discovered) = watch::channel(Discovered { groups: [Arc::new(group)].into(), is_complete: true });
     let place = Place { ring: RingName::new("east").unwrap(), gateway: Some("gateway".to_owned()) };
-    let job = Job { interval: INTERVAL, timeout: INTERVAL, ..Job::new("job") };
-    let pages = Arc::new(NoisyPages(clock.clone(), series));
-    let scraper = world.run_scraper(&place, "edge", job, discovered, None, pages);
+    let scraper = scrape(&world, &clock, &place, TARGETS, series, INTERVAL);
     let site = Site { outsider: world.outsider(), world, clock, uplink };
     test(&site).await;
     scraper.kill().await;
@@ -62,40 +71,57 @@ async fn with_site(shards: u32, round_trip_ms: u64, series: u32, test: impl Asyn
     site.outsider.stop().await;
 }
 
+/// Cuts the link, and checks that the backlog drains at 80 % of the bandwidth while the lease holds.
+async fn check_drain(site: &Site, outage_s: u64) {
+    /// The time to connect, and to get the first receipt.
+    const START_S: u64 = 14;
+    /// The time after which the reported rates are mostly from after the outage.
+    const RATES_S: u64 = 25;
+    site.rate(40).await;
+    let load = site.rate(20).await;
+    assert!((BYTES_PER_SECOND / 5..BYTES_PER_SECOND / 2).contains(&load), "{load}");
+    let links = [("edge", "gateway"), ("gateway", "edge")];
+    links.iter().for_each(|(from, to)| site.world.wires.cut(from, to));
+    site.rate(outage_s).await;
+    links.iter().for_each(|(from, to)| site.world.wires.restore(from, to));
+    site.rate(START_S).await;
+    let epoch = site.outsider.client.state().scrapers.epoch();
+    let limit_s = (outage_s + START_S) * load / (BYTES_PER_SECOND * 8 / 10 - load);
+    for seconds in 0.. {
+        let report = site.report().await;
+        if report.delivered_ms.unwrap() > site.clock.wall_ms() - 5_000 {
+            break;
+        }
+        assert!(seconds < limit_s, "after {seconds} s: {report:?}");
+        assert!(START_S + seconds < RATES_S || report.shortfall.is_none(), "after {seconds} s: {report:?}");
+        site.rate(1).await;
+    }
+    assert_eq!(site.outsider.client.state().scrapers.epoch(), epoch, "the lease has held");
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_backlog_drains_in_the_time_that_its_size_and_the_bandwidth_allow() {
-    const OUTAGE_S: u64 = 240;
-    /// The time to connect, and to find the bandwidth.
-    const START_S: u64 = 25;
-    for (shards, round_trip_ms) in [(16, 40), (16, 2000), (1, 2000)] {
-        let drain = async |site: &Site| {
-            site.rate(40).await;
-            let load = site.rate(20).await;
-            assert!((BYTES_PER_SECOND / 5..BYTES_PER_SECOND / 2).contains(&load), "{load}");
-            let links = [("edge", "gateway"), ("gateway", "edge")];
-            links.iter().for_each(|(from, to)| site.world.wires.cut(from, to));
-            site.rate(OUTAGE_S).await;
-            links.iter().for_each(|(from, to)| site.world.wires.restore(from, to));
-            site.rate(START_S).await;
-            let epoch = site.outsider.client.state().scrapers.epoch();
-            let limit_s = (OUTAGE_S + START_S) * load / (BYTES_PER_SECOND * 8 / 10 - load);
-            let mut seconds = 0;
-            loop {
-                let report = site.report().await;
-                if report.delivered_ms.unwrap() > site.clock.wall_ms() - 5_000 {
-                    break;
-                }
-                assert!(
-                    seconds < limit_s && report.shortfall.is_none(),
-                    "{shards} {round_trip_ms}: {seconds} {report:?}"
-                );
-                site.rate(1).await;
-                seconds += 1;
-            }
-            assert_eq!(site.outsider.client.state().scrapers.epoch(), epoch, "the lease has held");
-        };
-        with_site(shards, round_trip_ms, 130, drain).await;
+    for (shards, round_trip_ms, outage_s) in [(16, 40, 240), (16, 2000, 60), (1, 2000, 240)] {
+        with_site(shards, round_trip_ms, 130, async |site: &Site| check_drain(site, outage_s).await).await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_site_in_one_of_many_shards_fills_a_long_link() {
+    with_site(16, 2000, 130, async |site: &Site| {
+        // A site with most of the series would get all slots.
+        let neighbours = ["north", "south"].map(|name| {
+            let place = Place { ring: RingName::new(name).unwrap(), gateway: None };
+            scrape(&site.world, &site.clock, &place, 10, 400, INTERVAL)
+        });
+        check_drain(site, 120).await;
+        let east = SiteId::of(TenantId::DEFAULT, "east").unwrap();
+        assert_eq!(site.outsider.client.state().shard_map.as_ref().unwrap().sites.slots_of(east).count(), 1);
+        for neighbour in neighbours {
+            neighbour.kill().await;
+        }
+    })
+    .await;
 }
 
 #[tokio::test(start_paused = true)]
