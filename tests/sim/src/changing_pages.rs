@@ -22,7 +22,7 @@ use tokio::sync::watch;
 
 use self::drops::Drops;
 use self::expected::{Samples, check_complete, check_served, scrapes_in};
-use self::page::{Exporter, INTERVAL};
+use self::page::{Exporter, INTERVAL, Timestamps};
 use crate::Event;
 use crate::scrapers::{Place, ScraperNode, respond};
 use crate::simulation::Shared;
@@ -63,7 +63,8 @@ impl ChangingPages {
         let mut targets = Vec::new();
         // The second tenant begins with few slots, and is resized.
         for tenant in [TenantId::DEFAULT, "team-e"] {
-            targets.extend([false, true].map(|tracks_staleness| Target::start(shared, tenant, tracks_staleness)));
+            let kinds = [Timestamps::None, Timestamps::Untracked, Timestamps::Tracked];
+            targets.extend(kinds.map(|timestamps| Target::start(shared, tenant, timestamps)));
         }
         join_all(targets.iter_mut().map(|target| target.read_until(until))).await;
         Self(targets)
@@ -76,12 +77,13 @@ impl ChangingPages {
 }
 
 impl Target {
-    fn start(shared: &Shared, tenant: &str, tracks_staleness: bool) -> Self {
-        let name = format!("{tenant}-{}", if tracks_staleness { "tracked" } else { "untracked" });
+    fn start(shared: &Shared, tenant: &str, timestamps: Timestamps) -> Self {
+        let name = format!("{tenant}-{timestamps:?}").to_lowercase();
+        let tracks_staleness = timestamps == Timestamps::Tracked;
         let labels = Labels::from_pairs([("__tenant_id__", tenant), ("instance", &name)]);
         let group = Arc::new(TargetGroup::new(&name, [format!("{name}:80").as_str()], labels));
         let discovered = watch::Sender::new(Discovered { groups: [group].into_iter().collect(), is_complete: true });
-        let exporter = Exporter::new(shared.clock.clone(), shared.rng.fork(), tracks_staleness);
+        let exporter = Exporter::new(shared.clock.clone(), shared.rng.fork(), timestamps);
         let endpoint = Arc::new(Endpoint(Mutex::new(exporter)));
         let job = Job {
             interval: INTERVAL,

@@ -1,7 +1,7 @@
 //! Keeps records in order whose shard lacks what they refer to.
 //!
-//! A shard refuses a sample with its own timestamp if its series has a newer one. If the producer sent such a record again with its
-//! layout, it would be behind later ones. So the record is repaired in its place in the queue.
+//! If the producer sent such a record again with its layout, it would be behind later ones. The shard derives no staleness markers
+//! from a late row, and refuses its samples that have their own timestamps. So the record is repaired in its place in the queue.
 
 use std::collections::HashMap;
 use std::fmt::Debug;

@@ -68,7 +68,7 @@ pub struct Shipment {
     outgoing: Outgoing,
     /// `None` for a final record.
     exchange: Option<Exchange>,
-    /// Set while a row with timestamps of its own is being sent.
+    /// Set while a row is being sent.
     queued: Option<Arc<QueuedExchange>>,
 }
 
@@ -153,14 +153,9 @@ impl Shipment {
         (record, self.shipped(Ok(RecordAnswer { outcome: Outcome::Stored.into(), ..RecordAnswer::default() })))
     }
 
-    /// The record to send. Samples with timestamps of their own must be stored in order, so the sink may repair their row itself.
+    /// The record to send. Rows must be stored in order, so the sink may repair them itself.
     fn begin_sending(&mut self) -> Outgoing {
-        let has_timestamps = matches!(
-            &self.outgoing.record.record,
-            Some(record::Record::Scrape(scrape)) if !scrape.timed_offsets.is_empty()
-        );
-        let exchange = self.exchange.as_ref().filter(|_| has_timestamps);
-        self.queued = exchange.map(|exchange| Arc::new(QueuedExchange::new(exchange.clone())));
+        self.queued = self.exchange.clone().map(|exchange| Arc::new(QueuedExchange::new(exchange)));
         Outgoing { repair: self.queued.clone().map(|queued| queued as Arc<dyn Repair>), ..self.outgoing.clone() }
     }
 

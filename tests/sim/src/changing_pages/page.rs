@@ -22,6 +22,14 @@ pub(super) struct Line {
     pub(super) time_ms: Option<i64>,
 }
 
+/// Whether a page has timestamps, and whether such series get staleness markers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Timestamps {
+    None,
+    Untracked,
+    Tracked,
+}
+
 /// The state of a target.
 #[derive(Debug)]
 pub(super) struct Exporter {
@@ -29,7 +37,7 @@ pub(super) struct Exporter {
     pub(super) pages: Vec<Vec<Line>>,
     clock: Clock,
     rng: Rng,
-    tracks_staleness: bool,
+    timestamps: Timestamps,
     containers: Vec<Container>,
     /// Their ids, in the order of the page.
     objects: Vec<u64>,
@@ -45,9 +53,9 @@ struct Container {
 }
 
 impl Exporter {
-    pub(super) fn new(clock: Clock, rng: Rng, tracks_staleness: bool) -> Self {
+    pub(super) fn new(clock: Clock, rng: Rng, timestamps: Timestamps) -> Self {
         let containers = CONTAINERS.map(|(size, rarity)| Container { size, rarity, generation: 0, time_ms: 0 }).into();
-        Self { pages: Vec::new(), clock, rng, tracks_staleness, containers, objects: (0..OBJECTS).collect() }
+        Self { pages: Vec::new(), clock, rng, timestamps, containers, objects: (0..OBJECTS).collect() }
     }
 
     pub(super) fn next_page(&mut self) -> String {
@@ -60,6 +68,9 @@ impl Exporter {
         lines.sort_by(|one, other| one.series.cmp(&other.series));
         lines.extend(self.next_objects(number));
         lines.extend(self.losing_timestamps(number));
+        if self.timestamps == Timestamps::None {
+            lines.retain(|line| line.time_ms.is_none());
+        }
         let text = |Line { series, value, time_ms }: &Line| match time_ms {
             Some(time_ms) => format!("{series} {value} {time_ms}\n"),
             None => format!("{series} {value}\n"),
@@ -89,7 +100,8 @@ impl Exporter {
     fn losing_timestamps(&self, number: u64) -> Vec<Line> {
         let (generation, age) = (number / 40, number % 40);
         let line = |member: u64| {
-            let has_time = age < if member == 0 { 10 } else { 20 } || (age >= 25 && !self.tracks_staleness);
+            let has_time =
+                age < if member == 0 { 10 } else { 20 } || (age >= 25 && self.timestamps == Timestamps::Untracked);
             let time_ms = has_time.then(|| self.clock.wall_ms() - 100);
             Line { series: format!("mixed_{member}{{id=\"{generation}\"}}"), value: (number * member) as f64, time_ms }
         };
