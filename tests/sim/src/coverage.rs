@@ -32,6 +32,8 @@ pub enum Event {
     SlowLink,
     /// A link was slow in one direction.
     OneWaySlowLink,
+    /// All ingesters were slow.
+    SlowIngesters,
     /// Connections were reset.
     Reset,
     /// A wall clock jumped.

@@ -9,7 +9,7 @@ use model::ShardId;
 use ring::ShardCount;
 
 use crate::cluster::{Cluster, End};
-use crate::plan::{Fault, Plan, Planned};
+use crate::plan::{Fault, Plan, Planned, SHORTEST_SYNC};
 use crate::simulation::Shared;
 use crate::{Event, FakeTarget};
 
@@ -28,17 +28,17 @@ impl Nemesis {
 
     /// Returns when all faults are over.
     pub(crate) async fn run(&self, plan: &Plan) {
-        join_all(plan.faults.iter().map(|planned| self.run_fault(planned))).await;
+        join_all(plan.faults.iter().map(|planned| self.run_fault(plan, planned))).await;
     }
 
-    async fn run_fault(&self, planned: &Planned) {
+    async fn run_fault(&self, plan: &Plan, planned: &Planned) {
         self.shared.clock.sleep(planned.at).await;
         self.shared.trace.note(format!("begins: {planned}"));
-        self.inject(&planned.fault, planned.lasts).await;
+        self.inject(plan, &planned.fault, planned.lasts).await;
         self.shared.trace.note(format!("is over: {:?}", planned.fault));
     }
 
-    async fn inject(&self, fault: &Fault, lasts: Duration) {
+    async fn inject(&self, plan: &Plan, fault: &Fault, lasts: Duration) {
         let world = &self.shared.world;
         let cluster = &self.cluster;
         match fault {
@@ -61,6 +61,16 @@ impl Nemesis {
             Fault::Slow { machine, one_way, delay } => {
                 cluster.note(if *one_way { Event::OneWaySlowLink } else { Event::SlowLink });
                 self.slow(*machine, *one_way, *delay, lasts).await;
+            }
+            Fault::SlowIngesters { sync } => {
+                cluster.note(Event::SlowIngesters);
+                let set_syncs = |longest: Duration| {
+                    let logs = (0..plan.machines).map(|machine| world.machine(cluster.name(machine)).log);
+                    logs.for_each(|log| log.set_latency(SHORTEST_SYNC, longest));
+                };
+                set_syncs(*sync);
+                self.shared.clock.sleep(lasts).await;
+                set_syncs(plan.sync_latency);
             }
             Fault::Reset { machine } => {
                 cluster.note(Event::Reset);

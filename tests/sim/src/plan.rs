@@ -41,6 +41,11 @@ pub enum Fault {
         #[serde(with = "seconds")]
         delay: Duration,
     },
+    /// All ingesters are slow: a sync of their logs takes up to this long.
+    SlowIngesters {
+        #[serde(with = "seconds")]
+        sync: Duration,
+    },
     /// All connections of a machine are reset.
     Reset { machine: usize },
     /// The clock of a machine jumps, and is corrected afterwards.
@@ -142,6 +147,8 @@ mod seconds {
 
 /// The shortest pause between a fault and the next one: enough for an election.
 const MIN_GAP: Duration = Duration::from_secs(3);
+/// The shortest time of a sync.
+pub(crate) const SHORTEST_SYNC: Duration = Duration::from_micros(100);
 /// The number of targets and of shards.
 pub(crate) const TARGETS: u32 = 5;
 pub(crate) const SHARDS: u32 = 3;
@@ -207,6 +214,12 @@ impl Plan {
                 let at = whole_ms(rng.duration(Duration::from_secs(2), lasts - MIN_GAP));
                 faults.push(Planned { at, lasts: MIN_GAP, fault: Fault::Reshard { count } });
             }
+            faults.sort_by_key(|planned| planned.at);
+        }
+        if has_remote_ring && rng.below(2) == 0 {
+            let at = whole_ms(rng.duration(Duration::from_secs(2), lasts - MIN_GAP));
+            let fault = Fault::SlowIngesters { sync: Duration::from_millis(200 + rng.below(2800)) };
+            faults.push(Planned { at, lasts: (lasts - at).min(7 * MIN_GAP), fault });
             faults.sort_by_key(|planned| planned.at);
         }
         Self {
@@ -364,6 +377,6 @@ mod tests {
             .map(|planned| std::mem::discriminant(&planned.fault))
             .map(|kind| format!("{kind:?}"))
             .collect();
-        assert_eq!(kinds.len(), 16, "every kind of fault occurs");
+        assert_eq!(kinds.len(), 17, "every kind of fault occurs");
     }
 }

@@ -23,7 +23,7 @@ use crate::long_queries::LongQueries;
 use crate::nemesis::Nemesis;
 use crate::oracle::{Fate, SERIES};
 use crate::outsider::Appended;
-use crate::plan::{SHARDS, TARGETS};
+use crate::plan::{SHARDS, SHORTEST_SYNC, TARGETS};
 use crate::pushing_sites::PushingSites;
 use crate::remote_ring::RemoteRing;
 use crate::rulers::{self, Rulers};
@@ -110,7 +110,7 @@ async fn run_plan(plan: Plan, bug: Bug) -> RunOutcome {
     world.longest_step = plan.step_latency;
     world.wires.set_latency(Duration::from_micros(50), plan.net_latency);
     for name in &names {
-        world.machine(name).log.set_latency(Duration::from_micros(100), plan.sync_latency);
+        world.machine(name).log.set_latency(SHORTEST_SYNC, plan.sync_latency);
     }
     let shared = Shared {
         oracle: Arc::default(),

@@ -95,7 +95,8 @@ fn the_first_seeds_pass() {
         Event::SeriesDeleted,
         Event::RawDropped,
     ];
-    let events = of_compaction.into_iter().chain([Event::ShardAdded, Event::ShardRemoved, Event::PageCompared]);
+    let others = [Event::ShardAdded, Event::ShardRemoved, Event::PageCompared, Event::SlowIngesters];
+    let events = of_compaction.into_iter().chain(others);
     assert!(events.into_iter().all(|event| tally.events.contains_key(&event)), "{:?}", tally.events);
 }
 
