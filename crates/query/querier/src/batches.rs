@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use model::Labels;
 use proto::select as wire;
+use select_wire::ReceivedLabels;
 use series::{Chunk, Series, Times};
 
 /// Decodes the consecutive messages of one response.
@@ -18,31 +19,40 @@ impl Batches {
     /// The series of the next message; `None` if it is malformed.
     pub(crate) fn read(&mut self, batch: wire::SeriesBatch) -> Option<Vec<Series>> {
         self.times.extend(batch.times.into_iter().map(|times| Arc::new(Times::new(times))));
+        if let Some(dictionary) = &batch.dictionary {
+            return self.with_labels(ReceivedLabels::new(dictionary)?.map(Some), batch.series);
+        }
         if batch.label_lengths.is_empty() {
             // Older shards send the labels with each series.
-            let series = batch.series.into_iter().map(|series| self.series(&series.labels, series.chunks));
-            return series.collect();
+            let series = |it: wire::Series| self.series(Labels::from_canonical_bytes(&it.labels)?, it.chunks);
+            return batch.series.into_iter().map(series).collect();
         }
-        // Requests for labels only return no chunks.
-        if !batch.series.is_empty() && batch.series.len() != batch.label_lengths.len() {
-            return None;
-        }
-        let mut chunks = batch.series.into_iter().map(|series| series.chunks);
         let mut rest = &batch.joined_labels[..];
-        let series = batch.label_lengths.iter().map(|length| {
-            let labels;
-            (labels, rest) = rest.split_at_checked(*length as usize)?;
-            self.series(labels, chunks.next().unwrap_or_default())
-        });
-        series.collect()
+        let labels =
+            batch.label_lengths.iter().map(|length| Labels::from_canonical_bytes(rest.split_off(..*length as usize)?));
+        self.with_labels(labels, batch.series)
     }
 
-    fn series(&self, labels: &[u8], chunks: Vec<wire::Chunk>) -> Option<Series> {
+    /// The series of a message that has their labels apart from them. Malformed labels are `None`.
+    fn with_labels(
+        &self,
+        labels: impl ExactSizeIterator<Item = Option<Labels>>,
+        series: Vec<wire::Series>,
+    ) -> Option<Vec<Series>> {
+        // Requests for labels only return no chunks.
+        if !series.is_empty() && series.len() != labels.len() {
+            return None;
+        }
+        let mut chunks = series.into_iter().map(|series| series.chunks);
+        labels.map(|labels| self.series(labels?, chunks.next().unwrap_or_default())).collect()
+    }
+
+    fn series(&self, labels: Labels, chunks: Vec<wire::Chunk>) -> Option<Series> {
         let chunks = chunks.into_iter().map(|chunk| {
             let times = self.times.get(chunk.times as usize)?.clone();
             Some(Chunk::Encoded { times, bytes: chunk.chunk })
         });
-        Some(Series { labels: Labels::from_canonical_bytes(labels)?, chunks: chunks.collect::<Option<_>>()? })
+        Some(Series { labels, chunks: chunks.collect::<Option<_>>()? })
     }
 }
 
@@ -51,8 +61,11 @@ pub(crate) fn size_bytes(batch: &wire::SeriesBatch) -> u64 {
     let times: usize = batch.times.iter().map(Bytes::len).sum();
     let chunks = batch.series.iter().flat_map(|series| &series.chunks).map(|chunk| chunk.chunk.len() + 48);
     let labels = batch.joined_labels.len() + batch.series.iter().map(|series| series.labels.len()).sum::<usize>();
-    let series = batch.series.len().max(batch.label_lengths.len()) * 64;
-    (times + chunks.sum::<usize>() + labels + series) as u64
+    let dictionary = batch.dictionary.as_ref();
+    let in_dictionary = dictionary.map_or(0, ReceivedLabels::size_bytes);
+    let sets = dictionary.map_or(batch.label_lengths.len(), |dictionary| dictionary.counts.len());
+    let series = batch.series.len().max(sets) * 64;
+    (times + chunks.sum::<usize>() + labels + in_dictionary + series) as u64
 }
 
 #[cfg(test)]
@@ -76,6 +89,7 @@ mod tests {
             series,
             joined_labels: joined.into(),
             label_lengths: all.iter().map(|labels| labels.canonical_bytes().len() as u32).collect(),
+            dictionary: None,
         }
     }
 
@@ -89,11 +103,15 @@ mod tests {
     }
 
     #[test]
-    fn labels_are_read_joined_or_with_their_series() {
+    fn labels_are_read_in_each_form() {
         let expected = Some(vec![(labels("one"), vec![b"1"[..].into()]), (labels("two"), vec![b"2"[..].into()])]);
         assert_eq!(read(joined(&["one", "two"], vec![series(b"", b"1"), series(b"", b"2")])), expected);
         let apart = vec![series(labels("one").canonical_bytes(), b"1"), series(labels("two").canonical_bytes(), b"2")];
         assert_eq!(read(joined(&[], apart)), expected);
+        let dictionary = Some(select_wire::dictionary_of(&[labels("one"), labels("two")]));
+        let batch = wire::SeriesBatch { dictionary, ..joined(&[], vec![series(b"", b"1"), series(b"", b"2")]) };
+        assert_eq!(size_bytes(&batch), size_bytes(&joined(&["one", "two"], batch.series.clone())));
+        assert_eq!(read(batch), expected);
         let alone = Some(vec![(labels("one"), vec![]), (labels("two"), vec![])]);
         assert_eq!(read(joined(&["one", "two"], Vec::new())), alone);
     }

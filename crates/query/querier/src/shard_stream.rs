@@ -212,6 +212,7 @@ impl ShardSelection {
             push_down: None,
             newest_only: self.newest_only,
             takes_joined: true,
+            takes_dictionary: true,
             merges: false,
             count: None,
             pairs: None,

@@ -17,6 +17,8 @@ use crate::replica::Replica;
 const BATCH_SERIES: usize = 512;
 /// A message of this size is sent.
 const BATCH_BYTES: usize = 1 << 20;
+/// A dictionary does not pay for fewer series.
+const DICTIONARY_SERIES: usize = 8;
 
 /// The selected series, which are read as they are sent: one message and one series of each shard are in memory at a time.
 pub(super) struct Batches {
@@ -48,9 +50,9 @@ struct Next {
 /// A message that is being filled.
 #[derive(Default)]
 struct Filling {
-    batch: select::SeriesBatch,
-    labels: Vec<u8>,
-    count: usize,
+    times: Vec<Bytes>,
+    labels: Vec<Labels>,
+    chunks: Vec<Vec<select::Chunk>>,
     bytes: usize,
 }
 
@@ -58,10 +60,17 @@ struct Filling {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ReplyFormat {
     what: What,
-    /// Whether the labels of all series of a message are in one buffer.
-    joins_labels: bool,
+    labels: LabelFormat,
     /// The most bytes for each shard.
     pub(super) limit_bytes: usize,
+}
+
+/// The smallest form of labels that the client reads.
+#[derive(Clone, Copy, Debug)]
+enum LabelFormat {
+    WithSeries,
+    Joined,
+    Dictionary,
 }
 
 /// Which data of the series are requested.
@@ -86,7 +95,12 @@ impl ReplyFormat {
             (false, false) => What::Samples,
         };
         let limit_bytes = usize::try_from(request.limit_bytes).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
-        Self { what, joins_labels: request.takes_joined, limit_bytes }
+        let labels = match (request.takes_joined, request.takes_dictionary) {
+            (false, _) => LabelFormat::WithSeries,
+            (true, false) => LabelFormat::Joined,
+            (true, true) => LabelFormat::Dictionary,
+        };
+        Self { what, labels, limit_bytes }
     }
 }
 
@@ -128,7 +142,7 @@ impl Batches {
     pub(super) fn next(&mut self) -> Result<Option<select::SeriesBatch>, select::ShardError> {
         let mut message = Filling::default();
         self.refill()?;
-        while message.count < BATCH_SERIES
+        while message.labels.len() < BATCH_SERIES
             && message.bytes < BATCH_BYTES
             && let Some(Reverse(Next { series, source })) = self.ready.pop()
         {
@@ -141,11 +155,11 @@ impl Batches {
             {
                 self.add_chunks(same.source, &labels, same.series.chunks, &mut chunks, &mut message)?;
             }
-            message.add(&labels, chunks, self.form);
+            message.labels.push(labels);
+            message.chunks.push(chunks);
             self.refill()?;
         }
-        message.batch.joined_labels = message.labels.into();
-        Ok((message.count > 0).then_some(message.batch))
+        Ok((!message.labels.is_empty()).then(|| message.finish(self.form)))
     }
 
     /// Whether all series were returned.
@@ -182,7 +196,7 @@ impl Batches {
             bytes += chunk.chunk.len() + 8;
             let times = *source.times.entry(chunk.times_id).or_insert_with(|| {
                 bytes += chunk.times.len();
-                message.batch.times.push(chunk.times);
+                message.times.push(chunk.times);
                 self.times += 1;
                 self.times - 1
             });
@@ -198,17 +212,29 @@ impl Batches {
 }
 
 impl Filling {
-    fn add(&mut self, labels: &Labels, chunks: Vec<select::Chunk>, form: ReplyFormat) {
-        let labels = labels.canonical_bytes();
-        self.count += 1;
-        if !form.joins_labels {
-            return self.batch.series.push(select::Series { labels: Bytes::copy_from_slice(labels), chunks });
+    fn finish(self, form: ReplyFormat) -> select::SeriesBatch {
+        let Self { times, labels, chunks, .. } = self;
+        let series = chunks.into_iter().map(|chunks| select::Series { labels: Bytes::new(), chunks });
+        let mut batch = select::SeriesBatch { times, ..select::SeriesBatch::default() };
+        match form.labels {
+            LabelFormat::WithSeries => {
+                let own = labels.iter().map(|labels| Bytes::copy_from_slice(labels.canonical_bytes()));
+                batch.series = series.zip(own).map(|(series, labels)| select::Series { labels, ..series }).collect();
+                return batch;
+            }
+            LabelFormat::Dictionary if labels.len() >= DICTIONARY_SERIES => {
+                batch.dictionary = Some(select_wire::dictionary_of(&labels));
+            }
+            LabelFormat::Joined | LabelFormat::Dictionary => {
+                let all: Vec<&[u8]> = labels.iter().map(Labels::canonical_bytes).collect();
+                batch.label_lengths = all.iter().map(|bytes| bytes.len() as u32).collect();
+                batch.joined_labels = all.concat().into();
+            }
         }
-        self.labels.extend_from_slice(labels);
-        self.batch.label_lengths.push(labels.len() as u32);
         if form.what != What::Labels {
-            self.batch.series.push(select::Series { labels: Bytes::new(), chunks });
+            batch.series = series.collect();
         }
+        batch
     }
 }
 
