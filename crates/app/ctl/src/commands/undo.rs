@@ -97,16 +97,22 @@ fn listing(records: &[Arc<RemovedRecord>]) -> CommandOutput {
     CommandOutput { is_good: damaged.is_empty(), data: json!({"removed": data, "damaged": damaged}), text }
 }
 
+/// The state of a cluster whose feature level has the undo. `action` begins the error otherwise.
+async fn state_with_undo(cluster: &Cluster, action: &str) -> Result<Arc<ClusterState>> {
+    let state = cluster.state().await?;
+    if state.feature_level < PROTECTED_HISTORY {
+        bail!("{action}: {}", how_to_raise(&state, PROTECTED_HISTORY));
+    }
+    Ok(state)
+}
+
 pub(crate) async fn bring_back(
     cluster: &Cluster,
     choice: &RemovedChoice,
     consent: Consent,
     output: Output,
 ) -> Result<CommandOutput> {
-    let state = cluster.state().await?;
-    if state.feature_level < PROTECTED_HISTORY {
-        bail!("bring removed data back: {}", how_to_raise(&state, PROTECTED_HISTORY));
-    }
+    let state = state_with_undo(cluster, "bring removed data back").await?;
     let bucket = cluster.bucket(&choice.bucket).await?;
     let combiner = Combiner::open(cluster, &bucket).await?;
     let records = choice.records(&bucket, &state).await?;

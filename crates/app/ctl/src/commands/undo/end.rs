@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use anyhow::{Result, anyhow, bail};
+use anyhow::{Result, anyhow};
 use backup::date_of;
-use cluster_state::{CatalogMend, ClusterState, PROTECTED_HISTORY, how_to_raise};
+use cluster_state::{CatalogMend, ClusterState};
 use futures::FutureExt;
 use model::TenantId;
 use retention::{Discarder, Limits, LossKind, Planner, TenantPlan};
@@ -13,7 +13,7 @@ use runs::{Editor, Manifests, RemovedRecord, RemovedRecords, RunsError, ThroughC
 use serde_json::json;
 use stdx::{ByteSize, Rng};
 
-use super::{RemovedChoice, listing};
+use super::{RemovedChoice, listing, state_with_undo};
 use crate::cluster::{Cluster, ORDER_LIMIT};
 use crate::events::note_change;
 use crate::output::{CommandOutput, Consent, Output, REPEAT, confirm, progress, with_advice};
@@ -24,10 +24,7 @@ pub(crate) async fn end(
     consent: Consent,
     output: Output,
 ) -> Result<CommandOutput> {
-    let state = cluster.state().await?;
-    if state.feature_level < PROTECTED_HISTORY {
-        bail!("end the undo: {}", how_to_raise(&state, PROTECTED_HISTORY));
-    }
+    let state = state_with_undo(cluster, "end the undo").await?;
     let bucket = cluster.bucket(&choice.bucket).await?;
     let editor = Editor::new(Manifests::new(bucket.clone()), Rng::from_entropy());
     let is_held = match check_not_held(&bucket, &state).await {
