@@ -3,28 +3,11 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context, Result};
-use kubernetes::{ApiServer, Kind, Kubernetes, Metadata, Selectors};
-use monitor_watch::{Event, Subject, write_events};
-use serde::Deserialize;
+use kubernetes::{ApiServer, Kubernetes, Selectors};
+use monitor_watch::{AlertmanagerConfig, Event, write_events};
 use tokio::sync::watch;
 
 use crate::process::Process;
-
-#[derive(Deserialize)]
-struct AlertmanagerConfig {
-    metadata: Metadata,
-}
-
-impl Kind for AlertmanagerConfig {
-    const GROUP: &'static str = "monitoring.coreos.com";
-    const VERSION: &'static str = "v1alpha1";
-    const PLURAL: &'static str = "alertmanagerconfigs";
-    const IS_NAMESPACED: bool = true;
-
-    fn metadata(&self) -> &Metadata {
-        &self.metadata
-    }
-}
 
 /// Keeps an event for each such object.
 ///
@@ -44,7 +27,7 @@ pub(crate) fn report(process: &Process, kubernetes: &Kubernetes) -> Result<()> {
     process.tasks.spawn_until_stopped("edge-events", write_events(current, requests, process.clock.clone()));
     process.tasks.spawn_until_stopped("edge-alertmanager-configs", async move {
         let event = |object: &AlertmanagerConfig| Event {
-            subject: Subject::of_kind("AlertmanagerConfig", AlertmanagerConfig::VERSION, &object.metadata),
+            subject: object.subject(),
             reason: "NotReadAtEdge",
             message: message.clone(),
         };

@@ -4,6 +4,7 @@
 //! ConfigMaps that they refer to. After each change, the crate `monitors` translates them. Invalid objects are left out alone, and
 //! reported in [`Monitored::rejected`] and as Kubernetes events. Objects without targets are reported likewise.
 
+mod alertmanager_config;
 mod definitions;
 mod error;
 mod events;
@@ -16,5 +17,6 @@ mod resources;
 mod source;
 mod watches;
 
+pub use alertmanager_config::AlertmanagerConfig;
 pub use events::{Event, Subject, write as write_events};
 pub use source::{Config, Monitored, PrometheusSource, Rejected, start};
