@@ -26,6 +26,7 @@ pub struct MemoryMeta {
     /// `None` below the feature level.
     table: Mutex<Option<Table>>,
     is_away: Mutex<bool>,
+    generation: Mutex<u64>,
     clock: Clock,
 }
 
@@ -47,7 +48,7 @@ impl MemoryMeta {
 
     /// The meta of a cluster that keeps shared state in the bucket.
     pub fn of_previous_release(clock: Clock) -> Self {
-        Self { table: Mutex::default(), is_away: Mutex::default(), clock }
+        Self { table: Mutex::default(), is_away: Mutex::default(), generation: Mutex::default(), clock }
     }
 
     /// Raises the feature level. A [`Keeper`](crate::Keeper) has to take the state over.
@@ -58,6 +59,13 @@ impl MemoryMeta {
     /// Lets all requests fail, or ends that.
     pub fn set_away(&self, is_away: bool) {
         *self.is_away.lock() = is_away;
+    }
+
+    /// Takes the state of another meta, as after a restore or a recovery.
+    #[cfg(test)]
+    pub(crate) fn replace_by(&self, other: &Self) {
+        *self.table.lock() = other.table.lock().clone();
+        *self.generation.lock() += 1;
     }
 
     fn level(&self) -> u32 {
@@ -84,6 +92,10 @@ impl MemoryMeta {
 impl Meta for MemoryMeta {
     fn cluster(&self) -> BoxFuture<'_, (u128, u32)> {
         ready((CLUSTER, self.level())).boxed()
+    }
+
+    fn generation(&self) -> u64 {
+        *self.generation.lock()
     }
 
     fn newest_level(&self, _: Duration) -> BoxFuture<'_, Result<u32, RpcError>> {

@@ -16,6 +16,10 @@ pub trait Meta: Send + Sync {
     /// The id and the feature level of the cluster as far as this process knows, once it knows them.
     fn cluster(&self) -> BoxFuture<'_, (u128, u32)>;
 
+    /// How often this process has seen another state replace the one that it knew. Versions of different states say nothing about
+    /// each other.
+    fn generation(&self) -> u64;
+
     /// The feature level that the leader has.
     fn newest_level(&self, limit: Duration) -> BoxFuture<'_, Result<u32, RpcError>>;
 
@@ -36,6 +40,10 @@ fn service(leader: transport::Client) -> SharedStateClient<transport::Client> {
 impl Meta for Client {
     fn cluster(&self) -> BoxFuture<'_, (u128, u32)> {
         self.reached(1).map(|state| (state.cluster_id, level_of(state.feature_level))).boxed()
+    }
+
+    fn generation(&self) -> u64 {
+        self.state().generation
     }
 
     fn newest_level(&self, limit: Duration) -> BoxFuture<'_, Result<u32, RpcError>> {

@@ -54,8 +54,9 @@ impl SharedState {
                 continue;
             }
             let present = self.get(&key).await?;
-            let is_common =
-                present.as_ref().is_none_or(|it| matches!(it.version, Version::Replicated(at) if at <= common_version));
+            let is_common = present
+                .as_ref()
+                .is_none_or(|it| matches!(it.version, Version::Replicated { number, .. } if number <= common_version));
             let present = present.map(|entry| entry.value);
             let wanted = match saved.get(&key).map(|entry| &entry.value) {
                 later if is_common => later.cloned(),

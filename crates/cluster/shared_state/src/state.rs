@@ -41,7 +41,12 @@ pub enum Version {
     /// The value is in the bucket, because the cluster has not reached the feature level of shared state.
     InBucket(u64),
     /// Meta has the value.
-    Replicated(u64),
+    Replicated {
+        /// See [`Meta::generation`]. It comes first, so that each version of a later state is greater.
+        generation: u64,
+        /// The number that meta has given to the change.
+        number: u64,
+    },
 }
 
 /// A value.
@@ -69,6 +74,8 @@ pub struct Listing {
     pub versions: BTreeMap<Key, Version>,
     /// The version of the space; 0: unknown.
     version: u64,
+    /// The [generation](Meta::generation) in which it had that version.
+    generation: u64,
 }
 
 /// Why shared state can't be read or changed.
@@ -170,13 +177,14 @@ impl SharedState {
         }
         while !names.is_empty() {
             let request = GetRequest { space: space.into(), tenant: tenant.as_str().to_owned(), names: names.clone() };
+            let generation = self.meta.generation();
             let reply = self.meta.get(request, self.limit).await?;
             names.drain(..(reply.answered as usize).clamp(1, names.len()));
             found.upgraded_ago =
                 reply.upgraded_ago_ms.map(|ago_ms| Duration::from_millis(ago_ms.max(0).unsigned_abs()));
             for entry in reply.entries {
                 let name = entry.key.unwrap_or_default().name;
-                let version = Version::Replicated(entry.version);
+                let version = Version::Replicated { generation, number: entry.version };
                 let is_short = plain_bytes(&entry.value).is_none_or(|bytes| bytes <= SHORT_BYTES);
                 let value = self.cpu.run_unless(is_short, move || decompress(&entry.value)).await;
                 let value =
@@ -198,22 +206,23 @@ impl SharedState {
         listing: &mut Listing,
     ) -> Result<bool, StateError> {
         if let Some(objects) = self.in_bucket().await? {
-            *listing = Listing { versions: objects.list(space, tenant).await?, version: 0 };
+            *listing = Listing { versions: objects.list(space, tenant).await?, ..Listing::default() };
             return Ok(true);
         }
         let tenant = tenant.map_or("", TenantId::as_str).to_owned();
-        let mut request = ListRequest { space: space.into(), tenant, after: None, known_version: listing.version };
+        let generation = self.meta.generation();
+        let known_version = if listing.generation == generation { listing.version } else { 0 };
+        let mut request = ListRequest { space: space.into(), tenant, after: None, known_version };
         let mut reply = self.meta.list(request.clone(), self.limit).await?;
-        if reply.version == listing.version {
+        if reply.version == known_version {
             return Ok(false);
         }
         // The version is that of the first page, so the next listing has what changes between the pages.
-        let mut current = Listing { versions: BTreeMap::new(), version: reply.version };
+        let mut current = Listing { versions: BTreeMap::new(), version: reply.version, generation };
         loop {
             for entry in reply.entries {
-                current
-                    .versions
-                    .extend(Key::from_proto(entry.key.as_ref()).zip(Some(Version::Replicated(entry.version))));
+                let version = Version::Replicated { generation, number: entry.version };
+                current.versions.extend(Key::from_proto(entry.key.as_ref()).zip(Some(version)));
             }
             if reply.next.is_none() {
                 *listing = current;
@@ -253,10 +262,11 @@ impl SharedState {
                 Err(StateError::Conflict)
             };
         }
+        let generation = self.meta.generation();
         let expected_version = match expected {
             Version::Absent => 0,
-            Version::InBucket(_) => return Err(StateError::Conflict),
-            Version::Replicated(version) => version,
+            Version::Replicated { generation: read_in, number } if read_in == generation => number,
+            Version::InBucket(_) | Version::Replicated { .. } => return Err(StateError::Conflict),
         };
         let is_short = value.as_ref().is_none_or(|plain| plain.len() as u64 <= SHORT_BYTES);
         let value =
@@ -267,7 +277,7 @@ impl SharedState {
         match reply.version {
             _ if reply.is_conflict => Err(StateError::Conflict),
             0 => Ok(Version::Absent),
-            version => Ok(Version::Replicated(version)),
+            number => Ok(Version::Replicated { generation, number }),
         }
     }
 

@@ -294,7 +294,10 @@ async fn a_restored_state_gets_the_later_settings_and_keeps_its_own_changes() {
         put(&later, name, Some("first")).await;
         put(&restored, name, Some("first")).await;
     }
-    let Version::Replicated(common) = later.state.get(&group("same")).await.unwrap().unwrap().version else { panic!() };
+    let Version::Replicated { number: common, .. } = later.state.get(&group("same")).await.unwrap().unwrap().version
+    else {
+        panic!()
+    };
     for (name, value) in [("changed", Some("later")), ("deleted", None), ("added", Some("later"))] {
         put(&later, name, value).await;
     }
@@ -341,4 +344,22 @@ async fn revocations_apply_at_once_and_only_the_edge_clusters_of_a_stopped_clust
         world.wait().await;
         assert_eq!(in_table().await, (false, if is_running { Default::default() } else { saved.clone() }));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_state_that_replaces_another_has_later_versions_although_it_repeats_their_numbers() {
+    let key = key(Space::RuleGroups, "a", "group");
+    let [known, other] = [1, 2].map(|seed| World::new(MemoryMeta::new, seed));
+    let former = known.state.swap(&key, Version::Absent, Some("former".into())).await.unwrap();
+    assert_eq!(other.state.swap(&key, Version::Absent, Some("restored".into())).await, Ok(former));
+    let mut listing = Listing::default();
+    known.state.list(Space::RuleGroups, None, &mut listing).await.unwrap();
+
+    known.meta.replace_by(&other.meta);
+    assert_eq!(known.state.list(Space::RuleGroups, None, &mut listing).await, Ok(true));
+    let current = listing.versions[&key];
+    assert!(current > former);
+    assert_eq!(known.state.get(&key).await.unwrap().unwrap().version, current);
+    assert_eq!(known.state.swap(&key, former, None).await, Err(StateError::Conflict));
+    assert_eq!(known.state.swap(&key, current, None).await, Ok(Version::Absent));
 }
