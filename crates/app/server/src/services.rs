@@ -66,6 +66,11 @@ impl Services {
         if querier.is_some() && ingester.is_none() {
             client.accept_last_known_state();
         }
+        let keeps_samples =
+            [Role::Ingester, Role::Scraper, Role::Ruler].into_iter().any(|role| process.flags.has(role));
+        if querier.is_some() && !keeps_samples && !process.flags.has(Role::Compactor) {
+            client.follow_successors();
+        }
         let distributor = needed.contains(&Service::Distributor).then(|| distributor(process, &client));
         let writer = distributor.as_deref().map(|distributor| {
             Arc::new(Writer::new(distributor.clone(), client.clone(), process.clock.clone(), &process.registry))

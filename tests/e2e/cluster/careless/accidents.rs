@@ -201,7 +201,6 @@ impl Operator {
             self.import();
         }
         self.recover(&self.production, &lost);
-        self.neighbours.restart_queriers(&self.site);
         self.neighbours.restart_edge(&self.site);
         self.set_intended_policy();
         self.model.backup = None;

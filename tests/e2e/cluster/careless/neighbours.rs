@@ -34,12 +34,6 @@ impl Neighbours {
         neighbours
     }
 
-    /// The manual asks for this after a recovery into a new cluster.
-    pub(super) fn restart_queriers(&mut self, site: &Site) {
-        self.queriers.clear();
-        self.queriers = start_queriers(site);
-    }
-
     /// The manual asks for this after a recovery, if a site has no join token.
     pub(super) fn restart_edge(&mut self, site: &Site) {
         self.edge = None;
