@@ -1,6 +1,8 @@
 //! After a reload, a process behaves as if it had started with the new `prometheus.yml`. The scraper's own tests do the same for
 //! each setting of a job.
 
+use std::collections::BTreeSet;
+use std::fmt::Debug;
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -11,6 +13,7 @@ use stdx::{Clock, Rng};
 use tempfile::TempDir;
 
 use crate::cluster::{TIMEOUT, wait_until};
+use crate::export::data;
 use crate::http::{get, get_json, post, post_with, query, request};
 use crate::remote_write::write;
 use crate::running::Running;
@@ -22,8 +25,38 @@ const FLAGS: [&str; 8] = [
     "--web.enable-otlp-receiver",
     "--web.enable-pushgateway",
     "--rules.alert.resend-delay=1s",
-    "--enable-feature=query-cost",
+    "--enable-feature=query-cost,exemplar-storage",
     "--shards=1",
+];
+
+/// The parser copies these into each job, as it does with `sample_limit`. The scraper's tests change them there.
+const DEFAULTS_OF_JOBS: [&str; 14] = [
+    "always_scrape_classic_histograms",
+    "body_size_limit",
+    "convert_classic_histograms_to_nhcb",
+    "extra_scrape_metrics",
+    "keep_dropped_targets",
+    "label_limit",
+    "label_name_length_limit",
+    "label_value_length_limit",
+    "metric_name_escaping_scheme",
+    "metric_name_validation_scheme",
+    "scrape_native_histograms",
+    "scrape_protocols",
+    "scrape_timeout",
+    "target_limit",
+];
+
+const NOT_VARIED: [&str; 7] = [
+    // The job changes with `global`.
+    "/scrape_configs",
+    // These have no effect.
+    "/global/scrape_failure_log_file",
+    "/runtime/gogc",
+    "/storage/tsdb/chunk_encoding",
+    "/storage/tsdb/out_of_order_time_window_ms",
+    "/storage/tsdb/retention/percentage",
+    "/storage/tsdb/stale_series_compaction_threshold",
 ];
 
 /// One of two configurations that differ in each setting.
@@ -56,7 +89,7 @@ struct Process {
 /// Settings, and whether a process shows those of a variant. Each is asked before the reload too, which fills the caches.
 type Probe = (&'static str, fn(&Process, Variant) -> bool);
 
-const PROBES: [Probe; 19] = [
+const PROBES: [Probe; 22] = [
     ("global.evaluation_interval as the step of subqueries", |process, variant| {
         process.value("count_over_time(vector(1)[10m:])") == Some(variant.of(600.0, 300.0))
     }),
@@ -103,6 +136,26 @@ const PROBES: [Probe; 19] = [
         }
         process.value("count(many)") == variant.of(None, Some(20.0))
     }),
+    ("global.query_max_samples_read", |process, variant| {
+        let id = Rng::from_entropy().u64().to_string();
+        let start_ms = now_ms() - 30_000;
+        let samples: Vec<_> = (0..25_000).map(|number| (1.0, start_ms + number)).collect();
+        assert_eq!(write(process.port, &[("__name__", "dense"), ("id", &id)], &samples, &[]).0, 204);
+        let path = format!("/api/v1/query?query=count_over_time(dense%7Bid=%22{id}%22%7D%5B1h%5D)");
+        let (status, body) = request(process.port, "GET", &path, &[("X-Read-Consistency", "strong")], b"").unwrap();
+        status == variant.of(422, 200) && body.contains(variant.of("too many samples", "25000"))
+    }),
+    ("global.query_max_duration", |process, variant| {
+        let (_, body) = get(process.port, "/api/v1/query?query=1&max_query_duration=1h").unwrap();
+        body.contains(variant.of("1m10s", "1m20s"))
+    }),
+    ("storage.exemplars.max_exemplars", |process, variant| {
+        let name = format!("traced_{}", Rng::from_entropy().u64());
+        let points: Vec<_> = (0..5).map(|number| (1.0, now_ms() - 100 + 10 * number)).collect();
+        assert_eq!(write(process.port, &[("__name__", &name)], &points, &points).0, 204);
+        let found = data(process.port, "anonymous", &format!("/api/v1/query_exemplars?query={name}"));
+        processes::list(&found[0]["exemplars"]).len() == variant.of(2, 5)
+    }),
     ("alerting and global.external_labels", |process, variant| {
         let name = variant.name();
         process.has_sent(&[
@@ -121,15 +174,26 @@ const PROBES: [Probe; 19] = [
         process.has_sent(&["POST /v1/traces", &format!("x-variant: {}", variant.name())])
     }),
     ("otlp", |process, variant| {
-        let name = format!("otlp.{}", Rng::from_entropy().below(1 << 40));
-        let points = json!([{"timeUnixNano": format!("{}000000", now_ms()), "asInt": "1"}]);
-        let metrics = json!([{"name": name, "gauge": {"dataPoints": points}}]);
-        post(
-            process.port,
-            "/api/v1/otlp/v1/metrics",
-            &json!({"resourceMetrics": [{"scopeMetrics": [{"metrics": metrics}]}]}),
+        let id = Rng::from_entropy().below(1 << 40);
+        let attributes = |names: &[&str]| -> Vec<_> {
+            names.iter().map(|name| json!({"key": name, "value": {"stringValue": id.to_string()}})).collect()
+        };
+        let point = json!({
+            "timeUnixNano": format!("{}000000", now_ms()), "attributes": attributes(&["_a", "b__c"]),
+            "count": "1", "bucketCounts": ["1", "0"], "explicitBounds": [1],
+        });
+        let histogram = json!({"aggregationTemporality": 2, "dataPoints": [point]});
+        let scope = json!({"scope": {"name": "s"}, "metrics": [{"name": "otlp", "unit": "s", "histogram": histogram}]});
+        let resource = json!({"attributes": attributes(&["service.name", "first", "second"])});
+        let metrics = json!({"resourceMetrics": [{"resource": resource, "scopeMetrics": [scope]}]});
+        post(process.port, "/api/v1/otlp/v1/metrics", &metrics);
+        let series = variant.of(
+            "otlp_seconds_count{first!='', second='', otel_scope_name='', key_a!='', b__c!=''} and on (job) \
+             target_info{job='ID', service_name=''}",
+            "histogram_count(otlp{first='', second!='', otel_scope_name='s', _a!='', b_c!=''}) and on (job) \
+             target_info{job='ID', service_name!=''}",
         );
-        process.value(&format!("{{'{}'}}", variant.of(name.replace('.', "_"), name))).is_some()
+        process.value(&series.replace("ID", &id.to_string())).is_some()
     }),
     ("storage.tsdb.out_of_order_time_window", |process, variant| {
         let id = Rng::from_entropy().u64().to_string();
@@ -138,7 +202,7 @@ const PROBES: [Probe; 19] = [
     }),
     ("storage.tsdb.retention", |process, variant| {
         let answer = get_json(process.port, "/api/v1/status/runtimeinfo").unwrap_or_default();
-        answer["data"]["storageRetention"] == variant.of("10d", "20d")
+        answer["data"]["storageRetention"] == variant.of("10d or 1TiB", "20d or 2TiB")
     }),
     ("runtime.log_level", |process, variant| {
         let before = process.read("log").len();
@@ -155,6 +219,7 @@ fn configuration(variant: Variant, others_port: u16) -> serde_json::Value {
     let name = variant.name();
     let others = format!("127.0.0.1:{others_port}");
     let targets = json!([{"targets": [others]}]);
+    let retention = json!({"time": variant.of("10d", "20d"), "size": variant.of("1TB", "2TB")});
     json!({
         "global": {
             "scrape_interval": variant.of("500ms", "1s"),
@@ -163,6 +228,8 @@ fn configuration(variant: Variant, others_port: u16) -> serde_json::Value {
             "external_labels": {"variant": name},
             "query_log_file": format!("{name}.log"),
             "query_max_series": variant.of(15, 1000),
+            "query_max_samples_read": variant.of(20_000, 1_000_000),
+            "query_max_duration": variant.of("70s", "80s"),
             "sample_limit": variant.of(100, 200),
             "extra_scrape_metrics": true,
         },
@@ -175,7 +242,8 @@ fn configuration(variant: Variant, others_port: u16) -> serde_json::Value {
         "scrape_config_files": [format!("jobs-{name}.yml")],
         "scrape_configs": [{"job_name": "inline", "static_configs": targets}],
         "storage": {
-            "tsdb": {"out_of_order_time_window": variant.of("0s", "1h"), "retention": {"time": variant.of("10d", "20d")}},
+            "tsdb": {"out_of_order_time_window": variant.of("0s", "1h"), "retention": retention},
+            "exemplars": {"max_exemplars": variant.of(2, 1000)},
         },
         "tracing": {
             "endpoint": others, "client_type": "http", "insecure": true, "sampling_fraction": 1, "headers": {"x-variant": name},
@@ -184,7 +252,17 @@ fn configuration(variant: Variant, others_port: u16) -> serde_json::Value {
         "remote_read": [
             {"url": format!("http://{others}/{name}/read"), "read_recent": true, "required_matchers": {"__name__": "remote"}},
         ],
-        "otlp": {"translation_strategy": variant.of("UnderscoreEscapingWithSuffixes", "NoTranslation")},
+        "otlp": {
+            "translation_strategy": variant.of("UnderscoreEscapingWithSuffixes", "UnderscoreEscapingWithoutSuffixes"),
+            "promote_resource_attributes": variant.of(vec!["first"], vec![]),
+            "promote_all_resource_attributes": variant.of(false, true),
+            "ignore_resource_attributes": variant.of(vec![], vec!["first"]),
+            "keep_identifying_resource_attributes": variant.of(false, true),
+            "convert_histograms_to_nhcb": variant.of(false, true),
+            "promote_scope_metadata": variant.of(false, true),
+            "label_name_underscore_sanitization": variant.of(true, false),
+            "label_name_preserve_multiple_underscores": variant.of(true, false),
+        },
     })
 }
 
@@ -254,22 +332,38 @@ fn answer(mut stream: TcpStream) -> std::io::Result<String> {
     Ok(head + &String::from_utf8_lossy(&body))
 }
 
+/// The paths of the settings in a section. Its debug form also has the fields that are private.
+fn settings_of(section: &str, record: &dyn Debug) -> Vec<String> {
+    let text = format!("{record:#?}");
+    let fields = text.lines().filter_map(|line| line.strip_prefix("    ")?.split_once(':'));
+    fields.filter(|(name, _)| !name.starts_with(' ')).map(|(name, _)| format!("{section}/{name}")).collect()
+}
+
+/// A new setting fails this test until the variants differ in it. It then needs a probe.
+#[test]
+fn the_variants_differ_in_each_setting() {
+    let config = config::Config::default();
+    // Lists and `tracing` are not taken apart: a reload builds what they describe from the whole of it.
+    let sections: [(&str, &dyn Debug); 9] = [
+        ("", &config),
+        ("/global", &config.global),
+        ("/runtime", &config.runtime),
+        ("/alerting", &config.alerting),
+        ("/otlp", &config.otlp),
+        ("/storage", &config.storage),
+        ("/storage/tsdb", &config::storage::Tsdb::default()),
+        ("/storage/tsdb/retention", &config::storage::Retention::default()),
+        ("/storage/exemplars", &config::storage::Exemplars::default()),
+    ];
+    let [first, second] = [Variant::First, Variant::Second].map(|variant| configuration(variant, 1));
+    let all = sections.into_iter().flat_map(|(section, record)| settings_of(section, record));
+    let same: BTreeSet<String> = all.filter(|path| first.pointer(path) == second.pointer(path)).collect();
+    let defaults_of_jobs = DEFAULTS_OF_JOBS.map(|name| format!("/global/{name}"));
+    assert_eq!(same, defaults_of_jobs.into_iter().chain(NOT_VARIED.map(str::to_owned)).collect());
+}
+
 #[test]
 fn a_reload_is_like_a_start() {
-    // A new section does not compile until it is listed here, and gets a probe.
-    let config::Config {
-        global: _,
-        runtime: _,
-        alerting: _,
-        rule_files: _,
-        scrape_config_files: _,
-        scrape_configs: _,
-        storage: _,
-        tracing: _,
-        remote_write: _,
-        remote_read: _,
-        otlp: _,
-    } = config::Config::default();
     for (started, reloaded) in [(Variant::First, Variant::Second), (Variant::Second, Variant::First)] {
         let process = Process::start(started);
         process.wait_until_it_shows(started, "a start");

@@ -19,6 +19,7 @@ use series::{Queryable, Samples};
 use stdx::{Clock, CpuPool, Rng, Tasks};
 use telemetry::Registry;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::sync::watch;
 use transport::{Net, TcpNet};
 
 const REVIEWS: &str = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
@@ -102,6 +103,7 @@ struct Cluster {
     certificate: CertificateDer<'static>,
     reviews: Arc<Mutex<Vec<Value>>>,
     folder: tempfile::TempDir,
+    rate_window: watch::Sender<Duration>,
 }
 
 impl Cluster {
@@ -127,6 +129,7 @@ impl Cluster {
         }
         server.put("/api/v1/nodes", json!({"metadata": {"name": "n1"}}));
 
+        let rate_window = watch::Sender::new(Duration::from_secs(120));
         let folder = tempfile::tempdir().unwrap();
         let own = rcgen::generate_simple_self_signed(["api".into()]).unwrap();
         let file = |name, text: &str| {
@@ -139,7 +142,7 @@ impl Cluster {
             key: file("tls.key", &own.signing_key.serialize_pem()),
             rules: Some(file("rules.yaml", rules)),
             has_default_rules: true,
-            rate_window: tokio::sync::watch::channel(Duration::from_secs(120)).1,
+            rate_window: rate_window.subscribe(),
             relist_interval: Duration::from_millis(100),
             query_memory: "64MiB".parse().unwrap(),
             server: ApiServer::Url { url: server.url(), client: Box::default() },
@@ -164,7 +167,7 @@ impl Cluster {
         let address = listener.address().unwrap();
         let certificate = own.cert.der().clone();
         metrics_api::start(config, listener, &environment, &registry).unwrap();
-        let cluster = Self { server, authority: authority(), address, certificate, reviews, folder };
+        let cluster = Self { server, authority: authority(), address, certificate, reviews, folder, rate_window };
         cluster.publish_authority();
         cluster.wait_for(&format!("{EXTERNAL}/namespaces/shop/queue_length")).await;
         cluster
@@ -278,6 +281,21 @@ async fn nodes_and_pods_with_both_values_have_a_usage() {
     let node = cluster.get(&format!("{RESOURCE}/nodes/n1")).await.unwrap().1;
     assert_eq!((&node["usage"], &node["window"]), (&json!({"cpu": "1500m", "memory": "1000000000"}), &json!("2m0s")));
     assert_eq!(cluster.values(&format!("{RESOURCE}/namespaces/shop/pods/web-2")).await, "404");
+}
+
+#[tokio::test]
+async fn the_default_rules_follow_a_new_rate_window() {
+    let cluster = Cluster::start("").await;
+    let window = async || cluster.get(&format!("{RESOURCE}/nodes/n1")).await.unwrap().1["window"].take();
+    assert_eq!(window().await, "2m0s");
+    cluster.rate_window.send_replace(Duration::from_secs(180));
+    let clock = Clock::system();
+    let waiting = async {
+        while window().await != "3m0s" {
+            clock.sleep(Duration::from_millis(20)).await;
+        }
+    };
+    clock.timeout(Duration::from_secs(60), waiting).await.unwrap();
 }
 
 #[tokio::test]

@@ -9,6 +9,7 @@ use metrics_api::{ClusterSeries, Config, Environment};
 use model::{Matcher, RingName, Selector, TenantId};
 use querier::Querier;
 use series::{Consistency, Queryable};
+use tokio::sync::watch;
 use transport::{Net, Role, TcpNet};
 
 use crate::active_config::ActiveConfig;
@@ -43,8 +44,7 @@ pub(crate) async fn serve(process: &Process, services: &Services, active: &Activ
         key: key.clone(),
         rules: own.rules.clone(),
         has_default_rules: own.default_rules,
-        rate_window: active
-            .watch(|loaded| (loaded.config.global.scrape_interval * INTERVALS_PER_RATE).max(MIN_RATE_WINDOW)),
+        rate_window: rate_window(active),
         relist_interval: own.relist_interval,
         query_memory: process.sizes.query,
         server: ApiServer::InCluster,
@@ -67,6 +67,10 @@ pub(crate) async fn serve(process: &Process, services: &Services, active: &Activ
     let listener = listener.with_context(|| format!("--metrics-api.listen-address: listen on {address}"))?;
     metrics_api::start(config, listener, &environment, &process.registry)
         .context("serve the metrics APIs of Kubernetes")
+}
+
+fn rate_window(active: &ActiveConfig) -> watch::Receiver<Duration> {
+    active.watch(|loaded| (loaded.config.global.scrape_interval * INTERVALS_PER_RATE).max(MIN_RATE_WINDOW))
 }
 
 struct OwnSeries {
@@ -92,5 +96,25 @@ impl ClusterSeries for OwnSeries {
             return vec![Matcher::equal("cluster", "")];
         }
         labels.iter().map(|(name, value)| Matcher::equal(name, value)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_rate_window_follows_a_reload() {
+        let loaded = |interval: &str| {
+            let text = format!("global: {{scrape_interval: {interval}}}");
+            config::parse(&text, "prometheus.yml".as_ref(), config::Mode::Server, &config::RealFiles).unwrap()
+        };
+        let active = ActiveConfig::new(loaded("30s"));
+        let window = rate_window(&active);
+        assert_eq!(window.borrow().as_secs(), 120);
+        for (interval, seconds) in [("1m", 240), ("5s", 60)] {
+            active.set(loaded(interval));
+            assert_eq!(window.borrow().as_secs(), seconds);
+        }
     }
 }
