@@ -675,3 +675,18 @@ tests:
               summary: "The remote_write endpoint far does not accept samples."
               runbook: docs/runbooks/RingwoodRemoteWriteFailing.md
               runbook_url: "/docs/runbooks/RingwoodRemoteWriteFailing.md"
+  - name: pushes with refused credentials are told, queries are not
+    interval: 1m
+    input_series:
+      - {series: 'ringwood_api_requests_total{job="ringwood", handler="/api/v1/write", code="401"}', values: '0+4x30'}
+      - {series: 'ringwood_api_requests_total{job="ringwood", handler="/api/v1/query", code="401"}', values: '0+4x30'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: RingwoodPushesUnauthorized}
+      - eval_time: 20m
+        alertname: RingwoodPushesUnauthorized
+        exp_alerts:
+          - exp_labels: {severity: warning, handler: /api/v1/write}
+            exp_annotations:
+              summary: "Pushes to /api/v1/write are refused for their credentials."
+              runbook: docs/runbooks/RingwoodPushesUnauthorized.md
+              runbook_url: /docs/runbooks/RingwoodPushesUnauthorized.md

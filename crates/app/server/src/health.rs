@@ -2,7 +2,10 @@
 
 mod checks;
 mod failed_start;
+mod failing_jobs;
+mod found;
 mod identity;
+mod losses;
 mod panics;
 mod probe;
 mod readings;

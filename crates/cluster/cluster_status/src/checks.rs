@@ -104,8 +104,9 @@ mod tests {
     use super::*;
 
     /// The alerts without a check of their name, each with the check that finds the same cause.
-    const FOUND_BY: [(&str, Check); 4] = [
+    const FOUND_BY: [(&str, Check); 5] = [
         ("RingwoodCompactionStuck", Check::CompactionFailing),
+        ("RingwoodPushesUnauthorized", Check::PushesRefused),
         ("RingwoodScraperLeaseLost", Check::ProcessDown),
         ("RingwoodTenantNearLimit", Check::TenantLimitReached),
         ("RingwoodTenantRateLimited", Check::TenantLimitReached),

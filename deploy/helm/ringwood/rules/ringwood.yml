@@ -186,6 +186,17 @@ groups:
           summary: "More than 1 % of the samples that are pushed by {{ $labels.protocol }} are rejected."
           runbook: docs/runbooks/RingwoodPushesRefused.md
           runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodPushesRefused.md"
+      - alert: RingwoodPushesUnauthorized
+        expr: |
+          sum by (handler) (
+            rate(ringwood_api_requests_total{job="ringwood", code=~"401|403", handler=~".*/(write|push|v1/metrics)|/metrics/.*"}[5m])
+          ) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Pushes to {{ $labels.handler }} are refused for their credentials."
+          runbook: docs/runbooks/RingwoodPushesUnauthorized.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodPushesUnauthorized.md"
       - alert: RingwoodRemoteWriteFailing
         expr: |
           sum by (remote_name) (rate(ringwood_remote_storage_samples_failed_total{job="ringwood"}[5m])) > 0

@@ -1,6 +1,5 @@
 //! Examines this process by its own metrics, with the thresholds of Ringwood's alerts.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -13,6 +12,9 @@ use stdx::{ByteSize, Clock, Instant, event};
 use telemetry::Registry;
 use transport::Role;
 
+use super::failing_jobs::FailingJobs;
+use super::found::Found;
+use super::losses::of_losses;
 use super::panics::first_panic;
 use super::probe::{Read, Reads};
 use super::readings::Readings;
@@ -30,9 +32,6 @@ const ENDING_MS: i64 = 20_000;
 const LIMITS: [Check; 4] =
     [Check::DiskFilling, Check::MemoryShort, Check::TenantLimitReached, Check::ScrapeBufferFilling];
 
-/// For each failed check and a name of its cause, a sentence without its subject.
-type Found = BTreeMap<(Check, &'static str), String>;
-
 pub(super) struct Examiner {
     registry: Registry,
     settings: Weak<Settings>,
@@ -44,6 +43,7 @@ pub(super) struct Examiner {
     idle: Work,
     reads: Arc<Mutex<Reads>>,
     readings: Readings,
+    jobs: FailingJobs,
     found: Found,
     started: Instant,
     due: Instant,
@@ -67,6 +67,7 @@ impl Examiner {
             web: web_security(&process.flags).unwrap_or_default(),
             clock: process.clock.clone(),
             readings: Readings::default(),
+            jobs: FailingJobs::default(),
             found: Found::new(),
             started: process.clock.now(),
             // Some gauges are not set yet.
@@ -131,6 +132,9 @@ impl Examiner {
         of_resources(&self.readings, &mut found);
         of_work(&self.readings, &mut found);
         of_losses(&self.readings, &mut found);
+        if let Some(scraper) = self.settings.upgrade().and_then(|settings| settings.scraper().cloned()) {
+            self.jobs.examine(&scraper.targets(), &mut found);
+        }
         of_reads(&self.reads.lock(), &mut found);
         of_certificates(&self.readings, self.clock.wall_ms(), &mut found);
         found.extend(self.full_disk().map(|text| ((Check::DiskFilling, "disk"), text)));
@@ -247,6 +251,12 @@ fn of_work(readings: &Readings, found: &mut Found) {
             "scrapes targets that their owners have not discovered",
         ),
         (Check::RingSilent, has_lost_targets, "has scraped before, and discovers no targets any more"),
+        (Check::RingSilent, value("sd_failed_configs") > 0.0, "can't start a service discovery: its log has the cause"),
+        (
+            Check::TenantLimitReached,
+            value("rule_groups_limited") > 0.0,
+            "leaves out or slows rule groups at a limit of their tenant",
+        ),
         (Check::RuleGroupsPaused, value("rule_groups_paused") > 0.0, "has paused rule groups"),
         (
             Check::RetentionNeedsConfirmation,
@@ -266,43 +276,6 @@ fn of_work(readings: &Readings, found: &mut Found) {
         (Check::NotificationsFailing, "notifications_errors_total", "has lately failed to send alerts to"),
     ] {
         found.extend(readings.risen(counter).map(|labels| ((check, counter), format!("{text} {labels}"))));
-    }
-}
-
-fn of_losses(readings: &Readings, found: &mut Found) {
-    for (check, counter, least, what) in [
-        (Check::SeriesRefused, "target_scrapes_refused_series_total", 1, "has lately had new series refused"),
-        (
-            Check::ScrapeBufferFilling,
-            "scraper_disk_buffer_dropped_samples_total",
-            1,
-            "has lately dropped buffered samples",
-        ),
-        // Single samples that are out of order are common.
-        (Check::PushesRefused, "api_rejected_samples_total", 3, "keeps rejecting pushed samples"),
-        (
-            Check::RemoteWriteFailing,
-            "remote_storage_samples_failed_total",
-            1,
-            "has lately had samples rejected by a remote_write endpoint",
-        ),
-        (
-            Check::RemoteWriteFailing,
-            "remote_storage_samples_retried_total",
-            3,
-            "keeps repeating requests to a remote_write endpoint",
-        ),
-        // A pause of the process makes each target miss one.
-        (Check::ScrapesMissed, "scraper_missed_scrapes_total", 3, "keeps missing scrapes"),
-        // The first attempt of a new leader may come too early.
-        (
-            Check::DeletionFailing,
-            "retention_failures_total",
-            2,
-            "keeps failing to save the catalog or to delete blocks",
-        ),
-    ] {
-        found.extend((readings.recent_rises(counter) >= least).then(|| ((check, counter), what.to_owned())));
     }
 }
 

@@ -69,9 +69,9 @@ impl Readings {
         self.of(name).map(|(_, it)| it.increase).sum()
     }
 
-    /// On how many pages a series of a counter has risen recently.
-    pub(super) fn recent_rises(&self, name: &str) -> u32 {
-        self.of(name).map(|(_, it)| it.rises).max().unwrap_or(0)
+    /// The labels of the series of a counter that have risen recently on at least this many pages.
+    pub(super) fn rising<'a>(&'a self, name: &'a str, least: u32) -> impl Iterator<Item = &'a str> {
+        self.of(name).filter(move |(_, it)| it.rises >= least).map(|(labels, _)| labels)
     }
 
     /// The labels of the series of a counter that have risen recently, the latest first.
