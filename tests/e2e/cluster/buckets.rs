@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
+use crate::alerts::Monitor;
 use crate::chaos::number;
 use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::doctor::Doctor;
@@ -78,6 +79,7 @@ fn bucket_faults_lose_no_data_and_are_reported_by_queries() {
             // Retries hide the other faults.
             if fault == StoreFault::Away {
                 Doctor::after(round).expect(&cluster, &["the bucket"]);
+                Monitor::of_cluster(&cluster).wait_for_alerts(&["RingwoodBucketFailing", "RingwoodShippingStuck"]);
             }
             let affected = cluster.store().set(StoreFault::Nothing);
             let unanswered = errors.len();

@@ -258,6 +258,20 @@ impl Cluster {
         }
     }
 
+    /// Kills all processes, and starts them again with other gRPC addresses of the first ingesters.
+    pub(crate) fn change_addresses(&mut self) {
+        self.kill_all();
+        let flag = |address: &str| format!("--grpc.listen-address={address}");
+        let new: Vec<String> = free_ports(3).iter().map(|port| format!("127.0.0.1:{port}")).collect();
+        for (old, new) in self.peers.split(',').zip(&new) {
+            let mut flags = self.processes.values_mut().flat_map(|process| &mut process.flags);
+            *flags.find(|known| **known == flag(old)).unwrap() = flag(new);
+        }
+        self.peers = new.join(",");
+        let names: Vec<String> = self.processes.keys().cloned().collect();
+        names.iter().for_each(|name| self.restart(name));
+    }
+
     /// Adds a flag of every process that is started from now on.
     pub(crate) fn add_flag(&mut self, flag: &str) {
         self.options.flags.push(flag.to_owned());
@@ -446,6 +460,11 @@ impl Cluster {
     pub(crate) fn metric(&self, name: &str, metric: &str) -> Option<f64> {
         let (_, page) = get_at(self.processes[name].web, "/metrics")?;
         page.lines().find_map(|line| line.strip_prefix(metric)?.trim().parse().ok())
+    }
+
+    /// The HTTP addresses of the processes.
+    pub(crate) fn addresses(&self) -> impl Iterator<Item = SocketAddr> {
+        self.processes.values().map(|process| process.web)
     }
 
     /// The HTTP ports of the processes.

@@ -192,6 +192,9 @@ impl Site {
                 refusal.map_or(has_succeeded, |text| !has_succeeded && output.contains(text)).then_some(())
             });
         }
+        let line = format!("tool query unknown_metric {} --http.config.file=operator.yml", self.url);
+        let (has_succeeded, output) = run(self.folder.path(), &line);
+        assert!(has_succeeded && !output.contains("truncated"), "{output}");
     }
 }
 

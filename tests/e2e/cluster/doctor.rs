@@ -2,12 +2,16 @@
 
 use std::process::Command;
 
+use fake_kubernetes::{FakeKubernetes, Refusal};
 use serde_json::{Value, json};
 
+use crate::alerts::{Monitor, follow_monitors};
 use crate::chaos::number;
 use crate::cluster::{Cluster, Options, TIMEOUT, binary, wait_until};
 use crate::fleet::Fleet;
 use crate::http::{get, get_json};
+use crate::pages::Pages;
+use crate::running::Running;
 
 const PROCESSES: [&str; 6] = ["querier", "scraper-1", "scraper-2", "ingester-1", "ingester-2", "ingester-3"];
 
@@ -15,7 +19,9 @@ const PROCESSES: [&str; 6] = ["querier", "scraper-1", "scraper-2", "ingester-1",
 fn a_lost_ingester_is_named_first_and_logged_once() {
     let fleet = Fleet::start(4);
     let mut cluster = Cluster::start(&fleet, Options::default());
+    let monitor = Monitor::of_cluster(&cluster);
     wait_until_healthy(&cluster);
+    monitor.wait_for_silence();
     let leader = cluster.order(&["status"])["metaLeader"].as_u64().unwrap();
     let at = (0..3).find(|at| cluster.node_of(PROCESSES[3 + at]) != leader).unwrap();
     let name = PROCESSES[3 + at];
@@ -28,6 +34,7 @@ fn a_lost_ingester_is_named_first_and_logged_once() {
 
     cluster.kill(name);
     let problem = first_problem(&cluster, &[&format!("({address}) does not answer")]);
+    monitor.wait_for_alerts(&["RingwoodDown"]);
     let runbook = get(cluster.querier_port, &format!("/docs/runbooks/{}.md", problem["id"].as_str().unwrap())).unwrap();
     assert!(runbook.1.contains(">RingwoodDown</h1>"), "{runbook:?}");
     let page = |path: &str| get(cluster.querier_port, &format!("/docs/{path}")).unwrap().1;
@@ -47,6 +54,7 @@ fn a_lost_ingester_is_named_first_and_logged_once() {
         Some(problems.iter().map(|problem| problem["id"].clone()).collect::<Vec<_>>())
     });
     assert_eq!(ids, ["RingwoodDown", "RingwoodDown", "RingwoodShardWithoutLeader"]);
+    monitor.wait_for_alerts(&["RingwoodShardWithoutLeader", "RingwoodReadsFailing", "RingwoodScraperLeaseLost"]);
     assert_eq!(bundle(&cluster).1.matches("starting Ringwood").count(), PROCESSES.len() - 2);
 }
 
@@ -92,6 +100,79 @@ fn stopped_scrapers_are_missed_until_their_role_is_removed() {
     first_problem(&cluster, &["No scraper runs any more"]);
     cluster.order(&["remove-role", "scraper"]);
     wait_for_report(&cluster, "the doctor expects no scraper", 0, |_| true);
+}
+
+#[test]
+fn samples_that_never_reach_a_shard_are_missed() {
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let kubernetes = runtime.block_on(FakeKubernetes::start()).unwrap();
+    let [pages, growing] = [(); 2].map(|()| Pages::start(1, 3));
+    let folder = tempfile::tempdir().unwrap();
+    let write = |name: &str, content: Value| std::fs::write(folder.path().join(name), content.to_string()).unwrap();
+    let targets = json!([{"targets": [format!("127.0.0.1:{}", pages.port)]}]);
+    let jobs = json!([
+        {"job_name": "grown", "sample_limit": 2, "static_configs": targets},
+        {"job_name": "merged", "static_configs": targets, "metric_relabel_configs": [{"action": "labeldrop", "regex": "n"}]},
+        {"job_name": "cut", "body_size_limit": "1KB", "static_configs": [{"targets": [format!("127.0.0.1:{}", growing.port), format!("localhost:{}", growing.port)]}]},
+        {"job_name": "pods", "kubernetes_sd_configs": [{"role": "pod", "api_server": kubernetes.url()}]},
+        {"job_name": "listed", "http_sd_configs": [{"url": format!("http://127.0.0.1:{}", pages.port), "refresh_interval": "1s"}]},
+    ]);
+    kubernetes.refuse("/api/v1/pods", Some(Refusal::new(403, "pods is forbidden")));
+    let metadata = json!({"namespace": "shop", "name": "invalid"});
+    let spec = json!({"selector": {}, "endpoints": [{"port": "web", "interval": "often"}]});
+    kubernetes.put("/apis/monitoring.coreos.com/v1/servicemonitors", json!({"metadata": metadata, "spec": spec}));
+    let [kubeconfig, monitors] = follow_monitors(folder.path(), &kubernetes);
+    // The process stands for the sender, too.
+    let port = processes::free_ports(1)[0];
+    let sender = json!({
+        "url": format!("http://127.0.0.1:{port}/api/v1/write"),
+        "authorization": {"credentials": "former"},
+        "queue_config": {"batch_send_deadline": "1s"},
+    });
+    write(
+        "prometheus.yml",
+        json!({"global": {"scrape_interval": "1s"}, "scrape_configs": jobs, "remote_write": [sender]}),
+    );
+    let operator = json!({"name": "operator", "anonymous": true, "tenants": ["*"], "rights": ["read", "admin"]});
+    write("access.yml", json!({"users": [operator]}));
+    let flags = [
+        "--config.file=prometheus.yml",
+        "--access.file=access.yml",
+        "--web.enable-remote-write-receiver",
+        "--shards=1",
+        kubeconfig,
+        monitors,
+        &format!("--web.listen-address=127.0.0.1:{port}"),
+    ];
+    let _process = Running::ringwood(folder.path(), &flags.map(str::to_owned));
+    let monitor = Monitor::of_ports(&[port]);
+    let texts = [
+        "to watch Kubernetes",
+        r#"discovery {mechanism="http"}"#,
+        "a job's sample_limit",
+        "credentials of pushes",
+        "of job cut, which has worked before",
+    ];
+    wait_until(&format!("the doctor names {texts:?}"), TIMEOUT, || {
+        let status = get_json(port, "/api/v1/status/cluster")?;
+        if status["data"]["problems"].to_string().contains("sample_limit") {
+            growing.set(0, 100);
+        }
+        let has = |text| {
+            processes::list(&status["data"]["problems"]).iter().any(|it| it["text"].as_str().unwrap().contains(text))
+        };
+        texts.into_iter().all(has).then_some(())
+    });
+    let (is_good, report) = crate::backup::ctl(folder.path(), port, &["doctor"]);
+    assert!(!is_good && report.to_string().contains("to watch Kubernetes"), "{report}");
+    monitor.wait_for_alerts(&[
+        "RingwoodPushesUnauthorized",
+        "default RingwoodDiscoveryFailing",
+        "default RingwoodMonitorsRejected",
+        "default RingwoodRemoteWriteFailing",
+        "default RingwoodSamplesRejected",
+        "default RingwoodScrapeLimitHit",
+    ]);
 }
 
 #[test]

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use stdx::Rng;
 
+use crate::alerts::Monitor;
 use crate::chaos::{number, seed};
 use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::doctor::Doctor;
@@ -136,6 +137,7 @@ impl Testbed {
         });
         self.wait_for_fault();
         self.doctor.expect(&self.cluster, &["has a clock that differs"]);
+        Monitor::of_cluster(&self.cluster).wait_for_alerts(&["RingwoodClockSkew"]);
         set_offset(0);
         self.wait_for_fault();
         self.cluster.end(&name);

@@ -8,6 +8,7 @@
 
 mod access;
 mod aggregates;
+mod alerts;
 mod backfill;
 mod backup;
 mod browser;

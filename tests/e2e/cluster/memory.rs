@@ -3,6 +3,7 @@
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
 
+use crate::alerts::Monitor;
 use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::fleet::Fleet;
 use crate::http::post_with;
@@ -27,6 +28,7 @@ fn excess_series_are_rejected_and_existing_ones_continue() {
     cluster.wait_for_scrapes(3 * TARGETS);
     assert!(!has_refused(&cluster), "the fleet fits into the budget");
     let before = resident(&cluster);
+    let monitor = Monitor::of_cluster(&cluster);
 
     cluster.scrape_also("crowd", start_crowd());
     wait_until("new series are refused", TIMEOUT, || has_refused(&cluster).then_some(()));
@@ -34,6 +36,8 @@ fn excess_series_are_rejected_and_existing_ones_continue() {
         cluster.wait_for_more_scrapes(2 * TARGETS);
         heads_stay_small(&cluster, stored(&cluster));
     }
+    monitor.wait_for_alerts(&["RingwoodMemoryBudgetReached", "RingwoodSeriesRefused"]);
+    drop(monitor);
     check(&cluster, &fleet);
     let crowded = resident(&cluster);
     let stored_before = stored(&cluster);
@@ -73,6 +77,9 @@ fn above_the_disk_limit_only_known_series_are_stored() {
         wait_until("a refusal", TIMEOUT, || Some(write(port, &lines.next()?)).filter(|(status, _)| *status == 400));
     assert!(why.contains("raise --storage.disk-limit"), "{why}");
     assert_eq!(write(port, "known value=2").0, 204);
+    let monitor = Monitor::of_ports(&[port]);
+    assert_eq!(write(port, "further value=1").0, 400);
+    monitor.wait_for_alerts(&["RingwoodDiskFilling", "RingwoodPushesRefused"]);
 }
 
 fn has_refused(cluster: &Cluster) -> bool {

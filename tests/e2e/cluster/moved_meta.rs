@@ -1,4 +1,4 @@
-//! The replicas of meta leave the ingesters that `--cluster.peers` names.
+//! The replicas of meta leave the ingesters that `--cluster.peers` names, or their addresses.
 
 use std::fs;
 use std::process::Command;
@@ -23,6 +23,17 @@ fn cluster_with_moved_meta(fleet: &Fleet) -> Cluster {
     }
     assert_eq!(cluster.holders(0), MOVES.map(|(_, _, other)| cluster.node_of(other)));
     cluster
+}
+
+#[test]
+fn ingesters_that_all_have_new_addresses_find_each_other() {
+    let fleet = Fleet::start(TARGETS);
+    let mut cluster = Cluster::start(&fleet, Options::default());
+    cluster.wait_for_scrapes(TARGETS);
+    cluster.change_addresses();
+    cluster.wait_until_settled();
+    cluster.wait_for_more_scrapes(TARGETS);
+    check(&cluster, &fleet);
 }
 
 #[test]

@@ -298,7 +298,7 @@ fn first_lost(recovered: &Value) -> i64 {
 }
 
 /// Flips a bit in the middle of a file.
-fn flip(path: &Path) {
+pub(crate) fn flip(path: &Path) {
     let mut bytes = std::fs::read(path).unwrap();
     let middle = bytes.len() / 2;
     bytes[middle] ^= 16;

@@ -6,6 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
+use crate::alerts::Monitor;
 use crate::backup::{ctl, order};
 use crate::cluster::{TIMEOUT, wait_until};
 use crate::export::{answer, floats, start_single, write};
@@ -57,6 +58,7 @@ fn a_copy_only_reads_until_the_original_is_gone_and_then_has_its_later_samples()
     let (_copy, copy) = start(folder, "copy");
     wait_for_warning(copy, "is a copy");
     assert!(get(copy, "/metrics").unwrap().1.contains("ringwood_ownership_read_only 1"));
+    Monitor::of_ports(&[copy]).wait_for_alerts(&["RingwoodBucketNotOwned"]);
     let (original, port) = start(folder, "original");
     order(folder, port, &["retention", "set", "--yes", "raw: 1y"]);
     store(port, "late");
@@ -107,6 +109,7 @@ fn recovery_takes_only_the_named_cluster_and_none_that_runs() {
         assert!(!is_good && refused["error"].as_str().unwrap().contains(refusal), "{refused}");
     }
     wait_for_warning(new, "abandoned history");
+    Monitor::of_ports(&[new]).wait_for_alerts(&["RingwoodAbandonedHistory"]);
     order(folder, new, &[&recover[..], &[&lost]].concat());
     assert_eq!(["tests", "own", "orders"].map(|metric| has(new, metric)), [true, true, false]);
     wait_until("the warning ends", TIMEOUT, || status(new)["historyWarnings"][0].is_null().then_some(()));
@@ -120,10 +123,11 @@ fn a_process_with_another_bucket_and_another_retention_is_reported() {
     let address = format!("127.0.0.1:{}", processes::free_ports(1)[0]);
     let peers = format!("--cluster.peers={address}");
     let listen = format!("--grpc.listen-address={address}");
-    let _ingester = Running::single(folders[0].path(), &[&peers, &listen, "--cluster.bootstrap-expect=1"]);
+    let (_ingester, ingester) = Running::single(folders[0].path(), &[&peers, &listen, "--cluster.bootstrap-expect=1"]);
     let (_querier, port) =
         Running::single(folders[1].path(), &["--role=querier", &peers, "--storage.tsdb.retention.time=2d"]);
     wait_for_warning(port, "has another bucket");
     wait_for_warning(port, "has retention 2d, but the leader of meta has 100y");
     assert_eq!(status(port)["historyWarnings"].as_array().unwrap().len(), 2, "the ingester is not reported");
+    Monitor::of_ports(&[ingester]).wait_for_alerts(&["RingwoodBucketsDiffer", "RingwoodSettingsDiffer"]);
 }

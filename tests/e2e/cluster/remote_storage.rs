@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use processes::free_ports;
 use serde_json::Value;
 
+use crate::alerts::Monitor;
 use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::fleet::Fleet;
 use crate::http::{get, get_json, post_with, query};
@@ -92,6 +93,7 @@ fn queriers_share_the_sending_and_outages_lose_nothing() {
         let second = partitions(second)?;
         (first > 0 && second > 0 && first + second == 24).then_some(())
     });
+    let monitor = Monitor::of_ports(&[first, second]);
     let querier = cluster.querier_port;
     let start_time = now(cluster.querier_port) + 1;
     let delivered = || wait_for_delivery(querier, receiver, "__name__=~'fleet_.*|up|scrape_.*'", start_time);
@@ -101,6 +103,7 @@ fn queriers_share_the_sending_and_outages_lose_nothing() {
 
     drop(running);
     cluster.wait_for_scraping(2);
+    monitor.wait_for_alerts(&["RingwoodRemoteWriteFailing"]);
     cluster.kill("sender-1");
     cluster.kill("sender-2");
     cluster.restart("sender-2");

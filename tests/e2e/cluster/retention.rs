@@ -3,6 +3,7 @@
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
 
+use crate::alerts::Monitor;
 use crate::backup::order;
 use crate::cluster::{TIMEOUT, wait_until};
 use crate::compaction::files_with;
@@ -31,6 +32,7 @@ fn a_policy_of_a_file_waits_for_a_confirmation_and_all_that_it_removes_comes_bac
     tenants(r#"overrides: {a: {retention_policy: ['raw: 1d', '1h: 4d', '{ns="dev"}: 1d', '{ns="typo"}: 9d']}}"#);
     wait_for_metric("ringwood_retention_needs_confirmation 1");
     assert_eq!(ctl(&["show"])["waiting"].as_array().unwrap().len(), 1);
+    Monitor::of_ports(&[port]).wait_for_alerts(&["RingwoodRetentionNeedsConfirmation"]);
     assert_eq!(samples(), before);
     assert_eq!(ctl(&["confirm"])["unmatched"][0], r#"{ns="typo"}"#);
     wait_until("raw samples are removed", TIMEOUT, || {
@@ -75,6 +77,9 @@ fn a_policy_of_a_file_waits_for_a_confirmation_and_all_that_it_removes_comes_bac
     ctl(&["undo"]);
     wait_for_metric("ringwood_retention_needs_confirmation 1");
     assert_eq!(ctl(&["show"])["holds"][0], "undo");
+    wait_until("the status shows the hold", TIMEOUT, || {
+        order(folder, port, &["status"])["warnings"].to_string().contains("confirmation of a retention").then_some(())
+    });
     assert_eq!(samples(), before);
     assert_eq!(ctl(&["removed"])["removed"], serde_json::json!([]));
     tenants("{}");

@@ -5,6 +5,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
+use crate::alerts::Monitor;
 use crate::churn::BUCKET_BYTES;
 use crate::cluster::{TIMEOUT, binary, wait_until};
 use crate::http::{get, request};
@@ -121,6 +122,8 @@ fn limits_of_tenants_apply_to_scrapes_pushes_and_queries() {
     assert_eq!(pushing.push(0..40).0, 204);
     let notices = |tenant: Tenant| tenant.ask("GET", "/api/v1/notifications", "").1;
     assert!(notices(pushing).contains("web_logins grew most") && !notices(other).contains("limit"));
+    let monitor = Monitor::of_ports(&[port]);
+    assert_eq!(pushing.push(100..110).0, 400);
     wait_until("the pushes are readable", TIMEOUT, || pushing.number("count(web_logins)").filter(|count| *count == 50));
 
     pushing.set(&[
@@ -163,6 +166,13 @@ fn limits_of_tenants_apply_to_scrapes_pushes_and_queries() {
     let has = |line: &str| get(port, "/metrics").filter(|(_, page)| page.lines().any(|it| it == line));
     wait_until("the mistake is reported", TIMEOUT, || has("ringwood_tenants_file_valid 0"));
     assert!(is_applied());
+    monitor.wait_for_alerts(&[
+        "RingwoodRulesFailing",
+        "RingwoodTenantNearLimit",
+        "RingwoodTenantLimitReached",
+        "RingwoodTenantsFileInvalid",
+        "RingwoodTenantRateLimited",
+    ]);
     wait_until("the usage is reported", TIMEOUT, || {
         has(r#"ringwood_tenant_attributed_series{tenant="scraped",label="job",value="j"} 300.0"#)
     });

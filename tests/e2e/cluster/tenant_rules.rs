@@ -6,6 +6,7 @@ use fake_kubernetes::FakeKubernetes;
 use processes::free_ports;
 use serde_json::{Value, json};
 
+use crate::alerts::Monitor;
 use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::fleet::Fleet;
 use crate::http::{get_json, request};
@@ -210,6 +211,7 @@ fn a_stored_group_has_the_present_rights_of_its_owner() {
 
     change_team("renamed", r#"{space="a"}"#);
     wait_until("the group pauses", TIMEOUT, || groups(port, "t").1.contains("is not in the access file").then_some(()));
+    Monitor::of_ports(&[port]).wait_for_alerts(&["RingwoodRuleGroupsPaused"]);
     store();
     wait_until("the group has a new owner", TIMEOUT, || {
         (groups(port, "t") == (vec!["g".into()], "null".into())).then_some(())

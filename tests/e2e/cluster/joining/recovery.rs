@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::HOUR_S;
 use super::centre::{Centre, refused, succeeded};
+use crate::alerts::Monitor;
 use crate::cluster::{TIMEOUT, wait_until};
 use crate::http::get;
 use crate::pages::Pages;
@@ -55,6 +56,7 @@ fn an_edge_follows_a_recovered_centre_that_knows_it_and_is_missed_otherwise() {
     wait_until("the buffer is delivered", TIMEOUT, || centre.value(&buffered));
 
     wait_for_text(centre.web, "/metrics", "ringwood_ring_scrapers{ring=\"absent\"} 0");
+    Monitor::of_ports(&[centre.web]).wait_for_alerts(&["RingwoodRingSilent"]);
     let doctor = || String::from_utf8(centre.ctl("doctor").stdout).unwrap();
     assert!(doctor().contains("Ring absent has no scraper"), "{}", doctor());
     succeeded(centre.ctl("remove-ring absent"));
@@ -144,7 +146,9 @@ fn a_certificate_that_is_not_renewed_is_reported_before_it_ends() {
     let centre = Centre::start(16);
     succeeded(centre.join("shop", &centre.invite("shop"), "--ring=shop"));
     let _scraper = centre.scraper("shop", "a", "");
+    let monitor = Monitor::of_ports(&[centre.web]);
     wait_for_text(centre.web, "/metrics", "ringwood_ring_renewal_overdue{ring=\"shop\"} 1");
     let doctor = String::from_utf8(centre.ctl("doctor").stdout).unwrap();
     assert!(doctor.contains("Ring shop does not renew its certificate"), "{doctor}");
+    monitor.wait_for_alerts(&["RingwoodRenewalOverdue"]);
 }

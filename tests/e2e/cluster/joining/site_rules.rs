@@ -1,4 +1,6 @@
-//! The rules of the centre, while the link of one site is cut.
+//! The rules of the centre, while the link of one site is cut or slow.
+
+use std::time::Duration;
 
 use processes::free_ports;
 use serde_json::json;
@@ -6,6 +8,7 @@ use serde_json::json;
 use super::HOUR_S;
 use super::centre::{Centre, succeeded};
 use super::link::Link;
+use crate::alerts::Monitor;
 use crate::cluster::{TIMEOUT, wait_until};
 use crate::http::{get, get_json};
 use crate::pages::Pages;
@@ -55,4 +58,22 @@ fn a_cut_link_resolves_no_alert_and_leaves_no_gap() {
     wait_until("the results are filled in", TIMEOUT, || (ticks("cut", &outage)? == 10.0).then_some(()));
     assert_eq!(ticks("whole", &outage), Some(10.0));
     assert_eq!(start_of_alert(), Some(started));
+}
+
+#[test]
+fn a_link_that_is_too_slow_raises_an_alert() {
+    let mut centre = Centre::start(HOUR_S);
+    let pages = Pages::start(1, 3);
+    let target = json!({"targets": [format!("127.0.0.1:{}", pages.port)]});
+    let job = json!({"job_name": "app", "scrape_interval": "20ms", "static_configs": [target]});
+    centre.write("scrape.yml", &json!({"scrape_configs": [job]}).to_string());
+    succeeded(centre.join("slow", &centre.invite("slow"), "--ring=slow"));
+    let port = free_ports(1)[0];
+    let link = Link::open(port, centre.gateway);
+    centre.gateway = port;
+    let _scraper = centre.scraper("slow", "a", "");
+    wait_until("the site delivers", TIMEOUT, || centre.value("up"));
+    link.slow_to(Duration::from_millis(250));
+    pages.set(0, 1000);
+    Monitor::of_ports(&[centre.web]).wait_for_alerts(&["RingwoodRingFallsBehind"]);
 }
