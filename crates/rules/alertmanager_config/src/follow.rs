@@ -6,12 +6,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use kubernetes::{
-    ApiServer, ConnectError, Failure, Kind, Kubernetes, Metadata, Namespace, ObjectKey, Requests, Selectors, Watch,
-};
-use monitor_watch::{Event, Subject, write_events};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use kubernetes::{ApiServer, ConnectError, Failure, Kubernetes, Namespace, ObjectKey, Requests, Selectors, Watch};
+use monitor_watch::{AlertmanagerConfig, Event, write_events};
+use serde_json::json;
 use stdx::{Clock, Tasks, error_chain};
 use tokio::sync::watch;
 
@@ -27,24 +24,6 @@ const INTERVAL: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_secs(2);
 /// The length of a message that fits into an event.
 const MESSAGE_CHARS: usize = 1000;
-
-#[derive(Deserialize)]
-struct Object {
-    metadata: Metadata,
-    #[serde(default)]
-    spec: Value,
-}
-
-impl Kind for Object {
-    const GROUP: &'static str = "monitoring.coreos.com";
-    const VERSION: &'static str = "v1alpha1";
-    const PLURAL: &'static str = "alertmanagerconfigs";
-    const IS_NAMESPACED: bool = true;
-
-    fn metadata(&self) -> &Metadata {
-        &self.metadata
-    }
-}
 
 /// Why a round has failed. Alertmanager keeps its configuration.
 #[derive(Debug, thiserror::Error)]
@@ -104,9 +83,9 @@ struct Follower<'a> {
     base_folder: &'a Path,
     loader: Loader,
     requests: Requests,
-    selected: Watch<Object>,
+    selected: Watch<AlertmanagerConfig>,
     /// The objects in Alertmanager's namespace. That of `alertmanagerConfiguration` need not match the selectors.
-    local: Watch<Object>,
+    local: Watch<AlertmanagerConfig>,
     namespaces: Watch<Namespace>,
     /// The configuration that `refusals` are about.
     offered: Option<(Base, Parts)>,
@@ -203,9 +182,9 @@ impl Follower<'_> {
 
     /// `None` if the object was deleted meanwhile.
     fn event(&self, key: &ObjectKey, reason: &str) -> Option<Event> {
-        let object: Arc<Object> = self.selected.get(key).or_else(|| self.local.get(key))?;
+        let object: Arc<AlertmanagerConfig> = self.selected.get(key).or_else(|| self.local.get(key))?;
         Some(Event {
-            subject: Subject::of_kind("AlertmanagerConfig", Object::VERSION, &object.metadata),
+            subject: object.subject(),
             reason: "InvalidConfiguration",
             message: reason.chars().take(MESSAGE_CHARS).collect(),
         })
