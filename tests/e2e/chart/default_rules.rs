@@ -5,7 +5,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use promql::{Expr, ParseOptions};
+use promql::ast::Cardinality;
+use promql::{BinaryOp, Expr, ParseOptions};
 use serde_json::{Value, json};
 
 use crate::release::{NEW, Release, UPGRADE, chart, items, parse, with};
@@ -86,6 +87,43 @@ fn rules_that_mix_clusters_are_alone_in_their_groups() {
             let names: Vec<_> = items(&group["rules"]).map(name).collect();
             assert!(names == ["Watchdog"] || names == ["KubeClusterSilent"], "{}: {names:?}", group["name"]);
         }
+    }
+}
+
+#[test]
+fn each_recorded_series_keeps_or_gets_the_labels_of_its_site() {
+    let defaults = rules::Defaults {
+        interval: std::time::Duration::from_secs(30),
+        query_offset: std::time::Duration::ZERO,
+        syntax: ParseOptions::default(),
+        names: model::NameScheme::Utf8,
+    };
+    for set in [standard_rules(), legacy_rules()] {
+        let records: Vec<_> = set.iter().filter(|rule| rule["record"].is_string()).collect();
+        let text = json!({"groups": [{"name": "all", "rules": records}]}).to_string();
+        let file = rules::read_file(&text, &rules::FileOptions::default()).unwrap();
+        let mut all = rules::Group::new("", &file.groups[0], &defaults).unwrap().rules;
+        all.iter_mut().for_each(|rule| rule.gets_site_labels = true);
+        let labeled = rules::SiteLabeled::new(&all, "cluster");
+        let has_it = |rule: &&rules::Rule| labeled.gets(&rule.name, "environment") || keeps(&rule.expr, &labeled);
+        let lacking: Vec<_> = all.iter().filter(|rule| !has_it(rule)).map(|rule| &rule.name).collect();
+        assert!(lacking.is_empty(), "{lacking:?}");
+    }
+}
+
+/// Whether the results have the label `environment` of the scraped series.
+fn keeps(expression: &Expr, labeled: &rules::SiteLabeled) -> bool {
+    match expression {
+        // Rules read it without the label.
+        _ if expression.selector().is_some_and(|it| labeled.gets(it.name(), "environment")) => false,
+        Expr::Aggregation(it) => it.grouping.without && keeps(&it.expr, labeled),
+        Expr::Binary(it) => match it.matching.as_deref().map(|matching| (matching.cardinality, matching.on)) {
+            Some((Cardinality::OneToOne, true)) => false,
+            Some((Cardinality::OneToMany, _)) => keeps(&it.right, labeled),
+            Some(_) if it.op != BinaryOp::Or => keeps(&it.left, labeled),
+            _ => expression.children().all(|side| keeps(side, labeled)),
+        },
+        _ => expression.children().all(|operand| keeps(operand, labeled)),
     }
 }
 
@@ -331,7 +369,7 @@ fn only_a_new_release_lets_sites_change_alerts_and_only_the_default_ones() {
     let values =
         "{querier: {tenantRules: {defaultRules: true}}, additionalPrometheusRulesMap: {ringwood: {groups: []}}}";
     let release = Release::with(values, NEW).unwrap();
-    for name in [name, "RINGWOOD_RULES_FOR_ALL_TENANTS"] {
+    for name in [name, "RINGWOOD_RULES_FOR_ALL_TENANTS", "RINGWOOD_RULES_WITH_SITE_LABELS"] {
         assert_eq!(release.variable("", name), r"/etc/ringwood-rules/.*|/etc/ringwood/rules-ringwood-2\.yml");
     }
 }

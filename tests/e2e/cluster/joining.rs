@@ -6,6 +6,7 @@ mod link;
 mod own_prometheus;
 mod recovery;
 mod routes;
+mod site_labels;
 mod site_rules;
 mod trial;
 

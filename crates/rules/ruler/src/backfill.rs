@@ -120,11 +120,12 @@ impl Backfill {
         let queries = RuleQueries::new(&storage, rule, &group.scope);
         let mut by_time: BTreeMap<i64, Vec<Sample>> = BTreeMap::new();
         for series in queries.range(first_ms, last_ms, schedule.interval_ms).await?.iter() {
+            let labels = queries.with_site_labels(series.labels);
             let floats = series.floats.into_iter().map(|(time, value)| (time, Value::Float(value)));
             for (time, value) in
                 floats.chain(series.histograms.into_iter().map(|(time, it)| (time, Value::Histogram(it))))
             {
-                by_time.entry(time).or_default().push(Sample { labels: series.labels.clone(), value });
+                by_time.entry(time).or_default().push(Sample { labels: labels.clone(), value });
             }
         }
         let mut recorded: BTreeMap<Labels, BTreeMap<i64, Value>> = BTreeMap::new();

@@ -34,6 +34,7 @@ mod ruler;
 mod saved;
 mod schedule;
 mod sets;
+mod site_labels;
 mod sites;
 mod status;
 mod store;

@@ -26,6 +26,7 @@ use crate::failure::Failure;
 use crate::outage::Outage;
 use crate::query_log::{EndedQuery, GroupLog};
 use crate::sets::{Found, SetQueries};
+use crate::site_labels::SiteLabels;
 
 /// The most memory for the repeated operands of a group.
 const SHARED_BYTES: u64 = 8 << 20;
@@ -56,6 +57,7 @@ pub(crate) struct EngineQueries {
     pub(crate) log: Option<GroupLog>,
     /// The rules of a ring read these series of its site, even if they lack its other external labels.
     pub(crate) recorded_centrally: Arc<PartlyLabeled>,
+    pub(crate) site_labels: SiteLabels,
 }
 
 impl EngineQueries {
@@ -224,7 +226,14 @@ impl<'a> RuleQueries<'a> {
         let request = QueryRequest { shared, ..QueryRequest::instant(expression, time_ms) };
         let found = queries.run(request, parsed).await.and_then(vector)?;
         queries.check_size(found.len())?;
-        Ok(found.into_iter().map(|sample| Sample { labels: with_scope(sample.labels, self.scope), ..sample }).collect())
+        let complete = |labels| if parsed.is_some() { self.with_site_labels(labels) } else { labels };
+        let complete = |sample: Sample| Sample { labels: with_scope(complete(sample.labels), self.scope), ..sample };
+        Ok(found.into_iter().map(complete).collect())
+    }
+
+    /// Adds to a result of the rule's expression the labels that it gets from its site.
+    pub(crate) fn with_site_labels(&self, result: Labels) -> Labels {
+        self.queries.site_labels.complete(self.rule, result)
     }
 
     fn storage_for(&self, expression: &str) -> Result<EngineQueries, Failure> {
@@ -235,6 +244,12 @@ impl<'a> RuleQueries<'a> {
         let mut queries = queries.restricted(&self.rule.restriction);
         if let Some(past_days) = queries.past_days.as_ref().filter(|_| expression == self.rule.query) {
             queries.storage = past_days.over(queries.storage, &self.rule.expr, queries.engine.options().lookback);
+        }
+        if self.rule.is_own_query(expression) || !self.scope.is_empty() {
+            let (asked_for, hidden) = queries.site_labels.names_for(self.rule, self.scope);
+            // The other rules of the group see other labels.
+            queries.operands.take_if(|_| !asked_for.is_empty());
+            queries.storage = queries.site_labels.hide(hidden, queries.storage);
         }
         if !self.scope.is_empty() {
             queries.storage = Arc::new(Scoped {
@@ -251,7 +266,7 @@ impl<'a> RuleQueries<'a> {
         Self { charge, ..self }
     }
 
-    /// The results of the rule's expression at several times, without the labels of the scope.
+    /// The results of the rule's expression at several times, without the labels of the scope and of the site.
     pub(crate) async fn range(&self, start_ms: i64, end_ms: i64, step_ms: i64) -> Result<Matrix, Failure> {
         let request = QueryRequest::range(&self.rule.query, start_ms, end_ms, step_ms);
         let found = matrix(self.storage_for(&self.rule.query)?.run(request, Some(&self.rule.expr)).await?)?;

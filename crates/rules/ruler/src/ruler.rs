@@ -245,6 +245,8 @@ impl Ruler {
             metrics: state.configured.recorded_centrally(),
         };
         *state.shared.storage.recorded_centrally.lock() = Arc::new(recorded);
+        let labeled = rules::SiteLabeled::new(groups.iter().flat_map(|group| &group.rules), &state.shared.site_label);
+        *state.shared.storage.site_labeled.lock() = Arc::new(labeled);
         self.common.metrics.groups.inc_by(groups.len() as i64 - state.current().count() as i64);
         state.entries.values_mut().for_each(|entry| entry.is_configured = false);
         for group in groups {

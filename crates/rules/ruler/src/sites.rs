@@ -48,6 +48,8 @@ pub(crate) struct Sites {
     pub(crate) division: Arc<Division>,
     /// The external labels of each site that has a ring.
     labels: Arc<BTreeMap<String, Labels>>,
+    /// The names of all these, apart from the one that names the site.
+    pub(crate) label_names: Arc<BTreeSet<String>>,
     late: BTreeMap<Arc<str>, Lateness>,
     /// The late rings by their external labels, which are the scope of their own rules.
     late_rings: BTreeMap<Labels, Lateness>,
@@ -59,6 +61,11 @@ impl SiteWatch {
     /// `None` until they are known.
     pub(crate) fn get(&self) -> Option<Arc<Sites>> {
         self.known.borrow().clone()
+    }
+
+    /// Follows what [`Self::get`] returns.
+    pub(crate) fn subscribe(&self) -> watch::Receiver<Option<Arc<Sites>>> {
+        self.known.subscribe()
     }
 
     /// The series of a late site that do not come from its ring.
@@ -130,7 +137,7 @@ pub(crate) async fn follow(shared: Arc<Shared>, sources: Sources) {
 async fn combine(shared: &Shared, sources: Sources, mut pushed: watch::Receiver<Option<BTreeSet<Arc<str>>>>) {
     let Sources { mut rings, mut states, changed } = sources;
     let mut tracker = Tracker::default();
-    let mut parsed = (Arc::<AllRingLabels>::default(), BTreeMap::new(), Arc::default());
+    let mut parsed = (Arc::<AllRingLabels>::default(), BTreeMap::new(), Arc::default(), Arc::default());
     loop {
         let can_divide = states.borrow_and_update().feature_level >= SITES;
         let known = rings.borrow_and_update().clone().zip(pushed.borrow_and_update().clone());
@@ -138,15 +145,21 @@ async fn combine(shared: &Shared, sources: Sources, mut pushed: watch::Receiver<
             if !Arc::ptr_eq(&parsed.0, &labels) {
                 let of_rings = labels_of_rings(&labels, &shared.tenant);
                 let of_sites = Arc::new(labels_of_sites(&of_rings, &shared.site_label));
-                parsed = (labels, of_rings, of_sites);
+                let names = of_sites.values().flat_map(|labels| labels.iter().map(|(name, _)| name));
+                let names = names.filter(|name| *name != shared.site_label).map(str::to_owned).collect();
+                parsed = (labels, of_rings, of_sites, Arc::new(names));
             }
-            let (_, of_rings, of_sites) = &parsed;
+            let (_, of_rings, of_sites, label_names) = &parsed;
             let names = of_sites.keys().map(|site| Arc::from(site.as_str())).chain(pushed).filter(|_| can_divide);
             let division = Arc::new(Division { label: shared.site_label.clone(), sites: names.collect() });
             let before = shared.sites.get().map(|sites| sites.division.clone()).filter(|before| *before == division);
             let has_changed = before.is_none();
-            let mut sites =
-                Sites { division: before.unwrap_or(division), labels: of_sites.clone(), ..Sites::default() };
+            let mut sites = Sites {
+                division: before.unwrap_or(division),
+                labels: of_sites.clone(),
+                label_names: Arc::clone(label_names),
+                ..Sites::default()
+            };
             for (ring, lateness) in tracker.update(&late, shared.clock.wall_ms()) {
                 let Some(labels) = of_rings.get(ring).filter(|labels| !labels.is_empty()) else { continue };
                 sites.late_rings.insert(labels.clone(), lateness);

@@ -10,7 +10,7 @@ use model::{RingName, TenantId};
 use notifier::Notifiers;
 use parking_lot::Mutex;
 use row_writer::Sink;
-use rules::Group;
+use rules::{Group, SiteLabeled};
 use series::{Consistency, Queryable};
 use shared_state::SharedState;
 use stdx::{ByteSize, Clock};
@@ -25,7 +25,8 @@ use crate::outage::Outage;
 use crate::queries::EngineQueries;
 use crate::query_log::{GroupLog, QueryLog};
 use crate::ruler::Config;
-use crate::sites::SiteWatch;
+use crate::site_labels::SiteLabels;
+use crate::sites::{SiteWatch, Sites};
 
 /// The metrics that a batch of queries is known to select. `None`: each query needs the consistency by itself.
 pub(crate) type Batch = Option<BTreeSet<String>>;
@@ -64,6 +65,7 @@ impl Common {
         let outage = Arc::new(Outage::new(backlog));
         let is_own = *tenant == config.tenant;
         let max_concurrency = config.max_concurrency.max(1);
+        let sites = SiteWatch::default();
         Shared {
             writer: xxh3_64_with_seed(config.name.as_bytes(), config.incarnation).max(1),
             name: config.name.clone(),
@@ -84,6 +86,8 @@ impl Common {
                 outage: outage.clone(),
                 isolates_templates: config.has_other_tenants,
                 recorded_centrally: parking_lot::Mutex::default(),
+                site_labeled: Mutex::default(),
+                sites: sites.subscribe(),
             },
             outage,
             notifiers: self.notifiers.clone(),
@@ -105,7 +109,7 @@ impl Common {
             context: Mutex::default(),
             site_label: config.site_label.clone(),
             late_site_limit: config.late_site_limit,
-            sites: SiteWatch::default(),
+            sites,
             clock: self.clock.clone(),
         }
     }
@@ -142,6 +146,8 @@ pub(crate) struct Storage {
     outage: Arc<Outage>,
     isolates_templates: bool,
     pub(crate) recorded_centrally: parking_lot::Mutex<Arc<series::PartlyLabeled>>,
+    pub(crate) site_labeled: Mutex<Arc<SiteLabeled>>,
+    sites: watch::Receiver<Option<Arc<Sites>>>,
 }
 
 impl Storage {
@@ -188,6 +194,10 @@ impl Storage {
             operands: None,
             log: None,
             recorded_centrally: self.recorded_centrally.lock().clone(),
+            site_labels: SiteLabels {
+                labeled: self.site_labeled.lock().clone(),
+                sites: self.sites.borrow().clone().unwrap_or_default(),
+            },
         }
     }
 }

@@ -71,6 +71,8 @@ pub struct Rule {
     pub kind: RuleKind,
     /// Evaluation fails if a result does not match it. The caller has to apply it to queries.
     pub restriction: Restriction,
+    /// Whether the caller adds the external labels of their site to its recorded series: see [`SiteLabeled`](crate::SiteLabeled).
+    pub gets_site_labels: bool,
 }
 
 /// What is done with the results of a rule.
@@ -210,7 +212,15 @@ impl Rule {
             }))
         };
         let name = if spec.alert.is_empty() { &spec.record } else { &spec.alert };
-        Ok(Self { name: name.clone(), query, expr, labels, kind, restriction: Restriction::default() })
+        Ok(Self {
+            name: name.clone(),
+            query,
+            expr,
+            labels,
+            kind,
+            restriction: Restriction::default(),
+            gets_site_labels: false,
+        })
     }
 
     /// Other expressions than the costly ones take memory in proportion to their text.

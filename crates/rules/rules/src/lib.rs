@@ -29,6 +29,7 @@ mod restriction;
 mod silence;
 mod single;
 mod site_changes;
+mod site_labels;
 
 pub use alerts::{
     ALERTNAME, ALERTS, ALERTS_FOR_STATE, Alert, AlertState, Alerts, Holding, KEEP_FIRING_SINCE, RESOLVED_RETENTION_MS,
@@ -44,3 +45,4 @@ pub use restriction::Restriction;
 pub use silence::reacting_to_silence;
 pub use single::SingleGroup;
 pub use site_changes::{AlertChange, Unchangeable};
+pub use site_labels::SiteLabeled;

@@ -134,9 +134,12 @@ export const cluster: Definition = {
       ],
       links: { node: TO_NODE },
     }),
-    topGraph("CPU of the largest namespaces", CORES, "{{namespace}}", select(usageOf("cpu"))),
-    topGraph("Memory of the largest namespaces", "bytes", "{{namespace}}", select(usageOf("memory"))),
-    graph("Not ready", "short", { pods: select("cluster:kube_pod_not_ready:count"), nodes: select("cluster:kube_node_not_ready:count") }),
+    topGraph("CPU of the largest namespaces", CORES, "{{namespace}}", sum(select(usageOf("cpu")), "namespace")),
+    topGraph("Memory of the largest namespaces", "bytes", "{{namespace}}", sum(select(usageOf("memory")), "namespace")),
+    graph("Not ready", "short", {
+      pods: sum(select("cluster:kube_pod_not_ready:count")),
+      nodes: sum(select("cluster:kube_node_not_ready:count")),
+    }),
     graph("Targets down by job", "short", { "{{job}}": zeros(select("up"), "job") }),
   ],
 };

@@ -50,6 +50,7 @@
 {{- $files := include "ringwood.files" (dict "root" . "sections" $sections) | fromYaml }}
 {{- /* The default rules also cover objects that a cluster may not have. */}}
 {{- $defaults := dict "RULES_OPTIONAL_METRICS_IN" "/etc/ringwood-rules/.*|/etc/ringwood/rules-(ringwood|kubernetes).yml" }}
+{{- $_ := set $defaults "RULES_WITH_SITE_LABELS" (include "ringwood.defaultRulePaths" .) }}
 {{- if include "ringwood.allowsSiteChanges" . }}{{ $_ := set $defaults "RULES_SITES_MAY_CHANGE" (include "ringwood.defaultRulePaths" .) }}{{ end }}
 {{- if ($own.tenantRules).defaultRules }}{{ $_ := set $defaults "RULES_FOR_ALL_TENANTS" (include "ringwood.defaultRulePaths" .) }}{{ end }}
 {{- if not $spec.externalUrl }}

@@ -70,6 +70,9 @@ pub(crate) struct RuleFlags {
     /// Regular expression for the paths of those `rule_files` whose alerts a ring may change for the site that has its name.
     #[arg(long = "rules.sites-may-change", env = "RINGWOOD_RULES_SITES_MAY_CHANGE", value_name = "FILES", value_parser = names)]
     pub(crate) sites_may_change: Option<Matcher>,
+    /// Regular expression for the paths of those `rule_files` whose recorded series get the external labels of their site's ring.
+    #[arg(long = "rules.with-site-labels", env = "RINGWOOD_RULES_WITH_SITE_LABELS", value_name = "FILES", value_parser = names)]
+    pub(crate) with_site_labels: Option<Matcher>,
     /// For the scrapers of a named ring: changes to the central alerts about its site, such as
     /// {"A": {"disabled": true}, "B": {"for": "30m", "severity": "info"}}. Rulers need `--rules.sites-may-change`.
     #[arg(long = "rules.alert-changes", env = "RINGWOOD_RULES_ALERT_CHANGES", value_name = "JSON")]

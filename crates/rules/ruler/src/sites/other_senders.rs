@@ -81,7 +81,7 @@ impl OtherSenders {
 
 /// Never returns.
 pub(super) async fn follow(shared: &Shared) {
-    let mut known = shared.sites.known.subscribe();
+    let mut known = shared.sites.subscribe();
     let mut seen_once: BTreeMap<Arc<str>, OtherSenders> = BTreeMap::new();
     let mut interval = shared.sites.interval.subscribe();
     loop {

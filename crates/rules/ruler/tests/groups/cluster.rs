@@ -35,6 +35,16 @@ impl FakeCluster {
         self.rings.lock().insert(ring.to_owned(), (external_labels, late));
     }
 
+    pub(crate) fn remove_ring(&self, ring: &str) {
+        self.rings.lock().remove(ring);
+    }
+
+    pub(crate) fn set_feature_level(&self, feature_level: u32) {
+        self.state.send_modify(|state| {
+            *state = Arc::new(ClusterState { feature_level, version: state.version + 1, ..ClusterState::clone(state) });
+        });
+    }
+
     fn report_of_rings(&self) -> LeaseReply {
         let known = self.rings.lock();
         let rings = known.iter().map(|(ring, (labels, _))| RingLabels {
@@ -42,8 +52,10 @@ impl FakeCluster {
             tenant: model::TenantId::default().to_string(),
             external_labels: labels.clone(),
         });
+        let rings: Vec<RingLabels> = rings.collect();
+        let digest = xxhash_rust::xxh3::xxh3_64(format!("{rings:?}").as_bytes());
         LeaseReply {
-            ring_labels: Some(AllRingLabels { digest: known.len() as u64, rings: rings.collect() }),
+            ring_labels: Some(AllRingLabels { digest, rings }),
             late_rings: known.values().filter_map(|(_, late)| late.clone()).collect(),
             ..LeaseReply::default()
         }

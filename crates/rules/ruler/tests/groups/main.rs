@@ -12,6 +12,7 @@ mod outage;
 mod renames;
 mod restore;
 mod site;
+mod site_labels;
 mod sites;
 mod storage;
 mod tenants;

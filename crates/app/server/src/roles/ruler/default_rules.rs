@@ -1,4 +1,4 @@
-//! The rules of `rule_files` that sites may change, and those that the sites of other tenants get.
+//! The rules of `rule_files` that sites may change, that get the labels of sites, and that the sites of other tenants get.
 
 use model::Matcher;
 use rules::Group;
@@ -10,6 +10,7 @@ use crate::rule_sources::Source;
 pub(super) struct DefaultRules {
     site_label: String,
     changeable: Option<Matcher>,
+    with_site_labels: Option<Matcher>,
     for_all_tenants: Option<Matcher>,
 }
 
@@ -18,6 +19,7 @@ impl DefaultRules {
         Self {
             site_label: flags.rules.site_label.clone(),
             changeable: flags.rules.sites_may_change.clone(),
+            with_site_labels: flags.rules.with_site_labels.clone(),
             for_all_tenants: flags.rules.for_all_tenants.clone(),
         }
     }
@@ -25,6 +27,12 @@ impl DefaultRules {
     /// Those of the configured groups that another tenant with sites gets.
     pub(super) fn of_other_tenant(&self, configured: &[Group]) -> Vec<Group> {
         configured.iter().filter(|group| is_in(self.for_all_tenants.as_ref(), group)).cloned().collect()
+    }
+
+    /// Marks the configured rules whose recorded series get the external labels of their site.
+    pub(super) fn add_site_labels(&self, configured: &mut [Group]) {
+        let groups = configured.iter_mut().filter(|group| is_in(self.with_site_labels.as_ref(), group));
+        groups.flat_map(|group| &mut group.rules).for_each(|rule| rule.gets_site_labels = rule.alerting().is_none());
     }
 
     /// Applies the changes of sites to configured groups. Returns why some are not applied.

@@ -141,6 +141,7 @@ impl TenantRules {
             true => self.default_rules.of_other_tenant(&configuration.groups),
             false => Vec::new(),
         };
+        self.default_rules.add_site_labels(&mut groups);
         let mut mistakes = self.default_rules.change(&mut groups, inputs.sources.of_tenant(tenant));
         // The groups that the operator gives to another tenant must displace none of its own.
         let given = if is_own { 0 } else { groups.len() };
