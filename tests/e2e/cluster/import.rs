@@ -1,5 +1,6 @@
 //! `ringwood tool import`, and the import at a server's first start, from what real programs have written.
 
+mod alerts;
 mod blocks;
 mod exports;
 mod prometheus;
