@@ -21,6 +21,8 @@ pub(crate) struct Lateness {
     pub(crate) delivered_ms: i64,
     /// When it has last delivered something.
     pub(crate) advanced_ms: i64,
+    /// While it is silent, the time of the newest scrape that may have arrived. Some arrive ahead of its backlog.
+    pub(crate) heard_ms: i64,
     pub(crate) pace: Pace,
 }
 
@@ -102,8 +104,14 @@ impl Tracker {
 
 fn next(before: Option<Tracked>, ring: &LateRing, now_ms: i64) -> Tracked {
     let delivered_ms = ring.delivered_ms;
+    let heard_ms = match before.as_ref().map(|tracked| tracked.lateness) {
+        Some(last) if last.pace == Pace::Silent && ring.is_silent && delivered_ms == last.delivered_ms => last.heard_ms,
+        // It was on time until now.
+        None if now_ms - delivered_ms <= MEASURED_MS => delivered_ms,
+        _ => now_ms,
+    };
     let begin = |pace, advanced_ms| Tracked {
-        lateness: Lateness { delivered_ms, advanced_ms, pace },
+        lateness: Lateness { delivered_ms, advanced_ms, heard_ms, pace },
         measured_since: (now_ms, delivered_ms),
     };
     let Some(Tracked { lateness: last, measured_since }) = before else {
@@ -127,6 +135,6 @@ fn next(before: Option<Tracked>, ring: &LateRing, now_ms: i64) -> Tracked {
     } else if passed_ms >= MEASURED_MS {
         begin(Pace::Trailing, advanced_ms)
     } else {
-        Tracked { lateness: Lateness { delivered_ms, advanced_ms, pace: last.pace }, measured_since }
+        Tracked { lateness: Lateness { delivered_ms, advanced_ms, heard_ms, pace: last.pace }, measured_since }
     }
 }

@@ -118,7 +118,8 @@ async fn find(shared: &Shared, site: &str, lateness: Lateness) -> Result<OtherSe
     let now_ms = shared.clock.wall_ms();
     let late_ms = now_ms - lateness.delivered_ms;
     // While a ring delivers, some of its shards are ahead of the others.
-    let ahead_ms = if lateness.pace == Pace::Silent { NOTICE_MS } else { NOTICE_MS.max(late_ms / 2) };
+    let ahead_ms = if lateness.pace == Pace::Silent { lateness.heard_ms - lateness.delivered_ms } else { late_ms / 2 };
+    let ahead_ms = ahead_ms.max(NOTICE_MS);
     let window_ms = (late_ms - ahead_ms).min(WINDOW_MS);
     let mut series: BTreeMap<String, BTreeSet<Labels>> = BTreeMap::new();
     let of_site = format!("{}={}", quote(&shared.site_label), quote(site));
