@@ -53,6 +53,7 @@ pub use machine::{Machine, SkewedClock};
 pub use oracle::{Fate, Oracle, SERIES};
 pub use outsider::{Appended, Outsider, is_stored};
 pub use plan::{Fault, KeptPlan, Plan, Planned};
+pub use rulers::simulate_sites;
 pub use scenarios::Scenario;
 pub use scrape::FakeTarget;
 pub use scrapers::{CounterPages, GatewayNode, NoisyPages, Place, ScraperNode, TimePages};

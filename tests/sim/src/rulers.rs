@@ -1,27 +1,24 @@
 //! Two rulers of a tenant and an Alertmanager. The rulers are killed in turn and a group is renamed, while the cluster has faults of its
 //! own. Afterwards every tick must be recorded, and alerts that always fire must never have been resolved or begun again.
 
+mod process;
+mod site_model;
+mod sites;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{anyhow, bail};
-use distributor::Distributor;
-use engine::{Engine, EngineOptions};
-use futures::FutureExt;
-use futures::future::BoxFuture;
-use http_body_util::BodyExt;
-use http_client::{Body, HttpClientConfig, HttpError, Outgoing, Transport};
-use model::{Labels, Matcher, NameScheme, TenantId, TimeRange};
-use notifier::{Notifier, Notifiers};
-use parking_lot::Mutex;
+use model::{Matcher, TenantId, TimeRange};
 use ruler::Ruler;
-use rules::{Context, Defaults, FileOptions, Group};
+use rules::Context;
 use serde_json::Value;
 use series::Consistency;
 use shared_state::{Listing, SharedState, Space};
-use stdx::{ByteSize, CpuPool, Instant};
-use telemetry::Registry;
+use stdx::{CpuPool, Instant};
 
+use self::process::{Alertmanager, INTERVAL, config, parse, start};
+pub use self::sites::simulate_sites;
 use crate::simulation::Shared;
 use crate::{Event, Outsider};
 
@@ -33,7 +30,6 @@ const RULES: &str = "groups: [{name: g, rules: [
 const ALERTS: [&str; 2] = ["Always", "Renamed"];
 /// Their rulers have the same rules.
 pub(crate) const TENANTS: [&str; 2] = ["rules", "other-rules"];
-const INTERVAL: Duration = Duration::from_secs(5);
 /// The longest time between two kills.
 const LONGEST_LIFE: Duration = Duration::from_secs(20);
 /// How long making up for missed ticks may take in a healthy cluster.
@@ -50,26 +46,11 @@ pub(crate) struct Rulers {
     saved_ms: Option<i64>,
 }
 
-/// Keeps the alerts that it receives.
-#[derive(Debug, Default)]
-struct Alertmanager(Mutex<Vec<Value>>);
-
-impl Transport for Alertmanager {
-    fn round_trip(&self, outgoing: Outgoing) -> BoxFuture<'_, Result<http::Response<Body>, HttpError>> {
-        async move {
-            let body = outgoing.request.into_body().collect().await.unwrap().to_bytes();
-            self.0.lock().extend(serde_json::from_slice::<Vec<Value>>(&body).unwrap());
-            crate::scrapers::respond("text/plain", String::new()).await
-        }
-        .boxed()
-    }
-}
-
 impl Rulers {
     /// Starts the rulers, and replaces the older one again and again until a time.
     pub(crate) async fn run_until(shared: &Shared, tenant: &str, until: Instant) -> Self {
         let tenant = TenantId::new(tenant).unwrap();
-        let alertmanager = Arc::default();
+        let alertmanager = Alertmanager::new(&shared.clock);
         let mut rulers =
             Self { shared: shared.clone(), tenant, alertmanager, running: Vec::new(), renames: 0, saved_ms: None };
         rulers.start(0);
@@ -93,54 +74,14 @@ impl Rulers {
     }
 
     fn start(&mut self, number: u64) {
-        let process = self.shared.world.outsider();
-        let clock = &self.shared.clock;
-        let registry = Registry::new();
-        let client = Arc::new(process.client.clone());
-        let querier = process.querier.clone();
-        let tasks = &process.tasks;
-        let nodes = process.nodes().clone();
-        let rng = self.shared.rng.fork();
-        let sink = Distributor::new(Default::default(), nodes, client.clone(), clock.clone(), rng, &registry, tasks);
-        let notifier = Notifier::with_transport(clock.clone(), &registry, tasks, self.alertmanager.clone());
-        add_alertmanager(&notifier);
-        let config = config(number, &self.tenant);
-        let engine = Engine::new(EngineOptions::default(), clock.clone(), CpuPool::inline());
-        let environment = ruler::Environment {
-            state: SharedState::new(client.clone(), &self.shared.world.bucket, CpuPool::inline(), clock.clone()),
-            cluster: client,
-            sink: Arc::new(sink),
-            engine: Box::new(move |_| engine.clone()),
-            query_log: tokio::sync::watch::channel(None).1,
-            query_memory: ByteSize(64 << 20),
-            past_days: None,
-            result_memory: ByteSize(64 << 20),
-            settings: tenant_settings::Tenants::default(),
-            storage: Arc::new(move |tenant, consistency, batch| match batch {
-                Some(metrics) => querier.storage_for(tenant, consistency, metrics),
-                None => querier.storage(tenant, consistency),
-            }),
-            notifiers: Notifiers::new(notifier, self.tenant.clone()),
-            clock: clock.clone(),
-            registry,
-            tasks: tasks.clone(),
-        };
-        let ruler = Ruler::start(config, environment);
+        let (process, ruler) = start(&self.shared.world, config(number, &self.tenant), &self.alertmanager);
         self.load(&ruler);
         self.running.push((process, ruler));
     }
 
     fn load(&self, ruler: &Ruler) {
-        let defaults = Defaults {
-            interval: INTERVAL,
-            query_offset: Duration::ZERO,
-            syntax: Default::default(),
-            names: NameScheme::Utf8,
-        };
-        let file =
-            rules::read_file(&RULES.replace("NAME", &format!("r{}", self.renames)), &FileOptions::default()).unwrap();
-        let groups = file.groups.iter().map(|group| Group::new("rules.yml", group, &defaults).unwrap());
-        ruler.apply(&self.tenant, groups.collect(), Context::default(), &[]);
+        let groups = parse(&RULES.replace("NAME", &format!("r{}", self.renames)));
+        ruler.apply(&self.tenant, groups, Context::default(), &[]);
     }
 
     async fn note_saved(&mut self) {
@@ -169,7 +110,7 @@ impl Rulers {
             }
             shared.clock.sleep(Duration::from_secs(1)).await;
         }
-        let mut alerts = std::mem::take(&mut *self.alertmanager.0.lock());
+        let mut alerts: Vec<Value> = self.alertmanager.take().into_iter().map(|(_, alert)| alert).collect();
         alerts.retain(|alert| ALERTS.iter().any(|name| alert["labels"]["alertname"] == *name));
         // A firing alert ends four resend delays ahead, which is on another day.
         let day = |time: &Value| time.as_str().map(|time| time[..10].to_owned());
@@ -209,40 +150,4 @@ impl Rulers {
         }
         Ok(())
     }
-}
-
-fn config(number: u64, tenant: &TenantId) -> ruler::Config {
-    let hour = Duration::from_secs(3600);
-    ruler::Config {
-        name: format!("ruler-{number}"),
-        incarnation: number + 1,
-        address: String::new(),
-        tenant: tenant.clone(),
-        max_concurrency: 4,
-        max_total_concurrency: 4,
-        has_other_tenants: false,
-        max_results: 0,
-        max_catch_up: hour,
-        resend_delay: 6 * hour,
-        outage_tolerance: hour,
-        grace_period: Duration::ZERO,
-        optional_metrics: None,
-        optional_metrics_in: None,
-        site_label: "cluster".to_owned(),
-        late_site_limit: hour,
-    }
-}
-
-fn add_alertmanager(notifier: &Notifier) {
-    let set = notifier::AlertmanagerSet {
-        name: "simulated".to_owned(),
-        client: HttpClientConfig::default(),
-        timeout: INTERVAL,
-        scheme: "http".to_owned(),
-        path_prefix: "/".to_owned(),
-        relabel: Vec::new(),
-        alert_relabel: Vec::new(),
-    };
-    notifier.apply(notifier::Settings::default(), vec![set]).unwrap();
-    notifier.set_targets("simulated", vec![Labels::from_pairs([("__address__", "alertmanager:9093")])]);
 }

@@ -8,6 +8,7 @@ mod meta;
 mod pushing;
 mod scraping;
 mod seeds;
+mod site_rules;
 mod slots;
 mod tenant_limits;
 mod uplinks;
