@@ -1,6 +1,7 @@
 //! The work of meta's leader: it decides whether its state owns the cluster's data, and keeps copies of that state outdated.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bucket::{Bucket, BucketError, ErrorKind};
@@ -61,6 +62,8 @@ pub struct Keeper {
     pub(crate) bucket: Bucket,
     pub(crate) clock: Clock,
     directory: watch::Sender<Directory>,
+    /// Whether only the silence of other owners speaks for this directory. That proves nothing while the store takes no heartbeats.
+    is_unproven: AtomicBool,
     rng: Rng,
     ownership: watch::Sender<Ownership>,
     listings: Contact,
@@ -106,6 +109,7 @@ impl Keeper {
             meta,
             bucket,
             clock,
+            is_unproven: AtomicBool::new(false),
             directory,
             rng,
             ownership: watch::Sender::default(),
@@ -258,21 +262,40 @@ impl Keeper {
         }
         self.check_directory(state.cluster_id).await?;
         if self.needs_incarnation(term, &state).await {
-            if term.catalog.is_none() {
-                match SavedCatalog::check_current(&self.bucket, &state).await {
-                    Err(RunsError::Outdated { .. }) => return Err(NotOwner::Outdated.into()),
-                    checked => checked?,
-                };
-                // A copy of the state may have the same successor, so only the one after it tells them apart.
-                if claim.next.is_some() {
-                    self.advance(&records).await?;
-                }
+            let begun = self.begin_incarnation(term, &state, &claim, &records).await;
+            let is_full = matches!(&begun, Err(OwnershipError::Bucket(error)) if error.is_full());
+            // The owner has to delete before it can write again. It goes on with the newest incarnation, as one does that runs.
+            let is_newest = claim.current.is_some() && records.check(&claim).is_ok();
+            if is_full && is_newest && !self.is_unproven.load(Ordering::Relaxed) {
+                self.decide(Ownership::Owner);
             }
-            term.catalog = Some(self.advance(&records).await?);
+            begun?;
         }
         if self.has_passed(term.heartbeat, HEARTBEAT_INTERVAL) {
             self.beat(term, &state, &records).await;
         }
+        Ok(())
+    }
+
+    async fn begin_incarnation(
+        &self,
+        term: &mut Term,
+        state: &ClusterState,
+        claim: &Claim,
+        records: &Records,
+    ) -> Result<(), OwnershipError> {
+        if term.catalog.is_none() {
+            match SavedCatalog::check_current(&self.bucket, state).await {
+                Err(RunsError::Outdated { .. }) => return Err(NotOwner::Outdated.into()),
+                checked => checked?,
+            };
+            // A copy of the state may have the same successor, so only the one after it tells them apart.
+            if claim.next.is_some() {
+                self.advance(records).await?;
+            }
+        }
+        term.catalog = Some(self.advance(records).await?);
+        self.is_unproven.store(false, Ordering::Relaxed);
         Ok(())
     }
 
@@ -345,6 +368,7 @@ impl Keeper {
                 // The first change may be the last request of the former leader.
                 let is_copy = is_running().await? && is_running().await?;
                 self.meta.confirm().await?;
+                self.is_unproven.store(true, Ordering::Relaxed);
                 self.directory.send_replace(if is_copy { Directory::Copy } else { Directory::Original });
                 // The records are checked again.
                 Err(if is_copy { NotOwner::Copy.into() } else { OwnershipError::Undecided })

@@ -53,7 +53,9 @@ pub enum OwnershipError {
     #[error(transparent)]
     NotOwner(#[from] NotOwner),
     /// The leader of meta has not decided.
-    #[error("the leader of meta has not confirmed yet that the cluster owns its data: it may not reach the bucket")]
+    #[error(
+        "the leader of meta has not confirmed yet that the cluster owns its data: the bucket may be unreachable or full"
+    )]
     Undecided,
     /// A request to the bucket failed.
     #[error("check the owner of the data: {0}")]

@@ -52,7 +52,7 @@ impl Reports {
 pub(crate) fn other_bucket(report: &ReportRequest) -> Option<String> {
     let url = Some(&report.other_bucket_url).filter(|url| !url.is_empty())?;
     Some(format!(
-        "has another bucket than the leader of meta, {url}, so it writes nothing there and can't read the history: all processes \
+        "has another bucket ({url}) than the leader of meta, so it writes nothing there and can't read the history: all processes \
          need the same --bucket.url"
     ))
 }

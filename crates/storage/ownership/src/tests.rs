@@ -158,6 +158,31 @@ async fn a_process_that_is_killed_at_any_step_is_the_owner_again() {
     assert_eq!(Records::read(&bucket, 1).await.unwrap().incarnations.len(), 1);
 }
 
+/// Takes no object, not even an empty one.
+struct Full;
+
+impl Faults for Full {
+    fn next(&self, operation: Operation, _: &str) -> Fault {
+        if matches!(operation, Operation::Create | Operation::Upload) { Fault::Full } else { Fault::None }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_newest_state_in_its_original_directory_owns_a_full_store_after_a_start() {
+    let bucket = bucket();
+    let stored = stopped_cluster(1, &bucket).await;
+    let older = stored.copy();
+    assert_eq!(Process::start(&stored, &bucket, Directory::Original, 2).settled().await, Ownership::Owner);
+    let full = bucket.with_faults(Arc::new(Full));
+    for (state, directory, expected) in [
+        (older, Directory::Original, Ownership::ReadOnly(NotOwner::Outdated)),
+        (stored.copy(), Directory::Unknown, Ownership::Undecided),
+        (stored, Directory::Original, Ownership::Owner),
+    ] {
+        assert_eq!(Process::start(&state, &full, directory, 3).settled().await, expected, "{directory:?}");
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn of_two_equal_states_that_start_at_once_one_becomes_the_owner() {
     for seed in 0..30 {
