@@ -1,13 +1,15 @@
-//! Two real Prometheus servers that scrape the same target and write to Ringwood, one with each version of the protocol.
+//! HA pairs that write to Ringwood, such as two real Prometheus servers, one with each version of the protocol.
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 use processes::free_ports;
 use serde_json::json;
 
 use crate::cluster::{TIMEOUT, wait_until};
 use crate::http::{get, get_json};
+use crate::remote_write::write;
 use crate::running::Running;
 
 /// Starts a replica that scrapes the receiver. It renames one metric, which shows when it is elected.
@@ -75,4 +77,24 @@ fn one_replica_is_stored_with_its_metadata_and_the_other_one_takes_over() {
     assert!(is_apart, "an interval has samples of both: {of_first:?} and {of_second:?}");
     let up = json!([{"__name__": "up", "cluster": "east", "instance": format!("127.0.0.1:{port}"), "job": "pair"}]);
     assert_eq!(get_json(port, "/api/v1/series?match%5B%5D=up").unwrap()["data"], up);
+}
+
+#[test]
+fn the_last_failed_scrape_of_a_pair_is_stored_when_its_receiver_stops() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("empty.yml"), "scrape_configs: []\n").unwrap();
+    let flags = ["--config.file=empty.yml", "--storage.path=data", "--web.enable-remote-write-receiver"];
+    let (receiver, port) = Running::single(folder.path(), &flags);
+    let start_ms = stdx::Clock::system().wall_ms() - 200_000;
+    // Replica b stops, and the next scrape of a fails before that is known.
+    for (replica, second, up) in [("b", 0, 1.0), ("a", 5, 1.0), ("b", 60, 1.0), ("a", 65, 1.0), ("a", 125, 0.0)] {
+        let labels =
+            [("__name__", "up"), ("__replica__", replica), ("cluster", "east"), ("instance", "a"), ("job", "pair")];
+        assert_eq!(write(port, &labels, &[(up, start_ms + second * 1000)], &[]).0, 204);
+    }
+    assert_eq!(times(port, "up"), [start_ms, start_ms + 60_000]);
+    assert!(Command::new("kill").arg(receiver.process.id().to_string()).status().unwrap().success());
+    assert!(receiver.process.wait_for_end("the receiver stops").success());
+    let (_receiver, port) = Running::single(folder.path(), &flags);
+    assert_eq!(times(port, "up"), [start_ms, start_ms + 60_000, start_ms + 125_000]);
 }

@@ -104,6 +104,7 @@ impl Roles {
             OptionFuture::from(self.ruler.as_ref().map(|role| role.ruler.drain(limit))),
             OptionFuture::from(self.receiver.as_ref().map(|role| role.drain(limit))),
             OptionFuture::from(self.querier.as_ref().map(|role| role.drain(limit))),
+            OptionFuture::from(self.services.writer.as_ref().map(|writer| writer.drain(limit))),
             OptionFuture::from(self.health.as_deref().map(Health::report_stop)),
         );
         if let Some(distributor) = &self.services.distributor {

@@ -90,10 +90,10 @@ impl<'a> Paired<'a> {
     }
 
     /// A claim for each target and replica.
-    pub(crate) fn claims(&self) -> Vec<Body> {
+    pub(crate) fn claims(&self, is_final: bool) -> Vec<Body> {
         let claims =
             self.paired.iter().map(|((target, replica), series)| claim(*target, *replica, series, self.feature_level));
-        claims.map(Body::Claim).collect()
+        claims.map(|claim| Body::Claim(Claim { is_final, ..claim })).collect()
     }
 
     /// The request without what replicas have sent while they were not elected, by the answers to the claims.
@@ -161,6 +161,7 @@ fn claim(target: u128, replica: u64, series: &[Member<'_>], feature_level: u32) 
         times_ms: times_of(Scrape::Succeeded),
         failed_times_ms: times_of(Scrape::Failed),
         unknown_times_ms: times_of(Scrape::Unknown),
+        is_final: false,
     }
 }
 

@@ -1,8 +1,7 @@
 //! Keeps the failed scrapes of an HA pair until it is known whether the other replica has stopped.
 //!
-//! Prometheus sends the staleness markers of a target only once. They are kept in memory, so a restart loses them.
+//! Prometheus sends the staleness markers of a target only once. They are kept in memory, so a crash loses them.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -11,6 +10,7 @@ use model::TenantId;
 use parking_lot::Mutex;
 use record::PushedBatch;
 use stdx::Clock;
+use tokio::sync::watch;
 
 use crate::pairs::PairLabels;
 
@@ -20,7 +20,8 @@ const MOST_SAMPLES: usize = 250_000;
 pub(crate) struct Undecided {
     sender: mpsc::UnboundedSender<Scrapes>,
     receiver: Mutex<Option<mpsc::UnboundedReceiver<Scrapes>>>,
-    sample_count: AtomicUsize,
+    sample_count: watch::Sender<usize>,
+    is_stopping: watch::Sender<bool>,
 }
 
 /// The undecided samples of one request.
@@ -41,13 +42,18 @@ impl Scrapes {
 impl Undecided {
     pub(crate) fn new() -> Self {
         let (sender, receiver) = mpsc::unbounded();
-        Self { sender, receiver: Mutex::new(Some(receiver)), sample_count: AtomicUsize::new(0) }
+        let receiver = Mutex::new(Some(receiver));
+        Self { sender, receiver, sample_count: watch::Sender::new(0), is_stopping: watch::Sender::new(false) }
     }
 
     pub(crate) fn add(&self, tenant: &TenantId, series: PushedBatch, pairs: PairLabels<'_>, wait: Duration) {
         let count = series.sample_count();
-        let with_these = |kept: usize| Some(kept + count).filter(|all| *all <= MOST_SAMPLES);
-        if count == 0 || self.sample_count.fetch_update(Ordering::Relaxed, Ordering::Relaxed, with_these).is_err() {
+        let add_if_room = |kept: &mut usize| {
+            let has_room = *kept + count <= MOST_SAMPLES;
+            *kept += if has_room { count } else { 0 };
+            has_room
+        };
+        if count == 0 || !self.sample_count.send_if_modified(add_if_room) {
             return;
         }
         let (cluster_label, replica_label) = (pairs.cluster.to_owned(), pairs.replica.to_owned());
@@ -67,10 +73,21 @@ impl Undecided {
         let decide = &decide;
         let after_wait = |scrapes: Scrapes| async move {
             let count = scrapes.series.sample_count();
-            clock.sleep(scrapes.wait).await;
+            clock.timeout(scrapes.wait, self.stopping()).await;
             decide(scrapes).await;
-            self.sample_count.fetch_sub(count, Ordering::Relaxed);
+            self.sample_count.send_modify(|kept| *kept -= count);
         };
         receiver.for_each_concurrent(None, after_wait).await;
+    }
+
+    async fn stopping(&self) {
+        // The sender is in `self`.
+        drop(self.is_stopping.subscribe().wait_for(|is_stopping| *is_stopping).await);
+    }
+
+    /// Lets [`Self::run`] decide all requests at once, and waits for that.
+    pub(crate) async fn end_waits(&self) {
+        self.is_stopping.send_replace(true);
+        drop(self.sample_count.subscribe().wait_for(|kept| *kept == 0).await);
     }
 }

@@ -91,11 +91,18 @@ impl Writer {
         self.undecided.run(&self.clock, decide).await;
     }
 
+    /// Stores the failed scrapes of HA pairs without waiting for the other replica, because this process stops.
+    pub async fn drain(&self, limit: Duration) {
+        if self.clock.timeout(limit, self.undecided.end_waits()).await.is_none() {
+            tracing::warn!("timed out storing the failed scrapes of HA pairs");
+        }
+    }
+
     async fn store_undecided(&self, scrapes: &Scrapes) -> Result<(), WriteError> {
         let Some(paired) = Paired::find(&scrapes.series, scrapes.pairs(), self.client.state().feature_level) else {
             return Ok(());
         };
-        let answers = self.append(&scrapes.tenant, paired.claims()).await?;
+        let answers = self.append(&scrapes.tenant, paired.claims(true)).await?;
         let settings = PushSettings {
             out_of_order_window: Duration::from_millis(BACKLOG_MS.unsigned_abs()),
             postpones_new_series: false,
@@ -176,7 +183,7 @@ impl Writer {
         if let Some(paired) = Paired::find(&series, options.pairs, feature_level) {
             // A claim covers its times for the other replica, so the request must not be refused after it.
             self.check_rate(tenant, Counted::Refusable(0), options.rate).await?;
-            let answers = self.append(tenant, paired.claims()).await?;
+            let answers = self.append(tenant, paired.claims(false)).await?;
             let kept = paired.keep_elected(&answers);
             let count = kept.elected.sample_count() + kept.others.sample_count();
             self.check_rate(tenant, Counted::Admitted(count), options.rate).await?;

@@ -23,7 +23,7 @@ impl Election {
             claim.unknown_times_ms.iter().copied().partition(is_failing_at);
         let mut stored: Vec<i64> = others.into_iter().filter(|time_ms| !self.is_covered(replica, *time_ms)).collect();
         for time_ms in claim.failed_times_ms.iter().copied().chain(also_failed) {
-            if self.is_covered(replica, time_ms) || self.expects_success(replica, time_ms) {
+            if self.is_covered(replica, time_ms) || !claim.is_final && self.expects_success(replica, time_ms) {
                 continue;
             }
             add_time(&mut self.failures, replica, time_ms, self.interval_ms.unsigned_abs(), false);
