@@ -1,8 +1,9 @@
 //! What meta reports about the samples that have not arrived yet.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use proto::meta::{AllRingLabels, LateRing};
+use proto::meta::{AllRingLabels, LatePeriod, LateRing, LeaseReply};
 use tokio::sync::watch;
 
 /// What is known of the backlogs of all scrapers and receivers of the cluster.
@@ -28,6 +29,8 @@ pub struct Rings {
     pub labels: Arc<AllRingLabels>,
     /// Those whose samples are late.
     pub late: Vec<LateRing>,
+    /// When rings were late before the first report, by name.
+    pub late_before: Arc<BTreeMap<String, LatePeriod>>,
 }
 
 /// Where a worker publishes these reports. Clones share the receivers.
@@ -44,11 +47,14 @@ impl Deliveries {
         self.backlog.send_if_modified(|known| std::mem::replace(known, backlog) != backlog);
     }
 
-    /// `labels` are `None` if they have not changed.
-    pub(crate) fn publish_rings(&self, labels: Option<AllRingLabels>, late: Vec<LateRing>) {
+    pub(crate) fn publish_rings(&self, reply: LeaseReply) {
+        let LeaseReply { ring_labels, late_rings: late, late_periods, .. } = reply;
         self.rings.send_if_modified(|known| {
-            let labels = labels.map(Arc::new).or_else(|| Some(known.as_ref()?.labels.clone())).unwrap_or_default();
-            let rings = Some(Rings { labels, late });
+            // A reply has no labels if they have not changed.
+            let labels = ring_labels.map(Arc::new).or_else(|| Some(known.as_ref()?.labels.clone())).unwrap_or_default();
+            let of_reply = || Arc::new(late_periods.into_iter().collect());
+            let late_before = known.as_ref().map_or_else(of_reply, |known| known.late_before.clone());
+            let rings = Some(Rings { labels, late, late_before });
             std::mem::replace(known, rings) != *known
         });
     }

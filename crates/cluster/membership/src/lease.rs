@@ -250,13 +250,14 @@ impl LeaseKeeper {
         self.worker.observe(LeaseEvent::Renewed);
         self.take(&reply, renewal.sent_ms);
         if renewal.asks_for_backlog {
-            self.deliveries.publish_rings(reply.ring_labels, reply.late_rings);
-            self.deliveries.publish_backlog(match reply.backlog_is_pending {
+            let backlog = match reply.backlog_is_pending {
                 _ if self.is_returning(REPORT_DELAY) => Backlog::Returning,
                 true if reply.backlog_is_of_sites => Backlog::PendingAtSites,
                 true => Backlog::Pending,
                 false => Backlog::Delivered,
-            });
+            };
+            self.deliveries.publish_rings(reply);
+            self.deliveries.publish_backlog(backlog);
         }
     }
 

@@ -138,6 +138,7 @@ struct LeaderObservations {
     leases: BTreeMap<ScraperId, Lease>,
     rings: BTreeMap<RingName, scrapers::RingObservations>,
     ring_reports: ring_reports::Observed,
+    late_periods: deliveries::LatePeriods,
     /// Since when the number of series is steady, and that number then.
     steady: Option<(Instant, u64)>,
     sites: sites::Observed,

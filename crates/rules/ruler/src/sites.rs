@@ -15,12 +15,12 @@ use membership::Rings;
 use model::{Labels, LabelsBuilder, TenantId};
 use parking_lot::Mutex;
 use promql::ParseOptions;
-use proto::meta::AllRingLabels;
+use proto::meta::{AllRingLabels, LatePeriod};
 use rules::Group;
 use tokio::sync::{Notify, watch};
 
 use self::lateness::Tracker;
-pub(crate) use self::lateness::{LatePeriod, Lateness, Pace};
+pub(crate) use self::lateness::{Lateness, Pace};
 pub(crate) use self::other_senders::{OtherSenders, Senders};
 pub use self::ring_tenants::RingTenants;
 use crate::division::{Division, Part};
@@ -136,12 +136,13 @@ pub(crate) async fn follow(shared: Arc<Shared>, sources: Sources) {
 
 async fn combine(shared: &Shared, sources: Sources, mut pushed: watch::Receiver<Option<BTreeSet<Arc<str>>>>) {
     let Sources { mut rings, mut states, changed } = sources;
-    let mut tracker = Tracker::default();
+    let mut tracker: Option<Tracker> = None;
     let mut parsed = (Arc::<AllRingLabels>::default(), BTreeMap::new(), Arc::default(), Arc::default());
     loop {
         let can_divide = states.borrow_and_update().feature_level >= SITES;
         let known = rings.borrow_and_update().clone().zip(pushed.borrow_and_update().clone());
-        if let Some((Rings { labels, late }, pushed)) = known {
+        if let Some((Rings { labels, late, late_before }, pushed)) = known {
+            let tracker = tracker.get_or_insert_with(|| Tracker::new(BTreeMap::clone(&late_before)));
             if !Arc::ptr_eq(&parsed.0, &labels) {
                 let of_rings = labels_of_rings(&labels, &shared.tenant);
                 let of_sites = Arc::new(labels_of_sites(&of_rings, &shared.site_label));
@@ -177,7 +178,8 @@ async fn combine(shared: &Shared, sources: Sources, mut pushed: watch::Receiver<
                 changed.notify_one();
             }
         }
-        let pause_ms = tracker.next_change_ms().map(|time_ms| (time_ms - shared.clock.wall_ms()).max(1).unsigned_abs());
+        let next_change_ms = tracker.as_ref().and_then(Tracker::next_change_ms);
+        let pause_ms = next_change_ms.map(|time_ms| (time_ms - shared.clock.wall_ms()).max(1).unsigned_abs());
         tokio::select! {
             biased;
             Ok(()) = rings.changed() => {}

@@ -1,5 +1,5 @@
 //! Sites behind a gateway, with divided rule groups. The link of one is cut, that of another is slowed, a third sends duplicates, and
-//! rulers are killed. Afterwards the results of each site must be those of [the model](super::site_model).
+//! rulers are killed and added. Afterwards the results of each site must be those of [the model](super::site_model).
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ const SLOW: &str = "slow";
 const TWICE: &str = "twice";
 const HEALTHY: &str = "healthy";
 const SITES: [&str; 4] = [CUT, SLOW, TWICE, HEALTHY];
-const RULERS: u64 = 4;
+const RULERS: u64 = 3;
 
 /// The times before the faults, with them, and after them.
 const START_UP: Duration = Duration::from_secs(45);
@@ -96,7 +96,7 @@ async fn run(seed: u64) -> Result<()> {
         fleet.watch_healthy_links(until),
         fleet.cut_link(until),
         fleet.slow_link(until),
-        fleet.kill_rulers(&mut rulers, until)
+        fleet.replace_rulers(&mut rulers, until)
     );
     let range = since_ms..clock.wall_ms() + 2 * INTERVAL.as_millis() as i64;
     clock.sleep(CATCH_UP).await;
@@ -170,10 +170,14 @@ impl Fleet {
         }
     }
 
-    /// No ruler is added: one that starts after the return of a site does not know of its outage.
-    async fn kill_rulers(&self, rulers: &mut Vec<(Outsider, Ruler)>, until: Instant) {
-        while rulers.len() > 1 && self.pause(10, 50, until).await {
+    async fn replace_rulers(&self, rulers: &mut Vec<(Outsider, Ruler)>, until: Instant) {
+        for number in RULERS.. {
+            if !self.pause(10, 50, until).await {
+                return;
+            }
             rulers.remove(0).0.stop().await;
+            self.pause(1, 10, until).await;
+            rulers.push(self.start_ruler(number));
         }
     }
 

@@ -1,4 +1,4 @@
-//! The rules of sites whose links are cut and slowed, while rulers are killed.
+//! The rules of sites whose links are cut and slowed, while rulers are killed and added.
 
 /// `SITE_SEEDS=100` tries more.
 #[test]

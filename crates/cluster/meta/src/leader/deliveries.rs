@@ -1,10 +1,11 @@
 //! Tells rulers which samples have not arrived yet.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cluster_state::ScraperId;
 use prost::Message;
-use proto::meta::{AllRingLabels, LateRing, LeaseReply, RingLabels, RingReport};
+use proto::meta::{AllRingLabels, LatePeriod, LateRing, LeaseReply, RingLabels, RingReport};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::ring_reports::is_named;
@@ -15,6 +16,23 @@ use crate::machine::MetaView;
 const LATE_AFTER_MS: i64 = 5_000;
 /// For so long after an election, a backlog from before it may follow from an outage of the cluster.
 const AFTERMATH: Duration = Duration::from_secs(60);
+/// How long the end of a late period is remembered, in ms: as long as rulers wait for its gap.
+const REMEMBERED_MS: i64 = 600_000;
+
+/// The last late period of each ring, for rulers that have not seen it.
+#[derive(Default)]
+pub(super) struct LatePeriods(BTreeMap<String, LatePeriod>);
+
+impl LatePeriods {
+    fn note(&mut self, late: &[LateRing], now_ms: i64) {
+        self.0.retain(|_, period| now_ms - period.until_ms < REMEMBERED_MS);
+        for LateRing { ring, delivered_ms, .. } in late {
+            let lasting = self.0.get(ring).filter(|period| now_ms - period.until_ms <= LATE_AFTER_MS);
+            let since_ms = lasting.map_or(*delivered_ms, |period| period.since_ms.min(*delivered_ms));
+            self.0.insert(ring.clone(), LatePeriod { since_ms, until_ms: now_ms });
+        }
+    }
+}
 
 impl Leader {
     /// The fields of the reply to a worker that asks for backlogs, and knows the labels of rings with this digest.
@@ -23,7 +41,7 @@ impl Leader {
         let mut reports = self.ring_reports(view).rings;
         reports.retain(|name, report| is_named(name) && report.contact_ms.is_some());
         let now = self.clock.now();
-        let observed = self.observed.lock();
+        let mut observed = self.observed.lock();
         let led_for = observed.led_since.map_or(Duration::ZERO, |since| now.duration_since(since));
         let elected_ms = now_ms - led_for.as_millis() as i64;
         let scrapers = &view.state().scrapers;
@@ -43,12 +61,17 @@ impl Leader {
                 late_rings.push(LateRing { ring: name.as_str().to_owned(), delivered_ms, is_silent });
             }
         }
-        let labels = ring_labels(reports.iter());
+        let backlog_is_pending = pending().next().is_some();
+        let backlog_is_of_sites = pending().all(is_of_site);
+        observed.late_periods.note(&late_rings, now_ms);
+        let ring_labels = Some(ring_labels(reports.iter())).filter(|labels| labels.digest != known_digest);
+        let late_periods = ring_labels.iter().flat_map(|_| observed.late_periods.0.clone()).collect();
         LeaseReply {
-            backlog_is_pending: pending().next().is_some(),
-            backlog_is_of_sites: pending().all(is_of_site),
+            backlog_is_pending,
+            backlog_is_of_sites,
             late_rings,
-            ring_labels: Some(labels).filter(|labels| labels.digest != known_digest),
+            ring_labels,
+            late_periods,
             ..LeaseReply::default()
         }
     }

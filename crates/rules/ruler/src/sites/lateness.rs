@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use proto::meta::LateRing;
+use proto::meta::{LatePeriod, LateRing};
 
 use crate::timing::LONGEST_WAIT;
 
@@ -36,22 +36,14 @@ pub(crate) enum Pace {
     CatchingUp,
 }
 
-/// A time in which the samples of a ring were late.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct LatePeriod {
-    /// The earliest time up to which it had delivered.
-    pub(crate) since_ms: i64,
-    /// When it was last known to be late.
-    pub(crate) until_ms: i64,
-}
-
-#[derive(Default)]
 pub(super) struct Tracker {
     late: BTreeMap<String, Tracked>,
     /// Until when each ring stays late that was silent, and is not reported as late any more.
     returning: BTreeMap<String, i64>,
     /// The last period of each ring, for as long as rules may wait for its gap.
     periods: BTreeMap<String, LatePeriod>,
+    /// Whether it has seen no report.
+    is_new: bool,
 }
 
 struct Tracked {
@@ -61,14 +53,20 @@ struct Tracked {
 }
 
 impl Tracker {
+    /// Continues the periods from before the start of this process.
+    pub(super) fn new(periods: BTreeMap<String, LatePeriod>) -> Self {
+        Self { late: BTreeMap::new(), returning: BTreeMap::new(), periods, is_new: true }
+    }
+
     /// The state of each ring of a report, by name.
     pub(super) fn update(&mut self, late: &[LateRing], now_ms: i64) -> impl Iterator<Item = (&str, Lateness)> {
         let mut before = std::mem::take(&mut self.late);
         self.periods.retain(|ring, period| {
             before.contains_key(ring) || now_ms - period.until_ms < LONGEST_WAIT.as_millis() as i64
         });
+        let is_first = std::mem::take(&mut self.is_new);
         for LateRing { ring, delivered_ms, .. } in late {
-            let lasting = self.periods.get(ring).filter(|_| before.contains_key(ring));
+            let lasting = self.periods.get(ring).filter(|_| is_first || before.contains_key(ring));
             let since_ms = lasting.map_or(*delivered_ms, |period| period.since_ms.min(*delivered_ms));
             self.periods.insert(ring.clone(), LatePeriod { since_ms, until_ms: now_ms });
         }
