@@ -124,8 +124,14 @@ fn every_alert_has_a_runbook_and_every_runbook_an_alert() {
     let pages = fs::read_dir(testkit::workspace_root().join("docs/runbooks")).unwrap();
     let pages: BTreeSet<String> = pages.map(|page| page.unwrap().file_name().into_string().unwrap()).collect();
     // Rulers send the first of these by themselves, and `ctl doctor` names the others.
-    let with_pages =
-        alerts.iter().copied().chain(["RingwoodRulesNotEvaluated", "RingwoodBackupFailing", "RingwoodVersionsDiffer"]);
+    let others = [
+        "RingwoodRulesNotEvaluated",
+        "RingwoodBackupFailing",
+        "RingwoodVersionsDiffer",
+        "RingwoodDiscoveryFailing",
+        "RingwoodScrapeLimitHit",
+    ];
+    let with_pages = alerts.iter().copied().chain(others);
     assert_eq!(pages, with_pages.map(|alert| format!("{alert}.md")).collect());
     for runbook in values(&text, "runbook:") {
         let page = fs::read_to_string(testkit::workspace_root().join(runbook)).unwrap();

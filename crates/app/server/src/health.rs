@@ -1,6 +1,7 @@
 //! Reports the health and the events of this process to the leader of meta.
 
 mod checks;
+mod edge;
 mod failed_start;
 mod failing_jobs;
 mod found;
@@ -22,6 +23,7 @@ use proto::health::{self as wire, Event};
 use transport::ErrorKind;
 
 use self::checks::Examiner;
+pub(crate) use self::edge::EdgeProblems;
 pub(crate) use self::failed_start::report_failed_start;
 use self::identity::{identity, shown_error};
 pub(crate) use self::panics::record_panics;
@@ -58,6 +60,7 @@ impl Health {
     ) -> Option<Arc<Self>> {
         let flags = &process.flags;
         if flags.cluster.gateway.is_some() {
+            services.edge_problems.follow(process, &settings);
             return None;
         }
         let identity = identity(process, node);

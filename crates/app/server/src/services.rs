@@ -18,6 +18,7 @@ use stdx::CpuPool;
 use tenant_settings::Tenants;
 use transport::Role;
 
+use crate::health::EdgeProblems;
 use crate::process::Process;
 use crate::settings;
 
@@ -49,6 +50,7 @@ pub(crate) struct Services {
     pub(crate) engine: Engine,
     /// The settings of tenants. Only processes with a role that applies them follow them.
     pub(crate) tenants: Tenants,
+    pub(crate) edge_problems: EdgeProblems,
 }
 
 impl Services {
@@ -88,7 +90,16 @@ impl Services {
         process.tasks.spawn_until_stopped("tenant-accounts", tenants.clone().expire_accounts(process.clock.clone()));
         let discovery = discovery(process);
         let engine = engine(process)?;
-        Ok(Self { client, querier, distributor, writer, discovery, engine, tenants })
+        Ok(Self {
+            client,
+            querier,
+            distributor,
+            writer,
+            discovery,
+            engine,
+            tenants,
+            edge_problems: EdgeProblems::default(),
+        })
     }
 
     /// The querier, for a role that needs [`Service::Querier`].

@@ -46,10 +46,12 @@ pub(crate) const CHECKS: &[Advice] = &[
     advice(Check::ConfigReloadFailed, "RingwoodConfigReloadFailed", "ringwood ctl events --kind=reload"),
     advice(Check::TenantsFileInvalid, "RingwoodTenantsFileInvalid", "ringwood ctl events --kind=reload"),
     advice(Check::TlsFilesInvalid, "RingwoodTlsFilesInvalid", "journalctl --unit=ringwood, or kubectl logs POD"),
+    advice(Check::DiscoveryFailing, "RingwoodDiscoveryFailing", "journalctl --unit=ringwood, or kubectl logs POD"),
     advice(Check::RingSilent, "RingwoodRingSilent", "ringwood ctl clusters list"),
     advice(Check::RingFallsBehind, "RingwoodRingFallsBehind", "ringwood ctl clusters list"),
     advice(Check::TenantLimitReached, "RingwoodTenantLimitReached", "ringwood ctl tenant show"),
     advice(Check::SeriesRefused, "RingwoodSeriesRefused", "ringwood ctl events --kind=limit"),
+    advice(Check::ScrapeLimitHit, "RingwoodScrapeLimitHit", "ringwood tool query 'up == 0'"),
     advice(Check::ScrapeBufferFilling, "RingwoodScrapeBufferFilling", "ringwood ctl clusters list"),
     advice(Check::ScrapesMissed, "RingwoodScrapesMissed", "ringwood tool query 'topk(5, scrape_duration_seconds)'"),
     advice(Check::CompactionInputDamaged, "RingwoodCompactionInputDamaged", "ringwood ctl status"),
@@ -97,6 +99,23 @@ pub(crate) const CHECKS: &[Advice] = &[
     advice(Check::Unknown, "RingwoodVersionsDiffer", "ringwood --version"),
 ];
 
+/// What a scraper behind a gateway may report about itself. The cluster checks its certificate.
+pub const CHECKS_OF_EDGES: [Check; 13] = [
+    Check::Panicked,
+    Check::ClockSkew,
+    Check::MemoryShort,
+    Check::ConfigReloadFailed,
+    Check::TlsFilesInvalid,
+    Check::DiscoveryFailing,
+    Check::RingSilent,
+    Check::TenantLimitReached,
+    Check::SeriesRefused,
+    Check::ScrapeLimitHit,
+    Check::ScrapeBufferFilling,
+    Check::ScrapesMissed,
+    Check::TargetsDiffer,
+];
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
@@ -113,12 +132,17 @@ mod tests {
     ];
     /// No metric has the outcome of `ctl backup`, and versions differ during each upgrade.
     const WITHOUT_ALERT: [&str; 2] = ["RingwoodBackupFailing", "RingwoodVersionsDiffer"];
+    /// These are among the default rules for Kubernetes.
+    const DEFAULT_ALERTS: [&str; 2] = ["RingwoodDiscoveryFailing", "RingwoodScrapeLimitHit"];
 
     #[test]
     fn alerts_and_checks_are_one_list() {
+        let defaults = "../../../deploy/helm/ringwood/rules/kubernetes/alert-monitoring.yml";
+        let defaults = std::fs::read_to_string(defaults).unwrap();
+        assert!(DEFAULT_ALERTS.iter().all(|alert| defaults.contains(&format!("- alert: {alert}\n"))));
         let rules = std::fs::read_to_string("../../../deploy/helm/ringwood/rules/ringwood.yml").unwrap();
         let alerts = rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: "));
-        let alerts: BTreeSet<&str> = alerts.chain(WITHOUT_ALERT).collect();
+        let alerts: BTreeSet<&str> = alerts.chain(WITHOUT_ALERT).chain(DEFAULT_ALERTS).collect();
         let checks: BTreeSet<&str> = CHECKS.iter().map(|it| it.id).chain(FOUND_BY.map(|(alert, _)| alert)).collect();
         assert_eq!(alerts, checks);
     }

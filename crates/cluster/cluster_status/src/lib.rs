@@ -11,6 +11,7 @@ mod states;
 mod status;
 mod tenants;
 
+pub use checks::CHECKS_OF_EDGES;
 pub use compaction::{CompactionStatus, CompactionWorker};
 pub use events::{Event, add_events};
 pub use problems::{Problem, ProcessStatus};

@@ -6,7 +6,7 @@ use proto::health::{self as wire, Check};
 use proto::ownership::Findings;
 use serde::{Deserialize, Serialize};
 
-use crate::checks::CHECKS;
+use crate::checks::{CHECKS, CHECKS_OF_EDGES};
 use crate::seen::seen;
 use crate::{ClusterStatus, NodeState, NodeStatus, ShardStage};
 
@@ -181,6 +181,9 @@ impl Problems {
                     Check::RenewalOverdue,
                     format!("Ring {name} does not renew its certificate, which ends in {rest}."),
                 );
+            }
+            for problem in report.problems.iter().filter(|it| CHECKS_OF_EDGES.contains(&it.check())) {
+                self.add(problem.check(), format!("A scraper of ring {name} {}.", problem.text));
             }
             if ring.scrapers == 0 {
                 self.add(Check::RingSilent, format!("Ring {name} has no scraper, so none of its samples arrive."));

@@ -51,6 +51,9 @@ pub struct RingReport {
     pub delivered_ms: Option<i64>,
     /// Set while they deliver more slowly than they scrape.
     pub shortfall: Option<Shortfall>,
+    /// What they have found in their own processes. The JSON has it among the problems of the cluster.
+    #[serde(skip)]
+    pub problems: Vec<proto::health::Problem>,
 }
 
 /// The rates on the link of scrapers that fall behind.
@@ -87,6 +90,7 @@ impl RingReport {
                 delivered_bytes_per_second: rates.delivered,
                 needed_bytes_per_second: rates.needed,
             }),
+            problems: report.problems.clone(),
         })
     }
 }

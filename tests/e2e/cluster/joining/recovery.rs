@@ -152,3 +152,18 @@ fn a_certificate_that_is_not_renewed_is_reported_before_it_ends() {
     assert!(doctor.contains("Ring shop does not renew its certificate"), "{doctor}");
     monitor.wait_for_alerts(&["RingwoodRenewalOverdue"]);
 }
+
+#[test]
+fn the_doctor_at_the_centre_names_the_problems_of_an_edge() {
+    let centre = Centre::start(HOUR_S);
+    let pages = Pages::start(1, 3);
+    let target = json!({"targets": [format!("127.0.0.1:{}", pages.port)], "labels": {"__metrics_path__": "/0"}});
+    let job = json!({"job_name": "app", "scrape_interval": "1s", "sample_limit": 1, "static_configs": [target]});
+    centre.write("scrape.yml", &json!({"scrape_configs": [job]}).to_string());
+    succeeded(centre.join("shop", &centre.invite("shop"), "--ring=shop"));
+    let _scraper = centre.scraper("shop", "a", "");
+    let text = "A scraper of ring shop has lately dropped whole scrapes at a job's sample_limit.";
+    wait_for_text(centre.web, "/api/v1/status/cluster", text);
+    let doctor = String::from_utf8(centre.ctl("doctor").stdout).unwrap();
+    assert!(doctor.contains(&format!("RingwoodScrapeLimitHit: {text}")), "{doctor}");
+}

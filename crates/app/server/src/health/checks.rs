@@ -23,7 +23,7 @@ use crate::process::Process;
 use crate::reload::Settings;
 
 /// The least time between two examinations, each of which encodes all metrics.
-const INTERVAL: Duration = Duration::from_secs(9);
+pub(super) const INTERVAL: Duration = Duration::from_secs(9);
 /// How long the discovery of Alertmanagers may take after a reload.
 const DISCOVERY_MS: i64 = 15_000;
 /// A certificate that ends within this time may end before the next report.
@@ -251,7 +251,11 @@ fn of_work(readings: &Readings, found: &mut Found) {
             "scrapes targets that their owners have not discovered",
         ),
         (Check::RingSilent, has_lost_targets, "has scraped before, and discovers no targets any more"),
-        (Check::RingSilent, value("sd_failed_configs") > 0.0, "can't start a service discovery: its log has the cause"),
+        (
+            Check::DiscoveryFailing,
+            value("sd_failed_configs") > 0.0,
+            "can't start a service discovery: its log has the cause",
+        ),
         (
             Check::TenantLimitReached,
             value("rule_groups_limited") > 0.0,

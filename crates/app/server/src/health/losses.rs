@@ -9,31 +9,31 @@ use super::readings::Readings;
 const COUNTERS: &[(Check, &str, u32, &str)] = &[
     (Check::SeriesRefused, "target_scrapes_refused_series_total", 1, "has lately had new series refused"),
     (
-        Check::SeriesRefused,
+        Check::ScrapeLimitHit,
         "target_scrapes_exceeded_sample_limit_total",
         1,
         "has lately dropped whole scrapes at a job's sample_limit",
     ),
     (
-        Check::SeriesRefused,
+        Check::ScrapeLimitHit,
         "target_scrapes_exceeded_body_size_limit_total",
         1,
         "has lately dropped whole scrapes at a job's body_size_limit",
     ),
     (
-        Check::SeriesRefused,
+        Check::ScrapeLimitHit,
         "target_scrapes_exceeded_native_histogram_bucket_limit_total",
         1,
         "has lately dropped whole scrapes at a job's native_histogram_bucket_limit",
     ),
     (
-        Check::SeriesRefused,
+        Check::ScrapeLimitHit,
         "target_scrape_pool_exceeded_label_limits_total",
         1,
         "has lately dropped whole scrapes at a job's limits for labels",
     ),
     (
-        Check::SeriesRefused,
+        Check::ScrapeLimitHit,
         "target_scrape_pool_exceeded_target_limit_total",
         1,
         "has lately stopped scraping a job at its target_limit",
@@ -46,31 +46,31 @@ const COUNTERS: &[(Check, &str, u32, &str)] = &[
     ),
     // A restart of the API server ends all watches.
     (
-        Check::RingSilent,
+        Check::DiscoveryFailing,
         "sd_kubernetes_failures_total",
         3,
         "keeps failing to watch Kubernetes, so its service discovery misses new targets",
     ),
     (
-        Check::RingSilent,
+        Check::DiscoveryFailing,
         "sd_consul_rpc_failures_total",
         3,
         "keeps failing to ask Consul, so its service discovery misses new targets",
     ),
     (
-        Check::RingSilent,
+        Check::DiscoveryFailing,
         "sd_refresh_failures_total",
         2,
         "misses new targets, because it keeps failing to refresh the service discovery",
     ),
     (
-        Check::RingSilent,
+        Check::DiscoveryFailing,
         "sd_dns_lookup_failures_total",
         2,
         "keeps failing to look up names, so its service discovery misses new targets",
     ),
     (
-        Check::RingSilent,
+        Check::DiscoveryFailing,
         "target_sync_failed_total",
         1,
         "has lately left out discovered targets that are invalid after relabeling",

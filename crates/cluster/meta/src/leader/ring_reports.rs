@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cluster_state::{JOIN_TOKENS, SITES};
+use proto::health::Problem;
 use proto::meta::command::Command;
 use proto::meta::{LeaseRequest, RingReport, RingReports};
 use tokio::time::Instant;
@@ -15,6 +16,9 @@ use crate::machine::MetaView;
 const SAVE_INTERVAL: Duration = Duration::from_secs(30);
 /// How many characters of a scraper's version are kept. The text comes from other networks, and reaches terminals.
 const VERSION_LENGTH: usize = 64;
+/// The same for the problems of a ring, and for the characters of each.
+const PROBLEMS: usize = 4;
+const PROBLEM_LENGTH: usize = 300;
 /// Longer external labels are not kept, so that one ring can't fill the log of meta.
 const LABELS_BYTES: usize = 4 << 10;
 /// A ring that has joined renews its certificate each hour. One of this age, or of half its lifetime, is overdue.
@@ -60,6 +64,7 @@ impl Leader {
             };
             if ring.members.is_empty() {
                 report.shortfall = None;
+                report.problems.clear();
             } else if is_named(name) && seen.is_some() {
                 report.is_renewal_overdue = self.is_overdue(&report, edges.joined.contains_key(name), now_ms);
             }
@@ -156,7 +161,7 @@ pub(super) fn is_named(ring: &str) -> bool {
 
 /// The fields that are saved at a feature level. Replicas of an earlier release would drop the others.
 fn to_save(report: RingReport, level: u32) -> RingReport {
-    let report = RingReport { is_renewal_overdue: false, is_awaited: false, ..report };
+    let report = RingReport { is_renewal_overdue: false, is_awaited: false, problems: Vec::new(), ..report };
     if level >= SITES {
         return report;
     }
@@ -186,6 +191,12 @@ fn add(sum: &mut RingReport, lease: &LeaseRequest) {
         let sum = sum.shortfall.get_or_insert_default();
         sum.delivered = sum.delivered.saturating_add(own.delivered);
         sum.needed = sum.needed.saturating_add(own.needed);
+    }
+    for Problem { check, text } in &lease.problems {
+        if sum.problems.len() < PROBLEMS && sum.problems.iter().all(|known| known.check != *check) {
+            let text = text.chars().take(PROBLEM_LENGTH).filter(|it| !it.is_control()).collect();
+            sum.problems.push(Problem { check: *check, text });
+        }
     }
     let version: String = lease.version.chars().take(VERSION_LENGTH).filter(char::is_ascii_graphic).collect();
     if !version.is_empty() && !sum.versions.contains(&version) {

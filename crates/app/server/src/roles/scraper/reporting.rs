@@ -1,4 +1,4 @@
-//! Adds to the leases of a scraper what only its process knows, for the list of clusters.
+//! Adds to the leases of a scraper what only its process knows, for the list of clusters and the doctor.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,6 +13,7 @@ use tokio::sync::{Notify, watch};
 use transport::{ClusterTls, RpcError};
 
 use crate::file_size::bytes_at;
+use crate::health::EdgeProblems;
 use crate::process::Process;
 use crate::services::Services;
 
@@ -26,6 +27,7 @@ pub(super) struct ReportingCluster {
     memory_limit_bytes: u64,
     disk_bytes: AtomicU64,
     has_backlog: Notify,
+    problems: EdgeProblems,
 }
 
 impl ReportingCluster {
@@ -37,6 +39,7 @@ impl ReportingCluster {
             memory_limit_bytes: process.sizes.scrape_buffer.bytes(),
             disk_bytes: AtomicU64::new(0),
             has_backlog: Notify::new(),
+            problems: services.edge_problems.clone(),
         });
         let Some(folder) = process.flags.scrape.buffer_path.clone() else { return cluster };
         let measured = cluster.clone();
@@ -61,6 +64,7 @@ impl Cluster for ReportingCluster {
     fn lease(&self, mut request: LeaseRequest, limit: Duration) -> BoxFuture<'_, Result<LeaseReply, RpcError>> {
         request.version = env!("CARGO_PKG_VERSION").to_owned();
         request.certificate_expires_ms = self.tls.as_ref().map(|tls| tls.expiry().certificate_s.saturating_mul(1000));
+        request.problems = self.problems.get();
         if request.has_backlog {
             self.has_backlog.notify_one();
             let in_memory = self.distributor.fill_ratio() * self.memory_limit_bytes as f64;
