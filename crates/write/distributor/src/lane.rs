@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use model::{ShardId, Slot};
+use model::ShardId;
 
-/// Over an uplink, at least about this many batches are under way. With fewer, a long link would be idle most of the time.
-const LEAST_BATCHES: usize = 8;
+/// Over an uplink, there are at least this many lanes. One carries at most a quarter of a long link, so none may have more of a backlog.
+const LEAST_LANES: usize = 32;
 
 /// Records of one shard that are sent in order, one batch at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,24 +28,24 @@ pub(crate) enum Lanes {
         /// The shards that have got records by this version of the shard map.
         used: BTreeSet<ShardId>,
         map_epoch: u64,
+        /// How many lanes were chosen. They take turns, which is more even than a hash for the few targets of a small site.
+        count: usize,
     },
 }
 
 impl Lanes {
     pub(crate) fn new(is_over_uplink: bool) -> Self {
-        if is_over_uplink { Self::OverUplink { used: BTreeSet::new(), map_epoch: 0 } } else { Self::One }
+        if is_over_uplink { Self::OverUplink { used: BTreeSet::new(), map_epoch: 0, count: 0 } } else { Self::One }
     }
 
-    /// The lane for a key slot of which no record waits. Its records must keep that lane while any of them does.
-    pub(crate) fn choose(&mut self, slot: Slot, shard: ShardId, epoch: u64) -> LaneNumber {
-        let Self::OverUplink { used, map_epoch } = self else { return LaneNumber::default() };
+    /// The lane for a key of which no record waits. Its records must keep that lane while any of them does.
+    pub(crate) fn choose(&mut self, shard: ShardId, epoch: u64) -> LaneNumber {
+        let Self::OverUplink { used, map_epoch, count } = self else { return LaneNumber::default() };
         if std::mem::replace(map_epoch, epoch) != epoch {
             used.clear();
         }
         used.insert(shard);
-        let lanes = LEAST_BATCHES.div_ceil(used.len()) as u32;
-        // The slots of a shard are a run, or have the same remainder.
-        let mixed = u32::from(slot.0).wrapping_mul(0x9e37_79b9) >> 16;
-        LaneNumber((mixed % lanes) as u16)
+        *count = count.wrapping_add(1);
+        LaneNumber((*count % LEAST_LANES.div_ceil(used.len())) as u16)
     }
 }

@@ -9,10 +9,10 @@ use crate::window::{Room, Window};
 
 /// The limit of a new stream: half a second at 256 kbit/s.
 const FIRST_BYTES: u64 = 16 << 10;
-/// The first round trip raises the limit to what the slowest supported link carries in that time. Growing to it would take 15 s on a
+/// The first usual round trip raises the limit to what the slowest supported link carries in that time. Growing to it would take 15 s on a
 /// long link.
 const SLOWEST_BYTES_PER_SECOND: f64 = 32_000.0;
-/// A longer first round trip shows a queue, so it does not raise the limit.
+/// A longer round trip includes a queue, or the handshakes of a new connection.
 const LONGEST_ROUND_TRIP: Duration = Duration::from_millis(2600);
 const LEAST_BYTES: u64 = 4 << 10;
 /// How many full batches fit into the limit. With fewer, the link would often wait for room for the next one.
@@ -36,6 +36,8 @@ struct Estimate {
     base: Duration,
     /// The bytes of all batches on the link.
     on_link: u64,
+    /// Whether there was a round trip of at most [`LONGEST_ROUND_TRIP`].
+    has_usual_round_trip: bool,
 }
 
 impl Estimate {
@@ -77,7 +79,8 @@ impl Pace {
     pub(crate) const FIRST_BATCH_BYTES: u64 = FIRST_BYTES / BATCHES;
 
     pub(crate) fn new(clock: Clock) -> Self {
-        let estimate = Mutex::new(Estimate { limit: FIRST_BYTES, base: Duration::MAX, on_link: 0 });
+        let estimate =
+            Mutex::new(Estimate { limit: FIRST_BYTES, base: Duration::MAX, on_link: 0, has_usual_round_trip: false });
         Self { turn: tokio::sync::Mutex::new(clock.now()), clock, window: Window::new(FIRST_BYTES), estimate }
     }
 
@@ -113,7 +116,7 @@ impl OnLink<'_> {
         let Self { pace, sent, bytes, ahead, .. } = self;
         let round_trip = (pace.clock.now() - sent).max(Duration::from_millis(1));
         let mut estimate = pace.estimate.lock();
-        if estimate.base == Duration::MAX && round_trip <= LONGEST_ROUND_TRIP {
+        if round_trip <= LONGEST_ROUND_TRIP && !std::mem::replace(&mut estimate.has_usual_round_trip, true) {
             estimate.limit = estimate.limit.max((SLOWEST_BYTES_PER_SECOND * round_trip.as_secs_f64()) as u64);
         }
         // If the round trip is long even now, the route has changed, or the queue is that of other traffic.
@@ -194,7 +197,12 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_long_link_is_full_within_its_first_minute() {
-        let (used, queue) = Link::new().minute(32e3, 2000).await;
+        let link = Link::new();
+        // The first batch waits for the handshakes.
+        let first = link.pace.enter(Pace::FIRST_BATCH_BYTES).await.unwrap();
+        link.pace.clock.sleep(Duration::from_secs(6)).await;
+        first.received();
+        let (used, queue) = link.minute(32e3, 2000).await;
         assert!(used > 0.92 && queue < Duration::from_millis(1500), "{used} {queue:?}");
     }
 

@@ -113,7 +113,7 @@ impl SlotOrder {
         let queue = queues.entry(key.clone()).or_insert_with(|| Queue {
             routes: BTreeMap::new(),
             last_since: now,
-            lane: lanes.choose(slot, current.to.shard, map.epoch),
+            lane: lanes.choose(current.to.shard, map.epoch),
         });
         let (last_number, last_route) = queue.routes.last_key_value().unzip();
         let number = last_number.map_or(0, |last| last + 1);
