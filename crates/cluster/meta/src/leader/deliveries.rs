@@ -32,9 +32,23 @@ impl LatePeriods {
             self.0.insert(ring.clone(), LatePeriod { since_ms, until_ms: now_ms });
         }
     }
+
+    /// The rings that are late, or have just been. The lease of one that returns is known before its backlog.
+    fn recent(&self, now_ms: i64) -> Vec<String> {
+        let recent = self.0.iter().filter(|(_, period)| now_ms - period.until_ms <= 2 * LATE_AFTER_MS);
+        recent.map(|(ring, _)| ring.clone()).collect()
+    }
 }
 
 impl Leader {
+    /// See [`LatePeriods::recent`].
+    pub(super) fn lately_late_rings(&self, view: &MetaView) -> Vec<String> {
+        // This brings the periods up to date.
+        self.deliveries(view, 0);
+        let now_ms = self.time_for_shared_state();
+        self.observed.lock().late_periods.recent(now_ms)
+    }
+
     /// The fields of the reply to a worker that asks for backlogs, and knows the labels of rings with this digest.
     pub(crate) fn deliveries(&self, view: &MetaView, known_digest: u64) -> LeaseReply {
         let now_ms = self.time_for_shared_state();

@@ -43,9 +43,9 @@ impl Leader {
         }
         let Some(mut fleet) = self.fleet(state, map) else { return };
         if !fleet.sites.is_empty() {
-            let late = self.deliveries(&self.group.view().await.1, 0).late_rings;
+            let late = self.lately_late_rings(&self.group.view().await.1);
             for (site, size) in &mut fleet.sites {
-                size.is_late = late.iter().any(|it| SiteId::of(size.tenant.as_str(), &it.ring) == Some(*site));
+                size.is_late = late.iter().any(|ring| SiteId::of(size.tenant.as_str(), ring) == Some(*site));
             }
         }
         let Some(sites) = self.due_change(&fleet) else { return };
