@@ -120,7 +120,7 @@ impl Backfill {
         let queries = RuleQueries::new(&storage, rule, &group.scope);
         let mut by_time: BTreeMap<i64, Vec<Sample>> = BTreeMap::new();
         for series in queries.range(first_ms, last_ms, schedule.interval_ms).await?.iter() {
-            let labels = queries.with_site_labels(series.labels);
+            let labels = queries.with_site_labels(series.labels, i64::MAX);
             let floats = series.floats.into_iter().map(|(time, value)| (time, Value::Float(value)));
             for (time, value) in
                 floats.chain(series.histograms.into_iter().map(|(time, it)| (time, Value::Histogram(it))))

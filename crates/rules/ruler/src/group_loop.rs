@@ -1,6 +1,6 @@
 //! The periodic evaluation of one rule group.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -282,7 +282,7 @@ impl GroupLoop {
     /// Finds out which of the parts that are on time again have a gap.
     async fn note_returns(&self, order: &Order, state: &mut State<'_>, chosen: &BTreeSet<Part>, tick: Tick) {
         let sites = self.shared.sites.get().unwrap_or_default();
-        let mut returned = BTreeSet::new();
+        let mut returned = BTreeMap::new();
         for (part, kept) in state.parts.states.iter_mut().filter(|(part, _)| chosen.contains(part)) {
             // The former owner of the part may not have filled the gap of its last outage.
             if !std::mem::replace(&mut kept.is_known, true)
@@ -293,7 +293,7 @@ impl GroupLoop {
                 (kept.outage, kept.late_since_ms) = (Some(PartOutage::Lasts), Some(period.since_ms));
             }
             if matches!(kept.outage, Some(PartOutage::Lasts)) && sites.lateness(&order.group, part).is_none() {
-                returned.insert(part.clone());
+                returned.insert(part.clone(), kept.late_since_ms.unwrap_or(tick.at.tick_ms));
             }
         }
         match state.progress.new_among(&order.group, returned, tick, &self.shared).await {

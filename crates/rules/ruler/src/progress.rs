@@ -104,17 +104,28 @@ impl Progress {
         Ok(parts.iter().filter(|part| had_gaps(part)).cloned().collect())
     }
 
-    /// Those of some parts for which the group has never been evaluated.
+    /// Those of some parts for which the group has never been evaluated. Each comes with the time since which it was late, in ms.
     pub(crate) async fn new_among(
         &mut self,
         group: &Group,
-        mut parts: BTreeSet<Part>,
+        late_since: BTreeMap<Part, i64>,
         tick: Tick,
         shared: &Shared,
     ) -> Result<BTreeSet<Part>, Failure> {
-        self.read_histories(group, &parts, tick, shared).await?;
-        parts.retain(|part| self.histories[part] == History::None);
-        Ok(parts)
+        self.read_histories(group, &late_since.keys().cloned().collect(), tick, shared).await?;
+        let mut new = BTreeSet::new();
+        for (part, since_ms) in late_since {
+            if self.histories[&part] != History::None {
+                continue;
+            }
+            // A site that has become a part during its outage, as at an upgrade, was evaluated with the rest before.
+            if part != Part::Rest && was_rest_evaluated(group, since_ms, shared).await? {
+                self.histories.insert(part, History::MayHaveGaps);
+            } else {
+                new.insert(part);
+            }
+        }
+        Ok(new)
     }
 
     async fn read_histories(
@@ -201,6 +212,13 @@ pub(crate) fn sample(group: &Group, part: &Part, complete: Duration) -> (Labels,
 
 fn part_of(labels: &Labels) -> Part {
     labels.get(SITE).map_or(Part::Rest, |site| Part::Site(site.into()))
+}
+
+/// Whether the rest of a group had an evaluation shortly before a time.
+async fn was_rest_evaluated(group: &Group, time_ms: i64, shared: &Shared) -> Result<bool, Failure> {
+    let selector = selector(&group.file, &group.name, &[Part::Rest]);
+    let query = format!("last_over_time({selector}[{}ms])", (8 * group.interval).as_millis());
+    Ok(!shared.storage.queries(Consistency::Strong).evaluate(&query, time_ms, None).await?.is_empty())
 }
 
 /// When a renamed group was last evaluated under its former name, if ticks were missed since.

@@ -226,14 +226,14 @@ impl<'a> RuleQueries<'a> {
         let request = QueryRequest { shared, ..QueryRequest::instant(expression, time_ms) };
         let found = queries.run(request, parsed).await.and_then(vector)?;
         queries.check_size(found.len())?;
-        let complete = |labels| if parsed.is_some() { self.with_site_labels(labels) } else { labels };
+        let complete = |labels| if parsed.is_some() { self.with_site_labels(labels, time_ms) } else { labels };
         let complete = |sample: Sample| Sample { labels: with_scope(complete(sample.labels), self.scope), ..sample };
         Ok(found.into_iter().map(complete).collect())
     }
 
-    /// Adds to a result of the rule's expression the labels that it gets from its site.
-    pub(crate) fn with_site_labels(&self, result: Labels) -> Labels {
-        self.queries.site_labels.complete(self.rule, result)
+    /// Adds to a result of the rule's expression the labels that it gets from its site at a time in ms.
+    pub(crate) fn with_site_labels(&self, result: Labels, time_ms: i64) -> Labels {
+        self.queries.site_labels.complete(self.rule, result, time_ms)
     }
 
     fn storage_for(&self, expression: &str) -> Result<EngineQueries, Failure> {

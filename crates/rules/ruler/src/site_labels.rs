@@ -24,11 +24,12 @@ pub(crate) struct SiteLabels {
 }
 
 impl SiteLabels {
-    /// Adds to a result of a rule the labels that it gets.
-    pub(crate) fn complete(&self, rule: &Rule, result: Labels) -> Labels {
-        // Sites are parts only from the feature level on at which all rulers hide these labels.
+    /// Adds to a result of a rule the labels that it gets at a time in ms.
+    pub(crate) fn complete(&self, rule: &Rule, result: Labels, time_ms: i64) -> Labels {
         let part = if rule.gets_site_labels { self.sites.division.part_of(&result) } else { Part::Rest };
-        let Some(external) = part.site().and_then(|site| self.sites.labels_of(site)) else { return result };
+        let Some(external) = part.site().and_then(|site| self.sites.recorded_labels.at(site, time_ms)) else {
+            return result;
+        };
         let mut all = LabelsBuilder::from(&result);
         for (name, value) in external.iter() {
             if result.get(name).is_none() && self.labeled.gets(&rule.name, name) {

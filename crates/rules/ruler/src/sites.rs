@@ -1,5 +1,6 @@
 //! The sites of a tenant, and which of them are late: docs/adr/0023-rules-by-site.md.
 
+mod label_history;
 mod lateness;
 mod other_senders;
 mod pushed;
@@ -19,6 +20,7 @@ use proto::meta::{AllRingLabels, LatePeriod};
 use rules::Group;
 use tokio::sync::{Notify, watch};
 
+use self::label_history::LabelHistory;
 use self::lateness::Tracker;
 pub(crate) use self::lateness::{Lateness, Pace};
 pub(crate) use self::other_senders::{OtherSenders, Senders};
@@ -48,7 +50,9 @@ pub(crate) struct Sites {
     pub(crate) division: Arc<Division>,
     /// The external labels of each site that has a ring.
     labels: Arc<BTreeMap<String, Labels>>,
-    /// The names of all these, apart from the one that names the site.
+    /// Those that recorded series get, ...
+    pub(crate) recorded_labels: Arc<LabelHistory>,
+    /// ... and their names, apart from the one that names the site.
     pub(crate) label_names: Arc<BTreeSet<String>>,
     late: BTreeMap<Arc<str>, Lateness>,
     /// The late rings by their external labels, which are the scope of their own rules.
@@ -137,7 +141,7 @@ pub(crate) async fn follow(shared: Arc<Shared>, sources: Sources) {
 async fn combine(shared: &Shared, sources: Sources, mut pushed: watch::Receiver<Option<BTreeSet<Arc<str>>>>) {
     let Sources { mut rings, mut states, changed } = sources;
     let mut tracker: Option<Tracker> = None;
-    let mut parsed = (Arc::<AllRingLabels>::default(), BTreeMap::new(), Arc::default(), Arc::default());
+    let mut parsed = (Arc::<AllRingLabels>::default(), BTreeMap::new(), Arc::default());
     loop {
         let can_divide = states.borrow_and_update().feature_level >= SITES;
         let known = rings.borrow_and_update().clone().zip(pushed.borrow_and_update().clone());
@@ -146,11 +150,14 @@ async fn combine(shared: &Shared, sources: Sources, mut pushed: watch::Receiver<
             if !Arc::ptr_eq(&parsed.0, &labels) {
                 let of_rings = labels_of_rings(&labels, &shared.tenant);
                 let of_sites = Arc::new(labels_of_sites(&of_rings, &shared.site_label));
-                let names = of_sites.values().flat_map(|labels| labels.iter().map(|(name, _)| name));
-                let names = names.filter(|name| *name != shared.site_label).map(str::to_owned).collect();
-                parsed = (labels, of_rings, of_sites, Arc::new(names));
+                parsed = (labels, of_rings, of_sites);
             }
-            let (_, of_rings, of_sites, label_names) = &parsed;
+            let (_, of_rings, of_sites) = &parsed;
+            let recorded_labels = recorded_labels(shared, of_sites, can_divide);
+            // Rulers hide these labels before any ruler adds them.
+            let present_names = of_sites.values().flat_map(|labels| labels.iter().map(|(name, _)| name));
+            let label_names = present_names.chain(recorded_labels.names()).filter(|name| *name != shared.site_label);
+            let label_names = Arc::new(label_names.collect::<BTreeSet<_>>().into_iter().map(str::to_owned).collect());
             let names = of_sites.keys().map(|site| Arc::from(site.as_str())).chain(pushed).filter(|_| can_divide);
             let division = Arc::new(Division { label: shared.site_label.clone(), sites: names.collect() });
             let before = shared.sites.get().map(|sites| sites.division.clone()).filter(|before| *before == division);
@@ -158,7 +165,8 @@ async fn combine(shared: &Shared, sources: Sources, mut pushed: watch::Receiver<
             let mut sites = Sites {
                 division: before.unwrap_or(division),
                 labels: of_sites.clone(),
-                label_names: Arc::clone(label_names),
+                label_names,
+                recorded_labels: Arc::new(recorded_labels),
                 ..Sites::default()
             };
             for (ring, lateness) in tracker.update(&late, shared.clock.wall_ms()) {
@@ -188,6 +196,15 @@ async fn combine(shared: &Shared, sources: Sources, mut pushed: watch::Receiver<
             Some(()) = OptionFuture::from(pause_ms.map(|ms| shared.clock.sleep(Duration::from_millis(ms)))) => {}
             else => return std::future::pending().await,
         }
+    }
+}
+
+/// The history with the present labels of sites. None is added below the feature level at which all rulers hide them.
+fn recorded_labels(shared: &Shared, of_sites: &BTreeMap<String, Labels>, can_divide: bool) -> LabelHistory {
+    let present = if can_divide { of_sites } else { &BTreeMap::new() };
+    match shared.sites.get() {
+        Some(before) => before.recorded_labels.followed_by(present, shared.clock.wall_ms()),
+        None => LabelHistory::new(present),
     }
 }
 
