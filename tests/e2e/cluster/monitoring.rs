@@ -128,7 +128,9 @@ fn every_alert_has_a_runbook_and_every_runbook_an_alert() {
         "RingwoodRulesNotEvaluated",
         "RingwoodBackupFailing",
         "RingwoodVersionsDiffer",
+        "KubeClusterSilent",
         "RingwoodDiscoveryFailing",
+        "RingwoodSamplesRejected",
         "RingwoodScrapeLimitHit",
     ];
     let with_pages = alerts.iter().copied().chain(others);

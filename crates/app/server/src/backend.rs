@@ -45,6 +45,7 @@ pub(crate) struct ProcessBackend {
     pub(crate) gateway: Option<Arc<Gateway>>,
     /// Delivers samples that clients write.
     pub(crate) writer: Option<Arc<push_writer::Writer>>,
+    pub(crate) pushing_sites: crate::pushing_sites::PushingSites,
     /// Keeps the metrics of batch jobs.
     pub(crate) pushgateway: Option<Arc<Pushgateway>>,
     pub(crate) bucket: Bucket,

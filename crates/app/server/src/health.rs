@@ -23,7 +23,6 @@ use proto::health::{self as wire, Event};
 use transport::ErrorKind;
 
 use self::checks::Examiner;
-pub(crate) use self::edge::EdgeProblems;
 pub(crate) use self::failed_start::report_failed_start;
 use self::identity::{identity, shown_error};
 pub(crate) use self::panics::record_panics;
@@ -60,7 +59,7 @@ impl Health {
     ) -> Option<Arc<Self>> {
         let flags = &process.flags;
         if flags.cluster.gateway.is_some() {
-            services.edge_problems.follow(process, &settings);
+            edge::examine(process, &settings, services.edge_problems.clone());
             return None;
         }
         let identity = identity(process, node);
@@ -69,7 +68,9 @@ impl Health {
         let examiner = Mutex::new(Examiner::new(process, &settings, reads));
         let end = Arc::new(OnceLock::new());
         let ending = end.clone();
+        let (pushing_sites, clock) = (services.pushing_sites.clone(), process.clock.clone());
         let examine = move || wire::Process {
+            pushing_sites: pushing_sites.report(clock.now()),
             memory_bytes: stdx::Machine::default().anonymous_bytes().unwrap_or(0),
             is_stopping: ending.get() == Some(&End::Stop),
             fatal_error: if let Some(End::Failure(why)) = ending.get() { why.clone() } else { String::new() },

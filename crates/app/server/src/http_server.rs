@@ -124,6 +124,7 @@ fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Re
         querier: services.querier.clone(),
         gateway: roles.gateway.as_ref().map(|role| role.gateway.clone()),
         writer: services.writer.clone(),
+        pushing_sites: services.pushing_sites.clone(),
         pushgateway: roles.receiver.as_ref().and_then(|role| role.pushgateway.clone()),
         bucket: process.bucket.clone(),
         peers: process.peers.clone(),

@@ -29,6 +29,7 @@ mod pressure;
 mod process;
 mod prometheus_import;
 mod prometheus_metrics;
+mod pushing_sites;
 mod queries;
 mod reload;
 mod roles;

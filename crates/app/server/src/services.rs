@@ -18,8 +18,8 @@ use stdx::CpuPool;
 use tenant_settings::Tenants;
 use transport::Role;
 
-use crate::health::EdgeProblems;
 use crate::process::Process;
+use crate::pushing_sites::PushingSites;
 use crate::settings;
 
 /// How many files of the cache on disk are read or written at once.
@@ -50,7 +50,9 @@ pub(crate) struct Services {
     pub(crate) engine: Engine,
     /// The settings of tenants. Only processes with a role that applies them follow them.
     pub(crate) tenants: Tenants,
-    pub(crate) edge_problems: EdgeProblems,
+    /// What a scraper behind a gateway reports with its lease.
+    pub(crate) edge_problems: tokio::sync::watch::Sender<Vec<proto::health::Problem>>,
+    pub(crate) pushing_sites: PushingSites,
 }
 
 impl Services {
@@ -98,7 +100,8 @@ impl Services {
             discovery,
             engine,
             tenants,
-            edge_problems: EdgeProblems::default(),
+            edge_problems: tokio::sync::watch::Sender::default(),
+            pushing_sites: PushingSites::default(),
         })
     }
 

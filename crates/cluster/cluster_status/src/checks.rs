@@ -73,7 +73,10 @@ pub(crate) const CHECKS: &[Advice] = &[
         "RingwoodPushesRefused",
         "ringwood tool query 'rate(ringwood_api_rejected_samples_total[5m])'",
     ),
+    advice(Check::PushesStopped, "KubeClusterSilent", "kubectl logs POD, for the sender at that site"),
     advice(Check::RemoteWriteFailing, "RingwoodRemoteWriteFailing", "journalctl --unit=ringwood, or kubectl logs POD"),
+    advice(Check::SamplesRejected, "RingwoodSamplesRejected", "ringwood check-config FILE"),
+    advice(Check::QueriesTooLarge, "RingwoodReadsFailing", "open the web page Queries"),
     advice(Check::BackupFailing, "RingwoodBackupFailing", "ringwood ctl events --kind=backup"),
     advice(Check::AbandonedHistory, "RingwoodAbandonedHistory", "ringwood ctl recover bucket --dry-run"),
     advice(
@@ -100,7 +103,7 @@ pub(crate) const CHECKS: &[Advice] = &[
 ];
 
 /// What a scraper behind a gateway may report about itself. The cluster checks its certificate.
-pub const CHECKS_OF_EDGES: [Check; 13] = [
+pub const CHECKS_OF_EDGES: [Check; 14] = [
     Check::Panicked,
     Check::ClockSkew,
     Check::MemoryShort,
@@ -113,6 +116,7 @@ pub const CHECKS_OF_EDGES: [Check; 13] = [
     Check::ScrapeLimitHit,
     Check::ScrapeBufferFilling,
     Check::ScrapesMissed,
+    Check::SamplesRejected,
     Check::TargetsDiffer,
 ];
 
@@ -133,7 +137,8 @@ mod tests {
     /// No metric has the outcome of `ctl backup`, and versions differ during each upgrade.
     const WITHOUT_ALERT: [&str; 2] = ["RingwoodBackupFailing", "RingwoodVersionsDiffer"];
     /// These are among the default rules for Kubernetes.
-    const DEFAULT_ALERTS: [&str; 2] = ["RingwoodDiscoveryFailing", "RingwoodScrapeLimitHit"];
+    const DEFAULT_ALERTS: [&str; 4] =
+        ["KubeClusterSilent", "RingwoodDiscoveryFailing", "RingwoodSamplesRejected", "RingwoodScrapeLimitHit"];
 
     #[test]
     fn alerts_and_checks_are_one_list() {

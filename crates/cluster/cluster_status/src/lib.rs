@@ -5,6 +5,7 @@ mod compaction;
 mod events;
 mod liveness;
 mod problems;
+mod pushing_sites;
 mod rings;
 mod seen;
 mod states;

@@ -7,6 +7,7 @@ use proto::ownership::Findings;
 use serde::{Deserialize, Serialize};
 
 use crate::checks::{CHECKS, CHECKS_OF_EDGES};
+use crate::pushing_sites::{PushingSite, pushing_sites};
 use crate::seen::seen;
 use crate::{ClusterStatus, NodeState, NodeStatus, ShardStage};
 
@@ -83,6 +84,7 @@ impl ClusterStatus {
         }
         found.of_compaction(&self);
         found.of_processes(&findings.processes);
+        found.of_pushing_sites(&findings.processes);
         found.of_links(&self, &findings.processes);
         if findings.processes.is_empty() {
             found.of_levels(&self);
@@ -229,6 +231,14 @@ impl Problems {
         if versions.len() > 1 {
             let each: Vec<_> = versions.iter().map(|(version, address)| format!("{version} at {address}")).collect();
             self.add(Check::VersionsDiffer, format!("The processes run different versions: {}.", each.join(", ")));
+        }
+    }
+
+    fn of_pushing_sites(&mut self, processes: &[wire::Process]) {
+        for PushingSite { tenant, name, silent_seconds } in pushing_sites(processes) {
+            let Some(seconds) = silent_seconds else { continue };
+            let text = format!("Site {name:?} of tenant {tenant} has pushed regularly, and nothing for {seconds} s.");
+            self.add(Check::PushesStopped, text);
         }
     }
 

@@ -3,6 +3,7 @@
 use proto::health::{Process, Work};
 
 use crate::ClusterStatus;
+use crate::pushing_sites::pushing_sites;
 
 /// One phrase for each kind of work that some process has reported lately.
 pub(crate) fn seen(status: &ClusterStatus, processes: &[Process]) -> Vec<String> {
@@ -12,6 +13,7 @@ pub(crate) fn seen(status: &ClusterStatus, processes: &[Process]) -> Vec<String>
         |ring: &&crate::RingStatus| ring.targets > 0 && ring.last_report.as_ref().is_none_or(|it| !it.has_backlog);
     let counts = [
         ("rings that scrape without a backlog", status.rings.iter().filter(is_on_time).count()),
+        ("sites that push", pushing_sites(processes).iter().filter(|it| it.silent_seconds.is_none()).count()),
         ("ingesters that store samples", processes_that(|work| work.has_stored_samples)),
         ("processes that read recent samples", processes_that(|work| work.has_read_shards)),
         ("processes that read the bucket", processes_that(|work| work.has_read_bucket)),

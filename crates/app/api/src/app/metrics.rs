@@ -13,6 +13,7 @@ pub(crate) struct Metrics {
     requests: Family<[(&'static str, String); 2], Counter>,
     durations: Family<[(&'static str, String); 1], Histogram>,
     over_limits: Family<[(&'static str, &'static str); 1], Counter>,
+    too_large: Family<[(&'static str, &'static str); 1], Counter>,
     received_samples: Family<[(&'static str, &'static str); 1], Counter>,
     rejected_samples: Family<[(&'static str, &'static str); 1], Counter>,
     /// Queries being evaluated.
@@ -36,6 +37,12 @@ impl Metrics {
             over_limits: registry.register_family(
                 "api_queries_over_cost_limit",
                 "Queries aborted because they exceeded a read limit.",
+                ["limit"],
+                Family::default(),
+            ),
+            too_large: registry.register_family(
+                "api_queries_too_large",
+                "Queries aborted because they needed too much memory or too many bytes from the bucket.",
                 ["limit"],
                 Family::default(),
             ),
@@ -73,14 +80,17 @@ impl Metrics {
         }
     }
 
-    /// Counts a failed query if it exceeded a read limit.
+    /// Counts a failed query if it exceeded a limit.
     pub(crate) fn failed(&self, error: &QueryError) {
-        let limit = match error {
-            QueryError::TooManySeries => "max_series",
-            QueryError::TooManySamplesRead => "max_samples_read",
+        let (family, limit) = match error {
+            QueryError::TooManySeries => (&self.over_limits, "max_series"),
+            QueryError::TooManySamplesRead => (&self.over_limits, "max_samples_read"),
+            QueryError::TooManySamples => (&self.too_large, "query.max-samples"),
+            QueryError::OverBudget { .. } => (&self.too_large, "query.memory-limit"),
+            QueryError::OverBucketLimit { .. } => (&self.too_large, "max_bucket_bytes_per_query"),
             _ => return,
         };
-        self.over_limits.get_or_create(&[("limit", limit)]).inc();
+        family.get_or_create(&[("limit", limit)]).inc();
     }
 }
 

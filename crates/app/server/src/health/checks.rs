@@ -261,6 +261,11 @@ fn of_work(readings: &Readings, found: &mut Found) {
             value("rule_groups_limited") > 0.0,
             "leaves out or slows rule groups at a limit of their tenant",
         ),
+        (
+            Check::DiscoveryFailing,
+            value("kubernetes_monitors{state=\"rejected\"}") > 0.0,
+            "skips monitors that are invalid, so it misses their targets: `kubectl get events` has the reasons",
+        ),
         (Check::RuleGroupsPaused, value("rule_groups_paused") > 0.0, "has paused rule groups"),
         (
             Check::RetentionNeedsConfirmation,

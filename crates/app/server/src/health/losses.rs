@@ -44,6 +44,14 @@ const COUNTERS: &[(Check, &str, u32, &str)] = &[
         2,
         "keeps rejecting scraped samples whose timestamps are too old or in the future",
     ),
+    (
+        Check::SamplesRejected,
+        "target_scrapes_sample_duplicate_timestamp_total",
+        3,
+        "keeps dropping scraped samples that repeat the series and the timestamp of others, as after a relabeling that makes series equal",
+    ),
+    (Check::QueriesTooLarge, "api_queries_too_large_total", 3, "keeps refusing queries at the limit"),
+    (Check::QueriesTooLarge, "api_queries_over_cost_limit_total", 3, "keeps refusing queries at the limit"),
     // A restart of the API server ends all watches.
     (
         Check::DiscoveryFailing,
@@ -145,6 +153,10 @@ pub(super) fn of_losses(readings: &Readings, found: &mut Found) {
     if let Some(labels) = dropped.find(|labels| has_any(labels, &["buffer_full", "too_large"])) {
         found.insert((Check::ScrapeBufferFilling, "dropped"), format!("has lately dropped unsent samples {labels}"));
     }
+    let mut reads = readings.rising("remote_read_client_queries_total", 3);
+    if let Some(labels) = reads.find(|labels| labels.contains("outcome=\"error\"")) {
+        found.insert((Check::ReadsFailing, "remote"), format!("keeps failing to read from remote_read {labels}"));
+    }
     for labels in readings.rising("api_requests_total", 3) {
         if let Some((check, what)) = failed_requests(labels) {
             found.insert((check, what), format!("{what} {labels}"));
@@ -175,7 +187,7 @@ mod tests {
     use super::*;
 
     /// The counters of failures that no check reads, by the reason.
-    const UNREAD: [(&str, &[&str]); 7] = [
+    const UNREAD: [(&str, &[&str]); 6] = [
         (
             "the status of the cluster, or a trial read, has the same",
             &["compaction_failed_jobs_total", "querier_shard_failures_total"],
@@ -207,11 +219,10 @@ mod tests {
                 "scraper_withheld_failures_total",
             ],
         ),
-        ("the author of the query gets the error", &["api_queries_over_cost_limit_total"]),
         ("traces are no job of the monitoring", &["dropped_spans_total"]),
         (
             "common exporters cause it all the time; RingwoodSamplesRejected tells of it",
-            &["target_scrapes_sample_duplicate_timestamp_total", "target_scrapes_sample_out_of_order_total"],
+            &["target_scrapes_sample_out_of_order_total"],
         ),
     ];
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cluster_state::{ClusterState, NodeState, ScraperId};
 use model::{NodeId, ShardId};
-use proto::health::Process;
+use proto::health::{Check, Problem, Process};
 use stdx::{Instant, event};
 
 use super::{LEASE, Leader};
@@ -17,6 +17,8 @@ pub(super) const MAJORITY_TIMEOUT: Duration = Duration::from_secs(3);
 pub(super) const SILENT_AFTER: Duration = Duration::from_secs(16);
 /// A pod that replaces a silent process has another address, so the old one is listed only for this long.
 const FORGET_AFTER: Duration = Duration::from_secs(300);
+/// This many crashes of a process within [`FORGET_AFTER`] are a problem, even while it runs.
+const CRASHES: usize = 2;
 /// For how long the return of a member of a ring is logged.
 const FORGET_LEASE_AFTER: Duration = Duration::from_secs(24 * 3600);
 
@@ -25,6 +27,8 @@ const FORGET_LEASE_AFTER: Duration = Duration::from_secs(24 * 3600);
 pub(super) struct Seen {
     /// The last reports, by address.
     processes: BTreeMap<String, (Instant, Process)>,
+    /// The addresses and times of recent starts that have followed no orderly stop.
+    crashes: Vec<(String, Instant)>,
     /// The members of rings whose lease has expired lately.
     expired: BTreeMap<ScraperId, Instant>,
     states: BTreeMap<NodeId, NodeState>,
@@ -34,9 +38,10 @@ pub(super) struct Seen {
 
 impl Leader {
     /// Records the report of a process.
-    pub fn note_process(&self, process: Process) {
+    pub fn note_process(&self, mut process: Process) {
         self.note_work(process.work.unwrap_or_default());
         let mut observed = self.observed.lock();
+        process.problems.extend(observed.seen.note_crashes(&process, self.clock.now()));
         let processes = &mut observed.seen.processes;
         let Process { address, roles, node_id, .. } = &process;
         if *node_id != 0 {
@@ -78,6 +83,20 @@ impl Seen {
     pub(super) fn has(&self, process: &Process) -> bool {
         self.processes.contains_key(&process.address)
             || process.node_id != 0 && self.processes.values().any(|(_, it)| it.node_id == process.node_id)
+    }
+
+    /// Compares a report with the one before. Returns a problem if the process keeps crashing.
+    fn note_crashes(&mut self, process: &Process, now: Instant) -> Option<Problem> {
+        let before = self.processes.get(&process.address).map(|(_, before)| before);
+        if before.is_some_and(|before| !before.is_stopping && before.uptime_seconds > process.uptime_seconds) {
+            self.crashes.push((process.address.clone(), now));
+        }
+        self.crashes.retain(|(_, at)| now.duration_since(*at) < FORGET_AFTER);
+        let count = self.crashes.iter().filter(|(address, _)| *address == process.address).count();
+        (count >= CRASHES).then(|| Problem {
+            check: Check::ProcessFailed.into(),
+            text: format!("has crashed or was killed {count} times within five minutes: check its memory limit"),
+        })
     }
 
     /// Adds processes that have not reported since a time.
@@ -155,5 +174,31 @@ impl Seen {
             // The last report of an ingester may explain why it is down.
             age < FORGET_AFTER || self.states.get(&NodeId(process.node_id)).is_some_and(|it| *it != NodeState::Gone)
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn repeated_starts_without_a_stop_are_a_problem_for_a_while() {
+        let start = stdx::Clock::system().now();
+        let mut seen = Seen::default();
+        for (second, uptime_seconds, is_stopping, is_problem) in [
+            (0, 50, true, false),
+            (10, 0, false, false),
+            (20, 10, false, false),
+            (30, 0, false, false),
+            (40, 10, false, false),
+            (50, 0, false, true),
+            (300, 250, false, true),
+            (330, 280, false, false),
+        ] {
+            let now = start + Duration::from_secs(second);
+            let process = Process { address: "a".to_owned(), uptime_seconds, is_stopping, ..Process::default() };
+            assert_eq!(seen.note_crashes(&process, now).is_some(), is_problem, "{second}");
+            seen.processes.insert(process.address.clone(), (now, process));
+        }
     }
 }

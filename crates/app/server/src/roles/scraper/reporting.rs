@@ -8,12 +8,12 @@ use cluster_state::{Client, ClusterState};
 use distributor::Distributor;
 use futures::future::BoxFuture;
 use membership::Cluster;
+use proto::health::Problem;
 use proto::meta::{LeaseReply, LeaseRequest, LeaveRequest};
 use tokio::sync::{Notify, watch};
 use transport::{ClusterTls, RpcError};
 
 use crate::file_size::bytes_at;
-use crate::health::EdgeProblems;
 use crate::process::Process;
 use crate::services::Services;
 
@@ -27,7 +27,7 @@ pub(super) struct ReportingCluster {
     memory_limit_bytes: u64,
     disk_bytes: AtomicU64,
     has_backlog: Notify,
-    problems: EdgeProblems,
+    problems: watch::Receiver<Vec<Problem>>,
 }
 
 impl ReportingCluster {
@@ -39,7 +39,7 @@ impl ReportingCluster {
             memory_limit_bytes: process.sizes.scrape_buffer.bytes(),
             disk_bytes: AtomicU64::new(0),
             has_backlog: Notify::new(),
-            problems: services.edge_problems.clone(),
+            problems: services.edge_problems.subscribe(),
         });
         let Some(folder) = process.flags.scrape.buffer_path.clone() else { return cluster };
         let measured = cluster.clone();
@@ -64,7 +64,7 @@ impl Cluster for ReportingCluster {
     fn lease(&self, mut request: LeaseRequest, limit: Duration) -> BoxFuture<'_, Result<LeaseReply, RpcError>> {
         request.version = env!("CARGO_PKG_VERSION").to_owned();
         request.certificate_expires_ms = self.tls.as_ref().map(|tls| tls.expiry().certificate_s.saturating_mul(1000));
-        request.problems = self.problems.get();
+        request.problems = self.problems.borrow().clone();
         if request.has_backlog {
             self.has_backlog.notify_one();
             let in_memory = self.distributor.fill_ratio() * self.memory_limit_bytes as f64;
