@@ -13,8 +13,9 @@ use serde_json::json;
 
 pub(crate) use self::monitor::Monitor;
 use self::monitor::{alerts, needed_series};
+use crate::cluster::{TIMEOUT, wait_until};
 use crate::compaction::files_with;
-use crate::http::post_with;
+use crate::http::{post_with, query};
 use crate::pages::Pages;
 use crate::receiver::Receiver;
 use crate::rule_objects::kubeconfig;
@@ -89,7 +90,7 @@ fn a_healthy_process_has_the_series_of_all_alerts_and_none_is_active() {
             "remote_write": [{"url": url, "queue_config": {"batch_send_deadline": "1s"}}],
         }),
     );
-    write("rules.yml", json!({"groups": [{"name": "all", "rules": [{"alert": "Always", "expr": "vector(1)"}]}]}));
+    write("rules.yml", json!({"groups": []}));
     write("tenants.yml", json!({"defaults": {"max_global_series_per_metric": 4, "max_global_series_per_user": 1000}}));
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let kubernetes = runtime.block_on(FakeKubernetes::start()).unwrap();
@@ -101,10 +102,17 @@ fn a_healthy_process_has_the_series_of_all_alerts_and_none_is_active() {
         "--tenants.file=tenants.yml",
         "--scrape.ring=home",
         "--web.enable-influx-receiver",
+        "--web.enable-lifecycle",
     ];
     let (_process, port) = Running::single(folder.path(), &flags);
     let monitor = Monitor::of_ports(&[port]);
     assert_eq!(post_with(port, "/write", &[], b"pushed value=1").unwrap().0, 204);
+    // An evaluation fails if the first scrapes take seconds to arrive, as on a busy machine.
+    wait_until("scrapes arrive", TIMEOUT, || {
+        query(port, "count_over_time(up[10s]) > 2")["data"]["result"].get(0).cloned()
+    });
+    write("rules.yml", json!({"groups": [{"name": "all", "rules": [{"alert": "Always", "expr": "vector(1)"}]}]}));
+    assert_eq!(post_with(port, "/-/reload", &[], b"").unwrap().0, 200);
 
     let needed: BTreeSet<String> = alerts().values().flat_map(|expression| needed_series(expression)).collect();
     needed.iter().filter(|query| !needs_incident(query)).for_each(|query| monitor.wait_for_series(query));
