@@ -120,12 +120,34 @@ impl Progress {
             }
             // A site that has become a part during its outage, as at an upgrade, was evaluated with the rest before.
             if part != Part::Rest && was_rest_evaluated(group, since_ms, shared).await? {
+                self.begin_before(group, &part, since_ms, tick, shared).await?;
                 self.histories.insert(part, History::MayHaveGaps);
             } else {
                 new.insert(part);
             }
         }
         Ok(new)
+    }
+
+    /// Records that a part lacks no evaluation before a time in ms, so that a catch-up begins there.
+    async fn begin_before(
+        &self,
+        group: &Group,
+        part: &Part,
+        time_ms: i64,
+        tick: Tick,
+        shared: &Shared,
+    ) -> Result<(), Failure> {
+        // No catch-up goes further back than that.
+        if Duration::from_millis(tick.at.tick_ms.abs_diff(time_ms)) >= shared.max_catch_up {
+            return Ok(());
+        }
+        // The row of all sites has that tick already.
+        let id = derived_id(self.id, &format!("beginning of {part}"));
+        let mut series = ComputedSeries::new(shared.ring.clone(), shared.tenant.clone(), id);
+        let last = Tick { at: at(group, Schedule::of(group).at_or_before(time_ms)), ..tick };
+        let samples = vec![sample(group, part, shared.max_catch_up + group.interval)];
+        store(&mut series, samples, last.without_offset(), shared).await.map(drop)
     }
 
     async fn read_histories(

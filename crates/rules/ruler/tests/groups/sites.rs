@@ -58,6 +58,25 @@ async fn an_outage_resolves_no_alert_and_leaves_no_gap() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_upgrade_that_becomes_final_during_an_outage_fills_that_gap_and_no_more() {
+    let world = World::new();
+    world.cluster.set_feature_level(cluster_state::SITES - 1);
+    let [east, _] = start_sites(&world, ["east", "west"]);
+    let ruler = world.start(RULES, HOUR);
+    world.sleep(5).await;
+    world.alertmanager.take();
+    east.set_link(Link::Cut);
+    world.clock.sleep(Duration::from_secs(1)).await;
+    world.cluster.set_feature_level(cluster_state::SITES);
+    assert_keeps_firing(&world, "east", 10).await;
+    east.set_link(Link::Up);
+    assert_keeps_firing(&world, "east", 4).await;
+    assert_is_whole(&world, &ruler, "east", 13).await;
+    let caught_up = ruler.metric("rule_group_iterations_caught_up");
+    assert!(caught_up < 50.0, "{caught_up}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_restart_during_an_outage_changes_nothing() {
     let world = World::new();
     let [east, _] = start_sites(&world, ["east", "west"]);
