@@ -262,6 +262,24 @@ impl<'a> StandaloneSeries<'a> {
         samples.into()
     }
 
+    /// Replaces `times` and `values` with the open samples in a range, if all are floats without start timestamps. Returns whether
+    /// they are. Samples before the range are not decoded.
+    pub(crate) fn read_open_floats(self, range: TimeRange, times: &mut Vec<i64>, values: &mut Vec<f64>) -> bool {
+        let Some(packed) = self.packed() else { return false };
+        times.clear();
+        values.clear();
+        let newest_first = packed.newest_first(self.page.records(self.slot));
+        for (time, value) in newest_first.take_while(|(time, _)| *time >= range.start().as_ms()) {
+            if time < range.end().as_ms() {
+                times.push(time);
+                values.push(value);
+            }
+        }
+        times.reverse();
+        values.reverse();
+        true
+    }
+
     /// The times of the first and the last open sample, in ms.
     #[inline]
     pub(crate) fn open_bounds(self) -> Option<(i64, i64)> {
@@ -346,7 +364,7 @@ pub(crate) fn encode(series: u32, samples: &[Timed]) -> Option<Frame> {
     Some(Frame { bytes, rows: samples.len() as u32, first: first.time, last: last.time })
 }
 
-fn encode_floats(samples: &[Timed], out: &mut Vec<u8>) {
+pub(crate) fn encode_floats(samples: &[Timed], out: &mut Vec<u8>) {
     let mut presence = Presence::default();
     let mut starts = chunk::Starts::default();
     let mut values = Vec::with_capacity(samples.len());

@@ -11,6 +11,8 @@ use crate::postings::Postings;
 const LOOKUP_COST: u64 = 4;
 /// The same relative to adding a series of postings to a set.
 const SERIES_PER_LOOKUP: u64 = 32;
+/// Testing a candidate against this many postings is cheaper than the lookup of its value.
+const FEW_LISTS: usize = 64;
 
 impl Index {
     /// The series that pass all matchers.
@@ -48,6 +50,7 @@ impl Index {
                 Some(lists) if lists.iter().map(|list| list.len()).sum::<u64>() <= candidates * SERIES_PER_LOOKUP => {
                     restrict(found, &union(lists), keeps);
                 }
+                Some(lists) if lists.len() <= FEW_LISTS => restrict(found, &union_near(lists, found), keeps),
                 _ => retain(found, |series| matcher.matches(value_of(series, matcher.name()).unwrap_or(""))),
             }
         }
@@ -141,6 +144,18 @@ fn union(lists: &[&Postings]) -> RoaringBitmap {
     set
 }
 
+/// A part of the union of postings that has all its candidates. Long postings are not copied.
+fn union_near(lists: &[&Postings], candidates: &RoaringBitmap) -> RoaringBitmap {
+    let mut set = RoaringBitmap::new();
+    for list in lists {
+        match list {
+            Postings::Many(many) => set |= candidates & &**many,
+            few => few.add_to(&mut set),
+        }
+    }
+    set
+}
+
 /// Keeps the series that are in `other`, or those that are not.
 fn restrict(found: &mut RoaringBitmap, other: &RoaringBitmap, keeps: bool) {
     if found.len() * SERIES_PER_LOOKUP < other.len() {
@@ -225,6 +240,24 @@ mod tests {
         let values =
             prop::sample::select(vec!["", "x", "xy", "x|yz", "x.*", ".*", ".+", "[xy]+", ".*z", "()|x", "x.?y?"]);
         (ops, "[abcd]", values).prop_map(|(op, name, value)| Matcher::new(op, &name, value).unwrap())
+    }
+
+    #[test]
+    fn few_candidates_are_tested_against_the_long_postings_of_some_values_without_lookups() {
+        let mut model = Model::default();
+        for series in 0..3_000 {
+            let site = if series == 500 { "alone".to_owned() } else { format!("s{}", series % 3) };
+            model.add(
+                series,
+                Labels::from_pairs([("rare", if series % 500 == 0 { "yes" } else { "" }), ("site", &site)]),
+            );
+        }
+        let select = |op| {
+            let matchers = [Matcher::equal("rare", "yes"), Matcher::new(op, "site", "s0|s1|alone").unwrap()];
+            model.index.select(&matchers, |_, _| panic!("a value was looked up")).iter().collect::<Vec<_>>()
+        };
+        assert_eq!(select(MatchOp::Regex), [0, 500, 1_000, 1_500, 2_500]);
+        assert_eq!(select(MatchOp::NotRegex), [2_000]);
     }
 
     proptest! {

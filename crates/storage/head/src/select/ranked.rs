@@ -10,7 +10,7 @@ use model::{Labels, PairDictionary};
 use super::{ITEMS_PER_CHECK, IsWanted, sort_while};
 
 /// Few series have more labels.
-const USUAL_PAIRS: usize = 16;
+const USUAL_PAIRS: usize = 24;
 
 /// Series sorted by labels. The labels are built lazily.
 ///
@@ -65,7 +65,7 @@ impl Ranked {
             let start = ranks.len() as u32;
             pairs_of(series, &mut pairs);
             if places.is_empty() {
-                ranks.reserve(places.capacity() * pairs.len().min(USUAL_PAIRS));
+                ranks.reserve(places.capacity() * (pairs.len() + 2).min(USUAL_PAIRS));
             }
             last.resize(pairs.len(), (PairId(u32::MAX), 0));
             ranks.extend(pairs.drain(..).zip(&mut last).map(|(pair, last)| {

@@ -17,7 +17,7 @@ use crate::members::NONE;
 use crate::piece::OpenPiece;
 use crate::row::{Row, encode_column, encode_histograms};
 use crate::segment::SegmentError;
-use crate::standalone::{Timed, encode};
+use crate::standalone::{Timed, encode, encode_floats};
 use crate::starts::StartsOf;
 use crate::target::{Frame, Target};
 use crate::tenant::{Place, TenantHead};
@@ -37,6 +37,10 @@ pub(super) struct Reading {
     newest_only: bool,
     /// The timestamp columns of single raw rows, by time.
     row_times: HashMap<i64, Column, FixedState>,
+    /// The open floats of the standalone series that was read last, and the times of the last one that had some.
+    open_times: Vec<i64>,
+    open_values: Vec<f64>,
+    last_open: Option<RawRows>,
 }
 
 /// A target, or one of its time groups.
@@ -92,6 +96,10 @@ impl RawRows {
         }
     }
 
+    fn of_times(id: u64, times: Arc<[i64]>) -> Self {
+        Self { id, times, column: OnceLock::new(), plain_columns: 0, has_histograms: false }
+    }
+
     fn column(&self) -> &Column {
         self.column.get_or_init(|| {
             let mut encoded = Vec::new();
@@ -133,6 +141,9 @@ pub(super) trait ChunkForm: Sized {
     /// Converts the float column of a series in raw rows; `None` if no row has a value or a marker for it.
     fn of_rows(times: &RawRows, rows: &[Arc<Row>], series: u32, column: u32) -> Option<Self>;
 
+    /// Converts a value or a marker for each of some times.
+    fn of_values(times: &RawRows, values: &[f64]) -> Self;
+
     /// Wraps floats of a standalone series, if this form can hold them without encoding.
     fn of_floats(_samples: &[Timed]) -> Option<Self> {
         None
@@ -158,6 +169,14 @@ impl ChunkForm for SelectedChunk {
         let mut chunk = Vec::with_capacity(16 + 2 * rows.len());
         encode_column(rows, series, column, &mut values, &mut chunk)
             .then(|| Self::encoded(times.column(), chunk.into()))
+    }
+
+    fn of_values(times: &RawRows, values: &[f64]) -> Self {
+        let samples: Vec<Timed> =
+            times.times.iter().zip(values).map(|(time, value)| Timed::float(*time, *value)).collect();
+        let mut chunk = Vec::with_capacity(16 + 2 * values.len());
+        encode_floats(&samples, &mut chunk);
+        Self::encoded(times.column(), chunk.into())
     }
 }
 
@@ -185,6 +204,10 @@ impl ChunkForm for Chunk {
             }
         }
         (!samples.is_empty()).then(|| Self::Samples(Arc::new(samples)))
+    }
+
+    fn of_values(shared: &RawRows, values: &[f64]) -> Self {
+        Self::Floats { times: shared.times.clone(), values: values.into() }
     }
 
     fn of_floats(timed: &[Timed]) -> Option<Self> {
@@ -240,6 +263,9 @@ impl Reading {
             next_times_id: 0,
             newest_only: false,
             row_times: HashMap::default(),
+            open_times: Vec::new(),
+            open_values: Vec::new(),
+            last_open: None,
         }
     }
 
@@ -387,8 +413,26 @@ impl Reading {
         }
         let mut late = standalone.late().to_vec();
         late.sort_by_key(|sample| sample.time);
-        self.read_timed(&standalone.open_samples(), series, chunks)?;
+        if standalone.read_open_floats(range, &mut self.open_times, &mut self.open_values) {
+            self.add_open_floats(chunks);
+        } else {
+            self.read_timed(&standalone.open_samples(), series, chunks)?;
+        }
         self.read_timed(&late, series, chunks)
+    }
+
+    /// Adds the open floats that were read last.
+    fn add_open_floats<C: ChunkForm>(&mut self, chunks: &mut Vec<C>) {
+        if self.open_times.is_empty() {
+            return;
+        }
+        // Neighbors usually come from the same pushes, and share their times.
+        self.last_open.take_if(|last| *last.times != self.open_times[..]);
+        let shared = self.last_open.get_or_insert_with(|| {
+            self.next_times_id += 1;
+            RawRows::of_times(self.next_times_id, self.open_times[..].into())
+        });
+        chunks.push(C::of_values(shared, &self.open_values));
     }
 
     /// Adds those of some ascending samples that are in the range.
