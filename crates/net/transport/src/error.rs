@@ -161,14 +161,18 @@ impl From<Status> for RpcError {
 ///
 /// # Errors
 /// The error of the server; [`ErrorKind::Unknown`] after `limit`, since the call may have been carried out.
-pub async fn deadline<T>(
+pub fn deadline<T>(
     clock: &Clock,
     limit: Duration,
     call: impl Future<Output = Result<Response<T>, Status>>,
-) -> Result<T, RpcError> {
-    match clock.timeout(limit, call).await {
-        Some(reply) => Ok(reply?.into_inner()),
-        None => Err(RpcError::new(ErrorKind::Unknown, format!("no reply within {limit:?}"))),
+) -> impl Future<Output = Result<T, RpcError>> {
+    // A call takes kilobytes, which each future around it would hold and copy again.
+    let call = Box::pin(call);
+    async move {
+        match clock.timeout(limit, call).await {
+            Some(reply) => Ok(reply?.into_inner()),
+            None => Err(RpcError::new(ErrorKind::Unknown, format!("no reply within {limit:?}"))),
+        }
     }
 }
 

@@ -299,7 +299,7 @@ impl RuleState {
         } else {
             let _place = places.acquire().await.expect("the semaphore is never closed");
             let _permit = shared.permits.acquire().await;
-            self.results(rule, group, tick.at, shared, input).await
+            Box::pin(self.results(rule, group, tick.at, shared, input)).await
         };
         if !evaluated.as_ref().is_err_and(|error| error.is_temporary) {
             self.alerts_tick_ms = tick.at.tick_ms;
@@ -474,8 +474,9 @@ pub(crate) async fn store(
     // During an outage, a shard without a leader must not take the time of the sites that can be evaluated.
     let share = if shared.outage.cause().is_some() { 4 } else { 1 };
     let limit = Duration::from_millis(tick.interval_ms.unsigned_abs() / share);
-    let Some(stored) = shared.clock.timeout(limit, target.store_within(&shared.sink, at, series, tick.may_wait)).await
-    else {
+    // A rule has a future for each site, which would otherwise have room for this one several times.
+    let storing = Box::pin(target.store_within(&shared.sink, at, series, tick.may_wait));
+    let Some(stored) = shared.clock.timeout(limit, storing).await else {
         target.forget();
         return Err(Failure::temporary(format!("storing the result took longer than {limit:?}")));
     };

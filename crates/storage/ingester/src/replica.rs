@@ -121,10 +121,10 @@ impl Replica {
         let needed = match consistency {
             Consistency::StaleOk => 0,
             Consistency::Strong if stdx::bug_injected("read without the index") => 0,
-            Consistency::Strong => self.read_index().await?,
+            Consistency::Strong => Box::pin(self.read_index()).await?,
             Consistency::Bounded(bound) => match self.group.bounded_read_index(bound) {
                 Some(count) => count,
-                None => self.read_index().await?,
+                None => Box::pin(self.read_index()).await?,
             },
         };
         if self.clock.timeout(CATCH_UP_LIMIT, self.group.applied(needed)).await.is_none() {

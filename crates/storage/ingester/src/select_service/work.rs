@@ -45,7 +45,7 @@ pub(super) async fn send_parts(
     // Counts end where those of the next shard begin, so the frames of two parts must not interleave.
     let sending = &Mutex::new(());
     let answer = |Viewed { replica, view, .. }| async move {
-        let running = job.run(&replica, view);
+        let running = Box::pin(job.run(&replica, view));
         // Older queriers give up a merged count at a keep-alive.
         let mut part = match counts && request.merges {
             true => running.await?,
