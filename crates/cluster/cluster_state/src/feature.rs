@@ -49,6 +49,8 @@ pub const JOIN_TOKENS: u32 = 6;
 /// The level from which meta keeps retired rings, replaced keys and what rings have delivered, and rules are evaluated by site.
 /// Sites have slots of their own, and shards register the sites that they hold.
 pub const SITES: u32 = 7;
+/// The level from which ingesters answer one selection after the other on a stream.
+pub const STANDING_STREAMS: u32 = 7;
 /// Since this level a new cluster begins with the highest level that its founders support. Older founders can't read that.
 const LEVEL_AT_BIRTH: u32 = 3;
 /// The level of binaries and states that have no levels and report 0.

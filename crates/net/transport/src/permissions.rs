@@ -7,7 +7,7 @@ use crate::role::Role;
 use Role::{Compactor, Gateway, Ingester, Operator, Querier, Scraper};
 
 /// All gRPC methods, and the roles whose certificates allow them. A method that is missing here can't be called with a certificate.
-pub const METHODS: [(&str, &[Role]); 62] = [
+pub const METHODS: [(&str, &[Role]); 63] = [
     ("ringwood.meta.v1.Meta/Discover", &[Ingester]),
     ("ringwood.meta.v1.Meta/Form", &[Ingester]),
     ("ringwood.meta.v1.Meta/Register", &[Ingester]),
@@ -59,6 +59,7 @@ pub const METHODS: [(&str, &[Role]); 62] = [
     ("ringwood.quota.v1.Quotas/TakeRate", &[Ingester, Scraper]),
     ("ringwood.quota.v1.Quotas/ReachedLimits", &[Ingester, Querier]),
     ("ringwood.select.v1.Select/Select", &[Ingester, Querier, Operator]),
+    ("ringwood.select.v1.Select/SelectInTurn", &[Ingester, Querier, Operator]),
     ("ringwood.select.v1.Select/LabelNames", &[Ingester, Querier, Operator]),
     ("ringwood.select.v1.Select/LabelValues", &[Ingester, Querier, Operator]),
     ("ringwood.select.v1.Select/Metadata", &[Ingester, Querier]),

@@ -8,10 +8,10 @@ use proto::select::select_client::SelectClient;
 use proto::select::select_frame::Frame;
 use series::{QueryError, Trace};
 use stdx::Clock;
-use tonic::Streaming;
 
 use crate::shard_stream::ShardSelection;
 use crate::shards::{Fault, ReplicaError, Shards};
+use crate::standing::{InUse, Messages};
 
 /// The timeout for the next message of a response.
 const MESSAGE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -20,32 +20,74 @@ const FRAME_BYTES: usize = 64 << 20;
 
 /// The rest of a response.
 pub(crate) struct Frames {
-    messages: Box<Streaming<wire::SelectFrame>>,
+    /// `None` after the end of a response on a standing stream.
+    messages: Option<Messages>,
+    standing: Option<InUse>,
     node: NodeId,
     trace: Trace,
 }
 
+/// A client that takes the largest frames.
+pub(crate) fn select_client(connection: transport::Client) -> SelectClient<transport::Client> {
+    SelectClient::new(connection).max_decoding_message_size(FRAME_BYTES)
+}
+
+/// Fails if a query may be what ends nodes. A node may be lost for any reason, and the query must then go on. A second one is
+/// hardly a coincidence.
+fn check_lost_nodes(trace: &Trace) -> Result<(), ReplicaError> {
+    let [first, second, ..] = trace.lost_nodes()[..] else { return Ok(()) };
+    Err(ReplicaError::Query(QueryError::Unavailable(format!(
+        "nodes {first} and {second} were lost while they worked for this query, so it is sent to no further one"
+    ))))
+}
+
 impl Frames {
-    /// Sends a request to a node, unless its query may be what ends nodes.
-    pub(crate) async fn request(
+    /// Sends a request to a node, in a call of its own.
+    async fn request(
         node: NodeId,
         connection: transport::Client,
         request: wire::SelectRequest,
         trace: &Trace,
     ) -> Result<Self, ReplicaError> {
-        // A node may be lost for any reason, and the query must then go on. A second one is hardly a coincidence.
-        if let [first, second, ..] = trace.lost_nodes()[..] {
-            return Err(ReplicaError::Query(QueryError::Unavailable(format!(
-                "nodes {first} and {second} were lost while they worked for this query, so it is sent to no further one"
-            ))));
-        }
-        let mut client = SelectClient::new(connection).max_decoding_message_size(FRAME_BYTES);
-        Ok(Self { messages: Box::new(client.select(request).await?.into_inner()), node, trace: trace.clone() })
+        check_lost_nodes(trace)?;
+        let messages = Box::new(select_client(connection).select(request).await?.into_inner());
+        Ok(Self { messages: Some(messages), standing: None, node, trace: trace.clone() })
     }
 
-    /// A node reports its own errors as frames, so a status means that the connection has broken.
+    /// Sends a request that merges shards to a node, on a standing stream if possible. `None` if that fails.
+    pub(crate) async fn request_merged(
+        shards: &Shards,
+        node: NodeId,
+        request: wire::SelectRequest,
+        trace: &Trace,
+    ) -> Option<Self> {
+        if !shards.has_streams_to(node) {
+            return Box::pin(Self::request(node, shards.nodes.short_client(node)?, request, trace)).await.ok();
+        }
+        check_lost_nodes(trace).ok()?;
+        let (messages, standing) = shards.send_in_turn(node, request).await.ok()?;
+        Some(Self { messages: Some(messages), standing: Some(standing), node, trace: trace.clone() })
+    }
+
     async fn message(&mut self) -> Result<Option<wire::SelectFrame>, tonic::Status> {
-        self.messages.message().await.inspect_err(|_| self.trace.note_lost(self.node))
+        let Some(messages) = &mut self.messages else { return Ok(None) };
+        let message = messages.message().await;
+        // A node reports its own errors as frames, so a status means that the connection has broken. A standing stream may have
+        // broken before this query, and also ends with a status if its request is invalid.
+        if message.is_err() && self.standing.as_ref().is_none_or(InUse::has_begun) {
+            self.trace.note_lost(self.node);
+        }
+        let Some(message) = message? else { return Ok(None) };
+        if let Some(standing) = &mut self.standing {
+            standing.note(&message);
+        }
+        if matches!(message.frame, Some(Frame::End(_)))
+            && let Some(standing) = self.standing.take()
+            && let Some(messages) = self.messages.take()
+        {
+            standing.release(messages);
+        }
+        Ok(Some(message))
     }
 
     /// Tries the replicas of a shard until one responds with a header.

@@ -33,6 +33,7 @@ mod resharding;
 mod shard_stream;
 mod shards;
 mod site_shards;
+mod standing;
 mod storage;
 mod tenant_shards;
 mod timer;

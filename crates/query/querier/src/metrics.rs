@@ -10,6 +10,7 @@ pub(crate) struct Metrics {
     pub(crate) blocks: Counter,
     pub(crate) pushdowns: Counter,
     pub(crate) pushdowns_declined: Counter,
+    pub(crate) streams_opened: Counter,
     pub(crate) header_seconds: Histogram,
 }
 
@@ -27,6 +28,7 @@ impl Metrics {
                 "querier_declined_folds",
                 "Aggregations that a shard declined, so that the querier read its series instead.",
             ),
+            streams_opened: counter("querier_streams_opened", "Streams to ingesters opened for selections."),
             header_seconds: registry.register(
                 "querier_shard_first_answer_seconds",
                 "Time until the first response message of a shard.",

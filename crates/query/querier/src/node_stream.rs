@@ -37,8 +37,7 @@ pub(crate) async fn ask_nodes(
         let request = wire::SelectRequest { shards: ids, merges: true, ..request_of(first) };
         let started = shards.clock.now();
         let beginning = async {
-            let mut frames =
-                Frames::request(node, shards.nodes.short_client(node)?, request, first.budget.trace()).await.ok()?;
+            let mut frames = Frames::request_merged(shards, node, request, first.budget.trace()).await?;
             // An older ingester begins with the header of one shard.
             let Ok(Frame::Headers(headers)) = frames.next(&shards.clock).await else { return None };
             let headers = headers.shards.into_iter().filter_map(|it| Some((ShardId(it.shard), it.header?)));

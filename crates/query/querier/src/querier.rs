@@ -70,6 +70,7 @@ impl Querier {
                 zone: "".into(),
                 turn: None,
                 sites: Default::default(),
+                streams: Default::default(),
             },
             local,
             tenant_shards: TenantShards::default(),

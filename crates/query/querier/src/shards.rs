@@ -16,6 +16,7 @@ use transport::{Client as Connection, ErrorKind, Nodes, RpcError};
 
 use crate::metrics::Metrics;
 use crate::site_shards::SiteShards;
+use crate::standing::StandingStreams;
 
 /// The read consistency in wire format.
 pub(crate) fn to_wire(consistency: Consistency) -> wire::Consistency {
@@ -48,6 +49,7 @@ pub(crate) struct Shards {
     /// Chooses the first replica for all requests of a query, so that concurrent ones share packets. `None`: each is random.
     pub(crate) turn: Option<u64>,
     pub(crate) sites: SiteShards,
+    pub(crate) streams: StandingStreams,
 }
 
 /// Why a replica did not respond successfully.

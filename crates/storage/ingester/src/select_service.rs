@@ -11,12 +11,13 @@ mod reply_memory;
 mod work;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::sync::Arc;
 
 use cluster_state::wire::match_op_from_proto;
 use futures::future::{self, join_all};
-use futures::{FutureExt, Stream, StreamExt};
+use futures::stream::BoxStream;
+use futures::{FutureExt, StreamExt, TryStreamExt};
 use head::{HeadView, IsWanted};
 use model::{Matcher, ShardId, TenantId, TimeRange, Timestamp};
 use proto::select;
@@ -27,7 +28,7 @@ use select_wire::{keys_of_wire, work_of_wire};
 use series::{Charge, KeyRange, ShardWork, Texts};
 use shard::ShardView;
 use telemetry::Span;
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response, Status, Streaming};
 use transport::{ErrorKind, RpcError};
 
 use self::batches::{Batches, ReplyFormat};
@@ -42,6 +43,8 @@ use crate::replicas::Replicas;
 const SHORT_SHARDS: usize = 4;
 /// So are this many small matchers compiled.
 const QUICK_MATCHERS: usize = 32;
+
+type FrameStream = BoxStream<'static, Result<select::SelectFrame, Status>>;
 
 /// The service. Cheap to clone.
 #[derive(Clone)]
@@ -70,33 +73,21 @@ struct Viewed {
 
 #[tonic::async_trait]
 impl Select for SelectService {
-    type SelectStream = Pin<Box<dyn Stream<Item = Result<select::SelectFrame, Status>> + Send>>;
+    type SelectStream = FrameStream;
+    type SelectInTurnStream = FrameStream;
 
-    async fn select(&self, request: Request<select::SelectRequest>) -> Result<Response<Self::SelectStream>, Status> {
-        let request = request.into_inner();
-        let consistency = consistency_of(request.consistency());
-        let mut scope =
-            self.scope(&request.tenant, &request.matchers, request.start_ms, request.end_ms, consistency).await?;
-        if let Some(keys) = &request.keys {
-            let refused = || RpcError::new(ErrorKind::Rejected, "the key range has invalid labels".to_owned());
-            scope.keys = keys_of_wire(keys).ok_or_else(refused)?;
-        }
-        scope.work = work_of_wire(&request).map_err(|error| RpcError::new(ErrorKind::Rejected, error.to_string()))?;
-        let (sender, frames) = Frames::new(self.0.query_memory().of_tenant(&scope.tenant));
-        let replicas = self.0.clone();
-        let scope = Arc::new(scope);
-        let account = self.0.quotas().account(&scope.tenant).asked_by(request.is_heavy);
-        let span = Span::child("read shards").with("shards", format_args!("{:?}", request.shards));
-        let answering = match request.merges {
-            true => merged::select(replicas, request, scope, sender).boxed(),
-            false => select(replicas, request, scope, sender).boxed(),
-        };
-        // A small answer is complete at once, and leaves in one piece.
-        let mut answering = span.run(account.run(answering)).boxed();
-        if futures::poll!(&mut answering).is_pending() {
-            self.0.tasks().spawn_until_stopped("select", answering);
-        }
-        Ok(Response::new(Box::pin(frames.map(Ok))))
+    async fn select(&self, request: Request<select::SelectRequest>) -> Result<Response<FrameStream>, Status> {
+        Ok(Response::new(self.clone().answer(request.into_inner()).await?))
+    }
+
+    async fn select_in_turn(
+        &self,
+        requests: Request<Streaming<select::SelectRequest>>,
+    ) -> Result<Response<FrameStream>, Status> {
+        let service = self.clone();
+        let tasks = self.0.tasks().clone();
+        let requests = requests.into_inner().take_until(async move { tasks.stopped().await });
+        Ok(Response::new(requests.and_then(move |request| service.clone().answer(request)).try_flatten().boxed()))
     }
 
     async fn label_names(
@@ -192,6 +183,33 @@ impl Select for SelectService {
 }
 
 impl SelectService {
+    /// Begins to answer a selection.
+    async fn answer(self, request: select::SelectRequest) -> Result<FrameStream, Status> {
+        let consistency = consistency_of(request.consistency());
+        let mut scope =
+            self.scope(&request.tenant, &request.matchers, request.start_ms, request.end_ms, consistency).await?;
+        if let Some(keys) = &request.keys {
+            let refused = || RpcError::new(ErrorKind::Rejected, "the key range has invalid labels".to_owned());
+            scope.keys = keys_of_wire(keys).ok_or_else(refused)?;
+        }
+        scope.work = work_of_wire(&request).map_err(|error| RpcError::new(ErrorKind::Rejected, error.to_string()))?;
+        let (sender, frames) = Frames::new(self.0.query_memory().of_tenant(&scope.tenant));
+        let replicas = self.0.clone();
+        let scope = Arc::new(scope);
+        let account = self.0.quotas().account(&scope.tenant).asked_by(request.is_heavy);
+        let span = Span::child("read shards").with("shards", format_args!("{:?}", request.shards));
+        let answering = match request.merges {
+            true => merged::select(replicas, request, scope, sender).boxed(),
+            false => select(replicas, request, scope, sender).boxed(),
+        };
+        // A small answer is complete at once, and leaves in one piece.
+        let mut answering = span.run(account.run(answering)).boxed();
+        if futures::poll!(&mut answering).is_pending() {
+            self.0.tasks().spawn_until_stopped("select", answering);
+        }
+        Ok(frames.map(Ok).boxed())
+    }
+
     fn reply_memory(&self, tenant: &TenantId) -> ReplyMemory {
         ReplyMemory::new(&self.0.query_memory().of_tenant(tenant))
     }

@@ -19,10 +19,15 @@ use stdx::{Clock, CpuPool, Rng};
 const START_MS: i64 = 1_790_000_000_000;
 const SERIES: u32 = 4;
 
+fn querier_counter(outsider: &Outsider, name: &str) -> usize {
+    let metrics = outsider.registry.encode().unwrap();
+    let name = format!("ringwood_querier_{name}_total ");
+    metrics.lines().find_map(|line| line.strip_prefix(&name)).unwrap().parse().unwrap()
+}
+
 /// How often shards have done work for a client.
 fn pushdowns(outsider: &Outsider) -> usize {
-    let metrics = outsider.registry.encode().unwrap();
-    metrics.lines().find_map(|line| line.strip_prefix("ringwood_querier_pushdowns_total ")).unwrap().parse().unwrap()
+    querier_counter(outsider, "pushdowns")
 }
 
 const QUERIES: [&str; 8] = [
@@ -236,6 +241,37 @@ async fn push_down_is_correct_while_replicas_crash() {
     for node in nodes {
         node.kill().await;
     }
+    outsider.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn queries_share_one_stream_which_is_replaced_when_it_is_abandoned_or_its_node_restarts() {
+    let clock = virtual_clock(START_MS);
+    let params = ClusterParams { shards: 4, replication: 1, block_window_ms: 7_200_000 };
+    let world = World::new(&["a"], params, clock.clone());
+    let mut node = world.start("a").await;
+    let outsider = world.outsider();
+    let targets: Vec<_> = (0..9).map(|number| FakeTarget::new(number, SERIES)).collect();
+    scrape(&outsider, &targets, &clock, &Rng::from_seed(7)).await;
+    let streams_after_queries = async || {
+        assert_eq!(compare(&outsider, &clock, 60_000).await, QUERIES.len());
+        querier_counter(&outsider, "streams_opened")
+    };
+    assert_eq!(streams_after_queries().await, 1);
+    assert_eq!(streams_after_queries().await, 1);
+
+    // The rest of this response must not become the beginning of the next one.
+    let all =
+        Select { matchers: [Matcher::equal("job", "fake")].into(), range: TimeRange::ALL, hints: Hints::default() };
+    drop(outsider.storage(Consistency::Strong).select(all, &Budget::unlimited()).await.unwrap());
+    assert_eq!(streams_after_queries().await, 2);
+
+    node.kill().await;
+    node = world.start("a").await;
+    clock.sleep(Duration::from_secs(10)).await;
+    assert_eq!(streams_after_queries().await, 3);
+    assert_eq!(querier_counter(&outsider, "failovers"), 0);
+    node.kill().await;
     outsider.stop().await;
 }
 
