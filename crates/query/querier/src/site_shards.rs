@@ -124,6 +124,21 @@ impl Shards {
         !selected.matches("") && self.unreadable_sites(selected).await.is_some_and(|sites| sites.is_empty())
     }
 
+    /// The shards without a leader that have no series for any of these selectors.
+    pub(crate) async fn leaderless_of_other_sites(
+        &self,
+        tenant: &TenantId,
+        selectors: &[Vec<Matcher>],
+    ) -> Vec<ShardId> {
+        let selected = || selectors.iter().map(|matchers| Selected { tenant, matchers });
+        if selected().any(|it| it.matches("")) {
+            return Vec::new();
+        }
+        let Some(lease) = self.lease(|_| true).await else { return Vec::new() };
+        let is_of_others = |shard: &ShardId| selected().all(|it| lease.skipped(*shard, it).is_some());
+        lease.leaderless.iter().copied().filter(is_of_others).collect()
+    }
+
     /// Adds the sites that can't be read to the error of an unavailable shard.
     pub(crate) async fn naming_sites(&self, error: QueryError, selected: Selected<'_>) -> QueryError {
         let QueryError::Unavailable(why) = &error else { return error };

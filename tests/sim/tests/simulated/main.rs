@@ -9,6 +9,7 @@ mod pushing;
 mod scraping;
 mod seeds;
 mod site_rules;
+mod sites;
 mod slots;
 mod tenant_limits;
 mod uplinks;

@@ -54,13 +54,15 @@ async fn query(
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
     let storage = caller.storage(&app);
-    let budget = caller.budget(&app, &turn);
+    let budget = caller.budget_with_warnings(&app, &turn);
     let _matchers = charge_matchers(&budget, &selectors)?;
     let query = ExemplarQuery { selectors: selectors.into(), start, end };
     let found = app.in_time(storage.exemplars(query, &budget)).await?;
     let bytes: usize = found.iter().map(SeriesExemplars::size_bytes).sum();
     let charge = budget.charge(bytes as u64, || "exemplars".to_owned()).map_err(ApiError::from)?;
-    Ok(success_in_pieces(List::charged(found, charge), Annotations::default()))
+    let mut annotations = Annotations::default();
+    budget.trace().warnings().into_iter().for_each(|warning| annotations.warn(warning));
+    Ok(success_in_pieces(List::charged(found, charge), annotations))
 }
 
 impl ToJson for SeriesExemplars {

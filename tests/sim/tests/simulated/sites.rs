@@ -1,0 +1,80 @@
+//! A shard without a leader affects only its own sites.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster_state::ClusterParams;
+use distributor::{Config, Distributor, PushedSeries};
+use model::{Exemplar, Labels, METRIC_NAME, Matcher, RingName, Sample, ShardId, TenantId, TimeRange, Timestamp, Value};
+use ring::SITE_LABEL;
+use series::{Budget, Consistency, ExemplarQuery, Samples};
+use sim::{Outsider, World, is_stored, virtual_clock};
+use stdx::{Clock, Rng, Tasks};
+use telemetry::Registry;
+
+const START_MS: i64 = 1_790_000_000_000;
+
+/// Stores one sample with an exemplar for each site.
+async fn push(outsider: &Outsider, clock: &Clock, sites: &[String]) {
+    let tasks = Tasks::new();
+    let routes = Arc::new(outsider.client.clone());
+    let nodes = outsider.nodes().clone();
+    let registry = Registry::new();
+    let distributor =
+        Distributor::new(Config::default(), nodes, routes, clock.clone(), Rng::from_seed(7), &registry, &tasks);
+    for site in sites {
+        let timestamp = Timestamp(clock.wall_ms());
+        let mut samples = Samples::default();
+        samples.push(&Sample { timestamp, value: Value::Float(1.0) }, 0);
+        let exemplars = vec![Exemplar { labels: Labels::from_pairs([("trace", "a")]), value: 1.0, timestamp }];
+        let labels = Labels::from_pairs([(METRIC_NAME, "queue"), (SITE_LABEL, site)]);
+        let series = [PushedSeries { labels, samples, exemplars }];
+        let answers = distributor.push(&TenantId::default(), &RingName::default(), &series).unwrap().await;
+        assert!(answers.iter().all(|answer| answer.as_ref().is_ok_and(is_stored)), "{answers:?}");
+    }
+    tasks.stop();
+    tasks.wait().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn samples_and_exemplars_of_other_sites_are_read_and_errors_name_the_affected_ones() {
+    let clock = virtual_clock(START_MS);
+    let params = ClusterParams { shards: 9, replication: 1, block_window_ms: 7_200_000 };
+    let mut world = World::new(&["a", "b", "c"], params, clock.clone());
+    // The tenant keeps all slots, as a large one does.
+    world.sizing.shrink_after = Duration::from_secs(3600);
+    let mut nodes = world.start_all().await;
+    let outsider = world.outsider();
+    clock.sleep(Duration::from_secs(10)).await;
+    let sites: Vec<String> = (0..12).map(|number| format!("site-{number}")).collect();
+    push(&outsider, &clock, &sites).await;
+    clock.sleep(Duration::from_secs(10)).await;
+
+    let state = outsider.client.state();
+    let of_meta = state.shard_map.as_ref().unwrap().replicas(ShardId::META);
+    let other = nodes.iter().position(|node| of_meta.iter().all(|id| state.nodes[id].address != node.name));
+    nodes.remove(other.unwrap()).kill().await;
+    clock.sleep(Duration::from_secs(15)).await;
+
+    let mut answered = 0;
+    for site in &sites {
+        let matcher = Matcher::equal(SITE_LABEL, site);
+        let samples = outsider.read(matcher.clone(), TimeRange::ALL, Consistency::Bounded).await;
+        let query = ExemplarQuery { selectors: [vec![matcher]].into(), start: Timestamp(0), end: Timestamp::MAX };
+        let budget = Budget::unlimited();
+        let exemplars = outsider.storage(Consistency::Bounded).exemplars(query, &budget).await;
+        match samples {
+            Ok(series) => {
+                assert_eq!((series.len(), exemplars.unwrap().len()), (1, 1), "{site}");
+                assert_eq!(budget.trace().warnings().len(), 1);
+                answered += 1;
+            }
+            Err(error) => assert!(error.to_string().contains(&format!("{site:?}")) && exemplars.is_err(), "{error}"),
+        }
+    }
+    assert!((1..sites.len()).contains(&answered), "{answered} sites are answered");
+    for node in nodes {
+        node.kill().await;
+    }
+    outsider.stop().await;
+}
