@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cluster_state::{Block, wire};
 use consensus::RaftRole;
-use model::BlockId;
+use model::{BlockId, ShardId};
 use proto::ingest::{ReadIndexRequest, TransferLeaderRequest};
 use proto::meta::AddBlocksRequest;
 use serde::{Deserialize, Serialize};
@@ -155,7 +155,28 @@ async fn lagging_follower_is_read(stage: &mut Stage<'_>) -> Option<()> {
     let shard = roles.shard;
     let follower = roles.followers[0];
     let shards = stage.cluster.local_shards(follower).await?;
+    let of_leader = stage.cluster.local_shards(roles.leader).await?;
     stage.delay_messages_to(follower, Duration::from_millis(600));
+    // The leader sends coalesced heartbeats only while it is read.
+    let reading_leader = async {
+        loop {
+            of_leader.open(shard, Consistency::Bounded).await;
+            stage.sleep_ms(500).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        done = read_follower(stage, &*shards, shard, follower) => done,
+        never = reading_leader => never,
+    }
+}
+
+async fn read_follower(
+    stage: &Stage<'_>,
+    shards: &dyn series::LocalShards,
+    shard: ShardId,
+    follower: usize,
+) -> Option<()> {
     for (consistency, staleness_ms) in [(Consistency::Strong, 0), (Consistency::Bounded, 250)].repeat(10) {
         stage.sleep_ms(stage.shared.rng.below(300)).await;
         let committed = stage.status(stage.leader(shard)?, shard)?.committed_count;

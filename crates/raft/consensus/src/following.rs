@@ -11,6 +11,7 @@ use raftlog::{LogId, term_of};
 use stdx::Clock;
 use tokio::time::Instant;
 
+use crate::demand::{Demand, ROUND_LIMIT};
 use crate::status::role_of;
 use crate::{RaftGroup, RaftRole};
 
@@ -21,6 +22,7 @@ const QUORUM_TIMEOUT: Duration = Duration::from_secs(2);
 /// What a replica has learned from coalesced heartbeats.
 pub(crate) struct Known {
     clock: Clock,
+    pub(crate) demand: Demand,
     /// On the leader: when it sent the last request that each follower acknowledged.
     following: Mutex<Following>,
     /// On other replicas: the last known commit index.
@@ -62,6 +64,7 @@ impl Known {
     pub(crate) fn new(clock: Clock) -> Self {
         Self {
             clock,
+            demand: Demand::default(),
             following: Mutex::default(),
             committed: Mutex::default(),
             replied: Mutex::default(),
@@ -71,34 +74,79 @@ impl Known {
 }
 
 impl RaftGroup {
-    /// The number of entries that were committed at some moment within `bound`, if this replica knows it without a request.
+    /// The number of entries that were committed at some moment within `bound`, if this replica knows it from heartbeats.
     ///
     /// A leader uses the acknowledgements of its followers, a follower the commit index in the leader's replies or heartbeats.
     /// The result is `None` shortly after an election.
     ///
-    /// Where the usual interval of heartbeats is too long, the first read after a pause gets `None` and makes them frequent.
-    pub fn bounded_read_index(&self, bound: Duration) -> Option<u64> {
-        let known = self.known();
-        let now = known.clock.now();
+    /// The first reads after a pause wait for one heartbeat, which all groups share. Where the usual interval of heartbeats is too
+    /// long, a read gets `None` and makes them frequent.
+    pub async fn bounded_read_index(&self, bound: Duration) -> Option<u64> {
+        let Known { clock, demand, replied, committed, asked, .. } = self.known();
+        let now = clock.now();
+        demand.note_read(now);
         let recent = |committed: &Mutex<Option<Committed>>| {
             let committed = (*committed.lock())?;
             let term = self.raft().metrics().borrow_watched().current_term;
-            (now.duration_since(committed.of) <= bound && committed.term == term).then_some(committed.count)
+            (clock.now().duration_since(committed.of) <= bound && committed.term == term).then_some(committed.count)
         };
-        let usual = match self.role() {
-            RaftRole::Leader => self.confirmed_read_index(bound),
-            _ => recent(&known.replied),
+        let usual = || match self.role() {
+            RaftRole::Leader => self.confirmed_count(bound),
+            _ => recent(replied),
         };
-        usual.or_else(|| {
-            *known.asked.lock() = Some(now);
-            recent(&known.committed)
+        if let Some(count) = usual() {
+            return Some(count);
+        }
+        if let Some(until) = demand.wake(now)
+            && let Some(Some(count)) = clock.timeout(until - now, demand.after_round(&self.witnesses(), usual)).await
+        {
+            return Some(count);
+        }
+        *asked.lock() = Some(now);
+        recent(committed)
+    }
+
+    /// The number of committed entries, if this replica leads, and a quorum has acknowledged that within `bound`. If the last
+    /// acknowledgement is older, this waits for one heartbeat, which concurrent calls share.
+    pub async fn confirmed_read_index(&self, bound: Duration) -> Option<u64> {
+        let Known { clock, demand, .. } = self.known();
+        let confirmed = || self.confirmed_count(bound);
+        match confirmed() {
+            None if self.role() == RaftRole::Leader => {
+                clock.timeout(ROUND_LIMIT, demand.after_round(&self.witnesses(), confirmed)).await?
+            }
+            found => found,
+        }
+    }
+
+    fn confirmed_count(&self, bound: Duration) -> Option<u64> {
+        let led = self.led()?;
+        self.quorum_age(&led).filter(|age| *age <= bound).and(led.committed_count)
+    }
+
+    /// The nodes whose replies to heartbeats tell this replica what is committed.
+    fn witnesses(&self) -> Vec<NodeId> {
+        self.led().map(|led| led.others).unwrap_or_else(|| {
+            let leader = self.raft().metrics().borrow_watched().current_leader;
+            leader.map(NodeId).into_iter().filter(|leader| *leader != self.own_id()).collect()
         })
     }
 
-    /// The number of committed entries, if this replica leads, and a quorum has acknowledged that within `bound`.
-    pub fn confirmed_read_index(&self, bound: Duration) -> Option<u64> {
-        let led = self.led()?;
-        self.quorum_age(&led).filter(|age| *age <= bound).and(led.committed_count)
+    /// Takes a step of the heartbeats' timer. Returns the nodes that need a heartbeat for the sake of this group.
+    pub(crate) fn step_heartbeats(&self) -> Vec<NodeId> {
+        let is_read = self.known().demand.step(self.known().clock.now());
+        if is_read || self.has_dependent_replicas() { self.witnesses() } else { Vec::new() }
+    }
+
+    /// Whether this node leads, and some replica is no quorum with it. Replies tell that one nothing, so it needs the leader's
+    /// heartbeats, and can ask for frequent ones only in its answers to them.
+    fn has_dependent_replicas(&self) -> bool {
+        let metrics = self.raft().metrics();
+        let metrics = metrics.borrow_watched();
+        let membership = metrics.membership_config.membership();
+        let count = membership.nodes().count();
+        let is_simple = matches!(&membership.get_joint_config()[..], [voters] if voters.len() == count && count <= 3);
+        role_of(&metrics) == RaftRole::Leader && !is_simple
     }
 
     /// Whether a bounded read has needed frequent heartbeats within `limit`.
@@ -176,15 +224,6 @@ impl RaftGroup {
         if following.term == term {
             following.asked.insert(node, asked);
         }
-    }
-
-    /// Whether this node is the leader, and all other replicas acknowledged a heartbeat sent within `limit`.
-    pub(crate) fn is_followed_by_all(&self, limit: Duration) -> bool {
-        let Some(led) = self.led() else { return false };
-        let following = self.known().following.lock();
-        let now = self.known().clock.now();
-        let follows = |node| following.asked.get(node).is_some_and(|asked| now.duration_since(*asked) <= limit);
-        following.term == led.term && led.others.iter().all(follows)
     }
 
     fn follows(&self, leader: NodeId, term: u64) -> bool {

@@ -10,6 +10,7 @@ use proto::raft::{self, append_reply, call::Call as Ask, reply, snapshot_frame, 
 use stdx::Clock;
 
 use crate::RaftGroup;
+use crate::demand::Rounds;
 use crate::heartbeats::AckHistory;
 
 /// Dispatches the messages of other nodes to the groups of this one.
@@ -21,17 +22,24 @@ pub struct Groups(Arc<Inner>);
 struct Inner {
     groups: RwLock<BTreeMap<u32, Arc<RaftGroup>>>,
     ack_histories: Mutex<BTreeMap<NodeId, AckHistory>>,
+    rounds: Arc<Rounds>,
     clock: Clock,
 }
 
 impl Groups {
     /// No groups.
     pub fn new(clock: Clock) -> Self {
-        Self(Arc::new(Inner { groups: RwLock::default(), ack_histories: Mutex::default(), clock }))
+        Self(Arc::new(Inner {
+            groups: RwLock::default(),
+            ack_histories: Mutex::default(),
+            rounds: Arc::default(),
+            clock,
+        }))
     }
 
     /// Routes messages for this group to it.
     pub fn insert(&self, group: &RaftGroup) {
+        group.known().demand.join(&self.0.rounds);
         self.0.groups.write().insert(group.id().0, Arc::new(group.clone()));
     }
 
@@ -103,6 +111,10 @@ impl Groups {
     /// When coalesced heartbeats of each node were answered.
     pub(crate) fn ack_histories(&self) -> &Mutex<BTreeMap<NodeId, AckHistory>> {
         &self.0.ack_histories
+    }
+
+    pub(crate) fn rounds(&self) -> &Rounds {
+        &self.0.rounds
     }
 
     /// All of them.

@@ -1,8 +1,7 @@
 //! Coalesced heartbeats: one message per node, for all groups that the sender leads, with their commit indexes.
 //!
-//! An openraft heartbeat wakes a group four times on its leader and once on each follower. While all replicas of a group answer
-//! coalesced heartbeats, openraft's are rare (`pace.rs`), so an idle group costs almost nothing. Followers also use them to
-//! serve bounded reads without a request (`following.rs`).
+//! They let replicas serve bounded reads without a request for each group (`following.rs`), and are sent only while there are such
+//! reads (`demand.rs`). Leadership rests on openraft's own heartbeats (`pace.rs`).
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -16,13 +15,13 @@ use tokio::time::Instant;
 
 use crate::{Groups, Network};
 
-/// The interval while there are bounded reads for which the replies to heartbeats are not enough: on a node that leads nothing, in
+/// The interval while there are bounded reads for which the replies to heartbeats are not enough: in
 /// groups of more than three, or over slow links. The commit index of a follower is then at most three
 /// intervals old: the leader's last acknowledgement is one interval old when it sends the heartbeat, the follower dates the
 /// message from its own previous answer, and the next heartbeat is one interval away.
 const ACTIVE_PAUSE: Duration = Duration::from_millis(75);
-/// The usual interval. It is short enough for openraft's heartbeats to stay rare.
-const IDLE_PAUSE: Duration = Duration::from_millis(200);
+/// The usual interval.
+const USUAL_PAUSE: Duration = Duration::from_millis(200);
 /// How long the short interval is kept after such a read.
 const REST_AFTER: Duration = Duration::from_secs(3);
 /// A heartbeat without an answer for this long has failed, and the next one is sent.
@@ -32,19 +31,11 @@ const HEARTBEAT_LIMIT: Duration = Duration::from_millis(500);
 const ACKS: usize = 4;
 
 impl Groups {
-    /// Sends heartbeats for the groups that this node leads. Never returns.
+    /// Sends heartbeats for the groups that are read on this node. Never returns.
     pub async fn send_heartbeats(&self, own: NodeId, network: Arc<dyn Network>, tasks: &Tasks) {
         let peers: Arc<Mutex<BTreeMap<NodeId, PeerHeartbeat>>> = Arc::default();
-        loop {
-            let is_asked = self.is_asked() || peers.lock().values().any(|peer| peer.is_asked);
-            match is_asked {
-                true => self.clock().sleep(ACTIVE_PAUSE).await,
-                false => self.clock().sleep_about(IDLE_PAUSE).await,
-            }
-            let by_node = self.by_node();
-            // A node that gets no heartbeats any more must not influence their interval.
-            peers.lock().retain(|node, peer| peer.is_busy || by_node.contains_key(node));
-            for (to, groups) in by_node {
+        let send = |receivers: BTreeSet<NodeId>| {
+            for (to, groups) in self.by_node(receivers) {
                 let Some((number, answered)) = peers.lock().entry(to).or_default().begin() else { continue };
                 let message = raft::CoalescedHeartbeat { from: own.0, number, answered, groups };
                 let groups = self.clone();
@@ -53,17 +44,41 @@ impl Groups {
                 tasks.spawn_until_stopped("coalesced-heartbeat", async move {
                     let answer = groups.send_heartbeat(&*network, to, message).await;
                     peers.lock().entry(to).or_default().end(answer);
+                    groups.rounds().note_end(to);
                 });
             }
+        };
+        loop {
+            let is_asked = self.is_asked() || peers.lock().values().any(|peer| peer.is_asked);
+            let mut pause = std::pin::pin!(async {
+                match is_asked {
+                    true => self.clock().sleep(ACTIVE_PAUSE).await,
+                    false => self.clock().sleep_about(USUAL_PAUSE).await,
+                }
+            });
+            loop {
+                tokio::select! {
+                    biased;
+                    () = &mut pause => break,
+                    receivers = self.rounds().wanted() => send(receivers),
+                }
+            }
+            let receivers: BTreeSet<NodeId> = self.all().iter().flat_map(|group| group.step_heartbeats()).collect();
+            // A node that gets no heartbeats any more must not influence their interval.
+            peers.lock().retain(|node, peer| peer.is_busy || receivers.contains(node));
+            send(receivers);
         }
     }
 
-    /// The heartbeats of the groups that this node leads, by receiver.
-    fn by_node(&self) -> BTreeMap<NodeId, Vec<raft::GroupHeartbeat>> {
-        let mut by_node: BTreeMap<NodeId, Vec<raft::GroupHeartbeat>> = BTreeMap::new();
+    /// For each receiver, the heartbeats of the groups that this node leads. Even without any, the reply has the receiver's groups.
+    fn by_node(&self, receivers: BTreeSet<NodeId>) -> BTreeMap<NodeId, Vec<raft::GroupHeartbeat>> {
+        let mut by_node: BTreeMap<_, _> = receivers.into_iter().map(|node| (node, Vec::new())).collect();
+        if by_node.is_empty() {
+            return by_node;
+        }
         for (others, heartbeat) in self.all().iter().filter_map(|group| group.heartbeat()) {
             for node in others {
-                by_node.entry(node).or_default().push(heartbeat);
+                by_node.entry(node).and_modify(|heartbeats| heartbeats.push(heartbeat));
             }
         }
         by_node
@@ -99,7 +114,7 @@ impl Groups {
                 }
                 Some(following)
             }
-            // Binaries without coalesced heartbeats refuse them. Their nodes get openraft's heartbeats, like unreachable ones.
+            // Binaries without coalesced heartbeats refuse them. Reads then ask for a read index.
             Ok(other) => {
                 tracing::debug!(%to, ?other, "a node refused a coalesced heartbeat");
                 None

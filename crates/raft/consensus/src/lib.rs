@@ -10,6 +10,7 @@
 mod campaign;
 mod check;
 mod config;
+mod demand;
 mod error;
 mod files;
 mod following;

@@ -5,22 +5,21 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use model::NodeId;
+use openraft::Instant;
+use openraft::async_runtime::watch::WatchReceiver;
 use proto::raft::AppendReply;
 use proto::raft::append_reply::Result as Outcome;
 
 use crate::{Groups, RaftGroup, RaftRole};
 
-/// A follower without contact to its leader for this many steps checks its election timeout. The timeout has passed or is about
-/// to: openraft counts from its last heartbeat, and a follower that answers coalesced heartbeats gets few of those.
+/// A follower without contact to its leader for this many steps checks its election timeout.
 const SILENT_STEPS: u32 = 6;
 /// A replica that was just opened checks sooner, since the group may have no leader.
 const STEPS_AT_FIRST: u32 = 2;
-/// If all replicas of a group answer coalesced heartbeats, its leader sends an openraft heartbeat every this many steps. Two of
+/// While all replicas of a group answer, its leader sends an openraft heartbeat every this many steps. Two of
 /// them fall into openraft's leader lease, during which followers refuse to vote for another leader: twice the shortest
 /// election timeout.
 const STEPS_PER_HEARTBEAT: u32 = 4;
-/// A replica that answered no coalesced heartbeat for this many steps gets an openraft heartbeat at each step.
-const STEPS_TO_ANSWER: u32 = 2;
 /// A leader without a quorum for this long does not work, ...
 const WITHOUT_QUORUM: Duration = Duration::from_secs(5);
 /// ... and neither does one of which a replica has heard nothing for this many steps, which usually take as long.
@@ -30,7 +29,7 @@ impl Groups {
     /// Drives the timers of all groups of this node. Never returns.
     ///
     /// By default each group has timers of its own. Here all leaders send their heartbeats at once, so that they
-    /// share one message per node, and send few where coalesced heartbeats are answered. The timers of followers that have
+    /// share one message per node, and send few while they are answered. The timers of followers that have
     /// contact to their leader are off. A group without a leader uses its own timers.
     pub async fn pace(&self, heartbeat: Duration) {
         for step in (0..STEPS_PER_HEARTBEAT).cycle() {
@@ -107,9 +106,18 @@ impl RaftGroup {
         let leads = role == RaftRole::Leader;
         let sleeps = leads || (in_contact && matches!(role, RaftRole::Follower | RaftRole::Learner));
         self.set_own_timers(!sleeps);
-        if leads && (is_heartbeat_due || !self.is_followed_by_all(length * STEPS_TO_ANSWER)) {
+        // A heartbeat without an answer is repeated at each step.
+        if leads && (is_heartbeat_due || !self.is_answered_by_all(length * STEPS_PER_HEARTBEAT + length / 2)) {
             self.send_heartbeat().await;
         }
+    }
+
+    /// Whether all other replicas have acknowledged a request of openraft that was sent within `limit`.
+    fn is_answered_by_all(&self, limit: Duration) -> bool {
+        let metrics = self.raft().metrics();
+        let metrics = metrics.borrow_watched();
+        let mut others = metrics.heartbeat.iter().flatten().filter(|(node, _)| **node != metrics.id);
+        others.all(|(_, sent)| sent.as_ref().is_some_and(|sent| sent.elapsed() <= limit))
     }
 
     /// Turns openraft's timers for heartbeats and elections on or off. Each call of a setter wakes the task of the group.

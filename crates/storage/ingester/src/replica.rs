@@ -122,7 +122,7 @@ impl Replica {
             Consistency::StaleOk => 0,
             Consistency::Strong if stdx::bug_injected("read without the index") => 0,
             Consistency::Strong => Box::pin(self.read_index()).await?,
-            Consistency::Bounded(bound) => match self.group.bounded_read_index(bound) {
+            Consistency::Bounded(bound) => match self.group.bounded_read_index(bound).await {
                 Some(count) => count,
                 None => Box::pin(self.read_index()).await?,
             },

@@ -19,7 +19,7 @@ impl MetaService {
     pub(super) async fn renew_lease(&self, mut request: meta::LeaseRequest) -> Result<meta::LeaseReply, RpcError> {
         // A deposed leader must not renew leases, since its successor may let them expire.
         let replica = self.replica()?;
-        match replica.group.confirmed_read_index(crate::leader::RENEWAL_GRACE) {
+        match replica.group.confirmed_read_index(crate::leader::RENEWAL_GRACE).await {
             Some(count) => replica.group.applied(count).await,
             None => _ = self.leading().await?,
         }

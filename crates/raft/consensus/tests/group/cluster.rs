@@ -71,6 +71,8 @@ pub(crate) struct Wires {
     pub(crate) snapshot_bytes: Arc<Mutex<usize>>,
     /// How many heartbeats were sent.
     pub(crate) heartbeats: Mutex<usize>,
+    /// How many coalesced heartbeats were accepted.
+    pub(crate) coalesced: Mutex<usize>,
     /// Nodes that refuse coalesced heartbeats.
     pub(crate) without_coalesced: Mutex<BTreeSet<NodeId>>,
     /// The delay of coalesced heartbeats.
@@ -116,6 +118,7 @@ impl Network for Ends {
                     return Ok(raft::Reply { id, reply: Some(refused) });
                 }
                 Some(Ask::CoalescedHeartbeat(_)) => {
+                    *wires.coalesced.lock() += 1;
                     let delay = *wires.delay.lock();
                     tokio::time::sleep(delay).await;
                 }
