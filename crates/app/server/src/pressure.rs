@@ -14,6 +14,8 @@ use crate::sizes::Sizes;
 const INTERVAL: Duration = Duration::from_millis(200);
 /// How often the limit of the control group is read. It can be resized while the process runs.
 const RESIZE_INTERVAL: Duration = Duration::from_secs(3);
+/// The intervals are this many times longer while the process has most of its memory free: the fixed sizes are safe then.
+const WITH_ROOM: u32 = 5;
 /// From this percentage of the memory on, caches are emptied, ...
 const CACHES_PERCENT: u64 = 75;
 /// ... queries get nothing beyond this one, ...
@@ -38,10 +40,11 @@ pub(crate) fn watch(process: &Process, ingester: Option<Arc<Ingester>>) {
     let clock = process.clock.clone();
     process.tasks.spawn_until_stopped("memory-pressure", async move {
         let machine = Machine::default();
-        let mut resize_at = clock.now() + RESIZE_INTERVAL;
+        let mut resized_at = clock.now();
+        let mut factor = 1;
         loop {
-            if clock.now() >= resize_at {
-                resize_at = clock.now() + RESIZE_INTERVAL;
+            if clock.now() >= resized_at + factor * RESIZE_INTERVAL {
+                resized_at = clock.now();
                 sizes = resized(sizes, &flags, ingester.as_deref());
                 limit.set(sizes.memory.bytes().cast_signed());
             }
@@ -57,9 +60,8 @@ pub(crate) fn watch(process: &Process, ingester: Option<Arc<Ingester>>) {
             if let Some(ingester) = &ingester {
                 admit_series(ingester, sizes.memory, used_bytes);
             }
-            // The fixed sizes are safe while the process has most of its memory free.
-            let is_low = used_bytes < percent(sizes.memory, 25);
-            clock.sleep_about(if is_low { 5 * INTERVAL } else { INTERVAL }).await;
+            factor = if used_bytes < percent(sizes.memory, 25) { WITH_ROOM } else { 1 };
+            clock.sleep_about(factor * INTERVAL).await;
         }
     });
 }

@@ -52,6 +52,8 @@ pub use tenants::{GiveTenant, TenantSizing};
 pub const LEASE: Duration = Duration::from_secs(2);
 /// The interval of checks of leases and replicas.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// How often moves are planned while the state stays the same. The loads that they depend on change slowly.
+const PLANNING_INTERVAL: Duration = Duration::from_millis(900);
 /// How many shards change their replicas at once, so that snapshot transfers leave bandwidth for ingestion: this many, or one for
 /// every [`NODES_PER_MOVE`] nodes if that is more.
 const MOVES: usize = 4;
@@ -156,6 +158,21 @@ pub(crate) struct Lease {
     known: Option<stand_ins::Known>,
 }
 
+/// The version of the state with which moves were planned last, and when.
+#[derive(Default)]
+struct Planning(Option<(u64, Instant)>);
+
+impl Planning {
+    /// Whether moves are to be planned now. If so, that is recorded.
+    fn begin(&mut self, state: &ClusterState, now: Instant) -> bool {
+        let is_due = self.0.is_none_or(|(version, at)| version != state.version || now >= at + PLANNING_INTERVAL);
+        if is_due {
+            self.0 = Some((state.version, now));
+        }
+        is_due
+    }
+}
+
 /// Whether a result that was found `at` some time by visiting these members may be reused.
 fn is_reusable(at: Instant, now: Instant, members: usize) -> bool {
     now.duration_since(at) < REUSE_PER_MEMBER.saturating_mul(members as u32)
@@ -183,23 +200,27 @@ impl Leader {
     }
 
     async fn run_slots(&self) {
+        let mut planning = Planning::default();
         loop {
             self.clock.sleep_about(CHECK_INTERVAL).await;
-            if self.group.status().role == RaftRole::Leader {
+            if self.group.role() == RaftRole::Leader {
                 let state = self.group.view().await.1.into_state();
-                self.send_hot_slots(&state).await;
-                self.begin_resize(&state).await;
-                self.begin_site_change(&state).await;
-                self.reshard(&state).await;
+                if planning.begin(&state, self.clock.now()) {
+                    self.send_hot_slots(&state).await;
+                    self.begin_resize(&state).await;
+                    self.begin_site_change(&state).await;
+                    self.reshard(&state).await;
+                }
                 self.step_slots(&state).await;
             }
         }
     }
 
     async fn run_nodes(&self) {
+        let mut planning = Planning::default();
         loop {
             self.clock.sleep_about(CHECK_INTERVAL).await;
-            let leads = self.group.status().role == RaftRole::Leader;
+            let leads = self.group.role() == RaftRole::Leader;
             let since = {
                 let mut observed = self.observed.lock();
                 if !leads {
@@ -217,7 +238,10 @@ impl Leader {
             self.expire_leases(&state, since).await;
             self.observed.lock().drop_former_scrapers(&state, self.clock.now());
             self.remove_dead_nodes(&state).await;
-            self.place_replicas(&state).await;
+            let is_moving = state.shard_map.as_ref().is_some_and(|map| !map.shards.values().all(Shard::is_stable));
+            if planning.begin(&state, self.clock.now()) || is_moving {
+                self.place_replicas(&state).await;
+            }
             self.raise_level(&state).await;
             self.keep_roster(&state, since).await;
         }
@@ -236,7 +260,7 @@ impl Leader {
     /// The newest state and the cluster's time in ms, if this node is the leader and knows the time.
     pub async fn leading(&self) -> Option<(ClusterState, i64)> {
         let wall_ms = self.wall_ms();
-        if wall_ms == 0 || self.group.status().role != RaftRole::Leader {
+        if wall_ms == 0 || self.group.role() != RaftRole::Leader {
             return None;
         }
         Some((self.group.view().await.1.into_state(), wall_ms))

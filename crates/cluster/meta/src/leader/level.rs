@@ -20,6 +20,9 @@ type Older = (String, u32);
 impl Leader {
     /// Raises the level to the highest one that all processes have supported for long enough.
     pub(super) async fn raise_level(&self, state: &ClusterState) {
+        if state.feature_level >= FEATURE_LEVEL {
+            return;
+        }
         let now = self.clock.now();
         let known = self.supported_by_all(state).0;
         {
