@@ -39,6 +39,8 @@ pub use status::{KnownStatus, status_without_leader};
 const TRY_LIMIT: Duration = Duration::from_secs(2);
 /// How long a renewal of a lease may wait in the queue of an uplink, which other scrapers of the site fill too.
 const QUEUED_LEASE_LIMIT: Duration = Duration::from_secs(8);
+/// How often unused connections are looked for. They are closed after 30 to 40 seconds.
+const UNUSED_INTERVAL: Duration = Duration::from_secs(10);
 /// The largest message: earlier releases send the whole catalog in one.
 const MESSAGE_BYTES: usize = 256 << 20;
 
@@ -69,6 +71,8 @@ pub struct Client {
     unresponsive: Arc<RwLock<Option<NodeId>>>,
     /// When the last message of a watch arrived whose state was current.
     received_at: Arc<RwLock<Option<Instant>>>,
+    /// The version of the settings in that message.
+    settings_version: Arc<RwLock<Option<u64>>>,
     /// `None` unless this process is a relay.
     relayed: Arc<RwLock<Option<Relayed>>>,
     accepts_last_known: Arc<AtomicBool>,
@@ -76,6 +80,13 @@ pub struct Client {
     logged_causes: Arc<RwLock<Vec<stdx::ErrorClass>>>,
     follows_successor: Arc<AtomicBool>,
     refusals: Arc<RwLock<BTreeMap<Refused, String>>>,
+}
+
+/// A node that may lead meta. It gets a connection only when it is asked, since that would keep an unused one open.
+#[derive(Clone, Copy)]
+enum Candidate<'a> {
+    Node(NodeId),
+    Seed(&'a str),
 }
 
 impl Client {
@@ -88,6 +99,7 @@ impl Client {
             leaders: Arc::default(),
             unresponsive: Arc::default(),
             received_at: Arc::default(),
+            settings_version: Arc::default(),
             relayed: Arc::default(),
             accepts_last_known: Arc::default(),
             logged_causes: Arc::default(),
@@ -95,6 +107,13 @@ impl Client {
             refusals: Arc::default(),
         };
         tasks.spawn_until_stopped("meta-client", client.clone().follow(sender));
+        let ClientConfig { nodes, clock, .. } = ClientConfig::clone(&client.config);
+        tasks.spawn_until_stopped("unused-connections", async move {
+            loop {
+                clock.sleep_about(UNUSED_INTERVAL).await;
+                nodes.close_unused();
+            }
+        });
         client
     }
 
@@ -106,6 +125,11 @@ impl Client {
     /// The latest known state; version 0 until the first one is received.
     pub fn state(&self) -> Arc<ClusterState> {
         self.state.borrow().clone()
+    }
+
+    /// A number that changes with the settings in shared state; `None` without a current message that has it.
+    pub fn settings_version(&self) -> Option<u64> {
+        self.settings_version.read().filter(|_| self.is_current())
     }
 
     /// The clock of this process.
@@ -216,7 +240,7 @@ impl Client {
     /// When no leader answered within `limit`.
     pub async fn lease(&self, request: meta::LeaseRequest, limit: Duration) -> Result<meta::LeaseReply, RpcError> {
         if self.config.gateway.is_some()
-            && let Some((_, gateway)) = self.candidates().pop()
+            && let Some(gateway) = self.candidates().pop().and_then(|gateway| self.connect(gateway))
         {
             let mut client = MetaClient::new(gateway).max_decoding_message_size(MESSAGE_BYTES);
             let limit = QUEUED_LEASE_LIMIT + self.config.nodes.delay();
@@ -426,20 +450,21 @@ impl Client {
         let mut failed = RpcError::new(ErrorKind::Unavailable, "no meta node is known");
         loop {
             let mut candidates = self.candidates();
-            while let Some((node, candidate)) = candidates.pop() {
+            while let Some(candidate) = candidates.pop() {
+                let Some(connection) = self.connect(candidate) else { continue };
                 let left = until.saturating_duration_since(clock.now());
                 if left.is_zero() {
                     return Err(failed);
                 }
-                match deadline(clock, (TRY_LIMIT + delay).min(left), call(candidate)).await {
+                match deadline(clock, (TRY_LIMIT + delay).min(left), call(connection)).await {
                     Ok(reply) => return Ok(reply),
                     Err(error @ RpcError { kind: ErrorKind::Rejected | ErrorKind::Bug, .. }) => return Err(error),
                     Err(error) => {
                         if let ErrorKind::NotLeader(leader) = error.kind {
                             self.set_leader_hint(ShardId::META, leader);
-                            candidates.extend(leader.and_then(|leader| self.node(leader)));
+                            candidates.extend(leader.map(Candidate::Node));
                         } else {
-                            self.deprioritize(node);
+                            self.deprioritize(candidate);
                         }
                         // A timeout or a closed connection would hide the cause.
                         if !failed.is_mismatch() || error.kind != ErrorKind::Unknown {
@@ -455,28 +480,32 @@ impl Client {
 
     /// Moves a node to the end of the order. An isolated leader uses up the whole time limit, so it must not be the first one
     /// to be tried next time.
-    fn deprioritize(&self, node: Option<NodeId>) {
+    fn deprioritize(&self, candidate: Candidate<'_>) {
+        let node = if let Candidate::Node(node) = candidate { Some(node) } else { None };
         *self.unresponsive.write() = node;
         if node.is_some() && self.leader_hint(ShardId::META) == node {
             self.set_leader_hint(ShardId::META, None);
         }
     }
 
-    fn node(&self, node: NodeId) -> Option<(Option<NodeId>, Connection)> {
-        self.config.nodes.client(node).map(|connection| (Some(node), connection))
+    fn connect(&self, candidate: Candidate<'_>) -> Option<Connection> {
+        match candidate {
+            Candidate::Node(node) => self.config.nodes.short_client(node),
+            Candidate::Seed(address) => Some(self.config.nodes.client_at(address)),
+        }
     }
 
     /// The nodes that may be the leader, the most likely one last.
-    fn candidates(&self) -> Vec<(Option<NodeId>, Connection)> {
+    fn candidates(&self) -> Vec<Candidate<'_>> {
         let state = self.state();
         let Some(map) = &state.shard_map else {
-            return self.config.seeds.iter().map(|seed| (None, self.config.nodes.client_at(seed))).collect();
+            return self.config.seeds.iter().map(|seed| Candidate::Seed(seed)).collect();
         };
         let unresponsive = *self.unresponsive.read();
         let mut nodes = map.replicas(ShardId::META).to_vec();
         nodes.sort_by_key(|node| Some(*node) != unresponsive);
         nodes.extend(self.leader_hint(ShardId::META));
-        nodes.into_iter().filter_map(|node| self.node(node)).collect()
+        nodes.into_iter().map(Candidate::Node).collect()
     }
 
     fn backoff(&self) -> Backoff {

@@ -64,6 +64,11 @@ impl MetaView {
         self.0.state
     }
 
+    /// See [`Table::settings_version`]; `None` below the feature level of shared state.
+    pub(crate) fn settings_version(&self) -> Option<u64> {
+        self.0.shared_state.as_ref().map(Table::settings_version)
+    }
+
     /// The state that other processes share; `None` below its feature level.
     pub fn into_shared_state(self) -> Option<Table> {
         self.0.shared_state

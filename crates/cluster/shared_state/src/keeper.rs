@@ -11,6 +11,7 @@ use join::Registry;
 use proto::state::SwapRequest;
 use proto::state::change::Change;
 use stdx::{Clock, CpuPool};
+use tokio::sync::watch;
 use transport::RpcError;
 
 use crate::in_bucket::{InBucket, SettingsFolder};
@@ -19,7 +20,7 @@ use crate::state::StateError;
 use crate::table::{MESSAGE_BYTES, Table};
 use crate::value::{MAX_PLAIN_BYTES, compress, decompress};
 
-/// The time between two looks at the table. They cause no requests unless there is something to do.
+/// The least time between two looks at the table.
 const INTERVAL: Duration = Duration::from_millis(200);
 /// The pause after a failure.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
@@ -33,6 +34,9 @@ const WATCH_INTERVAL: Duration = Duration::from_millis(500);
 pub trait Leader: Send + Sync {
     /// The id of the cluster and its table, if this replica is the leader and the cluster has reached the feature level.
     fn table(&self) -> BoxFuture<'_, Option<(u128, Table)>>;
+
+    /// A watch that changes whenever the result of [`Self::table`] may have. A new leader applies an entry, too.
+    fn watch_applied(&self) -> watch::Receiver<u64>;
 
     /// Where the cluster saves its settings at its feature level.
     fn settings_folder(&self) -> BoxFuture<'_, SettingsFolder>;
@@ -66,10 +70,18 @@ impl Keeper {
     async fn keep(&self, space: Space) {
         // The folder and the version of the space when the bucket was last found to be as it should.
         let mut finished = None;
+        let mut applied = self.leader.watch_applied();
+        let mut is_done = false;
         loop {
+            if std::mem::replace(&mut is_done, true) {
+                if applied.changed().await.is_err() {
+                    return std::future::pending().await;
+                }
+                self.clock.sleep_about(INTERVAL).await;
+            }
+            applied.mark_unchanged();
             let Some((cluster, table)) = self.leader.table().await else {
                 finished = None;
-                self.clock.sleep_about(INTERVAL).await;
                 continue;
             };
             let objects =
@@ -82,8 +94,9 @@ impl Keeper {
                     delete(&objects, space).await.map(|()| Some(version))
                 }
                 false => return,
-                true => Ok(finished),
+                true => continue,
             };
+            is_done = false;
             match outcome {
                 Ok(version) => finished = version,
                 Err(error) => {

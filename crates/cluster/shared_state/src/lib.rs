@@ -23,7 +23,7 @@ pub use key::{Key, Space, first_level_of, label_of, purpose, ring_of};
 pub use memory::MemoryMeta;
 pub use meta::Meta;
 pub use restore::restored;
-pub use state::{Entry, Found, Listing, SharedState, StateError, Version};
+pub use state::{Entry, Found, Listing, SettingsMark, SharedState, StateError, Version};
 pub use table::{MESSAGE_BYTES, Table};
 pub use table_error::TableError;
 pub use value::{MAX_PLAIN_BYTES, compress, decompress, rewrite_value};

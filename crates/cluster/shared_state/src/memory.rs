@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use proto::state::change::Change;
 use proto::state::{self, GetReply, GetRequest, ListReply, ListRequest, SwapReply, SwapRequest};
 use stdx::Clock;
+use tokio::sync::watch;
 use transport::{ErrorKind, RpcError};
 
 use crate::SettingsFolder;
@@ -27,6 +28,8 @@ pub struct MemoryMeta {
     table: Mutex<Option<Table>>,
     is_away: Mutex<bool>,
     generation: Mutex<u64>,
+    /// Counts what may have changed the table.
+    applied: watch::Sender<u64>,
     clock: Clock,
 }
 
@@ -48,12 +51,19 @@ impl MemoryMeta {
 
     /// The meta of a cluster that keeps shared state in the bucket.
     pub fn of_previous_release(clock: Clock) -> Self {
-        Self { table: Mutex::default(), is_away: Mutex::default(), generation: Mutex::default(), clock }
+        Self {
+            table: Mutex::default(),
+            is_away: Mutex::default(),
+            generation: Mutex::default(),
+            applied: watch::Sender::default(),
+            clock,
+        }
     }
 
     /// Raises the feature level. A [`Keeper`](crate::Keeper) has to take the state over.
     pub fn finalize(&self) {
         self.table.lock().get_or_insert_with(Table::of_upgraded_cluster);
+        self.note_change();
     }
 
     /// Lets all requests fail, or ends that.
@@ -66,6 +76,11 @@ impl MemoryMeta {
     pub(crate) fn replace_by(&self, other: &Self) {
         *self.table.lock() = other.table.lock().clone();
         *self.generation.lock() += 1;
+        self.note_change();
+    }
+
+    fn note_change(&self) {
+        self.applied.send_modify(|count| *count += 1);
     }
 
     fn level(&self) -> u32 {
@@ -84,6 +99,7 @@ impl MemoryMeta {
             Some(table) => answer(table, self.clock.wall_ms()).map_err(RpcError::from),
             None => Err(RpcError::new(ErrorKind::Unavailable, "meta is away")),
         };
+        self.note_change();
         // Other tasks run between two requests, as they do with a network.
         self.clock.sleep(Duration::from_millis(1)).then(|()| ready(answered)).boxed()
     }
@@ -96,6 +112,10 @@ impl Meta for MemoryMeta {
 
     fn generation(&self) -> u64 {
         *self.generation.lock()
+    }
+
+    fn announced_settings(&self) -> Option<u64> {
+        self.table.lock().as_ref().filter(|_| !*self.is_away.lock()).map(Table::settings_version)
     }
 
     fn newest_level(&self, _: Duration) -> BoxFuture<'_, Result<u32, RpcError>> {
@@ -119,6 +139,10 @@ impl Meta for MemoryMeta {
 impl Leader for MemoryMeta {
     fn table(&self) -> BoxFuture<'_, Option<(u128, Table)>> {
         ready(self.table.lock().clone().map(|table| (CLUSTER, table))).boxed()
+    }
+
+    fn watch_applied(&self) -> watch::Receiver<u64> {
+        self.applied.subscribe()
     }
 
     fn settings_folder(&self) -> BoxFuture<'_, SettingsFolder> {

@@ -20,6 +20,9 @@ pub trait Meta: Send + Sync {
     /// each other.
     fn generation(&self) -> u64;
 
+    /// The [version of the settings](crate::Table::settings_version) that meta has just announced, if it has.
+    fn announced_settings(&self) -> Option<u64>;
+
     /// The feature level that the leader has.
     fn newest_level(&self, limit: Duration) -> BoxFuture<'_, Result<u32, RpcError>>;
 
@@ -44,6 +47,10 @@ impl Meta for Client {
 
     fn generation(&self) -> u64 {
         self.state().generation
+    }
+
+    fn announced_settings(&self) -> Option<u64> {
+        self.settings_version()
     }
 
     fn newest_level(&self, limit: Duration) -> BoxFuture<'_, Result<u32, RpcError>> {

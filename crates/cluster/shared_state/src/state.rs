@@ -49,6 +49,13 @@ pub enum Version {
     },
 }
 
+/// See [`SharedState::settings_mark`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SettingsMark {
+    generation: u64,
+    version: u64,
+}
+
 /// A value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
@@ -138,6 +145,12 @@ impl SharedState {
     /// If this process does not know the cluster yet.
     pub async fn is_replicated(&self) -> Result<bool, StateError> {
         Ok(self.in_bucket().await?.is_none())
+    }
+
+    /// A mark that changes with every setting, known without a request; `None` unless meta has just announced one. What is read
+    /// after this call is at least as new as the mark.
+    pub fn settings_mark(&self) -> Option<SettingsMark> {
+        Some(SettingsMark { generation: self.meta.generation(), version: self.meta.announced_settings()? })
     }
 
     /// The feature level of the cluster, which decides the formats of values.

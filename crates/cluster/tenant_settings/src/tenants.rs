@@ -88,10 +88,15 @@ impl Tenants {
         let mut listing = Listing::default();
         let mut known = None;
         let mut has_failed = false;
+        let mut read_at = None;
         loop {
-            let outcome = self.update(&state, &mut listing, &mut known).await;
-            if let (Err(error), false) = (&outcome, std::mem::replace(&mut has_failed, outcome.is_err())) {
-                tracing::warn!(%error, "can't read the settings of tenants; the known ones stay");
+            let mark = state.settings_mark();
+            if mark.is_none() || mark != read_at {
+                let outcome = self.update(&state, &mut listing, &mut known).await;
+                read_at = mark.filter(|_| outcome.is_ok() && known.is_some());
+                if let (Err(error), false) = (&outcome, std::mem::replace(&mut has_failed, outcome.is_err())) {
+                    tracing::warn!(%error, "can't read the settings of tenants; the known ones stay");
+                }
             }
             clock.sleep_about(INTERVAL).await;
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bucket::{Bucket, BucketConfig};
 use model::TenantId;
-use shared_state::{MemoryMeta, SharedState};
+use shared_state::{Leader, MemoryMeta, SharedState};
 use stdx::{Clock, CpuPool, Rng};
 use telemetry::Registry;
 
@@ -57,6 +57,32 @@ async fn overrides_replace_defaults_and_commands_replace_the_file() {
     assert_eq!(b.max_estimated_memory_consumption_per_query.0, 3 << 29);
     let (selector, limit) = b.max_global_series_per_selector.first_key_value().unwrap();
     assert_eq!((selector.parsed.0[0].value(), *limit), ("x", 7));
+}
+
+#[tokio::test(start_paused = true)]
+async fn settings_are_requested_only_after_a_change() {
+    let clock = Clock::system();
+    let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &Rng::from_seed(1), &Registry::new());
+    let meta = Arc::new(MemoryMeta::new(clock.clone()));
+    let state = SharedState::new(meta.clone(), &bucket.unwrap(), CpuPool::inline(), clock.clone());
+    let tenants = Tenants::default();
+    // This meta counts every request as applied.
+    let requests = meta.watch_applied();
+    let changing = async {
+        for rate in [5.0, 7.0] {
+            let layer = Layer::parse(&format!("ingestion_rate: {rate}")).unwrap();
+            change(&state, Source::Command, |it| it.edit(None, |it| it.extend(&layer))).await.unwrap();
+            clock.sleep(Duration::from_secs(3)).await;
+            assert_eq!(tenants.of(&tenant("a")).ingestion_rate, rate);
+            let before = *requests.borrow();
+            clock.sleep(Duration::from_secs(60)).await;
+            assert_eq!(*requests.borrow(), before);
+        }
+    };
+    tokio::select! {
+        () = tenants.clone().follow(state.clone(), clock.clone()) => unreachable!(),
+        () = changing => {}
+    }
 }
 
 #[test]

@@ -7,6 +7,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt, TryFutureExt};
+use http_body_util::BodyExt;
 use hyper_util::rt::TokioIo;
 use model::NodeId;
 use parking_lot::Mutex;
@@ -36,6 +37,8 @@ pub(crate) const KEEP_ALIVE: Duration = Duration::from_secs(2);
 const CONNECT_LIMIT: Duration = Duration::from_secs(2);
 /// How long the answer to a ping may take between networks, where [silence](crate::silence) closes connections instead.
 pub(crate) const DISTANT_PING_LIMIT: Duration = Duration::from_secs(3600);
+/// A connection is closed by this many calls of [`Nodes::close_unused`] without a request in between.
+const UNUSED_CHECKS: u32 = 4;
 
 /// The addresses of the cluster's nodes, and one connection to each of them.
 #[derive(Clone)]
@@ -50,11 +53,18 @@ struct State {
     addresses: BTreeMap<NodeId, String>,
     /// The addresses that nodes are known to have left.
     outdated: BTreeMap<NodeId, String>,
-    channels: HashMap<String, Channel>,
+    channels: HashMap<String, Kept>,
     /// The second connections over an uplink.
-    bulk_channels: HashMap<String, Channel>,
+    bulk_channels: HashMap<String, Arc<Channel>>,
     /// The services of this process.
     own: Option<OwnServices>,
+}
+
+/// A connection in the book.
+struct Kept {
+    channel: Arc<Channel>,
+    /// The calls of [`Nodes::close_unused`] since a client was made.
+    checks: u32,
 }
 
 impl State {
@@ -125,7 +135,7 @@ impl Nodes {
     /// A connection to a node; `None` if its address is unknown.
     pub fn client(&self, node: NodeId) -> Option<Client> {
         let address = self.address(node)?;
-        Some(InterceptedService::new(Route::Remote(self.channel(&address)), self.identity.addressed_to(Some(node))))
+        Some(InterceptedService::new(Route::over(self.channel(&address)), self.identity.addressed_to(Some(node))))
     }
 
     /// Like [`Self::client`], but requests to this node itself go directly to its services, without a socket.
@@ -147,7 +157,7 @@ impl Nodes {
         let address = self.address(node)?;
         let mut state = self.state.lock();
         let channel = state.bulk_channels.entry(address).or_insert_with_key(|it| connect(self.net.clone(), it.clone()));
-        Some(InterceptedService::new(Route::Remote(channel.clone()), self.identity.addressed_to(Some(node))))
+        Some(InterceptedService::new(Route::over(channel.clone()), self.identity.addressed_to(Some(node))))
     }
 
     /// Sets the services of this process.
@@ -162,18 +172,29 @@ impl Nodes {
 
     /// A connection to the node at an address, whatever its id.
     pub fn client_at(&self, address: &str) -> Client {
-        InterceptedService::new(Route::Remote(self.channel(address)), self.identity.addressed_to(None))
+        InterceptedService::new(Route::over(self.channel(address)), self.identity.addressed_to(None))
     }
 
     /// Like [`Self::client_at`], but the node may belong to another cluster than this process.
     pub fn client_of_any_cluster(&self, address: &str) -> Client {
-        InterceptedService::new(Route::Remote(self.channel(address)), RequestIdentity::new().addressed_to(None))
+        InterceptedService::new(Route::over(self.channel(address)), RequestIdentity::new().addressed_to(None))
     }
 
-    fn channel(&self, address: &str) -> Channel {
+    /// Closes the connections that have no client and no open stream, and had no new client since several calls. Both ends would
+    /// probe them every two seconds for ever.
+    pub fn close_unused(&self) {
+        self.state.lock().channels.retain(|_, kept| {
+            kept.checks = kept.checks.saturating_add(1);
+            kept.checks < UNUSED_CHECKS || Arc::strong_count(&kept.channel) > 1
+        });
+    }
+
+    fn channel(&self, address: &str) -> Arc<Channel> {
         let mut state = self.state.lock();
-        let channels = &mut state.channels;
-        channels.entry(address.to_owned()).or_insert_with(|| connect(self.net.clone(), address.to_owned())).clone()
+        let open = || Kept { channel: connect(self.net.clone(), address.to_owned()), checks: 0 };
+        let kept = state.channels.entry(address.to_owned()).or_insert_with(open);
+        kept.checks = 0;
+        kept.channel.clone()
     }
 }
 
@@ -184,9 +205,23 @@ type OwnServices = IdentityService<Routes>;
 #[derive(Clone)]
 pub enum Route {
     /// Over the network.
-    Remote(Channel),
+    Remote(Remote),
     /// A direct call, within this process.
     Local(OwnServices),
+}
+
+/// A client's handle on a connection.
+#[derive(Clone)]
+pub struct Remote {
+    channel: Channel,
+    /// Clients and their responses hold it, which marks the connection as used.
+    shared: Arc<Channel>,
+}
+
+impl Route {
+    pub(crate) fn over(shared: Arc<Channel>) -> Self {
+        Self::Remote(Remote { channel: Channel::clone(&shared), shared })
+    }
 }
 
 impl Service<http::Request<Body>> for Route {
@@ -196,27 +231,39 @@ impl Service<http::Request<Body>> for Route {
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), BoxError>> {
         match self {
-            Self::Remote(channel) => channel.poll_ready(cx).map_err(Into::into),
+            Self::Remote(remote) => remote.channel.poll_ready(cx).map_err(Into::into),
             Self::Local(services) => Service::<http::Request<Body>>::poll_ready(services, cx).map_err(Into::into),
         }
     }
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
         match self {
-            Self::Remote(channel) => channel.call(request).map_err(Into::into).boxed(),
+            Self::Remote(remote) => {
+                let shared = remote.shared.clone();
+                let hold = move |error| {
+                    let _used = &shared;
+                    error
+                };
+                let response = remote.channel.call(request).map_ok(|it| it.map(|body| Body::new(body.map_err(hold))));
+                response.map_err(Into::into).boxed()
+            }
             Self::Local(services) => services.call(request).map_err(Into::into).boxed(),
         }
     }
 }
 
-fn connect(net: Arc<dyn Net>, address: String) -> Channel {
+fn connect(net: Arc<dyn Net>, address: String) -> Arc<Channel> {
     let is_uplink = net.uplink().is_some();
     let dial: Dial = Box::new(move || {
         let net = net.clone();
         let address = address.clone();
         async move { net.connect(&address).await }.boxed()
     });
-    if is_uplink { channel_within(Uplink::CONNECT_LIMIT, DISTANT_PING_LIMIT, dial) } else { lazy_channel(dial) }
+    Arc::new(if is_uplink {
+        channel_within(Uplink::CONNECT_LIMIT, DISTANT_PING_LIMIT, dial)
+    } else {
+        lazy_channel(dial)
+    })
 }
 
 /// Opens a connection to one destination.

@@ -80,7 +80,7 @@ impl WebPort {
             last_used: now,
         });
         connection.last_used = now;
-        InterceptedService::new(Route::Remote(connection.channel.clone()), self.identity.addressed_to(None))
+        InterceptedService::new(Route::over(Arc::new(connection.channel.clone())), self.identity.addressed_to(None))
     }
 
     /// Divides the connections of the HTTP server's listener.

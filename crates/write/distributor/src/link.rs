@@ -13,7 +13,7 @@ use proto::entry::RecordAnswer;
 use proto::ingest::append_reply::Reply;
 use proto::ingest::ingest_client::IngestClient;
 use proto::ingest::{AppendReply, AppendRequest, Busy};
-use stdx::{Clock, Tasks};
+use stdx::{Clock, Instant, Tasks};
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::Request;
@@ -32,6 +32,8 @@ const FIRST_WINDOW: u64 = 4 << 20;
 const LEADER_CHECK: Duration = Duration::from_millis(50);
 /// How long a batch waits for a node that counts as the leader. Meta may not know better during a partition.
 const LONGEST_WAIT: Duration = Duration::from_secs(15);
+/// A stream without a batch for this long is closed, so that its connection can be. One over an uplink stays: it knows the pace.
+const UNUSED_LIMIT: Duration = Duration::from_secs(35);
 
 /// The key in the metadata of a stream that asks a gateway for receipts and heartbeats.
 pub const RECEIPTS: &str = "ringwood-receipts";
@@ -80,6 +82,7 @@ struct Link {
     pace: Option<Pace>,
     takes_compressed: AtomicBool,
     replies: Mutex<Replies>,
+    used_at: Mutex<Instant>,
 }
 
 #[derive(Default)]
@@ -188,6 +191,7 @@ impl Links {
     fn link(self: &Arc<Self>, node: NodeId) -> Option<Arc<Link>> {
         let mut open = self.open.lock();
         if let Some(link) = open.get(&node) {
+            *link.used_at.lock() = self.clock.now();
             return Some(link.clone());
         }
         let client = self.nodes.bulk_client(node)?;
@@ -199,18 +203,37 @@ impl Links {
             pace: self.nodes.net().uplink().map(|_| Pace::new(self.clock.clone())),
             takes_compressed: AtomicBool::new(false),
             replies: Mutex::new(replies),
+            used_at: Mutex::new(self.clock.now()),
         });
         open.insert(node, link.clone());
         let links = self.clone();
         let opened = link.clone();
         self.tasks.spawn_until_stopped("append-stream", async move {
-            if let Err(error) = opened.run(client, outgoing).await {
-                tracing::debug!(node_id = %node, %error, "append stream broke");
+            tokio::select! {
+                outcome = opened.run(client, outgoing) => {
+                    if let Err(error) = outcome {
+                        tracing::debug!(node_id = %node, %error, "append stream broke");
+                    }
+                    links.open.lock().remove(&node);
+                }
+                () = links.remove_when_unused(node, &opened), if opened.pace.is_none() => {}
             }
-            links.open.lock().remove(&node);
             opened.lose();
         });
         Some(link)
+    }
+
+    /// Waits until a stream is unused, and removes it.
+    async fn remove_when_unused(&self, node: NodeId, link: &Arc<Link>) {
+        loop {
+            self.clock.sleep_about(UNUSED_LIMIT / 7).await;
+            let mut open = self.open.lock();
+            // Apart from batches, the map and the stream's task hold it.
+            if self.clock.now() >= *link.used_at.lock() + UNUSED_LIMIT && Arc::strong_count(link) == 2 {
+                open.remove(&node);
+                return;
+            }
+        }
     }
 }
 

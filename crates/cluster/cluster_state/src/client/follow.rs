@@ -12,7 +12,7 @@ use stdx::Classified;
 use tokio::sync::watch;
 use transport::{Client as Connection, ErrorKind, RpcError, deadline};
 
-use super::{Client, MESSAGE_BYTES, Refused, TRY_LIMIT};
+use super::{Candidate, Client, MESSAGE_BYTES, Refused, TRY_LIMIT};
 use crate::feature::FEATURE_LEVEL;
 use crate::scrapers::Scrapers;
 use crate::state::{Change, ClusterState, NodeState};
@@ -96,7 +96,13 @@ impl Client {
         loop {
             let mut has_met_other_cluster = false;
             for candidate in self.watch_candidates() {
-                let followed = match (self.follow_at(candidate, &sender).await, &self.config.gateway) {
+                let connection = match candidate {
+                    // A stream of this node's own services would not end when they stop.
+                    Candidate::Node(node) => self.config.nodes.client(node),
+                    Candidate::Seed(_) => self.connect(candidate),
+                };
+                let Some(connection) = connection else { continue };
+                let followed = match (self.follow_at(connection, &sender).await, &self.config.gateway) {
                     (Err(error), Some(gateway)) if error.is_misaddressed() => {
                         self.follow_successor_at_gateway(&gateway.address, &sender).await
                     }
@@ -161,11 +167,11 @@ impl Client {
     }
 
     /// Like [`Self::candidates`], followed by the seeds, since the address of every known node may have changed.
-    fn watch_candidates(&self) -> Vec<Connection> {
-        let mut candidates: Vec<_> = self.candidates().into_iter().map(|(_, connection)| connection).collect();
+    fn watch_candidates(&self) -> Vec<Candidate<'_>> {
+        let mut candidates = self.candidates();
         candidates.reverse();
         if self.state().shard_map.is_some() {
-            candidates.extend(self.config.seeds.iter().map(|seed| self.config.nodes.client_at(seed)));
+            candidates.extend(self.config.seeds.iter().map(|seed| Candidate::Seed(seed)));
         }
         candidates
     }
@@ -264,6 +270,7 @@ impl Client {
             self.set_leader_hint(ShardId(hint.shard), Some(NodeId(hint.node_id)));
         }
         if !earlier.is_last_known {
+            *self.settings_version.write() = reply.settings_version;
             *self.received_at.write() = Some(self.config.clock.now());
             if !std::mem::take(&mut *self.logged_causes.write()).is_empty() {
                 tracing::info!("following the cluster's state again");

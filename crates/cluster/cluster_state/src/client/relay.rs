@@ -53,6 +53,11 @@ impl Relay {
         self.0.relayed.read().clone().filter(|relayed| relayed.state.version > 0)
     }
 
+    /// See [`Client::settings_version`].
+    pub fn settings_version(&self) -> Option<u64> {
+        self.0.settings_version()
+    }
+
     /// A watch on its state.
     pub fn watch(&self) -> watch::Receiver<Arc<ClusterState>> {
         self.0.watch()

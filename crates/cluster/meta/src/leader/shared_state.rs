@@ -8,6 +8,7 @@ use proto::meta::command::Command;
 use proto::state::change::Change;
 use proto::state::{self, SwapReply};
 use shared_state::{SettingsFolder, Table};
+use tokio::sync::watch;
 use transport::RpcError;
 
 use super::Leader;
@@ -27,13 +28,17 @@ impl Leader {
 impl shared_state::Leader for Leader {
     fn table(&self) -> BoxFuture<'_, Option<(u128, Table)>> {
         async {
-            if self.group.status().role != RaftRole::Leader {
+            if self.group.role() != RaftRole::Leader {
                 return None;
             }
             let view = self.group.view().await.1;
             Some((view.state().cluster_id, view.into_shared_state()?))
         }
         .boxed()
+    }
+
+    fn watch_applied(&self) -> watch::Receiver<u64> {
+        self.group.watch_applied()
     }
 
     fn settings_folder(&self) -> BoxFuture<'_, SettingsFolder> {

@@ -27,6 +27,7 @@ pub(super) struct Current {
     /// The changes after the version of the watcher; `None` if some of them are not kept.
     pub(super) changes: Option<Vec<Arc<[Change]>>>,
     pub(super) leaders: Arc<BTreeMap<ShardId, NodeId>>,
+    pub(super) settings_version: Option<u64>,
 }
 
 /// Whether this node has no replica of meta, but a state that is recent enough and newer than the watcher's.
@@ -74,7 +75,8 @@ impl Source {
                 let view = replica.group.view().await.1;
                 let changes = view.changes_since(version);
                 let leaders = replica.leader.shard_leaders();
-                Ok(Current { changes, leaders, state: Arc::new(view.into_state()) })
+                let settings_version = view.settings_version();
+                Ok(Current { changes, leaders, settings_version, state: Arc::new(view.into_state()) })
             }
             Self::Relay(relay, states) => {
                 states.borrow_and_update();
@@ -85,21 +87,23 @@ impl Source {
                     changes: received.recent.since(version),
                     state: received.state,
                     leaders: received.leaders,
+                    settings_version: relay.settings_version(),
                 })
             }
         }
     }
 
-    /// Waits until it may have changed, and returns its version; `None` if it has stopped.
-    pub(super) async fn next_version(&mut self) -> Option<u64> {
+    /// Waits until it may have changed, and returns the versions of its state and its settings; `None` if it has stopped.
+    pub(super) async fn next_versions(&mut self) -> Option<(u64, Option<u64>)> {
         match self {
             Self::Replica(replica, applied) => {
                 applied.changed().await.ok()?;
-                Some(replica.group.view().await.1.state().version)
+                let view = replica.group.view().await.1;
+                Some((view.state().version, view.settings_version()))
             }
-            Self::Relay(_, states) => {
+            Self::Relay(relay, states) => {
                 states.changed().await.ok()?;
-                Some(states.borrow().version)
+                Some((states.borrow().version, relay.settings_version()))
             }
         }
     }

@@ -154,12 +154,13 @@ pub(super) async fn send_changes(
         let mut changes = changes.peekable();
         let part = if request.takes_parts { PART_CHANGES } else { usize::MAX };
         version = current.state.version;
+        let settings_version = current.settings_version;
         let mut has_more = true;
         while has_more {
             let part = sent.reply(changes.by_ref().take(part), &request);
             has_more = changes.peek().is_some();
             let leaders = sent.leaders(current.leaders.clone(), clock.now());
-            let reply = meta::WatchReply { version, whole, replaces, leaders, has_more, ..part };
+            let reply = meta::WatchReply { version, whole, replaces, leaders, has_more, settings_version, ..part };
             if sender.send(Ok(reply)).await.is_err() {
                 return;
             }
@@ -169,14 +170,14 @@ pub(super) async fn send_changes(
             return;
         }
         let changed = async {
-            // Changes of shared state are frequent, and watchers are not told about them.
+            // Changes of shared state are frequent, and watchers are told only about those of settings.
             loop {
                 let pause = PAUSE_PER_WATCHER.saturating_mul(watchers.len() as u32);
                 if pause >= SHORTEST_PAUSE {
                     clock.sleep(pause).await;
                 }
-                match source.next_version().await {
-                    Some(next) if next == version => {}
+                match source.next_versions().await {
+                    Some(next) if next == (version, settings_version) => {}
                     next => return next.is_some(),
                 }
             }

@@ -98,6 +98,18 @@ async fn records_reach_the_leader_in_order_and_in_few_batches() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_unused_stream_is_closed_and_the_next_record_opens_another() {
+    let test = Test::new(1, Config::default(), Faults::default(), 1).await;
+    for (tick, (pause_s, streams)) in (0..).zip([(30, 1), (30, 1), (45, 0), (1, 1)]) {
+        let answers = test.distributor.append(vec![outgoing(0, tick)]).await;
+        assert_eq!(outcome(&answers[0]), Outcome::Stored);
+        Clock::system().sleep(Duration::from_secs(pause_s)).await;
+        assert_eq!(test.world.lock().streams, streams, "after record {tick}");
+    }
+    assert_eq!(test.world.lock().asked, [1; 4], "no record was sent twice");
+}
+
+#[tokio::test(start_paused = true)]
 async fn records_that_may_wait_share_a_batch_and_delay_no_other_record() {
     let test = Test::new(1, Config::default(), Faults::default(), 1).await;
     let clock = Clock::system();

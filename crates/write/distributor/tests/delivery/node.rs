@@ -44,6 +44,8 @@ pub(crate) struct World {
     pub(crate) hints: bool,
     /// The nodes that received requests, in order.
     pub(crate) asked: Vec<u64>,
+    /// How many streams are open.
+    pub(crate) streams: u32,
     pub(crate) faults: Faults,
     pub(crate) window: u64,
     /// Unacknowledged bytes by node, and their maximum.
@@ -123,6 +125,7 @@ impl FakeNode {
         let window = self.world.lock().window;
         let first = AppendReply { window_bytes: window, ..AppendReply::default() };
         let _ = replies.send(Ok(first));
+        self.world.lock().streams += 1;
         while let Some(Ok(request)) = requests.next().await {
             let bytes: u64 = request.records.iter().map(prost_len).sum();
             self.world.lock().take(self.id, bytes);
@@ -133,8 +136,7 @@ impl FakeNode {
             match plan {
                 Plan::Break => {
                     let _ = replies.send(Err(Status::unavailable("broken")));
-                    self.world.lock().in_flight.insert(self.id, 0);
-                    return;
+                    break;
                 }
                 Plan::Silence => {
                     // The sender releases the bytes of the window at its deadline.
@@ -151,7 +153,9 @@ impl FakeNode {
                 }
             }
         }
-        self.world.lock().in_flight.insert(self.id, 0);
+        let mut world = self.world.lock();
+        world.in_flight.insert(self.id, 0);
+        world.streams -= 1;
     }
 }
 
