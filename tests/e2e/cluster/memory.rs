@@ -1,12 +1,14 @@
 //! Memory stays within its budget, regardless of the number of scraped series.
 
+use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
+use std::process::Command;
 
 use crate::alerts::Monitor;
 use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::fleet::Fleet;
-use crate::http::post_with;
+use crate::http::{get, post_with};
 use crate::journal::check;
 use crate::running::Running;
 
@@ -20,6 +22,33 @@ const CROWD: usize = 80_000;
 const TOLERANCE: f64 = 1.25;
 /// Accepted series grow until their window is cut, by at most this many bytes per sample: 4.3 were measured.
 const SAMPLE_BYTES: f64 = 5.0;
+
+#[test]
+fn a_limit_that_is_resized_in_place_is_followed() {
+    if !crate::net::enter("memory::a_limit_that_is_resized_in_place_is_followed") {
+        return;
+    }
+    // The files stand for the control group, in both its versions. Only the namespace of this test has them.
+    let setup = "ip link set lo up && mount -t tmpfs cgroup /sys/fs/cgroup && mkdir /sys/fs/cgroup/memory";
+    assert!(Command::new("sh").args(["-c", setup]).status().unwrap().success());
+    let resize = |mebibytes: u64| {
+        for file in ["memory.max", "memory/memory.limit_in_bytes"] {
+            fs::write(format!("/sys/fs/cgroup/{file}"), (mebibytes << 20).to_string()).unwrap();
+        }
+    };
+    resize(1024);
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("prometheus.yml"), "").unwrap();
+    let (_process, port) = Running::single(folder.path(), &["--config.file=prometheus.yml", "--shards=1"]);
+    for mebibytes in [1024, 512, 2048] {
+        resize(mebibytes);
+        let limits = [("memory_limit_bytes", mebibytes << 20), ("ingester_head_memory_limit_bytes", mebibytes << 19)];
+        wait_until(&format!("the process has {limits:?}"), TIMEOUT, || {
+            let metrics = get(port, "/metrics")?.1;
+            limits.iter().all(|(name, bytes)| metrics.contains(&format!("\nringwood_{name} {bytes}\n"))).then_some(())
+        });
+    }
+}
 
 #[test]
 fn excess_series_are_rejected_and_existing_ones_continue() {
