@@ -8,7 +8,7 @@ use processes::free_ports;
 use serde_json::json;
 
 use crate::cluster::{TIMEOUT, wait_until};
-use crate::http::{get, get_json};
+use crate::http::{get, get_json, query};
 use crate::remote_write::write;
 use crate::running::Running;
 
@@ -97,4 +97,35 @@ fn the_last_failed_scrape_of_a_pair_is_stored_when_its_receiver_stops() {
     assert!(receiver.process.wait_for_end("the receiver stops").success());
     let (_receiver, port) = Running::single(folder.path(), &flags);
     assert_eq!(times(port, "up"), [start_ms, start_ms + 60_000, start_ms + 125_000]);
+}
+
+#[test]
+fn if_both_replicas_fail_a_killed_receiver_loses_neither_the_failure_nor_its_markers() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("empty.yml"), "scrape_configs: []\n").unwrap();
+    let flags = ["--config.file=empty.yml", "--storage.path=data", "--web.enable-remote-write-receiver"];
+    let start_ms = stdx::Clock::system().wall_ms() - 200_000;
+    let scrape = |port, replica, second: i64, is_up: bool| {
+        let values = if is_up { [1.0, 7.0] } else { [0.0, f64::from_bits(0x7ff0_0000_0000_0002)] };
+        for (metric, value) in ["up", "orders"].into_iter().zip(values) {
+            let labels = [
+                ("__name__", metric),
+                ("__replica__", replica),
+                ("cluster", "east"),
+                ("instance", "a"),
+                ("job", "pair"),
+            ];
+            assert_eq!(write(port, &labels, &[(value, start_ms + second * 1000)], &[]).0, 204);
+        }
+    };
+    let (receiver, port) = Running::single(folder.path(), &flags);
+    for (replica, second) in [("a", 0), ("b", 5), ("a", 60), ("b", 65), ("a", 120)] {
+        scrape(port, replica, second, second < 120);
+    }
+    assert_eq!(times(port, "up"), [start_ms, start_ms + 60_000]);
+    drop(receiver);
+    let (_receiver, port) = Running::single(folder.path(), &flags);
+    scrape(port, "b", 125, false);
+    assert_eq!(times(port, "up"), [start_ms, start_ms + 60_000, start_ms + 125_000]);
+    assert_eq!(query(port, "orders")["data"]["result"], json!([]));
 }
