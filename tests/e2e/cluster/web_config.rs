@@ -42,7 +42,7 @@ fn start(folder: &Path, port: u16) -> Server {
         .arg(format!("--web.config.file={}", folder.join("web.yml").display()))
         .arg(format!("--storage.path={}", folder.join("data").display()))
         .arg(format!("--web.listen-address=127.0.0.1:{port}"))
-        .arg("--log.level=error")
+        .stderr(std::fs::File::create(folder.join("log")).unwrap())
         .stdout(Stdio::null())
         .spawn();
     Server(server.unwrap())
@@ -116,6 +116,17 @@ fn every_page_needs_tls_and_the_password() {
         let (succeeded, why) = query(settings);
         assert!(!succeeded && why.contains("401 Unauthorized"), "{settings}: {why}");
     }
+    std::fs::write(
+        path("careful.yml"),
+        format!("tls_config: {{ca_file: {}, server_name: other}}", path("tls/querier.pem")),
+    )
+    .unwrap();
+    assert!(!query(&format!("--http.config.file={}", path("careful.yml"))).0);
+    // The doctor quotes these lines if they keep coming.
+    let log = wait_until("the refusals are logged", TIMEOUT, || {
+        std::fs::read_to_string(path("log")).ok().filter(|log| log.contains("do not accept each other's certificates"))
+    });
+    assert!(log.contains(r#"password, by --web.config.file user="ann""#) && !log.contains("bob"), "{log}");
     let (status, body) = get(port, "/metrics").unwrap();
     assert_eq!((status, body.as_str()), (400, "Client sent an HTTP request to an HTTPS server.\n"));
     // The file is read again.

@@ -99,7 +99,14 @@ impl Authenticate {
         let hash = config.users.get(&user).map(|hash| hash.reveal().to_owned());
         let is_known = hash.is_some();
         let attempt = Attempt { user: user.clone(), password, hash: hash.unwrap_or_else(|| NO_ONE.clone()) };
-        (headers, if self.passwords.accepts(attempt, is_known).await { Ok(Some(PasswordUser(user))) } else { nobody })
+        if self.passwords.accepts(attempt, is_known).await {
+            return (headers, Ok(Some(PasswordUser(user))));
+        }
+        // No metric of the API counts this request. An unknown name may be a mistyped password.
+        if self.needs_password {
+            tracing::warn!(user = is_known.then_some(user), "refused a client's password, by --web.config.file");
+        }
+        (headers, nobody)
     }
 }
 

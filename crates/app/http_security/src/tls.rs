@@ -229,6 +229,10 @@ impl<C: AsyncRead + AsyncWrite + Unpin> Connection<C> {
                     *self = match ready!(Pin::new(&mut **accept).poll(cx)) {
                         Ok(stream) => Self::Tls(Box::new(stream), check.clone()),
                         Err((error, connection)) if is_plain_text(&error) => Self::Refused(connection, PLAIN_TEXT),
+                        Err((error, _)) if is_distrust(&error) => {
+                            tracing::warn!(%error, "a client and the web server do not accept each other's certificates");
+                            Self::Closed
+                        }
                         Err((error, _)) => {
                             tracing::debug!(%error, "a TLS handshake failed");
                             Self::Closed
@@ -246,6 +250,13 @@ impl<C: AsyncRead + AsyncWrite + Unpin> Connection<C> {
             }
         }
     }
+}
+
+/// Whether one side has refused the other. Probes that only open a connection fail otherwise.
+fn is_distrust(error: &io::Error) -> bool {
+    use rustls::Error::{AlertReceived, InvalidCertificate, NoCertificatesPresented};
+    let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>());
+    matches!(cause, Some(AlertReceived(_) | InvalidCertificate(_) | NoCertificatesPresented))
 }
 
 /// Whether the first bytes of a client were no TLS.
