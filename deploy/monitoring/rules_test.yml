@@ -690,3 +690,83 @@ tests:
               summary: "Pushes to /api/v1/write are refused for their credentials."
               runbook: docs/runbooks/RingwoodPushesUnauthorized.md
               runbook_url: /docs/runbooks/RingwoodPushesUnauthorized.md
+  - name: missing work, and failures that last
+    interval: 1m
+    input_series:
+      - {series: 'ringwood_work_missing{job="ringwood", kind="cluster", id="cluster/1f"}', values: '1x40'}
+      - {series: 'ringwood_work_missing{job="ringwood", kind="role", id="role/receiver"}', values: '1x40'}
+      - {series: 'process_start_time_seconds{job="ringwood", instance="a"}', values: '0+60x40'}
+      - {series: 'process_start_time_seconds{job="ringwood", instance="b"}', values: '0x30 9x10'}
+      - {series: 'process_open_fds{job="ringwood", instance="a"}', values: '1000x40'}
+      - {series: 'process_max_fds{job="ringwood", instance="a"}', values: '1024x40'}
+      - {series: 'ringwood_rule_mistakes{job="ringwood", tenant="pay"}', values: '1x40'}
+      - {series: 'ringwood_rule_mistakes{job="ringwood", tenant="shop"}', values: '0x40'}
+      - {series: 'ringwood_receiver_unmatched_samples_total{job="ringwood", tenant="pay", site="us-1"}', values: '0+9x40'}
+      - {series: 'ringwood_api_queries_too_large_total{job="ringwood", limit="query.max-samples"}', values: '0+9x40'}
+      - {series: 'ringwood_api_queries_over_cost_limit_total{job="ringwood", limit="max_series"}', values: '0x25 1x15'}
+      - {series: 'ringwood_log_lasting_warnings{job="ringwood", instance="a"}', values: '1x40'}
+    alert_rule_test:
+      - eval_time: 35m
+        alertname: RingwoodClusterReplaced
+        exp_alerts:
+          - exp_labels: {severity: critical, id: cluster/1f}
+            exp_annotations:
+              summary: "This cluster has replaced cluster/1f, and queries lack its samples: adopt them with `ringwood ctl recover bucket`."
+              runbook: docs/runbooks/RingwoodClusterReplaced.md
+              runbook_url: /docs/runbooks/RingwoodClusterReplaced.md
+      - eval_time: 35m
+        alertname: RingwoodWorkMissing
+        exp_alerts:
+          - exp_labels: {severity: warning, id: role/receiver}
+            exp_annotations:
+              summary: "role/receiver has worked before, and does not any more."
+              runbook: docs/runbooks/RingwoodWorkMissing.md
+              runbook_url: /docs/runbooks/RingwoodWorkMissing.md
+      - eval_time: 35m
+        alertname: RingwoodCrashLooping
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringwood, instance: a}
+            exp_annotations:
+              summary: "a keeps restarting."
+              runbook: docs/runbooks/RingwoodCrashLooping.md
+              runbook_url: /docs/runbooks/RingwoodCrashLooping.md
+      - eval_time: 35m
+        alertname: RingwoodFilesShort
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringwood, instance: a}
+            exp_annotations:
+              summary: "a is running out of file descriptors."
+              runbook: docs/runbooks/RingwoodFilesShort.md
+              runbook_url: /docs/runbooks/RingwoodFilesShort.md
+      - eval_time: 35m
+        alertname: RingwoodRulesInvalid
+        exp_alerts:
+          - exp_labels: {severity: warning, tenant: pay}
+            exp_annotations:
+              summary: "Rules of tenant pay are left out or out of date because of a mistake."
+              runbook: docs/runbooks/RingwoodRulesInvalid.md
+              runbook_url: /docs/runbooks/RingwoodRulesInvalid.md
+      - eval_time: 35m
+        alertname: RingwoodSitesCollide
+        exp_alerts:
+          - exp_labels: {severity: warning, tenant: pay, site: us-1}
+            exp_annotations:
+              summary: "Two sites of tenant pay push as us-1: samples of one are dropped as those of a replica."
+              runbook: docs/runbooks/RingwoodSitesCollide.md
+              runbook_url: /docs/runbooks/RingwoodSitesCollide.md
+      - eval_time: 35m
+        alertname: RingwoodQueriesLimited
+        exp_alerts:
+          - exp_labels: {severity: warning, limit: query.max-samples}
+            exp_annotations:
+              summary: "Queries keep failing at the limit query.max-samples."
+              runbook: docs/runbooks/RingwoodQueriesLimited.md
+              runbook_url: /docs/runbooks/RingwoodQueriesLimited.md
+      - eval_time: 35m
+        alertname: RingwoodWarningsRepeated
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringwood, instance: a}
+            exp_annotations:
+              summary: "a keeps logging a warning or an error."
+              runbook: docs/runbooks/RingwoodWarningsRepeated.md
+              runbook_url: /docs/runbooks/RingwoodWarningsRepeated.md

@@ -35,13 +35,17 @@ const NOT_CAUSED: [&str; 3] = [
 fn needs_incident(query: &str) -> bool {
     let metrics = [
         "prometheus_sd_refresh_failures_total{",
+        "ringwood_api_queries_over_cost_limit_total{",
+        "ringwood_api_queries_too_large_total{",
         "ringwood_api_rejected_samples_total{",
         "ringwood_api_requests_total{",
+        "ringwood_receiver_unmatched_samples_total{",
         "ringwood_ring_needed_bytes_per_second{",
         "ringwood_ring_renewal_overdue{",
         "ringwood_tenant_delayed_samples{",
         "ringwood_tenant_rate_limited_pushes_total{",
         "ringwood_tenant_refused_series_total{",
+        "ringwood_work_missing{",
     ];
     metrics.iter().any(|metric| query.starts_with(metric))
 }

@@ -66,7 +66,7 @@ const CASES: &[(&str, &str, Expect)] = &[
     ("ctl clusters list", "", Success),
     ("ctl clusters remove", "absent --yes", RefusalOfCluster("absent")),
     ("ctl remove-ring", "absent", RefusalOfCluster("absent")),
-    ("ctl remove-role", "scraper", Success),
+    ("ctl forget", "role/absent", Refusal("is not expected")),
     ("ctl transfer-leader", "1 2", OfCluster),
     ("ctl unpin", "1", OfCluster),
     ("ctl drain", "77", RefusalOfCluster("never part")),

@@ -1,5 +1,7 @@
 //! What `ctl doctor`, the events and the logs say about faults. Under `make chaos`, the tests of faults also ask the doctor.
 
+mod restarts;
+
 use std::process::Command;
 
 use fake_kubernetes::{FakeKubernetes, Refusal};
@@ -9,8 +11,9 @@ use crate::alerts::{Monitor, follow_monitors};
 use crate::chaos::number;
 use crate::cluster::{Cluster, Options, TIMEOUT, binary, wait_until};
 use crate::fleet::Fleet;
-use crate::http::{get, get_json};
+use crate::http::{get, get_json, query};
 use crate::pages::Pages;
+use crate::remote_write::write;
 use crate::running::Running;
 
 const PROCESSES: [&str; 6] = ["querier", "scraper-1", "scraper-2", "ingester-1", "ingester-2", "ingester-3"];
@@ -88,18 +91,85 @@ fn an_ingester_that_can_not_start_is_named_with_its_error() {
 }
 
 #[test]
-fn stopped_scrapers_are_missed_until_their_role_is_removed() {
+fn stopped_roles_are_missed_until_they_are_forgotten() {
     let fleet = Fleet::start(2);
     let mut cluster = Cluster::start(&fleet, Options::default());
+    let ports = processes::free_ports(4);
+    cluster.add("receiver", ports[0], vec!["--role=receiver".to_owned()]);
+    cluster.add(
+        "gateway",
+        ports[1],
+        vec!["--role=gateway".to_owned(), format!("--grpc.listen-address=127.0.0.1:{}", ports[2])],
+    );
+    cluster.add("compactor", ports[3], vec!["--role=compactor".to_owned()]);
+    cluster.wait_until_ready("receiver");
+    assert_eq!(write(ports[0], &[("__name__", "pushed")], &[(1.0, stdx::Clock::system().wall_ms())], &[]).0, 204);
     wait_for_report(&cluster, "the doctor has seen the work", 0, |report| {
         let seen = report["seen"].to_string();
-        ["rings that scrape", "store samples", "read recent samples"].iter().all(|work| seen.contains(work))
+        ["rings that scrape", "jobs that deliver", "store samples", "read recent samples"]
+            .iter()
+            .all(|work| seen.contains(work))
     });
-    cluster.end("scraper-1");
+    ["scraper-1", "receiver", "gateway", "compactor"].into_iter().for_each(|name| cluster.end(name));
+    wait_for_report(&cluster, "the doctor misses three roles, and no scraper", 1, |report| {
+        let problems = report["problems"].to_string();
+        ["compactor", "gateway", "receiver"].iter().all(|role| problems.contains(&format!("No {role} runs any more")))
+            && processes::list(&report["problems"]).len() == 3
+    });
+    cluster.order(&["forget", "role/compactor", "role/gateway", "role/receiver"]);
     cluster.end("scraper-2");
     first_problem(&cluster, &["No scraper runs any more"]);
-    cluster.order(&["remove-role", "scraper"]);
+    cluster.order(&["forget", "role/scraper"]);
     wait_for_report(&cluster, "the doctor expects no scraper", 0, |_| true);
+
+    let Some(library) = crate::hardware::faketime() else {
+        return testkit::skip("a querier's wrong clock", "libfaketime is not installed");
+    };
+    cluster.end("querier");
+    let preload = format!("LD_PRELOAD={}", library.display());
+    cluster.restart_under(
+        "querier",
+        ["env", &preload, "FAKETIME=+600", "FAKETIME_DONT_FAKE_MONOTONIC=1"].map(str::to_owned).into(),
+    );
+    first_problem(&cluster, &["(querier) has a clock that differs"]);
+    Monitor::of_ports(&[cluster.querier_port]).wait_for_alerts(&["RingwoodClockSkew"]);
+}
+
+#[test]
+fn ingesters_that_return_with_empty_disks_are_named_first() {
+    let fleet = Fleet::start(1);
+    let mut cluster = Cluster::start(&fleet, Options::default());
+    wait_until_healthy(&cluster);
+    let former = format!("cluster/{}", cluster.order(&["status"])["clusterId"].as_str().unwrap());
+    assert_eq!(query(cluster.querier_port, "up")["warnings"], Value::Null);
+    for name in &PROCESSES[3..] {
+        cluster.kill(name);
+        std::fs::remove_dir_all(cluster.path(name)).unwrap();
+    }
+    PROCESSES[3..].iter().for_each(|name| cluster.restart(name));
+
+    let answer = wait_until("the querier follows", TIMEOUT, || {
+        Some(query(cluster.querier_port, "up")).filter(|it| it["status"] == "success")
+    });
+    assert!(answer["warnings"].to_string().contains("replaced"), "{answer}");
+    first_problem(&cluster, &[&format!("ctl forget {former}")]);
+    wait_for_report(&cluster, "the doctor names the scrapers", 1, |report| {
+        report.to_string().matches("is locked out").count() == 2
+    });
+    Monitor::of_cluster(&cluster).wait_for_alerts(&["RingwoodClusterReplaced"]);
+    let labels = get_json(cluster.querier_port, "/api/v1/labels").unwrap();
+    assert_eq!(labels["warnings"], answer["warnings"]);
+
+    for name in ["scraper-1", "scraper-2"] {
+        cluster.end(name);
+        cluster.restart(name);
+    }
+    cluster.order(&["forget", &former]);
+    wait_until("queries have samples, and no warning", TIMEOUT, || {
+        let answer = query(cluster.querier_port, "up");
+        answer["data"]["result"].get(0).filter(|_| answer["warnings"].is_null()).cloned()
+    });
+    wait_for_report(&cluster, "the doctor reports no replacement", 0, |_| true);
 }
 
 #[test]
@@ -151,7 +221,7 @@ fn samples_that_never_reach_a_shard_are_missed() {
         r#"discovery {mechanism="http"}"#,
         "a job's sample_limit",
         "credentials of pushes",
-        "of job cut, which has worked before",
+        "Job cut of the ring without a name delivers no samples any more",
     ];
     wait_until(&format!("the doctor names {texts:?}"), TIMEOUT, || {
         let status = get_json(port, "/api/v1/status/cluster")?;

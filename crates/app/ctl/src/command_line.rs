@@ -117,11 +117,11 @@ pub(crate) enum CtlCommand {
         #[arg(value_parser = ring)]
         ring: model::RingName,
     },
-    /// Tell the doctor that a role was stopped for good. It is expected again once it has work.
-    RemoveRole {
-        /// The role.
-        #[arg(value_parser = ["querier", "ruler", "scraper"])]
-        role: String,
+    /// Tell the doctor that a role, a job, a site or a former cluster is gone on purpose. It is expected again once it works.
+    Forget {
+        /// What the doctor names, such as role/ruler or job/RING/NAME.
+        #[arg(required = true)]
+        ids: Vec<String>,
     },
     /// Check a data directory or a bucket for damage, without changing anything.
     Verify {

@@ -84,7 +84,7 @@ async fn execute(ctl: Ctl) -> Result<CommandOutput> {
         }
         CtlCommand::Finalize => orders::finalize(&Cluster::with_catalog(&place).await?).await,
         CtlCommand::Clusters { command } => edge_clusters::run(&place, command).await,
-        CtlCommand::RemoveRole { role } => doctor::remove_role(&Cluster::with_catalog(&place).await?, &role).await,
+        CtlCommand::Forget { ids } => doctor::forget(&Cluster::with_catalog(&place).await?, &ids).await,
         CtlCommand::RemoveRing { ring } => orders::remove_ring(&Cluster::connect(&place).await?, &ring).await,
         CtlCommand::Verify { what, settings } => verify::verify(what, settings, &place).await,
         CtlCommand::Catalog { command: CatalogCommand::Rebuild { bucket, consent } } => {

@@ -41,6 +41,7 @@ pub(crate) fn reporter(
         bucket: uses_bucket.then(|| process.bucket.clone()),
         settings: Box::new(settings),
         in_effect: process.agreed_settings.clone(),
+        standing: process.standing.clone(),
         clock: process.clock.clone(),
     }
 }

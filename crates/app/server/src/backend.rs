@@ -37,6 +37,7 @@ pub(crate) struct ProcessBackend {
     pub(crate) flags: ServerFlags,
     pub(crate) settings: Arc<Settings>,
     pub(crate) agreed_settings: tokio::sync::watch::Receiver<ownership::Settings>,
+    pub(crate) standing: tokio::sync::watch::Receiver<ownership::Standing>,
     pub(crate) client: cluster_state::Client,
     pub(crate) tenants: tenant_settings::Tenants,
     pub(crate) ingester: Option<Arc<Ingester>>,

@@ -1,6 +1,7 @@
 //! Reports the health and the events of this process to the leader of meta.
 
 mod checks;
+mod duties;
 mod edge;
 mod failed_start;
 mod failing_jobs;
@@ -14,12 +15,13 @@ mod readings;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use cluster_state::PROTECTED_HISTORY;
+use cluster_state::{PROTECTED_HISTORY, SITES};
 use cluster_status::add_events;
 use model::NodeId;
 use ownership::Reporter;
 use parking_lot::Mutex;
-use proto::health::{self as wire, Event};
+use proto::health::{self as wire, DutyKind, Event};
+use telemetry::FloatGauge;
 use transport::ErrorKind;
 
 use self::checks::Examiner;
@@ -69,12 +71,25 @@ impl Health {
         let end = Arc::new(OnceLock::new());
         let ending = end.clone();
         let (pushing_sites, clock) = (services.pushing_sites.clone(), process.clock.clone());
-        let examine = move || wire::Process {
-            pushing_sites: pushing_sites.report(clock.now()),
-            memory_bytes: stdx::Machine::default().anonymous_bytes().unwrap_or(0),
-            is_stopping: ending.get() == Some(&End::Stop),
-            fatal_error: if let Some(End::Failure(why)) = ending.get() { why.clone() } else { String::new() },
-            ..examiner.lock().report(&identity, ending.get().is_some())
+        let states = client.watch();
+        let standing = process.standing.subscribe();
+        let help =
+            "Wall clock of this process minus the cluster's time, in seconds. Not for scrapers behind a gateway.";
+        let clock_offset = process.registry.register("clock_offset_seconds", help, FloatGauge::default());
+        let examine = move || {
+            clock_offset.set(standing.borrow().clock_offset_ms as f64 / 1000.0);
+            let mut report = examiner.lock().report(&identity, ending.get().is_some());
+            report.duties.extend(pushing_sites.duties(clock.now()));
+            // A leader of an earlier release refuses large reports.
+            if states.borrow().feature_level < SITES {
+                report.duties.retain(|duty| duty.kind() == DutyKind::Role);
+            }
+            wire::Process {
+                memory_bytes: stdx::Machine::default().anonymous_bytes().unwrap_or(0),
+                is_stopping: ending.get() == Some(&End::Stop),
+                fatal_error: if let Some(End::Failure(why)) = ending.get() { why.clone() } else { String::new() },
+                ..report
+            }
         };
         let health = Arc::new(Self { reporter: agreement::reporter(process, client, node, Box::new(examine)), end });
         let running = health.clone();

@@ -117,6 +117,7 @@ fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Re
         flags: flags.clone(),
         settings: roles.settings.clone(),
         agreed_settings: process.agreed_settings.subscribe(),
+        standing: process.standing.subscribe(),
         client: services.client.clone(),
         tenants: services.tenants.clone(),
         ingester: roles.ingester.as_ref().map(|role| role.ingester.clone()),

@@ -44,6 +44,8 @@ pub(crate) struct Process {
     pub(crate) retention_policies: watch::Sender<Option<cluster_state::Policies>>,
     /// The values in effect of the settings that all processes must agree on, once meta has answered.
     pub(crate) agreed_settings: watch::Sender<ownership::Settings>,
+    /// What else the leader of meta tells this process.
+    pub(crate) standing: watch::Sender<ownership::Standing>,
     /// The settings of tenants, which [`Services`](crate::services::Services) keeps current.
     pub(crate) tenants: Tenants,
 }
@@ -94,6 +96,7 @@ impl Process {
             retention: watch::Sender::default(),
             retention_policies: watch::Sender::new(Some(cluster_state::Policies::default())),
             agreed_settings: watch::Sender::default(),
+            standing: watch::Sender::default(),
             tenants: Tenants::default(),
         })
     }

@@ -6,11 +6,16 @@ use std::time::Duration;
 
 use model::TenantId;
 use parking_lot::Mutex;
-use proto::health::PushingSite;
+use proto::health::{Duty, DutyKind, DutyState};
 use stdx::Instant;
 
-/// A silent site is expected for this long.
-const EXPECTED_FOR: Duration = Duration::from_secs(3600);
+/// The pauses of a silent site are kept for this long.
+const KEPT_FOR: Duration = Duration::from_secs(3600);
+/// A request is in several reports, because one may be lost.
+const REPORTED_FOR: Duration = Duration::from_secs(30);
+/// A site is missed after this many of its usual pauses, and at least after this time.
+const PATIENT_PAUSES: u32 = 4;
+const LEAST_PATIENCE: Duration = Duration::from_secs(50);
 /// A shorter time between two requests is no pause: senders divide their samples.
 const SHORTEST_PAUSE: Duration = Duration::from_secs(1);
 /// A site pushes regularly after this many pauses.
@@ -35,7 +40,8 @@ impl PushingSites {
     pub(crate) fn note(&self, tenant: &TenantId, site: &str, now: Instant) {
         let key = (tenant.clone(), site.to_owned());
         let mut sites = self.0.lock();
-        if site.len() > NAME_BYTES || sites.len() >= MOST_SITES && !sites.contains_key(&key) {
+        let is_shown = site.len() <= NAME_BYTES && !site.contains(char::is_control);
+        if !is_shown || sites.len() >= MOST_SITES && !sites.contains_key(&key) {
             return;
         }
         let pushes = sites.entry(key).or_insert(Pushes { last: now, pause: Duration::ZERO, pause_count: 0 });
@@ -49,16 +55,24 @@ impl PushingSites {
         }
     }
 
-    pub(crate) fn report(&self, now: Instant) -> Vec<PushingSite> {
+    /// The sites that have pushed lately. A sender may move from one receiver to another, so only meta can miss one.
+    pub(crate) fn duties(&self, now: Instant) -> Vec<Duty> {
         let mut sites = self.0.lock();
-        sites.retain(|_, pushes| now.saturating_duration_since(pushes.last) < EXPECTED_FOR);
-        let to_proto = |((tenant, name), pushes): (&(TenantId, String), &Pushes)| PushingSite {
-            tenant: tenant.as_str().to_owned(),
-            name: name.clone(),
-            silent_seconds: now.saturating_duration_since(pushes.last).as_secs(),
-            pause_seconds: (pushes.pause_count >= REGULAR_PAUSES).then_some(pushes.pause.as_secs()),
+        sites.retain(|_, pushes| now.saturating_duration_since(pushes.last) < KEPT_FOR);
+        let duty = |((tenant, name), pushes): (&(TenantId, String), &Pushes)| {
+            let idle = now.saturating_duration_since(pushes.last);
+            let works = pushes.pause_count >= REGULAR_PAUSES && idle < REPORTED_FOR / 2;
+            (idle < REPORTED_FOR).then(|| Duty {
+                kind: DutyKind::Site.into(),
+                scope: tenant.as_str().to_owned(),
+                name: name.clone(),
+                state: if works { DutyState::Working } else { DutyState::Pending }.into(),
+                idle_seconds: idle.as_secs(),
+                patience_seconds: LEAST_PATIENCE.max(PATIENT_PAUSES * pushes.pause).as_secs(),
+                error: String::new(),
+            })
         };
-        sites.iter().map(to_proto).collect()
+        sites.iter().filter_map(duty).collect()
     }
 }
 
@@ -67,17 +81,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_site_has_a_usual_pause_once_it_has_pushed_regularly_and_is_forgotten_later() {
+    fn a_site_works_once_it_has_pushed_regularly() {
         let start = stdx::Clock::system().now();
         let at = |ms| start + Duration::from_millis(ms);
         let sites = PushingSites::default();
-        let seen = |ms| Vec::from_iter(sites.report(at(ms)).iter().map(|it| (it.silent_seconds, it.pause_seconds)));
-        for ms in [0, 10, 20, 30, 5000, 20_000] {
+        let seen = |ms| {
+            Vec::from_iter(sites.duties(at(ms)).iter().map(|it| (it.state(), it.idle_seconds, it.patience_seconds)))
+        };
+        for ms in [0, 10, 20, 30, 5000, 35_000] {
             sites.note(&TenantId::default(), "east", at(ms));
         }
-        assert_eq!(seen(21_000), [(1, None)]);
-        sites.note(&TenantId::default(), "east", at(25_000));
-        assert_eq!(seen(125_000), [(100, Some(14))]);
-        assert_eq!(seen(3_625_000), []);
+        assert_eq!(seen(36_000), [(DutyState::Pending, 1, 120)]);
+        sites.note(&TenantId::default(), "east", at(65_000));
+        assert_eq!(seen(67_000), [(DutyState::Working, 2, 120)]);
+        assert_eq!(seen(85_000), [(DutyState::Pending, 20, 120)]);
+        assert_eq!(seen(125_000), []);
     }
 }

@@ -97,6 +97,12 @@ impl Sources {
         self.offers(tenant).flat_map(|offer| &offer.warnings)
     }
 
+    /// The warnings without those about rings: a ring that does not answer may have no rules at all.
+    pub(crate) fn certain_warnings<'a>(&'a self, tenant: &'a TenantId) -> impl Iterator<Item = &'a String> {
+        let others = self.0.iter().filter(|(origin, _)| **origin != Origin::Rings);
+        others.filter_map(|(_, offers)| offers.get(tenant)).flat_map(|offer| &offer.warnings)
+    }
+
     pub(crate) fn of_tenant(&self, tenant: &TenantId) -> impl Iterator<Item = &Source> {
         self.offers(tenant).flat_map(|offer| &offer.sources)
     }

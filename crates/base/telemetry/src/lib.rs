@@ -12,8 +12,8 @@ mod summary;
 mod text;
 
 pub use logging::{
-    Event, LogFormat, LogLevelError, UnknownLogFormat, check_log_level, init_logging, log_repeats, recent_log,
-    set_log_level, take_events,
+    Event, LogFormat, LogLevelError, UnknownLogFormat, check_log_level, init_logging, lasting_warnings, log_repeats,
+    recent_log, set_log_level, take_events,
 };
 pub use prometheus_client::metrics::counter::Counter;
 pub use prometheus_client::metrics::family::Family;

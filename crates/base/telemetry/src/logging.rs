@@ -6,6 +6,7 @@ mod level;
 mod logfmt;
 mod recent;
 mod repeats;
+mod streaks;
 
 use std::str::FromStr;
 use std::sync::OnceLock;
@@ -19,6 +20,7 @@ use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 pub use self::events::{Event, take_events};
 pub use self::recent::recent_log;
 pub use self::repeats::log_repeats;
+pub use self::streaks::lasting_warnings;
 
 static LEVEL: OnceLock<reload::Handle<EnvFilter, Registry>> = OnceLock::new();
 
@@ -78,7 +80,7 @@ pub fn init_logging(level: &str, format: LogFormat) -> Result<(), LogLevelError>
         LogFormat::Json => lines.json().boxed(),
     };
     let lines = lines.with_filter(filter.or(level::errors()).and(repeats::Bound));
-    tracing_subscriber::registry().with(lines).with(events::layer()).try_init()?;
+    tracing_subscriber::registry().with(lines).with(events::layer()).with(streaks::layer()).try_init()?;
     LEVEL.get_or_init(|| handle);
     if !is_known {
         tracing::warn!(

@@ -79,6 +79,7 @@ pub struct Client {
     /// What was logged since the last current state arrived.
     logged_causes: Arc<RwLock<Vec<stdx::ErrorClass>>>,
     follows_successor: Arc<AtomicBool>,
+    former_cluster: Arc<RwLock<Option<u128>>>,
     refusals: Arc<RwLock<BTreeMap<Refused, String>>>,
 }
 
@@ -104,6 +105,7 @@ impl Client {
             accepts_last_known: Arc::default(),
             logged_causes: Arc::default(),
             follows_successor: Arc::default(),
+            former_cluster: Arc::default(),
             refusals: Arc::default(),
         };
         tasks.spawn_until_stopped("meta-client", client.clone().follow(sender));

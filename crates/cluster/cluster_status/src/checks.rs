@@ -23,13 +23,17 @@ pub(crate) const CHECKS: &[Advice] = &[
         "openssl x509 -noout -dates -issuer -in CERTIFICATE",
     ),
     advice(Check::ConnectionRefused, "RingwoodDown", "ringwood ctl doctor --cluster.peers=INGESTERS"),
+    advice(Check::ClusterReplaced, "RingwoodClusterReplaced", "ringwood ctl recover bucket --dry-run"),
+    advice(Check::LockedOut, "RingwoodClusterReplaced", "restart the process"),
     advice(Check::ProcessFailed, "RingwoodDown", "ringwood ctl events --kind=node"),
+    advice(Check::CrashLooping, "RingwoodCrashLooping", "kubectl describe pod POD, or systemctl status ringwood"),
     advice(Check::ZoneDown, "RingwoodDown", "ringwood ctl nodes"),
     advice(Check::NodeDown, "RingwoodDown", "ringwood ctl events --kind=node"),
     advice(Check::ProcessDown, "RingwoodDown", "ringwood ctl events --kind=node"),
-    advice(Check::RoleMissing, "RingwoodDown", "start it, or ringwood ctl remove-role ROLE"),
+    advice(Check::RoleMissing, "RingwoodWorkMissing", "ringwood ctl events --kind=node"),
     advice(Check::ClockSkew, "RingwoodClockSkew", "timedatectl status"),
     advice(Check::DiskFilling, "RingwoodDiskFilling", "df -h"),
+    advice(Check::FilesShort, "RingwoodFilesShort", "cat /proc/PID/limits"),
     advice(Check::MemoryShort, "RingwoodMemoryShort", "ringwood tool query ringwood_memory_used_bytes"),
     advice(Check::MemoryBudgetReached, "RingwoodMemoryBudgetReached", "ringwood ctl shards"),
     advice(Check::LogSlow, "RingwoodLogSlow", "iostat -x 5"),
@@ -53,9 +57,9 @@ pub(crate) const CHECKS: &[Advice] = &[
     advice(Check::SeriesRefused, "RingwoodSeriesRefused", "ringwood ctl events --kind=limit"),
     advice(Check::ScrapeLimitHit, "RingwoodScrapeLimitHit", "ringwood tool query 'up == 0'"),
     advice(Check::ScrapeBufferFilling, "RingwoodScrapeBufferFilling", "ringwood ctl clusters list"),
-    advice(Check::ScrapesMissed, "RingwoodScrapesMissed", "ringwood tool query 'topk(5, scrape_duration_seconds)'"),
     advice(Check::CompactionInputDamaged, "RingwoodCompactionInputDamaged", "ringwood ctl status"),
     advice(Check::CompactionFailing, "RingwoodCompactionFailing", "ringwood ctl status"),
+    advice(Check::RulesInvalid, "RingwoodRulesInvalid", "open the web page Rules"),
     advice(
         Check::RulesFailing,
         "RingwoodRulesFailing",
@@ -73,10 +77,13 @@ pub(crate) const CHECKS: &[Advice] = &[
         "RingwoodPushesRefused",
         "ringwood tool query 'rate(ringwood_api_rejected_samples_total[5m])'",
     ),
-    advice(Check::PushesStopped, "KubeClusterSilent", "kubectl logs POD, for the sender at that site"),
+    advice(Check::SitesCollide, "RingwoodSitesCollide", "compare the external_labels of the sites"),
     advice(Check::RemoteWriteFailing, "RingwoodRemoteWriteFailing", "journalctl --unit=ringwood, or kubectl logs POD"),
+    advice(Check::WorkMissing, "RingwoodWorkMissing", "ringwood ctl events --kind=reload"),
+    advice(Check::PushesStopped, "RingwoodWorkMissing", "kubectl logs POD, for the sender at that site"),
+    advice(Check::ScrapesMissed, "RingwoodScrapesMissed", "ringwood tool query 'topk(5, scrape_duration_seconds)'"),
     advice(Check::SamplesRejected, "RingwoodSamplesRejected", "ringwood check-config FILE"),
-    advice(Check::QueriesTooLarge, "RingwoodReadsFailing", "open the web page Queries"),
+    advice(Check::QueriesLimited, "RingwoodQueriesLimited", "open the web page Queries"),
     advice(Check::BackupFailing, "RingwoodBackupFailing", "ringwood ctl events --kind=backup"),
     advice(Check::AbandonedHistory, "RingwoodAbandonedHistory", "ringwood ctl recover bucket --dry-run"),
     advice(
@@ -92,6 +99,7 @@ pub(crate) const CHECKS: &[Advice] = &[
     ),
     advice(Check::TargetsDiffer, "RingwoodTargetsDiffer", "ringwood ctl status"),
     advice(Check::RenewalOverdue, "RingwoodRenewalOverdue", "ringwood ctl clusters list"),
+    advice(Check::WarningsRepeated, "RingwoodWarningsRepeated", "journalctl --unit=ringwood, or kubectl logs POD"),
     advice(
         Check::CertificateExpiring,
         "RingwoodCertificateExpiring",
@@ -103,14 +111,14 @@ pub(crate) const CHECKS: &[Advice] = &[
 ];
 
 /// What a scraper behind a gateway may report about itself. The cluster checks its certificate.
-pub const CHECKS_OF_EDGES: [Check; 14] = [
+pub const CHECKS_OF_EDGES: [Check; 15] = [
     Check::Panicked,
     Check::ClockSkew,
+    Check::FilesShort,
     Check::MemoryShort,
     Check::ConfigReloadFailed,
     Check::TlsFilesInvalid,
     Check::DiscoveryFailing,
-    Check::RingSilent,
     Check::TenantLimitReached,
     Check::SeriesRefused,
     Check::ScrapeLimitHit,
@@ -118,6 +126,7 @@ pub const CHECKS_OF_EDGES: [Check; 14] = [
     Check::ScrapesMissed,
     Check::SamplesRejected,
     Check::TargetsDiffer,
+    Check::WarningsRepeated,
 ];
 
 #[cfg(test)]
@@ -127,7 +136,8 @@ mod tests {
     use super::*;
 
     /// The alerts without a check of their name, each with the check that finds the same cause.
-    const FOUND_BY: [(&str, Check); 5] = [
+    const FOUND_BY: [(&str, Check); 6] = [
+        ("KubeClusterSilent", Check::PushesStopped),
         ("RingwoodCompactionStuck", Check::CompactionFailing),
         ("RingwoodPushesUnauthorized", Check::PushesRefused),
         ("RingwoodScraperLeaseLost", Check::ProcessDown),

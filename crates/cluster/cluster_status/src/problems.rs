@@ -7,7 +7,8 @@ use proto::ownership::Findings;
 use serde::{Deserialize, Serialize};
 
 use crate::checks::{CHECKS, CHECKS_OF_EDGES};
-use crate::pushing_sites::{PushingSite, pushing_sites};
+use crate::missing::problem_of;
+use crate::rings::collisions_of;
 use crate::seen::seen;
 use crate::{ClusterStatus, NodeState, NodeStatus, ShardStage};
 
@@ -75,7 +76,7 @@ impl ClusterStatus {
         findings.problems.iter().for_each(|it| found.add(it.check(), format!("Warning: {}.", it.text)));
         self.nodes.iter().filter(|node| node.state != NodeState::Gone).for_each(|node| found.of_node(node));
         found.of_zones(&self);
-        findings.missing_roles.iter().for_each(|role| found.of_missing_role(role));
+        findings.missing.iter().map(problem_of).for_each(|(check, text)| found.add(check, text));
         if let Some(refusal) = &self.refusal {
             found.add(Check::ConnectionRefused, format!("The cluster can't be examined from here: {refusal}."));
         } else {
@@ -84,7 +85,6 @@ impl ClusterStatus {
         }
         found.of_compaction(&self);
         found.of_processes(&findings.processes);
-        found.of_pushing_sites(&findings.processes);
         found.of_links(&self, &findings.processes);
         if findings.processes.is_empty() {
             found.of_levels(&self);
@@ -95,7 +95,7 @@ impl ClusterStatus {
         let waiting =
             found.0.iter().filter(|it| matches!(it.check, Check::ZoneDown | Check::RetentionNeedsConfirmation));
         let warnings = self.warnings.iter().cloned().chain(waiting.map(|it| it.text.clone())).collect();
-        Self { seen: seen(&self, &findings.processes), warnings, problems: Some(found.0), ..self }
+        Self { seen: seen(&self, findings), warnings, problems: Some(found.0), ..self }
     }
 }
 
@@ -140,15 +140,6 @@ impl Problems {
         }
     }
 
-    fn of_missing_role(&mut self, role: &str) {
-        let effect = match role {
-            "scraper" => "the targets of the ring without a name are not scraped",
-            "ruler" => "no rule is evaluated, and no alert is sent",
-            _ => "no query is answered",
-        };
-        self.add(Check::RoleMissing, format!("No {role} runs any more, so {effect}."));
-    }
-
     /// All tenants see these texts.
     fn of_shards(&mut self, status: &ClusterStatus) {
         let leaderless = status.leaderless();
@@ -172,6 +163,13 @@ impl Problems {
 
     /// Scrapers behind gateways report only with their leases.
     fn of_rings(&mut self, status: &ClusterStatus, now_ms: i64) {
+        let running: Vec<_> = status.rings.iter().filter(|ring| ring.scrapers > 0).cloned().collect();
+        collisions_of(&running).into_iter().for_each(|text| self.add(Check::SitesCollide, format!("Warning: {text}.")));
+        if running.iter().any(|ring| ring.name.is_empty() && ring.last_report.as_ref().is_some_and(|it| it.has_backlog))
+        {
+            let text = "The ring without a name has a backlog of samples: its scrapers can't deliver to some ingester.";
+            self.add(Check::ScrapeBufferFilling, text.to_owned());
+        }
         for ring in status.rings.iter().filter(|ring| !ring.name.is_empty() && !ring.is_dormant) {
             let name = &ring.name;
             let report = ring.last_report.clone().unwrap_or_default();
@@ -231,14 +229,6 @@ impl Problems {
         if versions.len() > 1 {
             let each: Vec<_> = versions.iter().map(|(version, address)| format!("{version} at {address}")).collect();
             self.add(Check::VersionsDiffer, format!("The processes run different versions: {}.", each.join(", ")));
-        }
-    }
-
-    fn of_pushing_sites(&mut self, processes: &[wire::Process]) {
-        for PushingSite { tenant, name, silent_seconds } in pushing_sites(processes) {
-            let Some(seconds) = silent_seconds else { continue };
-            let text = format!("Site {name:?} of tenant {tenant} has pushed regularly, and nothing for {seconds} s.");
-            self.add(Check::PushesStopped, text);
         }
     }
 

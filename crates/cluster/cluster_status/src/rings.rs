@@ -125,20 +125,7 @@ pub(crate) fn warnings_of(rings: &[RingStatus], scrapers: &[ScraperStatus]) -> V
         let shortfall = ring.last_report.as_ref().and_then(|report| report.shortfall);
         warnings.extend(shortfall.map(|rates| format!("{} {rates}: give it a faster link", shown(&ring.name))));
     }
-    for (number, one) in rings.iter().enumerate() {
-        for other in &rings[number + 1..] {
-            let tenant = one.tenants.intersection(&other.tenants).next();
-            let labels = one.external_labels.intersection(&other.external_labels).find(|labels| *labels != "{}");
-            if let (Some(tenant), Some(labels)) = (tenant, labels) {
-                warnings.push(format!(
-                    "{} and {} have the same external labels {labels} in tenant {tenant}, so series of different targets are \
-                     mixed up: give each ring its own in global.external_labels",
-                    shown(&one.name),
-                    shown(&other.name)
-                ));
-            }
-        }
-    }
+    warnings.extend(collisions_of(rings));
     for ring in rings {
         let members = scrapers.iter().filter(|scraper| scraper.ring == ring.name && !scraper.is_leaving);
         // Scrapers of older versions report no digest.
@@ -154,6 +141,26 @@ pub(crate) fn warnings_of(rings: &[RingStatus], scrapers: &[ScraperStatus]) -> V
                 shown(&ring.name),
                 each.collect::<Vec<_>>().join(", ")
             ));
+        }
+    }
+    warnings
+}
+
+/// A sentence for each two rings whose series can't be told apart.
+pub(crate) fn collisions_of(rings: &[RingStatus]) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (number, one) in rings.iter().enumerate() {
+        for other in &rings[number + 1..] {
+            let tenant = one.tenants.intersection(&other.tenants).next();
+            let labels = one.external_labels.intersection(&other.external_labels).find(|labels| *labels != "{}");
+            if let (Some(tenant), Some(labels)) = (tenant, labels) {
+                warnings.push(format!(
+                    "{} and {} have the same external labels {labels} in tenant {tenant}, so series of different targets are \
+                     mixed up: give each ring its own in global.external_labels",
+                    shown(&one.name),
+                    shown(&other.name)
+                ));
+            }
         }
     }
     warnings

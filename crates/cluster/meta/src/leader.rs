@@ -1,6 +1,7 @@
 //! The background work of the metadata group's leader.
 
 mod deliveries;
+mod duties;
 mod events;
 mod heartbeats;
 mod level;
@@ -11,7 +12,6 @@ mod processes;
 mod quarantine;
 mod reshard;
 mod ring_reports;
-mod roles;
 mod roster;
 mod scrapers;
 mod shared_state;
@@ -110,6 +110,7 @@ pub struct Leader {
     /// The last known cluster time, and when it was determined.
     time: Mutex<Option<(Instant, i64)>>,
     unsaved: events::Unsaved,
+    keeping_roster: tokio::sync::Mutex<()>,
 }
 
 #[derive(Default)]
@@ -118,6 +119,7 @@ struct LeaderObservations {
     findings: proto::ownership::Findings,
     seen: processes::Seen,
     roster: roster::Progress,
+    duties: duties::Observed,
     /// The number of ingesters.
     ingesters: usize,
     /// When this node became the leader.
@@ -190,6 +192,7 @@ impl Leader {
             placing: tokio::sync::Mutex::default(),
             time: Mutex::default(),
             unsaved: events::Unsaved::default(),
+            keeping_roster: tokio::sync::Mutex::default(),
         }
     }
 

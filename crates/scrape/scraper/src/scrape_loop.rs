@@ -372,6 +372,7 @@ impl ScrapeLoop {
         status.last_error = error.map_or_else(String::new, ToString::to_string);
         status.last_scrape_ms = Some(wall_ms);
         status.last_duration = duration;
+        status.has_samples = counts.post_relabel > 0;
         status.families = self.pages.layouts.families().clone();
         drop(status);
         let metrics = &self.shared.metrics;

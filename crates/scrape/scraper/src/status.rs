@@ -55,6 +55,8 @@ pub struct ScrapeStatus {
     pub last_scrape_ms: Option<i64>,
     /// Its duration.
     pub last_duration: Duration,
+    /// Whether it had samples after relabeling.
+    pub has_samples: bool,
     /// The metadata of the last valid page.
     pub families: Families,
 }

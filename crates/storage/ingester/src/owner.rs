@@ -16,11 +16,12 @@ use transport::{ErrorKind, RpcError};
 
 use crate::{IngesterConfig, IngesterEnv};
 
-/// The largest report of a process, which the leader keeps in memory.
-const REPORT_BYTES: usize = 16 << 10;
+/// The largest report of a process, which the leader keeps in memory. It has room for thousands of jobs and sites.
+const REPORT_BYTES: usize = 2 << 20;
 
 /// Answers guards, reporters and operators, if this node leads meta.
 pub(crate) struct OwnerService {
+    node: NodeId,
     meta: MetaService,
     leader: Arc<Leader>,
     keeper: Arc<Keeper>,
@@ -40,11 +41,18 @@ impl OwnerService {
         let keeper =
             Arc::new(Keeper::new(replica, &env.bucket, config.directory.clone(), env.clock.clone(), env.rng.fork()));
         let auditor = Arc::new(Auditor::new(keeper.clone(), node, &env.registry));
+        let measured = Arc::downgrade(&leader);
+        let help =
+            "1 for each role, job, site and so on that has worked and is missing. Only the leader of meta reports it";
+        env.registry.register_measured("work_missing", help, ["kind", "id"], move || {
+            let missing = measured.upgrade().map(|leader| leader.missing_duties()).unwrap_or_default();
+            missing.iter().map(|duty| ([meta::kind_name(duty.kind()), meta::duty_id(duty)], 1.0)).collect()
+        });
         let keeping = keeper.clone();
         env.tasks.spawn_until_stopped("ownership", async move { keeping.run().await });
         let auditing = auditor.clone();
         env.tasks.spawn_until_stopped("ownership-findings", async move { auditing.run().await });
-        Self { meta, leader, keeper, auditor }
+        Self { node, meta, leader, keeper, auditor }
     }
 
     pub(crate) fn keeper(&self) -> Arc<Keeper> {
@@ -75,9 +83,13 @@ impl Owner for OwnerService {
             return Err(RpcError::new(ErrorKind::Rejected, format!("the report exceeds {REPORT_BYTES} bytes")).into());
         }
         if let Some(health) = report.health.take() {
+            let is_own_stop = health.is_stopping && health.node_id == self.node.0;
             self.leader.note_process(health);
+            if is_own_stop {
+                self.leader.save_roster().await;
+            }
         }
-        Ok(Response::new(self.auditor.report(report)))
+        Ok(Response::new(self.leader.completed(self.auditor.report(report))))
     }
 }
 

@@ -7,14 +7,14 @@ use std::time::Duration;
 use cluster_state::ClusterState;
 use model::NodeId;
 use parking_lot::Mutex;
-use proto::health::{Check, Problem};
+use proto::health::{Check, Duty, DutyState, Problem};
 use proto::ownership::{Findings, ReportReply, ReportRequest};
 use runs::RunsError;
 use stdx::Instant;
 use telemetry::{Gauge, Registry};
 
 use crate::heartbeat::HEARTBEAT_INTERVAL;
-use crate::reports::{Reports, other_bucket};
+use crate::reports::{Reports, of_cluster, other_bucket};
 use crate::{History, Keeper, Ownership, Records, WATCH_LIMIT};
 
 /// How often the status and the metrics are updated.
@@ -32,6 +32,7 @@ pub struct Auditor {
     node: NodeId,
     reports: Mutex<Reports>,
     abandoned: Mutex<Vec<History>>,
+    neighbors: Mutex<Vec<Duty>>,
     metrics: Metrics,
 }
 
@@ -56,6 +57,17 @@ struct Neighbor {
     ran_ms: Option<i64>,
     /// When its records were last seen to change; `None`: they were old when they were first read.
     changed: Option<Instant>,
+    relation: Relation,
+}
+
+/// What another cluster is to this one.
+#[derive(Clone, Copy, PartialEq)]
+enum Relation {
+    Unknown,
+    /// It was there before this one had any history, and has not run since.
+    Predecessor,
+    /// It has run beside this one.
+    Contemporary,
 }
 
 /// The last search of the bucket, and what it depended on.
@@ -93,7 +105,14 @@ impl Auditor {
                 "Number of processes with a setting that differs from the one in effect.",
             ),
         };
-        Self { keeper, node, reports: Mutex::default(), abandoned: Mutex::default(), metrics }
+        Self {
+            keeper,
+            node,
+            reports: Mutex::default(),
+            abandoned: Mutex::default(),
+            neighbors: Mutex::default(),
+            metrics,
+        }
     }
 
     /// Takes the report of a process, and answers in what it differs.
@@ -101,7 +120,7 @@ impl Auditor {
         let mut reports = self.reports.lock();
         reports.add(report.clone(), self.node, self.keeper.clock.now());
         let differences = other_bucket(&report).into_iter().chain(reports.other_settings(&report)).collect();
-        ReportReply { differences, settings: reports.in_effect.clone() }
+        ReportReply { differences, settings: reports.in_effect.clone(), ..ReportReply::default() }
     }
 
     /// Never returns.
@@ -162,7 +181,12 @@ impl Auditor {
         self.metrics.other_buckets.set(reports.all().filter_map(other_bucket).count() as i64);
         let with_other_settings = reports.all().filter(|report| reports.other_settings(report).next().is_some());
         self.metrics.other_settings.set(with_other_settings.count() as i64);
-        Findings { problems, settings: reports.in_effect.clone(), ..Findings::default() }
+        Findings {
+            problems,
+            settings: reports.in_effect.clone(),
+            neighbors: self.neighbors.lock().clone(),
+            ..Findings::default()
+        }
     }
 
     async fn follow_neighbors(&self) {
@@ -173,6 +197,7 @@ impl Auditor {
             let Some((state, _)) = leading.filter(|_| self.keeper.ownership() == Ownership::Owner) else {
                 survey = Survey::default();
                 self.abandoned.lock().clear();
+                self.neighbors.lock().clear();
                 continue;
             };
             if let Err(error) = self.survey(&mut survey, &state).await {
@@ -185,13 +210,15 @@ impl Auditor {
     async fn survey(&self, survey: &mut Survey, state: &ClusterState) -> Result<(), RunsError> {
         let Keeper { bucket, clock, .. } = &*self.keeper;
         let now = clock.now();
+        let is_empty = state.blocks.is_empty() && state.runs.file_count() == 0;
         let interval = if survey.others.is_empty() { ALONE_INTERVAL } else { HEARTBEAT_INTERVAL / 2 };
         if survey.read.is_none_or(|read| now.duration_since(read) >= interval) {
             let mut all = Records::read_all(bucket).await?;
             all.retain(|id, _| *id != state.cluster_id && !state.runs.history.adopted_clusters.contains(id));
-            survey.note(&all, now, clock.wall_ms());
+            survey.note(&all, is_empty && survey.read.is_none(), now, clock.wall_ms());
         }
         let running = survey.running(now);
+        *self.neighbors.lock() = survey.duties(&running);
         let adopted_count = state.runs.history.adopted_clusters.len();
         let is_current = |search: &Search| {
             let is_recent = self.abandoned.lock().is_empty() || now.duration_since(search.at) < SEARCH_INTERVAL;
@@ -203,7 +230,7 @@ impl Auditor {
         let histories = History::find(bucket, state).await?;
         let (shared, abandoned): (Vec<_>, Vec<_>) =
             histories.into_iter().partition(|it| running.contains(&it.cluster_id));
-        let is_new = survey.search.is_none() && state.blocks.is_empty() && state.runs.file_count() == 0;
+        let is_new = survey.search.is_none() && is_empty;
         for history in shared.iter().filter(|_| is_new) {
             tracing::warn!(%history, "this cluster is new, and its bucket has the history of another one that has run lately");
         }
@@ -221,17 +248,33 @@ impl Auditor {
 
 impl Survey {
     /// Clocks only give the first guess, which the next looks correct.
-    fn note(&mut self, all: &BTreeMap<u128, Records>, now: Instant, now_ms: i64) {
+    fn note(&mut self, all: &BTreeMap<u128, Records>, is_new_cluster: bool, now: Instant, now_ms: i64) {
         self.read = Some(now);
         self.others.retain(|cluster_id, _| all.contains_key(cluster_id));
-        for (cluster_id, Records { ran_ms, .. }) in all {
+        for (cluster_id, Records { ran_ms, adopters, .. }) in all {
             let is_recent = ran_ms.is_some_and(|ran_ms| now_ms.saturating_sub(ran_ms) < WATCH_LIMIT.as_millis() as i64);
-            let first = Neighbor { ran_ms: *ran_ms, changed: is_recent.then_some(now) };
+            let relation =
+                if is_new_cluster && adopters.is_empty() { Relation::Predecessor } else { Relation::Unknown };
+            let first = Neighbor { ran_ms: *ran_ms, changed: is_recent.then_some(now), relation };
             let neighbor = self.others.entry(*cluster_id).or_insert(first);
             if neighbor.ran_ms != *ran_ms {
-                *neighbor = Neighbor { ran_ms: *ran_ms, changed: Some(now) };
+                *neighbor = Neighbor { ran_ms: *ran_ms, changed: Some(now), relation: Relation::Contemporary };
             }
         }
+    }
+
+    /// A predecessor counts even without blocks: its samples may all have been on its disks.
+    fn duties(&self, running: &BTreeSet<u128>) -> Vec<Duty> {
+        let duty = |(cluster_id, neighbor): (&u128, &Neighbor)| {
+            let state = match neighbor.relation {
+                Relation::Unknown => return None,
+                Relation::Predecessor if running.contains(cluster_id) => DutyState::Pending,
+                Relation::Predecessor => DutyState::Failing,
+                Relation::Contemporary => DutyState::Working,
+            };
+            Some(of_cluster(*cluster_id, state))
+        };
+        self.others.iter().filter_map(duty).collect()
     }
 
     fn running(&self, now: Instant) -> BTreeSet<u128> {

@@ -25,5 +25,5 @@ pub use history::History;
 pub use keeper::{Directory, Keeper, Meta};
 pub use ownership::{NotOwner, Ownership, OwnershipError};
 pub use records::Records;
-pub use reporter::Reporter;
+pub use reporter::{Reporter, Standing};
 pub use reports::Settings;

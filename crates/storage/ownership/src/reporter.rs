@@ -5,19 +5,39 @@ use std::time::Duration;
 use bucket::Bucket;
 use cluster_state::{Client, PROTECTED_HISTORY};
 use model::NodeId;
+use proto::health::{Check, DutyState, Problem, Process};
 use proto::ownership::owner_client::OwnerClient;
 use proto::ownership::{ReportReply, ReportRequest};
 use stdx::Clock;
 use tokio::sync::watch;
-use transport::RpcError;
+use transport::{Client as Connection, RpcError, deadline};
 
-use crate::reports::REPORT_INTERVAL;
+use crate::reports::{REPORT_INTERVAL, of_cluster};
 use crate::{Guard, NotOwner, Ownership, OwnershipError, Settings};
 
 /// The timeout of a report.
 const REQUEST_LIMIT: Duration = Duration::from_secs(5);
 /// How often a process that has the cluster's bucket proves that again: the ingesters may have moved to another one.
 const PROOF_INTERVAL: Duration = Duration::from_secs(600);
+
+/// What a process has learned from the replies to its reports.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Standing {
+    /// The id of a cluster, and whether it lacks the samples of a predecessor.
+    history: Option<(u128, bool)>,
+    /// The clock of the process minus the cluster's time.
+    pub clock_offset_ms: i64,
+}
+
+impl Standing {
+    /// Whether the cluster that the client follows may have replaced another one, whose samples it lacks.
+    pub fn lacks_history(&self, client: &Client) -> bool {
+        match self.history {
+            Some((cluster_id, lacks_history)) if cluster_id == client.state().cluster_id => lacks_history,
+            _ => client.former_cluster().is_some(),
+        }
+    }
+}
 
 /// The part of each process in finding those that differ.
 pub struct Reporter {
@@ -32,9 +52,11 @@ pub struct Reporter {
     /// Returns its settings, which a reload may change.
     pub settings: Box<dyn Fn() -> Settings + Send + Sync>,
     /// Examines the process.
-    pub health: Box<dyn Fn() -> proto::health::Process + Send + Sync>,
+    pub health: Box<dyn Fn() -> Process + Send + Sync>,
     /// Receives the settings in effect.
     pub in_effect: watch::Sender<Settings>,
+    /// Receives what else the leader replies.
+    pub standing: watch::Sender<Standing>,
     /// The clock.
     pub clock: Clock,
 }
@@ -81,16 +103,58 @@ impl Reporter {
     }
 
     async fn send(&self, other_bucket_url: String, limit: Duration) -> Result<ReportReply, RpcError> {
+        let successor = self.client.unfollowed_successor().await;
+        let cluster_id = self.client.state().cluster_id;
+        let mut health = (self.health)();
+        if !successor.is_empty() {
+            return self.tell_successor(successor, cluster_id, health, limit).await.map(|()| ReportReply::default());
+        }
+        health.duties.extend(self.client.former_cluster().map(|former| of_cluster(former, DutyState::Failing)));
         let request = &ReportRequest {
             process: self.process.clone(),
             node_id: self.node.map_or(0, |node| node.0),
             other_bucket_url,
             settings: (self.settings)(),
-            health: Some((self.health)()),
+            health: Some(health),
         };
-        self.client
-            .ask_leader(limit, |leader| async move { OwnerClient::new(leader).report(request.clone()).await })
-            .await
+        let sent_ms = self.clock.wall_ms();
+        let report = |leader| async move { OwnerClient::new(leader).report(request.clone()).await };
+        let reply = self.client.ask_leader(limit, report).await?;
+        self.standing.send_modify(|standing| {
+            standing.history = reply.lacks_history.map(|lacks| (cluster_id, lacks)).or(standing.history);
+            // The leader has read its time at some point of the call.
+            let own_ms = reply.time_ms.max(sent_ms).min(self.clock.wall_ms());
+            standing.clock_offset_ms = if reply.time_ms == 0 { 0 } else { own_ms.saturating_sub(reply.time_ms) };
+        });
+        Ok(reply)
+    }
+
+    /// Tells the cluster that has replaced that of this process about both. It refuses all other requests of the process.
+    async fn tell_successor(
+        &self,
+        nodes: Vec<Connection>,
+        own_id: u128,
+        health: Process,
+        limit: Duration,
+    ) -> Result<(), RpcError> {
+        let text = format!("belongs to the former cluster {own_id:032x}, and is locked out of this one: restart it");
+        let health = Process {
+            node_id: 0,
+            problems: vec![Problem { check: Check::LockedOut.into(), text }],
+            duties: vec![of_cluster(own_id, DutyState::Failing)],
+            work: None,
+            ..health
+        };
+        let request = ReportRequest { process: self.process.clone(), health: Some(health), ..ReportRequest::default() };
+        let mut outcome = Ok(());
+        // Only one of them leads.
+        for node in nodes {
+            outcome = deadline(&self.clock, limit, OwnerClient::new(node).report(request.clone())).await.map(drop);
+            if outcome.is_ok() {
+                break;
+            }
+        }
+        outcome
     }
 
     async fn report(&self, mut other_bucket_url: watch::Receiver<String>) {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::NodeId;
+use proto::health::{Duty, DutyKind, DutyState};
 use proto::ownership::ReportRequest;
 use stdx::Instant;
 
@@ -46,6 +47,11 @@ impl Reports {
             Some(format!("has {name} {value}, but the leader of meta has {in_effect}, and only its setting applies"))
         })
     }
+}
+
+/// What the leader of meta is told about another cluster.
+pub(crate) fn of_cluster(cluster_id: u128, state: DutyState) -> Duty {
+    Duty { kind: DutyKind::Cluster.into(), name: format!("{cluster_id:032x}"), state: state.into(), ..Duty::default() }
 }
 
 /// A sentence without its subject, if a process has another bucket.

@@ -7,6 +7,7 @@ mod aggregated;
 mod metadata;
 mod pairs;
 mod rejections;
+mod strangers;
 mod undecided;
 mod writer;
 

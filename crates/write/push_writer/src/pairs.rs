@@ -11,6 +11,8 @@ use proto::entry::{Claim, RecordAnswer};
 use record::{COVERED_TIMES, FAILED_SCRAPES, PushedBatch, PushedRef};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
+use crate::strangers::Sent;
+
 /// How many timestamps a claim has for measuring the scrape interval.
 const PROBE_TIMES: usize = 3;
 /// The series besides `up` that Prometheus stores for each scrape, even a failed one.
@@ -94,6 +96,29 @@ impl<'a> Paired<'a> {
         let claims =
             self.paired.iter().map(|((target, replica), series)| claim(*target, *replica, series, self.feature_level));
         claims.map(|claim| Body::Claim(Claim { is_final, ..claim })).collect()
+    }
+
+    /// The values of the label `cluster` under which samples are dropped for those of another site, each with a number of samples.
+    /// Samples from before `since_ms` are a backlog, whose series may have ended.
+    pub(crate) fn of_strangers(
+        &self,
+        answers: &[RecordAnswer],
+        cluster: &str,
+        since_ms: i64,
+        is_stranger: impl Fn(Sent<&mut dyn Iterator<Item = u64>>) -> bool,
+    ) -> Vec<(&str, usize)> {
+        let mut found = Vec::new();
+        for ((&(target, replica), series), answer) in self.paired.iter().zip(answers) {
+            let Some(time_ms) = series.iter().flat_map(times).next().filter(|time_ms| *time_ms >= since_ms) else {
+                continue;
+            };
+            let is_dropped = !answer.terms.iter().any(|term| (term.first_ms..=term.last_ms).contains(&time_ms));
+            let series_hashes = &mut series.iter().map(|one| one.labels.series_hash().0);
+            if is_stranger(Sent { target, replica, is_dropped, series_hashes }) {
+                found.push((series[0].labels.get(cluster).unwrap_or_default(), series.iter().flat_map(times).count()));
+            }
+        }
+        found
     }
 
     /// The request without what replicas have sent while they were not elected, by the answers to the claims.

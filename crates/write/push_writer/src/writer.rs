@@ -12,13 +12,14 @@ use proto::quota::RateRequest;
 use receiver::{Rejection, WriteError, Written};
 use record::{BACKLOG_MS, COVERED_TIMES, POSTPONED, PUSH_OPTIONS, PushedBatch, SUMMED_DELTAS, WAITS_FOR_ROOM};
 use stdx::Clock;
-use telemetry::{Counter, Registry};
+use telemetry::{Counter, Family, Registry};
 use transport::RECEIVERS;
 
 use crate::aggregated::reject_covered;
 use crate::metadata::StoredMetadata;
 use crate::pairs::{Kept, PairLabels, Paired};
 use crate::rejections::rejections;
+use crate::strangers::Strangers;
 use crate::undecided::{Scrapes, Undecided};
 
 /// How long a client waits for the cluster: Prometheus gives up after thirty seconds.
@@ -30,6 +31,8 @@ const FULL: f64 = 0.5;
 const ROOM_PAUSES: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 /// The timeout for asking whether a tenant is within its rate.
 const RATE_LIMIT: Duration = Duration::from_secs(1);
+/// The samples of a sender without a backlog are younger than this.
+const CURRENT_MS: i64 = 120_000;
 /// The most metric families in one record.
 const FAMILIES_PER_RECORD: usize = 1000;
 
@@ -40,6 +43,8 @@ pub struct Writer {
     clock: Clock,
     stored_metadata: StoredMetadata,
     deduplicated_samples: Counter,
+    unmatched_samples: Family<[(&'static str, String); 2], Counter>,
+    strangers: Strangers,
     undecided: Undecided,
 }
 
@@ -68,7 +73,12 @@ impl Writer {
     pub fn new(distributor: Distributor, client: Client, clock: Clock, registry: &Registry) -> Self {
         let help = "Pushed samples that were dropped because the other replica of their HA pair is elected.";
         let deduplicated_samples = registry.register("receiver_deduplicated_samples", help, Counter::default());
+        let help = "Those of the deduplicated samples whose sender has other series than the elected one, so that it is no replica.";
+        let unmatched_samples =
+            registry.register_family("receiver_unmatched_samples", help, ["tenant", "site"], Family::default());
         Self {
+            unmatched_samples,
+            strangers: Strangers::default(),
             distributor,
             client,
             stored_metadata: StoredMetadata::new(clock.clone()),
@@ -184,6 +194,7 @@ impl Writer {
             // A claim covers its times for the other replica, so the request must not be refused after it.
             self.check_rate(tenant, Counted::Refusable(0), options.rate).await?;
             let answers = self.append(tenant, paired.claims(false)).await?;
+            self.count_unmatched(tenant, &paired, &answers, options.pairs.cluster);
             let kept = paired.keep_elected(&answers);
             let count = kept.elected.sample_count() + kept.others.sample_count();
             self.check_rate(tenant, Counted::Admitted(count), options.rate).await?;
@@ -193,6 +204,16 @@ impl Writer {
             self.check_rate(tenant, Counted::Refusable(series.sample_count()), options.rate).await?;
         }
         Ok(Kept { others: series, ..Kept::default() })
+    }
+
+    fn count_unmatched(&self, tenant: &TenantId, paired: &Paired<'_>, answers: &[RecordAnswer], cluster: &str) {
+        let since_ms = self.clock.wall_ms() - CURRENT_MS;
+        for (site, count) in
+            paired.of_strangers(answers, cluster, since_ms, |sent| self.strangers.note(tenant, sent, self.clock.now()))
+        {
+            let labels = [("tenant", tenant.to_string()), ("site", self.strangers.shown(site))];
+            self.unmatched_samples.get_or_create(&labels).inc_by(count as u64);
+        }
     }
 
     /// Counts samples at the leader of the tenant's home shard. Without its answer they pass.

@@ -352,6 +352,8 @@ groups:
           abs(ringwood_ingester_clock_offset_seconds{job="ringwood"}) > 2
             or
           abs(ringwood_scraper_clock_offset_seconds{job="ringwood"}) > 2
+            or
+          abs(ringwood_clock_offset_seconds{job="ringwood"}) > 2
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -413,6 +415,73 @@ groups:
           summary: "Alerts do not reach the Alertmanager {{ $labels.alertmanager }}."
           runbook: docs/runbooks/RingwoodNotificationsFailing.md
           runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodNotificationsFailing.md"
+      - alert: RingwoodClusterReplaced
+        expr: max by (id) (ringwood_work_missing{job="ringwood", kind="cluster"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "This cluster has replaced {{ $labels.id }}, and queries lack its samples: adopt them with `ringwood ctl recover bucket`."
+          runbook: docs/runbooks/RingwoodClusterReplaced.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodClusterReplaced.md"
+      - alert: RingwoodWorkMissing
+        expr: max by (id) (ringwood_work_missing{job="ringwood", kind!="cluster"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.id }} has worked before, and does not any more."
+          runbook: docs/runbooks/RingwoodWorkMissing.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodWorkMissing.md"
+      - alert: RingwoodCrashLooping
+        expr: changes(process_start_time_seconds{job="ringwood"}[15m]) > 2
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps restarting."
+          runbook: docs/runbooks/RingwoodCrashLooping.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodCrashLooping.md"
+      - alert: RingwoodFilesShort
+        expr: process_open_fds{job="ringwood"} / process_max_fds{job="ringwood"} > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is running out of file descriptors."
+          runbook: docs/runbooks/RingwoodFilesShort.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodFilesShort.md"
+      - alert: RingwoodRulesInvalid
+        expr: max by (tenant) (ringwood_rule_mistakes{job="ringwood"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Rules of tenant {{ $labels.tenant }} are left out or out of date because of a mistake."
+          runbook: docs/runbooks/RingwoodRulesInvalid.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodRulesInvalid.md"
+      - alert: RingwoodSitesCollide
+        expr: sum by (tenant, site) (rate(ringwood_receiver_unmatched_samples_total{job="ringwood"}[5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Two sites of tenant {{ $labels.tenant }} push as {{ $labels.site }}: samples of one are dropped as those of a replica."
+          runbook: docs/runbooks/RingwoodSitesCollide.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodSitesCollide.md"
+      - alert: RingwoodQueriesLimited
+        expr: |
+          sum by (limit) (rate(ringwood_api_queries_too_large_total{job="ringwood"}[5m])) > 0
+            or
+          sum by (limit) (rate(ringwood_api_queries_over_cost_limit_total{job="ringwood"}[5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Queries keep failing at the limit {{ $labels.limit }}."
+          runbook: docs/runbooks/RingwoodQueriesLimited.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodQueriesLimited.md"
+      - alert: RingwoodWarningsRepeated
+        expr: ringwood_log_lasting_warnings{job="ringwood"} > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps logging a warning or an error."
+          runbook: docs/runbooks/RingwoodWarningsRepeated.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodWarningsRepeated.md"
   # The usage of tenants, divided among the values of their cost_attribution_labels by the share of the series.
   - name: ringwood-usage
     rules:

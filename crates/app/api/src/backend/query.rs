@@ -32,6 +32,11 @@ pub trait QueryBackend {
         self.queryable(tenant, consistency)
     }
 
+    /// The warnings of storage for a request. Call it after the reads: the cluster may be replaced while they wait.
+    fn storage_warnings(&self, trace: &series::Trace) -> Vec<String> {
+        trace.warnings()
+    }
+
     /// The metadata of a metric, or of all metrics.
     fn metadata<'a>(
         &'a self,

@@ -159,7 +159,7 @@ async fn answer(
     let left = longest.saturating_sub(app.clock.now().saturating_duration_since(start));
     let mut result = evaluate(app, caller, query, left, is_unlisted).await?;
     let mut annotations = Annotations::new(std::mem::take(&mut result.annotations));
-    trace.warnings().into_iter().for_each(|warning| annotations.warn(warning));
+    app.backend.storage_warnings(&trace).into_iter().for_each(|warning| annotations.warn(warning));
     if limit > 0 && truncate(&mut result.value, limit) {
         annotations.warn_truncated();
     }

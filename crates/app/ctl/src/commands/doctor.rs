@@ -4,12 +4,12 @@ mod bundle;
 
 use std::path::Path;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use cluster_state::PROTECTED_HISTORY;
-use cluster_status::{ClusterStatus, Problem};
+use cluster_status::{ClusterStatus, EXPECTED, Problem, duty_id};
 use model::TenantId;
 use prost::Message;
-use proto::health::Roles;
+use proto::health::Expected;
 use serde_json::json;
 use shared_state::{Key, Space};
 
@@ -36,25 +36,30 @@ pub(crate) async fn run(place: &Place, bundle: Option<&Path>) -> Result<CommandO
     Ok(output)
 }
 
-/// Removes a role from those that the doctor expects.
-pub(crate) async fn remove_role(cluster: &Cluster, role: &str) -> Result<CommandOutput> {
+/// Removes duties from those that the doctor expects.
+pub(crate) async fn forget(cluster: &Cluster, ids: &[String]) -> Result<CommandOutput> {
     // It names the cause if meta can't be reached.
     cluster.state().await?;
     let unused = crate::open_bucket::open("memory://", &BucketSettings { settings: Vec::new() })?;
     let state = cluster.shared_state(&unused);
-    let key = Key { space: Space::Events, tenant: TenantId::default(), name: "roles".to_owned() };
-    if let Some(saved) = state.get(&key).await.context("read the expected roles")? {
-        let mut roles = Roles::decode(saved.value).context("the list of expected roles is damaged")?;
-        roles.names.retain(|name| name != role);
-        let value = (!roles.names.is_empty()).then(|| roles.encode_to_vec().into());
-        state.swap(&key, saved.version, value).await.context("change the expected roles")?;
+    let key = Key { space: Space::Events, tenant: TenantId::default(), name: EXPECTED.to_owned() };
+    let saved = state.get(&key).await.context("read what is expected")?;
+    let (version, value) = saved.map(|saved| (saved.version, saved.value)).unwrap_or_default();
+    let mut expected = Expected::decode(value).context("the list of what is expected is damaged")?;
+    for id in ids {
+        if !cluster_status::forget(&mut expected, id) {
+            let known = Vec::from_iter(expected.duties.iter().map(|duty| format!("\n  {}", duty_id(duty)))).concat();
+            bail!("{id} is not expected. The doctor expects:{}", if known.is_empty() { " nothing" } else { &known });
+        }
     }
-    Ok(CommandOutput::good(json!({"role": role}), format!("no {role} is expected until one has work again\n")))
+    let value = (expected != Expected::default()).then(|| expected.encode_to_vec().into());
+    state.swap(&key, version, value).await.context("change what is expected")?;
+    Ok(CommandOutput::good(json!({"forgotten": ids}), format!("no longer expected: {}\n", ids.join(", "))))
 }
 
 fn text_of(problems: &[Problem], status: &ClusterStatus) -> String {
     let mut lines = Vec::new();
-    for alike in problems.chunk_by(|a, b| a.id == b.id) {
+    for alike in problems.chunk_by(|a, b| a.id == b.id && a.next == b.next) {
         let Problem { id, next, .. } = &alike[0];
         lines.extend(alike.iter().map(|problem| format!("{id}: {}", problem.text)));
         lines.push(format!("  next:    {next}\n  runbook: docs/runbooks/{id}.md\n"));

@@ -30,6 +30,12 @@ impl QueryBackend for ProcessBackend {
         }
     }
 
+    fn storage_warnings(&self, trace: &series::Trace) -> Vec<String> {
+        let warning = "this cluster is new, and may lack the samples of one that it has replaced: an operator should run `ringwood ctl doctor`";
+        let lacks_history = self.standing.borrow().lacks_history(&self.client);
+        lacks_history.then(|| warning.to_owned()).into_iter().chain(trace.warnings()).collect()
+    }
+
     fn tenant_settings(&self, tenant: &TenantId) -> Arc<tenant_settings::Settings> {
         self.tenants.of(tenant)
     }

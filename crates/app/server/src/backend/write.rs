@@ -23,8 +23,8 @@ impl WriteBackend for ProcessBackend {
             let absent = || WriteError::Unavailable("this process does not store samples".to_owned());
             let writer = self.writer.as_ref().ok_or_else(absent)?;
             // A sender gives all its series its external labels.
-            if let Some(site) = written.series.iter().next().and_then(|series| series.labels.get(ring::SITE_LABEL)) {
-                self.pushing_sites.note(tenant, site, self.clock.now());
+            if let Some(series) = written.series.iter().next() {
+                self.pushing_sites.note(tenant, series.labels.get(ring::SITE_LABEL).unwrap_or(""), self.clock.now());
             }
             let window = self.settings.current().config.storage.tsdb.as_ref().map(|tsdb| tsdb.out_of_order_time_window);
             let pairs =

@@ -1,19 +1,24 @@
 //! Examines this process by its own metrics, with the thresholds of Ringwood's alerts.
 
+use std::fs::File;
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use http_security::WebSecurity;
-use model::Timestamp;
+use model::{RingName, Timestamp};
 use parking_lot::Mutex;
-use proto::health::{self as wire, Check, Problem, Work};
+use proto::health::{self as wire, Check, Duty, Problem, Work};
+use rustix::io::Errno;
+use rustix::process::{Resource, getrlimit};
 use stdx::{ByteSize, Clock, Instant, event};
-use telemetry::Registry;
+use telemetry::{Gauge, Registry};
 use transport::Role;
 
+use super::duties;
 use super::failing_jobs::FailingJobs;
 use super::found::Found;
+use super::identity::shown_error;
 use super::losses::of_losses;
 use super::panics::first_panic;
 use super::probe::{Read, Reads};
@@ -28,6 +33,8 @@ pub(super) const INTERVAL: Duration = Duration::from_secs(9);
 const DISCOVERY_MS: i64 = 15_000;
 /// A certificate that ends within this time may end before the next report.
 const ENDING_MS: i64 = 20_000;
+/// Further jobs do not fit into a report.
+const MOST_JOBS: usize = 3000;
 /// The checks whose beginning and end are events.
 const LIMITS: [Check; 4] =
     [Check::DiskFilling, Check::MemoryShort, Check::TenantLimitReached, Check::ScrapeBufferFilling];
@@ -39,11 +46,16 @@ pub(super) struct Examiner {
     folder: Option<PathBuf>,
     web: Option<WebSecurity>,
     clock: Clock,
-    /// Has the roles of the process.
-    idle: Work,
+    /// Each with the counter of its work.
+    roles: Vec<(&'static str, Option<&'static str>)>,
+    ring: RingName,
+    /// The jobs and the rule files, at the last examination.
+    configured: Vec<Duty>,
     reads: Arc<Mutex<Reads>>,
     readings: Readings,
-    jobs: FailingJobs,
+    /// Only for a scraper behind a gateway.
+    edge_jobs: Option<FailingJobs>,
+    lasting_warnings: Gauge,
     found: Found,
     started: Instant,
     due: Instant,
@@ -52,13 +64,12 @@ pub(super) struct Examiner {
 impl Examiner {
     pub(super) fn new(process: &Process, settings: &Arc<Settings>, reads: Arc<Mutex<Reads>>) -> Self {
         let flags = &process.flags;
+        let help = "Number of statements that have kept logging warnings or errors for over 30 seconds";
         Self {
-            idle: Work {
-                has_targets: (flags.has(Role::Scraper) && !flags.scrape.ring.is_named()).then_some(false),
-                has_rules: flags.has(Role::Ruler).then_some(false),
-                is_querier: flags.has(Role::Querier),
-                ..Work::default()
-            },
+            lasting_warnings: process.registry.register("log_lasting_warnings", help, Gauge::default()),
+            roles: duties::missable_roles(flags),
+            ring: flags.scrape.ring.clone(),
+            configured: Vec::new(),
             reads,
             registry: process.registry.clone(),
             settings: Arc::downgrade(settings),
@@ -67,7 +78,7 @@ impl Examiner {
             web: web_security(&process.flags).unwrap_or_default(),
             clock: process.clock.clone(),
             readings: Readings::default(),
-            jobs: FailingJobs::default(),
+            edge_jobs: flags.cluster.gateway.is_some().then(FailingJobs::default),
             found: Found::new(),
             started: process.clock.now(),
             // Some gauges are not set yet.
@@ -92,17 +103,20 @@ impl Examiner {
             is_certificate_ending: (1..self.clock.wall_ms() + ENDING_MS)
                 .contains(&expiry_ms(&self.readings, "cluster")),
             work: Some(self.work()),
+            duties: self
+                .roles
+                .iter()
+                .map(|role| duties::of_role(*role, &self.readings))
+                .chain(self.configured.clone())
+                .collect(),
             ..identity.clone()
         }
     }
 
     fn work(&self) -> Work {
-        let Self { idle, readings, .. } = self;
+        let readings = &self.readings;
         let reads = self.reads.lock();
         Work {
-            has_targets: idle.has_targets.map(|_| readings.value("scraper_samples_total") > 0.0),
-            has_rules: idle.has_rules.map(|_| readings.value("rule_evaluations_total") > 0.0),
-            is_querier: idle.is_querier,
             has_read_shards: reads.shards == Read::Works,
             has_read_bucket: reads.bucket == Read::Works,
             has_stored_samples: readings.risen("ingester_stored_samples_total").is_some(),
@@ -132,8 +146,14 @@ impl Examiner {
         of_resources(&self.readings, &mut found);
         of_work(&self.readings, &mut found);
         of_losses(&self.readings, &mut found);
-        if let Some(scraper) = self.settings.upgrade().and_then(|settings| settings.scraper().cloned()) {
-            self.jobs.examine(&scraper.targets(), &mut found);
+        if let Some(settings) = self.settings.upgrade() {
+            self.examine_configured(&settings, &mut found);
+        }
+        of_open_files(&self.readings, &mut found);
+        let warnings = telemetry::lasting_warnings();
+        self.lasting_warnings.set(warnings.len() as i64);
+        if let Some(line) = warnings.first() {
+            found.insert((Check::WarningsRepeated, "log"), format!("keeps logging: {}", shown_error(line)));
         }
         of_reads(&self.reads.lock(), &mut found);
         of_certificates(&self.readings, self.clock.wall_ms(), &mut found);
@@ -154,6 +174,22 @@ impl Examiner {
             tracing::info!(name: event::LIMIT, "this process no longer {text}");
         }
         self.found = found;
+    }
+
+    fn examine_configured(&mut self, settings: &Settings, found: &mut Found) {
+        let pools = settings.scraper().map(|scraper| scraper.targets()).unwrap_or_default();
+        if let Some(jobs) = &mut self.edge_jobs {
+            return jobs.examine(&pools, self.clock.now(), found);
+        }
+        self.configured =
+            pools.iter().filter_map(|pool| duties::of_job(self.ring.as_str(), pool)).take(MOST_JOBS).collect();
+        let Some(ruler) = settings.ruler() else { return };
+        self.configured.extend(ruler.file_settings(&settings.current()).into_iter().map(duties::of_rule_files));
+        if let Some((tenant, why)) = ruler.rules.first_mistake() {
+            let text =
+                format!("does not evaluate the rules of tenant {tenant} as they are written: {}", shown_error(&why));
+            found.insert((Check::RulesInvalid, "rules"), text);
+        }
     }
 
     fn expects_alertmanagers(&self) -> bool {
@@ -211,8 +247,8 @@ fn of_resources(readings: &Readings, found: &mut Found) {
             found.insert((check, used), format!("uses {percent:.0} % of {what}"));
         }
     }
-    let offset =
-        readings.value("ingester_clock_offset_seconds").abs().max(readings.value("scraper_clock_offset_seconds").abs());
+    let offsets = ["ingester_clock_offset_seconds", "scraper_clock_offset_seconds", "clock_offset_seconds"];
+    let offset = offsets.into_iter().map(|name| readings.value(name).abs()).fold(0.0, f64::max);
     if offset > 2.0 {
         found.insert(
             (Check::ClockSkew, "clock"),
@@ -225,12 +261,20 @@ fn of_resources(readings: &Readings, found: &mut Found) {
     }
 }
 
+fn of_open_files(readings: &Readings, found: &mut Found) {
+    let most = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    // Without a free descriptor, the open ones can't be counted.
+    let is_exhausted = File::open("/dev/null").is_err_and(|error| Errno::from_io_error(&error) == Some(Errno::MFILE));
+    if is_exhausted || readings.value("process_open_fds") > 0.9 * most as f64 {
+        found.insert((Check::FilesShort, "files"), format!("is running out of file descriptors: its limit is {most}"));
+    }
+}
+
 fn of_work(readings: &Readings, found: &mut Found) {
     let value = |name| readings.value(name);
     let is_unanswered = readings.increase("bucket_errors_total")
         >= readings.increase("bucket_request_duration_seconds_count")
         && readings.risen_by("bucket_errors_total", 1.0).iter().any(|labels| labels.contains("unavailable"));
-    let has_lost_targets = value("scraper_samples_total") > 0.0 && value("target_scrape_pool_targets") == 0.0;
     let fails_to_ship =
         value("ingester_unshipped_cuts") > 0.0 && readings.risen("ingester_ship_failures_total").is_some();
     for (check, has_failed, text) in [
@@ -250,7 +294,6 @@ fn of_work(readings: &Readings, found: &mut Found) {
             value("scraper_stand_in_targets") > 0.0,
             "scrapes targets that their owners have not discovered",
         ),
-        (Check::RingSilent, has_lost_targets, "has scraped before, and discovers no targets any more"),
         (
             Check::DiscoveryFailing,
             value("sd_failed_configs") > 0.0,
@@ -265,6 +308,11 @@ fn of_work(readings: &Readings, found: &mut Found) {
             Check::DiscoveryFailing,
             value("kubernetes_monitors{state=\"rejected\"}") > 0.0,
             "skips monitors that are invalid, so it misses their targets: `kubectl get events` has the reasons",
+        ),
+        (
+            Check::QueriesLimited,
+            readings.pages_above_zero("api_queries_waiting") >= 3,
+            "keeps letting queries wait at --query.max-concurrency",
         ),
         (Check::RuleGroupsPaused, value("rule_groups_paused") > 0.0, "has paused rule groups"),
         (

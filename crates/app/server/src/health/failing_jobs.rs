@@ -1,39 +1,51 @@
-//! Finds jobs that deliver nothing any more. A single target that is down is no problem of the monitoring.
+//! Finds the jobs of an edge scraper that deliver nothing any more. Its link may be slow, so it does not report each job to meta.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
+use std::time::Duration;
 
-use proto::health::Check;
-use scraper::{ActiveTarget, Health, PoolTargets};
+use proto::health::{Check, Duty, DutyState};
+use scraper::{Health, PoolTargets};
+use stdx::Instant;
 
+use super::duties::of_job;
 use super::found::Found;
 
-/// The error in a problem is cut to this length.
-const MAX_ERROR_CHARS: usize = 200;
+/// No command reaches this process, so a job without targets is taken as ended after this time.
+const ENDED_AFTER: Duration = Duration::from_secs(3600);
 
 #[derive(Default)]
 pub(super) struct FailingJobs {
-    /// The present jobs of which this scraper has had a successful scrape.
-    working: BTreeSet<String>,
+    /// When each present job has last worked at this scraper.
+    worked_at: BTreeMap<String, Instant>,
 }
 
 impl FailingJobs {
-    pub(super) fn examine(&mut self, pools: &[PoolTargets], found: &mut Found) {
-        self.working.retain(|job| pools.iter().any(|pool| pool.scrape_pool == *job));
-        let is_up = |target: &ActiveTarget| target.is_owned && target.status.health == Health::Up;
-        let is_any_up = pools.iter().flat_map(|pool| &pool.active).any(is_up);
-        for PoolTargets { scrape_pool: job, active, .. } in pools {
-            if active.iter().any(is_up) {
-                self.working.insert(job.clone());
+    pub(super) fn examine(&mut self, pools: &[PoolTargets], now: Instant, found: &mut Found) {
+        self.worked_at.retain(|job, _| pools.iter().any(|pool| pool.scrape_pool == *job));
+        for (pool, duty) in pools.iter().filter_map(|pool| Some((pool, of_job("", pool)?))) {
+            let Duty { name, error, patience_seconds, .. } = &duty;
+            if duty.state() == DutyState::Working {
+                self.worked_at.insert(name.clone(), now);
             }
-            let owned: Vec<&ActiveTarget> = active.iter().filter(|target| target.is_owned).collect();
-            let Some(first) = owned.first() else { continue };
-            // Other scrapers may own the rest of the job.
-            let is_telling = owned.len() > 1 || !is_any_up && active.len() == 1;
-            if is_telling && self.working.contains(job) && owned.iter().all(|it| it.status.health == Health::Down) {
-                let error: String = first.status.last_error.chars().take(MAX_ERROR_CHARS).collect();
-                let text = format!("fails to scrape all its targets of job {job}, which has worked before: {error}");
+            let Some(idle) = self.worked_at.get(name).map(|at| now.duration_since(*at)) else { continue };
+            let is_telling = match pool.active.iter().filter(|target| target.is_owned).count() {
+                0 => idle < ENDED_AFTER,
+                // Other scrapers may own the rest of the job.
+                owned => owned > 2 || owned == pool.active.len(),
+            };
+            if duty.state() == DutyState::Failing && is_telling && idle.as_secs() > *patience_seconds {
+                let text = format!("gets no samples of job {name} any more: {error}");
                 found.entry((Check::ScrapesMissed, "job")).or_insert(text);
             }
+        }
+        // After a restart, it is not known what has worked.
+        let mut owned = pools.iter().flat_map(|pool| &pool.active).filter(|target| target.is_owned);
+        if owned.clone().all(|target| target.status.health == Health::Down)
+            && let Some(duty) =
+                owned.next().and(pools.iter().filter(|it| !it.active.is_empty()).find_map(|it| of_job("", it)))
+        {
+            let text = format!("fails to scrape all its targets, such as those of job {}: {}", duty.name, duty.error);
+            found.entry((Check::ScrapesMissed, "job")).or_insert(text);
         }
     }
 }

@@ -8,11 +8,12 @@ use crate::process::Process;
 
 const MAX_ERROR_CHARS: usize = 500;
 
-pub(super) fn identity(Process { flags, .. }: &Process, node: Option<NodeId>) -> wire::Process {
+pub(super) fn identity(Process { flags, rng, .. }: &Process, node: Option<NodeId>) -> wire::Process {
     wire::Process {
         address: http_address(flags),
         node_id: node.map_or(0, |node| node.0),
         roles: flags.role_names(),
+        run_id: rng.u64(),
         version: flags.build.version(),
         ..wire::Process::default()
     }

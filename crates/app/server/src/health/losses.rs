@@ -50,8 +50,8 @@ const COUNTERS: &[(Check, &str, u32, &str)] = &[
         3,
         "keeps dropping scraped samples that repeat the series and the timestamp of others, as after a relabeling that makes series equal",
     ),
-    (Check::QueriesTooLarge, "api_queries_too_large_total", 3, "keeps refusing queries at the limit"),
-    (Check::QueriesTooLarge, "api_queries_over_cost_limit_total", 3, "keeps refusing queries at the limit"),
+    (Check::QueriesLimited, "api_queries_too_large_total", 3, "keeps refusing queries at the limit"),
+    (Check::QueriesLimited, "api_queries_over_cost_limit_total", 3, "keeps refusing queries at the limit"),
     // A restart of the API server ends all watches.
     (
         Check::DiscoveryFailing,
@@ -98,6 +98,12 @@ const COUNTERS: &[(Check, &str, u32, &str)] = &[
     ),
     // Single samples that are out of order are common.
     (Check::PushesRefused, "api_rejected_samples_total", 3, "keeps rejecting pushed samples"),
+    (
+        Check::SitesCollide,
+        "receiver_unmatched_samples_total",
+        2,
+        "drops the samples of a sender as those of an HA replica, although it has other series than its peer: two sites push with the same label",
+    ),
     (Check::PushesRefused, "pushgateway_failures_total", 3, "keeps failing to store the values of batch jobs"),
     (
         Check::RemoteWriteFailing,
@@ -126,7 +132,7 @@ const COUNTERS: &[(Check, &str, u32, &str)] = &[
     (
         Check::RemoteWriteFailing,
         "remote_storage_samples_retried_total",
-        3,
+        2,
         "keeps repeating requests to a remote_write endpoint",
     ),
     // A pause of the process makes each target miss one.
@@ -139,7 +145,8 @@ const COUNTERS: &[(Check, &str, u32, &str)] = &[
 
 /// Parts of the label `handler`, with its quotes. `RingwoodPushesUnauthorized` selects the same pushes.
 const PUSHES: [&str; 4] = ["/write\"", "/push\"", "/v1/metrics\"", "\"/metrics/"];
-const QUERIES: [&str; 2] = ["/query\"", "/query_range\""];
+const QUERIES: [&str; 7] =
+    ["/query\"", "/query_range\"", "/labels\"", "/values\"", "/series\"", "/read\"", "/federate\""];
 const UNAUTHORIZED: [&str; 2] = ["code=\"401\"", "code=\"403\""];
 
 pub(super) fn of_losses(readings: &Readings, found: &mut Found) {
@@ -152,6 +159,10 @@ pub(super) fn of_losses(readings: &Readings, found: &mut Found) {
     let mut dropped = readings.rising("distributor_dropped_samples_total", 1);
     if let Some(labels) = dropped.find(|labels| has_any(labels, &["buffer_full", "too_large"])) {
         found.insert((Check::ScrapeBufferFilling, "dropped"), format!("has lately dropped unsent samples {labels}"));
+    }
+    let mut errors = readings.rising("bucket_errors_total", 3);
+    if let Some(labels) = errors.find(|labels| labels.contains("\"delete\"") && !labels.contains("not found")) {
+        found.insert((Check::DeletionFailing, "bucket"), format!("keeps failing to delete from the bucket {labels}"));
     }
     let mut reads = readings.rising("remote_read_client_queries_total", 3);
     if let Some(labels) = reads.find(|labels| labels.contains("outcome=\"error\"")) {
@@ -172,6 +183,7 @@ fn failed_requests(labels: &str) -> Option<(Check, &'static str)> {
         (true, _, false) if has(&["code=\"4", "code=\"5"]) => Some((Check::PushesRefused, "keeps refusing pushes")),
         (_, true, true) => Some((Check::ReadsFailing, "keeps refusing the credentials of queries")),
         (_, true, false) if has(&["code=\"5"]) => Some((Check::ReadsFailing, "keeps failing queries")),
+        (_, true, false) if has(&["code=\"429"]) => Some((Check::QueriesLimited, "keeps refusing queries as too many")),
         _ => None,
     }
 }
@@ -267,6 +279,8 @@ mod tests {
             ("/metrics/{*group}", 403, Some(Check::PushesRefused)),
             ("/metrics", 401, None),
             ("/api/v1/query", 422, None),
+            ("/api/v1/query", 429, Some(Check::QueriesLimited)),
+            ("/federate", 500, Some(Check::ReadsFailing)),
             ("/api/v1/query", 401, Some(Check::ReadsFailing)),
             ("/api/v1/query_range", 503, Some(Check::ReadsFailing)),
         ] {

@@ -29,17 +29,22 @@ struct Reading {
     rose: Option<Instant>,
     /// On how many pages it has risen since it last rested for a while.
     rises: u32,
+    /// On how many pages in a row it has been above 0.
+    pages_above_zero: u32,
 }
 
 impl Readings {
     pub(super) fn update(&mut self, page: &str, now: Instant) {
-        let lines = page.lines().filter_map(|line| line.strip_prefix("ringwood_")?.rsplit_once(' '));
+        let lines = page.lines().filter_map(|line| {
+            line.strip_prefix("ringwood_").or(line.starts_with("process_").then_some(line))?.rsplit_once(' ')
+        });
         let series = lines.filter(|(series, _)| !series.contains("_bucket{")).filter_map(|(series, value)| {
             let value: f64 = value.parse().ok()?;
             let before = self.series.get(series).copied().unwrap_or_default();
             let rose = if value > before.value { Some(now) } else { before.rose.filter(|at| now < *at + RECENT) };
             let rises = rose.map_or(0, |_| before.rises.saturating_add(u32::from(value > before.value)));
-            Some((series.to_owned(), Reading { value, increase: value - before.value, rose, rises }))
+            let pages_above_zero = if value > 0.0 { before.pages_above_zero.saturating_add(1) } else { 0 };
+            Some((series.to_owned(), Reading { value, increase: value - before.value, rose, rises, pages_above_zero }))
         });
         self.series = series.collect();
     }
@@ -52,6 +57,11 @@ impl Readings {
     /// The highest value of a metric. Without one it is NaN, which fails every comparison.
     pub(super) fn value(&self, name: &str) -> f64 {
         self.of(name).map(|(_, it)| it.value).fold(f64::NAN, f64::max)
+    }
+
+    /// On how many pages in a row a gauge has been above 0.
+    pub(super) fn pages_above_zero(&self, name: &str) -> u32 {
+        self.of(name).map(|(_, it)| it.pages_above_zero).max().unwrap_or(0)
     }
 
     /// How much of a limit is used, in percent. A limit of 0 is none.

@@ -163,6 +163,14 @@ impl RulerRole {
         [self.rules.warnings(tenant), self.notifiers.problems(tenant)].concat()
     }
 
+    /// The settings that name rule files, each with whether rules were found there.
+    pub(crate) fn file_settings(&self, loaded: &Loaded) -> Vec<(&'static str, bool)> {
+        let of_config =
+            (!loaded.config.rule_files.is_empty()).then(|| ("rule_files", self.rules.has_configured_groups()));
+        let has_files = || self.rules.files().values().any(|offer| !offer.sources.is_empty());
+        of_config.into_iter().chain(self.tenants_path.as_ref().map(|_| ("rules.tenants-path", has_files()))).collect()
+    }
+
     /// Reads the rule files of a configuration, and those of tenants.
     ///
     /// # Errors

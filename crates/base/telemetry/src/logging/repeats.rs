@@ -19,6 +19,9 @@ const MAX_EQUAL: u32 = 3;
 /// The most lines of one statement.
 const MAX_ALIKE: u32 = 200;
 
+/// The name of the line that counts omitted ones.
+pub(super) const OMISSIONS: &str = "omissions";
+
 static STATEMENTS: LazyLock<Mutex<HashMap<Identifier, Statement>>> = LazyLock::new(Mutex::default);
 
 #[derive(Default)]
@@ -35,7 +38,7 @@ pub fn log_repeats() {
     let statements = std::mem::take(&mut *STATEMENTS.lock());
     for Statement { omitted, last_omitted, .. } in statements.into_values().filter(|it| it.omitted > 0) {
         let last = last_omitted.message + &last_omitted.pairs;
-        tracing::warn!(count = omitted, last, "repeated lines were omitted from the log");
+        tracing::warn!(name: OMISSIONS, count = omitted, last, "repeated lines were omitted from the log");
     }
 }
 

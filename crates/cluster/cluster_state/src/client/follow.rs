@@ -23,7 +23,7 @@ const WATCH_SILENCE: Duration = Duration::from_secs(4);
 /// How long a client waits for a current state each time before it asks for the last known one. Longer than an election takes.
 ///
 /// A client with a state asks too: a replica that has just started sends its own as current for a moment, however old it is.
-const LAST_KNOWN_AFTER: Duration = Duration::from_secs(5);
+pub(super) const LAST_KNOWN_AFTER: Duration = Duration::from_secs(5);
 /// How long processes that start together may take to form a cluster, before that is logged as an outage.
 const FORMATION: Duration = Duration::from_secs(10);
 
@@ -319,6 +319,7 @@ impl Client {
         old.nodes.keys().filter(|id| !new.nodes.contains_key(id)).for_each(|id| nodes.remove(*id));
         if new.cluster_id != old.cluster_id && new.cluster_id != 0 {
             nodes.identity().set(new.cluster_id, None);
+            *self.former_cluster.write() = Some(old.cluster_id).filter(|id| *id != 0);
             let [from, to] = [old, new].map(|state| format!("{:032x}", state.cluster_id));
             tracing::warn!(from, to, "another cluster has replaced the former one; following it");
         } else if new.version < old.version {

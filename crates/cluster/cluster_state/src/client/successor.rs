@@ -8,9 +8,9 @@ use futures::future::join_all;
 use proto::meta::meta_client::MetaClient;
 use proto::meta::{StatusRequest, WatchRequest, WatchRoute};
 use tokio::sync::watch;
-use transport::{RpcError, deadline};
+use transport::{Client as Connection, RpcError, deadline};
 
-use super::follow::Expected;
+use super::follow::{Expected, LAST_KNOWN_AFTER};
 use super::{Client, TRY_LIMIT};
 use crate::state::ClusterState;
 
@@ -21,6 +21,19 @@ impl Client {
     /// Lets this client follow another cluster once most of its seeds belong to that one. For a process that keeps no samples.
     pub fn follow_successors(&self) {
         self.follows_successor.store(true, Ordering::Relaxed);
+    }
+
+    /// The cluster that this client has followed before the present one.
+    pub fn former_cluster(&self) -> Option<u128> {
+        *self.former_cluster.read()
+    }
+
+    /// Connections to the cluster that has taken the place of this client's, if there is one and the client may not follow it.
+    pub async fn unfollowed_successor(&self) -> Vec<Connection> {
+        if self.follows_successor.load(Ordering::Relaxed) || self.age().is_none_or(|age| age < LAST_KNOWN_AFTER) {
+            return Vec::new();
+        }
+        self.seeds_of_successor().await.into_iter().map(|seed| self.config.nodes.client_of_any_cluster(seed)).collect()
     }
 
     /// Whether the state has just been confirmed by meta.
@@ -44,13 +57,7 @@ impl Client {
         if !self.follows_successor.load(Ordering::Relaxed) {
             return;
         }
-        let seeds = &self.config.seeds;
-        let are_others = join_all(seeds.iter().map(|seed| self.is_of_other_cluster(seed))).await;
-        let others: Vec<_> = seeds.iter().zip(are_others).filter(|(_, is_other)| *is_other).collect();
-        if 2 * others.len() <= seeds.len() {
-            return;
-        }
-        for (seed, _) in others {
+        for seed in self.seeds_of_successor().await {
             let request =
                 WatchRequest { version: 0, known_incarnations: Vec::new(), ..self.watch_request(WatchRoute::Replica) };
             let connection = self.config.nodes.client_of_any_cluster(seed);
@@ -59,6 +66,15 @@ impl Client {
                 Err(error) => tracing::debug!(%error, seed, "can't follow the state of another cluster"),
             }
         }
+    }
+
+    /// The seeds that belong to another cluster, if most do.
+    async fn seeds_of_successor(&self) -> Vec<&String> {
+        let seeds = &self.config.seeds;
+        let are_others = join_all(seeds.iter().map(|seed| self.is_of_other_cluster(seed))).await;
+        let others: Vec<_> =
+            seeds.iter().zip(are_others).filter_map(|(seed, is_other)| is_other.then_some(seed)).collect();
+        if 2 * others.len() > seeds.len() { others } else { Vec::new() }
     }
 
     async fn is_of_other_cluster(&self, address: &str) -> bool {

@@ -43,15 +43,17 @@ impl Leader {
     }
 
     /// Sets what the status says about the bucket and the settings of processes.
-    pub fn set_findings(&self, findings: Findings) {
-        self.observed.lock().findings = findings;
+    pub fn set_findings(&self, mut findings: Findings) {
+        let mut observed = self.observed.lock();
+        observed.duties.note(std::mem::take(&mut findings.neighbors), self.clock.now());
+        observed.findings = findings;
     }
 
     pub(crate) async fn findings(&self) -> Findings {
         let mut backups = self.events(event::kind(event::BACKUP)).await;
         backups.drain(..backups.len().saturating_sub(SHOWN_BACKUPS));
         let processes = self.processes();
-        let missing_roles = self.missing_roles().await;
-        Findings { processes, backups, missing_roles, ..self.observed.lock().findings.clone() }
+        let findings = self.observed.lock().findings.clone();
+        self.with_duties(Findings { processes, backups, ..findings }).await
     }
 }

@@ -27,8 +27,7 @@ const FORGET_LEASE_AFTER: Duration = Duration::from_secs(24 * 3600);
 pub(super) struct Seen {
     /// The last reports, by address.
     processes: BTreeMap<String, (Instant, Process)>,
-    /// The addresses and times of recent starts that have followed no orderly stop.
-    crashes: Vec<(String, Instant)>,
+    has_continued_crashes: bool,
     /// The members of rings whose lease has expired lately.
     expired: BTreeMap<ScraperId, Instant>,
     states: BTreeMap<NodeId, NodeState>,
@@ -39,10 +38,17 @@ pub(super) struct Seen {
 impl Leader {
     /// Records the report of a process.
     pub fn note_process(&self, mut process: Process) {
-        self.note_work(process.work.unwrap_or_default());
         let mut observed = self.observed.lock();
-        process.problems.extend(observed.seen.note_crashes(&process, self.clock.now()));
+        observed.duties.note(std::mem::take(&mut process.duties), self.clock.now());
         let processes = &mut observed.seen.processes;
+        let before = processes.get(&process.address).map(|(_, before)| before);
+        process.crashes_ms =
+            before.map(|before| crashes_of(before, &process, self.clock.wall_ms())).unwrap_or_default();
+        let count = process.crashes_ms.len();
+        process.problems.extend((count >= CRASHES).then(|| Problem {
+            check: Check::CrashLooping.into(),
+            text: format!("has crashed or was killed {count} times within five minutes: check its memory limit"),
+        }));
         let Process { address, roles, node_id, .. } = &process;
         if *node_id != 0 {
             processes.retain(|_, (_, known)| known.node_id != *node_id);
@@ -71,6 +77,7 @@ impl Leader {
             // Heartbeats are irregular while their senders look for another leader, so one is no sign of a return.
             silences.extend(observed.seen.silent.iter().map(|node| (*node, Duration::MAX)));
             observed.seen.postpone_expiry(self.clock.now());
+            observed.duties.restart();
         }
         observed.seen.compare_nodes(state, &silences);
         observed.seen.compare_leaders(state, leaders);
@@ -85,18 +92,15 @@ impl Seen {
             || process.node_id != 0 && self.processes.values().any(|(_, it)| it.node_id == process.node_id)
     }
 
-    /// Compares a report with the one before. Returns a problem if the process keeps crashing.
-    fn note_crashes(&mut self, process: &Process, now: Instant) -> Option<Problem> {
-        let before = self.processes.get(&process.address).map(|(_, before)| before);
-        if before.is_some_and(|before| !before.is_stopping && before.uptime_seconds > process.uptime_seconds) {
-            self.crashes.push((process.address.clone(), now));
+    /// Takes over the crashes that the former leader has saved for a node, which is that of this leader.
+    pub(super) fn continue_crashes(&mut self, saved: &[Process], node: NodeId, now_ms: i64) {
+        let before = saved.iter().find(|it| it.node_id == node.0 && it.run_id != 0);
+        let own = self.processes.values_mut().map(|(_, it)| it).find(|it| it.node_id == node.0);
+        if let (Some(before), Some(own)) = (before, own)
+            && !std::mem::replace(&mut self.has_continued_crashes, true)
+        {
+            own.crashes_ms = crashes_of(before, own, now_ms);
         }
-        self.crashes.retain(|(_, at)| now.duration_since(*at) < FORGET_AFTER);
-        let count = self.crashes.iter().filter(|(address, _)| *address == process.address).count();
-        (count >= CRASHES).then(|| Problem {
-            check: Check::ProcessFailed.into(),
-            text: format!("has crashed or was killed {count} times within five minutes: check its memory limit"),
-        })
     }
 
     /// Adds processes that have not reported since a time.
@@ -177,14 +181,20 @@ impl Seen {
     }
 }
 
+/// The recent crashes of a process, by its report and the one before.
+fn crashes_of(before: &Process, process: &Process, now_ms: i64) -> Vec<i64> {
+    let is_other_run = before.run_id != process.run_id || before.uptime_seconds > process.uptime_seconds;
+    let all = before.crashes_ms.iter().copied().chain((is_other_run && !before.is_stopping).then_some(now_ms));
+    all.filter(|at_ms| u128::from(now_ms.abs_diff(*at_ms)) < FORGET_AFTER.as_millis()).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn repeated_starts_without_a_stop_are_a_problem_for_a_while() {
-        let start = stdx::Clock::system().now();
-        let mut seen = Seen::default();
+        let mut before = Process::default();
         for (second, uptime_seconds, is_stopping, is_problem) in [
             (0, 50, true, false),
             (10, 0, false, false),
@@ -195,10 +205,9 @@ mod tests {
             (300, 250, false, true),
             (330, 280, false, false),
         ] {
-            let now = start + Duration::from_secs(second);
-            let process = Process { address: "a".to_owned(), uptime_seconds, is_stopping, ..Process::default() };
-            assert_eq!(seen.note_crashes(&process, now).is_some(), is_problem, "{second}");
-            seen.processes.insert(process.address.clone(), (now, process));
+            let process = Process { uptime_seconds, is_stopping, ..Process::default() };
+            before = Process { crashes_ms: crashes_of(&before, &process, second * 1000), ..process };
+            assert_eq!(before.crashes_ms.len() >= CRASHES, is_problem, "{second}");
         }
     }
 }

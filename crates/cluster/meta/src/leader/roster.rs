@@ -1,6 +1,5 @@
 //! Saves which processes run, for the next leader and for a replica without a majority.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cluster_state::{ClusterState, PROTECTED_HISTORY};
@@ -18,9 +17,7 @@ const INTERVAL: Duration = Duration::from_secs(2);
 #[derive(Default)]
 pub(super) struct Progress {
     compared_at: Option<Instant>,
-    pub(super) has_taken_over: bool,
-    /// The roles that have reported work since the last comparison.
-    pub(super) working_roles: BTreeSet<&'static str>,
+    has_taken_over: bool,
 }
 
 impl Leader {
@@ -30,17 +27,29 @@ impl Leader {
         Findings { last_addresses: processes.into_iter().map(|it| it.address).collect(), ..Findings::default() }
     }
 
+    /// Saves the list at once, because this node stops: as the next leader, it must not take that for a crash.
+    pub async fn save_roster(&self) {
+        let Some(led_since) = self.observed.lock().led_since else { return };
+        self.observed.lock().roster.compared_at = None;
+        self.keep_roster(&self.group.view().await.1.into_state(), led_since).await;
+    }
+
     pub(super) async fn keep_roster(&self, state: &ClusterState, led_since: Instant) {
         let now = self.clock.now();
         let is_due = self.observed.lock().roster.compared_at.is_none_or(|at| now >= at + INTERVAL);
         if !is_due || state.feature_level < PROTECTED_HISTORY || !self.group.is_in_touch(MAJORITY_TIMEOUT).await {
             return;
         }
+        let _turn = self.keeping_roster.lock().await;
         self.observed.lock().roster.compared_at = Some(now);
-        self.keep_roles().await;
+        self.keep_duties(state).await;
         let (version, saved) = self.saved::<Roster>(NAME).await;
+        // This node may have crashed as the former leader.
+        self.observed.lock().seen.continue_crashes(&saved.processes, self.group.own_id(), self.clock.wall_ms());
         let mut processes = self.take_over(&saved, led_since);
-        let identity = |Process { address, node_id, roles, is_certificate_ending, .. }| Process {
+        let identity = |Process { address, node_id, roles, run_id, crashes_ms, is_certificate_ending, .. }| Process {
+            run_id,
+            crashes_ms,
             address,
             node_id,
             roles,

@@ -97,7 +97,7 @@ async fn series(State(app): State<Arc<App>>, caller: Caller, params: Params) -> 
     let _matchers = charge_matchers(&budget, &selectors)?;
     let found = app.in_time(select_labels(storage, selectors, range, limit, &budget)).await?;
     let mut annotations = Annotations::default();
-    budget.trace().warnings().into_iter().for_each(|warning| annotations.warn(warning));
+    app.backend.storage_warnings(budget.trace()).into_iter().for_each(|warning| annotations.warn(warning));
     if found.is_truncated {
         annotations.warn_truncated();
     }
@@ -118,7 +118,7 @@ where
     let found = find_texts(&*storage, selectors, range, one_more_than(limit), &budget, ask);
     let (mut texts, charge) = app.in_time(found).await?;
     let mut annotations = Annotations::default();
-    budget.trace().warnings().into_iter().for_each(|warning| annotations.warn(warning));
+    app.backend.storage_warnings(budget.trace()).into_iter().for_each(|warning| annotations.warn(warning));
     // One more than the limit was requested.
     if limit > 0 && texts.len() > limit {
         texts = texts.cut(limit);

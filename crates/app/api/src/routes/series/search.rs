@@ -123,7 +123,10 @@ where
     app.in_time(async {
         let (found, _charge) =
             find_texts(&*storage, request.selectors.clone(), request.range, limit, &budget, ask).await?;
-        Ok(Hits { warnings: budget.trace().warnings(), ..find_hits(&app.pool, &found, request).await })
+        Ok(Hits {
+            warnings: app.backend.storage_warnings(budget.trace()),
+            ..find_hits(&app.pool, &found, request).await
+        })
     })
     .await
 }

@@ -73,7 +73,7 @@ async fn status(State(app): State<Arc<App>>, caller: Caller, params: Params) -> 
     let heads = if is_whole { heads(&app, &caller, counts.0.series).await? } else { None };
     let head = head_stats(heads, counts.0.series, counted);
     let mut annotations = Annotations::default();
-    budget.trace().warnings().into_iter().for_each(|warning| annotations.warn(warning));
+    app.backend.storage_warnings(budget.trace()).into_iter().for_each(|warning| annotations.warn(warning));
     Ok(success_with(Shown { head, counts, limit }, &annotations))
 }
 

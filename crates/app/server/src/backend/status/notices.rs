@@ -11,6 +11,8 @@ use crate::backend::ProcessBackend;
 
 /// The checks whose problems operators see on every page. The page of the cluster has all.
 const ON_EVERY_PAGE: &[Check] = &[
+    Check::ClusterReplaced,
+    Check::LockedOut,
     Check::NodeDown,
     Check::ClockSkew,
     Check::BucketNotOwned,

@@ -51,10 +51,18 @@ struct Applied {
     alertmanagers: Vec<String>,
     /// Why groups are left out or changed.
     mistakes: Vec<String>,
-    /// The number of groups that exceed a limit.
+    /// The number of groups that exceed a limit. They are the last mistakes.
     limited: usize,
     /// Those of its sources.
     warnings: Vec<String>,
+    certain_warnings: Vec<String>,
+}
+
+impl Applied {
+    /// Why rules are left out or out of date, apart from limits.
+    fn faults(&self) -> impl Iterator<Item = &String> {
+        self.mistakes[..self.mistakes.len() - self.limited].iter().chain(&self.certain_warnings)
+    }
 }
 
 impl TenantRules {
@@ -72,12 +80,34 @@ impl TenantRules {
         registry.register_measured("rule_groups_limited", help, ["tenant"], move || {
             measured.lock().iter().map(|(tenant, applied)| ([tenant.to_string()], applied.limited as f64)).collect()
         });
+        let measured = applied.clone();
+        let help = "Number of mistakes for which rules of a tenant are left out or out of date";
+        registry.register_measured("rule_mistakes", help, ["tenant"], move || {
+            measured
+                .lock()
+                .iter()
+                .map(|(tenant, applied)| ([tenant.to_string()], applied.faults().count() as f64))
+                .collect()
+        });
         Self { ruler, own, settings, silences, default_rules, inputs: Mutex::default(), applied }
     }
 
     /// Why rules of a tenant are left out or out of date.
     pub(super) fn warnings(&self, tenant: &TenantId) -> Vec<String> {
         self.applied.lock().get(tenant).map_or_else(Vec::new, |it| [&it.mistakes[..], &it.warnings].concat())
+    }
+
+    /// A mistake of any tenant.
+    pub(crate) fn first_mistake(&self) -> Option<(TenantId, String)> {
+        self.applied
+            .lock()
+            .iter()
+            .find_map(|(tenant, applied)| Some((tenant.clone(), applied.faults().next()?.clone())))
+    }
+
+    /// Whether `rule_files` has any groups.
+    pub(super) fn has_configured_groups(&self) -> bool {
+        self.inputs.lock().configuration.as_ref().is_some_and(|it| !it.groups.is_empty())
     }
 
     /// What the files of tenants had at the last reload.
@@ -100,6 +130,7 @@ impl TenantRules {
             match self.applied.lock().get_mut(&tenant) {
                 Some(applied) if !has_other_rules => {
                     applied.warnings = inputs.sources.warnings(&tenant).cloned().collect();
+                    applied.certain_warnings = inputs.sources.certain_warnings(&tenant).cloned().collect();
                     continue;
                 }
                 _ => {}
@@ -168,7 +199,11 @@ impl TenantRules {
             tracing::warn!(%tenant, why, "rules are not evaluated as they are written");
         }
         if has_rules || !mistakes.is_empty() || !warnings.is_empty() {
-            all.insert(tenant.clone(), Applied { limits, alertmanagers, mistakes, limited, warnings });
+            let certain_warnings = inputs.sources.certain_warnings(tenant).cloned().collect();
+            all.insert(
+                tenant.clone(),
+                Applied { limits, alertmanagers, mistakes, limited, warnings, certain_warnings },
+            );
         }
     }
 }

@@ -1,0 +1,68 @@
+//! What the doctor says about something that has worked, and is missing.
+
+use meta::duty_id;
+use proto::health::{Check, Duty, DutyKind};
+
+/// The failed check, and its text.
+pub(crate) fn problem_of(duty: &Duty) -> (Check, String) {
+    let Duty { scope, name, idle_seconds, error, .. } = duty;
+    let ring = if scope.is_empty() { "the ring without a name".to_owned() } else { format!("ring {scope}") };
+    let (check, text) = match duty.kind() {
+        DutyKind::Cluster => (
+            Check::ClusterReplaced,
+            format!(
+                "This cluster is new and has replaced cluster {name}, as when ingesters start with empty disks, so queries lack \
+                 all earlier samples. Bring those disks back, or adopt what was shipped with `ringwood ctl recover bucket`"
+            ),
+        ),
+        DutyKind::Role => (Check::RoleMissing, format!("No {name} runs any more, so {}", effect_of(name))),
+        DutyKind::Job => (Check::WorkMissing, format!("Job {name} of {ring} delivers no samples any more: {error}")),
+        DutyKind::Tenant => {
+            (Check::WorkMissing, format!("Tenant {name} gets no samples from {ring} any more: {error}"))
+        }
+        DutyKind::Site => {
+            let who = if name.is_empty() {
+                "Each sender without the label cluster".to_owned()
+            } else {
+                format!("Site {name:?}")
+            };
+            (
+                Check::PushesStopped,
+                format!("{who} of tenant {scope} has pushed regularly, and nothing for {idle_seconds} s"),
+            )
+        }
+        DutyKind::Rules | DutyKind::Other => (Check::WorkMissing, format!("The rules of {name} are gone: {error}")),
+    };
+    (check, format!("{text}. If that is intended, run `ringwood ctl forget {}`.", quoted(&duty_id(duty))))
+}
+
+fn effect_of(role: &str) -> &'static str {
+    match role {
+        "scraper" => "the targets of the ring without a name are not scraped",
+        "ruler" => "no rule is evaluated, and no alert is sent",
+        "querier" => "no query is answered",
+        "receiver" => "all pushes fail",
+        "gateway" => "no edge site can deliver",
+        "compactor" => "ingesters have to merge the blocks",
+        _ => "its work is not done",
+    }
+}
+
+/// A word for a shell. Senders choose the names of their sites.
+fn quoted(word: &str) -> String {
+    let is_plain = word.chars().all(|it| it.is_ascii_alphanumeric() || "/-_.:".contains(it));
+    if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_name_of_a_site_can_not_end_its_quotes() {
+        let name = "a'; b".to_owned();
+        let (_, text) =
+            problem_of(&Duty { kind: DutyKind::Site.into(), scope: "t".to_owned(), name, ..Duty::default() });
+        assert!(text.ends_with(r"`ringwood ctl forget 'site/t/a'\''; b'`."), "{text}");
+    }
+}

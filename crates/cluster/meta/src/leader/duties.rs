@@ -1,0 +1,326 @@
+//! Remembers what has worked, so that the doctor misses it when it stops: roles, jobs, the tenants of rings, pushing sites, rule
+//! files, and the cluster that this one has replaced.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use cluster_state::ClusterState;
+use proto::health::{Duty, DutyKind, DutyState, Expected};
+use proto::ownership::{Findings, ReportReply};
+use stdx::Instant;
+
+use super::Leader;
+use super::processes::SILENT_AFTER;
+use super::ring_reports::is_named;
+use crate::expected::{EXPECTED, duty_id};
+
+/// A job, a tenant or a setting that no process has had for this long was removed.
+const REMOVED_AFTER: Duration = Duration::from_secs(3600);
+/// For how long a ring may deliver nothing to its tenant, as while its scrapers discover their targets.
+const TENANT_PATIENCE_SECONDS: u64 = 30;
+/// The most duties of a kind. Senders and tenants choose their names.
+const MOST_OF_KIND: usize = 5000;
+
+/// What was reported to this leader.
+#[derive(Default)]
+pub(super) struct Observed {
+    by_id: BTreeMap<String, Reported>,
+    /// Since when reports can arrive.
+    since: Option<Instant>,
+    /// The clusters that are adopted or unrelated; `None` until the saved list was read.
+    settled_clusters: Option<BTreeSet<String>>,
+    missing: Vec<Duty>,
+}
+
+struct Reported {
+    /// Without its state.
+    duty: Duty,
+    at: Instant,
+    /// When it last worked or was pending.
+    alive_at: Option<Instant>,
+    worked_at: Option<Instant>,
+    /// Whether it has worked since the last comparison with the saved list.
+    is_new: bool,
+    failure: Option<Failure>,
+}
+
+/// Reports of a failure without a gap.
+struct Failure {
+    began: Instant,
+    last: Instant,
+    error: String,
+}
+
+impl Leader {
+    /// Compares the reports with the saved list, and adds to that.
+    pub(super) async fn keep_duties(&self, state: &ClusterState) {
+        let (version, saved) = self.saved::<Expected>(EXPECTED).await;
+        let adopted = state.runs.history.adopted_clusters.iter().map(|id| format!("{id:032x}")).collect();
+        let has_all_reports = self.processes().iter().all(|process| process.is_silent || process.run_id != 0);
+        let now = self.clock.now();
+        let expected = {
+            let observed = &mut *self.observed.lock();
+            let leases = observed.leases.iter().map(|(id, lease)| (id.ring.as_str(), &lease.request));
+            let scrapers =
+                leases.filter(|(ring, lease)| (ring.is_empty() || is_named(ring)) && !lease.tenant.is_empty());
+            let scrapers = scrapers.map(|(ring, lease)| (ring, lease.tenant.as_str(), lease.targets));
+            observed.duties.note(tenants_of(scrapers, &saved), now);
+            // An earlier release does not report what it does.
+            if !has_all_reports {
+                observed.duties.restart();
+            }
+            observed.duties.compare(&saved, adopted, now)
+        };
+        if expected != saved
+            && let Err(error) = self.save(EXPECTED, version, &expected).await
+        {
+            tracing::debug!(%error, "the list of what is expected is saved later");
+        }
+    }
+
+    /// What is expected and does not work, if this node is the leader.
+    pub fn missing_duties(&self) -> Vec<Duty> {
+        self.observed.lock().duties.missing.clone()
+    }
+
+    /// Adds what a process learns about the cluster from the reply to its report.
+    pub fn completed(&self, reply: ReportReply) -> ReportReply {
+        let lacks_history = self.observed.lock().duties.lacks_history(self.clock.now());
+        ReportReply { lacks_history, time_ms: self.wall_ms(), ..reply }
+    }
+
+    pub(super) async fn with_duties(&self, findings: Findings) -> Findings {
+        let mut missing = self.missing_duties();
+        if !missing.is_empty() {
+            // An operator may have removed one since the last comparison.
+            let ids: BTreeSet<String> = self.saved::<Expected>(EXPECTED).await.1.duties.iter().map(duty_id).collect();
+            missing.retain(|duty| ids.contains(&duty_id(duty)));
+        }
+        let now = self.clock.now();
+        let duties = &self.observed.lock().duties;
+        let [working_jobs, working_sites] = [DutyKind::Job, DutyKind::Site].map(|kind| duties.working(kind, now));
+        Findings { missing, working_jobs, working_sites, ..findings }
+    }
+}
+
+/// The duties of scrapers, each of which has a ring, a tenant and a number of targets. Their leases also cover edge sites.
+fn tenants_of<'a>(scrapers: impl Iterator<Item = (&'a str, &'a str, u32)>, saved: &Expected) -> Vec<Duty> {
+    let mut rings: BTreeMap<&str, BTreeMap<&str, bool>> = BTreeMap::new();
+    for (ring, tenant, targets) in scrapers {
+        *rings.entry(ring).or_default().entry(tenant).or_default() |= targets > 0;
+    }
+    let duty = |ring: &str, tenant: &str, error: Option<String>| Duty {
+        kind: DutyKind::Tenant.into(),
+        scope: ring.to_owned(),
+        name: tenant.to_owned(),
+        state: if error.is_some() { DutyState::Failing } else { DutyState::Working }.into(),
+        patience_seconds: TENANT_PATIENCE_SECONDS,
+        error: error.unwrap_or_default(),
+        ..Duty::default()
+    };
+    let present = rings.iter().flat_map(|(ring, tenants)| {
+        let error = |has_targets: bool| (!has_targets).then(|| "its scrapers have no targets".to_owned());
+        tenants.iter().map(move |(tenant, has_targets)| duty(ring, tenant, error(*has_targets)))
+    });
+    let left = saved.duties.iter().filter(|it| it.kind() == DutyKind::Tenant).filter_map(|it| {
+        let tenants = rings.get(it.scope.as_str()).filter(|tenants| !tenants.contains_key(it.name.as_str()))?;
+        let error = format!("its scrapers now have --scrape.tenant={}", tenants.keys().next()?.escape_debug());
+        Some(duty(&it.scope, &it.name, Some(error)))
+    });
+    present.chain(left).collect()
+}
+
+/// Whether a duty of this kind is in a configuration, so that it was removed if no process reports it.
+fn is_configured(kind: DutyKind) -> bool {
+    !matches!(kind, DutyKind::Role | DutyKind::Site | DutyKind::Cluster)
+}
+
+fn patience(duty: &Duty) -> Duration {
+    Duration::from_secs(duty.patience_seconds).max(SILENT_AFTER)
+}
+
+impl Observed {
+    pub(super) fn note(&mut self, duties: Vec<Duty>, now: Instant) {
+        for Duty { kind, scope, name, state, idle_seconds, patience_seconds, error } in duties {
+            let duty = Duty { kind, scope, name, patience_seconds, ..Duty::default() };
+            if duty.kind() == DutyKind::Other {
+                continue;
+            }
+            let first = || Reported {
+                duty: duty.clone(),
+                at: now,
+                alive_at: None,
+                worked_at: None,
+                is_new: false,
+                failure: None,
+            };
+            let known = self.by_id.entry(duty_id(&duty)).or_insert_with(first);
+            known.at = now;
+            if state == i32::from(DutyState::Failing) {
+                let began = known.failure(now).map_or(now, |failure| failure.began);
+                known.failure = Some(Failure { began, last: now, error });
+                continue;
+            }
+            let seen_at = now.checked_sub(Duration::from_secs(idle_seconds));
+            known.alive_at = known.alive_at.max(seen_at);
+            if state == i32::from(DutyState::Working) {
+                known.duty = duty;
+                known.worked_at = known.worked_at.max(seen_at);
+                known.is_new = true;
+            }
+        }
+    }
+
+    /// Lets the time until now not count as silence.
+    pub(super) fn restart(&mut self) {
+        self.since = None;
+    }
+
+    /// Finds what is missing. Returns the list to save.
+    fn compare(&mut self, saved: &Expected, adopted: BTreeSet<String>, now: Instant) -> Expected {
+        let since = *self.since.get_or_insert(now);
+        self.by_id.retain(|_, known| now.duration_since(known.at) < REMOVED_AFTER);
+        let mut duties: BTreeMap<String, Duty> = saved.duties.iter().map(|it| (duty_id(it), it.clone())).collect();
+        let mut unrelated: BTreeSet<String> = saved.unrelated_clusters.iter().cloned().collect();
+        let mut counts: BTreeMap<i32, usize> = BTreeMap::new();
+        saved.duties.iter().for_each(|duty| *counts.entry(duty.kind).or_default() += 1);
+        for (id, known) in &mut self.by_id {
+            let mut is_expected = std::mem::take(&mut known.is_new);
+            if known.duty.kind() == DutyKind::Cluster {
+                unrelated.extend(is_expected.then(|| known.duty.name.clone()));
+                is_expected = known.failure(now).is_some();
+            }
+            let count = counts.entry(known.duty.kind).or_default();
+            match duties.get_mut(id) {
+                _ if !is_expected => {}
+                // The pauses of a sender vary, and each change is a write.
+                Some(old) if patience(old).abs_diff(patience(&known.duty)) <= patience(old) / 2 => {}
+                Some(old) => old.clone_from(&known.duty),
+                None if *count >= MOST_OF_KIND => {}
+                None => {
+                    *count += 1;
+                    duties.insert(id.clone(), known.duty.clone());
+                }
+            }
+        }
+        let settled = &unrelated | &adopted;
+        duties.retain(|id, duty| match duty.kind() {
+            DutyKind::Cluster => !settled.contains(&duty.name),
+            kind => !is_configured(kind) || self.by_id.contains_key(id) || now.duration_since(since) < REMOVED_AFTER,
+        });
+        self.settled_clusters = Some(settled);
+        self.missing =
+            duties.iter().filter_map(|(id, duty)| if_missing(duty, self.by_id.get(id), since, now)).collect();
+        Expected { duties: duties.into_values().collect(), unrelated_clusters: unrelated.into_iter().collect() }
+    }
+
+    fn lacks_history(&self, now: Instant) -> Option<bool> {
+        let settled = self.settled_clusters.as_ref()?;
+        let reported = self.by_id.range("cluster/".to_owned()..).map(|(_, known)| known);
+        let reported = reported.take_while(|known| known.duty.kind() == DutyKind::Cluster);
+        let recent = reported.filter(|known| now.duration_since(known.at) <= SILENT_AFTER).map(|known| &known.duty);
+        Some(recent.chain(&self.missing).any(|it| it.kind() == DutyKind::Cluster && !settled.contains(&it.name)))
+    }
+
+    fn working(&self, kind: DutyKind, now: Instant) -> u64 {
+        let works =
+            |known: &&Reported| known.worked_at.is_some_and(|at| now.duration_since(at) <= patience(&known.duty));
+        self.by_id.values().filter(|known| known.duty.kind() == kind).filter(works).count() as u64
+    }
+}
+
+impl Reported {
+    /// The failure that is being reported.
+    fn failure(&self, now: Instant) -> Option<&Failure> {
+        self.failure.as_ref().filter(|failure| now.duration_since(failure.last) <= SILENT_AFTER)
+    }
+}
+
+/// An expected duty with its error, if it is missing.
+fn if_missing(duty: &Duty, known: Option<&Reported>, since: Instant, now: Instant) -> Option<Duty> {
+    let failure = known.and_then(|known| known.failure(now));
+    let others = [known.and_then(|known| known.alive_at), failure.map(|failure| failure.began)];
+    let idle = now.duration_since(others.into_iter().flatten().fold(since, Instant::max));
+    let is_missing = match duty.kind() {
+        DutyKind::Cluster => true,
+        kind => idle > patience(duty) && (failure.is_some() || !is_configured(kind)),
+    };
+    let error = || failure.map_or_else(String::new, |failure| failure.error.clone());
+    is_missing.then(|| Duty { idle_seconds: idle.as_secs(), error: error(), ..duty.clone() })
+}
+
+#[cfg(test)]
+mod tests {
+    use DutyKind::{Cluster, Job, Role, Site};
+    use DutyState::{Failing, Pending, Working};
+
+    use super::*;
+    use crate::expected::forget;
+
+    struct Scene {
+        observed: Observed,
+        saved: Expected,
+        now: Instant,
+    }
+
+    impl Scene {
+        fn new() -> Self {
+            Self { observed: Observed::default(), saved: Expected::default(), now: stdx::Clock::system().now() }
+        }
+
+        /// The ids of what is missing after these reports have come for a while.
+        fn missing_after(&mut self, seconds: u64, reports: &[(DutyKind, &str, DutyState)]) -> Vec<String> {
+            for _ in 0..seconds / 5 {
+                self.now += Duration::from_secs(5);
+                let duty = |&(kind, name, state): &(DutyKind, &str, DutyState)| Duty {
+                    kind: kind.into(),
+                    name: name.to_owned(),
+                    state: state.into(),
+                    ..Duty::default()
+                };
+                self.observed.note(reports.iter().map(duty).collect(), self.now);
+                self.saved = self.observed.compare(&self.saved, ["adopted".to_owned()].into(), self.now);
+            }
+            self.observed.missing.iter().map(duty_id).collect()
+        }
+    }
+
+    #[test]
+    fn a_job_is_missed_if_it_has_worked_and_fails_at_all_scrapers() {
+        let mut scene = Scene::new();
+        scene.missing_after(5, &["ended", "partly", "removed"].map(|job| (Job, job, Working)));
+        let later =
+            [(Job, "ended", Failing), (Job, "never", Failing), (Job, "partly", Working), (Job, "partly", Failing)];
+        assert_eq!(scene.missing_after(10, &later), [""; 0]);
+        assert_eq!(scene.missing_after(20, &later), ["job/ended"]);
+        scene.missing_after(3700, &later);
+        assert_eq!(Vec::from_iter(scene.saved.duties.iter().map(duty_id)), ["job/ended", "job/partly"]);
+    }
+
+    #[test]
+    fn the_next_leader_misses_roles_and_sites_until_they_are_forgotten() {
+        let mut scene = Scene::new();
+        scene.missing_after(5, &[(Role, "ruler", Working), (Role, "receiver", Pending), (Site, "east", Working)]);
+        scene.observed = Observed::default();
+        assert_eq!(scene.missing_after(10, &[]), [""; 0]);
+        assert_eq!(scene.missing_after(7200, &[]), ["role/ruler", "site/east"]);
+        assert!(forget(&mut scene.saved, "site/east"));
+        assert_eq!(scene.missing_after(5, &[(Role, "ruler", Pending)]), [""; 0]);
+    }
+
+    #[test]
+    fn a_former_cluster_is_missed_unless_it_runs_or_is_adopted_or_forgotten() {
+        let mut scene = Scene::new();
+        assert_eq!(scene.observed.lacks_history(scene.now), None);
+        assert_eq!(scene.missing_after(5, &[(Cluster, "neighbor", Pending)]), [""; 0]);
+        assert_eq!(scene.observed.lacks_history(scene.now), Some(true));
+        scene.missing_after(5, &[(Cluster, "neighbor", Working)]);
+        let stopped = ["adopted", "lost", "neighbor"].map(|id| (Cluster, id, Failing));
+        assert_eq!(scene.missing_after(5, &stopped), ["cluster/lost"]);
+        assert_eq!(scene.missing_after(60, &[]), ["cluster/lost"]);
+        assert_eq!(scene.observed.lacks_history(scene.now), Some(true));
+        assert!(forget(&mut scene.saved, "cluster/lost"));
+        assert_eq!(scene.missing_after(5, &stopped), [""; 0]);
+        assert_eq!(scene.observed.lacks_history(scene.now), Some(false));
+    }
+}
