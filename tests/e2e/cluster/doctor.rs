@@ -58,6 +58,11 @@ fn a_lost_ingester_is_named_first_and_logged_once() {
     });
     assert_eq!(ids, ["RingwoodDown", "RingwoodDown", "RingwoodShardWithoutLeader"]);
     monitor.wait_for_alerts(&["RingwoodShardWithoutLeader", "RingwoodReadsFailing", "RingwoodScraperLeaseLost"]);
+    wait_until("the querier logs why a query fails", TIMEOUT, || {
+        get(cluster.querier_port, "/api/v1/query?query=up");
+        let log = cluster.log("querier");
+        log.lines().any(|line| line.contains("a query has failed") && line.contains("can't be read")).then_some(())
+    });
     assert_eq!(bundle(&cluster).1.matches("starting Ringwood").count(), PROCESSES.len() - 2);
 }
 

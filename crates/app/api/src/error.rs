@@ -180,6 +180,10 @@ impl ToJson for ApiError {
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
+        // The operator has to act on these, and does not see the response.
+        if matches!(self.id, Some(ErrorId::StorageUnavailable | ErrorId::DamagedData)) {
+            tracing::warn!(error = self.message, "a query has failed");
+        }
         (self.kind.status(), [(header::CONTENT_TYPE, "application/json")], to_bytes(self)).into_response()
     }
 }

@@ -29,6 +29,11 @@ impl Faults {
         self.listed.push(fault);
     }
 
+    /// The first message.
+    pub fn first(&self) -> Option<&str> {
+        self.listed.first().map(String::as_str)
+    }
+
     /// Whether nothing is wrong.
     pub fn is_empty(&self) -> bool {
         self.listed.is_empty()

@@ -148,6 +148,10 @@ pub(crate) async fn store(
         faults.add(if fault.starts_with(LIMIT_REASON) { ErrorId::PushLimit.after(&fault) } else { fault });
     }
     let stored = counts.samples + counts.histograms;
-    app.metrics.received(protocol.as_str(), stored, rejected + before - stored);
+    let rejected = rejected + before - stored;
+    app.metrics.received(protocol.as_str(), stored, rejected);
+    if rejected > 0 {
+        tracing::warn!(tenant = %caller.tenant, first = faults.first(), "pushed samples were rejected");
+    }
     Ok((counts, faults))
 }
