@@ -7,7 +7,7 @@ use proto::entry::Cut;
 use stdx::Instant;
 
 /// A search for samples to cut visits every pushed series. Shards with more series are searched less often.
-const MANY_SERIES: u64 = 10_000;
+const MANY_SERIES: u64 = 1_000;
 const SEARCHES_PER_WINDOW: i64 = 240;
 /// The most cuts during one window. Without a limit, a backlog would become a block every second.
 const CUTS_PER_WINDOW: u32 = 4;
