@@ -78,7 +78,7 @@ impl Wires {
     }
 
     /// Reports each piece of data that is delivered: its sender, its receiver and its size. It can be called once.
-    pub(crate) fn observe(&self, observer: impl Fn(&str, &str, usize) + Send + Sync + 'static) {
+    pub fn observe(&self, observer: impl Fn(&str, &str, usize) + Send + Sync + 'static) {
         assert!(self.0.observer.set(Box::new(observer)).is_ok(), "the links have one observer");
     }
 

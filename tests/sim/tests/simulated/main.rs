@@ -4,6 +4,7 @@
 
 mod acked;
 mod extras;
+mod idle;
 mod meta;
 mod pushing;
 mod scraping;
