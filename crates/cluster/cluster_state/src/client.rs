@@ -84,7 +84,7 @@ pub struct Client {
 }
 
 /// A node that may lead meta. It gets a connection only when it is asked, since that would keep an unused one open.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Candidate<'a> {
     Node(NodeId),
     Seed(&'a str),
@@ -464,7 +464,8 @@ impl Client {
                     Err(error) => {
                         if let ErrorKind::NotLeader(leader) = error.kind {
                             self.set_leader_hint(ShardId::META, leader);
-                            candidates.extend(leader.map(Candidate::Node));
+                            // A node that names itself is asked again after the pause. A call of this process would not yield.
+                            candidates.extend(leader.map(Candidate::Node).filter(|next| *next != candidate));
                         } else {
                             self.deprioritize(candidate);
                         }
