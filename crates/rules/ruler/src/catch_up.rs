@@ -209,9 +209,8 @@ impl Round<'_> {
             late.keep(&newest.parts);
             let is_done = |part: &Part, work: &mut Work| work.gaps.is_empty() || !newest.parts.contains(part);
             for (part, done) in work.extract_if(.., is_done).collect::<Vec<_>>() {
-                // An open gap that has reached the present has no tick left with which it would end.
-                if let Some(next_ms) = late.next_ms(&part).filter(|_| !done.is_late && !done.wanted.is_open) {
-                    late.end(std::slice::from_ref(&part), next_ms, order, shared).await?;
+                if !done.is_late && !done.wanted.is_open && newest.parts.contains(&part) {
+                    self.close(&part, done.until_ms, late).await?;
                 }
                 requests.finish(&part, done.wanted);
             }
@@ -246,6 +245,22 @@ impl Round<'_> {
             }
             late.end(&ended, next_ms, order, shared).await?;
         }
+    }
+
+    /// Ends the series of an open gap that has reached the present, and so has no tick left with which it would end.
+    async fn close(&self, part: &Part, until_ms: i64, late: &mut LateGroup) -> Result<(), Failure> {
+        let Self { shared, order, .. } = *self;
+        let was_late = || shared.sites.get().is_some_and(|sites| sites.late_period(&order.group, part).is_some());
+        let end_ms = match late.next_ms(part) {
+            Some(next_ms) => next_ms,
+            // Another ruler may have left a gap open. Shards ignore the end of series that have ended.
+            None if was_late() => {
+                late.add(part, shared);
+                until_ms
+            }
+            None => return Ok(()),
+        };
+        late.end(std::slice::from_ref(part), end_ms, order, shared).await
     }
 
     async fn find_work(

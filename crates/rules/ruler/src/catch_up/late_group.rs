@@ -125,6 +125,21 @@ impl LateGroup {
         Ok(())
     }
 
+    /// Adds a part without alerts and results.
+    pub(super) fn add(&mut self, part: &Part, shared: &Shared) {
+        let group = &self.plan.group;
+        let late_rule = |id: &TargetId| LateRule {
+            id: *id,
+            state: RuleState::new(shared, late_id(*id), part, &group.scope),
+            before: Vec::new(),
+            fenced: BTreeMap::new(),
+            result: None,
+        };
+        let rules = self.plan.ids.iter().map(late_rule).collect();
+        let progress = RuleState::new(shared, late_id(group_id(group)), part, &group.scope);
+        self.parts.insert(part.clone(), LatePart { rules, progress, next_ms: i64::MIN, refused: None });
+    }
+
     /// Makes some parts as they were at the tick before their gap.
     async fn begin(
         &mut self,
@@ -135,16 +150,7 @@ impl LateGroup {
         queries: &SetQueries,
     ) -> Result<(), Failure> {
         for part in parts {
-            let late_rule = |id: &TargetId| LateRule {
-                id: *id,
-                state: RuleState::new(shared, late_id(*id), part, &order.group.scope),
-                before: Vec::new(),
-                fenced: BTreeMap::new(),
-                result: None,
-            };
-            let rules = self.plan.ids.iter().map(late_rule).collect();
-            let progress = RuleState::new(shared, late_id(group_id(&order.group)), part, &order.group.scope);
-            self.parts.insert(part.clone(), LatePart { rules, progress, next_ms: i64::MIN, refused: None });
+            self.add(part, shared);
         }
         for (at, rule) in order.group.rules.iter().enumerate() {
             let _permit = shared.late_permits.acquire().await;
