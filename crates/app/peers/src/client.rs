@@ -19,6 +19,10 @@ use crate::error::PeerError;
 use crate::legacy::{HttpCall, Legacy};
 use crate::wire::Wire;
 
+/// Stands for the rings behind a gateway, so that they share one connection. No ring can have this name, so the certificate must be one
+/// that may act for every ring.
+const EDGE_RINGS: &str = "all edge rings";
+
 /// The client for other processes. Cheap to clone.
 #[derive(Clone)]
 pub struct Peers {
@@ -188,7 +192,8 @@ impl Peers {
             return Ok(Attempt::OverHttp(self.legacy.call(&callee.address, LIMIT, None)));
         }
         let port = url.port_u16().unwrap_or(if is_https { 443 } else { 80 });
-        let client = self.port.client(&format!("{}:{port}", url.host().unwrap_or_default()), callee.ring.as_str());
+        let ring = if gateway::scraper_key(&callee.address).is_some() { EDGE_RINGS } else { callee.ring.as_str() };
+        let client = self.port.client(&format!("{}:{port}", url.host().unwrap_or_default()), ring);
         let deadline = self.clock.now() + LIMIT;
         let status = match self.clock.timeout(LIMIT, call(PeerClient::new(client))).await {
             Some(Ok(reply)) => return Ok(Attempt::Answered(reply.into_inner())),
@@ -202,5 +207,42 @@ impl Peers {
         }
         let limit = deadline.saturating_duration_since(self.clock.now());
         Ok(Attempt::OverHttp(self.legacy.call(&callee.address, limit, Some(error))))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::time::Duration;
+
+    use futures::future::{join, join_all};
+    use transport::{MemoryNet, Net, Nodes, RequestIdentity};
+
+    use super::*;
+
+    /// How many connections calls for three rings open to one port.
+    async fn connections(path: &str) -> usize {
+        let net: Arc<dyn Net> = Arc::new(MemoryNet::default());
+        let clock = Clock::system();
+        let mut listener = net.listen("host:9090").await.unwrap();
+        let port = WebPort::new(net.clone(), &Nodes::new(net, RequestIdentity::new()), clock.clone());
+        let peers = Peers::new(port, ApiClient::new(None, clock.clone()).unwrap(), clock.clone());
+        let callee = |ring| Callee { ring: RingName::new(ring).unwrap(), address: format!("http://host:9090{path}") };
+        let calls = join_all(["east", "north", "west"].map(|ring| peers.rule_objects(callee(ring), "")));
+        let mut accepted = Vec::new();
+        let accepting = async {
+            while let Ok(connection) = listener.accept().await {
+                accepted.push(connection);
+            }
+        };
+        assert!(clock.timeout(Duration::from_secs(1), join(calls, accepting)).await.is_none());
+        accepted.len()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_rings_behind_a_gateway_share_one_connection() {
+        assert!(RingName::new(EDGE_RINGS).is_none());
+        assert_eq!(connections("/gateway/0123456789abcdef").await, 1);
+        assert_eq!(connections("").await, 3);
     }
 }
