@@ -53,7 +53,8 @@ struct State {
     addresses: BTreeMap<NodeId, String>,
     /// The addresses that nodes are known to have left.
     outdated: BTreeMap<NodeId, String>,
-    channels: HashMap<String, Kept>,
+    /// They are closed in a fixed order, so that a simulation can be repeated.
+    channels: BTreeMap<String, Kept>,
     /// The second connections over an uplink.
     bulk_channels: HashMap<String, Arc<Channel>>,
     /// The services of this process.
