@@ -66,7 +66,7 @@ impl LightIngester {
         // Without the notices of lost connections, a new leader is elected after the timeout, as when a zone goes silent.
         let routes = Routes::new(RaftService::new(groups.clone(), mpsc::unbounded_channel().0));
         let routes = routes.add_service(service.clone().into_server());
-        nodes.set_own(routes.clone());
+        // Calls to its own services cross the network too. Otherwise the leader's share would be missing, most of all in a small cluster.
         serve(net.listen(&address).await.unwrap(), routes, nodes.identity().clone(), clock, &tasks);
 
         let (identity, founding) = service.belong(&bootstrap).await.unwrap();

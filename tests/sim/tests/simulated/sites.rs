@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cluster_state::ClusterParams;
 use distributor::{Config, Distributor, PushedSeries};
-use model::{Exemplar, Labels, METRIC_NAME, Matcher, RingName, Sample, ShardId, TenantId, TimeRange, Timestamp, Value};
+use model::{Exemplar, Labels, METRIC_NAME, Matcher, RingName, Sample, TenantId, TimeRange, Timestamp, Value};
 use ring::SITE_LABEL;
 use series::{Budget, Consistency, ExemplarQuery, Samples};
 use sim::{Outsider, World, is_stored, virtual_clock};
@@ -50,10 +50,7 @@ async fn samples_and_exemplars_of_other_sites_are_read_and_errors_name_the_affec
     push(&outsider, &clock, &sites).await;
     clock.sleep(Duration::from_secs(10)).await;
 
-    let state = outsider.client.state();
-    let of_meta = state.shard_map.as_ref().unwrap().replicas(ShardId::META);
-    let other = nodes.iter().position(|node| of_meta.iter().all(|id| state.nodes[id].address != node.name));
-    nodes.remove(other.unwrap()).kill().await;
+    nodes.remove(2).kill().await;
     clock.sleep(Duration::from_secs(15)).await;
 
     let mut answered = 0;
