@@ -9,13 +9,59 @@ use proto::select as wire;
 use proto::select::select_client::SelectClient;
 use series::{Budget, Consistency, ExemplarQuery, QueryError, SeriesExemplars};
 
+use crate::Querier;
+use crate::labels::LabelSource;
+use crate::shard_stream::Held;
 use crate::shards::{Fault, ReplicaError, Shards, to_wire};
+use crate::site_shards::Selected;
+use crate::tenant_shards::Asked;
 
 /// The maximum size of a shard's response.
 pub(crate) const MESSAGE_BYTES: usize = 64 << 20;
 
+const SKIPPED: &str = "some shards have no leader: old exemplars are missing if their site has moved away from one";
+
+impl Querier {
+    /// What the asked shards hold, and their exemplars. Exemplars outlive the samples of a site in a former shard, so only the shards
+    /// of other sites that have no leader are skipped, with a warning.
+    pub(crate) async fn exemplars(
+        &self,
+        tenant: &TenantId,
+        consistency: Consistency,
+        query: &ExemplarQuery,
+        budget: &Budget,
+    ) -> Result<(Vec<(ShardId, Held)>, Vec<SeriesExemplars>), QueryError> {
+        let mut skipped = self.shards.leaderless_of_other_sites(tenant, &query.selectors).await;
+        loop {
+            let known = &skipped;
+            let ask = |Asked { mut shards, .. }| async move {
+                shards.retain(|shard| !known.contains(shard));
+                let held = LabelSource::of_metrics(&self.shards, tenant, consistency).held(&shards).await?;
+                Ok((held, of_shards(&self.shards, shards, tenant, consistency, query, budget).await?))
+            };
+            let error = match self.read_all_shards(None, consistency, ask, |_| 0).await {
+                Err(error @ QueryError::Unavailable(_)) => error,
+                outcome => {
+                    if !skipped.is_empty() {
+                        budget.trace().warn(SKIPPED.to_owned());
+                    }
+                    return outcome;
+                }
+            };
+            // Meta reports a shard only after the time of an election.
+            let mut further = self.shards.leaderless_of_other_sites(tenant, &query.selectors).await;
+            further.retain(|shard| !skipped.contains(shard));
+            if further.is_empty() {
+                let matchers = query.selectors.first().map_or(&[][..], Vec::as_slice);
+                return Err(self.shards.naming_sites(error, Selected { tenant, matchers }).await);
+            }
+            skipped.append(&mut further);
+        }
+    }
+}
+
 /// The exemplars of some shards, sorted by labels, without duplicate series.
-pub(crate) async fn exemplars(
+async fn of_shards(
     shards: &Shards,
     shard_ids: Vec<ShardId>,
     tenant: &TenantId,

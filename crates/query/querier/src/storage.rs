@@ -19,23 +19,17 @@ use tokio::sync::Semaphore;
 
 use crate::blocks::Listed;
 use crate::deleted::{Mask, Unmasked};
-use crate::exemplars::exemplars;
 use crate::fallback::{Fallback, Outcome, none_if_unavailable};
 use crate::heads::{Heads, Opened};
 use crate::history::history;
-use crate::labels::LabelSource;
 use crate::plan::Need;
 use crate::shard_stream::Held;
 use crate::site_shards::Selected;
-use crate::tenant_shards::Asked;
 
 /// How many blocks all selections of a query open at once, if it reads only the bucket.
 const OPENING: usize = 256;
 /// How many of the blocks that a selection opens at once count against [`OPENING`] at most.
 const OPENING_PER_SELECTION: usize = 64;
-
-const EXEMPLARS_SKIPPED: &str =
-    "some shards have no leader: old exemplars are missing if their site has moved away from one";
 
 /// The storage of a tenant.
 pub(crate) struct Storage {
@@ -67,18 +61,7 @@ impl Queryable for Storage {
         let Some(Heads { querier, tenant, consistency, .. }) = self.asked_heads() else { return unsupported() };
         let budget = budget.clone();
         Box::pin(async move {
-            // Exemplars may outlive the samples of a site in a former shard, so all shards are asked that can answer.
-            let skipped = &querier.shards.leaderless_of_other_sites(tenant, &query.selectors).await;
-            let (query, budget) = (&query, &budget);
-            let ask = |Asked { mut shards, .. }| async move {
-                shards.retain(|shard| !skipped.contains(shard));
-                let held = LabelSource::of_metrics(&querier.shards, tenant, *consistency).held(&shards).await?;
-                Ok((held, exemplars(&querier.shards, shards, tenant, *consistency, query, budget).await?))
-            };
-            let (held, mut found) = querier.read_all_shards(None, *consistency, ask, |_| 0).await?;
-            if !skipped.is_empty() {
-                budget.trace().warn(EXEMPLARS_SKIPPED.to_owned());
-            }
+            let (held, mut found) = querier.exemplars(tenant, *consistency, &query, &budget).await?;
             let mask = self.mask(&held, &[], TimeRange::ALL).await?;
             mask.apply_to_exemplars(&mut found);
             Ok(found)

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use cluster_state::ClusterParams;
 use distributor::{Config, Distributor, PushedSeries};
+use futures::future::join_all;
 use model::{Exemplar, Labels, METRIC_NAME, Matcher, RingName, Sample, TenantId, TimeRange, Timestamp, Value};
 use ring::SITE_LABEL;
-use series::{Budget, Consistency, ExemplarQuery, Samples};
+use series::{Budget, Consistency, ExemplarQuery, QueryError, Samples};
 use sim::{Outsider, World, is_stored, virtual_clock};
 use stdx::{Clock, Rng, Tasks};
 use telemetry::Registry;
@@ -36,6 +37,16 @@ async fn push(outsider: &Outsider, clock: &Clock, sites: &[String]) {
     tasks.wait().await;
 }
 
+/// The number of a site's series with exemplars, while some shards have no leader.
+async fn exemplars_of(outsider: &Outsider, site: &str) -> Result<usize, QueryError> {
+    let selectors = [vec![Matcher::equal(SITE_LABEL, site)]].into();
+    let query = ExemplarQuery { selectors, start: Timestamp(0), end: Timestamp::MAX };
+    let budget = Budget::unlimited();
+    let found = outsider.storage(Consistency::Bounded).exemplars(query, &budget).await?;
+    assert_eq!(budget.trace().warnings().len(), 1);
+    Ok(found.len())
+}
+
 #[tokio::test(start_paused = true)]
 async fn samples_and_exemplars_of_other_sites_are_read_and_errors_name_the_affected_ones() {
     let clock = virtual_clock(START_MS);
@@ -51,22 +62,24 @@ async fn samples_and_exemplars_of_other_sites_are_read_and_errors_name_the_affec
     clock.sleep(Duration::from_secs(10)).await;
 
     nodes.remove(2).kill().await;
-    clock.sleep(Duration::from_secs(15)).await;
+    // These requests begin before meta knows of the loss.
+    let early = join_all(sites.iter().map(|site| exemplars_of(&outsider, site))).await;
+    clock.sleep(Duration::from_secs(5)).await;
 
     let mut answered = 0;
-    for site in &sites {
-        let matcher = Matcher::equal(SITE_LABEL, site);
-        let samples = outsider.read(matcher.clone(), TimeRange::ALL, Consistency::Bounded).await;
-        let query = ExemplarQuery { selectors: [vec![matcher]].into(), start: Timestamp(0), end: Timestamp::MAX };
-        let budget = Budget::unlimited();
-        let exemplars = outsider.storage(Consistency::Bounded).exemplars(query, &budget).await;
+    for (site, early) in sites.iter().zip(early) {
+        let samples = outsider.read(Matcher::equal(SITE_LABEL, site), TimeRange::ALL, Consistency::Bounded).await;
+        let exemplars = [early, exemplars_of(&outsider, site).await];
         match samples {
             Ok(series) => {
-                assert_eq!((series.len(), exemplars.unwrap().len()), (1, 1), "{site}");
-                assert_eq!(budget.trace().warnings().len(), 1);
+                assert_eq!((series.len(), exemplars.map(Result::unwrap)), (1, [1, 1]), "{site}");
                 answered += 1;
             }
-            Err(error) => assert!(error.to_string().contains(&format!("{site:?}")) && exemplars.is_err(), "{error}"),
+            Err(error) => {
+                for error in exemplars.map(Result::unwrap_err).into_iter().chain([error]) {
+                    assert!(error.to_string().contains(&format!("{site:?}")), "{error}");
+                }
+            }
         }
     }
     assert!((1..sites.len()).contains(&answered), "{answered} sites are answered");
