@@ -23,15 +23,22 @@ impl WriteBackend for ProcessBackend {
             let absent = || WriteError::Unavailable("this process does not store samples".to_owned());
             let writer = self.writer.as_ref().ok_or_else(absent)?;
             // A sender gives all its series its external labels.
-            if let Some(series) = written.series.iter().next() {
-                self.pushing_sites.note(tenant, series.labels.get(ring::SITE_LABEL).unwrap_or(""), self.clock.now());
+            let first = written.series.iter().next();
+            let site = first.map(|series| series.labels.get(ring::SITE_LABEL).unwrap_or("").to_owned());
+            if let Some(site) = &site {
+                self.pushing_sites.note(tenant, site, self.clock.now());
             }
             let window = self.settings.current().config.storage.tsdb.as_ref().map(|tsdb| tsdb.out_of_order_time_window);
             let pairs =
                 PairLabels { cluster: &self.flags.receiver.cluster_label, replica: &self.flags.receiver.replica_label };
             let rate = self.tenants.of(tenant).ingestion_rate;
             let options = WriteOptions { out_of_order_window: window.unwrap_or_default(), pairs, rate };
-            writer.write(tenant, written, options).await
+            writer.write(tenant, written, options).await.map_err(|error| match (error, site) {
+                (WriteError::Unavailable(why), Some(site)) if !site.is_empty() => {
+                    WriteError::Unavailable(format!("series with {} {site:?}: {why}", ring::SITE_LABEL))
+                }
+                (error, _) => error,
+            })
         }
         .boxed()
     }
