@@ -97,7 +97,7 @@ impl Env {
 /// # Panics
 /// If the cluster does not recover within ten minutes of virtual time.
 pub fn measure(size: Size) -> Vec<Phase> {
-    raftlog::seed_thread(1);
+    raftlog::seed_thread(2);
     let meters = Meters::default();
     let mut runtime = Builder::new_current_thread();
     meters.attach(runtime.enable_time().start_paused(true).rng_seed(RngSeed::from_bytes(b"scale")));
