@@ -82,10 +82,19 @@ pub(crate) fn check_metrics(cluster: &Cluster, has_rulers: bool) {
         "ringwood_remote_storage_",
     ];
     names.retain(|name| !optional.iter().any(|prefix| name.starts_with(*prefix)));
-    // These have series only for named rings, as in the tests of `joining`. The reference lists what processes register.
+    // These have series only for named rings, as in the tests of `joining`, ...
+    let of_rings = ["delivered_bytes_per_second", "lateness_seconds", "needed_bytes_per_second", "renewal_overdue"];
+    // ... or in the incidents of `doctor::restarts`, which make their alerts fire.
+    let of_incidents = [
+        "api_queries_over_cost_limit_total",
+        "api_queries_too_large_total",
+        "receiver_unmatched_samples_total",
+        "work_missing",
+    ];
+    let of_rings = of_rings.map(|name| format!("ringwood_ring_{name}"));
+    // The reference lists what processes register.
     let reference = std::fs::read_to_string(testkit::workspace_root().join("docs/reference/metrics.md")).unwrap();
-    for name in ["delivered_bytes_per_second", "lateness_seconds", "needed_bytes_per_second", "renewal_overdue"] {
-        let name = format!("ringwood_ring_{name}");
+    for name in of_rings.into_iter().chain(of_incidents.map(|name| format!("ringwood_{name}"))) {
         assert!(reference.contains(&format!("`{name}`")), "{name}");
         names.remove(&name);
     }
