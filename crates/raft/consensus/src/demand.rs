@@ -1,4 +1,4 @@
-//! Tells the sender of coalesced heartbeats which groups need them. It sends none for groups that nobody reads.
+//! Tells the sender of coalesced heartbeats which groups need them. It sends none for groups without reads.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};

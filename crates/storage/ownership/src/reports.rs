@@ -49,7 +49,7 @@ impl Reports {
     }
 }
 
-/// What the leader of meta is told about another cluster.
+/// The report about another cluster for the leader of meta.
 pub(crate) fn of_cluster(cluster_id: u128, state: DutyState) -> Duty {
     Duty { kind: DutyKind::Cluster.into(), name: format!("{cluster_id:032x}"), state: state.into(), ..Duty::default() }
 }

@@ -1,4 +1,4 @@
-//! Finds the jobs of an edge scraper that deliver nothing any more. Its link may be slow, so it does not report each job to meta.
+//! Finds the jobs of an edge scraper that have stopped delivering samples. Its link may be slow, so it does not report each job to meta.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -170,7 +170,7 @@ pub(super) async fn send_changes(
             return;
         }
         let changed = async {
-            // Changes of shared state are frequent, and watchers are told only about those of settings.
+            // Changes of shared state are frequent, and watchers are notified only of changed settings.
             loop {
                 let pause = PAUSE_PER_WATCHER.saturating_mul(watchers.len() as u32);
                 if pause >= SHORTEST_PAUSE {
