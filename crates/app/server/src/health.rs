@@ -1,7 +1,7 @@
 //! Reports the health and the events of this process to the leader of meta.
 
+mod activities;
 mod checks;
-mod duties;
 mod edge;
 mod failed_start;
 mod failing_jobs;
@@ -20,7 +20,7 @@ use cluster_status::add_events;
 use model::NodeId;
 use ownership::Reporter;
 use parking_lot::Mutex;
-use proto::health::{self as wire, DutyKind, Event};
+use proto::health::{self as wire, ActivityKind, Event};
 use telemetry::FloatGauge;
 use transport::ErrorKind;
 
@@ -79,10 +79,10 @@ impl Health {
         let examine = move || {
             clock_offset.set(standing.borrow().clock_offset_ms as f64 / 1000.0);
             let mut report = examiner.lock().report(&identity, ending.get().is_some());
-            report.duties.extend(pushing_sites.duties(clock.now()));
+            report.activities.extend(pushing_sites.activities(clock.now()));
             // A leader of an earlier release refuses large reports.
             if states.borrow().feature_level < SITES {
-                report.duties.retain(|duty| duty.kind() == DutyKind::Role);
+                report.activities.retain(|activity| activity.kind() == ActivityKind::Role);
             }
             wire::Process {
                 memory_bytes: stdx::Machine::default().anonymous_bytes().unwrap_or(0),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use model::TenantId;
 use parking_lot::Mutex;
-use proto::health::{Duty, DutyKind, DutyState};
+use proto::health::{Activity, ActivityKind, ActivityState};
 use stdx::Instant;
 
 /// The pauses of a silent site are kept for this long.
@@ -14,8 +14,8 @@ const KEPT_FOR: Duration = Duration::from_secs(3600);
 /// A request is in several reports, because one may be lost.
 const REPORTED_FOR: Duration = Duration::from_secs(30);
 /// A site is missed after this many of its usual pauses, and at least after this time.
-const PATIENT_PAUSES: u32 = 4;
-const LEAST_PATIENCE: Duration = Duration::from_secs(50);
+const TIMEOUT_PAUSES: u32 = 4;
+const LEAST_TIMEOUT: Duration = Duration::from_secs(50);
 /// A shorter time between two requests is no pause: senders divide their samples.
 const SHORTEST_PAUSE: Duration = Duration::from_secs(1);
 /// A site pushes regularly after this many pauses.
@@ -56,23 +56,23 @@ impl PushingSites {
     }
 
     /// The sites that have pushed lately. A sender may move from one receiver to another, so only meta can miss one.
-    pub(crate) fn duties(&self, now: Instant) -> Vec<Duty> {
+    pub(crate) fn activities(&self, now: Instant) -> Vec<Activity> {
         let mut sites = self.0.lock();
         sites.retain(|_, pushes| now.saturating_duration_since(pushes.last) < KEPT_FOR);
-        let duty = |((tenant, name), pushes): (&(TenantId, String), &Pushes)| {
+        let activity = |((tenant, name), pushes): (&(TenantId, String), &Pushes)| {
             let idle = now.saturating_duration_since(pushes.last);
             let works = pushes.pause_count >= REGULAR_PAUSES && idle < REPORTED_FOR / 2;
-            (idle < REPORTED_FOR).then(|| Duty {
-                kind: DutyKind::Site.into(),
+            (idle < REPORTED_FOR).then(|| Activity {
+                kind: ActivityKind::Site.into(),
                 scope: tenant.as_str().to_owned(),
                 name: name.clone(),
-                state: if works { DutyState::Working } else { DutyState::Pending }.into(),
+                state: if works { ActivityState::Working } else { ActivityState::Pending }.into(),
                 idle_seconds: idle.as_secs(),
-                patience_seconds: LEAST_PATIENCE.max(PATIENT_PAUSES * pushes.pause).as_secs(),
+                timeout_seconds: LEAST_TIMEOUT.max(TIMEOUT_PAUSES * pushes.pause).as_secs(),
                 error: String::new(),
             })
         };
-        sites.iter().filter_map(duty).collect()
+        sites.iter().filter_map(activity).collect()
     }
 }
 
@@ -86,15 +86,15 @@ mod tests {
         let at = |ms| start + Duration::from_millis(ms);
         let sites = PushingSites::default();
         let seen = |ms| {
-            Vec::from_iter(sites.duties(at(ms)).iter().map(|it| (it.state(), it.idle_seconds, it.patience_seconds)))
+            Vec::from_iter(sites.activities(at(ms)).iter().map(|it| (it.state(), it.idle_seconds, it.timeout_seconds)))
         };
         for ms in [0, 10, 20, 30, 5000, 35_000] {
             sites.note(&TenantId::default(), "east", at(ms));
         }
-        assert_eq!(seen(36_000), [(DutyState::Pending, 1, 120)]);
+        assert_eq!(seen(36_000), [(ActivityState::Pending, 1, 120)]);
         sites.note(&TenantId::default(), "east", at(65_000));
-        assert_eq!(seen(67_000), [(DutyState::Working, 2, 120)]);
-        assert_eq!(seen(85_000), [(DutyState::Pending, 20, 120)]);
+        assert_eq!(seen(67_000), [(ActivityState::Working, 2, 120)]);
+        assert_eq!(seen(85_000), [(ActivityState::Pending, 20, 120)]);
         assert_eq!(seen(125_000), []);
     }
 }

@@ -15,7 +15,7 @@ mod tenants;
 pub use checks::CHECKS_OF_EDGES;
 pub use compaction::{CompactionStatus, CompactionWorker};
 pub use events::{Event, add_events};
-pub use meta::{EXPECTED, duty_id, forget};
+pub use meta::{EXPECTED, activity_id, forget};
 pub use problems::{Problem, ProcessStatus};
 pub use rings::{RingReport, RingStatus, Shortfall};
 pub use states::{NodeState, ShardStage};

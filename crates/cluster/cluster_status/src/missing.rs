@@ -1,26 +1,28 @@
 //! What the doctor says about something that has worked, and is missing.
 
-use meta::duty_id;
-use proto::health::{Check, Duty, DutyKind};
+use meta::activity_id;
+use proto::health::{Activity, ActivityKind, Check};
 
 /// The failed check, and its text.
-pub(crate) fn problem_of(duty: &Duty) -> (Check, String) {
-    let Duty { scope, name, idle_seconds, error, .. } = duty;
+pub(crate) fn problem_of(activity: &Activity) -> (Check, String) {
+    let Activity { scope, name, idle_seconds, error, .. } = activity;
     let ring = if scope.is_empty() { "the ring without a name".to_owned() } else { format!("ring {scope}") };
-    let (check, text) = match duty.kind() {
-        DutyKind::Cluster => (
+    let (check, text) = match activity.kind() {
+        ActivityKind::Cluster => (
             Check::ClusterReplaced,
             format!(
                 "This cluster is new and has replaced cluster {name}, as when ingesters start with empty disks, so queries lack \
                  all earlier samples. Bring those disks back, or adopt what was shipped with `ringwood ctl recover bucket`"
             ),
         ),
-        DutyKind::Role => (Check::RoleMissing, format!("No {name} runs any more, so {}", effect_of(name))),
-        DutyKind::Job => (Check::WorkMissing, format!("Job {name} of {ring} delivers no samples any more: {error}")),
-        DutyKind::Tenant => {
+        ActivityKind::Role => (Check::RoleMissing, format!("No {name} runs any more, so {}", effect_of(name))),
+        ActivityKind::Job => {
+            (Check::WorkMissing, format!("Job {name} of {ring} delivers no samples any more: {error}"))
+        }
+        ActivityKind::Tenant => {
             (Check::WorkMissing, format!("Tenant {name} gets no samples from {ring} any more: {error}"))
         }
-        DutyKind::Site => {
+        ActivityKind::Site => {
             let who = if name.is_empty() {
                 "Each sender without the label cluster".to_owned()
             } else {
@@ -31,9 +33,11 @@ pub(crate) fn problem_of(duty: &Duty) -> (Check, String) {
                 format!("{who} of tenant {scope} has pushed regularly, and nothing for {idle_seconds} s"),
             )
         }
-        DutyKind::Rules | DutyKind::Other => (Check::WorkMissing, format!("The rules of {name} are gone: {error}")),
+        ActivityKind::Rules | ActivityKind::Other => {
+            (Check::WorkMissing, format!("The rules of {name} are gone: {error}"))
+        }
     };
-    (check, format!("{text}. If that is intended, run `ringwood ctl forget {}`.", quoted(&duty_id(duty))))
+    (check, format!("{text}. If that is intended, run `ringwood ctl forget {}`.", quoted(&activity_id(activity))))
 }
 
 fn effect_of(role: &str) -> &'static str {
@@ -61,8 +65,12 @@ mod tests {
     #[test]
     fn the_name_of_a_site_can_not_end_its_quotes() {
         let name = "a'; b".to_owned();
-        let (_, text) =
-            problem_of(&Duty { kind: DutyKind::Site.into(), scope: "t".to_owned(), name, ..Duty::default() });
+        let (_, text) = problem_of(&Activity {
+            kind: ActivityKind::Site.into(),
+            scope: "t".to_owned(),
+            name,
+            ..Activity::default()
+        });
         assert!(text.ends_with(r"`ringwood ctl forget 'site/t/a'\''; b'`."), "{text}");
     }
 }

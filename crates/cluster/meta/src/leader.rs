@@ -1,7 +1,7 @@
 //! The background work of the metadata group's leader.
 
+mod activities;
 mod deliveries;
-mod duties;
 mod events;
 mod heartbeats;
 mod level;
@@ -119,7 +119,7 @@ struct LeaderObservations {
     findings: proto::ownership::Findings,
     seen: processes::Seen,
     roster: roster::Progress,
-    duties: duties::Observed,
+    activities: activities::Observed,
     /// The number of ingesters.
     ingesters: usize,
     /// When this node became the leader.

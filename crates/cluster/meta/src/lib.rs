@@ -15,7 +15,7 @@ mod service;
 mod time;
 
 pub use bootstrap::{Bootstrap, BootstrapError};
-pub use expected::{EXPECTED, duty_id, forget, kind_name};
+pub use expected::{EXPECTED, activity_id, forget, kind_name};
 pub use identity::{Identity, IdentityError, IdentityFile};
 pub use leader::{ChangeReplicas, GiveSlot, GiveTenant, LEASE, Leader, PlacementDelays, ShardSteps, TenantSizing};
 pub use machine::{MetaMachine, MetaView};

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 const INTERVAL: Duration = Duration::from_secs(10);
 const CLOSED_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a process that has just started waits for the first decision. An outage of the bucket must not stop the sites.
-const PATIENCE: Duration = Duration::from_secs(75);
+const WAIT_LIMIT: Duration = Duration::from_secs(75);
 /// How long a batch waits for that decision.
 const BATCH_WAIT: Duration = Duration::from_secs(1);
 
@@ -45,7 +45,7 @@ impl EdgeGate {
 }
 
 async fn follow(guard: Guard, admission: watch::Sender<Admission>, clock: Clock) {
-    let patient_until = clock.now() + PATIENCE;
+    let waits_until = clock.now() + WAIT_LIMIT;
     loop {
         let before = *admission.borrow();
         let next = match guard.decision().await {
@@ -55,7 +55,7 @@ async fn follow(guard: Guard, admission: watch::Sender<Admission>, clock: Clock)
             Err(OwnershipError::Meta(error)) if before == Admission::Undecided && !error.is_retryable() => {
                 Admission::Open
             }
-            _ if before == Admission::Undecided && clock.now() >= patient_until => Admission::Open,
+            _ if before == Admission::Undecided && clock.now() >= waits_until => Admission::Open,
             _ => before,
         };
         admission.send_replace(next);

@@ -45,8 +45,11 @@ impl OwnerService {
         let help =
             "1 for each role, job, site and so on that has worked and is missing. Only the leader of meta reports it";
         env.registry.register_measured("work_missing", help, ["kind", "id"], move || {
-            let missing = measured.upgrade().map(|leader| leader.missing_duties()).unwrap_or_default();
-            missing.iter().map(|duty| ([meta::kind_name(duty.kind()), meta::duty_id(duty)], 1.0)).collect()
+            let missing = measured.upgrade().map(|leader| leader.missing_activities()).unwrap_or_default();
+            missing
+                .iter()
+                .map(|activity| ([meta::kind_name(activity.kind()), meta::activity_id(activity)], 1.0))
+                .collect()
         });
         let keeping = keeper.clone();
         env.tasks.spawn_until_stopped("ownership", async move { keeping.run().await });

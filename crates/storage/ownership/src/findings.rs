@@ -7,7 +7,7 @@ use std::time::Duration;
 use cluster_state::ClusterState;
 use model::NodeId;
 use parking_lot::Mutex;
-use proto::health::{Check, Duty, DutyState, Problem};
+use proto::health::{Activity, ActivityState, Check, Problem};
 use proto::ownership::{Findings, ReportReply, ReportRequest};
 use runs::RunsError;
 use stdx::Instant;
@@ -32,7 +32,7 @@ pub struct Auditor {
     node: NodeId,
     reports: Mutex<Reports>,
     abandoned: Mutex<Vec<History>>,
-    neighbors: Mutex<Vec<Duty>>,
+    neighbors: Mutex<Vec<Activity>>,
     metrics: Metrics,
 }
 
@@ -218,7 +218,7 @@ impl Auditor {
             survey.note(&all, is_empty && survey.read.is_none(), now, clock.wall_ms());
         }
         let running = survey.running(now);
-        *self.neighbors.lock() = survey.duties(&running);
+        *self.neighbors.lock() = survey.activities(&running);
         let adopted_count = state.runs.history.adopted_clusters.len();
         let is_current = |search: &Search| {
             let is_recent = self.abandoned.lock().is_empty() || now.duration_since(search.at) < SEARCH_INTERVAL;
@@ -264,17 +264,17 @@ impl Survey {
     }
 
     /// A predecessor counts even without blocks: its samples may all have been on its disks.
-    fn duties(&self, running: &BTreeSet<u128>) -> Vec<Duty> {
-        let duty = |(cluster_id, neighbor): (&u128, &Neighbor)| {
+    fn activities(&self, running: &BTreeSet<u128>) -> Vec<Activity> {
+        let activity = |(cluster_id, neighbor): (&u128, &Neighbor)| {
             let state = match neighbor.relation {
                 Relation::Unknown => return None,
-                Relation::Predecessor if running.contains(cluster_id) => DutyState::Pending,
-                Relation::Predecessor => DutyState::Failing,
-                Relation::Contemporary => DutyState::Working,
+                Relation::Predecessor if running.contains(cluster_id) => ActivityState::Pending,
+                Relation::Predecessor => ActivityState::Failing,
+                Relation::Contemporary => ActivityState::Working,
             };
             Some(of_cluster(*cluster_id, state))
         };
-        self.others.iter().filter_map(duty).collect()
+        self.others.iter().filter_map(activity).collect()
     }
 
     fn running(&self, now: Instant) -> BTreeSet<u128> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bucket::Bucket;
 use cluster_state::{Client, PROTECTED_HISTORY};
 use model::NodeId;
-use proto::health::{Check, DutyState, Problem, Process};
+use proto::health::{ActivityState, Check, Problem, Process};
 use proto::ownership::owner_client::OwnerClient;
 use proto::ownership::{ReportReply, ReportRequest};
 use stdx::Clock;
@@ -109,7 +109,7 @@ impl Reporter {
         if !successor.is_empty() {
             return self.tell_successor(successor, cluster_id, health, limit).await.map(|()| ReportReply::default());
         }
-        health.duties.extend(self.client.former_cluster().map(|former| of_cluster(former, DutyState::Failing)));
+        health.activities.extend(self.client.former_cluster().map(|former| of_cluster(former, ActivityState::Failing)));
         let request = &ReportRequest {
             process: self.process.clone(),
             node_id: self.node.map_or(0, |node| node.0),
@@ -141,7 +141,7 @@ impl Reporter {
         let health = Process {
             node_id: 0,
             problems: vec![Problem { check: Check::LockedOut.into(), text }],
-            duties: vec![of_cluster(own_id, DutyState::Failing)],
+            activities: vec![of_cluster(own_id, ActivityState::Failing)],
             work: None,
             ..health
         };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::NodeId;
-use proto::health::{Duty, DutyKind, DutyState};
+use proto::health::{Activity, ActivityKind, ActivityState};
 use proto::ownership::ReportRequest;
 use stdx::Instant;
 
@@ -50,8 +50,13 @@ impl Reports {
 }
 
 /// The report about another cluster for the leader of meta.
-pub(crate) fn of_cluster(cluster_id: u128, state: DutyState) -> Duty {
-    Duty { kind: DutyKind::Cluster.into(), name: format!("{cluster_id:032x}"), state: state.into(), ..Duty::default() }
+pub(crate) fn of_cluster(cluster_id: u128, state: ActivityState) -> Activity {
+    Activity {
+        kind: ActivityKind::Cluster.into(),
+        name: format!("{cluster_id:032x}"),
+        state: state.into(),
+        ..Activity::default()
+    }
 }
 
 /// A sentence without its subject, if a process has another bucket.

@@ -4,10 +4,10 @@
 //! shards, and returns what these have rejected.
 
 mod aggregated;
+mod collisions;
 mod metadata;
 mod pairs;
 mod rejections;
-mod strangers;
 mod undecided;
 mod writer;
 

@@ -11,7 +11,7 @@ use proto::entry::{Claim, RecordAnswer};
 use record::{COVERED_TIMES, FAILED_SCRAPES, PushedBatch, PushedRef};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
-use crate::strangers::Sent;
+use crate::collisions::Sent;
 
 /// How many timestamps a claim has for measuring the scrape interval.
 const PROBE_TIMES: usize = 3;
@@ -100,12 +100,12 @@ impl<'a> Paired<'a> {
 
     /// The values of the label `cluster` under which samples are dropped for those of another site, each with a number of samples.
     /// Samples from before `since_ms` are a backlog, whose series may have ended.
-    pub(crate) fn of_strangers(
+    pub(crate) fn colliding(
         &self,
         answers: &[RecordAnswer],
         cluster: &str,
         since_ms: i64,
-        is_stranger: impl Fn(Sent<&mut dyn Iterator<Item = u64>>) -> bool,
+        collides: impl Fn(Sent<&mut dyn Iterator<Item = u64>>) -> bool,
     ) -> Vec<(&str, usize)> {
         let mut found = Vec::new();
         for ((&(target, replica), series), answer) in self.paired.iter().zip(answers) {
@@ -114,7 +114,7 @@ impl<'a> Paired<'a> {
             };
             let is_dropped = !answer.terms.iter().any(|term| (term.first_ms..=term.last_ms).contains(&time_ms));
             let series_hashes = &mut series.iter().map(|one| one.labels.series_hash().0);
-            if is_stranger(Sent { target, replica, is_dropped, series_hashes }) {
+            if collides(Sent { target, replica, is_dropped, series_hashes }) {
                 found.push((series[0].labels.get(cluster).unwrap_or_default(), series.iter().flat_map(times).count()));
             }
         }

@@ -16,10 +16,10 @@ use telemetry::{Counter, Family, Registry};
 use transport::RECEIVERS;
 
 use crate::aggregated::reject_covered;
+use crate::collisions::Collisions;
 use crate::metadata::StoredMetadata;
 use crate::pairs::{Kept, PairLabels, Paired};
 use crate::rejections::rejections;
-use crate::strangers::Strangers;
 use crate::undecided::{Scrapes, Undecided};
 
 /// How long a client waits for the cluster: Prometheus gives up after thirty seconds.
@@ -44,7 +44,7 @@ pub struct Writer {
     stored_metadata: StoredMetadata,
     deduplicated_samples: Counter,
     unmatched_samples: Family<[(&'static str, String); 2], Counter>,
-    strangers: Strangers,
+    collisions: Collisions,
     undecided: Undecided,
 }
 
@@ -78,7 +78,7 @@ impl Writer {
             registry.register_family("receiver_unmatched_samples", help, ["tenant", "site"], Family::default());
         Self {
             unmatched_samples,
-            strangers: Strangers::default(),
+            collisions: Collisions::default(),
             distributor,
             client,
             stored_metadata: StoredMetadata::new(clock.clone()),
@@ -209,9 +209,9 @@ impl Writer {
     fn count_unmatched(&self, tenant: &TenantId, paired: &Paired<'_>, answers: &[RecordAnswer], cluster: &str) {
         let since_ms = self.clock.wall_ms() - CURRENT_MS;
         for (site, count) in
-            paired.of_strangers(answers, cluster, since_ms, |sent| self.strangers.note(tenant, sent, self.clock.now()))
+            paired.colliding(answers, cluster, since_ms, |sent| self.collisions.note(tenant, sent, self.clock.now()))
         {
-            let labels = [("tenant", tenant.to_string()), ("site", self.strangers.shown(site))];
+            let labels = [("tenant", tenant.to_string()), ("site", self.collisions.shown(site))];
             self.unmatched_samples.get_or_create(&labels).inc_by(count as u64);
         }
     }

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result, bail};
 use cluster_state::PROTECTED_HISTORY;
-use cluster_status::{ClusterStatus, EXPECTED, Problem, duty_id};
+use cluster_status::{ClusterStatus, EXPECTED, Problem, activity_id};
 use model::TenantId;
 use prost::Message;
 use proto::health::Expected;
@@ -36,7 +36,7 @@ pub(crate) async fn run(place: &Place, bundle: Option<&Path>) -> Result<CommandO
     Ok(output)
 }
 
-/// Removes duties from those that the doctor expects.
+/// Removes activities from those that the doctor expects.
 pub(crate) async fn forget(cluster: &Cluster, ids: &[String]) -> Result<CommandOutput> {
     // It names the cause if meta can't be reached.
     cluster.state().await?;
@@ -48,7 +48,9 @@ pub(crate) async fn forget(cluster: &Cluster, ids: &[String]) -> Result<CommandO
     let mut expected = Expected::decode(value).context("the list of what is expected is damaged")?;
     for id in ids {
         if !cluster_status::forget(&mut expected, id) {
-            let known = Vec::from_iter(expected.duties.iter().map(|duty| format!("\n  {}", duty_id(duty)))).concat();
+            let known =
+                Vec::from_iter(expected.activities.iter().map(|activity| format!("\n  {}", activity_id(activity))))
+                    .concat();
             bail!("{id} is not expected. The doctor expects:{}", if known.is_empty() { " nothing" } else { &known });
         }
     }

@@ -8,14 +8,14 @@ use std::time::Duration;
 use http_security::WebSecurity;
 use model::{RingName, Timestamp};
 use parking_lot::Mutex;
-use proto::health::{self as wire, Check, Duty, Problem, Work};
+use proto::health::{self as wire, Activity, Check, Problem, Work};
 use rustix::io::Errno;
 use rustix::process::{Resource, getrlimit};
 use stdx::{ByteSize, Clock, Instant, event};
 use telemetry::{Gauge, Registry};
 use transport::Role;
 
-use super::duties;
+use super::activities;
 use super::failing_jobs::FailingJobs;
 use super::found::Found;
 use super::identity::shown_error;
@@ -50,7 +50,7 @@ pub(super) struct Examiner {
     roles: Vec<(&'static str, Option<&'static str>)>,
     ring: RingName,
     /// The jobs and the rule files, at the last examination.
-    configured: Vec<Duty>,
+    configured: Vec<Activity>,
     reads: Arc<Mutex<Reads>>,
     readings: Readings,
     /// Only for a scraper behind a gateway.
@@ -67,7 +67,7 @@ impl Examiner {
         let help = "Number of statements that have kept logging warnings or errors for over 30 seconds";
         Self {
             lasting_warnings: process.registry.register("log_lasting_warnings", help, Gauge::default()),
-            roles: duties::missable_roles(flags),
+            roles: activities::missable_roles(flags),
             ring: flags.scrape.ring.clone(),
             configured: Vec::new(),
             reads,
@@ -103,10 +103,10 @@ impl Examiner {
             is_certificate_ending: (1..self.clock.wall_ms() + ENDING_MS)
                 .contains(&expiry_ms(&self.readings, "cluster")),
             work: Some(self.work()),
-            duties: self
+            activities: self
                 .roles
                 .iter()
-                .map(|role| duties::of_role(*role, &self.readings))
+                .map(|role| activities::of_role(*role, &self.readings))
                 .chain(self.configured.clone())
                 .collect(),
             ..identity.clone()
@@ -182,9 +182,9 @@ impl Examiner {
             return jobs.examine(&pools, self.clock.now(), found);
         }
         self.configured =
-            pools.iter().filter_map(|pool| duties::of_job(self.ring.as_str(), pool)).take(MOST_JOBS).collect();
+            pools.iter().filter_map(|pool| activities::of_job(self.ring.as_str(), pool)).take(MOST_JOBS).collect();
         let Some(ruler) = settings.ruler() else { return };
-        self.configured.extend(ruler.file_settings(&settings.current()).into_iter().map(duties::of_rule_files));
+        self.configured.extend(ruler.file_settings(&settings.current()).into_iter().map(activities::of_rule_files));
         if let Some((tenant, why)) = ruler.rules.first_mistake() {
             let text =
                 format!("does not evaluate the rules of tenant {tenant} as they are written: {}", shown_error(&why));

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use proto::health::{Check, Duty, DutyState};
+use proto::health::{Activity, ActivityState, Check};
 use scraper::{Health, PoolTargets};
 use stdx::Instant;
 
-use super::duties::of_job;
+use super::activities::of_job;
 use super::found::Found;
 
 /// No command reaches this process, so a job without targets is taken as ended after this time.
@@ -22,9 +22,9 @@ pub(super) struct FailingJobs {
 impl FailingJobs {
     pub(super) fn examine(&mut self, pools: &[PoolTargets], now: Instant, found: &mut Found) {
         self.worked_at.retain(|job, _| pools.iter().any(|pool| pool.scrape_pool == *job));
-        for (pool, duty) in pools.iter().filter_map(|pool| Some((pool, of_job("", pool)?))) {
-            let Duty { name, error, patience_seconds, .. } = &duty;
-            if duty.state() == DutyState::Working {
+        for (pool, activity) in pools.iter().filter_map(|pool| Some((pool, of_job("", pool)?))) {
+            let Activity { name, error, timeout_seconds, .. } = &activity;
+            if activity.state() == ActivityState::Working {
                 self.worked_at.insert(name.clone(), now);
             }
             let Some(idle) = self.worked_at.get(name).map(|at| now.duration_since(*at)) else { continue };
@@ -33,7 +33,7 @@ impl FailingJobs {
                 // Other scrapers may own the rest of the job.
                 owned => owned > 2 || owned == pool.active.len(),
             };
-            if duty.state() == DutyState::Failing && is_telling && idle.as_secs() > *patience_seconds {
+            if activity.state() == ActivityState::Failing && is_telling && idle.as_secs() > *timeout_seconds {
                 let text = format!("gets no samples of job {name} any more: {error}");
                 found.entry((Check::ScrapesMissed, "job")).or_insert(text);
             }
@@ -41,10 +41,11 @@ impl FailingJobs {
         // After a restart, it is not known what has worked.
         let mut owned = pools.iter().flat_map(|pool| &pool.active).filter(|target| target.is_owned);
         if owned.clone().all(|target| target.status.health == Health::Down)
-            && let Some(duty) =
+            && let Some(activity) =
                 owned.next().and(pools.iter().filter(|it| !it.active.is_empty()).find_map(|it| of_job("", it)))
         {
-            let text = format!("fails to scrape all its targets, such as those of job {}: {}", duty.name, duty.error);
+            let text =
+                format!("fails to scrape all its targets, such as those of job {}: {}", activity.name, activity.error);
             found.entry((Check::ScrapesMissed, "job")).or_insert(text);
         }
     }

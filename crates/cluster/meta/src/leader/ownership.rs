@@ -45,7 +45,7 @@ impl Leader {
     /// Sets what the status says about the bucket and the settings of processes.
     pub fn set_findings(&self, mut findings: Findings) {
         let mut observed = self.observed.lock();
-        observed.duties.note(std::mem::take(&mut findings.neighbors), self.clock.now());
+        observed.activities.note(std::mem::take(&mut findings.neighbors), self.clock.now());
         observed.findings = findings;
     }
 
@@ -54,6 +54,6 @@ impl Leader {
         backups.drain(..backups.len().saturating_sub(SHOWN_BACKUPS));
         let processes = self.processes();
         let findings = self.observed.lock().findings.clone();
-        self.with_duties(Findings { processes, backups, ..findings }).await
+        self.with_activities(Findings { processes, backups, ..findings }).await
     }
 }

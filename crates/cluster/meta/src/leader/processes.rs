@@ -39,7 +39,7 @@ impl Leader {
     /// Records the report of a process.
     pub fn note_process(&self, mut process: Process) {
         let mut observed = self.observed.lock();
-        observed.duties.note(std::mem::take(&mut process.duties), self.clock.now());
+        observed.activities.note(std::mem::take(&mut process.activities), self.clock.now());
         let processes = &mut observed.seen.processes;
         let before = processes.get(&process.address).map(|(_, before)| before);
         process.crashes_ms =
@@ -77,7 +77,7 @@ impl Leader {
             // Heartbeats are irregular while their senders look for another leader, so one is no sign of a return.
             silences.extend(observed.seen.silent.iter().map(|node| (*node, Duration::MAX)));
             observed.seen.postpone_expiry(self.clock.now());
-            observed.duties.restart();
+            observed.activities.restart();
         }
         observed.seen.compare_nodes(state, &silences);
         observed.seen.compare_leaders(state, leaders);

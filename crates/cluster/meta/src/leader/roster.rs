@@ -42,7 +42,7 @@ impl Leader {
         }
         let _turn = self.keeping_roster.lock().await;
         self.observed.lock().roster.compared_at = Some(now);
-        self.keep_duties(state).await;
+        self.keep_activities(state).await;
         let (version, saved) = self.saved::<Roster>(NAME).await;
         // This node may have crashed as the former leader.
         self.observed.lock().seen.continue_crashes(&saved.processes, self.group.own_id(), self.clock.wall_ms());

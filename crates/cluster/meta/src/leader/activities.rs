@@ -5,20 +5,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster_state::ClusterState;
-use proto::health::{Duty, DutyKind, DutyState, Expected};
+use proto::health::{Activity, ActivityKind, ActivityState, Expected};
 use proto::ownership::{Findings, ReportReply};
 use stdx::Instant;
 
 use super::Leader;
 use super::processes::SILENT_AFTER;
 use super::ring_reports::is_named;
-use crate::expected::{EXPECTED, duty_id};
+use crate::expected::{EXPECTED, activity_id};
 
 /// A job, a tenant or a setting that no process has had for this long was removed.
 const REMOVED_AFTER: Duration = Duration::from_secs(3600);
 /// For how long a ring may deliver nothing to its tenant, as while its scrapers discover their targets.
-const TENANT_PATIENCE_SECONDS: u64 = 30;
-/// The most duties of a kind. Senders and tenants choose their names.
+const TENANT_TIMEOUT_SECONDS: u64 = 30;
+/// The most activities of a kind. Senders and tenants choose their names.
 const MOST_OF_KIND: usize = 5000;
 
 /// What was reported to this leader.
@@ -29,12 +29,12 @@ pub(super) struct Observed {
     since: Option<Instant>,
     /// The clusters that are adopted or unrelated; `None` until the saved list was read.
     settled_clusters: Option<BTreeSet<String>>,
-    missing: Vec<Duty>,
+    missing: Vec<Activity>,
 }
 
 struct Reported {
     /// Without its state.
-    duty: Duty,
+    activity: Activity,
     at: Instant,
     /// When it last worked or was pending.
     alive_at: Option<Instant>,
@@ -53,7 +53,7 @@ struct Failure {
 
 impl Leader {
     /// Compares the reports with the saved list, and adds to that.
-    pub(super) async fn keep_duties(&self, state: &ClusterState) {
+    pub(super) async fn keep_activities(&self, state: &ClusterState) {
         let (version, saved) = self.saved::<Expected>(EXPECTED).await;
         let adopted = state.runs.history.adopted_clusters.iter().map(|id| format!("{id:032x}")).collect();
         let has_all_reports = self.processes().iter().all(|process| process.is_silent || process.run_id != 0);
@@ -64,12 +64,12 @@ impl Leader {
             let scrapers =
                 leases.filter(|(ring, lease)| (ring.is_empty() || is_named(ring)) && !lease.tenant.is_empty());
             let scrapers = scrapers.map(|(ring, lease)| (ring, lease.tenant.as_str(), lease.targets));
-            observed.duties.note(tenants_of(scrapers, &saved), now);
+            observed.activities.note(tenants_of(scrapers, &saved), now);
             // An earlier release does not report what it does.
             if !has_all_reports {
-                observed.duties.restart();
+                observed.activities.restart();
             }
-            observed.duties.compare(&saved, adopted, now)
+            observed.activities.compare(&saved, adopted, now)
         };
         if expected != saved
             && let Err(error) = self.save(EXPECTED, version, &expected).await
@@ -79,92 +79,94 @@ impl Leader {
     }
 
     /// What is expected and does not work, if this node is the leader.
-    pub fn missing_duties(&self) -> Vec<Duty> {
-        self.observed.lock().duties.missing.clone()
+    pub fn missing_activities(&self) -> Vec<Activity> {
+        self.observed.lock().activities.missing.clone()
     }
 
     /// Adds what a process learns about the cluster from the reply to its report.
     pub fn completed(&self, reply: ReportReply) -> ReportReply {
-        let lacks_history = self.observed.lock().duties.lacks_history(self.clock.now());
+        let lacks_history = self.observed.lock().activities.lacks_history(self.clock.now());
         ReportReply { lacks_history, time_ms: self.wall_ms(), ..reply }
     }
 
-    pub(super) async fn with_duties(&self, findings: Findings) -> Findings {
-        let mut missing = self.missing_duties();
+    pub(super) async fn with_activities(&self, findings: Findings) -> Findings {
+        let mut missing = self.missing_activities();
         if !missing.is_empty() {
             // An operator may have removed one since the last comparison.
-            let ids: BTreeSet<String> = self.saved::<Expected>(EXPECTED).await.1.duties.iter().map(duty_id).collect();
-            missing.retain(|duty| ids.contains(&duty_id(duty)));
+            let ids: BTreeSet<String> =
+                self.saved::<Expected>(EXPECTED).await.1.activities.iter().map(activity_id).collect();
+            missing.retain(|activity| ids.contains(&activity_id(activity)));
         }
         let now = self.clock.now();
-        let duties = &self.observed.lock().duties;
-        let [working_jobs, working_sites] = [DutyKind::Job, DutyKind::Site].map(|kind| duties.working(kind, now));
+        let activities = &self.observed.lock().activities;
+        let [working_jobs, working_sites] =
+            [ActivityKind::Job, ActivityKind::Site].map(|kind| activities.working(kind, now));
         Findings { missing, working_jobs, working_sites, ..findings }
     }
 }
 
-/// The duties of scrapers, each of which has a ring, a tenant and a number of targets. Their leases also cover edge sites.
-fn tenants_of<'a>(scrapers: impl Iterator<Item = (&'a str, &'a str, u32)>, saved: &Expected) -> Vec<Duty> {
+/// The activities of scrapers, each of which has a ring, a tenant and a number of targets. Their leases also cover edge sites.
+fn tenants_of<'a>(scrapers: impl Iterator<Item = (&'a str, &'a str, u32)>, saved: &Expected) -> Vec<Activity> {
     let mut rings: BTreeMap<&str, BTreeMap<&str, bool>> = BTreeMap::new();
     for (ring, tenant, targets) in scrapers {
         *rings.entry(ring).or_default().entry(tenant).or_default() |= targets > 0;
     }
-    let duty = |ring: &str, tenant: &str, error: Option<String>| Duty {
-        kind: DutyKind::Tenant.into(),
+    let activity = |ring: &str, tenant: &str, error: Option<String>| Activity {
+        kind: ActivityKind::Tenant.into(),
         scope: ring.to_owned(),
         name: tenant.to_owned(),
-        state: if error.is_some() { DutyState::Failing } else { DutyState::Working }.into(),
-        patience_seconds: TENANT_PATIENCE_SECONDS,
+        state: if error.is_some() { ActivityState::Failing } else { ActivityState::Working }.into(),
+        timeout_seconds: TENANT_TIMEOUT_SECONDS,
         error: error.unwrap_or_default(),
-        ..Duty::default()
+        ..Activity::default()
     };
     let present = rings.iter().flat_map(|(ring, tenants)| {
         let error = |has_targets: bool| (!has_targets).then(|| "its scrapers have no targets".to_owned());
-        tenants.iter().map(move |(tenant, has_targets)| duty(ring, tenant, error(*has_targets)))
+        tenants.iter().map(move |(tenant, has_targets)| activity(ring, tenant, error(*has_targets)))
     });
-    let left = saved.duties.iter().filter(|it| it.kind() == DutyKind::Tenant).filter_map(|it| {
+    let left = saved.activities.iter().filter(|it| it.kind() == ActivityKind::Tenant).filter_map(|it| {
         let tenants = rings.get(it.scope.as_str()).filter(|tenants| !tenants.contains_key(it.name.as_str()))?;
         let error = format!("its scrapers now have --scrape.tenant={}", tenants.keys().next()?.escape_debug());
-        Some(duty(&it.scope, &it.name, Some(error)))
+        Some(activity(&it.scope, &it.name, Some(error)))
     });
     present.chain(left).collect()
 }
 
-/// Whether a duty of this kind is in a configuration, so that it was removed if no process reports it.
-fn is_configured(kind: DutyKind) -> bool {
-    !matches!(kind, DutyKind::Role | DutyKind::Site | DutyKind::Cluster)
+/// Whether an activity of this kind is in a configuration, so that it was removed if no process reports it.
+fn is_configured(kind: ActivityKind) -> bool {
+    !matches!(kind, ActivityKind::Role | ActivityKind::Site | ActivityKind::Cluster)
 }
 
-fn patience(duty: &Duty) -> Duration {
-    Duration::from_secs(duty.patience_seconds).max(SILENT_AFTER)
+fn timeout(activity: &Activity) -> Duration {
+    Duration::from_secs(activity.timeout_seconds).max(SILENT_AFTER)
 }
 
 impl Observed {
-    pub(super) fn note(&mut self, duties: Vec<Duty>, now: Instant) {
-        for Duty { kind, scope, name, state, idle_seconds, patience_seconds, error } in duties {
-            let duty = Duty { kind, scope, name, patience_seconds, ..Duty::default() };
-            if duty.kind() == DutyKind::Other {
+    pub(super) fn note(&mut self, activities: Vec<Activity>, now: Instant) {
+        for Activity { kind, scope, name, state, idle_seconds, timeout_seconds, error } in activities {
+            let activity = Activity { kind, scope, name, timeout_seconds, ..Activity::default() };
+            if activity.kind() == ActivityKind::Other {
                 continue;
             }
             let first = || Reported {
-                duty: duty.clone(),
+                activity: activity.clone(),
                 at: now,
                 alive_at: None,
                 worked_at: None,
                 is_new: false,
                 failure: None,
             };
-            let known = self.by_id.entry(duty_id(&duty)).or_insert_with(first);
+            let known = self.by_id.entry(activity_id(&activity)).or_insert_with(first);
             known.at = now;
-            if state == i32::from(DutyState::Failing) {
+            if state == i32::from(ActivityState::Failing) {
                 let began = known.failure(now).map_or(now, |failure| failure.began);
                 known.failure = Some(Failure { began, last: now, error });
                 continue;
             }
             let seen_at = now.checked_sub(Duration::from_secs(idle_seconds));
             known.alive_at = known.alive_at.max(seen_at);
-            if state == i32::from(DutyState::Working) {
-                known.duty = duty;
+            if state == i32::from(ActivityState::Working) {
+                known.activity = activity;
                 known.worked_at = known.worked_at.max(seen_at);
                 known.is_new = true;
             }
@@ -180,52 +182,55 @@ impl Observed {
     fn compare(&mut self, saved: &Expected, adopted: BTreeSet<String>, now: Instant) -> Expected {
         let since = *self.since.get_or_insert(now);
         self.by_id.retain(|_, known| now.duration_since(known.at) < REMOVED_AFTER);
-        let mut duties: BTreeMap<String, Duty> = saved.duties.iter().map(|it| (duty_id(it), it.clone())).collect();
+        let mut activities: BTreeMap<String, Activity> =
+            saved.activities.iter().map(|it| (activity_id(it), it.clone())).collect();
         let mut unrelated: BTreeSet<String> = saved.unrelated_clusters.iter().cloned().collect();
         let mut counts: BTreeMap<i32, usize> = BTreeMap::new();
-        saved.duties.iter().for_each(|duty| *counts.entry(duty.kind).or_default() += 1);
+        saved.activities.iter().for_each(|activity| *counts.entry(activity.kind).or_default() += 1);
         for (id, known) in &mut self.by_id {
             let mut is_expected = std::mem::take(&mut known.is_new);
-            if known.duty.kind() == DutyKind::Cluster {
-                unrelated.extend(is_expected.then(|| known.duty.name.clone()));
+            if known.activity.kind() == ActivityKind::Cluster {
+                unrelated.extend(is_expected.then(|| known.activity.name.clone()));
                 is_expected = known.failure(now).is_some();
             }
-            let count = counts.entry(known.duty.kind).or_default();
-            match duties.get_mut(id) {
+            let count = counts.entry(known.activity.kind).or_default();
+            match activities.get_mut(id) {
                 _ if !is_expected => {}
                 // The pauses of a sender vary, and each change is a write.
-                Some(old) if patience(old).abs_diff(patience(&known.duty)) <= patience(old) / 2 => {}
-                Some(old) => old.clone_from(&known.duty),
+                Some(old) if timeout(old).abs_diff(timeout(&known.activity)) <= timeout(old) / 2 => {}
+                Some(old) => old.clone_from(&known.activity),
                 None if *count >= MOST_OF_KIND => {}
                 None => {
                     *count += 1;
-                    duties.insert(id.clone(), known.duty.clone());
+                    activities.insert(id.clone(), known.activity.clone());
                 }
             }
         }
         let settled = &unrelated | &adopted;
-        duties.retain(|id, duty| match duty.kind() {
-            DutyKind::Cluster => !settled.contains(&duty.name),
+        activities.retain(|id, activity| match activity.kind() {
+            ActivityKind::Cluster => !settled.contains(&activity.name),
             kind => !is_configured(kind) || self.by_id.contains_key(id) || now.duration_since(since) < REMOVED_AFTER,
         });
         self.settled_clusters = Some(settled);
-        self.missing =
-            duties.iter().filter_map(|(id, duty)| if_missing(duty, self.by_id.get(id), since, now)).collect();
-        Expected { duties: duties.into_values().collect(), unrelated_clusters: unrelated.into_iter().collect() }
+        self.missing = activities
+            .iter()
+            .filter_map(|(id, activity)| if_missing(activity, self.by_id.get(id), since, now))
+            .collect();
+        Expected { activities: activities.into_values().collect(), unrelated_clusters: unrelated.into_iter().collect() }
     }
 
     fn lacks_history(&self, now: Instant) -> Option<bool> {
         let settled = self.settled_clusters.as_ref()?;
         let reported = self.by_id.range("cluster/".to_owned()..).map(|(_, known)| known);
-        let reported = reported.take_while(|known| known.duty.kind() == DutyKind::Cluster);
-        let recent = reported.filter(|known| now.duration_since(known.at) <= SILENT_AFTER).map(|known| &known.duty);
-        Some(recent.chain(&self.missing).any(|it| it.kind() == DutyKind::Cluster && !settled.contains(&it.name)))
+        let reported = reported.take_while(|known| known.activity.kind() == ActivityKind::Cluster);
+        let recent = reported.filter(|known| now.duration_since(known.at) <= SILENT_AFTER).map(|known| &known.activity);
+        Some(recent.chain(&self.missing).any(|it| it.kind() == ActivityKind::Cluster && !settled.contains(&it.name)))
     }
 
-    fn working(&self, kind: DutyKind, now: Instant) -> u64 {
+    fn working(&self, kind: ActivityKind, now: Instant) -> u64 {
         let works =
-            |known: &&Reported| known.worked_at.is_some_and(|at| now.duration_since(at) <= patience(&known.duty));
-        self.by_id.values().filter(|known| known.duty.kind() == kind).filter(works).count() as u64
+            |known: &&Reported| known.worked_at.is_some_and(|at| now.duration_since(at) <= timeout(&known.activity));
+        self.by_id.values().filter(|known| known.activity.kind() == kind).filter(works).count() as u64
     }
 }
 
@@ -236,23 +241,23 @@ impl Reported {
     }
 }
 
-/// An expected duty with its error, if it is missing.
-fn if_missing(duty: &Duty, known: Option<&Reported>, since: Instant, now: Instant) -> Option<Duty> {
+/// An expected activity with its error, if it is missing.
+fn if_missing(activity: &Activity, known: Option<&Reported>, since: Instant, now: Instant) -> Option<Activity> {
     let failure = known.and_then(|known| known.failure(now));
     let others = [known.and_then(|known| known.alive_at), failure.map(|failure| failure.began)];
     let idle = now.duration_since(others.into_iter().flatten().fold(since, Instant::max));
-    let is_missing = match duty.kind() {
-        DutyKind::Cluster => true,
-        kind => idle > patience(duty) && (failure.is_some() || !is_configured(kind)),
+    let is_missing = match activity.kind() {
+        ActivityKind::Cluster => true,
+        kind => idle > timeout(activity) && (failure.is_some() || !is_configured(kind)),
     };
     let error = || failure.map_or_else(String::new, |failure| failure.error.clone());
-    is_missing.then(|| Duty { idle_seconds: idle.as_secs(), error: error(), ..duty.clone() })
+    is_missing.then(|| Activity { idle_seconds: idle.as_secs(), error: error(), ..activity.clone() })
 }
 
 #[cfg(test)]
 mod tests {
-    use DutyKind::{Cluster, Job, Role, Site};
-    use DutyState::{Failing, Pending, Working};
+    use ActivityKind::{Cluster, Job, Role, Site};
+    use ActivityState::{Failing, Pending, Working};
 
     use super::*;
     use crate::expected::forget;
@@ -269,19 +274,19 @@ mod tests {
         }
 
         /// The ids of what is missing after these reports have come for a while.
-        fn missing_after(&mut self, seconds: u64, reports: &[(DutyKind, &str, DutyState)]) -> Vec<String> {
+        fn missing_after(&mut self, seconds: u64, reports: &[(ActivityKind, &str, ActivityState)]) -> Vec<String> {
             for _ in 0..seconds / 5 {
                 self.now += Duration::from_secs(5);
-                let duty = |&(kind, name, state): &(DutyKind, &str, DutyState)| Duty {
+                let activity = |&(kind, name, state): &(ActivityKind, &str, ActivityState)| Activity {
                     kind: kind.into(),
                     name: name.to_owned(),
                     state: state.into(),
-                    ..Duty::default()
+                    ..Activity::default()
                 };
-                self.observed.note(reports.iter().map(duty).collect(), self.now);
+                self.observed.note(reports.iter().map(activity).collect(), self.now);
                 self.saved = self.observed.compare(&self.saved, ["adopted".to_owned()].into(), self.now);
             }
-            self.observed.missing.iter().map(duty_id).collect()
+            self.observed.missing.iter().map(activity_id).collect()
         }
     }
 
@@ -294,7 +299,7 @@ mod tests {
         assert_eq!(scene.missing_after(10, &later), [""; 0]);
         assert_eq!(scene.missing_after(20, &later), ["job/ended"]);
         scene.missing_after(3700, &later);
-        assert_eq!(Vec::from_iter(scene.saved.duties.iter().map(duty_id)), ["job/ended", "job/partly"]);
+        assert_eq!(Vec::from_iter(scene.saved.activities.iter().map(activity_id)), ["job/ended", "job/partly"]);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use proto::health::{Duty, DutyKind, DutyState};
+use proto::health::{Activity, ActivityKind, ActivityState};
 use scraper::{ActiveTarget, Health, PoolTargets};
 use transport::Role;
 
@@ -11,7 +11,7 @@ use super::readings::Readings;
 use crate::flags::ServerFlags;
 
 /// A job is missed after its second failed scrape, and at least after this time.
-const LEAST_JOB_PATIENCE: Duration = Duration::from_secs(20);
+const LEAST_JOB_TIMEOUT: Duration = Duration::from_secs(20);
 /// The error of a job is cut to this length.
 const MAX_ERROR_CHARS: usize = 200;
 
@@ -29,49 +29,49 @@ pub(super) fn missable_roles(flags: &ServerFlags) -> Vec<(&'static str, Option<&
 }
 
 /// A role with a counter works once that has risen.
-pub(super) fn of_role((name, counter): (&str, Option<&str>), readings: &Readings) -> Duty {
+pub(super) fn of_role((name, counter): (&str, Option<&str>), readings: &Readings) -> Activity {
     let works = counter.is_none_or(|counter| readings.value(counter) > 0.0);
-    let state = if works { DutyState::Working } else { DutyState::Pending };
-    Duty { kind: DutyKind::Role.into(), name: name.to_owned(), state: state.into(), ..Duty::default() }
+    let state = if works { ActivityState::Working } else { ActivityState::Pending };
+    Activity { kind: ActivityKind::Role.into(), name: name.to_owned(), state: state.into(), ..Activity::default() }
 }
 
 /// A setting that names rule files.
-pub(super) fn of_rule_files((setting, has_rules): (&str, bool)) -> Duty {
-    Duty {
-        kind: DutyKind::Rules.into(),
+pub(super) fn of_rule_files((setting, has_rules): (&str, bool)) -> Activity {
+    Activity {
+        kind: ActivityKind::Rules.into(),
         name: setting.to_owned(),
-        state: if has_rules { DutyState::Working } else { DutyState::Failing }.into(),
+        state: if has_rules { ActivityState::Working } else { ActivityState::Failing }.into(),
         error: if has_rules { "" } else { "the rulers find no rules there" }.to_owned(),
-        ..Duty::default()
+        ..Activity::default()
     }
 }
 
 /// `None` if other scrapers own all targets of the job.
-pub(super) fn of_job(ring: &str, pool: &PoolTargets) -> Option<Duty> {
+pub(super) fn of_job(ring: &str, pool: &PoolTargets) -> Option<Activity> {
     let owned = || pool.active.iter().filter(|target| target.is_owned);
     let (state, error) = match owned().next() {
         _ if pool.active.is_empty() && pool.dropped_count > 0 => {
-            (DutyState::Failing, "relabeling drops all its targets".to_owned())
+            (ActivityState::Failing, "relabeling drops all its targets".to_owned())
         }
-        _ if pool.active.is_empty() => (DutyState::Failing, "no target is discovered".to_owned()),
+        _ if pool.active.is_empty() => (ActivityState::Failing, "no target is discovered".to_owned()),
         None => return None,
-        _ if owned().any(delivers) => (DutyState::Working, String::new()),
-        _ if owned().any(|target| target.status.health == Health::Unknown) => (DutyState::Pending, String::new()),
+        _ if owned().any(delivers) => (ActivityState::Working, String::new()),
+        _ if owned().any(|target| target.status.health == Health::Unknown) => (ActivityState::Pending, String::new()),
         Some(first) => match first.status.problem() {
             problem if problem.is_empty() => {
-                (DutyState::Failing, "its pages are empty, or relabeling drops all samples".to_owned())
+                (ActivityState::Failing, "its pages are empty, or relabeling drops all samples".to_owned())
             }
-            problem => (DutyState::Failing, shown_error(&problem).chars().take(MAX_ERROR_CHARS).collect()),
+            problem => (ActivityState::Failing, shown_error(&problem).chars().take(MAX_ERROR_CHARS).collect()),
         },
     };
     let interval = owned().map(|it| it.target.interval).min().unwrap_or_default();
-    Some(Duty {
-        kind: DutyKind::Job.into(),
+    Some(Activity {
+        kind: ActivityKind::Job.into(),
         scope: ring.to_owned(),
         name: pool.scrape_pool.clone(),
         state: state.into(),
         idle_seconds: 0,
-        patience_seconds: (LEAST_JOB_PATIENCE + interval).as_secs(),
+        timeout_seconds: (LEAST_JOB_TIMEOUT + interval).as_secs(),
         error,
     })
 }

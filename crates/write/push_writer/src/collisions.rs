@@ -22,7 +22,7 @@ const SHOWN_SITES: usize = 100;
 const SITE_CHARS: usize = 100;
 
 #[derive(Default)]
-pub(crate) struct Strangers {
+pub(crate) struct Collisions {
     round: Mutex<Round>,
     shown_sites: Mutex<BTreeSet<String>>,
 }
@@ -47,7 +47,7 @@ pub(crate) struct Sent<H> {
     pub(crate) series_hashes: H,
 }
 
-impl Strangers {
+impl Collisions {
     /// The name of a site in metrics; empty if they have too many.
     pub(crate) fn shown(&self, site: &str) -> String {
         let name: String = site.chars().take(SITE_CHARS).collect();
@@ -110,23 +110,23 @@ mod tests {
 
     use super::*;
 
-    /// Whether the second sender is a stranger after ten scrapes.
-    fn is_stranger(stored: Range<u64>, dropped: Range<u64>) -> bool {
-        let strangers = Strangers::default();
+    /// Whether the second sender collides with the first after ten scrapes.
+    fn collides(stored: Range<u64>, dropped: Range<u64>) -> bool {
+        let collisions = Collisions::default();
         let send = |replica, series: &Range<u64>| {
             let series_hashes = series.clone().map(|it| xxh3_64(&it.to_le_bytes()));
             let sent = Sent { target: 1, replica, is_dropped: replica == 2, series_hashes };
-            strangers.note(&TenantId::default(), sent, stdx::Clock::system().now())
+            collisions.note(&TenantId::default(), sent, stdx::Clock::system().now())
         };
         (0..10).fold(false, |_, _| send(1, &stored) | send(2, &dropped))
     }
 
     #[test]
-    fn a_sender_is_a_stranger_if_both_have_series_of_their_own() {
-        assert!(is_stranger(0..1, 1..2));
-        assert!(is_stranger(0..1000, 800..1800));
-        assert!(!is_stranger(0..1000, 0..1000));
-        assert!(!is_stranger(0..1000, 5..1005), "a few series have changed");
-        assert!(!is_stranger(0..0, 0..1000), "the other replica sends to another receiver");
+    fn senders_collide_if_both_have_series_of_their_own() {
+        assert!(collides(0..1, 1..2));
+        assert!(collides(0..1000, 800..1800));
+        assert!(!collides(0..1000, 0..1000));
+        assert!(!collides(0..1000, 5..1005), "a few series have changed");
+        assert!(!collides(0..0, 0..1000), "the other replica sends to another receiver");
     }
 }
