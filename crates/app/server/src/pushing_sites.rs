@@ -7,7 +7,7 @@ use std::time::Duration;
 use model::TenantId;
 use parking_lot::Mutex;
 use proto::health::{Activity, ActivityKind, ActivityState};
-use stdx::Instant;
+use stdx::{Instant, event};
 
 /// The pauses of a silent site are kept for this long.
 const KEPT_FOR: Duration = Duration::from_secs(3600);
@@ -26,7 +26,14 @@ const NAME_BYTES: usize = 128;
 
 /// The sites that have pushed to this process. Clones share them.
 #[derive(Clone, Default)]
-pub(crate) struct PushingSites(Arc<Mutex<BTreeMap<(TenantId, String), Pushes>>>);
+pub(crate) struct PushingSites(Arc<Mutex<Sites>>);
+
+#[derive(Default)]
+struct Sites {
+    by_name: BTreeMap<(TenantId, String), Pushes>,
+    /// When it was last logged that a site is not followed.
+    warned_at: Option<Instant>,
+}
 
 struct Pushes {
     last: Instant,
@@ -41,10 +48,10 @@ impl PushingSites {
         let key = (tenant.clone(), site.to_owned());
         let mut sites = self.0.lock();
         let is_shown = site.len() <= NAME_BYTES && !site.contains(char::is_control);
-        if !is_shown || sites.len() >= MOST_SITES && !sites.contains_key(&key) {
-            return;
+        if !is_shown || sites.by_name.len() >= MOST_SITES && !sites.by_name.contains_key(&key) {
+            return sites.warn_of(tenant, site, now);
         }
-        let pushes = sites.entry(key).or_insert(Pushes { last: now, pause: Duration::ZERO, pause_count: 0 });
+        let pushes = sites.by_name.entry(key).or_insert(Pushes { last: now, pause: Duration::ZERO, pause_count: 0 });
         let pause = now.saturating_duration_since(pushes.last);
         if pause >= SHORTEST_PAUSE {
             *pushes = Pushes {
@@ -57,7 +64,7 @@ impl PushingSites {
 
     /// The sites that have pushed lately. A sender may move from one receiver to another, so only meta can miss one.
     pub(crate) fn activities(&self, now: Instant) -> Vec<Activity> {
-        let mut sites = self.0.lock();
+        let sites = &mut self.0.lock().by_name;
         sites.retain(|_, pushes| now.saturating_duration_since(pushes.last) < KEPT_FOR);
         let activity = |((tenant, name), pushes): (&(TenantId, String), &Pushes)| {
             let idle = now.saturating_duration_since(pushes.last);
@@ -73,6 +80,23 @@ impl PushingSites {
             })
         };
         sites.iter().filter_map(activity).collect()
+    }
+}
+
+impl Sites {
+    fn warn_of(&mut self, tenant: &TenantId, site: &str, now: Instant) {
+        if self.warned_at.is_some_and(|at| now < at + KEPT_FOR) {
+            return;
+        }
+        self.warned_at = Some(now);
+        let site: String = site.escape_debug().take(NAME_BYTES).collect();
+        tracing::warn!(
+            name: event::LIMIT,
+            %tenant,
+            site,
+            "the doctor will not notice if this site stops pushing: a receiver follows {MOST_SITES} sites with printable names of \
+             up to {NAME_BYTES} bytes"
+        );
     }
 }
 
@@ -96,5 +120,21 @@ mod tests {
         assert_eq!(seen(67_000), [(ActivityState::Working, 2, 120)]);
         assert_eq!(seen(85_000), [(ActivityState::Pending, 20, 120)]);
         assert_eq!(seen(125_000), []);
+    }
+
+    #[test]
+    fn a_site_beyond_the_limit_is_logged_once_an_hour() {
+        let start = stdx::Clock::system().now();
+        let sites = PushingSites::default();
+        let warned_after = |site: &str, now| {
+            sites.note(&TenantId::default(), site, now);
+            sites.0.lock().warned_at
+        };
+        for number in (0..MOST_SITES).chain([0]) {
+            assert_eq!(warned_after(&number.to_string(), start), None);
+        }
+        assert_eq!(warned_after("further", start), Some(start));
+        assert_eq!(warned_after("further", start + KEPT_FOR / 2), Some(start));
+        assert_eq!(warned_after("further", start + KEPT_FOR), Some(start + KEPT_FOR));
     }
 }

@@ -51,6 +51,8 @@ pub(super) struct Examiner {
     ring: RingName,
     /// The jobs and the rule files, at the last examination.
     configured: Vec<Activity>,
+    /// Whether there were more than [`MOST_JOBS`] then.
+    omits_jobs: bool,
     reads: Arc<Mutex<Reads>>,
     readings: Readings,
     /// Only for a scraper behind a gateway.
@@ -70,6 +72,7 @@ impl Examiner {
             roles: activities::missable_roles(flags),
             ring: flags.scrape.ring.clone(),
             configured: Vec::new(),
+            omits_jobs: false,
             reads,
             registry: process.registry.clone(),
             settings: Arc::downgrade(settings),
@@ -181,8 +184,17 @@ impl Examiner {
         if let Some(jobs) = &mut self.edge_jobs {
             return jobs.examine(&pools, self.clock.now(), found);
         }
-        self.configured =
-            pools.iter().filter_map(|pool| activities::of_job(self.ring.as_str(), pool)).take(MOST_JOBS).collect();
+        self.configured = pools.iter().filter_map(|pool| activities::of_job(self.ring.as_str(), pool)).collect();
+        let first_omitted = self.configured.get(MOST_JOBS);
+        if let Some(job) = first_omitted.filter(|_| !self.omits_jobs) {
+            tracing::warn!(
+                name: event::LIMIT,
+                job = job.name,
+                "the doctor will not notice if this job or a later one stops: a scraper reports {MOST_JOBS} jobs"
+            );
+        }
+        self.omits_jobs = first_omitted.is_some();
+        self.configured.truncate(MOST_JOBS);
         let Some(ruler) = settings.ruler() else { return };
         self.configured.extend(ruler.file_settings(&settings.current()).into_iter().map(activities::of_rule_files));
         if let Some((tenant, why)) = ruler.rules.first_mistake() {

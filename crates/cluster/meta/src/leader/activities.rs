@@ -7,7 +7,7 @@ use std::time::Duration;
 use cluster_state::ClusterState;
 use proto::health::{Activity, ActivityKind, ActivityState, Expected};
 use proto::ownership::{Findings, ReportReply};
-use stdx::Instant;
+use stdx::{Instant, event};
 
 use super::Leader;
 use super::processes::SILENT_AFTER;
@@ -30,6 +30,8 @@ pub(super) struct Observed {
     /// The clusters that are adopted or unrelated; `None` until the saved list was read.
     settled_clusters: Option<BTreeSet<String>>,
     missing: Vec<Activity>,
+    /// The kinds for which it was logged that the list is full.
+    full_kinds: BTreeSet<ActivityKind>,
 }
 
 struct Reported {
@@ -199,9 +201,19 @@ impl Observed {
                 // The pauses of a sender vary, and each change is a write.
                 Some(old) if timeout(old).abs_diff(timeout(&known.activity)) <= timeout(old) / 2 => {}
                 Some(old) => old.clone_from(&known.activity),
-                None if *count >= MOST_OF_KIND => {}
+                None if *count >= MOST_OF_KIND => {
+                    if self.full_kinds.insert(known.activity.kind()) {
+                        tracing::warn!(
+                            name: event::LIMIT,
+                            id,
+                            "the doctor will not notice if this stops: it expects {MOST_OF_KIND} of a kind; remove former ones \
+                             with `ringwood ctl forget`"
+                        );
+                    }
+                }
                 None => {
                     *count += 1;
+                    self.full_kinds.remove(&known.activity.kind());
                     activities.insert(id.clone(), known.activity.clone());
                 }
             }
@@ -311,6 +323,20 @@ mod tests {
         assert_eq!(scene.missing_after(7200, &[]), ["role/ruler", "site/east"]);
         assert!(forget(&mut scene.saved, "site/east"));
         assert_eq!(scene.missing_after(5, &[(Role, "ruler", Pending)]), [""; 0]);
+    }
+
+    #[test]
+    fn a_full_list_is_logged_until_it_has_room() {
+        let mut scene = Scene::new();
+        let names = Vec::from_iter((0..MOST_OF_KIND).map(|number| number.to_string()));
+        scene.missing_after(5, &Vec::from_iter(names.iter().map(|name| (Site, name.as_str(), Working))));
+        assert!(scene.observed.full_kinds.is_empty());
+        scene.missing_after(5, &[(Site, "further", Working), (Role, "ruler", Working)]);
+        assert_eq!(scene.observed.full_kinds, [Site].into());
+        assert!(forget(&mut scene.saved, "site/0"));
+        scene.missing_after(5, &[(Site, "further", Working)]);
+        assert!(scene.observed.full_kinds.is_empty());
+        assert_eq!(scene.saved.activities.len(), MOST_OF_KIND + 1);
     }
 
     #[test]
