@@ -96,17 +96,26 @@ func (w *worker) environment(container container) (map[string]string, error) {
 			variables[name] = string(value)
 		}
 	}
-	fields := map[string]string{"metadata.name": w.pod.Name, "spec.nodeName": w.pod.Spec.NodeName, "status.podIP": w.podIP}
 	for _, variable := range container.Env {
 		value := expand(variable.Value, variables)
 		if variable.ValueFrom != nil {
-			if value = fields[variable.ValueFrom.FieldRef.FieldPath]; value == "" {
-				panic(w.pod.Name + ": the test's nodes do not support the source of the variable " + variable.Name)
-			}
+			value = w.field(variable.ValueFrom.FieldRef.FieldPath, variable.Name)
 		}
 		variables[variable.Name] = value
 	}
 	return variables, nil
+}
+
+// field is the value of a field of the pod for a variable. As with a kubelet, a missing label is empty.
+func (w *worker) field(path, variable string) string {
+	if label, isLabel := strings.CutPrefix(path, "metadata.labels['"); isLabel {
+		return w.pod.Labels[strings.TrimSuffix(label, "']")]
+	}
+	fields := map[string]string{"metadata.name": w.pod.Name, "spec.nodeName": w.pod.Spec.NodeName, "status.podIP": w.podIP}
+	if fields[path] == "" {
+		panic(w.pod.Name + ": the test's nodes do not support the source of the variable " + variable)
+	}
+	return fields[path]
 }
 
 func expand(text string, variables map[string]string) string {
