@@ -11,7 +11,8 @@ const MEASURED_MS: i64 = 10_000;
 /// A ring that delivers this many times as fast as time passes is soon on time.
 const QUICK: i64 = 2;
 
-/// Meta notes the lease of a ring that returns before it has summed up its backlog. So a silent ring stays late for this long, in ms.
+/// Meta notes the lease of a ring that returns before it has summed up its backlog, and the first lease may have been under way for
+/// seconds. So a silent ring stays late for this long after its return, in ms.
 const RETURN_MS: i64 = 3_000;
 
 /// The state of a late ring.
@@ -38,7 +39,7 @@ pub(crate) enum Pace {
 
 pub(super) struct Tracker {
     late: BTreeMap<String, Tracked>,
-    /// Until when each ring stays late that was silent, and is not reported as late any more.
+    /// Until when each ring that was silent stays late, whatever is reported about it meanwhile.
     returning: BTreeMap<String, i64>,
     /// The last period of each ring, for as long as rules may wait for its gap.
     periods: BTreeMap<String, LatePeriod>,
@@ -74,17 +75,16 @@ impl Tracker {
         for (_, period) in self.periods.iter_mut().filter(|(ring, _)| before.contains_key(*ring)) {
             period.until_ms = now_ms;
         }
+        let was_silent = before.iter().filter(|(_, tracked)| tracked.lateness.pace == Pace::Silent);
+        self.returning.extend(was_silent.map(|(ring, _)| (ring.clone(), now_ms + RETURN_MS)));
         self.late =
             late.iter().map(|ring| (ring.ring.clone(), next(before.remove(&ring.ring), ring, now_ms))).collect();
-        let returning = std::mem::take(&mut self.returning);
-        for (ring, mut tracked) in before {
-            let of_silent = (tracked.lateness.pace == Pace::Silent).then_some(now_ms + RETURN_MS);
-            if let Some(until_ms) = of_silent.or(returning.get(&ring).copied()).filter(|until_ms| now_ms < *until_ms) {
-                tracked.lateness.pace = Pace::CatchingUp;
-                tracked.measured_since.0 = now_ms;
-                self.returning.insert(ring.clone(), until_ms);
-                self.late.insert(ring, tracked);
-            }
+        let is_silent = |ring: &str| self.late.get(ring).is_some_and(|tracked| tracked.lateness.pace == Pace::Silent);
+        self.returning.retain(|ring, until_ms| now_ms < *until_ms && !is_silent(ring));
+        for (ring, mut tracked) in before.into_iter().filter(|(ring, _)| self.returning.contains_key(ring)) {
+            tracked.lateness.pace = Pace::CatchingUp;
+            tracked.measured_since.0 = now_ms;
+            self.late.insert(ring, tracked);
         }
         self.late.iter().map(|(ring, tracked)| (ring.as_str(), tracked.lateness))
     }
