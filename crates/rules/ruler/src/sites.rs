@@ -23,7 +23,7 @@ use tokio::sync::{Notify, watch};
 use self::label_history::LabelHistory;
 use self::lateness::Tracker;
 pub(crate) use self::lateness::{Lateness, Pace};
-pub(crate) use self::other_senders::{OtherSenders, Senders};
+pub(crate) use self::other_senders::{Findings, Senders};
 pub use self::ring_tenants::RingTenants;
 use crate::division::{Division, Part};
 use crate::group_loop::Shared;
@@ -36,7 +36,7 @@ const SITE_BYTES: usize = 128;
 pub(crate) struct SiteWatch {
     /// `None` until they are known.
     known: watch::Sender<Option<Arc<Sites>>>,
-    other_senders: Mutex<BTreeMap<Arc<str>, Arc<OtherSenders>>>,
+    other_senders: Mutex<BTreeMap<Arc<str>, Findings>>,
     /// The shortest interval of the divisible groups; `None`: there are none.
     pub(crate) interval: watch::Sender<Option<Duration>>,
     /// The metrics of rules that have failed for the series of no known site.
@@ -73,8 +73,8 @@ impl SiteWatch {
     }
 
     /// The series of a late site that do not come from its ring.
-    pub(crate) fn other_senders(&self, site: &str) -> Option<Arc<OtherSenders>> {
-        self.other_senders.lock().get(site).cloned()
+    pub(crate) fn other_senders(&self, site: &str) -> Findings {
+        self.other_senders.lock().get(site).cloned().unwrap_or_default()
     }
 
     /// Asks for a search for further sites among the series of these metrics.

@@ -66,16 +66,15 @@ pub(crate) fn timings(
     let Some(site) = part.site() else { return vec![Timing::Waiting; rules.len()] };
     let others = shared.sites.other_senders(site);
     let may_start_alerts = lateness.pace == Pace::Silent || lateness.pace == Pace::Trailing && !is_followed;
-    let timing_of =
-        |rule| match others.as_ref().map_or(Senders::LateRing, |others| others.senders_of(rule, &order.configured)) {
-            Senders::Others => Timing::OnTime,
-            Senders::Both => Timing::Holding,
-            Senders::LateRing if order.configured.reacts_to_silence(rule) => {
-                rule.alerting().map_or(Timing::Holding, |_| Timing::Watching(lateness))
-            }
-            Senders::LateRing if rule.alerting().is_some() && may_start_alerts => Timing::Unstored,
-            Senders::LateRing => Timing::Waiting,
-        };
+    let timing_of = |rule| match others.senders_of(rule, lateness.pace, &order.configured) {
+        Senders::Others => Timing::OnTime,
+        Senders::Both => Timing::Holding,
+        Senders::LateRing if order.configured.reacts_to_silence(rule) => {
+            rule.alerting().map_or(Timing::Holding, |_| Timing::Watching(lateness))
+        }
+        Senders::LateRing if rule.alerting().is_some() && may_start_alerts => Timing::Unstored,
+        Senders::LateRing => Timing::Waiting,
+    };
     rules.iter().map(timing_of).collect()
 }
 

@@ -1,6 +1,6 @@
 //! Finds the series of a late site that keep arriving, such as those of a probe. Rules that read them do not wait.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use model::{Labels, METRIC_NAME, Matcher, Value};
 use promql::Descend;
 use rules::Rule;
 use series::Consistency;
+use stdx::Instant;
 
 use super::{Lateness, Pace};
 use crate::configured::Configured;
@@ -23,12 +24,23 @@ const WINDOW_MS: i64 = 300_000;
 const SHORTEST_PAUSE: Duration = Duration::from_millis(1500);
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
 const PAUSE_PER_WORK: u32 = 20;
+/// How long the scrapes of a ring that returns may arrive before the report that it is back.
+const LONGEST_LEAD: Duration = Duration::from_secs(10);
 /// If more series arrive, any rule may read some of them.
 const MOST_SERIES: usize = 10_000;
 
+/// What the rounds have found for a late site.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Findings {
+    /// The newest finding after which the ring has not returned for [`LONGEST_LEAD`].
+    settled: Option<Arc<OtherSenders>>,
+    /// The later ones with their times, oldest first. Their series may be those of the ring.
+    doubtful: VecDeque<(Instant, Arc<OtherSenders>)>,
+}
+
 /// The series of a late site that have present samples.
 #[derive(Debug, Default)]
-pub(crate) struct OtherSenders {
+struct OtherSenders {
     /// By metric; `None` if they are too many.
     series: Option<BTreeMap<String, BTreeSet<Labels>>>,
     /// The metrics that have no other series.
@@ -43,8 +55,30 @@ pub(crate) enum Senders {
     Others,
 }
 
+impl Findings {
+    /// A doubtful finding counts only where an alert could start later without it, and not after the return of the ring.
+    pub(crate) fn senders_of(&self, rule: &Rule, pace: Pace, configured: &Configured) -> Senders {
+        let takes_doubtful = match pace {
+            // Alerts are evaluated in any case.
+            Pace::Silent => rule.alerting().is_none(),
+            Pace::Trailing => true,
+            Pace::CatchingUp => false,
+        };
+        let doubtful = self.doubtful.back().filter(|_| takes_doubtful).map(|(_, found)| found);
+        doubtful.or(self.settled.as_ref()).map_or(Senders::LateRing, |found| found.senders_of(rule, configured))
+    }
+
+    /// Adds the finding of the last round, if the ring has not begun to catch up since.
+    fn add(&mut self, found_at: Instant, found: OtherSenders, now: Instant) {
+        self.doubtful.push_back((found_at, Arc::new(found)));
+        while let Some((_, found)) = self.doubtful.pop_front_if(|(found_at, _)| *found_at + LONGEST_LEAD <= now) {
+            self.settled = Some(found);
+        }
+    }
+}
+
 impl OtherSenders {
-    pub(crate) fn senders_of(&self, rule: &Rule, configured: &Configured) -> Senders {
+    fn senders_of(&self, rule: &Rule, configured: &Configured) -> Senders {
         let Some(series) = &self.series else { return Senders::Both };
         let recordings = |name: &str| configured.recordings(name, &Labels::empty());
         // The results of rules keep arriving, too. They are as late as what these rules read.
@@ -82,7 +116,7 @@ impl OtherSenders {
 /// Never returns.
 pub(super) async fn follow(shared: &Shared) {
     let mut known = shared.sites.subscribe();
-    let mut seen_once: BTreeMap<Arc<str>, OtherSenders> = BTreeMap::new();
+    let mut seen_once: BTreeMap<Arc<str>, (Instant, OtherSenders)> = BTreeMap::new();
     let mut interval = shared.sites.interval.subscribe();
     loop {
         // Only the parts of divided groups ask.
@@ -95,13 +129,17 @@ pub(super) async fn follow(shared: &Shared) {
         shared.sites.other_senders.lock().retain(|site, _| sites.late.contains_key(site));
         let began = shared.clock.now();
         let mut before = std::mem::take(&mut seen_once);
-        for (site, lateness) in sites.late.iter().filter(|(_, lateness)| lateness.pace != Pace::CatchingUp) {
+        for (site, lateness) in &sites.late {
+            if lateness.pace == Pace::CatchingUp {
+                shared.sites.other_senders.lock().entry(site.clone()).or_default().doubtful.clear();
+                continue;
+            }
             // A backlog may arrive before the report that its ring is back, so a finding counts only a round later.
-            if let Some(found) = before.remove(site) {
-                shared.sites.other_senders.lock().insert(site.clone(), Arc::new(found));
+            if let Some((found_at, found)) = before.remove(site) {
+                shared.sites.other_senders.lock().entry(site.clone()).or_default().add(found_at, found, began);
             }
             match find(shared, site, *lateness).await {
-                Ok(found) => drop(seen_once.insert(site.clone(), found)),
+                Ok(found) => drop(seen_once.insert(site.clone(), (shared.clock.now(), found))),
                 Err(error) => tracing::debug!(%site, %error, "can't read the present series of a late site"),
             }
         }
