@@ -9,7 +9,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use membership::{Cluster, WorkerRing};
 use parking_lot::Mutex;
-use proto::meta::{AllRingLabels, LateRing, LeaseReply, LeaseRequest, LeaveRequest, RingLabels};
+use proto::meta::{AllRingLabels, LatePeriod, LateRing, LeaseReply, LeaseRequest, LeaveRequest, RingLabels};
 use tokio::sync::watch;
 use transport::{ErrorKind, RpcError};
 
@@ -18,12 +18,18 @@ pub(crate) struct FakeCluster {
     is_away: Mutex<bool>,
     /// The external labels of each named ring, and its report while it is late.
     rings: Mutex<BTreeMap<String, (String, Option<LateRing>)>>,
+    late_periods: Mutex<BTreeMap<String, LatePeriod>>,
 }
 
 impl FakeCluster {
     pub(crate) fn new() -> Arc<Self> {
         let state = ClusterState { feature_level: FEATURE_LEVEL, ..ClusterState::default() };
-        Arc::new(Self { state: watch::channel(Arc::new(state)).0, is_away: Mutex::default(), rings: Mutex::default() })
+        Arc::new(Self {
+            state: watch::channel(Arc::new(state)).0,
+            is_away: Mutex::default(),
+            rings: Mutex::default(),
+            late_periods: Mutex::default(),
+        })
     }
 
     /// Lets all requests fail, or ends that.
@@ -33,6 +39,11 @@ impl FakeCluster {
 
     pub(crate) fn report(&self, ring: &str, external_labels: String, late: Option<LateRing>) {
         self.rings.lock().insert(ring.to_owned(), (external_labels, late));
+    }
+
+    /// Tells rulers that start later when a ring was late.
+    pub(crate) fn remember(&self, ring: &str, period: LatePeriod) {
+        self.late_periods.lock().insert(ring.to_owned(), period);
     }
 
     pub(crate) fn remove_ring(&self, ring: &str) {
@@ -57,6 +68,7 @@ impl FakeCluster {
         LeaseReply {
             ring_labels: Some(AllRingLabels { digest, rings }),
             late_rings: known.values().filter_map(|(_, late)| late.clone()).collect(),
+            late_periods: self.late_periods.lock().clone().into_iter().collect(),
             ..LeaseReply::default()
         }
     }

@@ -11,6 +11,7 @@ mod order;
 mod outage;
 mod renames;
 mod restore;
+mod returns;
 mod site;
 mod site_labels;
 mod sites;
@@ -184,18 +185,23 @@ impl World {
         let step = INTERVAL.as_millis() as i64;
         let mut values = Vec::new();
         for number in (0..count).rev() {
-            let engine = self.engine();
-            let query = engine.prepare(QueryRequest::instant(expression, newest - number * step)).unwrap();
-            let Value::Vector(found) = engine.run(query, self.storage.clone()).await.unwrap().value else {
-                panic!("{expression} is no vector");
-            };
-            let number = |value: &model::Value| match value {
-                model::Value::Float(value) => *value,
-                model::Value::Histogram(_) => f64::NAN,
-            };
-            values.push(found.first().map(|sample| number(&sample.value)));
+            values.push(self.at(expression, newest - number * step).await);
         }
         values
+    }
+
+    /// The value of an expression at a time in ms; `None`: no result.
+    async fn at(&self, expression: &str, time_ms: i64) -> Option<f64> {
+        let engine = self.engine();
+        let query = engine.prepare(QueryRequest::instant(expression, time_ms)).unwrap();
+        let Value::Vector(found) = engine.run(query, self.storage.clone()).await.unwrap().value else {
+            panic!("{expression} is no vector");
+        };
+        let number = |value: &model::Value| match value {
+            model::Value::Float(value) => *value,
+            model::Value::Histogram(_) => f64::NAN,
+        };
+        found.first().map(|sample| number(&sample.value))
     }
 }
 

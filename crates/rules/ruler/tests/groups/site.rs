@@ -19,7 +19,7 @@ pub(crate) enum Link {
     Cut,
     /// Scrapes arrive after this many seconds.
     Behind(i64),
-    /// The site pushes, so meta knows nothing of it.
+    /// Scrapes arrive, but meta hears nothing: the site pushes, or its leases are held up.
     Pushing,
 }
 
@@ -86,4 +86,19 @@ impl Site {
         page.extend((0..*self.owners.lock()).map(|team| series("owner", &team.to_string(), 1.0)));
         page
     }
+}
+
+/// Sends `probe_success` for a site, without using its link.
+pub(crate) fn start_probe(world: &World, site: &str) {
+    let (clock, sink): (_, Arc<dyn Sink>) = (world.clock.clone(), world.storage.clone());
+    let mut target = ComputedSeries::new(RingName::default(), TenantId::default(), TargetId(1));
+    let page = vec![(Labels::from_pairs([("__name__", "probe_success"), ("cluster", site)]), Value::Float(0.0))];
+    world.scrapers.spawn("probe", async move {
+        loop {
+            let tick_ms = clock.wall_ms();
+            let at = ComputedTick { tick_ms, timestamp_ms: tick_ms, interval_ms: SCRAPE_MS, owner_epoch: 1 };
+            target.store(&sink, at, page.clone()).await.unwrap();
+            clock.sleep(Duration::from_millis(SCRAPE_MS.unsigned_abs())).await;
+        }
+    });
 }
