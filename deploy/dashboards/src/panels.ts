@@ -113,15 +113,19 @@ export function table(title: string, { labels, columns, links = {}, sortBy, when
   const order = [...labels, ...Object.keys(renameByName)];
   const indexByName = Object.fromEntries(order.map((name, index) => [name, index]));
   const sorted = (name: string) => new common.TableSortByFieldStateBuilder().displayName(name);
+  // Grafana merges rows by the labels that all queries have, and the label `cluster` is optional.
+  const needsKey = labels.includes("cluster");
+  const keyed = (expr: string) => (needsKey ? `label_replace(${expr}, "row", "of $1", "cluster", "(.*)")` : expr);
+  const excludeByName = needsKey ? { Time: true, row: true } : { Time: true };
   const panel = new Table()
     .title(title)
     .span(24)
     .height(8)
     // Links get the text of cells, so a name such as 007 must not be formatted as a number.
     .unit("string")
-    .targets(columns.map(([, , expr], index) => query(expr, index).instant().format(PromQueryFormat.Table)))
+    .targets(columns.map(([, , expr], index) => query(keyed(expr), index).instant().format(PromQueryFormat.Table)))
     .withTransformation({ id: "merge", options: {} })
-    .withTransformation({ id: "organize", options: { excludeByName: { Time: true }, indexByName, renameByName } })
+    .withTransformation({ id: "organize", options: { excludeByName, indexByName, renameByName } })
     .sortBy(sortBy?.map((label) => sorted(label).desc(false)) ?? [sorted(columns[0][0]).desc(true)]);
   if (whenEmpty) panel.noValue(whenEmpty);
   const hasName = labels.some((label) => !(label in LABEL_WIDTHS));

@@ -217,6 +217,29 @@ describe("dashboards about Kubernetes", () => {
     }
   });
 
+  test("a silent cluster shows the alert about its ring", async () => {
+    const source = new Source();
+    for (const cluster of ["gone", "fine"]) source.with({ cluster }).gauge("cluster:up:max_timestamp", RANGE.from);
+    const alert = { alertname: "RingwoodRingSilent", alertstate: "firing", severity: "critical" };
+    for (const ring of ["gone", "not-a-label"]) source.gauge("ALERTS", 1, { ...alert, ring });
+    source.gauge("ALERTS", 1, { ...alert, alertname: "OfAnotherRing", ring: "fine" });
+    await ringwood.tenant("rings").write(source.series);
+    await record(ringwood.tenant("rings"), RANGE);
+    const clusters = await open("clusters", {}, "rings");
+    for (const [cluster, count] of Object.entries({ gone: 1, fine: 0, "not-a-label": undefined }))
+      assert.equal((await clusters.read("Clusters", { cluster })).Critical, count, cluster);
+    for (const [cluster, rows] of Object.entries({ gone: { Alerts: 1 }, fine: {} })) {
+      const view = await View.open("ringwood-kubernetes-cluster", ringwood.tenant("rings"), RANGE, { cluster });
+      assert.deepEqual(await view.read("Firing alerts"), rows, cluster);
+    }
+  });
+
+  test("all columns about clusters have a label by which Grafana merges them, also without the label cluster", async () => {
+    const clusters = await open("clusters", {}, "alone");
+    const results = await Promise.all(clusters.panel("Clusters").targets.map((target) => clusters.run(target)));
+    assert.deepEqual([...new Set(results.flat().map(({ labels }) => labels.row))], ["of "]);
+  });
+
   test("no legend is empty, whether or not a cluster has a name", async () => {
     for (const tenant of ["alone", "fleet"]) {
       const clusters = await open("clusters", {}, tenant);

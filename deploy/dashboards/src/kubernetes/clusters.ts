@@ -1,8 +1,8 @@
-import { VisibilityMode } from "@grafana/grafana-foundation-sdk/common";
+import { TableSortByFieldStateBuilder, VisibilityMode } from "@grafana/grafana-foundation-sdk/common";
 
 import type { Definition } from "../dashboard.ts";
 import { CORES, CRITICAL, graph, NEARLY_FULL, stat, table, topGraph, WARNING, WHOLE_RANGE } from "../panels.ts";
-import { max, orZero, ratio, selector, sum, zeros } from "../promql.ts";
+import { max, orZero, ratio, selector, sum, union, zeros } from "../promql.ts";
 import { clusterVariable, IN_CLUSTER, linkTo, RECENT_CLUSTERS, TO_NAMESPACE, TO_NODE } from "./navigation.ts";
 import { alertCount, alertTable, failingTable, healthColumns, podProblems } from "./parts.ts";
 import { CONTAINER, Pods, type Resource } from "./pods.ts";
@@ -29,17 +29,24 @@ const LATE_SECONDS = 120;
 const LATE = { warning: LATE_SECONDS };
 const TO_CLUSTER = linkTo("cluster", [], { cluster: "cluster" });
 
-const delays = max("ringwood_ring_lateness_seconds", "ring");
 // By default, the label is the ring's name. A ring with another name must not get a row of its own.
-const delay = `${max(`label_replace(${delays}, "cluster", "$1", "ring", "(.+)")`, "cluster")} and ${perCluster(RECENT_CLUSTERS)}`;
+const ofRings = (expr: string) =>
+  `${max(`label_replace(${expr}, "cluster", "$1", "ring", "(.+)")`, "cluster")} and ${perCluster(RECENT_CLUSTERS)}`;
+const delays = max("ringwood_ring_lateness_seconds", "ring");
+
+/** A silent cluster has no alerts of its own, but Ringwood has one about its ring. */
+function alertsWithRing(severity: string): string {
+  const aboutRing = ofRings(`cluster_ring:alerts_firing:count{cluster="", severity="${severity}"}`);
+  return perCluster(union("about", { cluster: alerts(severity), ring: aboutRing }));
+}
 
 const clusterTable = table("Clusters", {
   labels: ["cluster"],
   columns: [
-    ["Critical", "short", alerts("critical"), CRITICAL],
-    ["Warnings", "short", alerts("warning"), WARNING],
+    ["Critical", "short", alertsWithRing("critical"), CRITICAL],
+    ["Warnings", "short", alertsWithRing("warning"), WARNING],
     ["Last scrape", "s", silence, { critical: SILENT_SECONDS }],
-    ["Delay", "s", delay, LATE],
+    ["Delay", "s", ofRings(delays), LATE],
     ["Nodes down", "short", nodesNotReady, CRITICAL],
     ["Pods not ready", "short", podsNotReady, WARNING],
     ["Targets down", "short", targetsDown, WARNING],
@@ -50,7 +57,9 @@ const clusterTable = table("Clusters", {
   ],
   // A cluster without the label has no name to click on.
   links: { cluster: TO_CLUSTER, Critical: TO_CLUSTER },
-}).height(12);
+})
+  .sortBy(["Critical", "Delay"].map((title) => new TableSortByFieldStateBuilder().displayName(title).desc(true)))
+  .height(12);
 
 // In minutes, because an axis of seconds gets ticks such as "3.33 mins". Its least height keeps healthy delays flat.
 const delayGraph = topGraph("Most delayed clusters", "m", "{{ring}}", `${delays} / 60`, WHOLE_RANGE)
@@ -58,7 +67,7 @@ const delayGraph = topGraph("Most delayed clusters", "m", "{{ring}}", `${delays}
   .height(7)
   .showPoints(VisibilityMode.Never)
   .axisSoftMax(LATE_SECONDS / 60)
-  .noValue("No cluster has a name")
+  .noValue("No named ring reports to this tenant")
   .description("The ten with the highest peaks. The delay is the age of the time up to which a cluster has delivered all scrapes.");
 
 export const clusters: Definition = {
@@ -91,6 +100,8 @@ export const clusters: Definition = {
   ],
 };
 
+/** Ringwood's alerts about the scrapers of a site name its ring, and no cluster. */
+const OF_ITS_RING = 'alertname=~"Ringwood.+", cluster="", ring!="", ring="$cluster"';
 const pods = new Pods(IN_CLUSTER);
 const select = selector(IN_CLUSTER);
 const condition = (pattern: string) => max(pods.state("kube_node_status_condition", `condition=~"${pattern}", status="true"`), "node");
@@ -113,14 +124,14 @@ export const cluster: Definition = {
   variables: [clusterVariable],
   parents: [clusters],
   problems: [
-    alertCount(IN_CLUSTER),
+    alertCount(IN_CLUSTER, OF_ITS_RING),
     stat("Nodes not ready", "short", zeros(condition("Ready")), CRITICAL),
     ...podProblems(pods),
     stat("Targets down", "short", zeros(select("up")), WARNING),
   ],
   first: namespaceTable,
   panels: [
-    alertTable(IN_CLUSTER),
+    alertTable(IN_CLUSTER, OF_ITS_RING),
     failingTable(pods),
     namespaceTable,
     table("Nodes", {

@@ -10,15 +10,15 @@ import { CONTAINER, POD, Pods } from "./pods.ts";
 
 export const THROTTLED: Levels = { warning: 0.25 };
 
-const firing = (scope: string) => `ALERTS{${scope}, alertstate="firing", severity!~"none|info"}`;
+const firing = (scopes: string[]) => scopes.map((scope) => `ALERTS{${scope}, alertstate="firing", severity!~"none|info"}`).join(" or ");
 
-export function alertCount(scope: string) {
-  return stat("Alerts", "short", orZero(count(firing(scope)), group(`up{${IN_CLUSTER}}`)), WARNING);
+export function alertCount(...scopes: string[]) {
+  return stat("Alerts", "short", orZero(count(firing(scopes)), group(`up{${IN_CLUSTER}}`)), WARNING);
 }
 
-export function alertTable(scope: string) {
+export function alertTable(...scopes: string[]) {
   // By the alphabet, "critical" comes before "unknown" and "warning". An empty severity would come first.
-  const alerts = withDefault(firing(scope), "severity", "unknown");
+  const alerts = withDefault(firing(scopes), "severity", "unknown");
   return table("Firing alerts", {
     labels: ["alertname", "severity", "namespace"],
     columns: [["Alerts", "short", count(alerts, "alertname, severity, namespace")]],

@@ -88,7 +88,7 @@ export class Pods {
   throttled(by?: string): string {
     return ratio(
       this.containerRate("container_cpu_cfs_throttled_periods_total", by),
-      this.containerRate("container_cpu_cfs_periods_total", by),
+      `${this.containerRate("container_cpu_cfs_periods_total", by)} > 0`,
     );
   }
 

@@ -308,7 +308,9 @@
     - 'kube_pod_status_ready{job="kube-state-metrics", pod="web", condition="true"} 1 | 0'
     - 'up{job="kube-state-metrics"} 1'
     - 'ALERTS{alertname="A", alertstate="firing", severity="info"} _ | 1'
+    - 'ALERTS{alertname="RingwoodRingSilent", alertstate="firing", severity="critical", ring="east"} _ | 1'
   records:
+    - 'cluster_ring:alerts_firing:count{ring="east", severity="critical"} _ | 1'
     - 'cluster:kube_node_not_ready:count 0 | 1'
     - 'cluster:kube_pod_not_ready:count 0 | 1'
     - 'cluster_resource:kube_node_status_allocatable:sum{resource="cpu"} 4 | 8'

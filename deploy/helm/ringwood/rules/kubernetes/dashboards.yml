@@ -8,6 +8,8 @@ groups:
         expr: sum by (cluster) (up == bool 0)
       - record: cluster_severity:alerts_firing:count
         expr: count by (cluster, severity) (ALERTS{alertstate="firing"})
+      - record: cluster_ring:alerts_firing:count
+        expr: count by (cluster, ring, severity) (ALERTS{alertstate="firing", alertname=~"Ringwood.+", ring!=""})
       - record: cluster:kube_node_not_ready:count
         expr: |
           sum by (cluster) (
