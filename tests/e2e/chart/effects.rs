@@ -151,6 +151,7 @@ fn mistakes_in_values_are_named() {
         ("scraper.buffer.size=1Mi", "needs at least 64Mi"),
         ("installedWith=0.3", "installedWith: 0.3 is not known"),
         ("installedWith=0.4,earlierRelease=true", "set only one"),
+        ("installedWith=0.4,fullnameOverride=platform-observability-prod-eu4-ringwood", "more than 52 characters"),
         ("prometheus.service.discoveryLabels=yes", "discoveryLabels"),
         ("prometheus.prometheusSpec.scrapeClasses=a", "scrapeClasses: must be a list"),
         (

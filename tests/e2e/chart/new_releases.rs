@@ -28,6 +28,14 @@ fn the_value_does_not_make_an_existing_release_new() {
     assert_eq!(release.manifest, upgrade(&release_of_0_3(), "").unwrap().manifest);
 }
 
+#[test]
+fn only_a_name_that_is_too_long_for_alertmanager_gets_a_warning() {
+    for (length, is_too_long) in [(39, false), (40, true)] {
+        let Some(release) = Release::new(&format!("fullnameOverride: {}", "a".repeat(length))) else { return };
+        assert_eq!(release.notes.contains("more than 52 characters"), is_too_long, "{}", release.notes);
+    }
+}
+
 fn memory_limits(release: &Release) -> Value {
     let processes = ["-ingester", "-scraper", "", "-compactor", "-gateway"];
     processes.iter().map(|ending| release.container(ending)["resources"]["limits"]["memory"].clone()).collect()

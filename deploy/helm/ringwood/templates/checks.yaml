@@ -13,6 +13,9 @@
 {{- if and .Values.installedWith .Values.earlierRelease }}
 {{- fail "installedWith is for a new release, and earlierRelease for one that the first generation of this chart installed: set only one" }}
 {{- end }}
+{{- if include "ringwood.installedWith" . }}
+{{- with include "ringwood.longName" . }}{{ fail (printf "%s. Use a shorter release name, or set fullnameOverride" .) }}{{ end }}
+{{- end }}
 {{- if and (eq .Values.mode "edge") (or (not .Values.edge.gateway) (not .Values.clusterName)) }}
 {{- fail "mode: edge needs edge.gateway, the address of the gateway, and clusterName, which tells the clusters apart" }}
 {{- end }}
