@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 
+import { type KnownUser, readingEntries } from "../api/user.ts";
 import { useAnswer } from "../state/answer.ts";
 import { setParameters, useLocation } from "../state/location.ts";
 import { changeSettings, DEFAULT_TENANT, useSettings } from "../state/settings.ts";
@@ -75,13 +76,17 @@ export function Nothing({ what, children }: { what: string; children?: Component
 /** A sentence about the chosen tenant; nothing for the default one. */
 export function TenantRemark({ children }: { children: ComponentChildren }) {
   const { tenant } = useSettings();
+  const user = useAnswer<KnownUser | null>(tenant ? "status/user" : null).answer?.data;
   if (!tenant) return null;
+  const mayUseDefault = !user || readingEntries(user).some((entry) => entry.tenants.includes("*") || entry.tenants.includes(DEFAULT_TENANT));
   return (
     <p class="remark warning">
       The tenant <b>{tenant}</b> {children}{" "}
-      <button type="button" class="plain" onClick={() => changeSettings({ tenant: "" })}>
-        Use the tenant {DEFAULT_TENANT}
-      </button>
+      {mayUseDefault && (
+        <button type="button" class="plain" onClick={() => changeSettings({ tenant: "" })}>
+          Use the tenant {DEFAULT_TENANT}
+        </button>
+      )}
     </p>
   );
 }

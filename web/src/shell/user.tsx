@@ -3,25 +3,20 @@
 import { useEffect } from "preact/hooks";
 
 import { ApiError, root } from "../api/client.ts";
+import { type KnownUser, readingEntries } from "../api/user.ts";
 import { useAnswer } from "../state/answer.ts";
 import { changeSettings, useSettings } from "../state/settings.ts";
-
-interface Known {
-  name: string;
-  credentials: string;
-  entries: { tenants: string[]; rights: string[]; matchers: string[] }[];
-}
 
 /** How often the session is checked, in seconds. */
 const EVERY = 30;
 
 export function User() {
   const { tenant } = useSettings();
-  const { answer, error } = useAnswer<Known | null>("status/user", {}, EVERY);
+  const { answer, error } = useAnswer<KnownUser | null>("status/user", {}, EVERY);
   const user = answer?.data;
   const hasSession = user?.credentials === "session";
   const hasEnded = error instanceof ApiError && error.status === 401;
-  const entries = user?.entries.filter((entry) => entry.rights.includes("read")) ?? [];
+  const entries = user ? readingEntries(user) : [];
   const tenants = entries.flatMap((entry) => entry.tenants);
   const isOwn = tenants.includes("*") || tenant.split("|").every((name) => tenants.includes(name));
   const better = isOwn ? undefined : tenants[0];
