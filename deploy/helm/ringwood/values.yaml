@@ -393,7 +393,7 @@ prometheus:
     probeSelectorNilUsesHelmValues: false
     scrapeConfigSelectorNilUsesHelmValues: false
 
-    # How long blocks are kept in the bucket. Default: for ever.
+    # How long blocks are kept in the bucket. Default: forever.
     retention: ""
     # How large the blocks of a tenant may be. Default: no limit.
     retentionSize: ""

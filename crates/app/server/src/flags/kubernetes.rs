@@ -30,7 +30,7 @@ pub(crate) struct KubernetesFlags {
     #[arg(long = "kubernetes.create-definitions", env = "RINGWOOD_KUBERNETES_CREATE_DEFINITIONS")]
     create_definitions: bool,
     /// Evaluate the rules of PrometheusRule objects with these labels, such as release=x, in addition to `rule_files`. Without a value:
-    /// those of all objects. A scraper of a ring with a name passes them on to the rulers.
+    /// those of all objects. A scraper of a ring with a name forwards them to the rulers.
     #[arg(
         long = "kubernetes.rules",
         env = "RINGWOOD_KUBERNETES_RULES",

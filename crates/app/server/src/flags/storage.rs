@@ -31,7 +31,7 @@ pub(crate) struct StorageFlags {
     )]
     pub(crate) local_retention: Duration,
     /// How long samples are kept where no retention policy names a period, as in Prometheus. Set the same on all ingesters.
-    /// Default: for ever.
+    /// Default: forever.
     #[arg(long = "storage.tsdb.retention.time", env = "RINGWOOD_STORAGE_TSDB_RETENTION_TIME", value_parser = duration)]
     pub(crate) retention_time: Option<Duration>,
     /// Maximum size of the blocks of a tenant in the bucket. The oldest ones are removed. Set the same on all ingesters. Default: no limit.
