@@ -23,27 +23,34 @@ func TestOperations(t *testing.T) {
 	r.waitFor(t, `sum(up{namespace="shop"})`, shopTargets)
 	r.waitFor(t, `sum(up{job="ringwood"})`, 8)
 	load := startLoad(t, r.server)
+	// The Service has the querier of a lost node until Kubernetes notices the loss.
+	ofLostNode := &tolerance{failedRequests: true, missedScrapes: 1}
+	loseNode := func(t *testing.T) {
+		// The lease of the lost scraper then begins again after an election. Both together can take more than an interval.
+		if r.loseNode(t) == scraperAndMetaLeader {
+			ofLostNode.missedScrapes = 2
+		}
+	}
 	for _, step := range []struct {
 		name    string
 		run     func(*testing.T)
-		allowed tolerance
+		allowed *tolerance
 	}{
-		{"scrapers", r.scaleScrapers, tolerance{}},
-		{"rollback", r.upgradeAndRollBack, tolerance{}},
-		{"api_server", r.loseAPIServer, tolerance{}},
-		{"volumes", r.growVolumes, tolerance{}},
+		{"scrapers", r.scaleScrapers, &tolerance{}},
+		{"rollback", r.upgradeAndRollBack, &tolerance{}},
+		{"api_server", r.loseAPIServer, &tolerance{}},
+		{"volumes", r.growVolumes, &tolerance{}},
 		// Until they are replaced, queriers look for blocks in the stand-in.
-		{"bucket", r.nameBucket, tolerance{failedRequests: true}},
-		{"edge", r.addEdge, tolerance{}},
-		{"shards", r.changeShards, tolerance{}},
-		{"ingesters", r.scaleIngesters, tolerance{}},
-		// The Service has the querier of a lost node until Kubernetes notices the loss.
-		{"lost_node", r.loseNode, tolerance{failedRequests: true, missedScrapes: 1}},
+		{"bucket", r.nameBucket, &tolerance{failedRequests: true}},
+		{"edge", r.addEdge, &tolerance{}},
+		{"shards", r.changeShards, &tolerance{}},
+		{"ingesters", r.scaleIngesters, &tolerance{}},
+		{"lost_node", loseNode, ofLostNode},
 	} {
 		t.Run(step.name, func(t *testing.T) {
 			start := time.Now()
 			step.run(t)
-			load.check(t, start, step.allowed)
+			load.check(t, start, *step.allowed)
 		})
 	}
 }
@@ -183,16 +190,47 @@ func (r *release) addEdge(t *testing.T) {
 	r.waitFor(t, `group(ALERTS{alertname="RingwoodRingSilent",ring="east"})`, 1)
 }
 
+// loss is what a lost node had.
+type loss int
+
+const (
+	otherPods loss = iota
+	scraperAndMetaLeader
+)
+
 // loseNode loses an ingester for so long that its replicas are replaced. Then its pod returns with the old volume.
-func (r *release) loseNode(t *testing.T) {
+func (r *release) loseNode(t *testing.T) loss {
 	r.upgrade(t, "ingester.replicas=6")
 	r.waitForIngesters(t, 6)
 	node := r.nodeToLose(t)
+	lost := r.lossOf(t, node)
 	r.LoseNode(node)
 	r.waitForIngesters(t, 5)
 	r.Do(t, "kubectl", "delete", "node", node)
 	r.waitForRollout(t)
 	r.waitForIngesters(t, 6)
+	return lost
+}
+
+func (r *release) lossOf(t *testing.T, node string) loss {
+	status, err := r.status()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var leader string
+	for _, ingester := range status.Nodes {
+		if ingester.ID == status.MetaLeader {
+			leader, _, _ = strings.Cut(ingester.Address, ".")
+		}
+	}
+	leaderNode := r.pods("ingester")[leader].Spec.NodeName
+	t.Logf("%s on %s leads meta", leader, leaderNode)
+	for _, scraper := range r.pods("scraper") {
+		if scraper.Spec.NodeName == node && leaderNode == node {
+			return scraperAndMetaLeader
+		}
+	}
+	return otherPods
 }
 
 // nodeToLose has one ingester, and if possible a scraper. It is neither the first one nor that of the stand-in for a bucket.

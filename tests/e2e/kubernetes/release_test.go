@@ -86,6 +86,7 @@ type status struct {
 		Address, Zone, State string
 	}
 	Shards       []struct{ Replicas, Joining, Leaving []int }
+	MetaLeader   int
 	IsResharding bool
 	Blocks       struct{ Count int }
 }
