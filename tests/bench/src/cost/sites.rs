@@ -11,7 +11,8 @@ use stdx::Clock;
 use super::corpus::Rules;
 use super::targets::{Targets, Workload};
 use crate::harness::{
-    LIFECYCLE, Layout, NO_RESULTS_CACHE, Programs, Setup, System, Table, bytes_between_zones, escaped, percentile,
+    LIFECYCLE, Layout, MIB, Memory, NO_RESULTS_CACHE, Programs, Server, Setup, System, Table, Traffic,
+    bytes_between_zones, escaped, percentile,
 };
 
 /// One site in this many is large, and has this many times the nodes.
@@ -45,6 +46,12 @@ pub(crate) struct Flags {
     flag: Vec<String>,
 }
 
+/// The scrapers of all sites, and what they send to the gateways.
+struct Edges<'a> {
+    servers: &'a [Server],
+    traffic: Traffic,
+}
+
 pub(crate) async fn run(programs: &Programs, flags: &Flags) -> anyhow::Result<()> {
     let Workload { nodes, interval, .. } = flags.workload;
     let large = Workload { nodes: nodes * LARGE as u64, ..flags.workload };
@@ -72,6 +79,7 @@ pub(crate) async fn run(programs: &Programs, flags: &Flags) -> anyhow::Result<()
     for number in 0..GATEWAYS {
         gateways.push(ringwood.add_gateway(number).await?);
     }
+    let first_edge = ringwood.servers.len();
     for (site, jobs) in jobs.iter().enumerate() {
         let configuration = format!("{:#}", json!({"global": global, "scrape_configs": jobs}));
         ringwood.add_edge(&name_of(site), &configuration, &gateways[site % GATEWAYS]).await?;
@@ -81,7 +89,12 @@ pub(crate) async fn run(programs: &Programs, flags: &Flags) -> anyhow::Result<()
     let systems = [prometheus, ringwood];
 
     let table = Table::new(&format!("{} sites", flags.sites), &["Prometheus", "Ringwood", "ratio"]);
-    measure("scraping", flags, &systems, &table).await?;
+    let servers = &systems[1].servers[first_edge..];
+    let mut edges =
+        Edges { servers, traffic: Traffic::new(servers.iter().map(|it| it.process.id()).collect(), gateways) };
+    measure("scraping", flags, &systems, &mut edges, &table).await?;
+    let series = systems[1].client().number("sum(scrape_samples_post_metric_relabeling)").await?;
+    table.row("scraped series", [String::new(), series.to_string()]);
     let rules = Rules::load()?;
     for (system, configuration) in systems.iter().zip(&mut configurations) {
         configuration["rule_files"] = serde_json::to_value(&rules.files)?;
@@ -89,7 +102,7 @@ pub(crate) async fn run(programs: &Programs, flags: &Flags) -> anyhow::Result<()
             system.servers[at].reload(&format!("{configuration:#}")).await?;
         }
     }
-    measure("with rules", flags, &systems, &table).await?;
+    measure("with rules", flags, &systems, &mut edges, &table).await?;
     table.row("fullest ingester, multiple of the mean", [String::new(), format!("{:.2}", fullest(&systems[1]).await?)]);
     compare_queries(&systems, &table).await
 }
@@ -122,19 +135,34 @@ fn compare(table: &Table, name: &str, [base, own]: [f64; 2]) {
 }
 
 /// Waits for the steady state, and measures some intervals.
-async fn measure(phase: &str, flags: &Flags, systems: &[System<'_>; 2], table: &Table) -> anyhow::Result<()> {
+async fn measure(
+    phase: &str,
+    flags: &Flags,
+    systems: &[System<'_>; 2],
+    edges: &mut Edges<'_>,
+    table: &Table,
+) -> anyhow::Result<()> {
     let clock = Clock::system();
     let interval = Duration::from_secs(flags.workload.interval);
     clock.sleep(3 * interval + Duration::from_secs(5)).await;
-    let read =
-        || anyhow::Ok([systems[0].cpu_ms()?, systems[1].cpu_ms()?, bytes_between_zones(&systems[1].zones)? as f64]);
+    let mut read = || {
+        let of_edges = edges.servers.iter().map(Server::cpu_ms).sum::<anyhow::Result<f64>>()?;
+        let [between_zones, sent] = [bytes_between_zones(&systems[1].zones)?, edges.traffic.poll()?];
+        anyhow::Ok([systems[0].cpu_ms()?, systems[1].cpu_ms()?, of_edges, between_zones as f64, sent as f64])
+    };
     let before = read()?;
     let length = flags.intervals * interval;
     clock.sleep(length).await;
     let after = read()?;
-    let [base, own, bytes] = [0, 1, 2].map(|at| (after[at] - before[at]) / length.as_secs_f64());
+    let [base, own, of_edges, between_zones, sent] =
+        std::array::from_fn(|at| (after[at] - before[at]) / length.as_secs_f64());
     compare(table, &format!("{phase}, millicores"), [base, own]);
-    table.row(&format!("{phase}, kB/s between zones"), [String::new(), format!("{:.0}", bytes / 1e3)]);
+    let alone = |name: &str, value: f64| table.row(&format!("{phase}, {name}"), [String::new(), format!("{value:.0}")]);
+    alone("millicores of the edges", of_edges);
+    alone("kB/s between zones", between_zones / 1e3);
+    alone("kB/s from the edges", sent / 1e3);
+    let memory = [systems[0].bytes(Memory::Anonymous)?, systems[1].bytes(Memory::Anonymous)?];
+    compare(table, &format!("{phase}, anonymous MiB"), memory.map(|bytes| bytes / MIB));
     let targets = [systems[0].client().number("sum(up)").await?, systems[1].client().number("sum(up)").await?];
     ensure!(targets[0] > 0.0 && targets[0] == targets[1], "{phase}: the systems have {targets:?} targets that are up");
     Ok(())
