@@ -144,7 +144,9 @@ impl SimLog {
             drop(state);
             return done(Err(io::Error::new(kind, "the disk fails")));
         }
-        if state.latency[1].is_zero() {
+        // A write must not overtake those from before a change of the latency.
+        if state.latency[1].is_zero() && state.queue.is_empty() {
+            state.settle_all();
             state.seen.submit(write.clone(), Box::new(drop));
             state.settle(write);
             drop(state);
@@ -332,4 +334,24 @@ impl LogDevice for Handle {
 /// The error for a process that continues after its machine has lost power.
 pub(crate) fn no_power() -> io::Error {
     io::Error::other("the machine has no power")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::time::virtual_clock;
+
+    #[tokio::test(start_paused = true)]
+    async fn writes_keep_their_order_when_a_slow_device_loses_its_latency() {
+        let clock = virtual_clock(0);
+        let log = SimLog::new(clock.clone(), Rng::from_seed(1), Coverage::default(), ShardLogs::default(), Bug::NONE);
+        let group = ShardId::META.0;
+        let second = Duration::from_secs(1);
+        for (first, latency) in (0..).zip([Duration::ZERO, second, Duration::ZERO]) {
+            log.set_latency(latency, latency);
+            log.open().submit(Write::Append { group, first, entries: vec![Bytes::new()] }, Box::new(drop));
+        }
+        clock.sleep(2 * second).await;
+        assert_eq!((log.holes(), log.durable_count(group)), (Vec::new(), 3));
+    }
 }
