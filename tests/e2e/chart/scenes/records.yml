@@ -314,6 +314,7 @@
     - 'cluster:kube_node_not_ready:count 0 | 1'
     - 'cluster:kube_pod_not_ready:count 0 | 1'
     - 'cluster_resource:kube_node_status_allocatable:sum{resource="cpu"} 4 | 8'
+    - 'cluster_severity:alerts_firing:count{severity="critical"} _ | 1'
     - 'cluster_severity:alerts_firing:count{severity="info"} _ | 1'
     - 'cluster:up:max_timestamp 360'
 
