@@ -15,7 +15,7 @@ pub(crate) use self::monitor::Monitor;
 use self::monitor::{alerts, needed_series};
 use crate::cluster::{TIMEOUT, wait_until};
 use crate::compaction::files_with;
-use crate::http::{post_with, query};
+use crate::http::{get, post_with, query};
 use crate::pages::Pages;
 use crate::receiver::Receiver;
 use crate::rule_objects::kubeconfig;
@@ -114,6 +114,13 @@ fn a_healthy_process_has_the_series_of_all_alerts_and_none_is_active() {
     // An evaluation fails if the first scrapes take seconds to arrive, as on a busy machine.
     wait_until("scrapes arrive", TIMEOUT, || {
         query(port, "count_over_time(up[10s]) > 2")["data"]["result"].get(0).cloned()
+    });
+    // It also fails if its series are the first new ones since the limits have applied. A push waits until the shards have divided them.
+    let mut pushes = 0;
+    wait_until("the series limits are divided", TIMEOUT, || {
+        pushes += 1;
+        assert_eq!(post_with(port, "/write", &[], format!("pushed_{pushes} value=1").as_bytes()).unwrap().0, 204);
+        get(port, "/metrics")?.1.contains("\nringwood_tenant_limit_rounds_total{").then_some(())
     });
     write("rules.yml", json!({"groups": [{"name": "all", "rules": [{"alert": "Always", "expr": "vector(1)"}]}]}));
     assert_eq!(post_with(port, "/-/reload", &[], b"").unwrap().0, 200);
