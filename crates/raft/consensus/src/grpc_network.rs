@@ -13,11 +13,12 @@ use proto::raft::{Call, Reply};
 use stdx::{Clock, Tasks};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Status, Streaming};
+use tonic::{Code, Status, Streaming};
 use transport::{Client, Nodes};
 
 use self::exchange::Exchange;
 use crate::grpc_service::MESSAGE_BYTES;
+use crate::shared_appends::SharedAppends;
 use crate::{AppendStream, Duplex, Network, SnapshotStream, Unreachable};
 
 mod exchange;
@@ -25,19 +26,23 @@ mod exchange;
 /// Messages that wait for the connection before their sender does.
 const QUEUE: usize = 32;
 
+/// The last stream of appends to a node. It is locked while the next one is opened.
+type LastAppends = tokio::sync::Mutex<Option<Arc<SharedAppends>>>;
+
 /// Carries Raft messages over the connections of this process.
 pub struct RaftNetwork {
     nodes: Nodes,
     clock: Clock,
     tasks: Tasks,
     exchanges: Mutex<BTreeMap<NodeId, Arc<Exchange>>>,
+    appends: Mutex<BTreeMap<NodeId, Arc<LastAppends>>>,
     on_failure: Box<dyn Fn(NodeId) + Send + Sync>,
 }
 
 impl RaftNetwork {
     /// A network over the connections of `nodes`.
     pub fn new(nodes: Nodes, clock: Clock, tasks: Tasks) -> Self {
-        Self { nodes, clock, tasks, exchanges: Mutex::default(), on_failure: Box::new(drop) }
+        Self { nodes, clock, tasks, exchanges: Mutex::default(), appends: Mutex::default(), on_failure: Box::new(drop) }
     }
 
     /// Calls a function for each vote or heartbeat that a node does not answer in time.
@@ -61,6 +66,26 @@ impl RaftNetwork {
         };
         exchanges.entry(to).or_insert_with(start).clone()
     }
+
+    /// Opens an append stream among those of the other groups; `None` if the node has an older release, which can't share them.
+    async fn shared_append(&self, to: NodeId) -> Result<Option<AppendStream>, Unreachable> {
+        let last = self.appends.lock().entry(to).or_default().clone();
+        let mut last = last.lock().await;
+        if let Some(stream) = last.as_ref().and_then(|appends| appends.open()) {
+            return Ok(Some(stream));
+        }
+        let (appends, batches) = SharedAppends::new();
+        let replies = match self.client(to)?.append_all(batches).await {
+            Ok(replies) => answers(replies.into_inner()),
+            // With certificates, an unknown method is not allowed.
+            Err(status) if matches!(status.code(), Code::Unimplemented | Code::PermissionDenied) => return Ok(None),
+            Err(status) => return Err(unreachable(status)),
+        };
+        let appends = last.insert(Arc::new(appends)).clone();
+        let stream = appends.open().ok_or_else(|| Unreachable(format!("node {to} has closed the stream of appends")));
+        self.tasks.spawn_until_stopped("raft-appends", async move { appends.receive(replies).await });
+        stream.map(Some)
+    }
 }
 
 impl Network for RaftNetwork {
@@ -76,6 +101,9 @@ impl Network for RaftNetwork {
 
     fn append(&self, to: NodeId) -> BoxFuture<'_, Result<AppendStream, Unreachable>> {
         async move {
+            if let Some(stream) = self.shared_append(to).await? {
+                return Ok(stream);
+            }
             let (requests, queue) = mpsc::channel(QUEUE);
             let replies = self.client(to)?.append(ReceiverStream::new(queue)).await;
             Ok(Duplex { requests, answers: answers(replies.map_err(unreachable)?.into_inner()) })

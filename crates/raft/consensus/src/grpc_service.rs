@@ -5,13 +5,13 @@ use std::pin::Pin;
 use futures::stream::FuturesOrdered;
 use futures::{Stream, StreamExt};
 use model::NodeId;
-use proto::raft::raft_server::Raft;
-use proto::raft::{AppendFrame, AppendReply, Calls, Replies, SnapshotFrame, SnapshotReply, raft_server::RaftServer};
+use proto::raft::raft_server::{Raft, RaftServer};
+use proto::raft::{AppendBatch, AppendFrame, AppendReplies, AppendReply, Calls, Replies, SnapshotFrame, SnapshotReply};
 use tokio::sync::mpsc;
 use tonic::{Request, Response, Status, Streaming};
 use transport::sender_of;
 
-use crate::Groups;
+use crate::{Groups, shared_appends};
 
 /// The largest message of the Raft service: a batch of entries, or a piece of a snapshot.
 pub(crate) const MESSAGE_BYTES: usize = 64 << 20;
@@ -40,6 +40,7 @@ type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 impl Raft for RaftService {
     type ExchangeStream = Answers<Replies>;
     type AppendStream = Answers<AppendReply>;
+    type AppendAllStream = Answers<AppendReplies>;
     type InstallSnapshotStream = Answers<SnapshotReply>;
 
     async fn exchange(&self, request: Request<Streaming<Calls>>) -> Result<Response<Self::ExchangeStream>, Status> {
@@ -58,6 +59,15 @@ impl Raft for RaftService {
 
     async fn append(&self, request: Request<Streaming<AppendFrame>>) -> Result<Response<Self::AppendStream>, Status> {
         let replies = self.groups.append(up_to_error(request.into_inner()).boxed());
+        Ok(Response::new(Box::pin(replies.map(Ok))))
+    }
+
+    async fn append_all(
+        &self,
+        request: Request<Streaming<AppendBatch>>,
+    ) -> Result<Response<Self::AppendAllStream>, Status> {
+        let groups = self.groups.clone();
+        let replies = shared_appends::answer(up_to_error(request.into_inner()), move |frames| groups.append(frames));
         Ok(Response::new(Box::pin(replies.map(Ok))))
     }
 

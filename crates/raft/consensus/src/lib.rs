@@ -27,6 +27,7 @@ mod receive;
 mod rejoin_guard;
 mod retention;
 mod serve;
+mod shared_appends;
 mod snapshot;
 mod state_machine;
 mod status;
