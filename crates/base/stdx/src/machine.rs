@@ -1,6 +1,7 @@
 //! The memory and the processors that this process may use, by its control group or else by the machine.
 
-use std::fs::read_to_string;
+use std::fs::File;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 /// What Linux tells this process about its limits. On other systems nothing is known.
@@ -63,6 +64,13 @@ impl Machine {
         let kib = text.lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().next()?;
         kib.parse::<u64>().ok()?.checked_mul(1024)
     }
+}
+
+/// The text of a file of the kernel. These report no size, so [`std::fs::read_to_string`] would need up to ten system calls.
+fn read_to_string(file: impl AsRef<Path>) -> io::Result<String> {
+    let mut text = String::with_capacity(4 << 10);
+    File::open(file)?.take(u64::MAX).read_to_string(&mut text)?;
+    Ok(text)
 }
 
 /// A word of a file as a number. `max` and `-1`, which mean that there is no limit, are none.

@@ -98,7 +98,7 @@ async fn pass_on(
                 Err(_) => return,
             },
             Some((sequence, reply)) = under_way.next() => (sequence, Some(reply)),
-            () = clock.sleep(HEARTBEAT), if sends_receipts => (0, None),
+            () = clock.sleep_about(HEARTBEAT), if sends_receipts => (0, None),
         };
         if reply.is_none() && !sends_receipts {
             continue;

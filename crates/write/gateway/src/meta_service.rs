@@ -186,7 +186,7 @@ async fn send_state(
         sent = if state.version >= known_version { state } else { ClusterState::default() };
         tokio::select! {
             changed = states.changed() => if changed.is_err() { return },
-            () = clock.sleep(WATCH_INTERVAL) => {}
+            () = clock.sleep_about(WATCH_INTERVAL) => {}
             () = sender.closed() => return,
         }
     }
