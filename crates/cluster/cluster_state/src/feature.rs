@@ -51,6 +51,8 @@ pub const JOIN_TOKENS: u32 = 6;
 pub const SITES: u32 = 7;
 /// The level from which ingesters answer one selection after the other on a stream.
 pub const STANDING_STREAMS: u32 = 7;
+/// The level from which shards aggregate series in any order, with only the labels that the query needs.
+pub const UNORDERED_GROUPS: u32 = 7;
 /// Since this level a new cluster begins with the highest level that its founders support. Older founders can't read that.
 const LEVEL_AT_BIRTH: u32 = 3;
 /// The level of binaries and states that have no levels and report 0.

@@ -13,7 +13,7 @@ mod top;
 use go_compat::format_float_g;
 use promql::ast::Grouping;
 use promql::{AggregateOp, Span};
-use series::QueryError;
+use series::{GroupOrder, QueryError};
 
 use crate::annotation::AnnotationKind;
 use crate::arithmetic::{max, min};
@@ -101,6 +101,11 @@ impl Aggregate {
         matches!(self.op, A::Sum | A::Avg | A::Min | A::Max | A::Count | A::Group)
     }
 
+    /// Whether it selects series by their order, at least among those with equal values.
+    pub(crate) fn selects_by_order(&self) -> bool {
+        matches!(self.op, AggregateOp::Topk | AggregateOp::Bottomk | AggregateOp::Limitk)
+    }
+
     /// Whether merging partial aggregates of these values gives the same result in any order of the series.
     pub(crate) fn allows(&self, purpose: Purpose, table: &Table) -> bool {
         let sums = matches!(self.op, AggregateOp::Sum | AggregateOp::Avg);
@@ -132,7 +137,7 @@ impl Aggregate {
         record: &mut Record,
     ) -> Result<Box<dyn Sink>, QueryError> {
         let mut groups = Groups::new(&self.grouping, grid.len());
-        if purpose == Purpose::Part {
+        if purpose == Purpose::Part(GroupOrder::FirstSeries) {
             groups = groups.keep_firsts();
         }
         let operand = self.operand_span;

@@ -75,6 +75,8 @@ pub(crate) struct Record {
     pub(crate) memory_use: MemoryUse,
     /// Whether all series used the same amount.
     pub(crate) alike: Uniformity,
+    /// The most samples that one series had in memory in addition to those that it left.
+    pub(crate) transient: u64,
     /// The samples it read, if these are not the values it produced.
     pub(crate) reads: Reads,
     /// The number of series it read from storage.
@@ -93,6 +95,7 @@ impl Record {
         self.tally.absorb(&other.tally);
         self.memory_use.then(other.memory_use);
         self.alike.absorb(other.alike);
+        self.transient = self.transient.max(other.transient);
         self.reads.absorb(&other.reads);
         self.series += other.series;
         self.smoothed += other.smoothed;

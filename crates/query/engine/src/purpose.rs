@@ -1,12 +1,14 @@
 //! Whether a stage produces a final or a partial result.
 
+use series::GroupOrder;
+
 /// Whether a stage produces a final or a partial result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
     /// The stage reads all series, and its output is final.
     Result,
     /// The stage reads some of the series, and its output is merged with that of the others.
-    Part,
+    Part(GroupOrder),
 }
 
 impl Purpose {

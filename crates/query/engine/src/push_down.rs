@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use series::{Budget, PartialAggregate, PushDownQuery, QueryError, QueryFuture, Queryable, Select};
+use series::{Budget, GroupOrder, PartialAggregate, PushDownQuery, QueryError, QueryFuture, Queryable, Select};
 use stdx::{Clock, CpuPool};
 
 use crate::plan::Plan;
@@ -36,7 +36,7 @@ pub fn evaluate_push_down<'a>(
         if !run.plan.is_push_down(stage, select) {
             return Ok(None);
         }
-        watch.until_deadline(run.aggregate_here(stage)).await
+        watch.until_deadline(run.aggregate_here(stage, asked.order)).await
     })
 }
 
@@ -67,7 +67,7 @@ impl Engine {
         if run.plan.pushed_selection(stage as usize).is_none() {
             return Ok(None);
         }
-        watch.until_deadline(run.aggregate_here(stage as usize)).await
+        watch.until_deadline(run.aggregate_here(stage as usize, GroupOrder::FirstSeries)).await
     }
 }
 
@@ -87,8 +87,9 @@ pub(crate) fn question(options: &EngineOptions, request: &QueryRequest, plan: &P
         timeout_ms: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX),
         max_samples: options.max_samples,
         features: features.names(),
-        // Each selection has its own stage.
+        // Each selection has its own stage and order.
         stage: 0,
+        order: GroupOrder::FirstSeries,
         scope_matchers: 0,
         restricting_matchers: 0,
     }

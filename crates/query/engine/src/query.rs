@@ -49,7 +49,8 @@ pub enum PushDown {
     #[default]
     Counted,
     /// Even if series have different numbers of samples: then the peak of samples in memory is not known exactly, and
-    /// its upper bound is reported. Series that can't match in a join may not be read.
+    /// its upper bound is reported. Series that can't match in a join may not be read, and groups may have another
+    /// order where PromQL defines none.
     Uncounted,
 }
 

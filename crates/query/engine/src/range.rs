@@ -216,8 +216,8 @@ impl RangeCall {
     ) -> Result<(), QueryError> {
         let grid = context.grid;
         let mut row = table.start_row(grid.len());
-        let Record { memory_use, alike, reads, annotations, .. } = record;
-        let counters = Counters { memory_use, alike, reads: context.is_storage.then_some(reads) };
+        let Record { memory_use, alike, transient, reads, annotations, .. } = record;
+        let counters = Counters { memory_use, alike, transient, reads: context.is_storage.then_some(reads) };
         let annotations = SeriesAnnotations { inner: annotations, span: self.span, metric: id.metric() };
         let evaluated = self.evaluate(samples, context, frames, counters, annotations, &mut row);
         if let Err(error) = evaluated {

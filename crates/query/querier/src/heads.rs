@@ -7,8 +7,8 @@ use futures::future::try_join_all;
 use futures::{FutureExt, StreamExt, stream};
 use model::{METRIC_NAME, Matcher, ShardId, TenantId};
 use series::{
-    Budget, Consistency, LabelQuery, LocalSelection, LocalShard, QueryError, Select, SeriesStream, ShardResult,
-    ShardWork, Source,
+    Budget, Consistency, GroupOrder, LabelQuery, LocalSelection, LocalShard, QueryError, Select, SeriesStream,
+    ShardResult, ShardWork, Source,
 };
 
 use crate::Querier;
@@ -182,9 +182,15 @@ impl Heads {
     pub(crate) async fn work(
         &self,
         select: Select,
-        work: ShardWork,
+        mut work: ShardWork,
         budget: Budget,
     ) -> Result<Option<ShardResult>, QueryError> {
+        // The parts of older and newer ingesters could not be merged.
+        if let ShardWork::Aggregate(query) = &mut work
+            && self.querier.shards.client.state().feature_level < cluster_state::UNORDERED_GROUPS
+        {
+            query.order = GroupOrder::FirstSeries;
+        }
         let ask = |asked| {
             self.work_in(asked, &select, &work, &budget).boxed().map(|outcome| match outcome {
                 Ok(done) => Ok(Some(done)),

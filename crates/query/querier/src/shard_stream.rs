@@ -213,6 +213,7 @@ impl ShardSelection {
             newest_only: self.newest_only,
             takes_joined: true,
             takes_dictionary: true,
+            takes_group_dictionary: true,
             merges: false,
             count: None,
             pairs: None,

@@ -5,8 +5,31 @@ use model::Labels;
 use proto::select as wire;
 use series::{NoCounter, PartialAggregate, PartialCounts, PartialGroup, PartialName};
 
+use crate::dictionary::{ReceivedLabels, dictionary_of};
+
+/// The message for some groups.
+pub(crate) fn groups_to_wire(groups: Vec<PartialGroup>, takes_dictionary: bool) -> wire::GroupBatch {
+    if !takes_dictionary {
+        return wire::GroupBatch { groups: groups.iter().map(group_to_wire).collect(), dictionary: None };
+    }
+    let messages = groups.iter().map(without_labels).collect();
+    let labels: Vec<Labels> = groups.into_iter().map(|group| group.labels).collect();
+    wire::GroupBatch { groups: messages, dictionary: Some(dictionary_of(&labels)) }
+}
+
+/// The groups of a message. `None` if it is malformed.
+pub(crate) fn groups_of_wire(batch: wire::GroupBatch) -> Option<Vec<PartialGroup>> {
+    let Some(dictionary) = &batch.dictionary else { return batch.groups.into_iter().map(group_of_wire).collect() };
+    let labels = ReceivedLabels::new(dictionary).filter(|labels| labels.len() == batch.groups.len())?;
+    batch.groups.iter().zip(labels).map(|(group, labels)| with_labels(group, labels)).collect()
+}
+
 /// The message for a group.
 pub fn group_to_wire(group: &PartialGroup) -> wire::Group {
+    wire::Group { labels: Bytes::copy_from_slice(group.labels.canonical_bytes()), ..without_labels(group) }
+}
+
+fn without_labels(group: &PartialGroup) -> wire::Group {
     let encode = |(at, column): (usize, &Vec<f64>)| -> Bytes {
         // The compensation terms of whole numbers are all zero: such a column is sent empty.
         if at > 0 && column.iter().all(|value| value.to_bits() == 0) {
@@ -23,7 +46,7 @@ pub fn group_to_wire(group: &PartialGroup) -> wire::Group {
         PartialName::Gone => wire::group::Name::Gone,
     };
     wire::Group {
-        labels: Bytes::copy_from_slice(group.labels.canonical_bytes()),
+        labels: Bytes::new(),
         name: name.into(),
         first_step: group.first_step,
         columns: group.columns.iter().enumerate().map(encode).collect(),
@@ -32,13 +55,14 @@ pub fn group_to_wire(group: &PartialGroup) -> wire::Group {
 
 /// The message for everything of a partial aggregate but its groups.
 pub fn partial_to_wire(partial: PartialAggregate) -> wire::PartialAggregate {
-    let PartialAggregate { groups: _, series, metadata, counts, remark } = partial;
+    let PartialAggregate { groups: _, series, is_projected, metadata, counts, remark } = partial;
     let counts = counts.into_iter().map(|counts| {
         let PartialCounts { changes, size, peak, rest, alike, queryable, new } = counts;
         wire::Counts { changes, size, peak, rest, alike, queryable, new }
     });
     wire::PartialAggregate {
         series: series.iter().flat_map(|hash| hash.to_le_bytes()).collect::<Vec<u8>>().into(),
+        is_projected,
         metadata: metadata.map_or_else(Vec::new, Vec::from),
         counts: counts.collect(),
         remark: remark.map(|NoCounter { metric, metric_type }| wire::NoCounter { metric, metric_type }),
@@ -47,6 +71,10 @@ pub fn partial_to_wire(partial: PartialAggregate) -> wire::PartialAggregate {
 
 /// The group of a message. `None` if it is malformed.
 pub fn group_of_wire(group: wire::Group) -> Option<PartialGroup> {
+    with_labels(&group, Labels::from_canonical_bytes(&group.labels)?)
+}
+
+fn with_labels(group: &wire::Group, labels: Labels) -> Option<PartialGroup> {
     let mut columns = Vec::with_capacity(group.columns.len());
     for bytes in &group.columns {
         columns.push(words(bytes)?.map(f64::from_bits).collect());
@@ -56,7 +84,6 @@ pub fn group_of_wire(group: wire::Group) -> Option<PartialGroup> {
         wire::group::Name::ToDrop => PartialName::ToDrop,
         wire::group::Name::Gone => PartialName::Gone,
     };
-    let labels = Labels::from_canonical_bytes(&group.labels)?;
     Some(PartialGroup { labels, name, first_step: group.first_step, columns })
 }
 
@@ -75,6 +102,7 @@ pub fn partial_of_wire(partial: wire::PartialAggregate, groups: Vec<PartialGroup
     Some(PartialAggregate {
         groups,
         series: words(&partial.series)?.collect(),
+        is_projected: partial.is_projected,
         metadata,
         counts: counts.collect(),
         remark,
@@ -85,4 +113,35 @@ pub fn partial_of_wire(partial: wire::PartialAggregate, groups: Vec<PartialGroup
 fn words(bytes: &[u8]) -> Option<impl Iterator<Item = u64>> {
     let (words, rest) = bytes.as_chunks::<8>();
     rest.is_empty().then(|| words.iter().map(|word| u64::from_le_bytes(*word)))
+}
+
+#[cfg(test)]
+mod tests {
+    use prost::Message;
+
+    use super::*;
+
+    fn groups() -> Vec<PartialGroup> {
+        let group = |number: u32| PartialGroup {
+            labels: Labels::from_pairs([("namespace", &*"n".repeat(60)), ("pod", &*number.to_string())]),
+            name: PartialName::Gone,
+            first_step: number,
+            columns: vec![vec![number.into()]],
+        };
+        (0..50).map(group).collect()
+    }
+
+    #[test]
+    fn groups_arrive_unchanged_and_a_dictionary_has_each_label_once() {
+        let [plain, shared] = [false, true].map(|takes_dictionary| groups_to_wire(groups(), takes_dictionary));
+        assert!(shared.encoded_len() * 3 < plain.encoded_len());
+        assert_eq!([plain, shared].map(groups_of_wire), [Some(groups()), Some(groups())]);
+    }
+
+    #[test]
+    fn a_dictionary_must_have_the_labels_of_all_groups() {
+        let mut batch = groups_to_wire(groups(), true);
+        batch.groups.push(wire::Group::default());
+        assert_eq!(groups_of_wire(batch), None);
+    }
 }

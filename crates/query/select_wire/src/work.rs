@@ -1,14 +1,13 @@
 //! Work for shards, and the frames with their parts of its result.
 
-use bytes::Bytes;
 use proto::select as wire;
 use proto::select::select_frame::Frame;
-use series::{CountPart, PairsPart, PartialAggregate, PartialGroup, PushDownQuery, ShardPart, ShardWork};
+use series::{CountPart, GroupOrder, PairsPart, PartialAggregate, PartialGroup, PushDownQuery, ShardPart, ShardWork};
 
 use crate::batches::batches;
 use crate::counted::{add_counted, counted_to_wire};
 use crate::pairs::{add_pairs, identities_of_wire, identities_to_wire, pairs_to_wire};
-use crate::partial::{group_of_wire, group_to_wire, partial_of_wire, partial_to_wire};
+use crate::partial::{groups_of_wire, groups_to_wire, partial_of_wire, partial_to_wire};
 
 /// The approximate size of a message with groups. Queued messages are not charged to the query's memory budget.
 const GROUPS_BYTES: usize = 1 << 17;
@@ -43,15 +42,17 @@ pub fn work_of_wire(request: &wire::SelectRequest) -> Result<Option<ShardWork>, 
     })
 }
 
-/// The frames for a part, each of which is encoded when it is needed. An aggregate is moved into its frames.
-pub fn part_to_wire(part: &mut ShardPart) -> Box<dyn Iterator<Item = Frame> + Send + '_> {
+/// The frames that answer a request with a part, each of which is encoded when it is needed. An aggregate is moved into its frames.
+pub fn part_to_wire<'a>(
+    part: &'a mut ShardPart,
+    request: &wire::SelectRequest,
+) -> Box<dyn Iterator<Item = Frame> + Send + 'a> {
     match part {
         ShardPart::Aggregate(partial) => {
-            let groups = std::mem::take(&mut partial.groups).into_iter().map(|group| group_to_wire(&group));
-            let size_bytes =
-                |group: &wire::Group| group.labels.len() + group.columns.iter().map(Bytes::len).sum::<usize>();
+            let takes_dictionary = request.takes_group_dictionary;
             let groups =
-                batches(groups, GROUPS_BYTES, size_bytes).map(|groups| Frame::Groups(wire::GroupBatch { groups }));
+                batches(std::mem::take(&mut partial.groups).into_iter(), GROUPS_BYTES, PartialGroup::size_bytes);
+            let groups = groups.map(move |groups| Frame::Groups(groups_to_wire(groups, takes_dictionary)));
             Box::new(groups.chain([Frame::Partial(partial_to_wire(std::mem::take(partial)))]))
         }
         ShardPart::Count(part) => Box::new(counted_to_wire(part).map(Frame::Counted)),
@@ -73,9 +74,7 @@ pub fn add_frame(frame: Frame, part: &mut ShardPart) -> Option<usize> {
     match (frame, part) {
         (Frame::Groups(batch), ShardPart::Aggregate(partial)) => {
             let before = partial.groups.len();
-            for group in batch.groups {
-                partial.groups.push(group_of_wire(group)?);
-            }
+            partial.groups.extend(groups_of_wire(batch)?);
             Some(partial.groups[before..].iter().map(PartialGroup::size_bytes).sum())
         }
         (Frame::Partial(rest), ShardPart::Aggregate(partial)) => {
@@ -102,6 +101,7 @@ fn query_to_wire(query: &PushDownQuery) -> wire::PushDownQuery {
         stage: query.stage,
         scope_matchers: query.scope_matchers,
         restricting_matchers: query.restricting_matchers,
+        is_unordered: query.order == GroupOrder::Any,
     }
 }
 
@@ -119,5 +119,6 @@ fn query_of_wire(query: &wire::PushDownQuery) -> PushDownQuery {
         stage: query.stage,
         scope_matchers: query.scope_matchers,
         restricting_matchers: query.restricting_matchers,
+        order: if query.is_unordered { GroupOrder::Any } else { GroupOrder::FirstSeries },
     }
 }

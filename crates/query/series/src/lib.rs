@@ -41,10 +41,11 @@ pub use memory_pool::MemoryPool;
 pub use merge::merge;
 pub use pairs::{PairCount, PairCounts, PairsPart};
 pub use push_down::{
-    NoCounter, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup, PartialName, PushDownQuery,
+    GroupOrder, NoCounter, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup, PartialName, PushDownQuery,
 };
 pub use queryable::{
-    ExemplarQuery, Hints, LabelQuery, QueryFuture, Queryable, Select, SeriesExemplars, SeriesStream, unsupported,
+    ExemplarQuery, Hints, IDENTITY_LABEL, LabelQuery, QueryFuture, Queryable, Select, SeriesExemplars, SeriesStream,
+    unsupported,
 };
 pub use restricted::Restricted;
 pub use samples::Samples;

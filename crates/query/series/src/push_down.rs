@@ -33,6 +33,17 @@ pub struct PushDownQuery {
     pub scope_matchers: u32,
     /// How many of the first matchers are those of a [`Restricted`](crate::Restricted) storage.
     pub restricting_matchers: u32,
+    /// Whether the result of the query depends on the order of the groups.
+    pub order: GroupOrder,
+}
+
+/// The order of the groups of a merged aggregation, which decides the labels that each part must send.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GroupOrder {
+    /// That of their first series, as without push-down. Each group has all labels of that series.
+    FirstSeries,
+    /// Any. A group needs only its own labels.
+    Any,
 }
 
 /// The partial aggregates of several parts of storage.
@@ -53,6 +64,8 @@ pub struct PartialAggregate {
     pub groups: Vec<PartialGroup>,
     /// [`Labels::series_hash`] of all series with samples, ascending. Parts that share a series can't be merged.
     pub series: Vec<u64>,
+    /// Whether those are the hashes of a [projection](crate::Hints::projection). They can't be compared with others.
+    pub is_projected: bool,
     /// The metric's name, type and unit, if all series must have the same.
     pub metadata: Option<[String; 3]>,
     /// The counts of the source, and of each subsequent operation.
@@ -64,7 +77,7 @@ pub struct PartialAggregate {
 /// A group of aggregated series.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PartialGroup {
-    /// The stored labels of its first series, which determine the order of groups.
+    /// Its own labels, or the stored ones of its first series: see [`GroupOrder`]. Groups are sorted by them.
     pub labels: Labels,
     /// Whether the metric name is kept.
     pub name: PartialName,

@@ -45,7 +45,13 @@ pub struct Hints {
     pub limit: usize,
     /// The series that are needed. Storage may return others as well.
     pub keys: KeyRange,
+    /// The names of the labels that are needed; `None`: all. Storage may then return the series in any order, with only
+    /// these labels and [`IDENTITY_LABEL`].
+    pub projection: Option<Arc<[String]>>,
 }
+
+/// The label that tells apart the series of a [projection](Hints::projection): a hash of all labels, which is the same in all shards.
+pub const IDENTITY_LABEL: &str = "__identity__";
 
 /// A request for label names or values.
 #[derive(Clone, Debug)]

@@ -43,7 +43,7 @@ pub use head::{Head, HeadLimits, HeadStats};
 pub use memory::MemoryUse;
 pub use quota::{Demand, InvalidMatcher, matcher_to_proto, matchers_from_proto};
 pub use segment::{Segment, SegmentError, SegmentFile};
-pub use select::{Census, CutContents, EarlierSeries, IsOwn, IsWanted, Selected, SelectedChunk, Selection};
+pub use select::{Census, CutContents, EarlierSeries, IsOwn, IsWanted, Projection, Selected, SelectedChunk, Selection};
 pub use sites::site_names_in;
 pub use slots::{SlotExport, SlotPiece};
 pub use view::HeadView;

@@ -4,6 +4,7 @@ mod census;
 mod count;
 mod cut_contents;
 mod pairs;
+mod projection;
 mod ranked;
 mod reading;
 
@@ -16,6 +17,7 @@ use series::{KeyRange, Series, Texts};
 
 pub use self::census::{Census, EarlierSeries, IsOwn};
 pub use self::cut_contents::CutContents;
+pub use self::projection::Projection;
 use self::ranked::Ranked;
 use self::reading::{ChunkForm, Reading};
 use crate::segment::SegmentError;

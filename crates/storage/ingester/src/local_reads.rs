@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
-use head::Selection;
+use head::{Projection, Selection};
 use model::{Labels, ShardId, TenantId};
 use series::{LocalSelection, LocalShard, LocalShards, QueryError, Select, Series, SeriesStream, ShardPart, ShardWork};
 use shard::ShardView;
@@ -145,6 +145,7 @@ pub(crate) fn series_of(view: ShardView, tenant: TenantId, select: Select, readi
 enum Found {
     Labels(std::vec::IntoIter<Labels>),
     Series(Box<Selection>),
+    Projected(Box<Projection>),
 }
 
 impl Found {
@@ -154,25 +155,29 @@ impl Found {
         if hints.labels_only {
             return Some(Self::Labels(view.select_labels(tenant, matchers, *range, is_wanted)?.into_iter()));
         }
+        if let Some(names) = &hints.projection {
+            return Some(Self::Projected(Box::new(view.project(tenant, select, names, is_wanted)?)));
+        }
         let selection = view.select_while(tenant, matchers, *range, is_wanted)?;
         Some(Self::Series(Box::new(if hints.newest_only { selection.newest_only() } else { selection })))
     }
 
     fn next_batch(&mut self, count: usize) -> Result<Vec<Series>, QueryError> {
-        match self {
+        let batch = match self {
             Self::Labels(labels) => {
                 Ok(labels.take(count).map(|labels| Series { labels, chunks: Vec::new() }).collect())
             }
-            Self::Series(selection) => {
-                selection.next_batch(count).map_err(|error| QueryError::Corrupt(error.to_string()))
-            }
-        }
+            Self::Series(selection) => selection.next_batch(count),
+            Self::Projected(projection) => projection.next_batch(count),
+        };
+        batch.map_err(|error| QueryError::Corrupt(error.to_string()))
     }
 
     fn is_over(&self) -> bool {
         match self {
             Self::Labels(labels) => labels.len() == 0,
             Self::Series(selection) => selection.is_over(),
+            Self::Projected(projection) => projection.is_over(),
         }
     }
 }

@@ -9,8 +9,8 @@ use futures::TryStreamExt;
 use model::{Labels, Matcher, STALE_NAN, Selector, TenantId, TimeRange, Timestamp};
 use proto::entry::Outcome;
 use series::{
-    Budget, Consistency, Hints, LabelQuery, PairCounts, PushDownQuery, QueryError, Queryable, Restricted, Scoped,
-    Select, ShardResult, ShardWork, count_series,
+    Budget, Consistency, GroupOrder, Hints, LabelQuery, PairCounts, PushDownQuery, QueryError, Queryable, Restricted,
+    Scoped, Select, ShardResult, ShardWork, count_series,
 };
 use sim::{FakeTarget, Outsider, World, virtual_clock};
 use stdx::{Clock, CpuPool, Rng};
@@ -76,14 +76,20 @@ fn assert_same(query: &str, pushed: Floats, whole: Floats) {
 /// Compares all queries with and without push-down, up to now. Returns how many were pushed down.
 async fn compare(outsider: &Outsider, clock: &Clock, length_ms: i64) -> usize {
     let storage = outsider.storage(Consistency::Strong);
-    let before = pushdowns(outsider);
+    let mut count = 0;
     for query in QUERIES {
         let now = clock.wall_ms();
         let request = QueryRequest::range(query, now - length_ms, now, 5_000);
-        let never = QueryRequest { push_down: PushDown::Never, ..request.clone() };
+        let [uncounted, never] =
+            [PushDown::Uncounted, PushDown::Never].map(|push_down| QueryRequest { push_down, ..request.clone() });
+        let before = pushdowns(outsider);
         let pushed = ask(storage.clone(), clock, request).await;
+        count += pushdowns(outsider) - before;
+        let projected = ask(storage.clone(), clock, uncounted).await;
         let whole = ask(storage.clone(), clock, never).await;
-        assert_same(query, floats(pushed.value), floats(whole.value));
+        let expected = floats(whole.value);
+        assert_same(query, floats(projected.value), expected.clone());
+        assert_same(query, floats(pushed.value), expected);
         assert_eq!(pushed.annotations, whole.annotations, "{query}");
         let pushed = pushed.statistics;
         let whole = whole.statistics;
@@ -91,7 +97,7 @@ async fn compare(outsider: &Outsider, clock: &Clock, length_ms: i64) -> usize {
         assert_eq!(pushed.samples_read_by_step, whole.samples_read_by_step, "{query}");
         assert_eq!(pushed.peak_samples, whole.peak_samples, "{query}");
     }
-    pushdowns(outsider) - before
+    count
 }
 
 async fn assert_same_vector(storage: Arc<dyn Queryable>, clock: &Clock, request: QueryRequest) {
@@ -296,6 +302,7 @@ async fn found_by_work(storage: &dyn Queryable, time_ms: i64, budget: &Budget) -
         stage: 0,
         scope_matchers: 0,
         restricting_matchers: 0,
+        order: GroupOrder::Any,
     };
     let mut found = Vec::new();
     for work in [ShardWork::Aggregate(sum), ShardWork::Count { by: [].into() }, ShardWork::Pairs { only: [].into() }] {

@@ -57,7 +57,7 @@ impl<const IS_LARGEST: bool> Sink for Extreme<IS_LARGEST> {
 
     fn into_groups(self: Box<Self>) -> Option<Vec<PartialGroup>> {
         let Self { groups, mut values, .. } = *self;
-        groups.into_partial(|group| vec![values.take(group)])
+        Some(groups.into_partial(|group| vec![values.take(group)]))
     }
 
     fn add_group(&mut self, mut group: PartialGroup) -> bool {
@@ -129,7 +129,7 @@ impl Sink for Count {
     fn into_groups(self: Box<Self>) -> Option<Vec<PartialGroup>> {
         let Self { groups, mut counts, .. } = *self;
         let marked = |count: f64| if count > 0.0 { count } else { ABSENT };
-        groups.into_partial(|group| vec![counts.take(group).into_iter().map(marked).collect()])
+        Some(groups.into_partial(|group| vec![counts.take(group).into_iter().map(marked).collect()]))
     }
 
     fn add_group(&mut self, group: PartialGroup) -> bool {

@@ -24,7 +24,7 @@ pub(crate) struct Groups {
     last: Option<usize>,
     scratch: String,
     label_bytes: usize,
-    /// The first series of each group, kept only for partial aggregates.
+    /// The first series of each group, kept only for partial aggregates in their order.
     firsts: Option<Vec<(Labels, PartialName)>>,
 }
 
@@ -67,7 +67,7 @@ impl Groups {
         }
     }
 
-    /// Makes the groups remember their first series, which merging with partial aggregates requires.
+    /// Makes the groups remember their first series, by which partial aggregates are put in order.
     pub(crate) fn keep_firsts(self) -> Self {
         Self { firsts: Some(Vec::new()), ..self }
     }
@@ -141,8 +141,10 @@ impl Groups {
         table
     }
 
-    /// The groups and their columns as a partial aggregate. `None` if the first series were not kept.
-    pub(super) fn into_partial(self, mut columns: impl FnMut(usize) -> Vec<Vec<f64>>) -> Option<Vec<PartialGroup>> {
+    /// The groups and their columns as a partial aggregate. Each has its own labels, unless the first series were kept.
+    pub(super) fn into_partial(self, mut columns: impl FnMut(usize) -> Vec<Vec<f64>>) -> Vec<PartialGroup> {
+        let own = |group: Group| Identity::marked(group.labels, group.drops_name).to_partial();
+        let identities = self.firsts.unwrap_or_else(|| self.groups.into_iter().map(own).collect());
         let fold = |(number, (labels, name)): (usize, (Labels, PartialName))| {
             let mut columns = columns(number);
             let is_there = |value: &f64| is_present(*value);
@@ -155,7 +157,7 @@ impl Groups {
             }
             PartialGroup { labels, name, first_step: first as u32, columns }
         };
-        Some(self.firsts?.into_iter().enumerate().map(fold).collect())
+        identities.into_iter().enumerate().map(fold).collect()
     }
 
     pub(super) fn size_bytes(&self) -> usize {

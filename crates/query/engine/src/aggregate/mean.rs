@@ -65,12 +65,13 @@ impl Sink for Avg {
 
     fn into_groups(self: Box<Self>) -> Option<Vec<PartialGroup>> {
         let Self { groups, mut means, .. } = *self;
-        groups.into_partial(|group| {
+        let columns = |group| {
             let means = means.take(group);
             let column =
                 |of: fn(&Mean) -> f64, none: f64| means.iter().map(|mean| mean.as_ref().map_or(none, of)).collect();
             vec![column(Mean::sum, ABSENT), column(Mean::compensation, 0.0), column(Mean::count, 0.0)]
-        })
+        };
+        Some(groups.into_partial(columns))
     }
 
     fn add_group(&mut self, group: PartialGroup) -> bool {

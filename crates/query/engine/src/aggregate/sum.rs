@@ -77,7 +77,8 @@ impl Sink for Sum {
 
     fn into_groups(self: Box<Self>) -> Option<Vec<PartialGroup>> {
         let Self { groups, mut sums, mut compensations, .. } = *self;
-        groups.into_partial(|group| vec![sums.take(group), compensations.take_allocated(group).unwrap_or_default()])
+        let columns = |group| vec![sums.take(group), compensations.take_allocated(group).unwrap_or_default()];
+        Some(groups.into_partial(columns))
     }
 
     fn add_group(&mut self, mut group: PartialGroup) -> bool {

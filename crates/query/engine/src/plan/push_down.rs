@@ -1,9 +1,13 @@
 //! Selects the stages that storage can aggregate.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use promql::AggregateOp;
-use series::{Select, ShardWork};
+use series::{IDENTITY_LABEL, Select, ShardWork};
 
 use super::{Plan, Selection, SinkPlan, Source, Stage};
+use crate::identity::METADATA_LABELS;
 use crate::read::{Reader, Reading};
 use crate::scalar::StageId;
 
@@ -42,6 +46,16 @@ impl Plan {
             .then(|| ShardWork::Count { by: aggregate.grouping.labels.as_slice().into() })
     }
 
+    /// Whether the order of a stage's series reaches a stage that sorts or selects by it.
+    pub(crate) fn reads_order_of(&self, id: StageId) -> bool {
+        let mut is_reached = vec![false; self.stages.len()];
+        is_reached[id] = true;
+        self.stages.iter().enumerate().skip(id + 1).any(|(later, stage)| {
+            is_reached[later] = stage.needs.iter().any(|need| is_reached[*need]);
+            is_reached[later] && stage.reads_order()
+        })
+    }
+
     /// Whether this is the stage that the other engine pushed down.
     pub(crate) fn is_push_down(&self, id: StageId, select: &Select) -> bool {
         self.pushed_selection(id)
@@ -61,6 +75,23 @@ impl Stage {
         match self.source {
             Source::Select { selection, .. } => Some(selection),
             _ => None,
+        }
+    }
+
+    /// The names of the labels that an aggregation reads of its series; `None` if it may read any.
+    pub(crate) fn needed_labels(&self) -> Option<Arc<[String]>> {
+        let SinkPlan::Aggregate(aggregate, _) = &self.sink else { return None };
+        let grouping = aggregate.grouping.labels.iter().map(String::as_str);
+        let names: BTreeSet<&str> = grouping.chain(METADATA_LABELS).collect();
+        let reads_others = aggregate.grouping.without || self.operations.iter().any(|it| it.op.sets_label());
+        (!reads_others && !names.contains(IDENTITY_LABEL)).then(|| names.into_iter().map(str::to_owned).collect())
+    }
+
+    fn reads_order(&self) -> bool {
+        match &self.sink {
+            SinkPlan::Sort(_) => true,
+            SinkPlan::Aggregate(aggregate, _) => aggregate.selects_by_order(),
+            SinkPlan::Collect | SinkPlan::Scalar | SinkPlan::Absent(_) | SinkPlan::Buckets(..) => false,
         }
     }
 

@@ -100,6 +100,7 @@ impl Outcome {
 pub(super) struct Counters<'a> {
     pub(super) memory_use: &'a mut MemoryUse,
     pub(super) alike: &'a mut Uniformity,
+    pub(super) transient: &'a mut u64,
     /// Counts samples read from storage. The samples of subqueries are counted by the subquery.
     pub(super) reads: Option<&'a mut Reads>,
 }
@@ -142,6 +143,7 @@ pub(super) fn over_windows(
     own.rest = written;
     counters.memory_use.then(own);
     counters.alike.see(own);
+    *counters.transient = (*counters.transient).max(own.peak - own.rest);
     Ok(())
 }
 

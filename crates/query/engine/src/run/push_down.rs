@@ -5,8 +5,8 @@ use std::sync::atomic::Ordering;
 
 use model::Labels;
 use series::{
-    CountParts, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup, PartialName, PushDownQuery,
-    QueryError, Queryable, ShardResult, ShardWork, count_series,
+    CountParts, GroupOrder, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup, PartialName,
+    PushDownQuery, QueryError, Queryable, ShardResult, ShardWork, count_series,
 };
 
 use super::Run;
@@ -46,7 +46,8 @@ impl Run {
             self.pushed.store(true, Ordering::Relaxed);
             return Ok(Some(PartialAggregates { parts: vec![counted], are_in_order: false, charge }));
         }
-        let work = ShardWork::Aggregate(PushDownQuery { stage: stage as u32, ..query.clone() });
+        let order = self.group_order(stage);
+        let work = ShardWork::Aggregate(PushDownQuery { stage: stage as u32, order, ..query.clone() });
         let Some(ShardResult::Aggregate(partials)) = storage.shard_work(select, work, &self.budget).await? else {
             return Ok(None);
         };
@@ -59,6 +60,11 @@ impl Run {
             self.pushed.store(true, Ordering::Relaxed);
         }
         Ok(fits.then_some(partials))
+    }
+
+    /// The order that the groups of a stage must have if storage runs it. PromQL defines none for a result that is not sorted.
+    pub(super) fn group_order(&self, stage: StageId) -> GroupOrder {
+        if self.is_uncounted() && !self.plan.reads_order_of(stage) { GroupOrder::Any } else { GroupOrder::FirstSeries }
     }
 
     /// Merges the partial aggregates of a stage.
@@ -86,13 +92,24 @@ impl Run {
     ///
     /// # Errors
     /// As [`Run::execute`].
-    pub(crate) async fn aggregate_here(&self, id: StageId) -> Result<Option<PartialAggregate>, QueryError> {
+    pub(crate) async fn aggregate_here(
+        &self,
+        id: StageId,
+        order: GroupOrder,
+    ) -> Result<Option<PartialAggregate>, QueryError> {
         self.check_steps()?;
         let Some(selection) = self.plan.stages[id].selection() else { return Ok(None) };
         let stage = ReadyStage::new(&self.plan, id, &Outputs::new(self.plan.stages.len()), &self.budget)?;
-        let series = self.select(&self.plan.selections[selection]).await?;
-        let Some(gathered) = self.gather(selection, vec![stage], series, Purpose::Part).await? else { return Ok(None) };
-        self.workload.run(move || gathered.into_partial()).await
+        let mut select = self.plan.selections[selection].question();
+        if order == GroupOrder::Any {
+            select.hints.projection = self.plan.stages[id].needed_labels();
+        }
+        let is_projected = select.hints.projection.is_some();
+        let series = self.storage.select(select, &self.budget).await?;
+        let Some(gathered) = self.gather(selection, vec![stage], series, Purpose::Part(order)).await? else {
+            return Ok(None);
+        };
+        self.workload.run(move || gathered.into_partial(is_projected)).await
     }
 }
 
@@ -108,6 +125,7 @@ fn partial_of_counts(counts: Vec<(Labels, u64)>) -> PartialAggregate {
     PartialAggregate {
         groups: counts.into_iter().map(group).collect(),
         series: Vec::new(),
+        is_projected: false,
         metadata: None,
         counts: vec![PartialCounts { changes: vec![size as i64, -(size as i64)], size, ..PartialCounts::default() }],
         remark: None,
@@ -123,6 +141,7 @@ fn fits(plan: &Arc<Plan>, id: StageId, partials: &PartialAggregates, allowed: Pu
     parts.iter().all(|part| is_sound(part, stage.sink_grid.len(), steps) && part.counts.len() == operations + 1)
         && are_alike(parts.iter().filter_map(|part| part.metadata.as_ref()))
         && are_alike(parts.iter().filter_map(|part| part.remark.as_ref()))
+        && are_alike(parts.iter().filter(|part| !part.series.is_empty()).map(|part| &part.is_projected))
         && are_different(parts)
         && (allowed == PushDown::Uncounted || partials.are_in_order || have_exact_peaks(parts, operations + 1))
 }

@@ -63,9 +63,10 @@ pub(super) struct Gathered {
 
 impl Gathered {
     /// The result of the only stage as a partial aggregate. `None` if that is not possible.
-    pub(super) fn into_partial(mut self) -> Result<Option<PartialAggregate>, QueryError> {
+    pub(super) fn into_partial(mut self, is_projected: bool) -> Result<Option<PartialAggregate>, QueryError> {
         self.hashes.sort_unstable();
-        let partial = self.accumulators.pop().map_or(Ok(None), |accumulator| accumulator.into_partial(self.hashes));
+        let partial =
+            self.accumulators.pop().map_or(Ok(None), |accumulator| accumulator.into_partial(self.hashes, is_projected));
         drop(self.charge);
         partial
     }
@@ -134,7 +135,7 @@ impl Run {
             hashes.append(&mut evaluated.hashes);
             charge.resize(hashes.capacity() as u64 * size_of::<u64>() as u64, || text.clone())?;
             accumulators = self.workload.run_costing(cost, move || accumulate(accumulators, evaluated)).await?;
-            let is_told = purpose == Purpose::Part && hashes.len() >= trial_series;
+            let is_told = purpose != Purpose::Result && hashes.len() >= trial_series;
             if is_told && !accumulators.iter().all(|accumulator| accumulator.pays(hashes.len())) {
                 return Ok(None);
             }
@@ -241,7 +242,7 @@ impl Scan {
             if samples.is_empty() {
                 continue;
             }
-            if self.purpose == Purpose::Part {
+            if self.purpose != Purpose::Result {
                 hashes.push(series.labels.series_hash().0);
             }
             for sees_staleness in [true, false] {

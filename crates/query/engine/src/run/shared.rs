@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures::FutureExt;
 use futures::lock::Mutex;
 use promql::{Descend, Expr};
-use series::{Budget, Charge, QueryError};
+use series::{Budget, Charge, GroupOrder, QueryError};
 
 use super::outputs::Outputs;
 use super::stage::{Done, ReadyStage};
@@ -73,7 +73,8 @@ fn aggregates(expr: &Expr) -> bool {
 #[derive(Debug)]
 pub struct SharedOperands {
     repeated: Arc<Repeated>,
-    values: Vec<Mutex<Option<Arc<Value>>>>,
+    /// For each operand, its value in any order, and that in the order of its first series.
+    values: Vec<[Mutex<Option<Arc<Value>>>; 2]>,
     budget: Budget,
 }
 
@@ -86,7 +87,7 @@ struct Value {
 impl SharedOperands {
     /// Keeps values as far as they fit into a budget.
     pub fn new(repeated: Arc<Repeated>, budget: Budget) -> Self {
-        Self { values: repeated.numbers.iter().map(|_| Mutex::default()).collect(), repeated, budget }
+        Self { values: repeated.numbers.iter().map(|_| Default::default()).collect(), repeated, budget }
     }
 }
 
@@ -96,7 +97,10 @@ impl Run {
         let Some((shared, (stage, number))) = self.shared.as_ref().zip(self.repeated_stage(selection)) else {
             return self.obtain(selection).await;
         };
-        let mut value = shared.values[number].lock().await;
+        let [unordered, ordered] = &shared.values[number];
+        let is_pushable = self.plan.pushable_stage(selection).is_some();
+        let value = if is_pushable && self.group_order(stage) == GroupOrder::Any { unordered } else { ordered };
+        let mut value = value.lock().await;
         if let Some(known) = value.clone() {
             let charge = self.budget.charge(known.charge.bytes(), || self.plan.selections[selection].text.clone())?;
             self.workload.add_inputs(known.table.len());

@@ -5,17 +5,38 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use engine::{Engine, EngineOptions, Features, PushDown, QueryRequest, QueryResult, Value};
-use futures::TryStreamExt;
 use futures::future::try_join_all;
+use futures::{StreamExt, TryStreamExt};
 use model::{Histogram, Labels, STALE_NAN, Sample, TimeRange, Timestamp, is_stale};
 use promqltest::MemoryStorage;
 use proptest::prelude::*;
 use series::{
-    Aggregated, Budget, CountPart, CountParts, CountedSeries, DivideRequest, Division, ExemplarQuery, History,
-    HistoryEnd, LabelQuery, PartialAggregates, PushDownQuery, QueryError, QueryFuture, Queryable, Samples, Select,
-    SeriesExemplars, SeriesStream, ShardResult, ShardWork, Texts, merge, unsupported,
+    Aggregated, Budget, CountPart, CountParts, CountedSeries, DivideRequest, Division, ExemplarQuery, GroupOrder,
+    History, HistoryEnd, IDENTITY_LABEL, LabelQuery, PartialAggregates, PushDownQuery, QueryError, QueryFuture,
+    Queryable, Samples, Select, SeriesExemplars, SeriesSource, SeriesStream, ShardResult, ShardWork, Texts, merge,
+    unsupported,
 };
 use stdx::{Clock, CpuPool};
+
+/// A storage that projects its series, and then reverses their order.
+struct Projecting(Arc<MemoryStorage>);
+
+impl SeriesSource for Projecting {
+    fn series(&self, select: Select, budget: &Budget) -> QueryFuture<'_, SeriesStream> {
+        let Some(names) = select.hints.projection.clone() else { return self.0.select(select, budget) };
+        let selecting = self.0.select(select, budget);
+        Box::pin(async move {
+            let mut all = selecting.await?.try_concat().await?;
+            for series in &mut all {
+                let identity = series.labels.to_string();
+                let needed = series.labels.iter().filter(|(name, _)| names.iter().any(|it| it == name));
+                series.labels = Labels::from_pairs(needed.chain([(IDENTITY_LABEL, &*identity)]));
+            }
+            all.reverse();
+            Ok(futures::stream::iter([Ok(all)]).boxed())
+        })
+    }
+}
 
 /// Several storages combined into one that aggregates in each.
 #[derive(Default)]
@@ -25,6 +46,8 @@ struct Parts {
     pushed: AtomicUsize,
     /// Whether it answers requests for counts, and how many it has answered.
     counted: Option<AtomicUsize>,
+    /// Whether the first part is that of a release which knows only one order of groups.
+    has_older_part: bool,
     first_request: OnceLock<(Select, PushDownQuery)>,
 }
 
@@ -39,10 +62,12 @@ impl Parts {
         let charge = budget.charge(0, String::new)?;
         let mut parts = Vec::new();
         for part in &self.parts {
+            let order = if self.has_older_part && parts.is_empty() { GroupOrder::FirstSeries } else { query.order };
+            let query = PushDownQuery { order, ..query.clone() };
             let own = engine::evaluate_push_down(
                 &select,
                 &query,
-                part.clone(),
+                Arc::new(Projecting(part.clone())),
                 budget.clone(),
                 Clock::system(),
                 CpuPool::inline(),
@@ -204,6 +229,10 @@ const QUERIES: &[&str] = &[
     "sum by (group) (rate(requests_total[1m])) / sum by (group) (requests_total)",
     "max_over_time(sum by (group) (rate(requests_total[1m]))[5m:30s])",
     "topk(2, sum by (group, other) (requests_total))",
+    "topk(2, group by (other) (requests_total) * 2)",
+    "sort_desc(group by (other) (level))",
+    "sum by (__name__, other) (last_over_time(level[2m]))",
+    "max by (__name__, other) (rate(requests_total[2m]))",
     "sum(quantile_over_time(0.5, level[2m]))",
     "sum(quantile_over_time(2, level[2m]))",
     "sum(count_over_time(level[2m]))",
@@ -256,9 +285,12 @@ fn floats(value: &Value) -> Vec<Row> {
 }
 
 #[track_caller]
-fn assert_same(pushed: &Value, whole: &Value) {
-    let pushed = floats(pushed);
-    let whole = floats(whole);
+fn assert_same(pushed: &Value, whole: &Value, order: GroupOrder) {
+    let [mut pushed, mut whole] = [pushed, whole].map(floats);
+    if order == GroupOrder::Any {
+        pushed.sort_by(|one, other| one.0.cmp(&other.0));
+        whole.sort_by(|one, other| one.0.cmp(&other.0));
+    }
     assert_eq!(pushed.len(), whole.len());
     for (one, other) in pushed.iter().zip(&whole) {
         assert_eq!((&one.0, one.2, one.1.len()), (&other.0, other.2, other.1.len()));
@@ -293,7 +325,13 @@ fn check(all: &[Made], query: &str, delayed: bool, instant: bool) -> bool {
     for push_down in [PushDown::Counted, PushDown::Uncounted] {
         match (run(push_down), &whole) {
             (Ok(pushed), Ok(whole)) => {
-                assert_same(&pushed.value, &whole.value);
+                let is_sorted = !instant || ["topk", "sort"].iter().any(|name| query.starts_with(name));
+                let is_ordered = is_sorted || push_down == PushDown::Counted;
+                assert_same(
+                    &pushed.value,
+                    &whole.value,
+                    if is_ordered { GroupOrder::FirstSeries } else { GroupOrder::Any },
+                );
                 assert_eq!(pushed.annotations, whole.annotations);
                 let pushed = &pushed.statistics;
                 let whole = &whole.statistics;
@@ -362,6 +400,40 @@ fn supported_aggregations_are_pushed_down() {
     assert!(!check(&few(At::Value(1e300)), "sum(requests_total)", false, false));
     assert!(check(&few(At::Value(1e300)), "max(requests_total)", false, false));
     assert!(!check(&few(At::Histogram(3)), "sum(requests_total)", false, false));
+}
+
+#[test]
+fn groups_have_only_their_own_labels_unless_their_order_is_read() {
+    let names_sent = |text: &str, push_down| {
+        let storage = Arc::new(storage(&few(At::Value(7.0))));
+        let request = QueryRequest { push_down, ..QueryRequest::instant(text, 400_000) };
+        block_on(run(storage.clone(), EngineOptions::default(), request)).unwrap();
+        let (select, query) = storage.first_request.get().cloned().unwrap();
+        let Ok(Some(ShardResult::Aggregate(all))) = block_on(storage.aggregate(select, query, Budget::unlimited()))
+        else {
+            panic!("{text} is not pushed down");
+        };
+        let names: Vec<_> = all.parts[0].groups[0].labels.iter().map(|(name, _)| name.to_owned()).collect();
+        names.join(" ")
+    };
+    let sum = "sum by (other) (requests_total)";
+    for text in [sum, &format!("abs({sum}) * on (other) topk(1, level)"), &format!("quantile(0.5, {sum})")] {
+        assert_eq!(names_sent(text, PushDown::Uncounted), "other", "{text}");
+        assert_eq!(names_sent(text, PushDown::Counted), "__name__ group other", "{text}");
+    }
+    for text in [format!("bottomk(1, {sum})"), format!("sort(max_over_time({sum}[1m:10s]) + on (other) level)")] {
+        assert_eq!(names_sent(&text, PushDown::Uncounted), "__name__ group other", "{text}");
+    }
+}
+
+#[test]
+fn a_series_in_an_older_and_a_newer_part_counts_once() {
+    let all: Vec<Made> = (0..2).map(|part| (0, 0, 0, part, vec![At::Value(7.0); 40])).collect();
+    let storage = Arc::new(Parts { has_older_part: true, ..storage(&all) });
+    let request =
+        QueryRequest { push_down: PushDown::Uncounted, ..QueryRequest::instant("sum(requests_total)", 400_000) };
+    let result = block_on(run(storage, EngineOptions::default(), request)).unwrap();
+    assert_eq!(floats(&result.value), [(Labels::empty(), vec![(0, 7.0)], 0)]);
 }
 
 #[test]

@@ -71,6 +71,11 @@ pub(super) fn newest(
     Ok(float.max(histogram.map(|(time, histogram)| (*time, histogram.is_stale()))))
 }
 
+/// What a label pair adds to the identity of a series: the wrapping sum of these for all its pairs.
+pub(super) fn hash_of_pair(name: &str, value: &str) -> u128 {
+    xxh3_128_with_seed(value.as_bytes(), xxh3_64(name.as_bytes()))
+}
+
 /// The groups so far. A set of pairs is identified by the sum of their hashes.
 struct Groups<'a> {
     index: &'a Index,
@@ -89,8 +94,7 @@ impl Groups<'_> {
         for id in pairs {
             let (hash, is_grouping) = *self.pairs.entry(*id).or_insert_with(|| {
                 let pair = self.index.pair(*id);
-                let hash = xxh3_128_with_seed(pair.value.as_bytes(), xxh3_64(pair.name.as_bytes()));
-                (hash, self.by.iter().any(|name| **name == *pair.name))
+                (hash_of_pair(&pair.name, &pair.value), self.by.iter().any(|name| **name == *pair.name))
             });
             identity = identity.wrapping_add(hash);
             key = key.wrapping_add(if is_grouping { hash } else { 0 });

@@ -53,7 +53,7 @@ pub(super) async fn send_parts(
         };
         let _charge = frames.charge(part.size_bytes()).map_err(|_| NoPart::Declined)?;
         let _turn = sending.lock().await;
-        for frame in part_to_wire(&mut part) {
+        for frame in part_to_wire(&mut part, request) {
             if !frames.send(replica.shard.0, frame).await {
                 return Err(NoPart::Declined);
             }

@@ -24,7 +24,11 @@ impl Accumulator {
     ///
     /// # Errors
     /// As [`Self::finish`].
-    pub(in crate::run) fn into_partial(self, series: Vec<u64>) -> Result<Option<PartialAggregate>, QueryError> {
+    pub(in crate::run) fn into_partial(
+        self,
+        series: Vec<u64>,
+        is_projected: bool,
+    ) -> Result<Option<PartialAggregate>, QueryError> {
         let stage = &self.plan.stages[self.stage];
         let naming = self.plan.naming;
         let may_merge = std::iter::once(may_merge_series(stage, naming))
@@ -45,9 +49,10 @@ impl Accumulator {
         if says_more {
             return Ok(None);
         }
-        let counts: Option<Vec<PartialCounts>> = self.records.into_iter().map(counts).collect();
+        let counts: Option<Vec<PartialCounts>> =
+            self.records.into_iter().map(|record| counts(record, is_projected)).collect();
         let (Some(groups), Some(counts)) = (self.sink.into_groups(), counts) else { return Ok(None) };
-        Ok(Some(PartialAggregate { groups, series, metadata, counts, remark }))
+        Ok(Some(PartialAggregate { groups, series, is_projected, metadata, counts, remark }))
     }
 
     /// Adds the partial aggregates of all parts. If these `are_in_order` of their series, the peak of samples in memory is exact.
@@ -80,7 +85,7 @@ impl Accumulator {
             }
             record.check(self.max_samples)?;
         }
-        // Groups are in the order of their first series, as if these were read one after the other.
+        // With the labels of their first series, groups are in the same order as if these were read one after the other.
         groups.sort_by(|a, b| a.labels.cmp(&b.labels));
         for group in groups {
             let columns = group.columns.len();
@@ -94,16 +99,18 @@ impl Accumulator {
     }
 }
 
-/// The counts of an operation. `None` if they include histograms.
-fn counts(record: Record) -> Option<PartialCounts> {
-    let Record { tally, memory_use, alike, reads, .. } = record;
+/// The counts of an operation. `None` if they include histograms. Projected series come in any order, so their peak is that of
+/// the worst one.
+fn counts(record: Record, is_projected: bool) -> Option<PartialCounts> {
+    let Record { tally, memory_use, alike, transient, reads, .. } = record;
+    let peak = if is_projected { memory_use.rest + transient } else { memory_use.peak };
     let (changes, size) = tally.into_changes()?;
     let alike = match alike {
         Uniformity::All(count, _) => count,
         Uniformity::None | Uniformity::Not => 0,
     };
     let Reads { queryable, new } = reads;
-    Some(PartialCounts { changes, size, peak: memory_use.peak, rest: memory_use.rest, alike, queryable, new })
+    Some(PartialCounts { changes, size, peak, rest: memory_use.rest, alike, queryable, new })
 }
 
 /// Adds the counts of an operation in another part. Unless its series follow those so far, the peak is that of the

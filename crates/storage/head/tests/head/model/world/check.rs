@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::{Labels, TimeRange, Timestamp, is_stale};
-use series::{Hints, Select, count_series};
+use series::{Hints, IDENTITY_LABEL, Select, count_series};
 
 use super::{World, with_mark, without_mark};
 use crate::model::plain::{Plain, PlainSample, newest_before, read_chunks, read_here, wins};
@@ -20,7 +20,26 @@ impl World {
             assert_eq!(read_here(&here), read_chunks(series), "unencoded samples are the same");
         }
         assert!(selection.next_batch(1).unwrap().is_empty());
+        self.check_projection(&selected);
         selected.iter().map(|series| (series.labels.clone(), read_chunks(series))).collect()
+    }
+
+    /// Checks that a projection has the same series with the same samples, and tells them apart.
+    fn check_projection(&self, selected: &[head::Selected]) {
+        let select = Select { matchers: [].into(), range: TimeRange::ALL, hints: Hints::default() };
+        let names = ["__name__", "instance"];
+        let mut projection =
+            self.head.view().project(&self.tenant, &select, &names.map(str::to_owned), &|| true).unwrap();
+        let mut expected: Vec<_> = selected.iter().map(|it| (it.labels.only(&names), read_chunks(it))).collect();
+        let mut identities = BTreeSet::new();
+        while !projection.is_over() {
+            for series in projection.next_batch(2).unwrap() {
+                assert!(identities.insert(series.labels.get(IDENTITY_LABEL).unwrap().to_owned()));
+                let found = (series.labels.without(&[IDENTITY_LABEL]), read_here(&series));
+                expected.swap_remove(expected.iter().position(|it| *it == found).expect("a selected series"));
+            }
+        }
+        assert!(expected.is_empty(), "{expected:?} are missing");
     }
 
     /// Compares the newest sample of each series before a time with the result of `newest_only`.
