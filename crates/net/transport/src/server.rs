@@ -29,6 +29,21 @@ const FRAME_BYTES: u32 = 1 << 20;
 /// How many requests of one connection are handled at once; a stream counts as one. Further requests wait.
 const REQUESTS_PER_CONNECTION: usize = 4096;
 
+/// What depends on the link to a server's clients.
+#[derive(Clone, Copy)]
+struct Link {
+    /// How long the answer to a ping may take.
+    ping_limit: Duration,
+    /// The flow control window of the stream of a request.
+    window_bytes: u32,
+}
+
+impl Link {
+    /// The appends of all Raft groups of a node share one stream, which carries at most one window per round trip.
+    const OF_NODES: Self = Self { ping_limit: KEEP_ALIVE, window_bytes: 8 * STREAM_WINDOW };
+    const OF_OTHER_NETWORKS: Self = Self { ping_limit: DISTANT_PING_LIMIT, window_bytes: STREAM_WINDOW };
+}
+
 /// The limits of a server.
 #[derive(Clone, Copy, Debug)]
 pub struct ServerLimits {
@@ -57,7 +72,7 @@ pub fn serve_other_networks(
     tasks: &Tasks,
 ) {
     let listener = Box::new(silence::LimitedListener { inner: listener, clock: clock.clone() });
-    start(ServerLimits::OF_NODES, DISTANT_PING_LIMIT, listener, routes, identity, clock, tasks);
+    start(ServerLimits::OF_NODES, Link::OF_OTHER_NETWORKS, listener, routes, identity, clock, tasks);
 }
 
 /// Like [`serve`], with other limits.
@@ -69,12 +84,12 @@ pub fn serve_within(
     clock: &Clock,
     tasks: &Tasks,
 ) {
-    start(limits, KEEP_ALIVE, listener, routes, identity, clock, tasks);
+    start(limits, Link::OF_NODES, listener, routes, identity, clock, tasks);
 }
 
 fn start(
     limits: ServerLimits,
-    ping_limit: Duration,
+    link: Link,
     listener: Box<dyn Listener>,
     routes: Routes,
     identity: RequestIdentity,
@@ -84,11 +99,11 @@ fn start(
     // The outermost layer: a request for another node is refused before any other work.
     let layers = ServiceBuilder::new().layer(CheckIdentity(identity)).into_inner();
     let server = Server::builder()
-        .initial_stream_window_size(STREAM_WINDOW)
+        .initial_stream_window_size(link.window_bytes)
         .initial_connection_window_size(CONNECTION_WINDOW)
         .max_frame_size(FRAME_BYTES)
         .http2_keepalive_interval(Some(KEEP_ALIVE))
-        .http2_keepalive_timeout(Some(ping_limit))
+        .http2_keepalive_timeout(Some(link.ping_limit))
         .concurrency_limit_per_connection(REQUESTS_PER_CONNECTION)
         .layer(layers)
         .add_routes(routes);
