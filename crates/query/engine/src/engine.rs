@@ -107,7 +107,11 @@ impl Engine {
         let prepared = self.clock.now();
         let request = Arc::new(query.request);
         let allowed = if self.options.push_down { request.push_down } else { PushDown::Never };
-        let pushing = Some(Pushing { query: question(&self.options, &request, &plan), allowed });
+        let pushing = Some(Pushing {
+            query: question(&self.options, &request, &plan),
+            allowed,
+            reads_order: request.reads_order,
+        });
         let (run, watch) = self.start(&request, plan, storage, pushing.filter(|_| allowed != PushDown::Never));
         let (mut answer, evaluated) = watch.until_deadline(self.evaluate(run, request)).await?;
         let statistics = &mut answer.statistics;

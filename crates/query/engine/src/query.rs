@@ -31,6 +31,8 @@ pub struct QueryRequest {
     pub cancel: Cancel,
     /// Whether storage may run aggregations itself.
     pub push_down: PushDown,
+    /// Whether the caller selects series of the result by their order. Push-down then keeps that of their first series.
+    pub reads_order: bool,
     /// When it reads hourly aggregates.
     pub resolution: Resolution,
     /// The operands that it has in common with other queries.
@@ -120,6 +122,7 @@ impl QueryRequest {
             budget: Budget::unlimited(),
             cancel: Cancel::new(),
             push_down: PushDown::default(),
+            reads_order: false,
             resolution: Resolution::default(),
         }
     }

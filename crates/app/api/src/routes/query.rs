@@ -112,7 +112,7 @@ async fn instant(
     FormParams(params): FormParams,
 ) -> Result<Response, ApiError> {
     let limit = params.limit()?;
-    let request = instant_request(&app, &params)?;
+    let request = QueryRequest { reads_order: limit > 0, ..instant_request(&app, &params)? };
     answer(&app, &caller, &params, request, limit).await
 }
 

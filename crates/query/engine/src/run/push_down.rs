@@ -23,6 +23,8 @@ pub(crate) struct Pushing {
     /// The request to send to storage.
     pub(crate) query: PushDownQuery,
     pub(crate) allowed: PushDown,
+    /// See [`QueryRequest::reads_order`](crate::QueryRequest::reads_order).
+    pub(crate) reads_order: bool,
 }
 
 impl Run {
@@ -32,7 +34,7 @@ impl Run {
         selection: usize,
         storage: &dyn Queryable,
     ) -> Result<Option<PartialAggregates>, QueryError> {
-        let Some(Pushing { query, allowed }) = &self.pushing else { return Ok(None) };
+        let Some(Pushing { query, allowed, .. }) = &self.pushing else { return Ok(None) };
         let Some(stage) = self.plan.pushable_stage(selection) else { return Ok(None) };
         let select = self.plan.selections[selection].question();
         if *allowed == PushDown::Uncounted
@@ -64,7 +66,8 @@ impl Run {
 
     /// The order that the groups of a stage must have if storage runs it. PromQL defines none for a result that is not sorted.
     pub(super) fn group_order(&self, stage: StageId) -> GroupOrder {
-        if self.is_uncounted() && !self.plan.reads_order_of(stage) { GroupOrder::Any } else { GroupOrder::FirstSeries }
+        let is_read = self.pushing.as_ref().is_some_and(|it| it.reads_order) || self.plan.reads_order_of(stage);
+        if self.is_uncounted() && !is_read { GroupOrder::Any } else { GroupOrder::FirstSeries }
     }
 
     /// Merges the partial aggregates of a stage.

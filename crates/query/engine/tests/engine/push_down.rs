@@ -427,6 +427,19 @@ fn groups_have_only_their_own_labels_unless_their_order_is_read() {
 }
 
 #[test]
+fn a_caller_that_reads_the_order_gets_that_of_the_first_series() {
+    let others = |reads_order, push_down| {
+        let request = QueryRequest::instant("sum by (other) (requests_total)", 400_000);
+        let request = QueryRequest { reads_order, push_down, ..request };
+        let result = block_on(run(Arc::new(storage(&few(At::Value(7.0)))), EngineOptions::default(), request)).unwrap();
+        floats(&result.value).iter().map(|row| row.0.value("other")).collect::<String>()
+    };
+    assert_eq!(others(false, PushDown::Never), "02413");
+    assert_eq!(others(true, PushDown::Uncounted), "02413");
+    assert_eq!(others(false, PushDown::Uncounted), "01234");
+}
+
+#[test]
 fn a_series_in_an_older_and_a_newer_part_counts_once() {
     let all: Vec<Made> = (0..2).map(|part| (0, 0, 0, part, vec![At::Value(7.0); 40])).collect();
     let storage = Arc::new(Parts { has_older_part: true, ..storage(&all) });
