@@ -150,7 +150,11 @@ impl Problems {
         let has_lost_leader = |shard: u32| {
             let mut answering = status.replicas_of(shard).filter(|(node, _)| !node.is_silent);
             let answers = |id| status.nodes.iter().any(|node| node.id == id && !node.is_silent);
-            status.replicas_of(shard).next().is_some() && !answering.any(|(_, replica)| answers(replica.leader))
+            // A replica of this level names only a leader that it is in contact with, even if meta can't reach that one.
+            let is_in_contact = |node: &NodeStatus, leader| node.feature_level >= cluster_state::SITES && leader != 0;
+            let is_led =
+                answering.any(|(node, replica)| answers(replica.leader) || is_in_contact(node, replica.leader));
+            status.replicas_of(shard).next().is_some() && !is_led
         };
         let text = match shards.filter(|it| has_lost_leader(it.shard)).count() {
             _ if status.is_stale => "The cluster has no leader, so that queries and writes may fail.".to_owned(),
@@ -312,6 +316,21 @@ mod tests {
         let replicas =
             json!([{"shard": 0, "isLeader": true}, {"shard": 1, "leader": 2, "unshippedCuts": 1}, {"shard": 2}]);
         assert_eq!(texts(json!([{"id": 1, "replicas": replicas}, {"id": 2}]), &Findings::default(), 0), [""; 0]);
+    }
+
+    #[test]
+    fn a_leader_that_only_meta_cannot_reach_is_no_outage() {
+        let with_leader = |leader| {
+            let replicas = json!([{"shard": 0, "isLeader": true}, {"shard": 1, "leader": leader}]);
+            let nodes = json!([
+                {"id": 1, "address": "a", "featureLevel": 7, "replicas": replicas},
+                {"id": 2, "address": "b", "featureLevel": 7, "sinceHeartbeatMs": 60_000},
+            ]);
+            texts(nodes, &Findings::default(), 0)
+        };
+        let silent = "Ingester 2 (b) does not answer.";
+        assert_eq!(with_leader(2), [silent]);
+        assert_eq!(with_leader(0), [silent, "A shard has no leader, so that some queries fail."]);
     }
 
     #[test]
