@@ -196,9 +196,10 @@ fn a_process_crashes_runs_out_of_files_and_loses_its_disk() {
 
     let clients = Vec::from_iter((0..200).map(|_| TcpStream::connect(("127.0.0.1", site.port)).unwrap()));
     let id = process.process.id();
-    let open = wait_until("the clients are accepted", TIMEOUT, || {
-        Some(fs::read_dir(format!("/proc/{id}/fd")).unwrap().count()).filter(|open| *open > clients.len())
-    });
+    // Connections are accepted in order. One that still waited would take the descriptors that the status needs.
+    wait_until("the clients are accepted", TIMEOUT, || get(site.port, "/-/ready"));
+    let open = fs::read_dir(format!("/proc/{id}/fd")).unwrap().count();
+    assert!(open > clients.len(), "{open} descriptors are open");
     assert!(
         Command::new("prlimit")
             .args([format!("--pid={id}"), format!("--nofile={}", open + 12)])
