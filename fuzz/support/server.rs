@@ -99,6 +99,8 @@ impl TargetsBackend for Process {
 
 impl RulesBackend for Process {}
 
+impl api::SitesBackend for Process {}
+
 impl LifecycleBackend for Process {}
 
 impl StatusBackend for Process {

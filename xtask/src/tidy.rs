@@ -1,5 +1,6 @@
 //! Checks the project rules that rustc and clippy do not cover.
 
+mod architecture;
 mod errors;
 mod features;
 mod formats;
@@ -15,6 +16,7 @@ use crate::workspace::{Workspace, files};
 pub(crate) fn check() -> Result<String, Findings> {
     let Workspace { root, packages } = Workspace::read()?;
     let mut findings = layers::check(&packages);
+    findings.extend(architecture::check(&root)?);
     findings.extend(errors::check(&root)?);
     findings.extend(features::check()?);
     findings.extend(formats::check(&root));

@@ -34,8 +34,12 @@ fn people_find_what_they_look_for() {
         return testkit::skip("the web pages in a browser", "there is no Alertmanager: `make real-parts` builds it");
     };
     let browser = root.join("web/node_modules/playwright-core");
-    let needed =
-        [(browser.as_path(), "`npm ci` in web/ installs it"), (Path::new(EXPORTER), "Debian's package has it")];
+    let chromium = std::env::var_os("CHROMIUM").unwrap_or_else(|| "/usr/bin/chromium".into());
+    let needed = [
+        (browser.as_path(), "`npm ci` in web/ installs it"),
+        (Path::new(&chromium), "Debian's package has it"),
+        (Path::new(EXPORTER), "Debian's package has it"),
+    ];
     if let Some((path, advice)) = needed.iter().find(|(path, _)| !path.try_exists().unwrap_or_default()) {
         return testkit::skip("the web pages in a browser", &format!("there is no {}: {advice}", path.display()));
     }

@@ -2,6 +2,7 @@
 
 mod alert_changes;
 mod centre;
+mod enforced_labels;
 mod link;
 mod own_prometheus;
 mod recovery;
@@ -83,7 +84,11 @@ fn a_client_without_a_certificate_can_only_ask_a_gateway_for_one() {
     let [certificate, key, authority] = ["store.pem", "store-key.pem", "ca.pem"].map(|name| centre.path(name));
     let tls = ClusterTls::load(TlsFiles { certificate, key, authority, revoked: None }, true).unwrap();
     let net = JoiningNet::new(tls.authorities(), Uplink::direct(Arc::new(TcpNet), Clock::system())).unwrap();
-    for method in METHODS.iter().map(|(method, _)| *method).chain(["ringwood.gateway.v1.Gateway/Serve"]) {
+    for method in METHODS
+        .iter()
+        .map(|(method, _)| *method)
+        .chain(["ringwood.gateway.v1.Gateway/Serve", "ringwood.gateway.v1.Gateway/Probe"])
+    {
         let (status, _) = wait_until("the gateway answers", TIMEOUT, || call_over(&net, centre.gateway, method, &[]));
         assert_eq!(status == PERMISSION_DENIED, !method.ends_with("/Certify"), "{method}");
         assert_eq!(call_over(&net, centre.ingester, method, &[]), None, "{method}");
@@ -159,7 +164,7 @@ fn a_removed_cluster_stays_out_also_when_the_centre_has_lost_its_disks() {
             centre
                 .read("gateway/log")
                 .lines()
-                .any(|line| line.contains("handshake") && line.contains("Revoked"))
+                .any(|line| line.contains("handshake") && line.contains("Revoked") && line.contains("INFO"))
                 .then_some(())
         });
         assert_eq!(centre.rings().iter().map(|ring| &ring["name"]).collect::<Vec<_>>(), ["stays"]);

@@ -20,6 +20,7 @@ mod cluster;
 mod commands;
 mod compaction;
 mod costs;
+mod cut_off;
 mod diagnostics;
 mod dist;
 mod doctor;

@@ -83,7 +83,14 @@ pub(crate) fn check_metrics(cluster: &Cluster, has_rulers: bool) {
     ];
     names.retain(|name| !optional.iter().any(|prefix| name.starts_with(*prefix)));
     // These have series only for named rings, as in the tests of `joining`, ...
-    let of_rings = ["delivered_bytes_per_second", "lateness_seconds", "needed_bytes_per_second", "renewal_overdue"];
+    let of_rings = [
+        "delivered_bytes_per_second",
+        "lateness_seconds",
+        "losing_samples",
+        "needed_bytes_per_second",
+        "renewal_overdue",
+        "scrapers_differ",
+    ];
     // ... or in the incidents of `doctor::restarts`, which make their alerts fire.
     let of_incidents = [
         "api_queries_over_cost_limit_total",
@@ -136,6 +143,7 @@ fn every_alert_has_a_runbook_and_every_runbook_an_alert() {
     let others = [
         "RingwoodRulesNotEvaluated",
         "RingwoodBackupFailing",
+        "RingwoodExternalLabelsOverridden",
         "RingwoodVersionsDiffer",
         "KubeClusterSilent",
         "RingwoodDiscoveryFailing",

@@ -115,7 +115,7 @@ fn rulers_evaluate_the_stored_groups_and_the_objects_of_tenants() {
         alertmanager.documents().into_iter().find(|alerts| alerts[0]["labels"]["__tenant_id__"] == "team-b")
     });
     let (status, why) = ask(first, "team-b", "GET", "/api/v1/alertmanagers/alerts", "");
-    assert!(status == 500 && why.contains("has no Alertmanager of its own"), "{why}");
+    assert!(status == 404 && why.contains("has no Alertmanager of its own"), "{why}");
 
     assert_eq!(ask(api, "team-a", "DELETE", &namespace, "").0, 202);
     cluster.kill("east");

@@ -22,7 +22,11 @@ pub struct Tally {
 
 /// Runs a plan. A panic is returned as an error.
 pub fn try_simulate(plan: &Plan, bug: Bug) -> anyhow::Result<RunOutcome> {
-    catch_unwind(AssertUnwindSafe(|| simulate(plan, bug))).map_err(|panic| {
+    catch_panic(|| simulate(plan, bug))
+}
+
+fn catch_panic(simulation: impl FnOnce() -> RunOutcome) -> anyhow::Result<RunOutcome> {
+    catch_unwind(AssertUnwindSafe(simulation)).map_err(|panic| {
         let text = panic.downcast_ref::<String>().cloned();
         let text = text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()));
         anyhow!("panic: {}", text.unwrap_or_default())
@@ -39,6 +43,18 @@ pub fn run(
     stop_early: bool,
     on_failure: impl Fn(u64, &[String]) + Sync,
 ) -> Tally {
+    run_seeds(first, count, jobs, |seed| simulate(&Plan::from_seed(seed), bug), stop_early, on_failure)
+}
+
+/// Like [`run`], for any simulation that a seed decides.
+pub fn run_seeds(
+    first: u64,
+    count: u64,
+    jobs: usize,
+    simulation: impl Fn(u64) -> RunOutcome + Sync,
+    stop_early: bool,
+    on_failure: impl Fn(u64, &[String]) + Sync,
+) -> Tally {
     let next = AtomicU64::new(0);
     let is_over = AtomicBool::new(false);
     let tally = Mutex::new(Tally::default());
@@ -51,7 +67,7 @@ pub fn run(
                         return;
                     }
                     let seed = first + seed;
-                    let (violations, events) = match try_simulate(&Plan::from_seed(seed), bug) {
+                    let (violations, events) = match catch_panic(|| simulation(seed)) {
                         Ok(outcome) => (outcome.violations, outcome.coverage.counts()),
                         Err(panic) => (vec![panic.to_string()], BTreeMap::new()),
                     };

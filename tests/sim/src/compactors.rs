@@ -12,8 +12,8 @@ use stdx::{CpuPool, RealDisk, Tasks};
 use telemetry::Registry;
 use transport::RpcError;
 
-use crate::Event;
 use crate::simulation::Shared;
+use crate::{Event, World};
 
 const LEASE: Duration = Duration::from_secs(3);
 /// How long objects stay in the bucket after they have left the catalog.
@@ -29,19 +29,17 @@ pub(crate) fn config(is_enabled: bool) -> CompactionConfig {
 /// Starts two compactors. While both are paused, ingesters do their tasks a second time.
 pub(crate) fn start(shared: &Shared, tasks: &Tasks) {
     for number in 0..2 {
-        // Files of this size stay in memory, so the disk is never used.
-        let bucket = shared.world.bucket.clone();
-        let disk = Arc::new(RealDisk);
-        let worker = Worker {
-            name: format!("compactor {number}"),
-            incarnation: shared.rng.u64(),
-            is_stand_in: false,
-            source: Arc::new(Pausing(ThroughMeta(shared.outsider.client.clone()), shared.clone())),
-            merger: Merger::new(bucket, CpuPool::inline(), disk, "unused".into(), &Registry::new()),
-            clock: shared.clock.clone(),
-        };
+        let source = Arc::new(Pausing(ThroughMeta(shared.outsider.client.clone()), shared.clone()));
+        let worker = worker(&shared.world, format!("compactor {number}"), shared.rng.u64(), source);
         tasks.spawn_until_stopped("compactor", worker.run());
     }
+}
+
+pub(crate) fn worker(world: &World, name: String, incarnation: u64, source: Arc<dyn WorkSource>) -> Worker {
+    // Files of this size stay in memory, so the disk is never used.
+    let disk = Arc::new(RealDisk);
+    let merger = Merger::new(world.bucket.clone(), CpuPool::inline(), disk, "unused".into(), &Registry::new());
+    Worker { name, incarnation, is_stand_in: false, source, merger, clock: world.clock.clone() }
 }
 
 /// Delays the start of some tasks, and the reports of some results.

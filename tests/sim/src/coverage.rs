@@ -124,6 +124,58 @@ pub enum Event {
     RawDropped,
     /// A scenario has reached all its states.
     ScenarioCompleted,
+    /// The link of a ring was cut within seconds of its return.
+    RingCutAgain,
+    /// A ring delivered its samples with a delay.
+    RingTrailed,
+    /// A scraper's clock was ahead.
+    ScraperClockAhead,
+    /// A scraper's clock was behind.
+    ScraperClockBehind,
+    /// A site had a second ring.
+    SecondRing,
+    /// A scraper of the centre sent series of a site.
+    CentralSender,
+    /// A ruler handed its groups over to a new one.
+    RulerReplaced,
+    /// A ruler was killed or replaced while a site was late.
+    RulerChangedWhileLate,
+    /// The stored result of a tick that had waited was compared with that of the site's Prometheus.
+    LateTickCompared,
+    /// A stored result was that of incomplete input, at a tick that may have such input.
+    IncompleteTickAccepted,
+    /// The start or end of an alert that waits was judged.
+    WaitingChangeJudged,
+    /// Such a change was sent late, because its site was late.
+    DelayedChangeJudged,
+    /// Such a change was of a ring's own alert.
+    OwnChangeJudged,
+    /// Such a change was of an alert that reads `ALERTS`.
+    AlertsReaderChangeJudged,
+    /// An alert about silence started or ended on time while its site was late.
+    SilenceChangeJudged,
+    /// An alert on series of another sender did so.
+    OtherSenderChangeJudged,
+    /// An alert had to be kept at a tick at which its condition did not hold.
+    AlertKept,
+    /// Links had a long delay until the end of a run, ...
+    LastingDelay,
+    /// ... lost a tenth of their packets, ...
+    LastingLoss,
+    /// ... lost all large packets, ...
+    LastingWrongMtu,
+    /// ... were cut, ...
+    LastingCut,
+    /// ... or took no connections.
+    LastingFirewall,
+    /// Each sync of an ingester took a second or more.
+    LastingSlowDisk,
+    /// The ingesters of a zone returned one by one.
+    StaggeredReturn,
+    /// A group elected another leader during such a fault.
+    ImpairedLeaderReplaced,
+    /// The victim of such a fault was a ruler, a compactor or a scraper of the centre.
+    WorkerImpaired,
 }
 
 /// How often each event happened. Clones share it.

@@ -9,7 +9,10 @@ use std::time::Duration;
 use anyhow::anyhow;
 use clap::Parser;
 use sim::scale::{Growth, Size};
-use sim::{Bug, KeptPlan, Plan, Tally, Verdict, detect, note_logs, run, shrink, try_simulate};
+use sim::{
+    Bug, KeptPlan, Plan, RuleFaults, RunOutcome, Tally, Verdict, detect, note_logs, run, run_seeds, shrink,
+    simulate_lasting_fault, simulate_rules, try_simulate,
+};
 
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
@@ -55,12 +58,27 @@ struct Options {
     /// both: 1 gives 200 ingesters, 1,024 shards, 2,000 scrapers and 5,000 tenants.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=8))]
     scale: Option<u32>,
+    /// Simulates a late site with generated rules instead, and checks what is sent to Alertmanager.
+    #[arg(long, conflicts_with_all = ["plan", "faults", "shrink", "bug", "bugs", "scale"])]
+    rules: bool,
+    /// With --rules: leaves links and rulers alone, which tests the oracles.
+    #[arg(long, requires = "rules")]
+    no_faults: bool,
+    /// Simulates one fault that does not end instead, and checks that all sites are written and read meanwhile.
+    #[arg(long, conflicts_with_all = ["plan", "faults", "shrink", "bug", "bugs", "scale", "rules"])]
+    lasting: bool,
 }
 
 fn main() -> ExitCode {
     let options = Options::parse();
     if let Some(divisor) = options.scale {
         return compare_sizes(Size::FULL.divided_by(divisor));
+    }
+    if options.rules {
+        return generated_rules(&options);
+    }
+    if options.lasting {
+        return seeded(&options, simulate_lasting_fault, |seed| format!("make sim-lasting WITH=--seed={seed}"));
     }
     match (options.seed, &options.plan) {
         (Some(seed), _) if options.bugs => one(options.bug.plan(seed), &options),
@@ -123,14 +141,19 @@ fn one(mut plan: Plan, options: &Options) -> ExitCode {
         let kept = KeptPlan { why: String::new(), plan: plan.clone() };
         println!("{}", serde_json::to_string_pretty(&kept).unwrap_or_default());
     }
+    for planned in &plan.faults {
+        println!("planned: {planned}");
+    }
+    show(options, || try_simulate(&plan, options.bug))
+}
+
+/// Runs one simulation, and prints its trace.
+fn show(options: &Options, simulation: impl FnOnce() -> anyhow::Result<RunOutcome>) -> ExitCode {
     if let Some(Err(error)) = options.log.as_deref().map(note_logs) {
         println!("--log: {error}");
         return ExitCode::FAILURE;
     }
-    for planned in &plan.faults {
-        println!("planned: {planned}");
-    }
-    match try_simulate(&plan, options.bug) {
+    match simulation() {
         Ok(outcome) => {
             outcome.trace.lines().iter().for_each(|line| println!("{line}"));
             println!("trace {:016x}", outcome.trace.digest());
@@ -153,6 +176,34 @@ fn many(options: &Options) -> ExitCode {
     let tally = run(options.first, options.seeds, options.jobs, options.bug, options.stop_early, print_failure);
     report(&tally, started.elapsed());
     if tally.failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn generated_rules(options: &Options) -> ExitCode {
+    let (faults, flag) = if options.no_faults { (RuleFaults::None, " --no-faults") } else { (RuleFaults::All, "") };
+    seeded(options, |seed| simulate_rules(seed, faults), |seed| format!("make sim-rules WITH='--seed={seed}{flag}'"))
+}
+
+/// Runs a simulation with one seed or many. `command` says how to repeat a seed.
+fn seeded(
+    options: &Options,
+    simulation: impl Fn(u64) -> RunOutcome + Sync,
+    command: impl Fn(u64) -> String + Sync,
+) -> ExitCode {
+    if let Some(seed) = options.seed {
+        return show(options, || Ok(simulation(seed)));
+    }
+    let started = stdx::Clock::system().now();
+    let print_failure = |seed: u64, violations: &[String]| {
+        println!("seed {seed} failed; reproduce it with `{}`", command(seed));
+        violations.iter().for_each(|violation| println!("{violation}"));
+    };
+    let tally = run_seeds(options.first, options.seeds, options.jobs, simulation, options.stop_early, print_failure);
+    report(&tally, started.elapsed());
+    if tally.failures.is_empty() {
+        return ExitCode::SUCCESS;
+    }
+    println!("failed seeds: {:?}", tally.failures.keys());
+    ExitCode::FAILURE
 }
 
 fn report(tally: &Tally, took: Duration) {

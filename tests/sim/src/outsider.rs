@@ -35,7 +35,7 @@ pub struct Outsider {
 /// The machine of most clients.
 pub(crate) const MACHINE: &str = "outsider";
 /// The cache of pages wakes tasks at times of the system's clock, so that a seed could not be reproduced with it.
-const CACHE: CacheLimits = CacheLimits { page_bytes: 0, index_bytes: 128 << 20 };
+pub(crate) const CACHE: CacheLimits = CacheLimits { page_bytes: 0, index_bytes: 128 << 20 };
 /// The timeout of one attempt of a write.
 const TRY_LIMIT: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(50);
@@ -213,7 +213,18 @@ impl Outsider {
         range: TimeRange,
         consistency: Consistency,
     ) -> Result<Vec<(Labels, Vec<(i64, f64)>)>, QueryError> {
-        let select = Select { matchers: Arc::new([matcher]), range, hints: Hints::default() };
+        self.select(tenant, Arc::new([matcher]), range, consistency).await
+    }
+
+    /// Like [`Self::read_tenant`], with several matchers.
+    pub(crate) async fn select(
+        &self,
+        tenant: &TenantId,
+        matchers: Arc<[Matcher]>,
+        range: TimeRange,
+        consistency: Consistency,
+    ) -> Result<Vec<(Labels, Vec<(i64, f64)>)>, QueryError> {
+        let select = Select { matchers, range, hints: Hints::default() };
         let stream = self.querier.storage(tenant, consistency).select(select, &Budget::unlimited()).await?;
         let batches: Vec<_> = stream.try_collect().await?;
         let read = |series: &series::Series| {

@@ -1,7 +1,9 @@
 //! Two rulers of a tenant and an Alertmanager. The rulers are killed in turn and a group is renamed, while the cluster has faults of its
 //! own. Afterwards every tick must be recorded, and alerts that always fire must never have been resolved or begun again.
 
-mod process;
+mod fleet;
+mod generated;
+pub(crate) mod process;
 mod site_model;
 mod sites;
 
@@ -9,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{anyhow, bail};
+use engine::EngineOptions;
 use model::{Matcher, TenantId, TimeRange};
 use ruler::Ruler;
 use rules::Context;
@@ -17,6 +20,7 @@ use series::Consistency;
 use shared_state::{Listing, SharedState, Space};
 use stdx::{CpuPool, Instant};
 
+pub use self::generated::{RuleFaults, simulate_rules};
 use self::process::{Alertmanager, INTERVAL, config, parse, start};
 pub use self::sites::simulate_sites;
 use crate::simulation::Shared;
@@ -74,7 +78,9 @@ impl Rulers {
     }
 
     fn start(&mut self, number: u64) {
-        let (process, ruler) = start(&self.shared.world, config(number, &self.tenant), &self.alertmanager);
+        let world = &self.shared.world;
+        let (process, ruler) =
+            start(world, world.outsider(), config(number, &self.tenant), EngineOptions::default(), &self.alertmanager);
         self.load(&ruler);
         self.running.push((process, ruler));
     }

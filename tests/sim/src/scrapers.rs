@@ -83,6 +83,21 @@ pub struct Place {
     pub gateway: Option<String>,
 }
 
+/// The machine of a scraper.
+pub(crate) struct Host<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) clock: Clock,
+    /// Another machine that sends its samples, so that a link can delay them without delaying its leases.
+    pub(crate) samples_from: Option<&'a str>,
+    pub(crate) delivery: distributor::Config,
+}
+
+impl<'a> Host<'a> {
+    pub(crate) fn new(name: &'a str, clock: Clock) -> Self {
+        Self { name, clock, samples_from: None, delivery: distributor::Config::default() }
+    }
+}
+
 /// A running gateway.
 pub struct GatewayNode {
     tasks: Tasks,
@@ -176,31 +191,38 @@ impl World {
         journal: Option<PathBuf>,
         pages: Arc<dyn Transport>,
     ) -> ScraperNode {
+        let host = Host::new(name, self.clock.clone());
+        self.run_scraper_on(host, place, job, groups, journal, pages)
+    }
+
+    /// Like [`Self::run_scraper`], on a machine with its own clock and links.
+    pub(crate) fn run_scraper_on(
+        &self,
+        Host { name, clock, samples_from, delivery }: Host<'_>,
+        place: &Place,
+        job: Job,
+        groups: watch::Receiver<Discovered>,
+        journal: Option<PathBuf>,
+        pages: Arc<dyn Transport>,
+    ) -> ScraperNode {
         let tasks = Tasks::new();
         let registry = Registry::new();
-        let net = match place.gateway {
-            Some(_) => Arc::new(Uplink::direct(self.wires.at(name), self.clock.clone())),
-            None => self.wires.at(name),
-        };
-        let nodes = Nodes::new(net, RequestIdentity::new());
-        let config = cluster_state::ClientConfig {
-            seeds: place.gateway.clone().map_or_else(|| self.names.clone(), |gateway| vec![gateway]),
-            catalog: false,
-            gateway: place.gateway.clone().map(|address| ThroughGateway { address, ring: place.ring.clone() }),
-            nodes: nodes.clone(),
-            clock: self.clock.clone(),
-            rng: self.rng.fork(),
-        };
-        let client = Client::start(config, &tasks);
-        let distributor = Distributor::new(
-            distributor::Config::default(),
-            nodes,
-            Arc::new(client.clone()),
-            self.clock.clone(),
-            self.rng.fork(),
-            &registry,
-            &tasks,
-        );
+        let connect = |machine| self.connect_scraper(machine, place, &clock, &tasks);
+        let (nodes, client) = connect(name);
+        let (nodes, routes) = samples_from.map_or_else(|| (nodes, client.clone()), connect);
+        let rng = self.rng.fork();
+        let distributor =
+            Distributor::new(delivery, nodes.clone(), Arc::new(routes), clock.clone(), rng.clone(), &registry, &tasks);
+        if let Some(address) = place.gateway.clone() {
+            let choice = gateway::Choice {
+                address,
+                nodes,
+                distributor: distributor.clone(),
+                clock: clock.clone(),
+                rng: rng.fork(),
+            };
+            tasks.spawn_until_stopped("gateway-choice", choice.run());
+        }
         let config = Config {
             ring: place.ring.clone(),
             is_behind_gateway: place.gateway.is_some(),
@@ -217,7 +239,7 @@ impl World {
             cluster: Arc::new(client),
             sink: Arc::new(distributor.clone()),
             make_client: Arc::new(move |config, clock| Ok(HttpClient::with_transport(config, clock, pages.clone()))),
-            clock: self.clock.clone(),
+            clock,
             rng: self.rng.fork(),
             cpu: CpuPool::inline(),
             registry,
@@ -226,6 +248,23 @@ impl World {
         let scraper = Scraper::new(config, environment).unwrap();
         scraper.apply(vec![(job, groups)]).unwrap();
         ScraperNode { scraper, distributor, tasks }
+    }
+
+    fn connect_scraper(&self, machine: &str, place: &Place, clock: &Clock, tasks: &Tasks) -> (Nodes, Client) {
+        let net = match place.gateway {
+            Some(_) => Arc::new(Uplink::direct(self.wires.at(machine), clock.clone())),
+            None => self.wires.at(machine),
+        };
+        let nodes = Nodes::new(net, RequestIdentity::new());
+        let config = cluster_state::ClientConfig {
+            seeds: place.gateway.clone().map_or_else(|| self.names.clone(), |gateway| vec![gateway]),
+            catalog: false,
+            gateway: place.gateway.clone().map(|address| ThroughGateway { address, ring: place.ring.clone() }),
+            nodes: nodes.clone(),
+            clock: clock.clone(),
+            rng: self.rng.fork(),
+        };
+        (nodes, Client::start(config, tasks))
     }
 }
 

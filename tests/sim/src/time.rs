@@ -1,6 +1,7 @@
-//! A virtual wall clock.
+//! Virtual time.
 
 use stdx::{Clock, Instant, TimeSource};
+use tokio::runtime::{Builder, RngSeed};
 
 /// A wall clock that follows tokio's time: in a paused runtime it stands still during work, and advances when all tasks wait.
 struct VirtualTime {
@@ -18,4 +19,11 @@ impl TimeSource for VirtualTime {
 /// A clock whose wall time is `start_ms` now and advances with tokio's time.
 pub fn virtual_clock(start_ms: i64) -> Clock {
     Clock::new(VirtualTime { start_ms, started: Clock::system().now() })
+}
+
+/// Runs a test in virtual time, with the order of tasks that a seed decides.
+pub(crate) fn block_on<T>(seed: u64, test: impl Future<Output = T>) -> T {
+    raftlog::seed_thread(seed);
+    let order = RngSeed::from_bytes(&seed.to_le_bytes());
+    Builder::new_current_thread().enable_time().start_paused(true).rng_seed(order).build().unwrap().block_on(test)
 }

@@ -1,6 +1,6 @@
 //! A simulated network of machines. Links can be slow or cut, in one direction or both.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -29,6 +29,8 @@ struct Inner {
     listeners: Mutex<BTreeMap<String, mpsc::Sender<Io>>>,
     links: watch::Sender<Links>,
     lines: Mutex<BTreeMap<(String, String), Line>>,
+    /// The machines behind each load balancer. The first one gets the next connection.
+    balancers: Mutex<BTreeMap<String, Vec<String>>>,
     observer: OnceLock<Observer>,
 }
 
@@ -43,6 +45,8 @@ struct Links {
     slow: BTreeMap<(String, String), Duration>,
     /// How many cuts each link has. Data on a cut link arrive after the last cut has ended.
     cut: BTreeMap<(String, String), u32>,
+    /// The links on which no connection can be opened. Those of the other direction work.
+    blocked: BTreeSet<(String, String)>,
     /// How often the connections of each machine were reset.
     resets: BTreeMap<String, u64>,
 }
@@ -52,8 +56,14 @@ impl Links {
         self.cut.contains_key(&(from.to_owned(), to.to_owned()))
     }
 
+    fn can_connect(&self, from: &str, to: &str) -> bool {
+        !self.is_cut(from, to) && !self.is_cut(to, from) && !self.blocked.contains(&(from.to_owned(), to.to_owned()))
+    }
+
     fn resets(&self, a: &str, b: &str) -> u64 {
-        [a, b].iter().map(|name| self.resets.get(*name).copied().unwrap_or_default()).sum()
+        let of_machines: u64 = [a, b].iter().map(|name| self.resets.get(*name).copied().unwrap_or_default()).sum();
+        let blocks = self.blocked.iter().filter(|(from, to)| from == a && to == b || from == b && to == a);
+        of_machines + blocks.count() as u64
     }
 }
 
@@ -73,6 +83,7 @@ impl Wires {
             listeners: Mutex::default(),
             links,
             lines: Mutex::default(),
+            balancers: Mutex::default(),
             observer: OnceLock::new(),
         }))
     }
@@ -102,6 +113,18 @@ impl Wires {
         self.0.links.send_modify(|links| {
             *links.cut.entry((from.to_owned(), to.to_owned())).or_default() += 1;
         });
+    }
+
+    /// Breaks the connections between two machines, and drops all further attempts of the first one to connect, as a firewall does.
+    pub(crate) fn block(&self, from: &str, to: &str) {
+        self.0.links.send_modify(|links| {
+            links.blocked.insert((from.to_owned(), to.to_owned()));
+        });
+    }
+
+    /// Gives the connections to an address to some machines in turn, without checks of their health.
+    pub(crate) fn balance(&self, address: &str, machines: &[&str]) {
+        self.0.balancers.lock().insert(address.to_owned(), machines.iter().map(|it| (*it).to_owned()).collect());
     }
 
     /// Adds a latency of up to `delay` to a link.
@@ -184,11 +207,20 @@ impl Wires {
         }
     }
 
-    async fn connect(&self, from: &str, to: &str) -> io::Result<Io> {
+    fn next_machine_at(&self, address: &str) -> String {
+        let mut balancers = self.0.balancers.lock();
+        let Some(machines) = balancers.get_mut(address) else { return address.to_owned() };
+        let next = machines[0].clone();
+        machines.rotate_left(1);
+        next
+    }
+
+    async fn connect(&self, from: &str, address: &str) -> io::Result<Io> {
+        let to = &self.next_machine_at(address);
         let refused = || io::Error::new(io::ErrorKind::ConnectionRefused, format!("nothing listens at {to}"));
         let mut links = self.0.links.subscribe();
         // A connection attempt to an unreachable machine gets no answer, like any other message.
-        drop(links.wait_for(|links| !links.is_cut(from, to) && !links.is_cut(to, from)).await);
+        drop(links.wait_for(|links| links.can_connect(from, to)).await);
         let listener = self.0.listeners.lock().get(to).cloned().ok_or_else(refused)?;
         let (here, near) = tokio::io::duplex(PIPE_BYTES);
         let (there, far) = tokio::io::duplex(PIPE_BYTES);

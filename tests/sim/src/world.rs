@@ -32,6 +32,9 @@ const SNAPSHOT_BYTES: u64 = 2 << 10;
 /// How often replicas hash their state.
 const DIGEST_EVERY: Duration = Duration::from_secs(4);
 
+/// How often idle ingesters verify files and hash their state: longer than a run.
+const IDLE_PERIOD: Duration = Duration::from_secs(3600);
+
 /// Small, so that tenants are resized several times in a run.
 const TENANT_SIZING: TenantSizing =
     TenantSizing { series_per_slot: NonZeroU64::new(30), shrink_after: Duration::from_secs(2) };
@@ -50,6 +53,9 @@ pub struct World {
     pub(crate) local_retention: Duration,
     /// Whether blocks are merged into runs.
     pub(crate) has_compaction: bool,
+    /// Whether ingesters do little work in the background, which saves time in tests of other roles.
+    pub(crate) is_idle: bool,
+    pub(crate) timing: Timing,
     log_tail: u64,
     /// The longest time of a step of blocking work, apart from stalls.
     pub(crate) longest_step: Duration,
@@ -107,6 +113,8 @@ impl World {
             params,
             local_retention: Duration::ZERO,
             has_compaction: false,
+            is_idle: false,
+            timing: Timing::default(),
             longest_step: Duration::ZERO,
             sizing: TENANT_SIZING,
             log_tail: [4, consensus::LOG_TAIL][rng.below(2) as usize],
@@ -147,7 +155,7 @@ impl World {
         let nodes = Nodes::new(net.clone(), RequestIdentity::new());
         let config = IngesterConfig {
             address: name.to_owned(),
-            zone: name.to_owned(),
+            zone: zone_of(name).to_owned(),
             peers: self.names.clone(),
             directory: Default::default(),
             authority: None,
@@ -157,10 +165,10 @@ impl World {
             local_retention: self.local_retention,
             memory_limit_bytes: u64::MAX,
             former_memory_limit_bytes: None,
-            snapshot_bytes: Some(SNAPSHOT_BYTES),
+            snapshot_bytes: (!self.is_idle).then_some(SNAPSHOT_BYTES),
             log_tail: self.log_tail,
-            digest_every: DIGEST_EVERY,
-            scrub_every: SCRUB_EVERY,
+            digest_every: if self.is_idle { IDLE_PERIOD } else { DIGEST_EVERY },
+            scrub_every: if self.is_idle { IDLE_PERIOD } else { SCRUB_EVERY },
             max_exemplars: self.max_exemplars.subscribe(),
             retention: self.retention.subscribe(),
             retention_policies: watch::Sender::new(Some(cluster_state::Policies::default())).subscribe(),
@@ -170,7 +178,7 @@ impl World {
             tenants: self.sizing,
             finalize_after: Duration::ZERO,
             move_bytes_per_second: None,
-            timing: Timing::default(),
+            timing: self.timing,
         };
         let threads = Threads::new(self.clock.clone(), self.rng.fork(), self.longest_step, self.bug);
         let env = IngesterEnv {
@@ -197,6 +205,11 @@ impl World {
         let ingester = started?;
         Ok(Node { name: name.to_owned(), ingester, machine, tasks })
     }
+}
+
+/// The zone of a machine: its name up to the first dot.
+pub(crate) fn zone_of(machine: &str) -> &str {
+    machine.split_once('.').map_or(machine, |(zone, _)| zone)
 }
 
 impl Node {

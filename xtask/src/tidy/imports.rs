@@ -12,16 +12,17 @@ use super::{Findings, files};
 /// A crate whose subjects, such as routes or commands, depend on a core and not on each other.
 struct Crate {
     sources: &'static str,
-    /// The module whose children are the subjects.
+    /// The module whose children are the subjects. If it has none, only cycles are checked.
     parent: &'static str,
     /// The modules that may import every subject, apart from `parent`.
     above_subjects: &'static [&'static str],
 }
 
-const CRATES: [Crate; 3] = [
+const CRATES: [Crate; 4] = [
     Crate { sources: "crates/app/api/src", parent: "routes", above_subjects: &["lib", "endpoint", "router"] },
     Crate { sources: "crates/app/ctl/src", parent: "commands", above_subjects: &["command_line", "dispatch"] },
     Crate { sources: "crates/app/server/src", parent: "roles", above_subjects: &["reload", "backend/rules"] },
+    Crate { sources: "crates/rules/ruler/src", parent: "lib", above_subjects: &[] },
 ];
 
 /// The source of each module, by its path without `.rs`, such as `routes/query`.

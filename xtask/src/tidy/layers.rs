@@ -7,13 +7,12 @@ use serde_json::Value;
 use super::Findings;
 
 /// Dependencies that only the listed crates may use, so that each can be replaced in one place.
-const RESTRICTED: [(&str, &[&str]); 7] = [
+const RESTRICTED: [(&str, &[&str]); 6] = [
     ("rocksdb", &["rocks_device"]),
     ("openraft", &["raftlog", "consensus"]),
     ("openraft-rt-tokio", &["raftlog", "consensus"]),
     ("object_store", &["bucket", "cloud_auth"]),
     ("axum", &["api"]),
-    ("kube", &["kubernetes"]),
     ("procfs", &["telemetry"]),
 ];
 

@@ -2,6 +2,8 @@
 //!
 //! [`Access::authenticate`] finds the [`User`] of a request, and [`User::permit`] decides whether the request may go on, for which
 //! tenant, and with which matchers. `docs/operate/access.md` describes the file.
+//!
+//! Wrong credentials are refused, whatever else a request carries. No message contains a secret.
 
 mod access;
 mod credentials;

@@ -5,6 +5,7 @@ mod lifecycle;
 mod query;
 mod rules;
 mod scope;
+mod sites;
 mod status;
 mod targets;
 mod write;
@@ -15,6 +16,7 @@ pub use query::*;
 pub use receiver::WriteError;
 pub use rules::*;
 pub use scope::Scope;
+pub use sites::*;
 pub use status::*;
 pub use targets::*;
 pub use write::*;
@@ -24,7 +26,16 @@ pub use write::*;
 /// A type has this trait if it has those of all subjects. Their methods with a default are optional: by default, the API responds
 /// like an empty Prometheus. Where a tenant is optional, `None` stands for an operator, who sees what the process has of all tenants.
 pub trait Backend:
-    QueryBackend + WriteBackend + TargetsBackend + RulesBackend + StatusBackend + LifecycleBackend + Send + Sync + 'static
+    QueryBackend
+    + WriteBackend
+    + TargetsBackend
+    + RulesBackend
+    + SitesBackend
+    + StatusBackend
+    + LifecycleBackend
+    + Send
+    + Sync
+    + 'static
 {
 }
 
@@ -33,6 +44,7 @@ impl<T> Backend for T where
         + WriteBackend
         + TargetsBackend
         + RulesBackend
+        + SitesBackend
         + StatusBackend
         + LifecycleBackend
         + Send

@@ -35,6 +35,7 @@ const SUBJECTS: [(&str, &[Declare]); 9] = [
             status::cardinality::routes,
             status::blocks::routes,
             status::stored::routes,
+            status::sites::routes,
             admin::snapshot::routes,
             status::features::routes,
             status::openapi::routes,

@@ -1,4 +1,6 @@
 //! Profiles of the process, and the export of its traces.
+//!
+//! A failing receiver of traces delays no request.
 
 mod otlp;
 mod profiles;

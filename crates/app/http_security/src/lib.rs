@@ -2,6 +2,8 @@
 //!
 //! A [`WebSecurity`] reads the file again when it has changed, and the certificates with it. [`WebSecurity::accept`] adds TLS to a
 //! connection, and [`Authenticate`] checks requests.
+//!
+//! While the file is invalid, every request is refused.
 
 mod authenticate;
 mod client_certificates;

@@ -3,6 +3,8 @@
 //! [`Peers`] is the client and [`PeerService`] the server of `proto/ringwood/peer.proto`, which runs on the port of the HTTP server.
 //! The module `legacy` asks over the HTTP API where that is not possible: see `docs/adr/0016-calls-between-processes.md`.
 //! Commands read that API with an [`ApiClient`].
+//!
+//! Without a certificate, no call bypasses the authentication of the HTTP API.
 
 mod api_client;
 mod client;

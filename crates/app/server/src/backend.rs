@@ -3,6 +3,7 @@
 mod lifecycle;
 mod query;
 mod rules;
+mod sites;
 mod status;
 mod stored_rules;
 mod targets;
@@ -64,6 +65,7 @@ pub(crate) struct ProcessBackend {
     pub(crate) started: Timestamp,
     /// Whether the process is shutting down.
     pub(crate) is_stopping: Arc<AtomicBool>,
+    pub(crate) cut_off: crate::cut_off::CutOff,
     pub(crate) was_ready: AtomicBool,
 }
 

@@ -8,9 +8,11 @@ mod failing_jobs;
 mod found;
 mod identity;
 mod losses;
+mod overrides;
 mod panics;
 mod probe;
 mod readings;
+mod undelivered;
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -20,7 +22,7 @@ use cluster_status::add_events;
 use model::NodeId;
 use ownership::Reporter;
 use parking_lot::Mutex;
-use proto::health::{self as wire, ActivityKind, Event};
+use proto::health::{self as wire, ActivityKind, Check, Event};
 use telemetry::FloatGauge;
 use transport::ErrorKind;
 
@@ -61,7 +63,7 @@ impl Health {
     ) -> Option<Arc<Self>> {
         let flags = &process.flags;
         if flags.cluster.gateway.is_some() {
-            edge::examine(process, &settings, services.edge_problems.clone());
+            edge::examine(process, &settings, services.lease_problems.clone());
             return None;
         }
         let identity = identity(process, node);
@@ -71,6 +73,7 @@ impl Health {
         let end = Arc::new(OnceLock::new());
         let ending = end.clone();
         let (pushing_sites, clock) = (services.pushing_sites.clone(), process.clock.clone());
+        let lease_problems = services.lease_problems.clone();
         let states = client.watch();
         let standing = process.standing.subscribe();
         let help =
@@ -79,6 +82,8 @@ impl Health {
         let examine = move || {
             clock_offset.set(standing.borrow().clock_offset_ms as f64 / 1000.0);
             let mut report = examiner.lock().report(&identity, ending.get().is_some());
+            // The alert about a ring reads its leases.
+            lease_problems.send_replace(report.problems.extract_if(.., |it| it.check() == Check::RingSilent).collect());
             report.activities.extend(pushing_sites.activities(clock.now()));
             // A leader of an earlier release refuses large reports.
             if states.borrow().feature_level < SITES {

@@ -140,6 +140,7 @@ fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Re
         clock: process.clock.clone(),
         started: process.started,
         is_stopping,
+        cut_off: services.cut_off.clone(),
         was_ready: AtomicBool::new(false),
     })
 }

@@ -3,6 +3,8 @@
 //! A role in `roles/` is built from the core: `flags`, `process`, `services`, `active_config` and the small files that they and the
 //! roles share. It imports no other role, and nothing that imports one. `roles` starts and stops the roles, `reload` applies the
 //! configuration to them, `backend` shows them to the HTTP API, and `running` puts these together.
+//!
+//! An invalid configuration leaves the active one in place.
 
 mod access_control;
 mod active_config;
@@ -13,6 +15,7 @@ mod backend;
 mod build;
 mod certificates;
 mod check;
+mod cut_off;
 mod diagnosing;
 mod edge_alertmanager_configs;
 mod external_url;

@@ -184,6 +184,10 @@ impl Settings {
         self.roles.scraper.as_ref().map(|role| &role.scraper)
     }
 
+    pub(crate) fn scraper_role(&self) -> Option<&ScraperRole> {
+        self.roles.scraper.as_deref()
+    }
+
     pub(crate) fn ruler(&self) -> Option<&RulerRole> {
         self.roles.ruler.as_deref()
     }

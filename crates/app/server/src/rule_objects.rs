@@ -113,7 +113,10 @@ fn apply(objects: &[Arc<PrometheusRule>], settings: &Settings, flags: &ServerFla
     offer(RingRules { files, global: global.map(name).collect(), ..RingRules::default() }, settings, flags);
 }
 
-fn offer(rules: RingRules, settings: &Settings, flags: &ServerFlags) {
+fn offer(mut rules: RingRules, settings: &Settings, flags: &ServerFlags) {
+    if flags.scrape.enforces_external_labels {
+        rules.enforce_labels();
+    }
     let changes = flags.rules.alert_changes.clone().unwrap_or_default();
     *settings.offering.offer.lock() = Offer::Loaded(rules.with_alert_changes(&changes));
 }
@@ -128,7 +131,12 @@ fn by_tenant(objects: &[Arc<PrometheusRule>], flags: &ServerFlags) -> Offers {
         let tenant = flags.rules.namespace_tenants.iter().find_map(|rule| rule.of(&object.metadata.namespace));
         match tenant.unwrap_or_else(|| Ok(own.clone())) {
             Ok(tenant) => {
-                let source = Source::File { name, text: rule_file(&object.spec).into(), scope: Labels::empty() };
+                let source = Source::File {
+                    name,
+                    text: rule_file(&object.spec).into(),
+                    scope: Labels::empty(),
+                    is_enforced: false,
+                };
                 offers.entry(tenant).or_default().sources.push(source);
             }
             Err(why) => {

@@ -33,6 +33,8 @@ pub(crate) enum Source {
         name: String,
         text: Arc<str>,
         scope: Labels,
+        /// Whether these labels have replaced the own values of series.
+        is_enforced: bool,
     },
     Stored(Arc<StoredGroup>),
     /// The groups of `rule_files` that are for all tenants.
@@ -59,6 +61,8 @@ pub(crate) struct Offer {
     pub(crate) sources: Vec<Source>,
     /// Why some are missing or out of date.
     pub(crate) warnings: Vec<String>,
+    /// Warnings that are only for users: a ring that does not answer at the moment may have no rules at all.
+    pub(crate) doubts: Vec<String>,
 }
 
 /// What one place has for all tenants.
@@ -94,13 +98,12 @@ impl Sources {
     }
 
     pub(crate) fn warnings(&self, tenant: &TenantId) -> impl Iterator<Item = &String> {
-        self.offers(tenant).flat_map(|offer| &offer.warnings)
+        self.offers(tenant).flat_map(|offer| offer.warnings.iter().chain(&offer.doubts))
     }
 
-    /// The warnings without those about rings: a ring that does not answer may have no rules at all.
-    pub(crate) fn certain_warnings<'a>(&'a self, tenant: &'a TenantId) -> impl Iterator<Item = &'a String> {
-        let others = self.0.iter().filter(|(origin, _)| **origin != Origin::Rings);
-        others.filter_map(|(_, offers)| offers.get(tenant)).flat_map(|offer| &offer.warnings)
+    /// The warnings without the doubts.
+    pub(crate) fn certain_warnings(&self, tenant: &TenantId) -> impl Iterator<Item = &String> {
+        self.offers(tenant).flat_map(|offer| &offer.warnings)
     }
 
     pub(crate) fn of_tenant(&self, tenant: &TenantId) -> impl Iterator<Item = &Source> {
@@ -121,8 +124,11 @@ impl Sources {
             let allowance = allowances.entry(source.scope()).or_default();
             let mut regexes = *allowance;
             let found = match source {
-                Source::File { name, text, scope } => rule_files::parse(name, text, defaults, Some(&mut regexes))
-                    .map(|found| found.into_iter().map(|group| group.within(scope)).collect()),
+                Source::File { name, text, scope, is_enforced } => {
+                    let bind = if *is_enforced { Group::within_enforced } else { Group::within };
+                    rule_files::parse(name, text, defaults, Some(&mut regexes))
+                        .map(|found| found.into_iter().map(|group| bind(group, scope)).collect())
+                }
                 Source::Stored(stored) => {
                     stored.prepare(defaults, &mut regexes).map(|group| vec![group]).map_err(|why| vec![why.to_string()])
                 }

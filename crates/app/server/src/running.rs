@@ -30,6 +30,9 @@ pub fn run(flags: ServerFlags, build: Build) -> Result<ExitCode> {
     init_logging(&flags.log_level, format).context("--log.level")?;
     crate::health::record_panics();
     tracing::info!(version = env!("CARGO_PKG_VERSION"), revision = build.revision, "starting Ringwood");
+    if cfg!(debug_assertions) {
+        tracing::info!("this build is slower; `make release` builds the one for production and for measuring");
+    }
     flags.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     check_flags(&flags)?;
     if let Some(file) = &flags.config_file {

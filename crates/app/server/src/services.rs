@@ -18,6 +18,7 @@ use stdx::CpuPool;
 use tenant_settings::Tenants;
 use transport::Role;
 
+use crate::cut_off::CutOff;
 use crate::process::Process;
 use crate::pushing_sites::PushingSites;
 use crate::settings;
@@ -40,6 +41,7 @@ pub(crate) enum Service {
 pub(crate) struct Services {
     /// The client of meta.
     pub(crate) client: Client,
+    pub(crate) cut_off: CutOff,
     pub(crate) querier: Option<Querier>,
     pub(crate) distributor: Option<Arc<Distributor>>,
     /// Passes samples with their own timestamps to the distributor.
@@ -50,8 +52,8 @@ pub(crate) struct Services {
     pub(crate) engine: Engine,
     /// The settings of tenants. Only processes with a role that applies them follow them.
     pub(crate) tenants: Tenants,
-    /// What a scraper behind a gateway reports with its lease.
-    pub(crate) edge_problems: tokio::sync::watch::Sender<Vec<proto::health::Problem>>,
+    /// The problems that a scraper reports with its lease.
+    pub(crate) lease_problems: tokio::sync::watch::Sender<Vec<proto::health::Problem>>,
     pub(crate) pushing_sites: PushingSites,
 }
 
@@ -93,6 +95,7 @@ impl Services {
         let discovery = discovery(process);
         let engine = engine(process)?;
         Ok(Self {
+            cut_off: watch_cut_off(process, &client),
             client,
             querier,
             distributor,
@@ -100,7 +103,7 @@ impl Services {
             discovery,
             engine,
             tenants,
-            edge_problems: tokio::sync::watch::Sender::default(),
+            lease_problems: tokio::sync::watch::Sender::default(),
             pushing_sites: PushingSites::default(),
         })
     }
@@ -263,4 +266,14 @@ pub(crate) fn features_of(names: &[String]) -> Features {
         }
     }
     features
+}
+
+fn watch_cut_off(process: &Process, client: &Client) -> CutOff {
+    let cut_off = CutOff::default();
+    let has = |role| process.flags.has(role);
+    if !has(Role::Ingester) && (has(Role::Querier) || has(Role::Receiver)) {
+        let bucket = has(Role::Querier).then(|| process.bucket.clone());
+        process.tasks.spawn_until_stopped("cut-off", cut_off.clone().watch(client.clone(), bucket));
+    }
+    cut_off
 }

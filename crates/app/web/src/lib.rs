@@ -1,5 +1,7 @@
 //! The files of the web application, which `build.rs` makes from `web/`.
 //!
+//! The pages load nothing from elsewhere, and render all input as text.
+//!
 //! ```
 //! let config = api::ApiConfig { assets: web::ASSETS, ..api::ApiConfig::default() };
 //! ```

@@ -10,6 +10,7 @@ mod registry;
 mod spans;
 mod summary;
 mod text;
+mod values;
 
 pub use logging::{
     Event, LogFormat, LogLevelError, UnknownLogFormat, check_log_level, init_logging, lasting_warnings, log_repeats,
@@ -24,3 +25,4 @@ pub use registry::{FloatGauge, Registry, latency_histogram};
 pub use spans::{Span, TRACE_PARENT, set_tracer, trace_parent};
 pub use summary::Summary;
 pub use text::to_text_format;
+pub use values::SeriesValue;

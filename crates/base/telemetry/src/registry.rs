@@ -17,6 +17,7 @@ use prometheus_client::registry::Metric;
 use stdx::Clock;
 
 use crate::Summary;
+use crate::values::{SeriesValue, values_of};
 
 /// A gauge of fractions, such as seconds.
 pub type FloatGauge = Gauge<f64, AtomicU64>;
@@ -164,6 +165,14 @@ impl Registry {
         Ok(page)
     }
 
+    /// The values of all counters, gauges and histograms.
+    ///
+    /// # Errors
+    /// As for [`Self::encode`].
+    pub fn values(&self) -> Result<Vec<SeriesValue>, fmt::Error> {
+        values_of(&self.set.lock().metrics)
+    }
+
     /// Logs a new metric, and returns its full name and its help without the full stop. The reference of metrics is generated from
     /// these lines, because a family is not exposed before it has a series.
     fn describe<'a>(&self, name: &str, help: &'a str, labels: &[&str], kind: &str) -> (String, &'a str) {
@@ -281,5 +290,25 @@ mod tests {
             assert!(value("process_start_time_seconds") > 1.6e9);
         }
         assert!(page.ends_with("# EOF\n"));
+    }
+
+    #[test]
+    fn each_kind_of_metric_has_values() {
+        const ODD: &str = "a\",b=\"\\ }\n";
+        let registry = Registry::new();
+        let errors: Family<[(&str, &str); 1], crate::Counter> = Family::default();
+        registry.register_family("errors", "Errors.", ["kind"], errors).get_or_create(&[("kind", ODD)]).inc();
+        registry.register("offset", "Offset.", Gauge::<i64>::default()).set(-2);
+        registry.register("wait", "Waits.", latency_histogram()).observe(0.5);
+        registry.register_counted("sent", "Sent.", [], || vec![([], 3.0)]);
+        registry.register_process();
+        let values = registry.values().unwrap();
+        assert_eq!(values[0].labels, [("kind".to_owned(), ODD.to_owned())]);
+        let own = Vec::from_iter(values.iter().filter_map(|it| Some((it.name.strip_prefix("ringwood_")?, it.value))));
+        assert_eq!(
+            own,
+            [("errors_total", 1.0), ("offset", -2.0), ("wait_sum", 0.5), ("wait_count", 1.0), ("sent_total", 3.0)]
+        );
+        assert_eq!(values.iter().any(|it| it.name == "process_open_fds"), cfg!(target_os = "linux"));
     }
 }

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use model::{NodeId, RingName, ShardId, Slot};
 use parking_lot::RwLock;
 use proto::meta::meta_client::MetaClient;
@@ -303,37 +304,51 @@ impl Client {
     /// # Errors
     /// [`ErrorKind::Rejected`] if the catalog is not as expected, which an attempt whose answer was lost may have caused; other kinds
     /// when no leader answered within `limit`.
-    pub async fn replace(&self, replacement: &Replacement, limit: Duration) -> Result<u64, RpcError> {
-        let request = wire::replacement_to_proto(replacement);
-        let replaced = self.ask(limit, |mut client| {
-            let request = request.clone();
-            async move { client.replace(request).await }
-        });
-        Ok(replaced.await?.version)
+    pub fn replace<'a>(
+        &'a self,
+        replacement: &'a Replacement,
+        limit: Duration,
+    ) -> BoxFuture<'a, Result<u64, RpcError>> {
+        Box::pin(async move {
+            let request = wire::replacement_to_proto(replacement);
+            let replaced = self.ask(limit, |mut client| {
+                let request = request.clone();
+                async move { client.replace(request).await }
+            });
+            Ok(replaced.await?.version)
+        })
     }
 
     /// Changes a deletion or a policy, and returns [`Lifecycle::deletions_version`](crate::Lifecycle::deletions_version).
     ///
     /// # Errors
     /// [`ErrorKind::Rejected`] with the reason; other kinds when no leader answered within `limit`.
-    pub async fn change_lifecycle(&self, change: &LifecycleChange, limit: Duration) -> Result<u64, RpcError> {
-        let request = wire::lifecycle_change_to_proto(change);
-        let changed = self.ask(limit, |mut client| {
-            let request = request.clone();
-            async move { client.change_lifecycle(request).await }
-        });
-        Ok(changed.await?.deletions_version)
+    pub fn change_lifecycle<'a>(
+        &'a self,
+        change: &'a LifecycleChange,
+        limit: Duration,
+    ) -> BoxFuture<'a, Result<u64, RpcError>> {
+        Box::pin(async move {
+            let request = wire::lifecycle_change_to_proto(change);
+            let changed = self.ask(limit, |mut client| {
+                let request = request.clone();
+                async move { client.change_lifecycle(request).await }
+            });
+            Ok(changed.await?.deletions_version)
+        })
     }
 
     /// The state with everything that was committed before this call.
     ///
     /// # Errors
     /// If no leader answers, or the state does not arrive, within `limit` each.
-    pub async fn newest_state(&self, limit: Duration) -> Result<Arc<ClusterState>, RpcError> {
-        let version = self.status(limit).await?.version;
-        let late = || format!("no ingester sent version {version} of the cluster's state within {limit:?}");
-        let reached = self.config.clock.timeout(limit, self.reached(version)).await;
-        reached.ok_or_else(|| RpcError::new(ErrorKind::Unavailable, late()))
+    pub fn newest_state(&self, limit: Duration) -> BoxFuture<'_, Result<Arc<ClusterState>, RpcError>> {
+        Box::pin(async move {
+            let version = self.status(limit).await?.version;
+            let late = || format!("no ingester sent version {version} of the cluster's state within {limit:?}");
+            let reached = self.config.clock.timeout(limit, self.reached(version)).await;
+            reached.ok_or_else(|| RpcError::new(ErrorKind::Unavailable, late()))
+        })
     }
 
     /// The current shard map of the leader, which may be newer than that in [`Self::state`].
@@ -426,8 +441,10 @@ impl Client {
     ///
     /// # Errors
     /// When no leader answered within `limit`.
-    pub async fn status(&self, limit: Duration) -> Result<meta::StatusReply, RpcError> {
-        self.ask(limit, |mut client| async move { client.status(meta::StatusRequest::default()).await }).await
+    pub fn status(&self, limit: Duration) -> BoxFuture<'_, Result<meta::StatusReply, RpcError>> {
+        Box::pin(async move {
+            self.ask(limit, |mut client| async move { client.status(meta::StatusRequest::default()).await }).await
+        })
     }
 
     async fn ask<T, F>(&self, limit: Duration, call: impl Fn(MetaClient<Connection>) -> F) -> Result<T, RpcError>

@@ -7,6 +7,7 @@ mod catalog;
 mod client;
 mod feature;
 mod heads;
+mod lateness;
 mod lifecycle;
 mod mend;
 mod outside;
@@ -28,6 +29,7 @@ pub use feature::{
     is_at_birth, level_of,
 };
 pub use heads::{oldest_in_shards_ms, tenants_in_shards};
+pub use lateness::{EXCESSIVE_SKEW_MS, LATE_AFTER_MS, LONGEST_REPLAY_MS};
 pub use lifecycle::{Deletion, Lifecycle, LifecycleChange};
 pub use mend::CatalogMend;
 pub use outside::{GATEWAY, ThroughGateway};

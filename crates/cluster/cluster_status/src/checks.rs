@@ -105,13 +105,14 @@ pub(crate) const CHECKS: &[Advice] = &[
         "RingwoodCertificateExpiring",
         "openssl x509 -noout -dates -issuer -in CERTIFICATE",
     ),
+    advice(Check::ExternalLabelsOverridden, "RingwoodExternalLabelsOverridden", "ringwood tool query METRIC"),
     advice(Check::VersionsDiffer, "RingwoodVersionsDiffer", "ringwood ctl status --output=json"),
     advice(Check::SettingsDiffer, "RingwoodSettingsDiffer", "ringwood ctl status --output=json"),
     advice(Check::Unknown, "RingwoodVersionsDiffer", "ringwood --version"),
 ];
 
 /// What a scraper behind a gateway may report about itself. The cluster checks its certificate.
-pub const CHECKS_OF_EDGES: [Check; 15] = [
+pub const CHECKS_OF_EDGES: [Check; 17] = [
     Check::Panicked,
     Check::ClockSkew,
     Check::FilesShort,
@@ -119,6 +120,7 @@ pub const CHECKS_OF_EDGES: [Check; 15] = [
     Check::ConfigReloadFailed,
     Check::TlsFilesInvalid,
     Check::DiscoveryFailing,
+    Check::RingSilent,
     Check::TenantLimitReached,
     Check::SeriesRefused,
     Check::ScrapeLimitHit,
@@ -127,6 +129,7 @@ pub const CHECKS_OF_EDGES: [Check; 15] = [
     Check::SamplesRejected,
     Check::TargetsDiffer,
     Check::WarningsRepeated,
+    Check::ExternalLabelsOverridden,
 ];
 
 #[cfg(test)]
@@ -144,8 +147,9 @@ mod tests {
         ("RingwoodTenantNearLimit", Check::TenantLimitReached),
         ("RingwoodTenantRateLimited", Check::TenantLimitReached),
     ];
-    /// No metric has the outcome of `ctl backup`, and versions differ during each upgrade.
-    const WITHOUT_ALERT: [&str; 2] = ["RingwoodBackupFailing", "RingwoodVersionsDiffer"];
+    /// No metric has the outcome of `ctl backup`, versions differ during each upgrade, and an exporter's own labels are no incident.
+    const WITHOUT_ALERT: [&str; 3] =
+        ["RingwoodBackupFailing", "RingwoodExternalLabelsOverridden", "RingwoodVersionsDiffer"];
     /// These are among the default rules for Kubernetes.
     const DEFAULT_ALERTS: [&str; 4] =
         ["KubeClusterSilent", "RingwoodDiscoveryFailing", "RingwoodSamplesRejected", "RingwoodScrapeLimitHit"];

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster_state::{Client, GATEWAY, KnownStatus, RUNS};
+use cluster_state::{Client, GATEWAY, KnownStatus, RUNS, SITES};
 use meta::LEASE;
 use proto::meta::StatusReply;
 use stdx::{Classified, ErrorClass};
@@ -70,6 +70,14 @@ impl ClusterStatus {
             }
         }
         self
+    }
+
+    /// The shards whose leaders only meta can't reach. From feature level 7 on, a replica names a leader only while it hears from it.
+    pub(crate) fn led_by_silent_nodes(&self) -> impl Iterator<Item = u32> {
+        let silent: Vec<u64> = self.nodes.iter().filter(|node| node.is_silent).map(|node| node.id).collect();
+        let answering = self.nodes.iter().filter(|node| node.state != NodeState::Gone && !node.is_silent);
+        let replicas = answering.filter(|node| node.feature_level >= SITES).flat_map(|node| &node.replicas);
+        replicas.filter(move |replica| silent.contains(&replica.leader)).map(|replica| replica.shard)
     }
 
     /// Marks a state that no leader has confirmed. `answers` says which addresses answer.
@@ -167,5 +175,16 @@ mod tests {
         let led = status.nodes.iter().map(|node| node.replicas.iter().filter(|replica| replica.is_leader).count());
         assert_eq!((led.collect::<Vec<_>>(), status.leaderless()), (vec![0, 1, 1], vec![2]));
         assert_eq!(status.silent_nodes().unwrap(), "node 1 (a) does not answer");
+    }
+
+    #[test]
+    fn a_shard_has_a_leader_while_a_follower_hears_from_it() {
+        let follows = |shard: u32, leader: u64| json!({"shard": shard, "leader": leader});
+        let status = json!({"shards": [{"shard": 1}, {"shard": 2}, {"shard": 3}], "nodes": [
+            {"id": 1, "featureLevel": 7, "sinceHeartbeatMs": 9000, "replicas": [follows(2, 1)]},
+            {"id": 2, "featureLevel": 7, "replicas": [follows(1, 1), follows(2, 0)]},
+            {"id": 3, "featureLevel": 6, "replicas": [follows(3, 1)]},
+        ]});
+        assert_eq!(ClusterStatus::from_json(status).unwrap().leaderless(), [2, 3]);
     }
 }

@@ -28,10 +28,8 @@ pub(crate) fn problem_of(activity: &Activity) -> (Check, String) {
             } else {
                 format!("Site {name:?}")
             };
-            (
-                Check::PushesStopped,
-                format!("{who} of tenant {scope} has pushed regularly, and nothing for {idle_seconds} s"),
-            )
+            let idle = model::format_duration(i64::try_from(idle_seconds.saturating_mul(1000)).unwrap_or(i64::MAX));
+            (Check::PushesStopped, format!("{who} of tenant {scope} has pushed regularly, and nothing for {idle}"))
         }
         ActivityKind::Rules | ActivityKind::Other => {
             (Check::WorkMissing, format!("The rules of {name} are gone: {error}"))

@@ -10,7 +10,7 @@ use crate::checks::{CHECKS, CHECKS_OF_EDGES};
 use crate::missing::problem_of;
 use crate::rings::collisions_of;
 use crate::seen::seen;
-use crate::{ClusterStatus, NodeState, NodeStatus, ShardStage};
+use crate::{ClusterStatus, NodeState, NodeStatus, RingStatus, ShardStage};
 
 /// One block is uploaded at a time. More than one waits only if the bucket fails.
 const USUAL_CUTS: u32 = 1;
@@ -18,6 +18,8 @@ const USUAL_CUTS: u32 = 1;
 const LEAST_BACKUP_PAUSE_MS: i64 = 24 * 3_600_000;
 /// For so long after the start of an ingester, reports may still count calls from before it.
 const SETTLED_SECONDS: u64 = 30;
+/// An older backlog is an outage of its site, as for the alert `RingwoodRingSilent`.
+const SILENT_BACKLOG_MS: i64 = 60_000;
 
 /// A check that has failed.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
@@ -189,13 +191,27 @@ impl Problems {
             for problem in report.problems.iter().filter(|it| CHECKS_OF_EDGES.contains(&it.check())) {
                 self.add(problem.check(), format!("A scraper of ring {name} {}.", problem.text));
             }
-            if ring.scrapers == 0 {
-                self.add(Check::RingSilent, format!("Ring {name} has no scraper, so none of its samples arrive."));
-            } else if let Some(rates) = report.shortfall {
-                self.add(Check::RingFallsBehind, format!("Ring {name} {rates}."));
-            } else if report.has_backlog {
-                self.add(Check::ScrapeBufferFilling, format!("Ring {name} has a backlog of samples."));
-            }
+            self.of_delivery(ring, now_ms);
+        }
+    }
+
+    fn of_delivery(&mut self, ring: &RingStatus, now_ms: i64) {
+        let (name, report) = (&ring.name, ring.last_report.as_ref());
+        let age_ms = report.and_then(|it| it.delivered_ms).map_or(0, |ms| now_ms.saturating_sub(ms) / 1000 * 1000);
+        let since = match age_ms {
+            ..=0 => String::new(),
+            _ => format!(": scrapes of the last {} have not arrived", model::format_duration(age_ms)),
+        };
+        if ring.scrapers == 0 {
+            self.add(
+                Check::RingSilent,
+                format!("Ring {name} has no scraper in contact, so none of its samples arrive{since}."),
+            );
+        } else if let Some(rates) = report.and_then(|it| it.shortfall) {
+            self.add(Check::RingFallsBehind, format!("Ring {name} {rates}{since}."));
+        } else if report.is_some_and(|it| it.has_backlog) {
+            let check = if age_ms > SILENT_BACKLOG_MS { Check::RingSilent } else { Check::ScrapeBufferFilling };
+            self.add(check, format!("Ring {name} has a backlog of samples{since}."));
         }
     }
 
@@ -251,7 +267,9 @@ impl Problems {
                 let peers = peers.join(" and ");
                 self.add(
                     Check::LinkFailing,
-                    format!("Ingester {id} ({address}) has lately lost messages on the network to ingester {peers}."),
+                    format!(
+                        "Ingester {id} ({address}) has had late or lost messages on the network to ingester {peers}."
+                    ),
                 );
             }
         }
@@ -293,6 +311,21 @@ mod tests {
         let shards = json!([{"shard": 0}, {"shard": 1}, {"shard": 2, "stage": "starting"}]);
         let status = ClusterStatus::from_json(json!({"nodes": nodes, "shards": shards})).unwrap();
         status.examined(findings, now_ms).problems.unwrap().into_iter().map(|it| it.text).collect()
+    }
+
+    #[test]
+    fn a_ring_that_does_not_deliver_has_the_age_of_its_samples_if_that_is_known() {
+        let problem = |scrapers: usize, delivered_ms: Option<i64>| {
+            let report = json!({"hasBacklog": true, "deliveredMs": delivered_ms});
+            let ring = json!({"name": "shop", "scrapers": scrapers, "lastReport": report});
+            let mut found = Problems::default();
+            found.of_delivery(&serde_json::from_value(ring).unwrap(), 71_500);
+            (found.0[0].check, found.0[0].text.clone())
+        };
+        let stalled = "Ring shop has a backlog of samples: scrapes of the last 1m10s have not arrived.";
+        assert_eq!(problem(1, Some(1000)), (Check::RingSilent, stalled.to_owned()));
+        assert_eq!(problem(1, None), (Check::ScrapeBufferFilling, "Ring shop has a backlog of samples.".to_owned()));
+        assert!(problem(0, Some(1000)).1.contains("of the last 1m10s"));
     }
 
     #[test]
@@ -354,7 +387,7 @@ mod tests {
             )
         };
         assert_eq!(after(10), [""; 0]);
-        assert_eq!(after(60), ["Ingester 1 (a) has lately lost messages on the network to ingester 2 (b)."]);
+        assert_eq!(after(60), ["Ingester 1 (a) has had late or lost messages on the network to ingester 2 (b)."]);
     }
 
     #[test]

@@ -116,8 +116,9 @@ pub(crate) fn warnings_of(rings: &[RingStatus], scrapers: &[ScraperStatus]) -> V
     for ring in rings.iter().filter(|ring| !ring.name.is_empty() && ring.scrapers == 0) {
         let name = &ring.name;
         warnings.push(format!(
-            "{} has no scraper, so none of its targets is scraped; run `ringwood ctl remove-ring {name}` if it was stopped \
-             for good, or `ringwood ctl clusters remove {name}` to revoke it, too",
+            "{} has no scraper in contact, so its samples do not arrive: it is cut off or stopped; run \
+             `ringwood ctl remove-ring {name}` if it was stopped for good, or `ringwood ctl clusters remove {name}` \
+             to revoke it, too",
             shown(name)
         ));
     }
@@ -212,7 +213,11 @@ mod tests {
             [scraper("east", "a", labels, 20), scraper("east", "b", labels, 10), scraper("west", "a", labels, 3)];
         let found = warnings(&scrapers, &["", "east", "north", "west"]);
         assert_eq!(found.len(), 3, "{found:#?}");
-        assert!(found[0].starts_with("ring north has no scraper"), "{}", found[0]);
+        assert!(
+            found[0].starts_with("ring north has no scraper in contact, so its samples do not arrive"),
+            "{}",
+            found[0]
+        );
         assert!(
             found[1].starts_with("ring east and ring west have the same external labels {cluster=\"a\"}"),
             "{}",

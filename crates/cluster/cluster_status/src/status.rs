@@ -427,7 +427,9 @@ impl ClusterStatus {
             return vec![0];
         }
         let replicas = self.nodes.iter().flat_map(|node| &node.replicas);
-        let led: BTreeSet<u32> = replicas.filter(|replica| replica.is_leader).map(|replica| replica.shard).collect();
+        let mut led: BTreeSet<u32> =
+            replicas.filter(|replica| replica.is_leader).map(|replica| replica.shard).collect();
+        led.extend(self.led_by_silent_nodes());
         self.shards.iter().map(|shard| shard.shard).filter(|shard| !led.contains(shard)).collect()
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster_state::{ClusterState, FEATURE_LEVEL, LEAVING_SCRAPERS, NAMED_RINGS, how_to_raise};
+use cluster_state::{ClusterState, EXCESSIVE_SKEW_MS, FEATURE_LEVEL, LEAVING_SCRAPERS, NAMED_RINGS, how_to_raise};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use model::TargetId;
@@ -49,8 +49,6 @@ const HANDOVER_LIMIT: Duration = Duration::from_secs(60);
 const BLIND_HANDOVER_DELAY: Duration = Duration::from_secs(2);
 /// A clock that is off by more is reported.
 const SUSPICIOUS_SKEW_MS: i64 = 2_000;
-/// With a clock that is off by more, no work is done: the wrong timestamps would block later samples.
-const EXCESSIVE_SKEW_MS: i64 = 30_000;
 
 /// Renews the lease of a worker, and publishes the ownership that follows from it.
 pub struct LeaseKeeper {
@@ -79,6 +77,10 @@ pub struct LeaseKeeper {
     /// Whether it was logged that the cluster does not support rings with names yet.
     is_ring_refused: bool,
     skew: Skew,
+    /// How far this clock is ahead of the cluster's time; `None` until that is measured.
+    clock_ahead_ms: Option<u32>,
+    /// The cluster's time in the last reply, and when that was received.
+    cluster_time: Option<(i64, Instant)>,
     balance: Balance,
     /// The last result of [`Worker::series_count`], and its time.
     series_count: Option<(Option<u64>, Instant)>,
@@ -146,6 +148,8 @@ impl LeaseKeeper {
             resuming: None,
             is_ring_refused: false,
             skew: Skew::Fine,
+            clock_ahead_ms: None,
+            cluster_time: None,
             balance: Balance::default(),
             series_count: None,
         };
@@ -308,6 +312,8 @@ impl LeaseKeeper {
             has_backlog,
             backlog_age_ms: backlog_age.map(|age| age.as_millis() as u64),
             shortfall,
+            clock_ahead_ms: self.clock_ahead_ms,
+            sent_ms: self.cluster_time.map(|(time_ms, at)| time_ms + now.duration_since(at).as_millis() as i64),
             asks_for_backlog: self.deliveries.backlog.receiver_count() > 0,
             ring_labels_digest: self.deliveries.labels_digest(),
             feature_level: FEATURE_LEVEL,
@@ -392,6 +398,7 @@ impl LeaseKeeper {
             self.check_skew(reply.wall_ms - (asked_ms + (now_ms - asked_ms) / 2));
         }
         let now = self.clock.now();
+        self.cluster_time = (reply.wall_ms != 0).then_some((reply.wall_ms, now));
         let until = now + Duration::from_millis(reply.lease_ms.unsigned_abs());
         // A worker that has held its lease without interruption keeps using its last membership until it receives a newer one,
         // like all others. No other worker takes over its items before it has reported that it applied that.
@@ -460,6 +467,7 @@ impl LeaseKeeper {
 
     fn check_skew(&mut self, skew_ms: i64) {
         self.worker.observe(LeaseEvent::ClockSkew(skew_ms));
+        self.clock_ahead_ms = u32::try_from(skew_ms.min(0).unsigned_abs()).ok();
         let skew = match skew_ms.abs() {
             size if size > EXCESSIVE_SKEW_MS => Skew::Excessive,
             size if size > SUSPICIOUS_SKEW_MS => Skew::Suspicious,

@@ -1,6 +1,7 @@
 //! The background work of the metadata group's leader.
 
 mod activities;
+mod clones;
 mod deliveries;
 mod events;
 mod heartbeats;
@@ -11,6 +12,7 @@ mod ownership;
 mod processes;
 mod quarantine;
 mod reshard;
+mod ring_progress;
 mod ring_reports;
 mod roster;
 mod scrapers;
@@ -20,6 +22,7 @@ mod sites;
 mod slots;
 mod stand_ins;
 mod tenants;
+mod zones;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -91,7 +94,7 @@ pub struct PlacementDelays {
     pub finalize_after: Duration,
     /// When tenants are resized.
     pub tenants: TenantSizing,
-    /// The memory limit of the heads of a node, near which no slots are spread; `None`: there is none.
+    /// The memory limit of the heads of a node that reports none, near which no slots are spread; `None`: there is none.
     pub memory_limit_bytes: Option<u64>,
     /// How long the certificates of rings that have joined are valid; `None`: this node issues none.
     pub certificate_lifetime: Option<Duration>,
@@ -139,6 +142,7 @@ struct LeaderObservations {
     leaders: Option<Arc<BTreeMap<ShardId, NodeId>>>,
     /// When this node, as the leader, first saw each ingester.
     known_since: BTreeMap<NodeId, Instant>,
+    zone_outages: zones::Outages,
     leases: BTreeMap<ScraperId, Lease>,
     rings: BTreeMap<RingName, scrapers::RingObservations>,
     ring_reports: ring_reports::Observed,
@@ -155,9 +159,12 @@ struct LeaderObservations {
 #[derive(Clone)]
 pub(crate) struct Lease {
     pub(crate) at: Instant,
+    /// The first of the renewals that this process has sent without interruption.
+    since: Instant,
     pub(crate) request: meta::LeaseRequest,
     /// The targets that it has discovered, if it has sent them.
     known: Option<stand_ins::Known>,
+    takeovers: clones::Takeovers,
 }
 
 /// The version of the state with which moves were planned last, and when.
@@ -197,9 +204,11 @@ impl Leader {
     }
 
     /// Does the leader's work whenever this node is the leader. Never returns.
-    pub async fn run(&self) {
-        // Moving slots waits for shard leaders, which must not delay anything else.
-        tokio::join!(self.run_nodes(), self.run_slots());
+    pub fn run(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            // Moving slots waits for shard leaders, which must not delay anything else.
+            tokio::join!(self.run_nodes(), self.run_slots());
+        })
     }
 
     async fn run_slots(&self) {
@@ -306,12 +315,11 @@ impl Leader {
         let observed: BTreeSet<NodeId> =
             state.nodes_in_service().map(|(node, _)| node).filter(|node| silence(node) < LEASE).collect();
         let takes_part = |node: &Node| node.state != NodeState::Gone;
-        let is_zone_down = |zone: &str| {
-            let members = || state.nodes.iter().filter(|(_, node)| takes_part(node) && node.zone == zone);
-            !zone.is_empty() && members().count() > 1 && members().all(|(id, _)| silence(id) > LEASE)
-        };
+        let members = state.nodes.iter().filter(|(_, node)| takes_part(node));
+        let members: Vec<_> = members.map(|(id, node)| (node.zone.as_str(), silence(id))).collect();
+        let awaited = self.observed.lock().zone_outages.awaited(&members, self.clock.now(), limit);
         for (lost, node) in state.nodes.iter().filter(|(id, node)| takes_part(node) && silence(id) > limit) {
-            if !is_zone_down(&node.zone) && placement::can_do_without(state, *lost, &observed) {
+            if !awaited.contains(&node.zone) && placement::can_do_without(state, *lost, &observed) {
                 let silent = silence(lost);
                 if self.try_propose(Command::NodeGone(lost.0)).await {
                     tracing::warn!(name: event::NODE, node = %lost, address = node.address, ?silent, "a node is unreachable; replacing its replicas");

@@ -20,6 +20,8 @@ use std::time::Duration;
 use cluster_state::{Client, ClusterState, NAMED_RINGS, Relay, SITES, check_level, how_to_raise, level_of, wire};
 use consensus::{Group, RaftRole};
 use futures::Stream;
+use futures::future::BoxFuture;
+use join::Authority;
 use model::NodeId;
 use parking_lot::Mutex;
 use proto::meta::command::Command;
@@ -28,10 +30,12 @@ use proto::{lifecycle, meta};
 use stdx::{Clock, Tasks};
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
+use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 use transport::{ErrorKind, RpcError, check_writer, is_operator};
 
 use self::audit::{audit, lifecycle_text, placement_text};
+use self::shared_state::SettingsFilter;
 use crate::bootstrap::{Belonging, Bootstrap, BootstrapError, Formation, identity_to_proto};
 use crate::identity::{Founding, Identity};
 use crate::leader::{Leader, Lease};
@@ -105,6 +109,16 @@ impl MetaService {
         MetaServer::new(self)
     }
 
+    /// Adds all services of the metadata group to the routes of a server.
+    pub fn add_to(&self, routes: Routes, for_receiver: SettingsFilter, authority: Option<Authority>) -> Routes {
+        routes
+            .add_service(self.clone().into_server())
+            .add_service(self.event_server())
+            .add_service(self.site_hints_server())
+            .add_service(self.shared_state_server(for_receiver))
+            .add_service(self.join_server(authority))
+    }
+
     /// Waits until this node belongs to a cluster. Returns its identity and, if it is a founder, the first members of the
     /// metadata group.
     ///
@@ -113,12 +127,17 @@ impl MetaService {
     ///
     /// # Panics
     /// If it is called twice.
-    pub async fn belong(&self, bootstrap: &Bootstrap) -> Result<(Identity, Option<FirstMembers>), BootstrapError> {
-        let mut waiting = self.0.waiting.lock().take().expect("a node belongs to a cluster once");
-        let Belonging { identity, founding } = bootstrap.run(&mut waiting).await?;
-        let set = self.0.identity.set(identity);
-        debug_assert!(set.is_ok(), "the identity is set only here");
-        Ok((identity, founding.map(FirstMembers)))
+    pub fn belong<'a>(
+        &'a self,
+        bootstrap: &'a Bootstrap,
+    ) -> BoxFuture<'a, Result<(Identity, Option<FirstMembers>), BootstrapError>> {
+        Box::pin(async move {
+            let mut waiting = self.0.waiting.lock().take().expect("a node belongs to a cluster once");
+            let Belonging { identity, founding } = bootstrap.run(&mut waiting).await?;
+            let set = self.0.identity.set(identity);
+            debug_assert!(set.is_ok(), "the identity is set only here");
+            Ok((identity, founding.map(FirstMembers)))
+        })
     }
 
     /// Sets the metadata replica of this node.

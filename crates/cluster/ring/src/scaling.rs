@@ -175,17 +175,28 @@ impl ShardMap {
         self.scaling.removed_until_ms = self.scaling.removed_until_ms.max(until_ms);
     }
 
+    /// How many slots have yet to move until all shards that are not retired have equally many.
+    pub fn slots_to_move(&self) -> u32 {
+        let mut owners: Vec<ShardId> = self.shards_in(Stage::Serving).chain(self.shards_in(Stage::Starting)).collect();
+        owners.sort_unstable();
+        self.surplus(&owners).into_values().map(|slots| slots.max(0).unsigned_abs()).sum()
+    }
+
+    /// How many slots each shard has beyond its share, if these `owners` share all slots.
+    fn surplus(&self, owners: &[ShardId]) -> BTreeMap<ShardId, i32> {
+        let mut surplus = BTreeMap::<ShardId, i32>::new();
+        self.slots().iter().for_each(|owner| *surplus.entry(*owner).or_default() += 1);
+        owners.iter().cycle().take(SLOT_COUNT.into()).for_each(|owner| *surplus.entry(*owner).or_default() -= 1);
+        surplus
+    }
+
     /// The next moves towards equally many slots for each serving shard, at most `limit`; none if they have that.
     ///
     /// Slots go to their round-robin owners where these have room, so that the consecutive slots of a small tenant stay spread.
     pub fn balancing_moves(&self, limit: usize) -> Vec<(Slot, ShardId)> {
         let serving: Vec<ShardId> = self.shards_in(Stage::Serving).collect();
         let round_robin = || serving.iter().copied().cycle().take(SLOT_COUNT.into());
-        // How many slots each shard has beyond its share.
-        let mut surplus = BTreeMap::<ShardId, i32>::new();
-        self.slots().iter().for_each(|owner| *surplus.entry(*owner).or_default() += 1);
-        round_robin().for_each(|owner| *surplus.entry(owner).or_default() -= 1);
-
+        let mut surplus = self.surplus(&serving);
         let mut moves = Vec::new();
         let mut given = BTreeMap::<ShardId, usize>::new();
         for to_any in [false, true] {
@@ -224,12 +235,14 @@ mod tests {
             Some(more) => map.add_shards(vec![vec![NodeId(1)]; more as usize]),
             None => map.retire_shards(count),
         }
+        let announced = u64::from(map.slots_to_move());
         map.start_shards(|_| true);
         while let moves @ [_, ..] = &map.balancing_moves(128)[..] {
             for (slot, to) in moves {
                 map.begin_move(*slot, *to);
                 assert!(map.end_move(map.last_move, 0));
             }
+            assert_eq!(map.last_move - before + u64::from(map.slots_to_move()), announced);
         }
         for shard in map.shards_in(Stage::Retired).collect::<Vec<_>>() {
             assert!(map.is_drained(shard));

@@ -259,6 +259,18 @@ impl ShardMap {
         under_way.map_or(self.last_move, |id| id.saturating_sub(1))
     }
 
+    /// Whether the move, resize or change of sites with this number has ended.
+    pub fn has_ended(&self, id: u64) -> bool {
+        id <= self.resizes_over() && self.moves.iter().all(|it| it.id != id)
+    }
+
+    /// The shards that take part when a site of a tenant gets these slots: its old and its new ones.
+    pub fn shards_of_change(&self, tenant: &str, site: SiteId, to: SiteSlots) -> BTreeSet<ShardId> {
+        let of_tenant = self.slots_of(tenant);
+        let slots = [self.sites.slots_of(site), to].into_iter().flat_map(|it| it.iter().take(of_tenant.count().into()));
+        slots.map(|slot| self.shard_of(of_tenant.slot(tenant, slot))).collect()
+    }
+
     /// The shards that own these slots of a tenant.
     pub fn shards_of(&self, tenant: &TenantId, slots: TenantSlots) -> BTreeSet<ShardId> {
         slots.iter(tenant).map(|slot| self.shard_of(slot)).collect()
@@ -383,5 +395,34 @@ mod tests {
         assert!(map.forget_tenant("team") && !map.forget_tenant("team"));
         assert_eq!((map.slots_of("team"), map.tenants.len(), map.resizes_over()), (before, 0, 2));
         assert_eq!(map.slots_of(TenantId::DEFAULT), TenantSlots::default());
+    }
+
+    #[test]
+    fn only_what_has_begun_and_is_not_under_way_has_ended() {
+        let mut map = map(2);
+        assert!(map.begin_site_change(Vec::new()));
+        map.begin_move(Slot(0), ShardId(2));
+        map.begin_move(Slot(2), ShardId(2));
+        assert_eq!([1, 2, 3, 4].map(|id| map.has_ended(id)), [false; 4]);
+        assert!(map.end_resize(1) && map.end_move(3, 0));
+        assert_eq!([1, 2, 3, 4].map(|id| map.has_ended(id)), [true, false, true, false]);
+    }
+
+    #[test]
+    fn a_change_has_the_shards_to_which_its_site_is_routed_before_and_after() {
+        let site = SiteId(77);
+        for (of_tenant, of_site) in [(4096, 1), (4096, 4), (8, 2), (2, 8), (4, 4096)] {
+            let mut map = ShardMap { sites: Sites::initial(), ..map(13) };
+            let to = SiteSlots::around(1002, of_site).unwrap();
+            assert!(map.begin_resize(TenantId::new("team").unwrap(), of_tenant) && map.end_resize(1));
+            assert!(map.begin_site_change(vec![(site, to)]));
+            let mut routed = BTreeSet::new();
+            for sites in [map.sites.clone(), map.next_sites()] {
+                let routing = Routing { sites, ..map.routing("team") };
+                let keys = SiteSlots::ALL.iter().map(|slot| crate::Key { site: Some(site), slot });
+                routed.extend(keys.map(|key| map.shard_of(routing.slot("team", key))));
+            }
+            assert_eq!(map.shards_of_change("team", site, to), routed, "{of_tenant} {of_site}");
+        }
     }
 }

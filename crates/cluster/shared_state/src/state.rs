@@ -7,6 +7,7 @@ use std::time::Duration;
 use bucket::{Bucket, BucketError};
 use bytes::Bytes;
 use cluster_state::SHARED_STATE;
+use futures::future::BoxFuture;
 use model::TenantId;
 use proto::state::{GetRequest, ListRequest, SwapRequest};
 use stdx::{Classified, Clock, CpuPool, ErrorClass};
@@ -179,72 +180,82 @@ impl SharedState {
     ///
     /// # Errors
     /// As [`Self::get`].
-    pub async fn get_many(&self, space: Space, tenant: &TenantId, mut names: Vec<String>) -> Result<Found, StateError> {
-        let mut found = Found::default();
-        if let Some(objects) = self.in_bucket().await? {
-            for name in names {
-                let entry = objects.get(&Key { space, tenant: tenant.clone(), name: name.clone() }).await?;
-                found.entries.extend(entry.map(|entry| (name, entry)));
+    pub fn get_many<'a>(
+        &'a self,
+        space: Space,
+        tenant: &'a TenantId,
+        mut names: Vec<String>,
+    ) -> BoxFuture<'a, Result<Found, StateError>> {
+        Box::pin(async move {
+            let mut found = Found::default();
+            if let Some(objects) = self.in_bucket().await? {
+                for name in names {
+                    let entry = objects.get(&Key { space, tenant: tenant.clone(), name: name.clone() }).await?;
+                    found.entries.extend(entry.map(|entry| (name, entry)));
+                }
+                return Ok(Found { upgraded_ago: Some(Duration::ZERO), ..found });
             }
-            return Ok(Found { upgraded_ago: Some(Duration::ZERO), ..found });
-        }
-        while !names.is_empty() {
-            let request = GetRequest { space: space.into(), tenant: tenant.as_str().to_owned(), names: names.clone() };
-            let generation = self.meta.generation();
-            let reply = self.meta.get(request, self.limit).await?;
-            names.drain(..(reply.answered as usize).clamp(1, names.len()));
-            found.upgraded_ago =
-                reply.upgraded_ago_ms.map(|ago_ms| Duration::from_millis(ago_ms.max(0).unsigned_abs()));
-            for entry in reply.entries {
-                let name = entry.key.unwrap_or_default().name;
-                let version = Version::Replicated { generation, number: entry.version };
-                let is_short = plain_bytes(&entry.value).is_none_or(|bytes| bytes <= SHORT_BYTES);
-                let value = self.cpu.run_unless(is_short, move || decompress(&entry.value)).await;
-                let value =
-                    value.ok_or_else(|| StateError::Damaged(version, format!("the value {name} is damaged")))?;
-                found.entries.insert(name, Entry { version, value });
+            while !names.is_empty() {
+                let request =
+                    GetRequest { space: space.into(), tenant: tenant.as_str().to_owned(), names: names.clone() };
+                let generation = self.meta.generation();
+                let reply = self.meta.get(request, self.limit).await?;
+                names.drain(..(reply.answered as usize).clamp(1, names.len()));
+                found.upgraded_ago =
+                    reply.upgraded_ago_ms.map(|ago_ms| Duration::from_millis(ago_ms.max(0).unsigned_abs()));
+                for entry in reply.entries {
+                    let name = entry.key.unwrap_or_default().name;
+                    let version = Version::Replicated { generation, number: entry.version };
+                    let is_short = plain_bytes(&entry.value).is_none_or(|bytes| bytes <= SHORT_BYTES);
+                    let value = self.cpu.run_unless(is_short, move || decompress(&entry.value)).await;
+                    let value =
+                        value.ok_or_else(|| StateError::Damaged(version, format!("the value {name} is damaged")))?;
+                    found.entries.insert(name, Entry { version, value });
+                }
             }
-        }
-        Ok(found)
+            Ok(found)
+        })
     }
 
     /// Makes a listing of a space current: of one tenant, or of all. Returns whether it may have changed.
     ///
     /// # Errors
     /// [`StateError::Unavailable`]. The listing is unchanged then.
-    pub async fn list(
-        &self,
+    pub fn list<'a>(
+        &'a self,
         space: Space,
-        tenant: Option<&TenantId>,
-        listing: &mut Listing,
-    ) -> Result<bool, StateError> {
-        if let Some(objects) = self.in_bucket().await? {
-            *listing = Listing { versions: objects.list(space, tenant).await?, ..Listing::default() };
-            return Ok(true);
-        }
-        let tenant = tenant.map_or("", TenantId::as_str).to_owned();
-        let generation = self.meta.generation();
-        let known_version = if listing.generation == generation { listing.version } else { 0 };
-        let mut request = ListRequest { space: space.into(), tenant, after: None, known_version };
-        let mut reply = self.meta.list(request.clone(), self.limit).await?;
-        if reply.version == known_version {
-            return Ok(false);
-        }
-        // The version is that of the first page, so the next listing has what changes between the pages.
-        let mut current = Listing { versions: BTreeMap::new(), version: reply.version, generation };
-        loop {
-            for entry in reply.entries {
-                let version = Version::Replicated { generation, number: entry.version };
-                current.versions.extend(Key::from_proto(entry.key.as_ref()).zip(Some(version)));
-            }
-            if reply.next.is_none() {
-                *listing = current;
+        tenant: Option<&'a TenantId>,
+        listing: &'a mut Listing,
+    ) -> BoxFuture<'a, Result<bool, StateError>> {
+        Box::pin(async move {
+            if let Some(objects) = self.in_bucket().await? {
+                *listing = Listing { versions: objects.list(space, tenant).await?, ..Listing::default() };
                 return Ok(true);
             }
-            request.after = reply.next;
-            request.known_version = 0;
-            reply = self.meta.list(request.clone(), self.limit).await?;
-        }
+            let tenant = tenant.map_or("", TenantId::as_str).to_owned();
+            let generation = self.meta.generation();
+            let known_version = if listing.generation == generation { listing.version } else { 0 };
+            let mut request = ListRequest { space: space.into(), tenant, after: None, known_version };
+            let mut reply = self.meta.list(request.clone(), self.limit).await?;
+            if reply.version == known_version {
+                return Ok(false);
+            }
+            // The version is that of the first page, so the next listing has what changes between the pages.
+            let mut current = Listing { versions: BTreeMap::new(), version: reply.version, generation };
+            loop {
+                for entry in reply.entries {
+                    let version = Version::Replicated { generation, number: entry.version };
+                    current.versions.extend(Key::from_proto(entry.key.as_ref()).zip(Some(version)));
+                }
+                if reply.next.is_none() {
+                    *listing = current;
+                    return Ok(true);
+                }
+                request.after = reply.next;
+                request.known_version = 0;
+                reply = self.meta.list(request.clone(), self.limit).await?;
+            }
+        })
     }
 
     /// Replaces a value if it has the expected version; `None` deletes it. Returns the new version.
@@ -259,39 +270,41 @@ impl SharedState {
     ///
     /// # Errors
     /// See [`StateError`].
-    pub async fn swap_expiring(
-        &self,
-        key: &Key,
+    pub fn swap_expiring<'a>(
+        &'a self,
+        key: &'a Key,
         expected: Version,
         value: Option<Bytes>,
         keep_for: Duration,
-    ) -> Result<Version, StateError> {
-        if let Some(objects) = self.in_bucket().await? {
-            let version = objects.swap(key, expected, value).await?;
-            // Meta lists the bucket after the level has risen. So it takes this change over if the level has not risen yet.
-            return if self.meta.newest_level(self.limit).await? < SHARED_STATE {
-                Ok(version)
-            } else {
-                Err(StateError::Conflict)
+    ) -> BoxFuture<'a, Result<Version, StateError>> {
+        Box::pin(async move {
+            if let Some(objects) = self.in_bucket().await? {
+                let version = objects.swap(key, expected, value).await?;
+                // Meta lists the bucket after the level has risen. So it takes this change over if the level has not risen yet.
+                return if self.meta.newest_level(self.limit).await? < SHARED_STATE {
+                    Ok(version)
+                } else {
+                    Err(StateError::Conflict)
+                };
+            }
+            let generation = self.meta.generation();
+            let expected_version = match expected {
+                Version::Absent => 0,
+                Version::Replicated { generation: read_in, number } if read_in == generation => number,
+                Version::InBucket(_) | Version::Replicated { .. } => return Err(StateError::Conflict),
             };
-        }
-        let generation = self.meta.generation();
-        let expected_version = match expected {
-            Version::Absent => 0,
-            Version::Replicated { generation: read_in, number } if read_in == generation => number,
-            Version::InBucket(_) | Version::Replicated { .. } => return Err(StateError::Conflict),
-        };
-        let is_short = value.as_ref().is_none_or(|plain| plain.len() as u64 <= SHORT_BYTES);
-        let value =
-            self.cpu.run_unless(is_short, move || value.map_or_else(Bytes::new, |plain| compress(&plain))).await;
-        let keep_for_ms = i64::try_from(keep_for.as_millis()).unwrap_or(i64::MAX);
-        let request = SwapRequest { key: Some(key.to_proto()), expected_version, value, keep_for_ms };
-        let reply = self.meta.swap(request, self.limit).await?;
-        match reply.version {
-            _ if reply.is_conflict => Err(StateError::Conflict),
-            0 => Ok(Version::Absent),
-            number => Ok(Version::Replicated { generation, number }),
-        }
+            let is_short = value.as_ref().is_none_or(|plain| plain.len() as u64 <= SHORT_BYTES);
+            let value =
+                self.cpu.run_unless(is_short, move || value.map_or_else(Bytes::new, |plain| compress(&plain))).await;
+            let keep_for_ms = i64::try_from(keep_for.as_millis()).unwrap_or(i64::MAX);
+            let request = SwapRequest { key: Some(key.to_proto()), expected_version, value, keep_for_ms };
+            let reply = self.meta.swap(request, self.limit).await?;
+            match reply.version {
+                _ if reply.is_conflict => Err(StateError::Conflict),
+                0 => Ok(Version::Absent),
+                number => Ok(Version::Replicated { generation, number }),
+            }
+        })
     }
 
     /// Sets or deletes a value, whatever its version is.

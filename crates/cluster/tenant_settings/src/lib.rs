@@ -2,6 +2,9 @@
 //!
 //! Meta has two [`Document`]s: that of the file, and that of `ringwood ctl tenant`. Each process follows both with [`Tenants`].
 //! `docs/operate/tenants.md` has the settings and their precedence.
+//!
+//! A process asks for them again when their version in meta's watch changes. Without meta, it keeps the last known
+//! settings.
 
 mod accounts;
 mod document;

@@ -45,7 +45,7 @@ const MAX_REPEATED_BYTES: usize = 64 << 20;
 /// # Errors
 /// The first mistake in the syntax. Further documents are not parsed.
 pub fn parse(text: &str) -> Result<Option<Arc<Node>>, SyntaxError> {
-    parse_documents(text, false).map_err(|error| error.with_cause_in(text))
+    Ok(parse_documents(text, Documents::First).map_err(|error| error.with_cause_in(text))?.pop())
 }
 
 /// Like [`parse`], for a format that need not ignore further documents as Prometheus does.
@@ -53,7 +53,25 @@ pub fn parse(text: &str) -> Result<Option<Arc<Node>>, SyntaxError> {
 /// # Errors
 /// Also if a further document has content.
 pub fn parse_single(text: &str) -> Result<Option<Arc<Node>>, SyntaxError> {
-    parse_documents(text, true).map_err(|error| error.with_cause_in(text))
+    Ok(parse_documents(text, Documents::Single).map_err(|error| error.with_cause_in(text))?.pop())
+}
+
+/// Reads all documents of a text.
+///
+/// # Errors
+/// The first mistake in the syntax.
+pub fn parse_all(text: &str) -> Result<Vec<Arc<Node>>, SyntaxError> {
+    parse_documents(text, Documents::All).map_err(|error| error.with_cause_in(text))
+}
+
+/// Which documents of a text are read.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Documents {
+    #[default]
+    First,
+    /// The first one, and content after it is a mistake.
+    Single,
+    All,
 }
 
 impl SyntaxError {
@@ -68,20 +86,20 @@ impl SyntaxError {
     }
 }
 
-fn parse_documents(text: &str, is_single: bool) -> Result<Option<Arc<Node>>, SyntaxError> {
+fn parse_documents(text: &str, documents: Documents) -> Result<Vec<Arc<Node>>, SyntaxError> {
     if text.chars().any(|c| !is_allowed(c)) {
         return Err(SyntaxError { line: 0, column: 0, message: "control characters are not allowed".to_owned() });
     }
-    let mut text = with_line_feeds(text);
+    let mut text = with_line_feeds(text, documents);
     let mut read_bytes = 0;
     let mut last_tab: Option<ScanError> = None;
     loop {
-        let mut composer = Composer { is_single, ..Composer::default() };
+        let mut composer = Composer { documents, ..Composer::default() };
         let result = composer.read(&text);
         if let Some(error) = last_tab.take().filter(|error| !composer.begins_in_brackets(error.marker().line())) {
             return Err(syntax_error(&error));
         }
-        let Err(error) = result else { return Ok(composer.root) };
+        let Err(error) = result else { return Ok(composer.roots) };
         read_bytes += text.len();
         match (error.kind(), error.marker().byte_offset()) {
             _ if read_bytes > MAX_REPEATED_BYTES => return Err(syntax_error(&error)),
@@ -101,13 +119,13 @@ fn parse_documents(text: &str, is_single: bool) -> Result<Option<Arc<Node>>, Syn
 
 /// Replaces the Unicode line breaks of YAML 1.1 by line feeds, except inside quotes. If the text is not valid with these as line
 /// breaks, they are ordinary characters, as in YAML 1.2.
-fn with_line_feeds(text: &str) -> Cow<'_, str> {
+fn with_line_feeds(text: &str, documents: Documents) -> Cow<'_, str> {
     if !text.contains(['\u{85}', '\u{2028}', '\u{2029}']) {
         return text.into();
     }
     // The blanks keep all byte offsets.
     let broken = text.replace('\u{85}', " \n").replace(['\u{2028}', '\u{2029}'], "  \n");
-    let mut composer = Composer::default();
+    let mut composer = Composer { documents, ..Composer::default() };
     if composer.read(&broken).is_err() {
         return text.into();
     }
@@ -154,9 +172,8 @@ fn is_allowed(c: char) -> bool {
 /// Builds nodes bottom-up from a stream of events.
 #[derive(Default)]
 struct Composer {
-    /// Whether content after the first document is a mistake.
-    is_single: bool,
-    root: Option<Arc<Node>>,
+    documents: Documents,
+    roots: Vec<Arc<Node>>,
     open: Vec<Open>,
     /// Nodes that aliases may refer to, with the number of nodes in each.
     anchors: HashMap<usize, (Arc<Node>, u64)>,
@@ -180,12 +197,12 @@ struct Open {
 }
 
 impl Composer {
-    /// Reads the first document of a text.
+    /// Reads the wanted documents of a text.
     fn read(&mut self, text: &str) -> Result<(), ScanError> {
         let mut parser = Parser::new_from_str_with_options(text, like_libyaml());
         while let Some(event) = parser.next_event() {
             let (event, span) = event?;
-            if matches!(event, Event::DocumentEnd { .. }) {
+            if matches!(event, Event::DocumentEnd { .. }) && self.documents != Documents::All {
                 break;
             }
             if let Event::Scalar { style, .. } = &event {
@@ -193,7 +210,7 @@ impl Composer {
             }
             self.take(event, span)?;
         }
-        while let Some(event) = self.is_single.then(|| parser.next_event()).flatten() {
+        while let Some(event) = (self.documents == Documents::Single).then(|| parser.next_event()).flatten() {
             match event? {
                 (Event::DocumentStart { .. } | Event::DocumentEnd { .. } | Event::StreamEnd { .. }, _) => {}
                 (Event::Scalar { value, style: ScalarStyle::Plain { .. }, .. }, _) if matches!(&*value, "" | "~") => {}
@@ -304,7 +321,7 @@ impl Composer {
     /// Adds a node to the innermost open one.
     fn add(&mut self, node: Arc<Node>, weight: u64, span: Span) -> Result<(), ScanError> {
         let Some(parent) = self.open.last_mut() else {
-            self.root = Some(node);
+            self.roots.push(node);
             return Ok(());
         };
         parent.children.push(node);

@@ -42,7 +42,7 @@ mod url;
 mod value;
 mod writer;
 
-pub use compose::{SyntaxError, parse, parse_single};
+pub use compose::{SyntaxError, parse, parse_all, parse_single};
 pub use encoding::{decode, has_byte_order_mark};
 pub use mistake::{Mistake, MistakeKind, Mistakes};
 pub use node::{Content, Node};

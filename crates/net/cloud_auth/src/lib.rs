@@ -3,6 +3,8 @@
 //! [`aws`] finds keys and signs requests. [`azure`] and [`google`] return [`Tokens`]. [`StoreLogins`] passes these credentials to
 //! the clients of buckets.
 //!
+//! No token is requested before a request needs it.
+//!
 //! # Libraries
 //!
 //! The crate builds on `object_store`, which buckets need anyway. That library signs for AWS, has its default credential chain, and

@@ -3,6 +3,8 @@
 //! A client is created once for all requests that share settings and keeps connections open between them. Files with
 //! credentials and certificates are read whenever a request needs them, so that changes apply at once.
 //!
+//! Credentials are sent only to their intended host.
+//!
 //! ```no_run
 //! use std::time::Duration;
 //!

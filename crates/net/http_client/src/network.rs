@@ -2,8 +2,10 @@
 
 mod address;
 mod connect;
+mod connect_request;
 mod exceptions;
 mod proxy;
+mod proxy_url;
 mod repeat;
 mod resolve;
 mod socket;
@@ -22,7 +24,6 @@ use http::header::{HOST, PROXY_AUTHORIZATION};
 use http::uri::Scheme;
 use http_body_util::{BodyExt, Full};
 use hyper_util::client::legacy::{Client, Error};
-use hyper_util::client::proxy::matcher::Intercept;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use parking_lot::Mutex;
 
@@ -32,7 +33,8 @@ use crate::tls::{Pem, client_config, has_files, versions};
 use crate::transport::{Body, Outgoing, Transport};
 use address::without_zone;
 use connect::{Connector, Route, Security};
-use proxy::Proxies;
+use proxy::{Proxies, Schemes};
+use proxy_url::ProxyUrl;
 pub(crate) use resolve::Resolver;
 pub use tunnels::Tunnels;
 
@@ -77,7 +79,16 @@ impl Network {
         enable_http2: bool,
         resolver: Resolver,
     ) -> Result<Self, HttpError> {
-        let proxies = Arc::new(Proxies::new(proxy)?);
+        Self::with_proxies(tls, Proxies::new(proxy, Schemes::Both)?, enable_http2, resolver)
+    }
+
+    fn with_proxies(
+        tls: &TlsConfig,
+        proxies: Proxies,
+        enable_http2: bool,
+        resolver: Resolver,
+    ) -> Result<Self, HttpError> {
+        let proxies = Arc::new(proxies);
         let route = Route::Network(proxies.clone(), resolver);
         let plain = pool(Connector { route: route.clone(), security: None });
         let network = Self {
@@ -132,7 +143,7 @@ impl Network {
             self.one_off(path, is_plain).await?
         } else {
             let proxy = self.proxies.intercept(request.uri());
-            if let Some(authorization) = proxy.and_then(Intercept::basic_auth).filter(|_| is_plain) {
+            if let Some(authorization) = proxy.and_then(ProxyUrl::basic_auth).filter(|_| is_plain) {
                 request.headers_mut().insert(PROXY_AUTHORIZATION, authorization.clone());
             }
             let needs_tls = proxy.is_some_and(|proxy| proxy.uri().scheme() == Some(&Scheme::HTTPS));

@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use http::Method;
+use futures::future::BoxFuture;
 use http::header::{ACCEPT, CONTENT_TYPE, HeaderValue, USER_AGENT};
+use http::{Method, StatusCode};
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, Limited};
 use http_client::{HttpClient, HttpClientConfig, HttpError, Request, parse_url};
@@ -44,19 +45,41 @@ pub enum ConnectError {
 /// Sends requests to one API server.
 pub(crate) enum Connection {
     /// With Prometheus' HTTP client settings.
-    Http {
-        client: HttpClient,
-        /// The URL without the slash at its end.
-        base: String,
-    },
+    Http(Endpoint),
     /// With a kubeconfig file.
     Kubeconfig(Kubeconfig),
 }
 
+/// An API server and the client for it.
+#[derive(Clone)]
+pub(crate) struct Endpoint {
+    client: HttpClient,
+    /// The URL without the slash at its end.
+    base: String,
+}
+
+impl Endpoint {
+    pub(crate) fn new(url: &str, config: HttpClientConfig, clock: Clock) -> Result<Self, ConnectError> {
+        parse_url(url).map_err(|error| ConnectError::Url(url.to_owned(), Arc::new(error)))?;
+        Ok(Self { client: HttpClient::new(config, clock)?, base: url.trim_end_matches('/').to_owned() })
+    }
+}
+
 impl Connection {
     pub(crate) fn http(url: &str, config: HttpClientConfig, clock: Clock) -> Result<Self, ConnectError> {
-        parse_url(url).map_err(|error| ConnectError::Url(url.to_owned(), Arc::new(error)))?;
-        Ok(Self::Http { client: HttpClient::new(config, clock)?, base: url.trim_end_matches('/').to_owned() })
+        Endpoint::new(url, config, clock).map(Self::Http)
+    }
+
+    fn endpoint<'a>(&'a self, clock: &'a Clock) -> BoxFuture<'a, Result<Endpoint, Failure>> {
+        Box::pin(async move {
+            match self {
+                Self::Http(endpoint) => Ok(endpoint.clone()),
+                Self::Kubeconfig(kubeconfig) => {
+                    let endpoint = clock.timeout(TIMEOUT, kubeconfig.endpoint(clock)).await;
+                    endpoint.unwrap_or_else(|| Err(HttpError::Timeout.into()))
+                }
+            }
+        })
     }
 
     /// Requests a path and returns the response if its status is OK. The body is not read.
@@ -81,22 +104,18 @@ impl Connection {
                 if method == Method::PATCH { "application/strategic-merge-patch+json" } else { "application/json" };
             headers.push((CONTENT_TYPE, HeaderValue::from_static(format)));
         }
-        let response = match self {
-            Self::Http { client, base } => {
-                let uri = parse_url(&format!("{base}{path}"))
-                    .map_err(|error| Failure::new(ErrorClass::Input, error.to_string(), error))?;
-                let mut request = Request { method, body, ..Request::get(uri, TIMEOUT) };
-                request.headers.extend(headers);
-                client.open(request).await?.map(|body| body.map_err(Failure::from).boxed_unsync())
-            }
-            Self::Kubeconfig(kubeconfig) => {
-                let request = http::Request::builder().method(method).uri(path).body(body);
-                let mut request = request.map_err(|error| Failure::new(ErrorClass::Input, error.to_string(), error))?;
-                request.headers_mut().extend(headers);
-                let answer = clock.timeout(TIMEOUT, kubeconfig.send(request)).await;
-                answer.unwrap_or_else(|| Err(HttpError::Timeout.into()))?
-            }
-        };
+        let Endpoint { client, base } = self.endpoint(clock).await?;
+        let uri = parse_url(&format!("{base}{path}"))
+            .map_err(|error| Failure::new(ErrorClass::Input, error.to_string(), error))?;
+        let mut request = Request { method, body, ..Request::get(uri, TIMEOUT) };
+        request.headers.extend(headers);
+        let response = client.open(request).await?.map(|body| body.map_err(Failure::from).boxed_unsync());
+        if let Self::Kubeconfig(kubeconfig) = self
+            && response.status() == StatusCode::UNAUTHORIZED
+        {
+            // The credentials of a plugin may have been revoked before their expiry.
+            kubeconfig.forget().await;
+        }
         if response.status().is_success() {
             return Ok(response);
         }

@@ -1,6 +1,6 @@
 //! The shared connections and watches of a process.
 
-use std::any::{Any, TypeId};
+use std::any::TypeId;
 use std::collections::HashMap;
 use std::fmt;
 use std::path::PathBuf;
@@ -15,6 +15,7 @@ use crate::address::{ApiServer, ServiceAccount};
 use crate::connection::{ConnectError, Connection};
 use crate::kind::Kind;
 use crate::kubeconfig::Kubeconfig;
+use crate::object::AnyKind;
 use crate::reflector::Reflector;
 use crate::requests::Requests;
 use crate::store::Store;
@@ -53,8 +54,7 @@ struct Inner {
 struct Server {
     address: ApiServer,
     connections: Vec<Weak<Connection>>,
-    /// [`Running`] watches.
-    watches: HashMap<WatchKey, Weak<dyn Any + Send + Sync>>,
+    watches: HashMap<WatchKey, Weak<Running>>,
 }
 
 #[derive(PartialEq, Eq, Hash)]
@@ -102,10 +102,20 @@ impl Kubernetes {
         namespace: Option<&str>,
         selectors: &Selectors,
     ) -> Result<Watch<T>, ConnectError> {
-        let server = &self.resolve(server);
         let namespace = namespace.filter(|_| T::IS_NAMESPACED);
         let key =
             WatchKey { kind: TypeId::of::<T>(), namespace: namespace.map(str::to_owned), selectors: selectors.clone() };
+        self.running(&self.resolve(server), key, AnyKind::of::<T>(), path::<T>(namespace, selectors)).map(Watch::new)
+    }
+
+    /// The watch with this key, which is started if nobody uses it yet.
+    fn running(
+        &self,
+        server: &ApiServer,
+        key: WatchKey,
+        kind: AnyKind,
+        path: String,
+    ) -> Result<Arc<Running>, ConnectError> {
         let mut servers = self.0.servers.lock();
         for known in &mut *servers {
             known.connections.retain(|connection| connection.strong_count() > 0);
@@ -117,15 +127,13 @@ impl Kubernetes {
             servers.len() - 1
         });
         let known = &mut servers[at];
-        let running = known.watches.get(&key).and_then(Weak::upgrade);
-        if let Some(running) = running.and_then(|running| running.downcast::<Running<T>>().ok()) {
-            return Ok(Watch::new(running));
+        if let Some(running) = known.watches.get(&key).and_then(Weak::upgrade) {
+            return Ok(running);
         }
         let connection = self.connection(known)?;
-        let running = Arc::new(self.start::<T>(connection, path::<T>(namespace, selectors)));
-        let erased: Arc<dyn Any + Send + Sync> = running.clone();
-        known.watches.insert(key, Arc::downgrade(&erased));
-        Ok(Watch::new(running))
+        let running = Arc::new(self.start(kind, connection, path));
+        known.watches.insert(key, Arc::downgrade(&running));
+        Ok(running)
     }
 
     /// A connection for single requests.
@@ -166,12 +174,12 @@ impl Kubernetes {
         }))
     }
 
-    fn start<T: Kind>(&self, connection: Arc<Connection>, path: String) -> Running<T> {
+    fn start(&self, kind: AnyKind, connection: Arc<Connection>, path: String) -> Running {
         let Environment { clock, rng, tasks, .. } = &self.0.environment;
         let store = Arc::new(Store::new());
         let tasks = tasks.child();
         let reflector =
-            Reflector::new(connection, path, store.clone(), clock.clone(), rng.fork(), self.0.failures.clone());
+            Reflector::new(kind, connection, path, store.clone(), clock.clone(), rng.fork(), self.0.failures.clone());
         tasks.spawn_until_stopped("kubernetes watch", reflector.run());
         Running { store, tasks }
     }

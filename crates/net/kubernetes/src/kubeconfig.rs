@@ -1,19 +1,27 @@
-//! Requests with the settings of a kubeconfig file.
+//! Clients with the settings of a kubeconfig file.
 
+mod credentials;
+mod error;
+mod file;
+mod plugin;
+mod provider;
+mod settings;
+#[cfg(test)]
+mod tests;
+
+use std::env;
 use std::path::{Path, PathBuf};
 
-use bytes::Bytes;
-use http_body_util::BodyExt;
-use http_client::is_tls_refusal;
-use kube::config::{KubeConfigOptions, Kubeconfig as File};
-use kube::{Client, Config};
-use stdx::{ErrorClass, error_chain};
+use stdx::{Clock, ErrorClass};
 use tokio::sync::Mutex;
 
-use crate::connection::Body;
+use crate::connection::Endpoint;
 use crate::failure::Failure;
+use credentials::is_fresh;
+use error::KubeconfigError;
+use file::Context;
 
-/// Sends requests to the server of the current context in a kubeconfig file.
+/// Provides a client for the server of the current context in a kubeconfig file.
 pub(crate) struct Kubeconfig {
     path: PathBuf,
     known: Mutex<Option<Known>>,
@@ -22,7 +30,8 @@ pub(crate) struct Kubeconfig {
 /// The client for the last text of the file.
 struct Known {
     text: Vec<u8>,
-    client: Client,
+    endpoint: Endpoint,
+    expires_ms: Option<i64>,
 }
 
 impl Kubeconfig {
@@ -30,48 +39,31 @@ impl Kubeconfig {
         Self { path, known: Mutex::new(None) }
     }
 
-    pub(crate) async fn send(&self, request: http::Request<Bytes>) -> Result<http::Response<Body>, Failure> {
-        let request = request.map(kube::client::Body::from);
-        let response = self.client().await?.send(request).await.map_err(unanswered)?;
-        if response.status() == http::StatusCode::UNAUTHORIZED {
-            // The certificate or the credentials of a plugin may have been replaced: the next request reads them again.
-            *self.known.lock().await = None;
-        }
-        Ok(response.map(|body| body.map_err(unanswered).boxed_unsync()))
-    }
-
-    /// The client, made again if the file has changed.
-    async fn client(&self) -> Result<Client, Failure> {
-        let fail = |error: std::io::Error| {
-            Failure::new(ErrorClass::Setup, format!("read {}: {error}", self.path.display()), error)
-        };
-        let text = tokio::fs::read(&self.path).await.map_err(fail)?;
+    /// The server and its client, which is made again if the file has changed or the credentials expire.
+    pub(crate) async fn endpoint(&self, clock: &Clock) -> Result<Endpoint, Failure> {
+        let path = self.path.display();
+        let text = tokio::fs::read(&self.path).await;
+        let text = text.map_err(|error| Failure::new(ErrorClass::Setup, format!("read {path}: {error}"), error))?;
         let mut known = self.known.lock().await;
-        if let Some(known) = known.as_ref().filter(|known| known.text == text) {
-            return Ok(known.client.clone());
+        if let Some(known) = known.as_ref().filter(|known| known.text == text && is_fresh(known.expires_ms, clock)) {
+            return Ok(known.endpoint.clone());
         }
-        let client = build(&self.path).await?;
-        *known = Some(Known { text, client: client.clone() });
-        Ok(client)
+        let loaded = self.load(text, clock).await;
+        let loaded = loaded.map_err(|error| Failure::new(ErrorClass::Setup, format!("{path}: {error}"), error))?;
+        Ok(known.insert(loaded).endpoint.clone())
     }
-}
 
-async fn build(path: &Path) -> Result<Client, Failure> {
-    let file = File::read_from(path).map_err(|error| invalid(path, error))?;
-    let options = KubeConfigOptions::default();
-    let mut config = Config::from_custom_kubeconfig(file, &options).await.map_err(|error| invalid(path, error))?;
-    // The watch decides when to try again.
-    config.default_retry = false;
-    // Off the runtime, because this runs the plugin that provides credentials, if there is one.
-    let client = tokio::task::spawn_blocking(move || Client::try_from(config)).await;
-    client.map_err(|error| invalid(path, error))?.map_err(|error| invalid(path, error))
-}
+    /// Makes the next request get new credentials.
+    pub(crate) async fn forget(&self) {
+        *self.known.lock().await = None;
+    }
 
-fn invalid(path: &Path, error: impl std::error::Error + Send + Sync + 'static) -> Failure {
-    Failure::new(ErrorClass::Setup, format!("{}: {}", path.display(), error_chain(&error)), error)
-}
-
-fn unanswered(error: kube::Error) -> Failure {
-    let is_refused = matches!(error, kube::Error::Auth(_)) || is_tls_refusal(&error);
-    Failure::new(if is_refused { ErrorClass::Setup } else { ErrorClass::Unavailable }, error_chain(&error), error)
+    async fn load(&self, text: Vec<u8>, clock: &Clock) -> Result<Known, KubeconfigError> {
+        let context = Context::current(&text, self.path.parent().unwrap_or(Path::new("")))?;
+        let credentials = settings::credentials(&context, clock).await?;
+        let expires_ms = credentials.expires_ms;
+        let config = settings::client(&context, credentials, |name| env::var(name).ok())?;
+        let endpoint = Endpoint::new(&context.cluster.server, config, clock.clone())?;
+        Ok(Known { text, endpoint, expires_ms })
+    }
 }

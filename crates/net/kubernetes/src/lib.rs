@@ -41,6 +41,7 @@ mod failure;
 mod handle;
 mod kind;
 mod kubeconfig;
+mod object;
 mod reflector;
 mod requests;
 mod store;

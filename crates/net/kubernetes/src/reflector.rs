@@ -10,7 +10,7 @@ use telemetry::Counter;
 use crate::connection::{Body, Connection, TIMEOUT, next_data};
 use crate::decode::{Event, event, page};
 use crate::failure::Failure;
-use crate::kind::Kind;
+use crate::object::AnyKind;
 use crate::store::Store;
 use crate::watch::encode;
 
@@ -27,11 +27,12 @@ const MAX_RETRY_AFTER: Duration = Duration::from_secs(5 * 60);
 const STEADY: Duration = Duration::from_secs(10);
 
 /// The task of one watch.
-pub(crate) struct Reflector<T> {
+pub(crate) struct Reflector {
+    kind: AnyKind,
     connection: Arc<Connection>,
     /// The path of the objects, with parameters.
     path: String,
-    store: Arc<Store<T>>,
+    store: Arc<Store>,
     clock: Clock,
     rng: Rng,
     backoff: Backoff,
@@ -40,17 +41,18 @@ pub(crate) struct Reflector<T> {
     logged: Option<String>,
 }
 
-impl<T: Kind> Reflector<T> {
+impl Reflector {
     pub(crate) fn new(
+        kind: AnyKind,
         connection: Arc<Connection>,
         path: String,
-        store: Arc<Store<T>>,
+        store: Arc<Store>,
         clock: Clock,
         rng: Rng,
         failures: Counter,
     ) -> Self {
         let backoff = Backoff::new(PAUSES.0, PAUSES.1, rng.fork());
-        Self { connection, path, store, clock, rng, backoff, failures, logged: None }
+        Self { kind, connection, path, store, clock, rng, backoff, failures, logged: None }
     }
 
     pub(crate) async fn run(mut self) {
@@ -64,13 +66,14 @@ impl<T: Kind> Reflector<T> {
 
     /// Reads all objects, and returns the version from which to watch.
     async fn list(&mut self) -> Result<String, Failure> {
+        let kind = self.kind;
         let mut objects = Vec::new();
         let mut undecodable = Vec::new();
         let mut next = String::new();
         loop {
             let path = format!("{}&limit={PAGE_LENGTH}&continue={}", self.path, encode(&next));
             let text = self.connection.get(&path, &self.clock).await?;
-            let decoded = tokio::task::spawn_blocking(move || page::<T>(&text)).await;
+            let decoded = tokio::task::spawn_blocking(move || page(kind, &text)).await;
             let page = decoded.map_err(|error| {
                 Failure::new(ErrorClass::Unavailable, "the runtime is shutting down".to_owned(), error)
             })??;
@@ -144,7 +147,7 @@ impl<T: Kind> Reflector<T> {
 
     /// Applies an event, and returns its version.
     fn apply(&self, line: &[u8]) -> Result<String, Failure> {
-        let (event, version) = event::<T>(line)?;
+        let (event, version) = event(self.kind, line)?;
         match event {
             Event::Put(object) => self.store.put(object),
             Event::Deleted(key) => self.store.delete(key),
@@ -156,7 +159,7 @@ impl<T: Kind> Reflector<T> {
     fn succeed(&mut self) {
         self.store.set_failure(None);
         if self.logged.take().is_some() {
-            tracing::info!(kind = T::PLURAL, path = self.path, "watching Kubernetes objects again");
+            tracing::info!(kind = self.kind.plural, path = self.path, "watching Kubernetes objects again");
         }
     }
 
@@ -164,7 +167,7 @@ impl<T: Kind> Reflector<T> {
     async fn fail(&mut self, failure: Failure) {
         self.failures.inc();
         if self.logged.as_ref() != Some(&failure.message) {
-            let kind = T::PLURAL;
+            let kind = self.kind.plural;
             let path = &self.path;
             let error = &failure.message;
             tracing::warn!(

@@ -7,7 +7,8 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::failure::Failure;
-use crate::kind::{Kind, ObjectKey};
+use crate::kind::ObjectKey;
+use crate::object::Object;
 
 /// The state of a watch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -39,10 +40,10 @@ pub struct Changes {
 }
 
 /// The objects of one watch.
-pub(crate) struct Store<T>(Mutex<State<T>>);
+pub(crate) struct Store(Mutex<State>);
 
-struct State<T> {
-    objects: BTreeMap<ObjectKey, Arc<T>>,
+struct State {
+    objects: BTreeMap<ObjectKey, Arc<dyn Object>>,
     status: Status,
     users: Vec<Weak<User>>,
 }
@@ -69,7 +70,7 @@ enum Change {
     Deleted,
 }
 
-impl<T: Kind> Store<T> {
+impl Store {
     pub(crate) fn new() -> Self {
         Self(Mutex::new(State { objects: BTreeMap::new(), status: Status::default(), users: Vec::new() }))
     }
@@ -89,11 +90,11 @@ impl<T: Kind> Store<T> {
         user
     }
 
-    pub(crate) fn get(&self, key: &str) -> Option<Arc<T>> {
+    pub(crate) fn get(&self, key: &str) -> Option<Arc<dyn Object>> {
         self.0.lock().objects.get(key).cloned()
     }
 
-    pub(crate) fn objects(&self) -> Vec<Arc<T>> {
+    pub(crate) fn objects(&self) -> Vec<Arc<dyn Object>> {
         self.0.lock().objects.values().cloned().collect()
     }
 
@@ -102,7 +103,7 @@ impl<T: Kind> Store<T> {
     }
 
     /// Replaces all objects with those of a complete list. Objects with one of the `kept` keys stay as they are.
-    pub(crate) fn replace(&self, objects: Vec<Arc<T>>, kept: &[ObjectKey]) {
+    pub(crate) fn replace(&self, objects: Vec<Arc<dyn Object>>, kept: &[ObjectKey]) {
         let mut state = self.0.lock();
         let mut before = std::mem::take(&mut state.objects);
         let mut changes = Vec::new();
@@ -127,7 +128,7 @@ impl<T: Kind> Store<T> {
         state.tell(&changes, true);
     }
 
-    pub(crate) fn put(&self, object: Arc<T>) {
+    pub(crate) fn put(&self, object: Arc<dyn Object>) {
         let mut state = self.0.lock();
         let key = object.metadata().key();
         let change =
@@ -151,7 +152,7 @@ impl<T: Kind> Store<T> {
     }
 }
 
-impl<T> State<T> {
+impl State {
     fn tell(&mut self, changes: &[(ObjectKey, Change)], has_new_status: bool) {
         self.users.retain(|user| {
             let Some(user) = user.upgrade() else { return false };
@@ -203,7 +204,7 @@ mod tests {
     use super::*;
     use crate::kind::{Metadata, Namespace};
 
-    fn object(name: &str, version: &str) -> Arc<Namespace> {
+    fn object(name: &str, version: &str) -> Arc<dyn Object> {
         let metadata = Metadata { name: name.into(), resource_version: version.into(), ..Metadata::default() };
         Arc::new(Namespace { metadata })
     }
@@ -223,7 +224,7 @@ mod tests {
         assert!(user.changed().now_or_never().is_none(), "the changes were taken");
         store.replace(vec![object("a", "1"), object("b", "5"), object("e", "6")], &[ObjectKey::new("", "d")]);
         assert_eq!(user.take_changes(), changes(&["b", "c", "e"], 1, 1, 1));
-        let names: Vec<_> = store.objects().iter().map(|object| object.metadata.name.clone()).collect();
+        let names: Vec<_> = store.objects().iter().map(|object| object.metadata().name.clone()).collect();
         assert_eq!(names, ["a", "b", "d", "e"], "what cannot be decoded stays");
         assert_eq!(
             store.add_user().take_changes(),
@@ -245,7 +246,7 @@ mod tests {
 
     #[test]
     fn a_new_status_is_a_change() {
-        let store = Store::<Namespace>::new();
+        let store = Store::new();
         let user = store.add_user();
         let failure = Failure::response(http::StatusCode::FORBIDDEN, &http::HeaderMap::new(), br#"{"message": "no"}"#);
         store.set_failure(Some(failure.clone()));

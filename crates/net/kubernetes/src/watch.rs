@@ -1,12 +1,14 @@
 //! A user's view of a shared watch.
 
 use std::fmt;
+use std::marker::PhantomData;
 use std::sync::Arc;
 
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use stdx::Tasks;
 
 use crate::kind::Kind;
+use crate::object::typed;
 use crate::store::{Changes, Status, Store, User};
 
 /// Which objects of a kind to watch. Empty selectors select all.
@@ -22,36 +24,37 @@ pub struct Selectors {
 ///
 /// For a new user, all objects are changes.
 pub struct Watch<T: Kind> {
-    running: Arc<Running<T>>,
+    running: Arc<Running>,
     user: Arc<User>,
+    kind: PhantomData<fn() -> T>,
 }
 
 /// A watch and its task.
-pub(crate) struct Running<T> {
-    pub(crate) store: Arc<Store<T>>,
+pub(crate) struct Running {
+    pub(crate) store: Arc<Store>,
     pub(crate) tasks: Tasks,
 }
 
-impl<T> Drop for Running<T> {
+impl Drop for Running {
     fn drop(&mut self) {
         self.tasks.stop();
     }
 }
 
 impl<T: Kind> Watch<T> {
-    pub(crate) fn new(running: Arc<Running<T>>) -> Self {
+    pub(crate) fn new(running: Arc<Running>) -> Self {
         let user = running.store.add_user();
-        Self { running, user }
+        Self { running, user, kind: PhantomData }
     }
 
     /// The object with this key.
     pub fn get(&self, key: &str) -> Option<Arc<T>> {
-        self.running.store.get(key)
+        self.running.store.get(key).map(typed)
     }
 
     /// All objects in order of their keys.
     pub fn objects(&self) -> Vec<Arc<T>> {
-        self.running.store.objects()
+        self.running.store.objects().into_iter().map(typed).collect()
     }
 
     /// Whether the first list is complete, and why the last request failed.

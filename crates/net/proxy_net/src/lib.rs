@@ -6,8 +6,9 @@ use std::sync::Arc;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use http_client::{HttpError, Proxy, Tunnels};
+use parking_lot::Mutex;
 use stdx::Clock;
-use transport::{Io, Listener, Net, TcpNet, Uplink};
+use transport::{Io, Listener, Net, RotatingTcpNet, Uplink};
 
 /// Why the URL of a proxy can't be used.
 #[derive(Debug, thiserror::Error)]
@@ -35,15 +36,16 @@ pub fn uplink(gateway: &str, proxy_url: Option<&str>, clock: Clock) -> Result<Up
             return Err(ProxyUrlError::Unescaped);
         }
         let proxy = Proxy::Url { url: url.to_owned(), no_proxy: String::new(), connect_headers: Vec::new() };
-        return Ok(Uplink::through(Arc::new(ProxyNet(Tunnels::new(&proxy)?)), None, clock));
+        return Ok(Uplink::through(Arc::new(ProxyNet::new(Tunnels::new(&proxy)?)), None, clock));
     }
     let tunnels = of_environment(gateway).unwrap_or_else(|error| {
         tracing::warn!(%error, "ignoring the proxy of the environment for the gateway");
         None
     });
+    let direct = Arc::new(RotatingTcpNet::default());
     Ok(match tunnels {
-        Some(tunnels) => Uplink::through(Arc::new(ProxyNet(tunnels)), Some(Arc::new(TcpNet)), clock),
-        None => Uplink::direct(Arc::new(TcpNet), clock),
+        Some(tunnels) => Uplink::through(Arc::new(ProxyNet::new(tunnels)), Some(direct), clock),
+        None => Uplink::direct(direct, clock),
     })
 }
 
@@ -52,7 +54,26 @@ fn of_environment(gateway: &str) -> Result<Option<Tunnels>, HttpError> {
     Ok(tunnels.has_proxy(gateway)?.then_some(tunnels))
 }
 
-struct ProxyNet(Tunnels);
+struct ProxyNet {
+    tunnels: Tunnels,
+    /// Why the last attempt has failed.
+    failure: Mutex<Option<String>>,
+}
+
+impl ProxyNet {
+    fn new(tunnels: Tunnels) -> Self {
+        Self { tunnels, failure: Mutex::default() }
+    }
+
+    /// Logs a failure unless it repeats the last one. Callers report only the first failure of an outage, and that of one route.
+    fn note(&self, failure: Option<&HttpError>) {
+        let text = failure.map(ToString::to_string);
+        let before = std::mem::replace(&mut *self.failure.lock(), text.clone());
+        if let Some(error) = failure.filter(|_| before != text) {
+            tracing::warn!(%error, "can't reach the gateway through the proxy");
+        }
+    }
+}
 
 impl Net for ProxyNet {
     fn listen<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
@@ -60,6 +81,11 @@ impl Net for ProxyNet {
     }
 
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Io>> {
-        async move { self.0.open(address).await.map(Io::new).map_err(io::Error::other) }.boxed()
+        async move {
+            let opened = self.tunnels.open(address).await;
+            self.note(opened.as_ref().err());
+            opened.map(Io::new).map_err(io::Error::other)
+        }
+        .boxed()
     }
 }

@@ -1,5 +1,7 @@
 //! The addresses of the nodes, and the connections to them.
 
+mod spare;
+
 use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::sync::Arc;
@@ -11,6 +13,8 @@ use http_body_util::BodyExt;
 use hyper_util::rt::TokioIo;
 use model::NodeId;
 use parking_lot::Mutex;
+use stdx::Clock;
+use tokio_util::sync::CancellationToken;
 use tonic::body::Body;
 use tonic::service::Routes;
 use tonic::service::interceptor::InterceptedService;
@@ -19,9 +23,12 @@ use tower::{BoxError, Layer, Service};
 
 use crate::net::{Io, Net};
 use crate::peer::Peer;
+use crate::redial::Redial;
 use crate::request_identity::{Address, RequestIdentity};
 use crate::server::{CheckIdentity, IdentityService};
 use crate::uplink::Uplink;
+
+pub use spare::{Spare, Traffic};
 
 /// A connection that adds the identity of cluster and node to every request. Cheap to clone. Connects on first use, and again
 /// after a failure.
@@ -46,6 +53,7 @@ pub struct Nodes {
     net: Arc<dyn Net>,
     identity: RequestIdentity,
     state: Arc<Mutex<State>>,
+    redial: Redial,
 }
 
 #[derive(Default)]
@@ -56,7 +64,7 @@ struct State {
     /// They are closed in a fixed order, so that a simulation can be repeated.
     channels: BTreeMap<String, Kept>,
     /// The second connections over an uplink.
-    bulk_channels: HashMap<String, Arc<Channel>>,
+    bulk_channels: HashMap<String, Kept>,
     /// The services of this process.
     own: Option<OwnServices>,
 }
@@ -66,6 +74,8 @@ struct Kept {
     channel: Arc<Channel>,
     /// The calls of [`Nodes::close_unused`] since a client was made.
     checks: u32,
+    /// Ends a connection over an uplink for good.
+    severed: CancellationToken,
 }
 
 impl State {
@@ -84,7 +94,7 @@ impl State {
 impl Nodes {
     /// No nodes.
     pub fn new(net: Arc<dyn Net>, identity: RequestIdentity) -> Self {
-        Self { net, identity, state: Arc::default() }
+        Self { net, identity, state: Arc::default(), redial: Redial::default() }
     }
 
     /// The identity of this process.
@@ -155,10 +165,8 @@ impl Nodes {
         if self.net.uplink().is_none() {
             return self.short_client(node);
         }
-        let address = self.address(node)?;
-        let mut state = self.state.lock();
-        let channel = state.bulk_channels.entry(address).or_insert_with_key(|it| connect(self.net.clone(), it.clone()));
-        Some(InterceptedService::new(Route::over(channel.clone()), self.identity.addressed_to(Some(node))))
+        let channel = self.bulk_channel(&self.address(node)?);
+        Some(InterceptedService::new(Route::over(channel), self.identity.addressed_to(Some(node))))
     }
 
     /// Sets the services of this process.
@@ -192,10 +200,29 @@ impl Nodes {
 
     fn channel(&self, address: &str) -> Arc<Channel> {
         let mut state = self.state.lock();
-        let open = || Kept { channel: connect(self.net.clone(), address.to_owned()), checks: 0 };
+        let open = || self.connect(address);
         let kept = state.channels.entry(address.to_owned()).or_insert_with(open);
         kept.checks = 0;
         kept.channel.clone()
+    }
+
+    fn bulk_channel(&self, address: &str) -> Arc<Channel> {
+        let mut state = self.state.lock();
+        state.bulk_channels.entry(address.to_owned()).or_insert_with(|| self.connect(address)).channel.clone()
+    }
+
+    fn connect(&self, address: &str) -> Kept {
+        let (net, address) = (self.net.clone(), address.to_owned());
+        let dial: Dial = Box::new(move || {
+            let (net, address) = (net.clone(), address.clone());
+            async move { net.connect(&address).await }.boxed()
+        });
+        let severed = CancellationToken::new();
+        let channel = match self.net.uplink() {
+            Some(uplink) => uplink_channel(dial, uplink.clock().clone(), self.redial.clone(), severed.clone()),
+            None => lazy_channel(dial),
+        };
+        Kept { channel: Arc::new(channel), checks: 0, severed }
     }
 }
 
@@ -253,26 +280,25 @@ impl Service<http::Request<Body>> for Route {
     }
 }
 
-fn connect(net: Arc<dyn Net>, address: String) -> Arc<Channel> {
-    let is_uplink = net.uplink().is_some();
-    let dial: Dial = Box::new(move || {
-        let net = net.clone();
-        let address = address.clone();
-        async move { net.connect(&address).await }.boxed()
-    });
-    Arc::new(if is_uplink {
-        channel_within(Uplink::CONNECT_LIMIT, DISTANT_PING_LIMIT, dial)
-    } else {
-        lazy_channel(dial)
-    })
-}
-
 /// Opens a connection to one destination.
 pub(crate) type Dial = Box<dyn Fn() -> BoxFuture<'static, io::Result<Io>> + Send>;
 
 /// A channel that dials on first use, and again after a failure.
 pub(crate) fn lazy_channel(dial: Dial) -> Channel {
-    channel_within(CONNECT_LIMIT, KEEP_ALIVE, dial)
+    channel_within(CONNECT_LIMIT, KEEP_ALIVE, Box::new(move || dial().and_then(accepted).boxed()))
+}
+
+fn uplink_channel(dial: Dial, clock: Clock, redial: Redial, severed: CancellationToken) -> Channel {
+    let dial = move || {
+        let (clock, redial, severed) = (clock.clone(), redial.clone(), severed.clone());
+        let attempt = dial().and_then(accepted);
+        async move {
+            let dialed = severed.run_until_cancelled(redial.attempt(&clock, attempt)).await;
+            Ok(dialed.ok_or(io::ErrorKind::ConnectionAborted)??.severable(severed, ()))
+        }
+        .boxed()
+    };
+    channel_within(Uplink::CONNECT_LIMIT, DISTANT_PING_LIMIT, Box::new(dial))
 }
 
 fn channel_within(connect_limit: Duration, ping_limit: Duration, dial: Dial) -> Channel {
@@ -284,7 +310,7 @@ fn channel_within(connect_limit: Duration, ping_limit: Duration, dial: Dial) -> 
         .http2_keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(ping_limit)
         .keep_alive_while_idle(true);
-    endpoint.connect_with_connector_lazy(tower::service_fn(move |_| dial().and_then(accepted).map_ok(TokioIo::new)))
+    endpoint.connect_with_connector_lazy(tower::service_fn(move |_| dial().map_ok(TokioIo::new)))
 }
 
 /// Waits until a server with TLS has accepted this process, and begins HTTP/2. In TLS 1.3 it refuses a certificate after the

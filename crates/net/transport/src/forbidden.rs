@@ -31,9 +31,14 @@ impl Forbidden {
         Ok(Self(refused))
     }
 
+    /// Whether all records were allowed.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// The answers to the whole batch, from those to its allowed records.
     pub fn among<A>(self, allowed: Vec<A>, refusal: impl Fn(String) -> A) -> Vec<A> {
-        if self.0.is_empty() {
+        if self.is_empty() {
             return allowed;
         }
         let mut all = Vec::new();

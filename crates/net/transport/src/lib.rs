@@ -8,8 +8,10 @@ mod book;
 mod error;
 mod forbidden;
 mod net;
+mod padding;
 mod peer;
 mod permissions;
+mod redial;
 mod request_identity;
 mod role;
 mod server;
@@ -21,10 +23,11 @@ mod uplink;
 mod web_port;
 mod worker_rings;
 
-pub use book::{Client, Nodes};
+pub use book::{Client, Nodes, Spare, Traffic};
 pub use error::{ErrorKind, RpcError, deadline};
 pub use forbidden::Forbidden;
 pub use net::{Io, Listener, MemoryNet, Net};
+pub use padding::{PADDING_BYTES, padded};
 pub use peer::{
     CertificateError, Certified, Peer, certificate_expiry_s, certificate_of, check_reader, check_writer,
     is_ingester_or_operator, is_operator, may_share_state,
@@ -34,7 +37,7 @@ pub use request_identity::{RequestIdentity, sender_of};
 pub use role::{Role, UnknownRole};
 pub use server::{ServerLimits, serve, serve_other_networks, serve_within};
 pub use socket::Socket;
-pub use tcp::TcpNet;
+pub use tcp::{RotatingTcpNet, TcpNet};
 pub use tls::{ClusterTls, Expiry, JoiningNet, TlsFileError, TlsFiles, TlsNet, certificate_params, process_params};
 pub use uplink::Uplink;
 pub use web_port::{SharedPort, WebPort};

@@ -74,8 +74,8 @@ pub const METHODS: [(&str, &[Role]); 64] = [
     ("ringwood.raft.v1.Raft/InstallSnapshot", &[Ingester]),
 ];
 
-/// The method that only scrapers of other networks call, at a gateway.
-const SERVE: &str = "ringwood.gateway.v1.Gateway/Serve";
+/// The methods that only scrapers of other networks call, at a gateway.
+const OF_GATEWAYS: [&str; 2] = ["ringwood.gateway.v1.Gateway/Serve", "ringwood.gateway.v1.Gateway/Probe"];
 /// The only method for clients that ask a gateway for a certificate.
 const CERTIFY: &str = "ringwood.join.v1.Join/Certify";
 
@@ -84,7 +84,7 @@ pub(crate) fn check(path: &str, peer: Option<&Peer>) -> Result<(), Status> {
     let Some(Peer::Certified(certified)) = peer else { return Ok(()) };
     let method = path.trim_start_matches('/');
     let found = METHODS.iter().find(|(name, _)| *name == method).map(|(_, roles)| *roles);
-    let allowed = found.or((method == SERVE).then_some(&[Scraper]));
+    let allowed = found.or(OF_GATEWAYS.contains(&method).then_some(&[Scraper]));
     match allowed {
         Some(roles) if certified.is_any(roles) => Ok(()),
         _ if certified.is_joining() && method == CERTIFY => Ok(()),
@@ -116,7 +116,7 @@ mod tests {
             defined
                 .extend(text.lines().filter_map(|line| Some(format!("{package}.{service}/{}", word("rpc ", line)?))));
         }
-        let mut known: Vec<&str> = METHODS.iter().map(|(method, _)| *method).chain([SERVE]).collect();
+        let mut known: Vec<&str> = METHODS.iter().map(|(method, _)| *method).chain(OF_GATEWAYS).collect();
         defined.sort_unstable();
         known.sort_unstable();
         assert_eq!(defined, known);

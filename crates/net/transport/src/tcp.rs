@@ -5,6 +5,7 @@ mod dial;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::LazyLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -47,6 +48,32 @@ impl Net for TcpNet {
 
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Io>> {
         async move { configured(dial::first(resolve(address).await?, TcpStream::connect).await?) }.boxed()
+    }
+}
+
+/// Like [`TcpNet`], but each connection begins with the next address of its host, so that all servers behind a name are tried.
+#[derive(Debug, Default)]
+pub struct RotatingTcpNet(AtomicUsize);
+
+impl Net for RotatingTcpNet {
+    fn listen<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
+        TcpNet.listen(address)
+    }
+
+    fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Io>> {
+        async move { configured(dial::first(self.in_turn(resolve(address).await?), TcpStream::connect).await?) }.boxed()
+    }
+}
+
+impl RotatingTcpNet {
+    /// The resolver's first address tells whether IPv4 or IPv6 is preferred. Only those addresses take turns.
+    fn in_turn(&self, mut addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
+        let Some(prefers_ipv6) = addresses.first().map(SocketAddr::is_ipv6) else { return addresses };
+        // A name server may rotate them, too, which could cancel this rotation.
+        addresses.sort_by_key(|it| (it.is_ipv6() != prefers_ipv6, *it));
+        let count = addresses.partition_point(|it| it.is_ipv6() == prefers_ipv6);
+        addresses[..count].rotate_left(self.0.fetch_add(1, Ordering::Relaxed) % count);
+        addresses
     }
 }
 
@@ -99,4 +126,16 @@ async fn resolve(address: &str) -> io::Result<Vec<SocketAddr>> {
     let mut found = RESOLVER.resolve(host).await?;
     found.iter_mut().for_each(|address| address.set_port(port));
     Ok(found)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_preferred_addresses_of_a_host_take_turns() {
+        let net = RotatingTcpNet::default();
+        let addresses = ["10.0.0.2:2", "[fd00::3]:3", "10.0.0.1:1"].map(|it| it.parse().unwrap());
+        assert_eq!([(); 3].map(|()| net.in_turn(addresses.to_vec())[0].port()), [1, 2, 1]);
+    }
 }

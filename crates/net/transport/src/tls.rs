@@ -217,9 +217,16 @@ impl ClusterTls {
     pub(crate) async fn accept(&self, connection: Io) -> Option<Io> {
         let client = connection.client().map(tracing::field::display);
         let admitted = self.handshake(connection).await;
-        if let Err(error) = &admitted {
-            let cause = failure::distrust(error);
-            tracing::warn!(client, %error, cause, "a TLS handshake with another process failed");
+        match &admitted {
+            // An operator has ordered this refusal, and may have no way to stop the client.
+            Err(error) if failure::cause(error) == Some(&rustls::CertificateError::Revoked.into()) => {
+                tracing::info!(client, %error, "refused a TLS handshake with a revoked certificate");
+            }
+            Err(error) => {
+                let cause = failure::distrust(error);
+                tracing::warn!(client, %error, cause, "a TLS handshake with another process failed");
+            }
+            Ok(_) => {}
         }
         admitted.ok()
     }

@@ -78,6 +78,10 @@ impl Uplink {
         Self(Arc::new(Inner { proxy: Some(proxy), direct, clock, last: Mutex::default() }))
     }
 
+    pub(crate) fn clock(&self) -> &Clock {
+        &self.0.clock
+    }
+
     /// How long the last connection took from dialing to its first byte, which is at least two round trips.
     pub(crate) fn delay(&self) -> Duration {
         self.0.last.lock().delay

@@ -391,3 +391,38 @@ async fn a_server_limits_its_connections_and_stops_without_waiting_for_idle_ones
     tasks.stop();
     assert!(clock.timeout(limits.grace / 2, tasks.wait()).await.is_some());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_revoked_site_connects_seldom_and_knows_why_also_after_its_certificate_has_expired() {
+    for year in [4000, 2000] {
+        let (authority, net, clock) = (Authority::new(), MemoryNet::default(), Clock::system());
+        let gateway = with_tls(&net, authority.sign("ringwood:gateway"), true);
+        gateway.tls().unwrap().set_revoked_rings(&["sold".to_owned()], &[].into());
+        let mut listener = gateway.listen("gateway").await.unwrap();
+        let mut balancer = net.listen("balancer").await.unwrap();
+        let tls = ClusterTls::load(authority.sign_until(year, "ringwood:scraper?ring=sold"), true).unwrap();
+        let uplink = Arc::new(Uplink::direct(Arc::new(net.clone()), clock.clone()));
+        let nodes = Nodes::new(Arc::new(TlsNet::new(uplink, tls, clock.clone())), RequestIdentity::new());
+        let mut connections = 0;
+        let passing = async {
+            while let Ok(mut site) = balancer.accept().await {
+                connections += 1;
+                // Either side may close first.
+                drop(tokio::io::copy_bidirectional(&mut site, &mut net.connect("gateway").await.unwrap()).await);
+            }
+        };
+        let calling = async {
+            for _ in 0..300 {
+                let error = send(nodes.client_at("balancer")).await.unwrap_err();
+                assert!(error.class() == ErrorClass::Setup && error.message.contains("CertificateRevoked"), "{error}");
+                clock.sleep(std::time::Duration::from_secs(1)).await;
+            }
+        };
+        tokio::select! {
+            () = calling => {}
+            () = passing => panic!("the balancer has stopped"),
+            _ = listener.accept() => panic!("a revoked ring was accepted"),
+        }
+        assert!((10..25).contains(&connections), "{connections}");
+    }
+}

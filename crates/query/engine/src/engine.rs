@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use series::{Budget, Charge, QueryError, Queryable, Trace};
 use stdx::{Clock, CpuPool, Instant};
 
@@ -101,26 +102,32 @@ impl Engine {
     }
 
     /// Plans and evaluates a query.
-    pub(crate) async fn output(&self, query: Query, storage: Arc<dyn Queryable>) -> Result<QueryOutput, QueryError> {
-        let started = self.clock.now();
-        let (plan, _charge) = self.plan_within_budget(&query).await?;
-        let prepared = self.clock.now();
-        let request = Arc::new(query.request);
-        let allowed = if self.options.push_down { request.push_down } else { PushDown::Never };
-        let pushing = Some(Pushing {
-            query: question(&self.options, &request, &plan),
-            allowed,
-            reads_order: request.reads_order,
-        });
-        let (run, watch) = self.start(&request, plan, storage, pushing.filter(|_| allowed != PushDown::Never));
-        let (mut answer, evaluated) = watch.until_deadline(self.evaluate(run, request)).await?;
-        let statistics = &mut answer.statistics;
-        let total = self.clock.now().saturating_duration_since(started);
-        statistics.timings.query_preparation = prepared.saturating_duration_since(started);
-        statistics.timings.inner_eval = evaluated.saturating_duration_since(prepared);
-        statistics.timings.eval_total = total;
-        statistics.timings.exec_total = total;
-        Ok(answer)
+    pub(crate) fn output(
+        &self,
+        query: Query,
+        storage: Arc<dyn Queryable>,
+    ) -> BoxFuture<'_, Result<QueryOutput, QueryError>> {
+        Box::pin(async move {
+            let started = self.clock.now();
+            let (plan, _charge) = self.plan_within_budget(&query).await?;
+            let prepared = self.clock.now();
+            let request = Arc::new(query.request);
+            let allowed = if self.options.push_down { request.push_down } else { PushDown::Never };
+            let pushing = Some(Pushing {
+                query: question(&self.options, &request, &plan),
+                allowed,
+                reads_order: request.reads_order,
+            });
+            let (run, watch) = self.start(&request, plan, storage, pushing.filter(|_| allowed != PushDown::Never));
+            let (mut answer, evaluated) = watch.until_deadline(self.evaluate(run, request)).await?;
+            let statistics = &mut answer.statistics;
+            let total = self.clock.now().saturating_duration_since(started);
+            statistics.timings.query_preparation = prepared.saturating_duration_since(started);
+            statistics.timings.inner_eval = evaluated.saturating_duration_since(prepared);
+            statistics.timings.eval_total = total;
+            statistics.timings.exec_total = total;
+            Ok(answer)
+        })
     }
 
     /// Executes a plan and builds the result. Also returns when the execution ended.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::{Annotation, Engine, Query, QueryResult, QueryTimes, Resolution, SlicedQuery, Timings};
+use futures::future::BoxFuture;
 use series::{Budget, HistoryEnd, QueryError, Queryable};
 use stdx::{Clock, CpuPool};
 use telemetry::Registry;
@@ -59,16 +60,18 @@ impl Frontend {
     ///
     /// # Errors
     /// As [`Engine::run`].
-    pub async fn run(&self, mut query: Query, storage: Arc<dyn Queryable>) -> Result<QueryResult, QueryError> {
-        let notice = self.engine.resolve(&mut query, &*storage)?;
-        if query.resolution() != Resolution::Raw && (1..AGGREGATED_SLICE_MS).contains(&self.slice_ms) {
-            match self.run_in(AGGREGATED_SLICE_MS, query.clone(), notice.clone(), storage.clone()).await {
-                // Days without aggregates are read raw.
-                Err(QueryError::OverBudget { .. }) => self.released(&query.request().budget).await,
-                outcome => return outcome,
+    pub fn run(&self, mut query: Query, storage: Arc<dyn Queryable>) -> BoxFuture<'_, Result<QueryResult, QueryError>> {
+        Box::pin(async move {
+            let notice = self.engine.resolve(&mut query, &*storage)?;
+            if query.resolution() != Resolution::Raw && (1..AGGREGATED_SLICE_MS).contains(&self.slice_ms) {
+                match self.run_in(AGGREGATED_SLICE_MS, query.clone(), notice.clone(), storage.clone()).await {
+                    // Days without aggregates are read raw.
+                    Err(QueryError::OverBudget { .. }) => self.released(&query.request().budget).await,
+                    outcome => return outcome,
+                }
             }
-        }
-        self.run_in(self.slice_ms, query, notice, storage).await
+            self.run_in(self.slice_ms, query, notice, storage).await
+        })
     }
 
     /// Evaluates a resolved query in slices of at least `slice_ms`, or as a whole.

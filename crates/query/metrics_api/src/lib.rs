@@ -8,6 +8,8 @@
 //! 4. `query_template` makes PromQL of the rule and the request, and `source` evaluates that over the series of this cluster.
 //!
 //! Rules have the format of prometheus-adapter.
+//!
+//! Only the API server is trusted, and no query sees the series of another site.
 
 mod authentication;
 mod authorization;

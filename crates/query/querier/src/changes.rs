@@ -45,7 +45,7 @@ impl Querier {
 
     async fn ask_for_changes(&self, node: NodeId, request: wire::ChangesRequest) -> Option<Vec<wire::ShardChanges>> {
         let mut client = SelectClient::new(self.shards.nodes.short_client(node)?);
-        let reply = self.shards.clock.timeout(GROUPED_TIMEOUT, client.changes(request)).await?;
+        let reply = self.shards.within(GROUPED_TIMEOUT, node, client.changes(request)).await?;
         // The query is then evaluated as a whole, and tries other replicas.
         let reply = reply.inspect_err(|error| tracing::debug!(%node, %error, "a node does not report changes")).ok()?;
         Some(reply.into_inner().shards)

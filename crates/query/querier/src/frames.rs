@@ -7,10 +7,10 @@ use proto::select as wire;
 use proto::select::select_client::SelectClient;
 use proto::select::select_frame::Frame;
 use series::{QueryError, Trace};
-use stdx::Clock;
 
 use crate::shard_stream::ShardSelection;
 use crate::shards::{Fault, ReplicaError, Shards};
+use crate::slow_nodes::Delay;
 use crate::standing::{InUse, Messages};
 
 /// The timeout for the next message of a response.
@@ -109,12 +109,16 @@ impl Frames {
         shards.ask(selection.shard, selection.consistency, ask).await
     }
 
-    pub(crate) async fn next(&mut self, clock: &Clock) -> Result<Frame, ReplicaError> {
-        Ok(self.next_with_shard(clock).await?.1)
+    pub(crate) async fn next(&mut self, shards: &Shards) -> Result<Frame, ReplicaError> {
+        Ok(self.next_with_shard(shards).await?.1)
     }
 
-    pub(crate) async fn next_with_shard(&mut self, clock: &Clock) -> Result<(ShardId, Frame), ReplicaError> {
-        let message = clock.timeout(MESSAGE_TIMEOUT, self.message()).await;
+    pub(crate) async fn next_with_shard(&mut self, shards: &Shards) -> Result<(ShardId, Frame), ReplicaError> {
+        let message = shards.clock.timeout(MESSAGE_TIMEOUT, self.message()).await;
+        // The header of a response passes a link that loses large packets.
+        if !matches!(message, Some(Ok(_))) {
+            shards.slow_nodes.note_slow(self.node, Delay::TimedOut(shards.clock.now()));
+        }
         let message = message.ok_or(Fault::ResponseTimeout)??;
         message
             .and_then(|message| Some((ShardId(message.shard), message.frame?)))

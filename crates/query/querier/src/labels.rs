@@ -113,7 +113,7 @@ impl<'a> LabelSource<'a> {
         let of_node = &LabelQuery { budget: query.budget.sibling(limit_bytes), ..query.clone() };
         let grouped = self.shards.by_node(shards, self.consistency).into_iter().map(|(node, shards)| async move {
             let sent = self.send(self.shards.nodes.short_client(node)?, &shards, of_node, merges);
-            let replies = self.shards.clock.timeout(GROUPED_TIMEOUT, sent).await?.ok()?;
+            let replies = self.shards.within(GROUPED_TIMEOUT, node, sent).await?.ok()?;
             let answers = replies.into_iter().map(|reply| Some((ShardId(reply.shard), read(reply, of_node).ok()?)));
             // An error in a merged reply may stand for the texts of all shards.
             if merges { answers.collect() } else { Some(answers.flatten().collect::<Vec<_>>()) }

@@ -8,6 +8,11 @@
 //!
 //! The samples of deletions are hidden until compaction has removed them. Hourly aggregates stand in for raw floats where the engine
 //! asks for them.
+//!
+//! Shards without the tenant or the selected sites are not asked (`tenant_shards`, `site_shards`), and replicas in this
+//! process are read directly. Blocks that no shard has cut, such as backfills of rules, are always read. All responses
+//! and open blocks count against the one budget of the query. Aggregations and counts that shards evaluate are variants
+//! of one request (`work`).
 
 mod batches;
 mod blocks;
@@ -33,6 +38,7 @@ mod resharding;
 mod shard_stream;
 mod shards;
 mod site_shards;
+mod slow_nodes;
 mod standing;
 mod storage;
 mod tenant_shards;

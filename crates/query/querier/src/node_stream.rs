@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures::future::{join_all, try_join_all};
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use model::{Labels, ShardId};
 use proto::select as wire;
 use proto::select::select_frame::Frame;
@@ -39,11 +39,12 @@ pub(crate) async fn ask_nodes(
         let beginning = async {
             let mut frames = Frames::request_merged(shards, node, request, first.budget.trace()).await?;
             // An older ingester begins with the header of one shard.
-            let Ok(Frame::Headers(headers)) = frames.next(&shards.clock).await else { return None };
+            let Ok(Frame::Headers(headers)) = frames.next(shards).await else { return None };
             let headers = headers.shards.into_iter().filter_map(|it| Some((ShardId(it.shard), it.header?)));
             Some(NodeResponse { headers: headers.collect(), frames })
         };
-        let response = shards.clock.timeout(GROUPED_TIMEOUT, beginning).await??;
+        let beginning = beginning.map(|response| response.ok_or(Fault::EndedEarly));
+        let response = shards.within(GROUPED_TIMEOUT, node, beginning).await?.ok()?;
         shards.metrics.header_seconds.observe((shards.clock.now() - started).as_secs_f64());
         Some(response)
     });
@@ -86,7 +87,7 @@ impl NodeStream {
 
     async fn read(&mut self) -> Result<Option<(Vec<Series>, Charge)>, ReplicaError> {
         let describe = || self.selection.to_string();
-        let batch = match self.frames.next(&self.shards.clock).await? {
+        let batch = match self.frames.next(&self.shards).await? {
             Frame::Series(batch) => batch,
             Frame::End(_) => return Ok(None),
             Frame::Error(error) => return Err(ReplicaError::of_shard(&error, self.selection.budget.limit(), describe)),

@@ -71,6 +71,7 @@ impl Querier {
                 turn: None,
                 sites: Default::default(),
                 streams: Default::default(),
+                slow_nodes: Default::default(),
             },
             local,
             tenant_shards: TenantShards::default(),

@@ -149,7 +149,7 @@ impl ShardStream {
                 }));
             }
         };
-        match frames.next(&self.shards.clock).await? {
+        match frames.next(&self.shards).await? {
             Frame::Series(batch) => {
                 let bytes = batches::size_bytes(&batch);
                 Ok(Next::Batch(batches.read(batch).ok_or(Fault::Malformed)?, bytes))

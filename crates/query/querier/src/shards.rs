@@ -16,6 +16,7 @@ use transport::{Client as Connection, ErrorKind, Nodes, RpcError};
 
 use crate::metrics::Metrics;
 use crate::site_shards::SiteShards;
+use crate::slow_nodes::{Delay, SlowNodes};
 use crate::standing::StandingStreams;
 
 /// The read consistency in wire format.
@@ -50,6 +51,7 @@ pub(crate) struct Shards {
     pub(crate) turn: Option<u64>,
     pub(crate) sites: SiteShards,
     pub(crate) streams: StandingStreams,
+    pub(crate) slow_nodes: SlowNodes,
 }
 
 /// Why a replica did not respond successfully.
@@ -137,7 +139,7 @@ impl Shards {
                 let Some(connection) = self.nodes.short_client(node) else { continue };
                 // A replica that hangs must leave time for others, and for a newer shard map.
                 let limit = deadline.saturating_duration_since(self.clock.now()) / 2;
-                let refused = match self.clock.timeout(limit, ask(node, connection)).await {
+                let refused = match self.within(limit, node, ask(node, connection)).await {
                     Some(Ok(answer)) => return Ok(answer),
                     Some(Err(ReplicaError::Query(error))) => return Err(error),
                     Some(Err(ReplicaError::Replica(why))) => why,
@@ -155,6 +157,26 @@ impl Shards {
         }
     }
 
+    /// Waits for the response of a node, and remembers whether it was slow.
+    pub(crate) async fn within<T, E>(
+        &self,
+        limit: Duration,
+        node: NodeId,
+        response: impl Future<Output = Result<T, E>>,
+    ) -> Option<Result<T, E>> {
+        let began = self.clock.now();
+        let response = self.clock.timeout(limit, response).await;
+        let now = self.clock.now();
+        let took = now - began;
+        match response {
+            Some(Ok(_)) if took < GROUPED_TIMEOUT / 2 => self.slow_nodes.note_quick(node),
+            Some(Err(_)) if took < GROUPED_TIMEOUT / 2 => self.slow_nodes.note_error(node, now),
+            Some(_) if took < GROUPED_TIMEOUT => self.slow_nodes.note_slow(node, Delay::Late(now)),
+            _ => self.slow_nodes.note_slow(node, Delay::TimedOut(now)),
+        }
+        response
+    }
+
     pub(crate) fn is_removed(&self, shard: ShardId) -> bool {
         self.client.state().shard_map.as_ref().is_some_and(|map| map.has_removed(shard))
     }
@@ -166,19 +188,24 @@ impl Shards {
         for shard in shards {
             let candidates = self.candidates(&state, *shard, consistency, self.turn);
             let Some(first) = candidates.first() else { continue };
-            let is_as_near = |node: &&NodeId| self.is_in_zone(&state, **node) == self.is_in_zone(&state, *first);
-            let mut alike = candidates.iter().filter(|_| consistency != Consistency::Strong).filter(is_as_near);
+            let is_as_good = |node: &&NodeId| self.rank(&state, **node) == self.rank(&state, *first);
+            let mut alike = candidates.iter().filter(|_| consistency != Consistency::Strong).filter(is_as_good);
             let node = *alike.find(|node| grouped.contains_key(node)).unwrap_or(first);
             grouped.entry(node).or_default().push(*shard);
         }
         grouped
     }
 
+    /// Sorts nodes that were slow last, and otherwise those in the zone of this process first.
+    fn rank(&self, state: &ClusterState, node: NodeId) -> (Option<Delay>, bool) {
+        (self.slow_nodes.delay_of(node, self.clock.now()), !self.is_in_zone(state, node))
+    }
+
     fn is_in_zone(&self, state: &ClusterState, node: NodeId) -> bool {
         !self.zone.is_empty() && state.nodes.get(&node).is_some_and(|node| node.zone == *self.zone)
     }
 
-    /// The replicas of a shard in the order in which they are tried: first those in the zone of this process; for strong
+    /// The replicas of a shard in the order in which they are tried: by their [rank](Self::rank); for strong
     /// reads then the leader, which needs no other replica to respond; otherwise in random order, to spread the load.
     fn candidates(
         &self,
@@ -198,7 +225,7 @@ impl Shards {
         {
             replicas.sort_by_key(|node| *node != leader);
         }
-        replicas.sort_by_key(|node| !self.is_in_zone(state, *node));
+        replicas.sort_by_cached_key(|node| self.rank(state, *node));
         replicas
     }
 }

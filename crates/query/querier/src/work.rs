@@ -176,7 +176,7 @@ impl Reader<'_> {
                 received.lock().await.complete.extend(pending.into_keys());
                 return Ok(None);
             }
-            let next = frames.next_with_shard(&self.shards.clock).await.map_err(ReadError::from);
+            let next = frames.next_with_shard(self.shards).await.map_err(ReadError::from);
             let (shard, part) = match next.and_then(|(shard, frame)| parts.add(shard, frame)) {
                 Ok(Some(whole)) => whole,
                 Ok(None) => continue,

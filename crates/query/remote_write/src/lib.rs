@@ -3,6 +3,8 @@
 //! There is no queue: samples are read from storage when the endpoint can take them. The series of an endpoint are divided into
 //! partitions, which all senders share like scrapers share targets. The progress of a partition is saved as shared state.
 //! `docs/operate/remote-storage.md` describes the guarantees.
+//!
+//! A slow endpoint delays no other.
 
 mod batch;
 mod census;

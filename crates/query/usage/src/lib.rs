@@ -2,6 +2,8 @@
 //!
 //! Each process [counts](Usage::count) its queries in memory, and [adds](Usage::save) these counts to a value of the shared state
 //! every minute. So they cover all queriers, and survive restarts. `docs/formats/metric-usage.md` describes the value.
+//!
+//! A batch of counts is added once.
 
 mod counts;
 mod format;

@@ -1,12 +1,17 @@
-//! Elections that start when the connection to the leader breaks, without waiting for the election timeout.
+//! Elections that start when the leader is disconnected or slow, without waiting for the election timeout.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use model::{NodeId, ShardId};
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::raft::TransferLeaderRequest;
-use stdx::Clock;
+use openraft::errors::Fatal;
+use openraft::raft::{TransferLeaderRequest, VoteRequest};
+use parking_lot::Mutex;
+use raftlog::{TypeConfig, Vote};
+use stdx::{Clock, Instant};
 
 use crate::RaftGroup;
 
@@ -14,20 +19,51 @@ use crate::RaftGroup;
 const STAGGER: Duration = Duration::from_millis(100);
 /// How often each candidate campaigns before it relies on the election timeout.
 const TRIES: u32 = 3;
+/// How long the appends of a slow leader wait after a pre-vote: until the next campaign has reached this replica.
+const HOLD: Duration = Duration::from_secs(1);
+
+/// Holds back the appends of a leader that is being replaced. If the log grew, each request for a vote would be outdated on arrival.
+pub(crate) struct AppendHold {
+    clock: Clock,
+    /// The vote of that leader, and the end of the hold.
+    held: Mutex<Option<(Vote, Instant)>>,
+}
+
+impl AppendHold {
+    pub(crate) fn new(clock: Clock) -> Self {
+        Self { clock, held: Mutex::default() }
+    }
+
+    /// Waits until an append of a leader may be handled.
+    pub(crate) async fn pass(self: Arc<Self>, leader: Vote) {
+        while let Some(end) = self.end_for(leader) {
+            self.clock.sleep_until(end).await;
+        }
+    }
+
+    fn end_for(&self, leader: Vote) -> Option<Instant> {
+        let (held, end) = (*self.held.lock())?;
+        (held == leader && self.clock.now() < end).then_some(end)
+    }
+
+    fn begin(&self, leader: Vote) {
+        *self.held.lock() = Some((leader, self.clock.now() + HOLD));
+    }
+}
 
 impl RaftGroup {
-    /// Handles the loss of the connection to `lost`. If that node was the leader, starts an election at once.
+    /// Starts an election at once if the leader is `lost`: its connection has broken, or it is slow.
     ///
-    /// This is safe if `lost` is still up: followers that are connected to it refuse the pre-vote, and the term does not
+    /// This is safe if `lost` still works: followers that it serves well refuse the pre-vote, and the term does not
     /// change. Returns when the group has another leader, or after the last attempt.
-    pub async fn campaign_after_disconnect(&self, lost: NodeId, clock: &Clock) {
+    pub async fn campaign_against(&self, lost: NodeId, clock: &Clock) {
         let before = self.status();
         let own = self.own_id();
         if before.leader != Some(lost) || !before.voters.contains(&own) {
             return;
         }
         self.end_lease(lost).await;
-        let candidates: BTreeSet<NodeId> = before.voters.into_iter().filter(|node| *node != lost).collect();
+        let candidates = self.voters_without(lost);
         let rank = rank_of(own, &candidates, self.id());
         let mut pause = STAGGER * rank;
         for _ in 0..TRIES {
@@ -36,6 +72,7 @@ impl RaftGroup {
             if now.leader != Some(lost) || now.term != before.term {
                 return;
             }
+            self.end_lease(lost).await;
             if self.elect().await.is_err() {
                 return;
             }
@@ -43,8 +80,33 @@ impl RaftGroup {
         }
     }
 
+    /// Prepares for a pre-vote while this replica campaigns against a slow leader. Returns whether the other candidate comes first:
+    /// if both went on, they would split the vote.
+    pub(crate) async fn yields_to(
+        &self,
+        request: &VoteRequest<TypeConfig>,
+        leader: NodeId,
+    ) -> Result<bool, Fatal<TypeConfig>> {
+        let other = NodeId(request.vote.leader_id.voted_for);
+        let candidates = self.voters_without(leader);
+        if !candidates.contains(&other) || !candidates.contains(&self.own_id()) {
+            return Ok(true);
+        }
+        let (vote, own_last) =
+            self.raft().with_raft_state(|state| (*state.vote_ref(), state.log_ids.last().copied())).await?;
+        self.append_hold().begin(vote);
+        self.end_lease(leader).await;
+        let rank = |node| Reverse(rank_of(node, &candidates, self.id()));
+        let can_win = self.promised().is_none() && request.vote.leader_id.term <= vote.leader_id.term + 1;
+        Ok(!can_win || (request.last_log_id, rank(other)) > (own_last, rank(self.own_id())))
+    }
+
+    fn voters_without(&self, node: NodeId) -> BTreeSet<NodeId> {
+        self.status().voters.into_iter().filter(|voter| *voter != node).collect()
+    }
+
     /// Ends the leader lease, so that this replica can grant votes at once. The leader's next heartbeat renews the lease.
-    async fn end_lease(&self, leader: NodeId) {
+    pub(crate) async fn end_lease(&self, leader: NodeId) {
         let vote = self.raft().metrics().borrow_watched().vote;
         // A leader sends the same message to its followers when it resigns. The target is no node, so no replica campaigns.
         let resigns = TransferLeaderRequest::new(vote, NO_NODE, None);

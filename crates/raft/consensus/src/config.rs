@@ -23,6 +23,11 @@ impl Default for Timing {
 }
 
 impl Timing {
+    /// For how long after a request its acknowledgement lets a leader accept proposals: the longest election timeout.
+    pub(crate) fn lease(self) -> Duration {
+        self.election_timeout * 2
+    }
+
     /// openraft's configuration.
     pub(crate) fn to_openraft(self) -> openraft::Config {
         let heartbeat = self.heartbeat.as_millis() as u64;
@@ -33,7 +38,7 @@ impl Timing {
             // A recently acknowledged append proves as much as a heartbeat.
             heartbeat_min_interval: Some(heartbeat / 2),
             election_timeout_min: election,
-            election_timeout_max: election * 2,
+            election_timeout_max: self.lease().as_millis() as u64,
             // Size limits a message, not the number of entries: see raftlog's reads.
             max_payload_entries: 4096,
             // Snapshots are taken when the log has grown by so many bytes, which openraft does not count.

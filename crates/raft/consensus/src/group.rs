@@ -19,6 +19,7 @@ use raftlog::{Command, GroupLog, LogDevice, TypeConfig, Write};
 use stdx::{Clock, CpuPool, Disk, Tasks, Throttle};
 use tokio::sync::{Mutex, watch};
 
+use crate::campaign::AppendHold;
 use crate::following::Known;
 use crate::leader_transfer::LeaderTransfers;
 use crate::machine::{Applied, Machine, Pools, Shared};
@@ -82,6 +83,7 @@ pub struct RaftGroup {
     raft: Raft<TypeConfig, Machine>,
     shared: Arc<Shared>,
     leader_transfers: LeaderTransfers,
+    append_hold: Arc<AppendHold>,
     pace: Arc<Pace>,
     known: Arc<Known>,
     retention: Arc<Retention>,
@@ -135,9 +137,11 @@ impl RaftGroup {
         let config = config.validate().map_err(|error| fatal(error.to_string()))?;
         let GroupEnv { network, clock, tasks, receiving, .. } = env;
         let leader_transfers = LeaderTransfers::new(clock.clone(), tasks.clone());
+        let append_hold = Arc::new(AppendHold::new(clock.clone()));
         let known = Arc::new(Known::new(clock.clone()));
         let retention = Arc::new(Retention::new(env.log_tail));
-        let peers = Peers { group: id, network, folder, retention: retention.clone(), clock };
+        let peers =
+            Peers { group: id, network, folder, retention: retention.clone(), clock, lease: env.timing.lease() };
         let led = log.resign(env.node.0);
         let raft = Raft::new(env.node.0, Arc::new(config), peers, log, machine).await;
         let raft = raft.map_err(|error| fatal(error.to_string()))?;
@@ -145,7 +149,8 @@ impl RaftGroup {
         raft.with_raft_state(|_| ()).await.map_err(|error| fatal(error.to_string()))?;
         let pace = Arc::default();
         let log = env.log;
-        let group = Self { id, raft, shared, leader_transfers, pace, known, retention, receiving, promise, log };
+        let group =
+            Self { id, raft, shared, leader_transfers, append_hold, pace, known, retention, receiving, promise, log };
         if led && group.elect().await.is_err() {
             return Err(fatal("it stopped as soon as it was opened".to_owned()));
         }
@@ -481,6 +486,10 @@ impl RaftGroup {
 
     pub(crate) fn rejoin_guard(&self) -> &RejoinGuard {
         &self.promise
+    }
+
+    pub(crate) fn append_hold(&self) -> &Arc<AppendHold> {
+        &self.append_hold
     }
 
     pub(crate) fn pace(&self) -> &Arc<Pace> {

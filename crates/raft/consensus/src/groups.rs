@@ -12,6 +12,7 @@ use stdx::Clock;
 use crate::RaftGroup;
 use crate::demand::Rounds;
 use crate::heartbeats::AckHistory;
+use crate::probes::Probes;
 
 /// Dispatches the messages of other nodes to the groups of this one.
 ///
@@ -23,6 +24,7 @@ struct Inner {
     groups: RwLock<BTreeMap<u32, Arc<RaftGroup>>>,
     ack_histories: Mutex<BTreeMap<NodeId, AckHistory>>,
     rounds: Arc<Rounds>,
+    probes: Probes,
     clock: Clock,
 }
 
@@ -33,6 +35,7 @@ impl Groups {
             groups: RwLock::default(),
             ack_histories: Mutex::default(),
             rounds: Arc::default(),
+            probes: Probes::default(),
             clock,
         }))
     }
@@ -54,7 +57,11 @@ impl Groups {
             (_, Some(Ask::CoalescedHeartbeat(heartbeat))) => {
                 reply::Reply::Following(self.receive_heartbeat(&heartbeat))
             }
-            (Some(group), Some(ask)) => group.call(ask).await,
+            (_, Some(Ask::Probe(probe))) => reply::Reply::Probe(self.receive_probe(probe)),
+            (Some(group), Some(ask @ (Ask::PreVote(_) | Ask::Vote(_)))) => {
+                group.call(ask, self.slow_leader_of(&group)).await
+            }
+            (Some(group), Some(ask)) => group.call(ask, None).await,
             (None, _) => reply::Reply::Refused(unknown(call.group)),
             (_, None) => reply::Reply::Refused("the call is empty".to_owned()),
         };
@@ -115,6 +122,10 @@ impl Groups {
 
     pub(crate) fn rounds(&self) -> &Rounds {
         &self.0.rounds
+    }
+
+    pub(crate) fn probes(&self) -> &Probes {
+        &self.0.probes
     }
 
     /// All of them.

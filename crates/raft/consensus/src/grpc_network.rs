@@ -8,6 +8,7 @@ use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
 use model::NodeId;
 use parking_lot::Mutex;
+use proto::raft::call::Call as Ask;
 use proto::raft::raft_client::RaftClient;
 use proto::raft::{Call, Reply};
 use stdx::{Clock, Tasks};
@@ -22,6 +23,7 @@ use crate::shared_appends::SharedAppends;
 use crate::{AppendStream, Duplex, Network, SnapshotStream, Unreachable};
 
 mod exchange;
+mod round_trips;
 
 /// Messages that wait for the connection before their sender does.
 const QUEUE: usize = 32;
@@ -45,7 +47,7 @@ impl RaftNetwork {
         Self { nodes, clock, tasks, exchanges: Mutex::default(), appends: Mutex::default(), on_failure: Box::new(drop) }
     }
 
-    /// Calls a function for each vote or heartbeat that a node does not answer in time.
+    /// Calls a function for each vote or heartbeat that a node does not answer in time, or far later than usual.
     #[must_use]
     pub fn on_failure(self, on_failure: Box<dyn Fn(NodeId) + Send + Sync>) -> Self {
         Self { on_failure, ..self }
@@ -92,9 +94,15 @@ impl Network for RaftNetwork {
     fn call(&self, to: NodeId, call: Call, limit: Duration) -> BoxFuture<'_, Result<Reply, Unreachable>> {
         let exchange = self.exchange(to);
         async move {
+            let is_heartbeat = matches!(call.call, Some(Ask::Heartbeat(_)));
+            let is_probe = matches!(call.call, Some(Ask::Probe(_)));
+            let began = self.clock.now();
             let reply = self.clock.timeout(limit, exchange.call(call)).await;
             let reply = reply.unwrap_or_else(|| Err(Unreachable(format!("no reply from node {to} within {limit:?}"))));
-            reply.inspect_err(|_| (self.on_failure)(to))
+            if reply.is_err() && !is_probe || is_heartbeat && exchange.round_trips.is_late(self.clock.now() - began) {
+                (self.on_failure)(to);
+            }
+            reply
         }
         .boxed()
     }

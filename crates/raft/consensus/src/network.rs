@@ -59,6 +59,7 @@ pub(crate) struct Peers {
     pub(crate) folder: SnapshotFolder,
     pub(crate) retention: Arc<Retention>,
     pub(crate) clock: Clock,
+    pub(crate) lease: Duration,
 }
 
 impl RaftNetworkFactory<TypeConfig> for Peers {
@@ -83,6 +84,7 @@ impl Peers {
             folder: self.folder.clone(),
             retention: self.retention.clone(),
             clock: self.clock.clone(),
+            lease: self.lease,
         }
     }
 }

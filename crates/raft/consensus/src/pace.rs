@@ -34,6 +34,9 @@ impl Groups {
     pub async fn pace(&self, heartbeat: Duration) {
         for step in (0..STEPS_PER_HEARTBEAT).cycle() {
             self.clock().sleep_about(heartbeat).await;
+            if step == 0 {
+                self.probes().is_due.notify_one();
+            }
             let groups = self.all();
             let steps = join_all(groups.iter().map(|group| group.step_timer(heartbeat, step == 0)));
             // A group whose queue is full must not delay the heartbeats of the others.

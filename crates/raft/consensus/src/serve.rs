@@ -3,6 +3,7 @@
 use futures::future::BoxFuture;
 use futures::stream::{BoxStream, StreamExt};
 use futures::{FutureExt, stream};
+use model::NodeId;
 use openraft::errors::{Fatal, RaftError};
 use proto::raft::{self, append_reply, call::Call as Ask, reply::Reply as Told, snapshot_reply};
 use raftlog::{TypeConfig, Vote, WireError, vote_to_proto};
@@ -12,13 +13,17 @@ use crate::receive::Receiving;
 use crate::wire;
 
 impl RaftGroup {
-    pub(crate) fn call(&self, ask: Ask) -> BoxFuture<'_, Told> {
+    /// The lease of a `slow_leader` does not prevent a vote.
+    pub(crate) fn call(&self, ask: Ask, slow_leader: Option<NodeId>) -> BoxFuture<'_, Told> {
         let answer = async move {
             let reply = match ask {
                 Ask::Vote(message) => {
                     let mut request = wire::vote_request_from_proto(&message)?;
                     if message.leadership_transfer {
                         request.leadership_transfer_from = self.leader_before(request.vote).await?;
+                    }
+                    if let Some(leader) = slow_leader {
+                        self.end_lease(leader).await;
                     }
                     let reply = match self.withheld_vote(&request).await? {
                         Some(withheld) => withheld,
@@ -28,6 +33,11 @@ impl RaftGroup {
                 }
                 Ask::PreVote(request) => {
                     let request = wire::vote_request_from_proto(&request)?;
+                    if let Some(leader) = slow_leader
+                        && !self.yields_to(&request, leader).await?
+                    {
+                        return Err(Refusal("this replica is the better candidate".to_owned()));
+                    }
                     let reply = match self.withheld_vote(&request).await? {
                         Some(withheld) => withheld,
                         None => self.raft().pre_vote(request).await?,
@@ -40,8 +50,8 @@ impl RaftGroup {
                     self.pace().answer(&reply);
                     Told::Append(reply)
                 }
-                Ask::CoalescedHeartbeat(_) => {
-                    return Err(Refusal("coalesced heartbeats are for a node, not for a group".to_owned()));
+                Ask::CoalescedHeartbeat(_) | Ask::Probe(_) => {
+                    return Err(Refusal("this call is for a node, not for a group".to_owned()));
                 }
                 Ask::Transfer(_) if self.promised().is_some() => {
                     return Err(Refusal("this replica lacks entries that it had acknowledged".to_owned()));
@@ -76,7 +86,9 @@ impl RaftGroup {
             let request = request.inspect_err(|error| tracing::warn!(%group, %error, "ending an append stream"));
             futures::future::ready(request.ok())
         });
-        let replies = self.raft().stream_append(requests).map(|reply| match reply {
+        let hold = self.append_hold().clone();
+        let requests = requests.then(move |request| hold.clone().pass(request.vote).map(move |()| request));
+        let replies = self.raft().stream_append(requests.boxed()).map(|reply| match reply {
             Ok(reply) => wire::append_reply_to_proto(reply),
             Err(fatal) => raft::AppendReply { result: Some(append_reply::Result::Refused(fatal.to_string())) },
         });

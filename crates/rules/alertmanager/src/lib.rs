@@ -1,5 +1,7 @@
 //! What Ringwood adds to Alertmanager through its API: silences that are renewed or repeated, and a report of what became of an
 //! alert. The crate `notifier` sends the alerts.
+//!
+//! Any number of rulers may repeat the same operation.
 
 mod client;
 mod delivery;

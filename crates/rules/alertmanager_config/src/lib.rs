@@ -2,6 +2,8 @@
 //!
 //! [`follow`] runs beside one Alertmanager. It translates each object to a [`Part`], and a [`Loader`] adds the parts to a [`Base`].
 //! Only the structure of an object is checked here. Alertmanager judges its values, because what is valid depends on its version.
+//!
+//! If Alertmanager refuses an object, only that object is skipped.
 
 mod base;
 mod convert;

@@ -1,5 +1,7 @@
 //! Sends alerts to Alertmanagers, as Prometheus does.
 //!
+//! A slow Alertmanager delays no other.
+//!
 //! ```no_run
 //! # async fn example(alerts: Vec<notifier::Alert>) -> Result<(), notifier::InvalidClient> {
 //! use std::time::Duration;

@@ -14,18 +14,18 @@ use rules::{Group, Rule};
 use series::Consistency;
 use template::Sample;
 
-use crate::catch_up::at;
 use crate::failure::Failure;
-use crate::group_loop::Shared;
-use crate::queries::{EngineQueries, RuleQueries};
-use crate::schedule::Schedule;
+use crate::queries::EngineQueries;
+use crate::rule_queries::RuleQueries;
+use crate::schedule::{Schedule, at};
+use crate::services::Services;
 
 /// The number of evaluations in a slice, of the rule with the shortest interval.
 const SLICE_TICKS: i64 = 120;
 
 /// Recording rules, and the range for which they are still to be evaluated.
 pub struct Backfill {
-    shared: Arc<Shared>,
+    services: Arc<Services>,
     /// Each after those whose results it needs.
     rules: Vec<RuleOf>,
     rest: TimeRange,
@@ -49,7 +49,7 @@ impl RuleOf {
 
 impl Backfill {
     pub(crate) fn new<'a>(
-        shared: Arc<Shared>,
+        services: Arc<Services>,
         groups: impl Iterator<Item = &'a Arc<Group>>,
         metric: &str,
         range: TimeRange,
@@ -63,7 +63,7 @@ impl Backfill {
         if ordered.is_empty() {
             return Err(WriteError::Invalid(format!("no rule records {metric:?}")));
         }
-        Ok(Self { shared, rules: ordered.into_iter().map(|at| all[at].clone()).collect(), rest: range })
+        Ok(Self { services, rules: ordered.into_iter().map(|at| all[at].clone()).collect(), rest: range })
     }
 
     /// The time from which on nothing is evaluated yet; `None` at the end.
@@ -81,9 +81,9 @@ impl Backfill {
     where
         F: Future<Output = Result<(), WriteError>>,
     {
-        let _permit = self.shared.backfill_permit.acquire().await.expect("the semaphore is never closed");
-        let clock = &self.shared.clock;
-        let started = self.shared.clock.now();
+        let _permit = self.services.permits.backfill.acquire().await.expect("the semaphore is never closed");
+        let clock = &self.services.clock;
+        let started = self.services.clock.now();
         let shortest_ms = self.rules.iter().map(|it| Schedule::of(&it.0).interval_ms).min().unwrap_or(1);
         let end = Timestamp(self.rest.start().as_ms().saturating_add(shortest_ms.saturating_mul(SLICE_TICKS)))
             .min(self.rest.end());
@@ -109,14 +109,14 @@ impl Backfill {
         let schedule = Schedule::of(&of.0);
         let schedule = Schedule { phase_ms: at(group, schedule.phase_ms).time_ms, ..schedule };
         // The evaluation before the range tells which series end at its start.
-        let end_ms = range.end().as_ms().min(at(group, self.shared.clock.wall_ms()).time_ms);
+        let end_ms = range.end().as_ms().min(at(group, self.services.clock.wall_ms()).time_ms);
         let first_ms = schedule.at_or_before(range.start().as_ms() - 1);
         let last_ms = schedule.at_or_before(end_ms - 1);
         let mut batch = PushedBatch::default();
         if last_ms <= first_ms {
             return Ok(batch);
         }
-        let storage = self.shared.storage.queries(Consistency::Strong);
+        let storage = self.services.storage.queries(Consistency::Strong);
         let queries = RuleQueries::new(&storage, rule, &group.scope);
         let mut by_time: BTreeMap<i64, Vec<Sample>> = BTreeMap::new();
         for series in queries.range(first_ms, last_ms, schedule.interval_ms).await?.iter() {
@@ -161,9 +161,9 @@ impl Backfill {
         rule: &Rule,
         storage: &EngineQueries,
     ) -> Result<Option<BTreeSet<Labels>>, Failure> {
-        let now_ms = self.shared.clock.wall_ms();
+        let now_ms = self.services.clock.wall_ms();
         let age_ms = (now_ms - time_ms).max(0).unsigned_abs();
-        if Duration::from_millis(age_ms) >= self.shared.storage.lookback() {
+        if Duration::from_millis(age_ms) >= self.services.storage.lookback() {
             return Ok(None);
         }
         let newest = format!("last_over_time({{{METRIC_NAME}={}}}[{}ms])", quote(&rule.name), age_ms + 1);

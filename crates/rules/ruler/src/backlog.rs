@@ -133,12 +133,10 @@ impl BacklogWait {
         }
     }
 
-    /// Waits until missed evaluations can be made up for.
-    pub(crate) async fn before_catch_up(&self) {
+    /// Whether missed evaluations can be made up for.
+    pub(crate) fn allows_catch_up(&self) -> bool {
         let wait = *self.wait.lock();
-        if let Some(wait) = wait {
-            self.ends_within(wait, CATCH_UP_LIMIT).await;
-        }
+        wait.is_none_or(|wait| self.has_ended(wait) || self.clock.now() >= wait.since + CATCH_UP_LIMIT)
     }
 
     fn running_wait(&self) -> Option<Wait> {

@@ -1,22 +1,33 @@
 //! What a rule has in common with the other rules of the configuration.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use model::Labels;
-use rules::{Group, Rule};
+use rules::{Group, Rule, SiteRules};
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::rule_state::{add, add_restriction};
+use crate::division::Part;
+use crate::ids::{add, add_restriction};
 
 /// The rules of all groups.
 #[derive(Debug, Default)]
 pub(crate) struct Configured {
     by_name: BTreeMap<String, Vec<Namesake>>,
-    /// The exact hashes of the rules that [react to silence](rules::reacting_to_silence).
-    reacting: BTreeSet<u128>,
+    /// The label that names the site of a series.
+    site_label: String,
+    lookback: Duration,
+    central: Groups,
+    /// The groups of rings, by their site; empty: they have none.
+    of_sites: BTreeMap<String, Groups>,
+}
+
+#[derive(Debug, Default)]
+struct Groups {
     groups: Vec<Arc<Group>>,
+    /// These together with the central ones. Only a site that is late or has a gap needs that.
+    rules: OnceLock<SiteRules>,
 }
 
 #[derive(Debug)]
@@ -25,15 +36,6 @@ struct Namesake {
     scope: Labels,
     interval: Duration,
     is_alerting: bool,
-    /// The position of its group, and its own in that.
-    group: usize,
-    position: usize,
-}
-
-impl Namesake {
-    fn is_seen_in(&self, scope: &Labels) -> bool {
-        self.scope.is_empty() || self.scope == *scope
-    }
 }
 
 /// Identifies a rule whatever its group and its file are called.
@@ -72,90 +74,49 @@ impl Identity {
 }
 
 impl Configured {
-    pub(crate) fn new(groups: &[Arc<Group>]) -> Self {
-        let mut rules: BTreeMap<String, Vec<Namesake>> = BTreeMap::new();
-        for (group, Group { rules: of_group, scope, interval, .. }) in groups.iter().map(Arc::as_ref).enumerate() {
-            for (position, rule) in of_group.iter().enumerate() {
-                let identity = Identity::of(rule);
-                let is_alerting = rule.alerting().is_some();
-                let namesake =
-                    Namesake { identity, scope: scope.clone(), interval: *interval, is_alerting, group, position };
-                rules.entry(rule.name.clone()).or_default().push(namesake);
+    pub(crate) fn new(groups: &[Arc<Group>], site_label: &str, lookback: Duration) -> Self {
+        let mut all = Self { site_label: site_label.to_owned(), lookback, ..Self::default() };
+        for group in groups {
+            for rule in &group.rules {
+                all.by_name.entry(rule.name.clone()).or_default().push(Namesake {
+                    identity: Identity::of(rule),
+                    scope: group.scope.clone(),
+                    interval: group.interval,
+                    is_alerting: rule.alerting().is_some(),
+                });
             }
+            let owner = match group.scope.is_empty() {
+                true => &mut all.central,
+                false => all.of_sites.entry(group.scope.value(site_label).to_owned()).or_default(),
+            };
+            owner.groups.push(group.clone());
         }
-        let central: Vec<&Rule> = groups.iter().filter(|it| it.scope.is_empty()).flat_map(|it| &it.rules).collect();
-        let reacting = central.iter().zip(rules::reacting_to_silence(&central)).filter(|(_, reacts)| *reacts);
-        let reacting = reacting.map(|(rule, _)| Identity::of(rule).exact).collect();
-        Self { by_name: rules, reacting, groups: groups.to_vec() }
+        all
     }
 
-    /// Whether a rule must run on time although the samples of a site are late.
-    pub(crate) fn reacts_to_silence(&self, rule: &Rule) -> bool {
-        self.reacting.contains(&Identity::of(rule).exact)
+    /// The longest query offset of a central group. Only those have alerts that are on time.
+    pub(crate) fn longest_offset(&self) -> Duration {
+        self.central.groups.iter().map(|group| group.query_offset).max().unwrap_or_default()
+    }
+
+    /// The rules that see the series of a site.
+    pub(crate) fn rules_of(&self, site: &str) -> &SiteRules {
+        let own = self.of_sites.get(site);
+        own.unwrap_or(&self.central).rules.get_or_init(|| {
+            let groups = self.central.groups.iter().chain(own.into_iter().flat_map(|own| &own.groups));
+            SiteRules::new(groups.cloned().collect(), &self.site_label, self.lookback)
+        })
+    }
+
+    /// The same for the site of a part of a group.
+    pub(crate) fn rules_beside(&self, group: &Group, part: &Part) -> &SiteRules {
+        self.rules_of(part.site_within(&group.scope, &self.site_label).unwrap_or_default())
     }
 
     /// The metrics that are recorded for all sites, and by no ring's own rules.
     pub(crate) fn recorded_centrally(&self) -> BTreeSet<String> {
         let is_central = |rules: &[Namesake]| rules.iter().all(|rule| !rule.is_alerting && rule.scope.is_empty());
         self.by_name.iter().filter(|(_, rules)| is_central(rules)).map(|(name, _)| name.clone()).collect()
-    }
-
-    /// The rules that record a metric for the groups with a scope.
-    pub(crate) fn recordings(&self, metric: &str, scope: &Labels) -> Vec<(&Group, &Rule)> {
-        self.recording(metric, scope).map(|other| self.rule_of(other)).collect()
-    }
-
-    /// The rules whose recorded series, or whose series of alerts, a rule with a scope reads.
-    pub(crate) fn writers_for(&self, rule: &Rule, scope: &Labels) -> Vec<(&Group, &Rule)> {
-        self.writing_for(rule, scope).into_iter().map(|other| self.rule_of(other)).collect()
-    }
-
-    fn recording(&self, metric: &str, scope: &Labels) -> impl Iterator<Item = &Namesake> {
-        self.by_name
-            .get(metric)
-            .into_iter()
-            .flatten()
-            .filter(move |other| !other.is_alerting && other.is_seen_in(scope))
-    }
-
-    fn writing_for(&self, rule: &Rule, scope: &Labels) -> Vec<&Namesake> {
-        let metrics = rules::selected_metrics([rule]);
-        let mut writing = Vec::new();
-        metrics.iter().for_each(|metric| writing.extend(self.recording(metric, scope)));
-        if metrics.contains(rules::ALERTS) || metrics.contains(rules::ALERTS_FOR_STATE) {
-            let alerting = self.by_name.values().flatten().filter(|other| other.is_alerting && other.is_seen_in(scope));
-            writing.extend(alerting.filter(|other| rules::needs(rule, self.rule_of(other).1)));
-        }
-        writing
-    }
-
-    fn rule_of(&self, other: &Namesake) -> (&Group, &Rule) {
-        (&self.groups[other.group], &self.groups[other.group].rules[other.position])
-    }
-
-    /// The other groups whose series a group reads, apart from those that depend on it in turn.
-    pub(crate) fn inputs_of(&self, group: &Group) -> Vec<Arc<Group>> {
-        let is_same = |at: &usize| self.groups[*at].file == group.file && self.groups[*at].name == group.name;
-        let depends_on_it = |first: usize| {
-            let mut reached = BTreeSet::new();
-            let mut next = vec![first];
-            while let Some(at) = next.pop() {
-                if reached.insert(at) {
-                    next.extend(self.recording_for(&self.groups[at]));
-                }
-            }
-            reached.iter().any(is_same)
-        };
-        self.recording_for(group)
-            .into_iter()
-            .filter(|at| !depends_on_it(*at))
-            .map(|at| self.groups[at].clone())
-            .collect()
-    }
-
-    /// The positions of the groups that write series which a group selects.
-    fn recording_for(&self, group: &Group) -> BTreeSet<usize> {
-        group.rules.iter().flat_map(|rule| self.writing_for(rule, &group.scope)).map(|other| other.group).collect()
     }
 
     /// The hash under which the alerts of a rule are saved: the general one, unless a different rule has that too.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use model::{Labels, MatchOp, Matcher, TargetId};
 
 use crate::failure::Failure;
-use crate::rule_state::derived_id;
+use crate::ids::derived_id;
 
 /// The unit of ownership, stored rows, saved alerts and catching up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -22,6 +22,11 @@ impl Part {
     /// The id of something of a group within this part.
     pub(crate) fn id(&self, of_group: TargetId) -> TargetId {
         self.site().map_or(of_group, |site| derived_id(of_group, &format!("site {site}")))
+    }
+
+    /// The site whose series it has in a group with a scope: its own, or that of the group's ring.
+    pub(crate) fn site_within<'a>(&'a self, scope: &'a Labels, label: &str) -> Option<&'a str> {
+        self.site().or(scope.get(label))
     }
 
     pub(crate) fn site(&self) -> Option<&str> {

@@ -12,8 +12,10 @@ use series::Consistency;
 
 use crate::configured::{Configured, Successor};
 use crate::failure::Failure;
-use crate::group_loop::Shared;
-use crate::rule_state::{RuleState, Tick, derived_id};
+use crate::ids::derived_id;
+use crate::rule_state::RuleState;
+use crate::schedule::Tick;
+use crate::services::Services;
 
 /// The longest wait for a successor. By then the series have left the default lookback of queries without a marker.
 const LONGEST_WAIT: Duration = Duration::from_secs(300);
@@ -33,15 +35,15 @@ pub(crate) struct Ending {
 
 impl Ending {
     /// Ends the series and the saved alerts if it is time for that. Returns whether nothing is left to do.
-    pub(crate) async fn advance(&mut self, configured: &Configured, now: Tick, shared: &Shared) -> bool {
+    pub(crate) async fn advance(&mut self, configured: &Configured, now: Tick, services: &Services) -> bool {
         let waited = Duration::from_millis((now.at.tick_ms - self.tick.at.tick_ms).max(0).unsigned_abs());
-        match self.try_end(configured.successor_of(&self.rule, &self.scope), waited, now, shared).await {
+        match self.try_end(configured.successor_of(&self.rule, &self.scope), waited, now, services).await {
             Ok(true) => {}
             Ok(false) => return false,
             Err(error) if error.is_temporary && waited < LONGEST_WAIT => return false,
             Err(error) => tracing::warn!(rule = self.rule.name, %error, "can't end the series of a removed rule"),
         }
-        if let Err(error) = self.state.saved().discard(&self.rule, configured, shared).await {
+        if let Err(error) = self.state.saved().discard(&self.rule, configured, &services.alert_store).await {
             tracing::warn!(rule = self.rule.name, %error, "the saved alerts of a removed rule stay until they expire");
         }
         true
@@ -52,7 +54,7 @@ impl Ending {
         successor: Successor,
         waited: Duration,
         now: Tick,
-        shared: &Shared,
+        services: &Services,
     ) -> Result<bool, Failure> {
         let own = Duration::from_millis(self.tick.interval_ms.unsigned_abs());
         let interval = match successor {
@@ -64,24 +66,25 @@ impl Ending {
             return Ok(false);
         }
         let (ended, has_continued) = match self.state.last_result_ms().filter(|_| successor != Successor::None) {
-            Some(last_ms) => self.series_since(last_ms, now, shared).await?,
+            Some(last_ms) => self.series_since(last_ms, now, services).await?,
             None => (Vec::new(), false),
         };
         if has_continued {
             // A final record would end all series of the target.
             let markers = ended.into_iter().map(|labels| (labels, Value::Float(STALE_NAN))).collect();
-            self.state.sibling(shared, derived_id(self.id, "ended")).store(markers, self.tick, shared).await?;
+            let mut target = self.state.sibling(derived_id(self.id, "ended"), &services.writer);
+            services.writer.store(&mut target, markers, self.tick).await?;
         } else if !ended.is_empty() && matches!(successor, Successor::Certain(_)) && waited < LONGEST_WAIT {
             // The owner of the successor may not have loaded it yet.
             return Ok(false);
         } else {
-            self.state.store(Vec::new(), self.tick, shared).await?;
+            self.state.store(Vec::new(), self.tick, &services.writer).await?;
         }
         Ok(true)
     }
 
     /// Of the series with a sample at the time of the last result: those without a later one, and whether there are others.
-    async fn series_since(&self, last_ms: i64, now: Tick, shared: &Shared) -> Result<(Vec<Labels>, bool), Failure> {
+    async fn series_since(&self, last_ms: i64, now: Tick, services: &Services) -> Result<(Vec<Labels>, bool), Failure> {
         let name = quote(&self.rule.name);
         let matchers = match self.rule.alerting() {
             Some(_) => format!("{METRIC_NAME}=~\"{ALERTS}|{ALERTS_FOR_STATE}|{KEEP_FIRING_SINCE}\",{ALERTNAME}={name}"),
@@ -90,7 +93,7 @@ impl Ending {
         let scope: String =
             self.scope.iter().map(|(name, value)| format!(",{}={}", quote(name), quote(value))).collect();
         let selector = format!("{{{matchers}{scope}}}[{}ms]", (now.at.tick_ms - last_ms).max(0) + 1);
-        let queries = shared.storage.queries(Consistency::Strong).restricted(&self.rule.restriction);
+        let queries = services.storage.queries(Consistency::Strong).restricted(&self.rule.restriction);
         let found = queries.matrix(&selector, now.at.tick_ms).await?;
         let mut ended = Vec::new();
         let mut has_continued = false;

@@ -11,19 +11,18 @@ use tokio::sync::Semaphore;
 
 use crate::division::Part;
 use crate::failure::Failure;
-use crate::group_loop::{Order, Shared};
+use crate::order::Order;
 use crate::parts::Parts;
-use crate::rule_state::{Input, RuleState, Tick, Turn};
-use crate::sets::{SetQueries, Sizing};
+use crate::rule_state::{Input, RuleState, Turn};
+use crate::schedule::Tick;
+use crate::services::Services;
+use crate::sets::SetQueries;
+use crate::sizing::Sizing;
 use crate::status::Health;
-use crate::timing::Timing;
 
-/// The timing of each rule for the parts that are evaluated; `None`: all rules are on time.
-pub(crate) type Timings = BTreeMap<Part, Option<Vec<Timing>>>;
-
-/// One rule in all these parts.
+/// One rule in all parts that are evaluated.
 struct Column<'a> {
-    states: Vec<(&'a mut RuleState, Timing)>,
+    states: Vec<&'a mut RuleState>,
     sizing: &'a mut Sizing,
 }
 
@@ -32,7 +31,7 @@ struct Column<'a> {
 struct Stage<'a> {
     order: &'a Order,
     tick: Tick,
-    shared: &'a Arc<Shared>,
+    services: &'a Arc<Services>,
     places: &'a Semaphore,
     /// The parts for which storage was unavailable in an earlier stage.
     incomplete: &'a BTreeSet<Part>,
@@ -41,47 +40,43 @@ struct Stage<'a> {
 /// Returns the parts for which storage was unavailable.
 pub(crate) async fn evaluate(
     parts: &mut Parts,
-    timings: &Timings,
+    chosen: &BTreeSet<Part>,
     order: &Order,
     tick: Tick,
-    shared: &Arc<Shared>,
+    services: &Arc<Services>,
 ) -> BTreeSet<Part> {
     let Parts { plan, states, sizings, .. } = parts;
     let mut columns: Vec<Column<'_>> = sizings.iter_mut().map(|sizing| Column { states: Vec::new(), sizing }).collect();
-    for (part, state) in states {
-        let Some(timings) = timings.get(part) else { continue };
-        for (id, state) in &mut state.rules {
-            let at = plan.positions[id];
-            columns[at].states.push((state, timings.as_ref().map_or(Timing::OnTime, |timings| timings[at])));
-        }
+    for (id, state) in states.iter_mut().filter(|(part, _)| chosen.contains(part)).flat_map(|(_, it)| &mut it.rules) {
+        columns[plan.positions[id]].states.push(state);
     }
     let group = &plan.group;
     let queries_of = |consistency, metrics| {
-        let mut whole = shared.storage.queries_of_group(group, consistency, metrics);
-        whole.is_spared = shared.outage.spares(group.scope.get(&shared.site_label));
+        let mut whole = services.storage.queries_of_group(group, consistency, metrics);
+        whole.is_spared = services.storage.outage.spares(group.scope.get(&services.sites.label));
         SetQueries::new(whole, &order.division, Some(&plan.repeated))
     };
     let bounded = queries_of(Consistency::Bounded, plan.metrics.clone());
     // Only a few rules of a group queue for the tenant's permits, so that a small group does not wait for all of a large one.
-    let places = Semaphore::new(shared.max_concurrency);
+    let places = Semaphore::new(services.permits.present.count);
     let mut incomplete = BTreeSet::new();
     for (number, members) in plan.stages.iter().enumerate() {
         // The next stage waits for these results.
         let is_last = number + 1 == plan.stages.len();
         let tick = if is_last { tick.with_scrapes() } else { tick };
         // A strong read costs a round trip between replicas. Only rules that read results of this tick need one.
-        let has_results = |at: &usize| columns[*at].states.iter().any(|(state, _)| !state.is_idle());
+        let has_results = |at: &usize| columns[*at].states.iter().any(|state| !state.is_idle());
         let readers: BTreeSet<usize> =
             members.iter().copied().filter(|at| plan.inputs[*at].iter().any(has_results)).collect();
         let strong =
             queries_of(Consistency::Strong, rules::selected_metrics(readers.iter().map(|at| &group.rules[*at])));
-        let stage = Stage { order, tick, shared, places: &places, incomplete: &incomplete };
+        let stage = Stage { order, tick, services, places: &places, incomplete: &incomplete };
         let work = columns.iter_mut().enumerate().filter(|(at, _)| members.binary_search(at).is_ok());
         let work = work.map(|(at, column)| {
             let queries = if readers.contains(&at) { &strong } else { &bounded };
             let rule = &group.rules[at];
             let span = Span::root("rule", None).with("name", &rule.name).with("group", &group.name);
-            span.with("tenant", &shared.tenant).run(column.evaluate(rule, stage, queries))
+            span.with("tenant", &services.storage.tenant).run(column.evaluate(rule, stage, queries))
         });
         let failed = join_all(work.collect::<Vec<_>>()).await;
         incomplete.extend(failed.into_iter().flatten());
@@ -92,34 +87,34 @@ pub(crate) async fn evaluate(
 impl Column<'_> {
     /// Returns the parts for which storage was unavailable.
     async fn evaluate(&mut self, rule: &Rule, stage: Stage<'_>, queries: &SetQueries) -> Vec<Part> {
-        let Stage { order, tick, shared, places, incomplete } = stage;
-        let started = shared.clock.now();
-        let asking = self.states.iter().filter(|(state, timing)| state.needs_result(tick, *timing));
+        let Stage { order, tick, services, places, incomplete } = stage;
+        let started = services.clock.now();
+        let asking = self.states.iter().filter(|state| state.needs_result(tick));
         // These would store results that are based on those of the previous tick.
         let is_skipped = |part: &Part| {
-            incomplete.contains(part) && (shared.outage.cause().is_none() || shared.outage.spares(part.site()))
+            incomplete.contains(part)
+                && (services.storage.outage.cause().is_none() || services.storage.outage.spares(part.site()))
         };
-        let (skipped, asking): (Vec<Part>, Vec<Part>) =
-            asking.map(|(state, _)| state.part().clone()).partition(is_skipped);
+        let (skipped, asking): (Vec<Part>, Vec<Part>) = asking.map(|state| state.part().clone()).partition(is_skipped);
         let mut found = BTreeMap::new();
         if asking.len() > 1 {
             let _place = places.acquire().await.expect("the semaphore is never closed");
-            let _permit = shared.permits.acquire().await;
-            found = queries.evaluate(rule, &order.group, tick.at, &asking, self.sizing).await;
+            let _permit = services.permits.present.acquire().await;
+            found = self.sizing.evaluate(queries, rule, &order.group, tick.at, &asking).await;
         }
         let failure = Failure::temporary("storage was unavailable for an earlier rule of the group");
         found.extend(skipped.into_iter().map(|part| (part, Err(failure.clone()))));
-        let work = self.states.iter_mut().map(|(state, timing)| {
+        let work = self.states.iter_mut().map(|state| {
             let input = Input { queries, found: found.remove(state.part()) };
-            state.evaluate(rule, &order.group, Turn { tick, timing: *timing, started, places }, shared, input)
+            state.evaluate(rule, &order.group, Turn { tick, started, places }, services, input)
         });
         let outcomes = join_all(work.collect::<Vec<_>>()).await;
-        let states = || self.states.iter().map(|(state, _)| state).zip(&outcomes);
+        let states = || self.states.iter().zip(&outcomes);
         let fails_in_rest = states().any(|(state, is_complete)| {
             *is_complete && *state.part() == Part::Rest && state.status.health == Health::Bad
         });
         if fails_in_rest && order.is_divisible {
-            shared.sites.suspect(rules::selected_metrics([rule]));
+            services.sites.suspect(rules::selected_metrics([rule]));
         }
         states().filter(|(_, is_complete)| !**is_complete).map(|(state, _)| state.part().clone()).collect()
     }

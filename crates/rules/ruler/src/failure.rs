@@ -32,3 +32,14 @@ impl From<NotStored> for Failure {
         Self { message: error.to_string(), is_temporary }
     }
 }
+
+/// Keeps the first failure that another attempt would not avoid, instead of returning it.
+pub(crate) fn keep_permanent(outcome: Result<(), Failure>, refused: &mut Option<Failure>) -> Result<(), Failure> {
+    match outcome {
+        Err(failure) if !failure.is_temporary => {
+            refused.get_or_insert(failure);
+            Ok(())
+        }
+        outcome => outcome,
+    }
+}

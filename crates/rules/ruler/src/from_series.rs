@@ -2,21 +2,24 @@
 //! earlier release has evaluated last.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use model::{Labels, METRIC_NAME, Value};
 use rules::{ALERTS_FOR_STATE, Alerts, At, KEEP_FIRING_SINCE, RESOLVED_RETENTION_MS, Rule, StoredAlert};
 use series::Consistency;
 
-use crate::catch_up::at;
 use crate::division::Part;
 use crate::failure::Failure;
-use crate::group_loop::{Order, Shared};
-use crate::queries::{EngineQueries, RuleQueries};
-use crate::schedule::Schedule;
+use crate::order::Order;
+use crate::queries::EngineQueries;
+use crate::rule_queries::RuleQueries;
+use crate::schedule::{Schedule, at};
+use crate::services::Services;
+use crate::storage::Storage;
 
 /// The storage for restoring the rules of one group.
-pub(crate) fn queries(shared: &Shared) -> EngineQueries {
-    shared.storage.queries_for(Consistency::Strong, [ALERTS_FOR_STATE, KEEP_FIRING_SINCE].map(str::to_owned).into())
+pub(crate) fn queries(storage: &Storage) -> EngineQueries {
+    storage.queries_for(Consistency::Strong, [ALERTS_FOR_STATE, KEEP_FIRING_SINCE].map(str::to_owned).into())
 }
 
 /// The alerts of a rule as of the evaluations up to `now`.
@@ -24,23 +27,23 @@ pub(crate) async fn restore(
     rule: &Rule,
     order: &Order,
     now: At,
-    shared: &Shared,
+    services: &Services,
     queries: &EngineQueries,
 ) -> Result<Alerts, Failure> {
     let group = &order.group;
-    let restoring = order.restoring(rule, shared);
+    let restoring = services.alert_store.restoring(rule, order);
     let mut alerts = Alerts::default();
     let mut ticks = BTreeSet::new();
-    for stored in read(rule, now, shared, &queries.clone().restricted(&rule.restriction)).await? {
+    for stored in read(rule, now, restoring.outage_tolerance, &queries.clone().restricted(&rule.restriction)).await? {
         if alerts.restore(rule, &stored, now.tick_ms, &restoring) {
             let before = |since_ms| since_ms - Schedule::of(group).interval_ms;
             ticks.insert(stored.keep_firing_since_ms.map_or(stored.last_tick_ms, before));
         }
     }
     // Annotations are not stored. They come from the last evaluation in which the expression had a result for the alert.
-    let context = shared.context_of(group, &Part::Rest);
+    let context = services.notifications.context_of(group, &Part::Rest);
     let queries = RuleQueries::new(queries, rule, &group.scope);
-    let started = shared.clock.now();
+    let started = services.clock.now();
     for tick_ms in ticks.into_iter().rev() {
         if let Err(error) = queries.expanding(rule.describe(at(group, tick_ms), &mut alerts, &context, &queries)).await
         {
@@ -48,19 +51,19 @@ pub(crate) async fn restore(
             break;
         }
         // The present must not wait for alerts that were resolved long ago.
-        if shared.clock.now() - started > group.interval / 10 {
+        if services.clock.now() - started > group.interval / 10 {
             break;
         }
     }
     Ok(alerts)
 }
 
-async fn read(rule: &Rule, now: At, shared: &Shared, queries: &EngineQueries) -> Result<Vec<StoredAlert>, Failure> {
+async fn read(rule: &Rule, now: At, lookback: Duration, queries: &EngineQueries) -> Result<Vec<StoredAlert>, Failure> {
     let selector = rule.stored_alerts(ALERTS_FOR_STATE);
     let offset_ms = now.tick_ms - now.time_ms;
     let ms = |seconds: &f64| (seconds * 1000.0).round() as i64;
     let values = |expression: String| async move {
-        let samples = queries.evaluate(&expression, now.time_ms, Some(shared.outage_tolerance)).await?;
+        let samples = queries.evaluate(&expression, now.time_ms, Some(lookback)).await?;
         let floats = samples.into_iter().filter_map(|sample| match sample.value {
             Value::Float(value) => Some((sample.labels.without(&[METRIC_NAME]), value)),
             Value::Histogram(_) => None,

@@ -11,13 +11,14 @@ use rules::{Group, Rule};
 use series::{Consistency, Hints, QueryError, Samples, Select, Series, Trace, narrow};
 use stdx::Instant;
 use tokio::sync::watch;
-use xxhash_rust::xxh3::xxh3_64;
 
-use crate::catch_up::at;
 use crate::division::Part;
-use crate::group_loop::{Order, Shared};
-use crate::queries::{EngineQueries, RuleQueries};
-use crate::status::GroupStatus;
+use crate::order::Order;
+use crate::queries::EngineQueries;
+use crate::rule_queries::RuleQueries;
+use crate::schedule::at;
+use crate::services::Services;
+use crate::status::{GroupStatus, key};
 
 /// How many evaluations pass before a new rule is checked, so that the series of other new rules exist.
 const EVALUATIONS: u32 = 4;
@@ -30,13 +31,12 @@ const DAY_MS: i64 = 24 * 3_600_000;
 /// Samples that are less late are not reported: a scrape may take this long.
 const USUAL_DELAY_MS: i64 = 15_000;
 
-/// What the checks have found, by the [`key`] of the rule.
-pub(crate) type Findings = HashMap<u64, Vec<String>>;
-
-/// Changes whenever a rule has to be checked again.
-pub(crate) fn key(rule: &Rule) -> u64 {
-    let annotations = rule.alerting().map(|alerting| &alerting.annotations);
-    xxh3_64(format!("{} {} {:?} {annotations:?}", rule.name, rule.query, rule.labels).as_bytes())
+/// The metrics that rules may select although they have no series.
+pub(crate) struct OptionalMetrics {
+    /// Matches their names.
+    pub(crate) names: Option<Matcher>,
+    /// Matches the paths of the files in which all metrics are optional.
+    pub(crate) files: Option<Matcher>,
 }
 
 /// A series of a selector as an evaluation would have seen it. Samples that appear in `empty` afterwards were too late.
@@ -55,21 +55,31 @@ struct Checked {
 }
 
 /// Checks the rules of a group from time to time. Never returns.
-pub(crate) async fn run(shared: Arc<Shared>, orders: watch::Receiver<Order>, status: Arc<Mutex<GroupStatus>>) {
+pub(crate) async fn run(
+    services: Arc<Services>,
+    optional: Arc<OptionalMetrics>,
+    orders: watch::Receiver<Order>,
+    status: Arc<Mutex<GroupStatus>>,
+) {
     let mut checked: HashMap<u64, Checked> = HashMap::new();
     loop {
         let group = orders.borrow().group.clone();
-        shared.clock.sleep(group.interval * EVALUATIONS).await;
+        services.clock.sleep(group.interval * EVALUATIONS).await;
         if !orders.borrow().parts.contains(&Part::Rest) {
             continue;
         }
         let keys: Vec<u64> = group.rules.iter().map(key).collect();
         let current: HashSet<u64> = keys.iter().copied().collect();
         checked.retain(|key, _| current.contains(key));
-        let queries = shared.storage.queries_for(Consistency::Bounded, rules::selected_metrics(&group.rules));
-        let linter = Linter { shared: &shared, group: &group, queries: queries.restricted(&group.restriction) };
-        for (rule, key) in group.rules.iter().zip(keys).take_while(|_| shared.outage.cause().is_none()) {
-            let _permit = shared.late_permits.acquire().await;
+        let queries = services.storage.queries_for(Consistency::Bounded, rules::selected_metrics(&group.rules));
+        let linter = Linter {
+            services: &services,
+            optional: &optional,
+            group: &group,
+            queries: queries.restricted(&group.restriction),
+        };
+        for (rule, key) in group.rules.iter().zip(keys).take_while(|_| services.storage.outage.cause().is_none()) {
+            let _permit = services.permits.late.acquire().await;
             let before = checked.remove(&key);
             checked.insert(key, linter.update(rule, before).await);
         }
@@ -81,7 +91,8 @@ pub(crate) async fn run(shared: Arc<Shared>, orders: watch::Receiver<Order>, sta
 }
 
 struct Linter<'a> {
-    shared: &'a Shared,
+    services: &'a Services,
+    optional: &'a OptionalMetrics,
     group: &'a Group,
     queries: EngineQueries,
 }
@@ -89,7 +100,7 @@ struct Linter<'a> {
 impl Linter<'_> {
     async fn update(&self, rule: &Rule, before: Option<Checked>) -> Checked {
         let mut checked =
-            Checked { at: self.shared.clock.now(), findings: Vec::new(), probes: Vec::new(), delay: None };
+            Checked { at: self.services.clock.now(), findings: Vec::new(), probes: Vec::new(), delay: None };
         if let Some(mut before) = before {
             if !before.probes.is_empty() {
                 before.delay =
@@ -106,20 +117,20 @@ impl Linter<'_> {
             checked.findings.push(failed(error));
         }
         checked.delay.take_if(|_| checked.probes.is_empty());
-        let context = self.shared.context_of(self.group, &Part::Rest);
+        let context = self.services.notifications.context_of(self.group, &Part::Rest);
         let queries = RuleQueries::new(&self.queries, rule, &self.group.scope);
-        let now = at(self.group, self.shared.clock.wall_ms());
+        let now = at(self.group, self.services.clock.wall_ms());
         let found = queries.expanding(rule.lint_templates(now, &context, &queries)).await;
         checked.findings.extend(found.unwrap_or_else(|error| vec![failed(error)]));
         checked
     }
 
     async fn check_selectors(&self, rule: &Rule, checked: &mut Checked) -> Result<(), QueryError> {
-        let are_all_optional =
-            self.shared.optional_metrics_in.as_ref().is_some_and(|files| files.matches(&self.group.file));
+        let are_all_optional = self.optional.files.as_ref().is_some_and(|files| files.matches(&self.group.file));
         for selector in rule.expected_selectors() {
-            let matchers = narrow(selector, &self.group.scope);
-            let read_at_ms = self.shared.clock.wall_ms();
+            let stored: Vec<Matcher> = selector.iter().filter(|it| !rule.exported.has(it.name())).cloned().collect();
+            let matchers = narrow(&stored, &self.group.scope);
+            let read_at_ms = self.services.clock.wall_ms();
             let time_ms = at(self.group, read_at_ms).time_ms;
             let last = |ms: i64| TimeRange::inclusive(Timestamp(time_ms - ms), Timestamp(time_ms));
             let newest = Hints { newest_only: true, ..Hints::default() };
@@ -135,7 +146,7 @@ impl Linter<'_> {
             let (names, others): (Vec<&Matcher>, Vec<&Matcher>) =
                 selector.iter().partition(|matcher| matcher.name() == METRIC_NAME && matcher.op() == MatchOp::Equal);
             let metric = names.first().map_or("", |name| name.value());
-            let is_optional = self.shared.optional_metrics.as_ref().is_some_and(|optional| optional.matches(metric));
+            let is_optional = self.optional.names.as_ref().is_some_and(|optional| optional.matches(metric));
             if !is_optional && !are_all_optional && self.some_series(&matchers, last(DAY_MS), any).await?.is_empty() {
                 let others: Vec<String> = others.iter().map(ToString::to_string).collect();
                 let braces = if others.is_empty() { String::new() } else { format!("{{{}}}", others.join(",")) };

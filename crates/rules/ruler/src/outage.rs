@@ -1,43 +1,12 @@
-//! Notices that storage is unavailable, and notifies Alertmanagers about it.
-//!
-//! No rule can alert about that, because none can be evaluated. So this alert needs no storage.
+//! What a ruler knows about an outage of storage.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
-use model::Labels;
 use parking_lot::Mutex;
-use rules::ALERTNAME;
-use series::Consistency;
 use tokio::sync::Notify;
 
 use crate::backlog::BacklogWait;
-use crate::failure::Failure;
-use crate::group_loop::Shared;
-
-/// An alert that a ruler sends without a rule.
-#[derive(Clone, Copy)]
-struct BuiltIn {
-    name: &'static str,
-    summary: &'static str,
-}
-
-const NOT_EVALUATED: BuiltIn =
-    BuiltIn { name: "RingwoodRulesNotEvaluated", summary: "Recording and alerting rules are not evaluated." };
-/// The rule with this name can't be evaluated while it is true for a shard with samples.
-const WITHOUT_LEADER: BuiltIn =
-    BuiltIn { name: "RingwoodShardWithoutLeader", summary: "A shard has running replicas, but no leader." };
-/// What is asked to find out if storage can be read. Every shard has to answer.
-const PROBE: &str = "count(up)";
-/// The timeout of an attempt.
-const PROBE_LIMIT: Duration = Duration::from_secs(20);
-/// The same for the attempts that look for the cause.
-const QUICK_LIMIT: Duration = Duration::from_secs(5);
-/// The time after which a new ruler expects storage to be available, even if it has no group yet that could fail.
-const START_UP: Duration = Duration::from_secs(10);
-/// The pause between two attempts.
-const PAUSE: Duration = Duration::from_secs(1);
 
 /// Whether storage is unavailable.
 #[derive(Debug)]
@@ -75,110 +44,20 @@ impl Outage {
         self.suspected.notify_one();
     }
 
-    fn set(&self, cause: Option<Arc<str>>) {
-        *self.cause.lock() = cause;
+    /// Waits for such a report.
+    pub(crate) async fn suspected(&self) {
+        self.suspected.notified().await;
     }
-}
 
-/// Checks storage after each failure. Never returns.
-pub(crate) async fn watch(shared: Arc<Shared>) {
-    tokio::join!(shared.outage.backlog.follow(|| shared.outage.suspect()), check_storage(&shared));
-}
-
-async fn check_storage(shared: &Shared) {
-    shared.clock.sleep(START_UP).await;
-    shared.outage.suspect();
-    loop {
-        shared.outage.suspected.notified().await;
-        let began = shared.clock.now();
-        match probe(shared, Consistency::Strong).await {
-            Ok(()) => shared.outage.backlog.note_answer(began),
-            Err(cause) => last_until_over(shared, cause).await,
-        }
+    /// Notes that storage is unavailable, for all sites or only for some.
+    pub(crate) fn set(&self, cause: Arc<str>, only_sites: Option<BTreeSet<String>>) {
+        *self.only_sites.lock() = only_sites;
+        *self.cause.lock() = Some(cause);
     }
-}
 
-/// Sends the alert while storage is unavailable, and then sends it as resolved.
-async fn last_until_over(shared: &Shared, mut cause: Failure) {
-    let clock = &shared.clock;
-    let outage = &shared.outage;
-    let began = clock.now();
-    let began_ms = clock.wall_ms();
-    tracing::warn!(tenant = %shared.tenant, %cause, "storage is unavailable, and rules are not evaluated");
-    let mut sent = None;
-    let mut alerts = vec![NOT_EVALUATED];
-    loop {
-        *outage.only_sites.lock() = unreadable_sites(shared).await;
-        outage.set(Some(cause.to_string().into()));
-        // A short outage, such as an election, is made up for, and needs no attention.
-        if clock.now().duration_since(*sent.get_or_insert(began)) >= shared.resend_delay {
-            sent = Some(clock.now());
-            // It is sent again only between two attempts.
-            let valid = shared.resend_delay.saturating_mul(4).max(2 * (PROBE_LIMIT + PAUSE));
-            let valid = i64::try_from(valid.as_millis()).unwrap_or(i64::MAX);
-            let ends_at_ms = clock.wall_ms().saturating_add(valid);
-            alerts.iter().for_each(|alert| send(shared, *alert, &cause, began_ms, ends_at_ms));
-            if alerts.len() == 1 && has_only_stale_reads(shared).await {
-                alerts.push(WITHOUT_LEADER);
-                send(shared, WITHOUT_LEADER, &cause, began_ms, ends_at_ms);
-            }
-        }
-        clock.sleep(PAUSE).await;
-        match probe(shared, Consistency::Strong).await {
-            Ok(()) => break,
-            Err(failure) => cause = failure,
-        }
+    pub(crate) fn end(&self) {
+        self.backlog.begin();
+        *self.cause.lock() = None;
+        *self.only_sites.lock() = None;
     }
-    outage.backlog.begin();
-    outage.set(None);
-    *outage.only_sites.lock() = None;
-    tracing::info!(tenant = %shared.tenant, "storage is available again, and rules are evaluated");
-    if sent.is_some_and(|sent| sent > began) {
-        alerts.into_iter().for_each(|alert| send(shared, alert, &cause, began_ms, clock.wall_ms()));
-    }
-}
-
-/// The sites that can't be read, if all others can.
-async fn unreadable_sites(shared: &Shared) -> Option<BTreeSet<String>> {
-    // An error says no more than that storage is unavailable.
-    let (label, sites) = shared.storage.queries(Consistency::Strong).storage.unreadable_sites().await.ok()??;
-    (label == shared.site_label).then_some(sites)
-}
-
-/// Whether replicas answer, and leaders do not.
-async fn has_only_stale_reads(shared: &Shared) -> bool {
-    let answers =
-        async |consistency| matches!(shared.clock.timeout(QUICK_LIMIT, probe(shared, consistency)).await, Some(Ok(())));
-    answers(Consistency::StaleOk).await && !answers(Consistency::Strong).await
-}
-
-async fn probe(shared: &Shared, consistency: Consistency) -> Result<(), Failure> {
-    let queries = shared.storage.queries(consistency);
-    let asked = queries.ask_regardless(PROBE, shared.clock.wall_ms());
-    match shared.clock.timeout(PROBE_LIMIT, asked).await {
-        Some(Err(failure)) if failure.is_temporary => Err(failure),
-        // Another failure is an answer.
-        Some(_) => Ok(()),
-        None => Err(Failure::temporary(format!("storage did not answer within {PROBE_LIMIT:?}"))),
-    }
-}
-
-fn send(shared: &Shared, BuiltIn { name, summary }: BuiltIn, cause: &Failure, starts_at_ms: i64, ends_at_ms: i64) {
-    // The common Alertmanagers get one such alert, and not one for each tenant.
-    let Some(notifier) = shared.notifiers.own(&shared.tenant) else { return };
-    let labels = Labels::from_pairs([(ALERTNAME, name), ("severity", "critical")]);
-    let description = format!(
-        "The ruler {} can't read the storage: {cause}. Alerts that fired before are still sent, but new ones are not noticed.",
-        shared.name
-    );
-    let external_url = shared.context.lock().external_url.clone();
-    let runbook = format!("{external_url}/docs/runbooks/{name}.md");
-    let annotations = Labels::from_pairs([
-        ("summary", summary),
-        ("description", description.as_str()),
-        ("runbook_url", runbook.as_str()),
-    ]);
-    let generator_url = external_url + "/rules";
-    let is_firing = ends_at_ms > shared.clock.wall_ms();
-    notifier.send(vec![notifier::Alert { labels, annotations, starts_at_ms, ends_at_ms, is_firing, generator_url }]);
 }

@@ -2,17 +2,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::join_all;
 use model::{Labels, TargetId};
 
 use crate::division::{Division, Part};
 use crate::ending::Ending;
-use crate::group_loop::{Order, Shared};
+use crate::order::Order;
+use crate::part_state::PartState;
 use crate::plan::Plan;
 use crate::restore::Continuity;
-use crate::rule_state::{RuleState, Tick};
-use crate::sets::Sizing;
+use crate::rule_state::RuleState;
+use crate::schedule::Tick;
+use crate::services::Services;
+use crate::sites::Sites;
+use crate::sizing::Sizing;
+use crate::status::{GroupStatus, Health, RuleStatus, SitesStatus};
 
 /// The state of a group in this ruler.
 pub(crate) struct Parts {
@@ -25,27 +31,6 @@ pub(crate) struct Parts {
     division: Arc<Division>,
     /// The sites that have become part of the rest, until that has their alerts.
     former_sites: BTreeSet<Part>,
-}
-
-#[derive(Default)]
-pub(crate) struct PartState {
-    /// By the ids of the rules in their group.
-    pub(crate) rules: BTreeMap<TargetId, RuleState>,
-    /// The time from which its ticks are to be filled in, because its samples have been late.
-    pub(crate) late_since_ms: Option<i64>,
-    /// Whether its alerts come from evaluations at the time up to which its samples are delivered.
-    pub(crate) is_followed: bool,
-    pub(crate) outage: Option<PartOutage>,
-    /// Whether this ruler has had a tick for it.
-    pub(crate) is_known: bool,
-}
-
-/// A time of more than an interval in which the samples of a part were late.
-#[derive(Clone, Copy)]
-pub(crate) enum PartOutage {
-    Lasts,
-    /// At this tick, in ms. Some rules still wait for the results of other groups, or until the gap is filled.
-    Ended(i64),
 }
 
 impl Parts {
@@ -61,7 +46,7 @@ impl Parts {
     }
 
     /// Follows changes of the rules and the parts, and restores the alerts of those that are new.
-    pub(crate) async fn prepare(&mut self, order: &Order, tick: Tick, shared: &Shared) {
+    pub(crate) async fn prepare(&mut self, order: &Order, tick: Tick, services: &Services) {
         if !Arc::ptr_eq(&self.plan.group, &order.group) {
             let former = std::mem::replace(&mut self.plan, Plan::new(order.group.clone()));
             self.remove_rules(&former, false, tick);
@@ -73,18 +58,18 @@ impl Parts {
             self.former_sites.extend(before.parts().filter(|part| !order.division.has(part)));
         }
         self.former_sites.retain(|part| !order.division.has(part) && order.parts.contains(&Part::Rest));
-        self.drop_other_parts(order, tick, shared).await;
+        self.drop_other_parts(order, tick, services).await;
         for part in order.parts.iter() {
             let rules = &mut self.states.entry(part.clone()).or_default().rules;
             if rules.len() < self.plan.ids.len() {
                 for (id, rule) in self.plan.ids.iter().zip(&self.plan.group.rules) {
                     rules
                         .entry(*id)
-                        .or_insert_with(|| RuleState::taken_over(shared, *id, rule, part, &self.plan.group.scope));
+                        .or_insert_with(|| RuleState::taken_over(services, *id, rule, part, &self.plan.group.scope));
                 }
             }
         }
-        let continuity = Continuity { plan: &self.plan, order, tick, shared };
+        let continuity = Continuity { plan: &self.plan, order, tick, services };
         continuity.restore(&mut self.states).await;
         let Some(rest) = self.states.get_mut(&Part::Rest) else { return };
         if !order.division.sites.is_empty() {
@@ -96,15 +81,42 @@ impl Parts {
     }
 
     /// Another ruler continues the series of a part. If the rest does, the markers at this tick give way to its samples.
-    async fn drop_other_parts(&mut self, order: &Order, tick: Tick, shared: &Shared) {
+    async fn drop_other_parts(&mut self, order: &Order, tick: Tick, services: &Services) {
         let others = self.states.extract_if(.., |part, _| !order.parts.contains(part));
         let ended =
             others.filter(|(part, _)| !order.division.has(part)).flat_map(|(_, state)| state.rules.into_values());
         let ending: Vec<_> =
-            ended.map(async |mut rule: RuleState| rule.store(Vec::new(), tick, shared).await).collect();
+            ended.map(async |mut rule: RuleState| rule.store(Vec::new(), tick, &services.writer).await).collect();
         if let Some(error) = join_all(ending).await.into_iter().find_map(Result::err) {
             tracing::warn!(file = order.group.file, group = order.group.name, %error, "can't end the series of a former site");
         }
+    }
+
+    /// The status after an evaluation.
+    pub(crate) fn status(&self, sites: &Sites, started_ms: i64, took: Duration) -> GroupStatus {
+        let Self { plan, states, division, .. } = self;
+        let names = |is_named: &dyn Fn(&Part) -> bool| {
+            states.keys().filter(|part| is_named(part)).filter_map(Part::site).map(str::to_owned).collect()
+        };
+        let sites = (!division.sites.is_empty()).then(|| SitesStatus {
+            owned: names(&|_| true),
+            late: names(&|part| sites.is_late(&plan.group, part)),
+            failing: names(&|part| states[part].rules.values().any(|rule| rule.status.health == Health::Bad)),
+        });
+        GroupStatus {
+            evaluation_time: took,
+            last_evaluation_ms: Some(started_ms),
+            rules: self.rule_statuses(),
+            sites,
+            ..GroupStatus::new(plan.group.clone())
+        }
+    }
+
+    /// The status of each rule in all parts together.
+    pub(crate) fn rule_statuses(&self) -> Vec<RuleStatus> {
+        let of_rule =
+            |id| RuleStatus::of(self.states.iter().filter_map(|(part, it)| Some((part, &it.rules.get(id)?.status))));
+        self.plan.ids.iter().map(of_rule).collect()
     }
 
     /// Begins to end all rules, because the group was removed.
@@ -126,7 +138,7 @@ impl Parts {
     }
 
     /// Ends the series of removed rules, as far as it is time for that. Returns whether all have ended.
-    pub(crate) async fn end_removed(&mut self, order: &Order, tick: Tick, shared: &Shared) -> bool {
+    pub(crate) async fn end_removed(&mut self, order: &Order, tick: Tick, services: &Services) -> bool {
         let mut by_part: BTreeMap<Part, Vec<Ending>> = BTreeMap::new();
         for ending in std::mem::take(&mut self.ending) {
             let part = ending.state.part().clone();
@@ -135,17 +147,17 @@ impl Parts {
                 by_part.entry(part).or_default().push(ending);
             }
         }
-        let advancing: Vec<_> = by_part.into_values().map(|endings| advance(endings, order, tick, shared)).collect();
+        let advancing: Vec<_> = by_part.into_values().map(|endings| advance(endings, order, tick, services)).collect();
         self.ending = join_all(advancing).await.into_iter().flatten().collect();
         self.ending.is_empty()
     }
 }
 
 /// Returns those that have not ended yet.
-async fn advance(endings: Vec<Ending>, order: &Order, tick: Tick, shared: &Shared) -> Vec<Ending> {
+async fn advance(endings: Vec<Ending>, order: &Order, tick: Tick, services: &Services) -> Vec<Ending> {
     let mut left = Vec::new();
     for mut ending in endings {
-        if !ending.advance(&order.configured, tick, shared).await {
+        if !ending.advance(&order.configured, tick, services).await {
             left.push(ending);
         }
     }

@@ -7,7 +7,7 @@ use engine::Repeated;
 use model::TargetId;
 use rules::{Group, needs};
 
-use crate::rule_state::ids_of;
+use crate::ids::ids_of;
 
 /// What all evaluations of a group have in common. Rules are named by their positions.
 pub(crate) struct Plan {

@@ -6,19 +6,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use futures::future::try_join_all;
 use go_compat::quote;
 use model::{Labels, METRIC_NAME, TargetId, Value};
 use row_writer::ComputedSeries;
 use rules::Group;
 use series::Consistency;
 
-use crate::catch_up::at;
 use crate::division::Part;
 use crate::failure::Failure;
-use crate::group_loop::Shared;
+use crate::ids::derived_id;
 use crate::metrics::of_group;
-use crate::rule_state::{Tick, derived_id, store};
-use crate::schedule::Schedule;
+use crate::results::ResultWriter;
+use crate::schedule::{Schedule, Tick, at};
+use crate::services::Services;
+use crate::storage::Storage;
 
 /// The metric of finished evaluations, and its label for the site.
 const EVALUATED: &str = "RULE_GROUP_EVALUATED";
@@ -59,8 +61,8 @@ pub(crate) struct Gap {
 
 impl Progress {
     /// `id` identifies the series in storage.
-    pub(crate) fn new(shared: &Shared, id: TargetId) -> Self {
-        let of_rest = ComputedSeries::new(shared.ring.clone(), shared.tenant.clone(), id);
+    pub(crate) fn new(writer: &ResultWriter, id: TargetId) -> Self {
+        let of_rest = writer.target(id);
         Self { of_rest, of_sites: None, id, histories: BTreeMap::new(), skipped: 0 }
     }
 
@@ -86,68 +88,66 @@ impl Progress {
         group: &Group,
         parts: &BTreeSet<Part>,
         tick: Tick,
-        shared: &Shared,
+        services: &Services,
     ) -> Result<Vec<Part>, Failure> {
-        self.read_histories(group, parts, tick, shared).await?;
+        self.read_histories(group, parts, tick, services).await?;
         let skipped = std::mem::take(&mut self.skipped);
         let complete_for = |part: &Part| match self.histories[part] {
             // A second ruler that evaluates this tick looks for gaps, up to and including the tick that long before it.
-            History::None => shared.max_catch_up + group.interval,
+            History::None => services.max_catch_up + group.interval,
             History::MayHaveGaps => group.interval,
             History::Complete => group.interval.saturating_mul(skipped.saturating_add(1)),
         };
         let samples = parts.iter().map(|part| (part, complete_for(part))).collect();
         let is_routine = parts.iter().all(|part| self.histories[part] == History::Complete);
-        self.store(group, if is_routine { tick.with_scrapes() } else { tick }, samples, shared).await?;
+        let tick = if is_routine { tick.with_scrapes() } else { tick };
+        let stored = self.store(group, tick, samples, &services.writer).await;
+        services.unrecorded.note(self.id, parts, tick.at.tick_ms, &stored);
+        stored?;
         let mut had_gaps =
             |part: &Part| self.histories.insert(part.clone(), History::Complete) == Some(History::MayHaveGaps);
         Ok(parts.iter().filter(|part| had_gaps(part)).cloned().collect())
     }
 
-    /// Those of some parts for which the group has never been evaluated. Each comes with the time since which it was late, in ms.
-    pub(crate) async fn new_among(
+    /// Makes sure that the replay of some parts has a first tick, also if they have never been evaluated. Each comes with the time
+    /// since which it is late, in ms.
+    pub(crate) async fn prepare_replay(
         &mut self,
         group: &Group,
-        late_since: BTreeMap<Part, i64>,
+        late_since: &BTreeMap<Part, i64>,
         tick: Tick,
-        shared: &Shared,
-    ) -> Result<BTreeSet<Part>, Failure> {
-        self.read_histories(group, &late_since.keys().cloned().collect(), tick, shared).await?;
-        let mut new = BTreeSet::new();
-        for (part, since_ms) in late_since {
-            if self.histories[&part] != History::None {
-                continue;
-            }
-            // A site that has become a part during its outage, as at an upgrade, was evaluated with the rest before.
-            if part != Part::Rest && was_rest_evaluated(group, since_ms, shared).await? {
-                self.begin_before(group, &part, since_ms, tick, shared).await?;
-                self.histories.insert(part, History::MayHaveGaps);
-            } else {
-                new.insert(part);
-            }
-        }
-        Ok(new)
+        services: &Services,
+    ) -> Result<(), Failure> {
+        self.read_histories(group, &late_since.keys().cloned().collect(), tick, services).await?;
+        let new: Vec<_> = late_since.iter().filter(|(part, _)| self.histories[*part] == History::None).collect();
+        let beginnings = new.iter().map(|(part, since_ms)| self.begin(group, part, **since_ms, tick, services));
+        try_join_all(beginnings.collect::<Vec<_>>()).await?;
+        self.histories.extend(new.into_iter().map(|(part, _)| (part.clone(), History::MayHaveGaps)));
+        Ok(())
     }
 
-    /// Records that a part lacks no evaluation before a time in ms, so that a catch-up begins there.
-    async fn begin_before(
+    /// Records that a new part, which is late since a time in ms, lacks no evaluation before its first tick.
+    async fn begin(
         &self,
         group: &Group,
         part: &Part,
-        time_ms: i64,
+        since_ms: i64,
         tick: Tick,
-        shared: &Shared,
+        services: &Services,
     ) -> Result<(), Failure> {
-        // No catch-up goes further back than that.
-        if Duration::from_millis(tick.at.tick_ms.abs_diff(time_ms)) >= shared.max_catch_up {
-            return Ok(());
-        }
+        let late_for = Duration::from_millis(tick.at.tick_ms.abs_diff(since_ms));
+        // A site that has become a part during its outage, as at an upgrade, was evaluated with the rest before.
+        let last_ms = match was_rest_evaluated(group, since_ms, &services.storage).await? {
+            // No replay goes further back than that.
+            true if late_for >= services.max_catch_up => return Ok(()),
+            true => since_ms.min(tick.at.tick_ms - 1),
+            false => tick.at.tick_ms - 1,
+        };
         // The row of all sites has that tick already.
-        let id = derived_id(self.id, &format!("beginning of {part}"));
-        let mut series = ComputedSeries::new(shared.ring.clone(), shared.tenant.clone(), id);
-        let last = Tick { at: at(group, Schedule::of(group).at_or_before(time_ms)), ..tick };
-        let samples = vec![sample(group, part, shared.max_catch_up + group.interval)];
-        store(&mut series, samples, last.without_offset(), shared).await.map(drop)
+        let mut series = services.writer.target(derived_id(self.id, &format!("beginning of {part}")));
+        let last = Tick { at: at(group, Schedule::of(group).at_or_before(last_ms)), ..tick };
+        let samples = vec![sample(group, part, late_for.max(services.max_catch_up) + group.interval)];
+        services.writer.store(&mut series, samples, last.without_offset()).await.map(drop)
     }
 
     async fn read_histories(
@@ -155,13 +155,13 @@ impl Progress {
         group: &Group,
         parts: &BTreeSet<Part>,
         tick: Tick,
-        shared: &Shared,
+        services: &Services,
     ) -> Result<(), Failure> {
         let unknown: Vec<Part> = parts.iter().filter(|part| !self.histories.contains_key(part)).cloned().collect();
         if unknown.is_empty() {
             return Ok(());
         }
-        let queries = shared.storage.queries(Consistency::Strong);
+        let queries = services.storage.queries(Consistency::Strong);
         let last = async |parts: &[Part], range: Duration| {
             let selector = selector(&group.file, &group.name, parts);
             let found = queries
@@ -177,12 +177,12 @@ impl Progress {
         }
         let new: Vec<Part> = unknown.iter().filter(|part| !evaluated.contains(part)).cloned().collect();
         if !new.is_empty()
-            && let Some(last_ms) = last_under_former_name(group, &new, tick, shared).await?
+            && let Some(last_ms) = last_under_former_name(group, &new, tick, services).await?
         {
             // Rulers that load a new name at different times may each leave the group to the other.
             let last = Tick { at: at(group, Schedule::of(group).at_or_before(last_ms)), ..tick };
-            let samples = new.iter().map(|part| (part, shared.max_catch_up + group.interval)).collect();
-            self.store(group, last, samples, shared).await?;
+            let samples = new.iter().map(|part| (part, services.max_catch_up + group.interval)).collect();
+            self.store(group, last, samples, &services.writer).await?;
             evaluated.extend(new);
         }
         for part in unknown {
@@ -193,9 +193,9 @@ impl Progress {
     }
 
     /// Ends the series.
-    pub(crate) async fn end(&mut self, tick: Tick, shared: &Shared) -> Result<(), Failure> {
+    pub(crate) async fn end(&mut self, tick: Tick, writer: &ResultWriter) -> Result<(), Failure> {
         for series in [Some(&mut self.of_rest), self.of_sites.as_mut()].into_iter().flatten() {
-            store(series, Vec::new(), tick, shared).await?;
+            writer.store(series, Vec::new(), tick).await?;
         }
         Ok(())
     }
@@ -205,18 +205,18 @@ impl Progress {
         group: &Group,
         tick: Tick,
         complete: Vec<(&Part, Duration)>,
-        shared: &Shared,
+        writer: &ResultWriter,
     ) -> Result<(), Failure> {
         let (of_rest, of_sites): (Vec<_>, Vec<_>) = complete.into_iter().partition(|(part, _)| **part == Part::Rest);
         if !of_sites.is_empty() {
-            let id = derived_id(self.id, &format!("sites of {}", shared.name));
-            self.of_sites.get_or_insert_with(|| ComputedSeries::new(shared.ring.clone(), shared.tenant.clone(), id));
+            let id = derived_id(self.id, &format!("sites of {}", writer.name));
+            self.of_sites.get_or_insert_with(|| writer.target(id));
         }
         let store_row = async |series: Option<&mut ComputedSeries>, parts: Vec<(&Part, Duration)>| {
             let Some(series) = series.filter(|_| !parts.is_empty()) else { return Ok(()) };
             let samples = parts.into_iter().map(|(part, complete)| sample(group, part, complete)).collect();
             // The time of an evaluation is that of its tick, whatever the query offset of the group is.
-            store(series, samples, tick.without_offset(), shared).await.map(drop)
+            writer.store(series, samples, tick.without_offset()).await.map(drop)
         };
         let both =
             tokio::join!(store_row(Some(&mut self.of_rest), of_rest), store_row(self.of_sites.as_mut(), of_sites));
@@ -237,10 +237,16 @@ fn part_of(labels: &Labels) -> Part {
 }
 
 /// Whether the rest of a group had an evaluation shortly before a time.
-async fn was_rest_evaluated(group: &Group, time_ms: i64, shared: &Shared) -> Result<bool, Failure> {
+async fn was_rest_evaluated(group: &Group, time_ms: i64, storage: &Storage) -> Result<bool, Failure> {
     let selector = selector(&group.file, &group.name, &[Part::Rest]);
     let query = format!("last_over_time({selector}[{}ms])", (8 * group.interval).as_millis());
-    Ok(!shared.storage.queries(Consistency::Strong).evaluate(&query, time_ms, None).await?.is_empty())
+    Ok(!storage.queries(Consistency::Strong).evaluate(&query, time_ms, None).await?.is_empty())
+}
+
+/// Whether the rest of any group had an evaluation in a range before a time.
+pub(crate) async fn was_any_evaluated(time_ms: i64, range_ms: i64, storage: &Storage) -> Result<bool, Failure> {
+    let query = format!("count(last_over_time({EVALUATED}{{{SITE}=''}}[{range_ms}ms]))");
+    Ok(!storage.queries(Consistency::Strong).evaluate(&query, time_ms, None).await?.is_empty())
 }
 
 /// When a renamed group was last evaluated under its former name, if ticks were missed since.
@@ -248,11 +254,11 @@ async fn last_under_former_name(
     group: &Group,
     parts: &[Part],
     tick: Tick,
-    shared: &Shared,
+    services: &Services,
 ) -> Result<Option<i64>, Failure> {
     let Some((file, name)) = &group.renamed_from else { return Ok(None) };
-    let selector = format!("{}[{}ms]", selector(file, name, parts), shared.max_catch_up.as_millis());
-    let evaluated = shared.storage.queries(Consistency::Strong).matrix(&selector, tick.at.tick_ms).await?;
+    let selector = format!("{}[{}ms]", selector(file, name, parts), services.max_catch_up.as_millis());
+    let evaluated = services.storage.queries(Consistency::Strong).matrix(&selector, tick.at.tick_ms).await?;
     let last_ms = evaluated.iter().flat_map(|series| series.floats).map(|(time_ms, _)| time_ms).max();
     Ok(last_ms.filter(|last_ms| tick.at.tick_ms - last_ms >= 2 * tick.interval_ms))
 }
@@ -267,14 +273,14 @@ fn selector(file: &str, group: &str, parts: &[Part]) -> String {
 pub(crate) async fn find_gaps(
     group: &Group,
     ranges: &BTreeMap<Part, (i64, i64)>,
-    shared: &Shared,
+    services: &Services,
 ) -> Result<BTreeMap<Part, Vec<Gap>>, Failure> {
     let Some(first_ms) = ranges.values().map(|(since_ms, _)| *since_ms).min() else { return Ok(BTreeMap::new()) };
     let parts: Vec<Part> = ranges.keys().cloned().collect();
     // Samples after a range may cover its end. A selector does not include its start.
-    let now_ms = shared.clock.wall_ms();
+    let now_ms = services.clock.wall_ms();
     let selector = format!("{}[{}ms]", selector(&group.file, &group.name, &parts), (now_ms - first_ms).max(0) + 1);
-    let found = shared.storage.queries(Consistency::Strong).matrix(&selector, now_ms).await?;
+    let found = services.storage.queries(Consistency::Strong).matrix(&selector, now_ms).await?;
     let evaluated: BTreeMap<Part, Vec<_>> = found.iter().map(|it| (part_of(&it.labels), it.floats.to_vec())).collect();
     let gaps_of = |(part, (since_ms, until_ms)): (&Part, &(i64, i64))| {
         let evaluated = evaluated.get(part).map_or(&[][..], Vec::as_slice);

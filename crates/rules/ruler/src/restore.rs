@@ -10,11 +10,13 @@ use shared_state::{Found, SharedState, StateError};
 
 use crate::division::Part;
 use crate::failure::Failure;
-use crate::group_loop::{Order, Shared};
-use crate::parts::PartState;
+use crate::order::Order;
+use crate::part_state::PartState;
 use crate::plan::Plan;
-use crate::rule_state::{RuleState, Tick};
+use crate::rule_state::RuleState;
 use crate::saved::{Loaded, Saved};
+use crate::schedule::Tick;
+use crate::services::Services;
 use crate::sets::SetQueries;
 use crate::{from_series, saved};
 
@@ -29,7 +31,7 @@ pub(crate) struct Continuity<'a> {
     pub(crate) plan: &'a Plan,
     pub(crate) order: &'a Order,
     pub(crate) tick: Tick,
-    pub(crate) shared: &'a Shared,
+    pub(crate) services: &'a Services,
 }
 
 impl<'a> Continuity<'a> {
@@ -42,11 +44,11 @@ impl<'a> Continuity<'a> {
     }
 
     fn meta(self) -> SharedState {
-        self.shared.state.with_limit(self.order.group.interval.min(LONGEST_WAIT))
+        self.services.alert_store.state.with_limit(self.order.group.interval.min(LONGEST_WAIT))
     }
 
     fn load(self, found: &Found, rule: &Rule, part: &Part) -> Option<Loaded> {
-        saved::load(found, rule, part, self.order, self.tick.at.tick_ms, self.shared)
+        saved::load(found, rule, part, self.order, self.tick.at.tick_ms, &self.services.alert_store)
     }
 
     /// Restores the alerts of those rules that have not done so yet. A rule for which that fails is not evaluated, and tries again.
@@ -58,10 +60,10 @@ impl<'a> Continuity<'a> {
         }
         let wanted: Vec<(&Rule, &Part)> =
             waiting.iter().flat_map(|(rule, state)| [(*rule, state.part()), (*rule, &Part::Rest)]).collect();
-        let found = saved::read(wanted.into_iter(), &self.meta(), &self.shared.tenant).await;
+        let found = saved::read(wanted.into_iter(), &self.meta(), &self.services.storage.tenant).await;
         let outcome: Result<(), Failure> = match found {
             Ok(found) => {
-                let queries = SetQueries::new(from_series::queries(self.shared), &self.order.division, None);
+                let queries = SetQueries::new(from_series::queries(&self.services.storage), &self.order.division, None);
                 let work = waiting.into_iter().map(|(rule, state)| self.restore_rule(rule, state, &found, &queries));
                 join_all(work.collect::<Vec<_>>()).await.into_iter().collect()
             }
@@ -80,11 +82,11 @@ impl<'a> Continuity<'a> {
         found: &Found,
         queries: &SetQueries,
     ) -> Result<(), Failure> {
-        let Self { order, shared, tick, .. } = self;
+        let Self { order, services, tick, .. } = self;
         let part = state.part().clone();
         let from_series = async || {
-            let _permit = shared.permits.acquire().await;
-            from_series::restore(rule, order, tick.at, shared, &queries.of(std::slice::from_ref(&part))?).await
+            let _permit = services.permits.present.acquire().await;
+            from_series::restore(rule, order, tick.at, services, &queries.of(std::slice::from_ref(&part))?).await
         };
         // A site that is new has its alerts in the rest.
         let of_rest = || {
@@ -104,7 +106,7 @@ impl<'a> Continuity<'a> {
                 }
             }
             state.resume(loaded);
-        } else if found.upgraded_ago.is_some_and(|ago| ago <= shared.outage_tolerance)
+        } else if found.upgraded_ago.is_some_and(|ago| ago <= services.alert_store.outage_tolerance)
             || order.configured.has_twin(rule)
         {
             // Earlier releases have left only series, and the key of a rule with a twin changes with its expression.
@@ -117,7 +119,7 @@ impl<'a> Continuity<'a> {
 
     /// Saves those alerts of the rest that belong to a site for that site, and forgets them.
     pub(crate) async fn give_to_sites(self, rest: &mut PartState) {
-        let Self { order, shared, .. } = self;
+        let Self { order, services, .. } = self;
         let mut saving = Vec::new();
         for (rule, state) in self.alerting([rest]) {
             let mut by_site: BTreeMap<Part, Vec<_>> = BTreeMap::new();
@@ -126,7 +128,7 @@ impl<'a> Continuity<'a> {
             }
             let tick_ms = state.alerts_tick_ms().max(self.tick.at.tick_ms - self.tick.interval_ms);
             saving.extend(by_site.into_iter().map(|(site, alerts)| async move {
-                Saved::of(&site).save(rule, &Alerts::from_iter(alerts), tick_ms, order, shared).await
+                Saved::of(&site).save(rule, &Alerts::from_iter(alerts), tick_ms, order, &services.alert_store).await
             }));
         }
         self.write("can't hand alerts over to their sites", saving).await;
@@ -137,13 +139,13 @@ impl<'a> Continuity<'a> {
         let rules = self.alerting([rest]);
         let wanted: Vec<_> = rules.iter().flat_map(|(rule, _)| sites.iter().map(|site| (*rule, site))).collect();
         let is_restored = rules.iter().all(|(_, state)| !state.needs_restoring());
-        let found = saved::read(wanted.into_iter(), &self.meta(), &self.shared.tenant).await;
+        let found = saved::read(wanted.into_iter(), &self.meta(), &self.services.storage.tenant).await;
         let Some(found) = found.ok().filter(|_| is_restored) else { return false };
         let mut deleting = Vec::new();
         for (rule, state) in rules {
             for Loaded { saved, alerts, .. } in sites.iter().filter_map(|site| self.load(&found, rule, site)) {
                 state.alerts_mut().absorb(alerts);
-                deleting.push(async move { saved.delete(self.shared).await });
+                deleting.push(async move { saved.delete(&self.services.alert_store).await });
             }
         }
         self.write("the saved alerts of a former site stay until they expire", deleting).await;
@@ -153,7 +155,7 @@ impl<'a> Continuity<'a> {
     /// Saves the alerts of the rules that were evaluated at the tick. What fails is saved with the next one.
     pub(crate) async fn save(self, parts: &mut BTreeMap<Part, PartState>) {
         let rules = self.alerting(parts.values_mut()).into_iter().filter(|(_, state)| state.has_something_to_save());
-        let saving = rules.map(|(rule, state)| state.save(rule, self.tick, self.order, self.shared));
+        let saving = rules.map(|(rule, state)| state.save(rule, self.tick, self.order, &self.services.alert_store));
         self.write("can't save the state of alerts", saving.collect()).await;
     }
 
@@ -163,7 +165,7 @@ impl<'a> Continuity<'a> {
             return;
         }
         let writing = async {
-            if !self.shared.state.is_replicated().await? {
+            if !self.services.alert_store.state.is_replicated().await? {
                 return Ok(());
             }
             let outcomes: Vec<_> = stream::iter(changes).buffer_unordered(CONCURRENCY).collect().await;
@@ -171,7 +173,7 @@ impl<'a> Continuity<'a> {
         };
         let group = &self.plan.group;
         let limit = LONGEST_WAIT.min(group.interval / 2);
-        let error = match self.shared.clock.timeout(limit, writing).await {
+        let error = match self.services.clock.timeout(limit, writing).await {
             Some(Ok::<(), StateError>(())) => return,
             Some(Err(error)) => error.to_string(),
             None => format!("meta has not answered within {limit:?}"),

@@ -1,29 +1,31 @@
 //! The state of a rule between two evaluations.
 
-use std::collections::HashMap;
+use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use model::{Labels, TargetId, Value};
 use parking_lot::Mutex;
-use row_writer::{ComputedSeries, ComputedTick, Stored};
-use rules::{Alerts, At, Group, Restriction, Rule};
+use row_writer::ComputedSeries;
+use rules::{Alerts, At, Class, Group, Rule};
 use series::Charge;
 use shared_state::StateError;
 use stdx::Instant;
 use tokio::sync::Semaphore;
-use xxhash_rust::xxh3::Xxh3;
 
 use crate::division::Part;
 use crate::failure::Failure;
-use crate::group_loop::{Order, Shared};
-use crate::links::graph_link;
-use crate::queries::RuleQueries;
-use crate::saved::{Loaded, Saved};
+use crate::order::Order;
+use crate::outage::Outage;
+use crate::requests::PastRule;
+use crate::results::{ResultWriter, ending};
+use crate::rule_queries::RuleQueries;
+use crate::saved::{AlertStore, Loaded, Saved};
+use crate::schedule::Tick;
+use crate::services::Services;
 use crate::sets::{Found, SetQueries};
 use crate::status::{Health, RuleStatus};
-use crate::timing::Timing;
 
 /// How long alerts wait for the answer that tells whether another ruler has stored their tick, and sends them.
 const ANSWER_LIMIT: Duration = Duration::from_millis(250);
@@ -33,6 +35,12 @@ const ANSWER_LIMIT: Duration = Duration::from_millis(250);
 pub(crate) struct RuleState {
     part: Part,
     series: ComputedSeries,
+    /// The id under which the previous tick was stored, if that was another one.
+    predecessor: Option<TargetId>,
+    /// The series that the replay has stored at the last tick. Those that the next result lacks end with it.
+    replayed: BTreeSet<Labels>,
+    /// Whether the replay evaluates the rule. `alerts` are then only what is sent and saved.
+    waits: bool,
     alerts: Alerts,
     /// Whether another ruler, or a former process, may have had alerts that are not known yet.
     needs_restoring: bool,
@@ -63,120 +71,27 @@ pub(crate) struct Input<'a> {
 #[derive(Clone, Copy)]
 pub(crate) struct Turn<'a> {
     pub(crate) tick: Tick,
-    pub(crate) timing: Timing,
     /// When the evaluation of the rule began.
     pub(crate) started: Instant,
     /// Limits how many rules of the group queue for the tenant's permits.
     pub(crate) places: &'a Semaphore,
 }
 
-/// One evaluation of a group.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Tick {
-    pub(crate) at: At,
-    pub(crate) interval_ms: i64,
-    pub(crate) owner_epoch: u64,
-    /// How long its results may wait for other records.
-    pub(crate) may_wait: Duration,
-}
-
-impl Tick {
-    /// The same for results that nothing waits for. They share the log entries of scrapes.
-    pub(crate) fn with_scrapes(self) -> Self {
-        Self {
-            may_wait: Duration::from_millis(self.interval_ms.unsigned_abs() / 16).min(distributor::Config::PERIOD),
-            ..self
-        }
-    }
-
-    /// The same for samples with the time of the tick itself.
-    pub(crate) fn without_offset(self) -> Self {
-        Self { at: At { time_ms: self.at.tick_ms, ..self.at }, ..self }
-    }
-}
-
-/// The ids of a group's rules. A rule keeps its id while its group, its name and its labels stay the same.
-pub(crate) fn ids_of(group: &Group) -> Vec<TargetId> {
-    let mut repeated: HashMap<u128, u32> = HashMap::new();
-    let id_of = |rule: &Rule| {
-        let mut hash = group_hash(group);
-        let kind = if rule.alerting().is_some() { "alert" } else { "record" };
-        add(&mut hash, kind);
-        add(&mut hash, &rule.name);
-        for (name, value) in &rule.labels {
-            add(&mut hash, name);
-            add(&mut hash, value);
-        }
-        let count = repeated.entry(hash.digest128()).or_default();
-        hash.update(&count.to_le_bytes());
-        *count += 1;
-        TargetId(hash.digest128())
-    };
-    group.rules.iter().map(id_of).collect()
-}
-
-/// The id of a group.
-pub(crate) fn group_id(group: &Group) -> TargetId {
-    TargetId(group_hash(group).digest128())
-}
-
-/// The id under which late results are stored.
-pub(crate) fn late_id(id: TargetId) -> TargetId {
-    derived_id(id, "late")
-}
-
-/// The id of another target that writes the series of a rule for a purpose.
-pub(crate) fn derived_id(id: TargetId, purpose: &str) -> TargetId {
-    let mut hash = Xxh3::new();
-    hash.update(&id.0.to_le_bytes());
-    add(&mut hash, purpose);
-    TargetId(hash.digest128())
-}
-
-fn group_hash(group: &Group) -> Xxh3 {
-    let mut hash = Xxh3::new();
-    add(&mut hash, &group.file);
-    add(&mut hash, &group.name);
-    add_restriction(&mut hash, &group.restriction);
-    hash
-}
-
-/// Users with different matchers must not continue each other's alerts. No matchers leave the hash as it is.
-pub(crate) fn add_restriction(hash: &mut Xxh3, restriction: &Restriction) {
-    if !restriction.is_empty() {
-        // No text has this length.
-        hash.update(&u64::MAX.to_le_bytes());
-        add(hash, &restriction.to_string());
-    }
-}
-
-pub(crate) fn add(hash: &mut Xxh3, text: &str) {
-    hash.update(&(text.len() as u64).to_le_bytes());
-    hash.update(text.as_bytes());
-}
-
 impl RuleState {
     /// `id` is that of the rule in its group. The results are stored with the site of the part, or else with that of the group's `scope`.
-    pub(crate) fn new(shared: &Shared, id: TargetId, part: &Part, scope: &Labels) -> Self {
-        Self::of_site(shared, id, part, part.site().or(scope.get(&shared.site_label)))
-    }
-
-    /// Another target that writes series of the same part.
-    pub(crate) fn sibling(&self, shared: &Shared, id: TargetId) -> Self {
-        Self::of_site(shared, id, &self.part, self.series.site())
-    }
-
-    fn of_site(shared: &Shared, id: TargetId, part: &Part, site: Option<&str>) -> Self {
-        let target = part.id(id);
-        let series = ComputedSeries::new(shared.ring.clone(), shared.tenant.clone(), target);
-        let series = series.written_by(shared.writer).of_site(site);
+    pub(crate) fn new(services: &Services, id: TargetId, part: &Part, scope: &Labels) -> Self {
+        let site = part.site_within(scope, &services.sites.label);
+        let series = services.writer.target(part.id(id)).written_by(services.writer.process).of_site(site);
         Self {
             part: part.clone(),
             series,
+            predecessor: None,
+            replayed: BTreeSet::new(),
+            waits: false,
             alerts: Alerts::default(),
             needs_restoring: false,
             saved: Saved::of(part),
-            charge: Arc::new(Mutex::new(shared.storage.results.empty_charge())),
+            charge: Arc::new(Mutex::new(services.storage.results.empty_charge())),
             save_refusal: None,
             alerts_tick_ms: i64::MIN,
             last_result_ms: None,
@@ -187,8 +102,30 @@ impl RuleState {
     }
 
     /// The same for a rule that may have been evaluated before: by another ruler, by a former process, or in another group.
-    pub(crate) fn taken_over(shared: &Shared, id: TargetId, rule: &Rule, part: &Part, scope: &Labels) -> Self {
-        Self { needs_restoring: rule.alerting().is_some(), ..Self::new(shared, id, part, scope) }
+    pub(crate) fn taken_over(services: &Services, id: TargetId, rule: &Rule, part: &Part, scope: &Labels) -> Self {
+        Self { needs_restoring: rule.alerting().is_some(), ..Self::new(services, id, part, scope) }
+    }
+
+    /// Another target that writes series of the same part.
+    pub(crate) fn sibling(&self, id: TargetId, writer: &ResultWriter) -> ComputedSeries {
+        writer.target(self.part.id(id)).written_by(writer.process).of_site(self.series.site())
+    }
+
+    /// Continues the series that were stored under another id: those that the next result lacks end with it.
+    pub(crate) fn continue_series_of(&mut self, id: TargetId) {
+        self.predecessor = Some(id);
+        self.series.forget();
+    }
+
+    /// Sets what the rule does at the next tick. If its class keeps alerts, these are the ones that have fired by `kept_ms`.
+    pub(crate) fn set_class(&mut self, class: Class, kept_ms: Option<i64>) {
+        self.predecessor = None;
+        self.waits = class == Class::Waits;
+        self.alerts.keep_those_fired_by(kept_ms.filter(|_| class == Class::OnTime { keeps_alerts: true }));
+    }
+
+    pub(crate) fn waits(&self) -> bool {
+        self.waits
     }
 
     pub(crate) fn part(&self) -> &Part {
@@ -238,12 +175,12 @@ impl RuleState {
         rule: &Rule,
         tick: Tick,
         order: &Order,
-        shared: &Shared,
+        store: &AlertStore,
     ) -> Result<(), StateError> {
         if self.alerts_tick_ms != tick.at.tick_ms {
             return Ok(());
         }
-        let outcome = self.saved.save(rule, &self.alerts, tick.at.tick_ms, order, shared).await;
+        let outcome = self.saved.save(rule, &self.alerts, tick.at.tick_ms, order, store).await;
         self.save_refusal = outcome.clone().err().filter(|error| matches!(error, StateError::Refused(_)));
         outcome
     }
@@ -262,8 +199,8 @@ impl RuleState {
     }
 
     /// Whether [`Self::evaluate`] needs the result of the expression.
-    pub(crate) fn needs_result(&self, tick: Tick, timing: Timing) -> bool {
-        timing != Timing::Waiting && !self.needs_restoring && !self.is_ahead_of(tick)
+    pub(crate) fn needs_result(&self, tick: Tick) -> bool {
+        !self.waits && !self.needs_restoring && !self.is_ahead_of(tick)
     }
 
     /// A group that has taken a rule over may have an earlier tick than the last one of that rule.
@@ -277,52 +214,51 @@ impl RuleState {
         rule: &Rule,
         group: &Group,
         turn: Turn<'_>,
-        shared: &Arc<Shared>,
+        services: &Arc<Services>,
         input: Input<'_>,
     ) -> bool {
-        let Turn { tick, timing, started, places } = turn;
+        let Turn { tick, started, places } = turn;
         if self.is_ahead_of(tick) {
             self.show_alerts(rule);
             return true;
         }
-        if timing == Timing::Waiting {
+        let replayed = std::mem::take(&mut self.replayed);
+        if self.waits {
             self.alerts_tick_ms = tick.at.tick_ms;
-            notify(&mut self.alerts, rule, group, tick.at.tick_ms, shared);
+            services.notifications.send_due(&mut self.alerts, rule, group, tick.at.tick_ms);
             self.show_alerts(rule);
             return true;
         }
-        self.status.last_evaluation_ms = Some(shared.clock.wall_ms());
-        self.alerts.set_holding(timing.holding());
+        self.status.last_evaluation_ms = Some(services.clock.wall_ms());
         let evaluated = if self.needs_restoring {
             // An evaluation would take alerts that fire for new ones.
             Err(Failure::temporary("the state of the alerts is not restored yet"))
         } else {
             let _place = places.acquire().await.expect("the semaphore is never closed");
-            let _permit = shared.permits.acquire().await;
-            Box::pin(self.results(rule, group, tick.at, shared, input)).await
+            let _permit = services.permits.present.acquire().await;
+            Box::pin(self.results(rule, group, tick.at, services, input)).await
         };
         if !evaluated.as_ref().is_err_and(|error| error.is_temporary) {
             self.alerts_tick_ms = tick.at.tick_ms;
         }
         let is_urgent = rule.alerting().is_some() && !(self.has_notified && self.saved.has_states_of(&self.alerts));
         let tick = if is_urgent { Tick { may_wait: Duration::ZERO, ..tick } } else { tick };
-        self.ended = (!tick.may_wait.is_zero()).then(|| shared.clock.now());
-        let outcome = match evaluated.map(|series| self.to_store(series, rule, timing)) {
-            Ok(None) => {
-                notify(&mut self.alerts, rule, group, tick.at.tick_ms, shared);
-                Ok(())
-            }
-            Ok(Some(series)) => {
+        self.ended = (!tick.may_wait.is_zero()).then(|| services.clock.now());
+        let outcome = match evaluated {
+            Ok(series) => {
                 self.last_result_ms = (!series.is_empty()).then_some(tick.at.time_ms);
                 match rule.alerting() {
-                    Some(_) => self.store_and_notify(series, rule, group, tick, shared).await,
-                    None => self.store(series, tick, shared).await,
+                    Some(_) => {
+                        let stored = self.store_and_notify(series, rule, group, tick, services).await;
+                        self.end_predecessor(stored, tick, &services.writer).await
+                    }
+                    None => self.store(ending(replayed, series), tick, &services.writer).await,
                 }
             }
             Err(error) => {
                 // What has fired goes on, as far as anyone knows: its Alertmanagers would otherwise resolve it.
                 if error.is_temporary && rule.alerting().is_some() {
-                    notify(&mut self.alerts, rule, group, tick.at.tick_ms, shared);
+                    services.notifications.send_due(&mut self.alerts, rule, group, tick.at.tick_ms);
                 }
                 Err(error)
             }
@@ -330,36 +266,54 @@ impl RuleState {
         let not_saved =
             |why| Failure::permanent(format!("the alerts are sent, but would not survive a restart: {why}"));
         let outcome = outcome.and(self.save_refusal.take().map(not_saved).map_or(Ok(()), Err));
-        self.status.evaluation_time = self.ended.get_or_insert(shared.clock.now()).duration_since(started);
-        shared.metrics.evaluation_seconds.observe(self.status.evaluation_time.as_secs_f64());
+        self.status.evaluation_time = self.ended.get_or_insert(services.clock.now()).duration_since(started);
+        services.metrics.evaluation_seconds.observe(self.status.evaluation_time.as_secs_f64());
         self.show_alerts(rule);
-        self.status.health = if outcome.is_ok() { Health::Good } else { Health::Bad };
-        match &outcome {
-            Ok(()) => {}
-            // The outage is logged, which all rules have in common.
-            Err(error)
-                if error.is_temporary && (shared.outage.cause().is_some() || shared.outage.backlog.is_waiting()) => {}
-            Err(error) => {
-                let site = self.part.site();
-                tracing::warn!(file = group.file, group = group.name, rule = rule.name, site, %error, "evaluating a rule failed");
-                if error.is_temporary {
-                    shared.outage.suspect();
-                }
-            }
+        self.show_health(outcome.as_ref().err());
+        if let Err(error) = &outcome {
+            self.report(error, rule, group, &services.storage.outage);
         }
-        self.status.last_error = outcome.as_ref().err().map_or_else(String::new, ToString::to_string);
         !outcome.is_err_and(|error| error.is_temporary)
     }
 
-    /// What is stored of the series of an evaluation. `None`: no row, so that the series of the last one do not end.
-    fn to_store(&self, series: Vec<(Labels, Value)>, rule: &Rule, timing: Timing) -> Option<Vec<(Labels, Value)>> {
-        match timing {
-            Timing::Unstored | Timing::Provisional => None,
-            Timing::Watching(lateness) => {
-                Some(self.alerts.series_of_new(rule, lateness.delivered_ms)).filter(|series| !series.is_empty())
-            }
-            _ => Some(series),
+    /// Takes the state of the replay after a tick. If the rule waits, it sends these alerts instead of the frozen ones.
+    pub(crate) fn follow(
+        &mut self,
+        replayed: &PastRule,
+        tick_ms: i64,
+        rule: &Rule,
+        group: &Group,
+        services: &Services,
+    ) {
+        self.replayed.clone_from(&replayed.unfenced);
+        let now_ms = self.alerts_tick_ms;
+        // Alertmanagers know of later ticks if the rule was on time before a restart, an upgrade or the return of its ring.
+        if !self.waits || self.needs_restoring || self.alerts.has_changed_between(tick_ms, now_ms) {
+            return;
         }
+        let paused = self.alerts.replace(&replayed.alerts, tick_ms);
+        services.notifications.send(paused, rule);
+        services.notifications.send_due(&mut self.alerts, rule, group, now_ms);
+        self.status.last_evaluation_ms = Some(tick_ms);
+        self.show_alerts(rule);
+        self.show_health(replayed.failure.as_ref());
+    }
+
+    fn report(&self, error: &Failure, rule: &Rule, group: &Group, outage: &Outage) {
+        // The outage is logged, which all rules have in common.
+        if error.is_temporary && (outage.cause().is_some() || outage.backlog.is_waiting()) {
+            return;
+        }
+        let site = self.part.site();
+        tracing::warn!(file = group.file, group = group.name, rule = rule.name, site, %error, "evaluating a rule failed");
+        if error.is_temporary {
+            outage.suspect();
+        }
+    }
+
+    fn show_health(&mut self, failure: Option<&Failure>) {
+        self.status.health = if failure.is_none() { Health::Good } else { Health::Bad };
+        self.status.last_error = failure.map_or_else(String::new, ToString::to_string);
     }
 
     fn show_alerts(&mut self, rule: &Rule) {
@@ -373,10 +327,10 @@ impl RuleState {
         rule: &Rule,
         group: &Group,
         at: At,
-        shared: &Shared,
+        services: &Services,
         input: Input<'_>,
     ) -> Result<Vec<(Labels, Value)>, Failure> {
-        let context = shared.context_of(group, &self.part);
+        let context = services.notifications.context_of(group, &self.part);
         let queries = RuleQueries::of_set(input.queries, std::slice::from_ref(&self.part), rule, &group.scope);
         let queries = queries.having(input.found).charging(self.charge.clone());
         let evaluated = queries.expanding(rule.evaluate(at, group.limit, &mut self.alerts, &context, &queries)).await;
@@ -402,13 +356,13 @@ impl RuleState {
         rule: &Rule,
         group: &Group,
         tick: Tick,
-        shared: &Shared,
+        services: &Services,
     ) -> Result<(), Failure> {
-        let mut storing = pin!(store(&mut self.series, series, tick, shared));
-        let answer = shared.clock.timeout(ANSWER_LIMIT + tick.may_wait, storing.as_mut()).await;
+        let mut storing = pin!(services.writer.store(&mut self.series, series, tick));
+        let answer = services.clock.timeout(ANSWER_LIMIT + tick.may_wait, storing.as_mut()).await;
         // A ruler that takes over sends in any case: the former one may have ended between storing and sending.
         if !self.has_notified || !matches!(&answer, Some(Ok(stored)) if stored.is_of_other_writer) {
-            notify(&mut self.alerts, rule, group, tick.at.tick_ms, shared);
+            services.notifications.send_due(&mut self.alerts, rule, group, tick.at.tick_ms);
             self.has_notified = true;
         }
         match answer {
@@ -422,71 +376,34 @@ impl RuleState {
         &mut self,
         series: Vec<(Labels, Value)>,
         tick: Tick,
-        shared: &Shared,
+        writer: &ResultWriter,
     ) -> Result<(), Failure> {
-        store(&mut self.series, series, tick, shared).await.map(drop)
+        self.store_first(series, tick, writer).await.map(drop)
     }
-}
 
-/// More alerts than this are sent from another one on each time, so that a full queue does not always drop the same ones.
-const MANY_ALERTS: usize = 1000;
+    /// The same. Returns false if another ruler has stored the tick before.
+    pub(crate) async fn store_first(
+        &mut self,
+        series: Vec<(Labels, Value)>,
+        tick: Tick,
+        writer: &ResultWriter,
+    ) -> Result<bool, Failure> {
+        let stored = writer.store(&mut self.series, series, tick).await;
+        let is_first = stored.as_ref().is_ok_and(|stored| !stored.is_of_other_writer);
+        self.end_predecessor(stored.map(drop), tick, writer).await.map(|()| is_first)
+    }
 
-/// Sends the alerts that are due.
-fn notify(alerts: &mut Alerts, rule: &Rule, group: &Group, now_ms: i64, shared: &Shared) {
-    let mut due = alerts.take_due(now_ms, shared.resend_delay, group.interval);
-    if due.is_empty() {
-        return;
-    }
-    if due.len() > MANY_ALERTS {
-        let first = stdx::Rng::from_seed(now_ms.unsigned_abs()).below(due.len() as u64);
-        due.rotate_left(first as usize);
-    }
-    let generator_url = shared.context.lock().external_url.clone() + &graph_link(&rule.query);
-    let sites = shared.sites.get().unwrap_or_default();
-    for alert in &mut due {
-        alert.labels = sites.complete(std::mem::take(&mut alert.labels));
-    }
-    let alerts = due.into_iter().map(|alert| notifier::Alert {
-        annotations: Labels::from_pairs(alert.annotations.iter().map(|(name, value)| (&**name, &**value))),
-        starts_at_ms: alert.fired_at_ms.unwrap_or(alert.active_at_ms),
-        ends_at_ms: alert.resolved_at_ms.unwrap_or(alert.valid_until_ms),
-        is_firing: alert.resolved_at_ms.is_none(),
-        generator_url: generator_url.clone(),
-        // Only the notifier says whose alert it is.
-        labels: if shared.has_other_tenants { alert.labels.without(&[notifier::TENANT_LABEL]) } else { alert.labels },
-    });
-    shared.notifiers.of(&shared.tenant).send(alerts.collect());
-}
-
-/// Stores the series of one tick.
-pub(crate) async fn store(
-    target: &mut ComputedSeries,
-    series: Vec<(Labels, Value)>,
-    tick: Tick,
-    shared: &Shared,
-) -> Result<Stored, Failure> {
-    let at = ComputedTick {
-        tick_ms: tick.at.tick_ms,
-        timestamp_ms: tick.at.time_ms,
-        interval_ms: tick.interval_ms,
-        owner_epoch: tick.owner_epoch,
-    };
-    // During an outage, a shard without a leader must not take the time of the sites that can be evaluated.
-    let share = if shared.outage.cause().is_some() { 4 } else { 1 };
-    let limit = Duration::from_millis(tick.interval_ms.unsigned_abs() / share);
-    // A rule has a future for each site, which would otherwise have room for this one several times.
-    let storing = Box::pin(target.store_within(&shared.sink, at, series, tick.may_wait));
-    let Some(stored) = shared.clock.timeout(limit, storing).await else {
-        target.forget();
-        return Err(Failure::temporary(format!("storing the result took longer than {limit:?}")));
-    };
-    let stored = stored?;
-    match &stored.refused {
-        Some((count, why)) => Err(Failure::permanent(format!("{count} series were refused: {why}"))),
-        None if stored.rejected > 0 => {
-            let what = format!("{} samples were rejected: out of order, too old or duplicate", stored.rejected);
-            Err(Failure::permanent(what))
-        }
-        None => Ok(stored),
+    /// The series that have a sample at this tick go on. Shards ignore the end of a target that has newer rows.
+    async fn end_predecessor(
+        &mut self,
+        stored: Result<(), Failure>,
+        tick: Tick,
+        writer: &ResultWriter,
+    ) -> Result<(), Failure> {
+        // The predecessor may have to fill in this tick, and takes no row at the time of its end.
+        let is_missing = stored.as_ref().is_err_and(|failure| failure.is_temporary);
+        let Some(id) = self.predecessor.take().filter(|_| !is_missing) else { return stored };
+        let mut target = Box::new(self.sibling(id, writer));
+        writer.store(&mut target, Vec::new(), Tick { may_wait: Duration::ZERO, ..tick }).await.and(stored)
     }
 }

@@ -5,14 +5,14 @@ mod format;
 use std::time::Duration;
 
 use model::TenantId;
-use rules::{Alerts, Rule};
+use rules::{Alerts, Restoring, Rule};
 use shared_state::{Entry, Found, Key, SharedState, Space, StateError, Version};
 use xxhash_rust::xxh3::xxh3_64;
 
 use self::format::{Times, decode, encode, essence};
 use crate::configured::{Configured, Identity};
 use crate::division::Part;
-use crate::group_loop::{Order, Shared};
+use crate::order::Order;
 
 /// The rate at which alerts are saved while only their values and annotations change. Few alerts are saved at every tick.
 const BYTES_PER_SECOND: u64 = 1 << 10;
@@ -22,6 +22,26 @@ const WHOLE_BYTES: usize = 256 << 10;
 const LONGEST_PAUSE: Duration = Duration::from_secs(600);
 /// The shortest one for a site, of which there may be hundreds.
 const SITE_PAUSE: Duration = Duration::from_secs(120);
+
+/// Where the alerts of a tenant are saved, and for how long they can be restored.
+pub(crate) struct AlertStore {
+    pub(crate) state: SharedState,
+    pub(crate) tenant: TenantId,
+    pub(crate) outage_tolerance: Duration,
+    pub(crate) grace_period: Duration,
+}
+
+impl AlertStore {
+    /// How the alerts of a rule are restored.
+    pub(crate) fn restoring(&self, rule: &Rule, order: &Order) -> Restoring {
+        Restoring {
+            outage_tolerance: self.outage_tolerance,
+            grace_period: self.grace_period,
+            interval: order.group.interval,
+            is_ambiguous: order.configured.is_ambiguous(rule, &order.group.scope),
+        }
+    }
+}
 
 /// What was saved of a rule's alerts.
 #[derive(Debug, Default)]
@@ -74,7 +94,7 @@ pub(crate) fn load(
     part: &Part,
     order: &Order,
     now_ms: i64,
-    shared: &Shared,
+    store: &AlertStore,
 ) -> Option<Loaded> {
     let identity = Identity::of(rule);
     let own = order.configured.key_of(rule, identity);
@@ -90,7 +110,7 @@ pub(crate) fn load(
         }
         // Ticks before the one at which the next save was due may have been evaluated.
         let last_ms = times.tick_ms.max(times.due_ms.min(now_ms) - order.group.interval.as_millis() as i64);
-        let alerts = Alerts::resume(rule, alerts, last_ms, now_ms, &order.restoring(rule, shared));
+        let alerts = Alerts::resume(rule, alerts, last_ms, now_ms, &store.restoring(rule, order));
         let saved = Saved { place: Some(Place { hash, version: *version }), ..Saved::of(part) };
         Some(Loaded { saved, alerts, tick_ms: times.tick_ms })
     })
@@ -118,7 +138,7 @@ impl Saved {
         alerts: &Alerts,
         tick_ms: i64,
         order: &Order,
-        shared: &Shared,
+        store: &AlertStore,
     ) -> Result<(), StateError> {
         let is_empty = alerts.confirmed().next().is_none();
         if alerts.has_unnamed() || is_empty && self.place.is_none() {
@@ -132,18 +152,18 @@ impl Saved {
         if !is_due && essence == self.essence && self.place.is_some_and(|place| place.hash == hash) {
             return Ok(());
         }
-        let longest = LONGEST_PAUSE.min(shared.outage_tolerance / 2);
+        let longest = LONGEST_PAUSE.min(store.outage_tolerance / 2);
         let shortest = self.part.site().map_or(Duration::ZERO, |_| SITE_PAUSE);
         let pause = |bytes: usize| Duration::from_secs(bytes as u64 / BYTES_PER_SECOND).max(shortest).min(longest);
-        let may_be_brief = shared.state.feature_level().await? >= cluster_state::BRIEF_ALERTS;
+        let may_be_brief = store.state.feature_level().await? >= cluster_state::BRIEF_ALERTS;
         let whole_bytes = if may_be_brief { WHOLE_BYTES } else { usize::MAX };
         let (value, due_ms) = encode(alerts, identity.exact, whole_bytes, |bytes| Times {
             tick_ms,
             due_ms: tick_ms + pause(bytes).as_millis() as i64,
         });
         let interval = order.group.interval;
-        let keep_for = shared.outage_tolerance + longest + interval;
-        let writer = Writer { shared, part: &self.part, tick_ms, interval_ms: interval.as_millis() as i64, keep_for };
+        let keep_for = store.outage_tolerance + longest + interval;
+        let writer = Writer { store, part: &self.part, tick_ms, interval_ms: interval.as_millis() as i64, keep_for };
         let (former, current) = match self.place {
             Some(place) if place.hash == hash => (None, place.version),
             former => (former, Version::Absent),
@@ -152,13 +172,13 @@ impl Saved {
         let place = (version != Version::Absent).then_some(Place { hash, version });
         *self = Self { place, essence, due_ms, part: self.part.clone() };
         let Some(former) = former else { return Ok(()) };
-        delete(former, &self.part, shared).await
+        delete(former, &self.part, store).await
     }
 
     /// Deletes the alerts, which another part has taken over.
-    pub(crate) async fn delete(&self, shared: &Shared) -> Result<(), StateError> {
+    pub(crate) async fn delete(&self, store: &AlertStore) -> Result<(), StateError> {
         let Some(place) = self.place else { return Ok(()) };
-        delete(place, &self.part, shared).await
+        delete(place, &self.part, store).await
     }
 
     /// Deletes the alerts of a removed rule, unless another rule continues them. If the rule is added again, it begins without alerts.
@@ -166,15 +186,15 @@ impl Saved {
         &self,
         rule: &Rule,
         configured: &Configured,
-        shared: &Shared,
+        store: &AlertStore,
     ) -> Result<(), StateError> {
         let Some(place) = self.place.filter(|place| !configured.reads_key(rule, place.hash)) else { return Ok(()) };
-        delete(place, &self.part, shared).await
+        delete(place, &self.part, store).await
     }
 }
 
-async fn delete(Place { hash, version }: Place, part: &Part, shared: &Shared) -> Result<(), StateError> {
-    match shared.state.swap(&key_of(hash, part, shared), version, None).await {
+async fn delete(Place { hash, version }: Place, part: &Part, store: &AlertStore) -> Result<(), StateError> {
+    match store.state.swap(&key_of(hash, part, store), version, None).await {
         // A conflict means that another rule has that key.
         Ok(_) | Err(StateError::Conflict) => Ok(()),
         Err(error) => Err(error),
@@ -182,7 +202,7 @@ async fn delete(Place { hash, version }: Place, part: &Part, shared: &Shared) ->
 }
 
 struct Writer<'a> {
-    shared: &'a Shared,
+    store: &'a AlertStore,
     part: &'a Part,
     tick_ms: i64,
     interval_ms: i64,
@@ -197,8 +217,8 @@ impl Writer<'_> {
         expected: Version,
         value: Option<Vec<u8>>,
     ) -> Result<Option<Version>, StateError> {
-        let state = &self.shared.state;
-        let key = key_of(hash, self.part, self.shared);
+        let state = &self.store.state;
+        let key = key_of(hash, self.part, self.store);
         let value = value.map(Into::into);
         match state.swap_expiring(&key, expected, value.clone(), self.keep_for).await {
             Err(StateError::Conflict) => {}
@@ -218,8 +238,8 @@ impl Writer<'_> {
     }
 }
 
-fn key_of(hash: u128, part: &Part, shared: &Shared) -> Key {
-    Key { space: Space::Alerts, tenant: shared.tenant.clone(), name: name_of(hash, part) }
+fn key_of(hash: u128, part: &Part, store: &AlertStore) -> Key {
+    Key { space: Space::Alerts, tenant: store.tenant.clone(), name: name_of(hash, part) }
 }
 
 fn name_of(hash: u128, part: &Part) -> String {

@@ -1,6 +1,8 @@
 //! The ticks of a rule group.
 
-use rules::Group;
+use std::time::Duration;
+
+use rules::{At, Group};
 
 /// The longest time from a tick to the start of its evaluation.
 const LONGEST_START_DELAY_MS: i64 = 256;
@@ -14,8 +16,7 @@ pub(crate) struct Schedule {
 
 impl Schedule {
     pub(crate) fn of(group: &Group) -> Self {
-        let ms = |duration: std::time::Duration| i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
-        Self { interval_ms: ms(group.interval).max(1), phase_ms: ms(group.phase()) }
+        Self { interval_ms: milliseconds(group.interval).max(1), phase_ms: milliseconds(group.phase()) }
     }
 
     /// The last tick that is not after `time_ms`.
@@ -40,6 +41,40 @@ impl Schedule {
         let missed = (late / self.interval_ms).max(0);
         (next + missed * self.interval_ms, missed.unsigned_abs())
     }
+}
+
+/// One evaluation of a group.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Tick {
+    pub(crate) at: At,
+    pub(crate) interval_ms: i64,
+    pub(crate) owner_epoch: u64,
+    /// How long its results may wait for other records.
+    pub(crate) may_wait: Duration,
+}
+
+impl Tick {
+    /// The same for results that nothing waits for. They share the log entries of scrapes.
+    pub(crate) fn with_scrapes(self) -> Self {
+        Self {
+            may_wait: Duration::from_millis(self.interval_ms.unsigned_abs() / 16).min(distributor::Config::PERIOD),
+            ..self
+        }
+    }
+
+    /// The same for samples with the time of the tick itself.
+    pub(crate) fn without_offset(self) -> Self {
+        Self { at: At { time_ms: self.at.tick_ms, ..self.at }, ..self }
+    }
+}
+
+/// The times of a group's evaluation at a tick.
+pub(crate) fn at(group: &Group, tick_ms: i64) -> At {
+    At { tick_ms, time_ms: tick_ms - i64::try_from(group.query_offset.as_millis()).unwrap_or(0) }
+}
+
+pub(crate) fn milliseconds(duration: Duration) -> i64 {
+    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }
 
 /// The first time from `time_ms` on that is a multiple of the largest power of two up to `limit_ms`.

@@ -1,17 +1,25 @@
 //! The status of rules, for users.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use rules::{Alert, AlertState, Group, Rule, Undivided};
+use xxhash_rust::xxh3::xxh3_64;
 
-use crate::division::{Division, Part};
-use crate::lint::{Findings, key};
-use crate::parts::Parts;
-use crate::sites::Sites;
+use crate::division::Part;
 
 /// The error of a rule names this many sites, and counts the others.
 const NAMED_FAILURES: usize = 3;
+
+/// What the checks against stored series have found, by the [`key`] of the rule.
+pub(crate) type Findings = HashMap<u64, Vec<String>>;
+
+/// Changes whenever a rule has to be checked again.
+pub(crate) fn key(rule: &Rule) -> u64 {
+    let annotations = rule.alerting().map(|alerting| &alerting.annotations);
+    xxh3_64(format!("{} {} {:?} {annotations:?}", rule.name, rule.query, rule.labels).as_bytes())
+}
 
 /// The health of a rule.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -73,7 +81,7 @@ pub struct SitesStatus {
 
 impl RuleStatus {
     /// The status of a rule in several parts together.
-    fn of<'a>(parts: impl Iterator<Item = (&'a Part, &'a Self)>) -> Self {
+    pub(crate) fn of<'a>(parts: impl Iterator<Item = (&'a Part, &'a Self)>) -> Self {
         let mut all = Self::default();
         let mut errors = Vec::new();
         for (part, status) in parts {
@@ -107,28 +115,6 @@ impl GroupStatus {
             sites: None,
             undivided: None,
             findings: Arc::default(),
-        }
-    }
-
-    /// The status after an evaluation.
-    pub(crate) fn of(parts: &Parts, division: &Division, sites: &Sites, started_ms: i64, took: Duration) -> Self {
-        let Parts { plan, states, .. } = parts;
-        let of_rule =
-            |id| RuleStatus::of(states.iter().filter_map(|(part, it)| Some((part, &it.rules.get(id)?.status))));
-        let names = |is_named: &dyn Fn(&Part) -> bool| {
-            states.keys().filter(|part| is_named(part)).filter_map(Part::site).map(str::to_owned).collect()
-        };
-        let sites = (!division.sites.is_empty()).then(|| SitesStatus {
-            owned: names(&|_| true),
-            late: names(&|part| sites.lateness(&plan.group, part).is_some()),
-            failing: names(&|part| states[part].rules.values().any(|rule| rule.status.health == Health::Bad)),
-        });
-        Self {
-            evaluation_time: took,
-            last_evaluation_ms: Some(started_ms),
-            rules: plan.ids.iter().map(of_rule).collect(),
-            sites,
-            ..Self::new(plan.group.clone())
         }
     }
 

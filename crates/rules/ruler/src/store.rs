@@ -2,84 +2,28 @@
 
 mod error;
 mod follow;
+mod group;
 mod owner;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::TenantId;
-use promql::ParseOptions;
 use re2::Allowance;
-use rules::{Defaults, FileOptions, Group, Restriction, SingleGroup};
-use serde::{Deserialize, Serialize};
+use rules::{Defaults, SingleGroup};
 use shared_state::{Key, Listing, SharedState, Space, StateError, Version};
 use stdx::CpuPool;
 use xxhash_rust::xxh3::xxh3_128;
 
+use self::error::MAX_NAME_BYTES;
 pub use self::error::{InvalidGroup, NotEvaluated, StoreError};
 pub use self::follow::{StoredGroups, StoredOfTenant};
-use self::owner::Owner;
+pub use self::group::StoredGroup;
+use self::group::read;
 pub use self::owner::{Rights, RuleUser};
 use crate::limits::Limits;
 
 /// How often a change is tried while others change the same group.
 const ATTEMPTS: usize = 10;
-/// The longest name of a namespace or a group. Both are in the value of a label.
-const MAX_NAME_BYTES: usize = 255;
-
-/// A stored group. Unknown members may be restrictions, so they make it unreadable.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct StoredGroup {
-    namespace: String,
-    name: String,
-    /// The selector that binds it; empty: none.
-    matchers: String,
-    yaml: String,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    owner: Option<Owner>,
-}
-
-impl StoredGroup {
-    /// The group for evaluation. Its costly regular expressions count for `regexes`.
-    ///
-    /// # Errors
-    /// Its mistakes. The process that has stored it may allow more syntax than this one.
-    pub fn prepare(&self, defaults: &Defaults, regexes: &mut Allowance) -> Result<Group, NotEvaluated> {
-        self.parse(defaults, regexes).map_err(|error| NotEvaluated {
-            namespace: self.namespace.clone(),
-            name: self.name.clone(),
-            source: Box::new(error),
-        })
-    }
-
-    /// Its owner, if that may not store rules for its tenant any more. The group is paused then.
-    pub fn removed_owner(&self) -> Option<&str> {
-        self.owner.as_ref().filter(|owner| owner.is_removed).map(|owner| owner.entry.as_str())
-    }
-
-    fn parse(&self, defaults: &Defaults, regexes: &mut Allowance) -> Result<Group, InvalidGroup> {
-        if let Some(owner) = self.removed_owner() {
-            return Err(InvalidGroup::RemovedOwner(owner.to_owned()));
-        }
-        let matchers_in = |selector: &str| match selector {
-            "" => Ok(Vec::new()),
-            text => promql::parse_selector(text, &ParseOptions::default()).map_err(InvalidGroup::Matchers),
-        };
-        let matchers = matchers_in(&self.matchers)?;
-        let first = matchers_in(self.owner.as_ref().map_or("", |owner| &owner.first_matchers))?;
-        let group = read(self.yaml.as_bytes(), defaults)?.prepare(&self.namespace, defaults, regexes);
-        let group = group.map_err(|mistake| InvalidGroup::Mistakes(vec![mistake]))?;
-        Ok(group.restricted(&Restriction::new(&matchers)).falling_back_to(&first))
-    }
-
-    fn decode(value: &[u8]) -> serde_json::Result<Self> {
-        serde_json::from_slice(value)
-    }
-
-    fn encode(&self) -> String {
-        serde_json::to_string(self).expect("strings are valid JSON")
-    }
-}
 
 /// The stored groups of one tenant, as one user sees them.
 pub struct RuleStore {
@@ -281,11 +225,6 @@ impl RuleStore {
     }
 }
 
-fn read(document: &[u8], defaults: &Defaults) -> Result<SingleGroup, InvalidGroup> {
-    let options = FileOptions { names: defaults.names, syntax: defaults.syntax, ..FileOptions::default() };
-    SingleGroup::read(document, &options).map_err(InvalidGroup::Mistakes)
-}
-
 /// The name and the YAML of a valid group.
 fn check(document: &[u8], defaults: &Defaults, limits: &Limits) -> Result<(String, String), InvalidGroup> {
     let group = read(document, defaults)?;
@@ -329,7 +268,7 @@ mod tests {
         let defaults = Defaults {
             interval: zero,
             query_offset: zero,
-            syntax: ParseOptions::default(),
+            syntax: promql::ParseOptions::default(),
             names: model::NameScheme::Utf8,
         };
         let yaml = |rules| format!("name: g\nrules:\n{}", "- {record: r, expr: 'x{a=~`\\pL{1,100}`}'}\n".repeat(rules));

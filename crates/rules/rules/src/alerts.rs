@@ -14,7 +14,6 @@ mod restore;
 #[cfg(test)]
 mod tests;
 
-pub use late::Holding;
 pub use restore::{Restoring, SavedAlerts, StoredAlert};
 
 /// The metric of active alerts.
@@ -89,10 +88,8 @@ pub struct Alerts {
     alerts: BTreeMap<Labels, Alert>,
     /// Resumed alerts of which only the times are known, by [`Alert::key`]. The next evaluation gives them their labels.
     unnamed: BTreeMap<u64, Alert>,
-    /// See [`Self::set_holding`].
-    holding: Holding,
-    /// The alerts that had a result at the last evaluation, if that has held the others.
-    confirmed_while_holding: BTreeSet<Labels>,
+    /// See [`Self::keep_those_fired_by`].
+    kept_ms: Option<i64>,
 }
 
 /// A result of an alerting rule's expression.
@@ -144,7 +141,6 @@ impl Alerts {
             }
             match self.alerts.get_mut(&labels).filter(|alert| alert.state != AlertState::Inactive) {
                 Some(alert) => (alert.value, alert.annotations) = (value, annotations),
-                None if self.holding == Holding::WithoutNew => continue,
                 None => {
                     drop(self.alerts.insert(labels.clone(), Alert::pending(labels.clone(), annotations, value, now_ms)))
                 }
@@ -156,7 +152,7 @@ impl Alerts {
         self.alerts.retain(|labels, alert| {
             let hold = settings.hold_of(labels);
             alert.rewind(hold, now_ms);
-            if self.holding != Holding::No && !present.contains(labels) && alert.state != AlertState::Inactive {
+            if !present.contains(labels) && self.kept_ms.is_some_and(|time_ms| alert.fires_since(time_ms)) {
                 active += 1;
                 series.extend(alert.series(rule));
                 return true;
@@ -177,7 +173,6 @@ impl Alerts {
             series.extend(alert.series(rule));
             true
         });
-        self.confirmed_while_holding = if self.holding == Holding::No { BTreeSet::new() } else { present };
         if limit > 0 && active > limit {
             self.alerts.clear();
             return Err(RuleError::TooManyAlerts { limit, count: active });
@@ -303,6 +298,11 @@ impl Alert {
             }
             _ => {}
         }
+    }
+
+    /// Whether it fires, and has begun to at or before a time.
+    fn fires_since(&self, time_ms: i64) -> bool {
+        self.state == AlertState::Firing && self.fired_at_ms.is_some_and(|fired_ms| fired_ms <= time_ms)
     }
 
     fn is_due(&self, now_ms: i64, resend_delay_ms: i64) -> bool {

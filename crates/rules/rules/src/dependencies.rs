@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use model::{METRIC_NAME, MatchOp, Matcher};
-use promql::ast::TimeShift;
 use promql::{Descend, Expr};
 
 use crate::alerts::{ALERTNAME, ALERTS, ALERTS_FOR_STATE};
@@ -14,22 +13,6 @@ use crate::group::Rule;
 pub fn selected_metrics<'a>(rules: impl IntoIterator<Item = &'a Rule>) -> BTreeSet<String> {
     let mut metrics = BTreeSet::new();
     rules.into_iter().for_each(|rule| add_metrics(&rule.expr, &mut metrics));
-    metrics
-}
-
-/// The metrics of which a rule reads more than the present samples: those with a range or an offset, and its own one.
-pub fn metrics_read_in_the_past(rule: &Rule) -> BTreeSet<String> {
-    let mut metrics = BTreeSet::new();
-    rule.expr.walk(&mut |expr, _| match expr {
-        Expr::Vector(selector) if selector.shift == TimeShift::default() && selector.name() != rule.name => {
-            Descend::Over
-        }
-        Expr::Vector(_) | Expr::Matrix(_) | Expr::Subquery(_) => {
-            add_metrics(expr, &mut metrics);
-            Descend::Over
-        }
-        _ => Descend::Into,
-    });
     metrics
 }
 

@@ -119,7 +119,7 @@ fn is_other_label(argument: Option<&Expr>, label: &str) -> bool {
     matches!(argument.map(Expr::without_parens), Some(Expr::String(name)) if name.value != label)
 }
 
-fn has_selector(expr: &Expr) -> bool {
+pub(crate) fn has_selector(expr: &Expr) -> bool {
     let mut has_one = false;
     expr.walk(&mut |part, _| {
         has_one |= part.selector().is_some();

@@ -183,6 +183,7 @@ impl Rule {
         let labels_of = |labels: Labels| {
             let mut labels = LabelsBuilder::from(labels);
             labels.set(METRIC_NAME, &self.name);
+            self.exported.enforce(&mut labels);
             for (name, value) in &self.labels {
                 labels.set(name, value);
             }
@@ -251,6 +252,7 @@ impl Rule {
     ) -> Result<Labels, RuleError> {
         let mut labels = LabelsBuilder::from(&sample.labels);
         labels.remove(METRIC_NAME);
+        self.exported.enforce(&mut labels);
         let mut text_bytes = 0;
         for (name, template) in &alerting.label_templates {
             let text = expander.expand(template, sample).await;

@@ -11,6 +11,7 @@ use template::Template;
 
 use crate::comparison::{Comparison, is_setting};
 use crate::dependencies::stages;
+use crate::exported::{self, Exported};
 use crate::file::{GroupSpec, RuleSpec};
 use crate::mistake::Mistake;
 use crate::restriction::Restriction;
@@ -73,6 +74,8 @@ pub struct Rule {
     pub restriction: Restriction,
     /// Whether the caller adds the external labels of their site to its recorded series: see [`SiteLabeled`](crate::SiteLabeled).
     pub gets_site_labels: bool,
+    /// The labels of its ring whose original values it sees. The caller has to restore them in queries.
+    pub exported: Exported,
 }
 
 /// What is done with the results of a rule.
@@ -153,6 +156,18 @@ impl Group {
         Self { scope: scope.clone(), ..self }
     }
 
+    /// The same for a ring that enforces these labels. A rule that names `exported_NAME` itself sees that label as it is stored.
+    pub fn within_enforced(mut self, scope: &Labels) -> Self {
+        for rule in &mut self.rules {
+            let annotations = rule.alerting().into_iter().flat_map(|alerting| alerting.annotations.values());
+            let actions = annotations.chain(rule.labels.values()).flat_map(|template| exported::actions(template));
+            let texts: Vec<&str> = actions.chain([rule.query.as_str()]).collect();
+            let is_named = |name: &str| texts.iter().any(|text| text.contains(&format!("{}{name}", exported::PREFIX)));
+            rule.exported = Exported(Labels::from_pairs(scope.iter().filter(|(name, _)| !is_named(name))));
+        }
+        self.within(scope)
+    }
+
     /// Binds the group to the matchers of a user.
     pub fn restricted(mut self, restriction: &Restriction) -> Self {
         self.rules.iter_mut().for_each(|rule| rule.restriction = restriction.clone());
@@ -220,6 +235,7 @@ impl Rule {
             kind,
             restriction: Restriction::default(),
             gets_site_labels: false,
+            exported: Exported::default(),
         })
     }
 

@@ -17,11 +17,14 @@
 
 mod alerts;
 mod check;
+mod classes;
 mod comparison;
 mod dependencies;
 mod division;
 mod evaluate;
+mod exported;
 mod file;
+mod graph;
 mod group;
 mod lint;
 mod mistake;
@@ -32,17 +35,18 @@ mod site_changes;
 mod site_labels;
 
 pub use alerts::{
-    ALERTNAME, ALERTS, ALERTS_FOR_STATE, Alert, AlertState, Alerts, Holding, KEEP_FIRING_SINCE, RESOLVED_RETENTION_MS,
+    ALERTNAME, ALERTS, ALERTS_FOR_STATE, Alert, AlertState, Alerts, KEEP_FIRING_SINCE, RESOLVED_RETENTION_MS,
     Restoring, SavedAlerts, StoredAlert, WRONG_CLOCK_MS,
 };
-pub use dependencies::{metrics_read_in_the_past, needs, selected_metrics};
+pub use classes::{Class, InputGroup, Senders, SiteRules, Source};
+pub use dependencies::{needs, selected_metrics};
 pub use division::{Undivided, mixing_part};
 pub use evaluate::{At, Context, Queries, QueryFailure, RuleError};
+pub use exported::Exported;
 pub use file::{FileOptions, GroupSpec, RuleFile, RuleSpec, read_file};
 pub use group::{AlertingRule, Defaults, Group, Rule, RuleKind};
 pub use mistake::Mistake;
 pub use restriction::Restriction;
-pub use silence::reacting_to_silence;
 pub use single::SingleGroup;
 pub use site_changes::{AlertChange, Unchangeable};
 pub use site_labels::SiteLabeled;

@@ -1,143 +1,247 @@
-//! Finds the rules that must run on time although samples are late, because missing samples can make an alert fire through them.
+//! What the silence of a whole site does to the results of an expression, and whether that can start an alert.
 
-use std::collections::BTreeMap;
+use std::time::Duration;
 
-use model::{METRIC_NAME, MatchOp, Matcher};
-use promql::{AggregateOp, BinaryOp, Descend, Expr};
+use model::Matcher;
+use promql::ast::{Binary, Call, DurationArg, TimeShift, VectorSelector};
+use promql::{AggregateOp, BinaryOp, Expr, Sign, ValueType};
 
-use crate::group::Rule;
+use crate::alerts::milliseconds;
+use crate::division::has_selector;
 
+const NEVER: i64 = i64::MAX;
 /// The functions whose results fall while the samples of their range run out.
-const FALLING: [&str; 10] = [
-    "changes",
-    "count_over_time",
-    "delta",
-    "deriv",
-    "idelta",
-    "increase",
-    "integral",
-    "irate",
-    "rate",
-    "sum_over_time",
+const FALLING: [&str; 8] =
+    ["changes", "count_over_time", "delta", "increase", "integral", "rate", "resets", "sum_over_time"];
+/// The functions whose results stay the same if all values of their input fall alike.
+const UNSCALED: [&str; 6] = [
+    "histogram_avg",
+    "histogram_fraction",
+    "histogram_quantile",
+    "histogram_quantiles",
+    "present_over_time",
+    "timestamp",
 ];
 
-/// For each rule, whether it is such an alert, or a recording that such an alert reads where the absence of samples counts.
-pub fn reacting_to_silence(rules: &[&Rule]) -> Vec<bool> {
-    let recordings = Recordings::new(rules);
-    let alerts = || (0..rules.len()).filter(|at| rules[*at].alerting().is_some());
-    let mut reacts = vec![false; rules.len()];
-    let mut watched = Vec::new();
-    for at in alerts() {
-        let parts = watched_parts(&rules[at].expr, Some(&recordings));
-        reacts[at] = !parts.is_empty();
-        watched.extend(parts.into_iter().flat_map(|part| recordings.read_by(part)));
+/// The effect of silence on an expression. All times are in ms after the last sample.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Effect {
+    /// Until when it can have results.
+    reach: i64,
+    /// From when it can have results that it would not have with the missing samples.
+    appears: i64,
+    /// From when its values can be too low.
+    falls: i64,
+    /// From when they can be too high.
+    rises: i64,
+    /// Whether its values are ages in seconds, as those of `time() - timestamp(up)`.
+    is_age: bool,
+}
+
+/// Finds the effect on the expression of one rule.
+pub(crate) struct Silence<'a> {
+    pub(crate) lookback: Duration,
+    /// The effect on the recordings that a selector reads; `None` if it reads none.
+    pub(crate) recorded: &'a dyn Fn(&[Matcher]) -> Option<Effect>,
+}
+
+impl Effect {
+    /// That of a constant, and of a recording that continues its own results.
+    pub(crate) const NONE: Self = Self { reach: NEVER, appears: NEVER, falls: NEVER, rises: NEVER, is_age: false };
+
+    /// Whether new results can last for the `for` of an alert.
+    pub(crate) fn can_fire(self, hold: Duration) -> bool {
+        self.appears.saturating_add(milliseconds(hold)) < self.reach
     }
-    let read_by_alerts = recordings.with_inputs(alerts().flat_map(|at| recordings.read_by(&rules[at].expr)).collect());
-    for at in (0..rules.len()).filter(|at| read_by_alerts[*at]) {
-        let parts = watched_parts(&rules[at].expr, None);
-        if !parts.is_empty() {
-            reacts[at] = true;
-            watched.extend(parts.into_iter().flat_map(|part| recordings.read_by(part)));
+
+    /// The effect on the results of two expressions together.
+    pub(crate) fn union(self, other: Self) -> Self {
+        Self {
+            reach: self.reach.max(other.reach),
+            appears: self.appears.min(other.appears),
+            falls: self.falls.min(other.falls),
+            rises: self.rises.min(other.rises),
+            is_age: self.is_age && other.is_age,
         }
     }
-    reacts.into_iter().zip(recordings.with_inputs(watched)).map(|(reacts, is_watched)| reacts || is_watched).collect()
-}
 
-/// The parts of an expression whose missing samples can add a result. Comparisons count only with `recordings`.
-fn watched_parts<'a>(expr: &'a Expr, recordings: Option<&Recordings<'_>>) -> Vec<&'a Expr> {
-    let mut parts = Vec::new();
-    let may_fall = |side: &&Expr| recordings.is_some_and(|it| has(side, is_falling) || it.reads_falling(side));
-    visit(expr, &mut |part| match part {
-        Expr::Call(call) if call.function.name.starts_with("absent") => parts.push(part),
-        Expr::Binary(binary) => {
-            let (left, right) = (&*binary.left, &*binary.right);
-            match binary.op {
-                BinaryOp::Unless => parts.push(right),
-                BinaryOp::Sub if has(left, is_time) => parts.push(right),
-                BinaryOp::Less | BinaryOp::LessOrEqual if has(right, is_time) => parts.push(left),
-                BinaryOp::Less | BinaryOp::LessOrEqual => parts.extend(Some(left).filter(may_fall)),
-                BinaryOp::Greater | BinaryOp::GreaterOrEqual if has(left, is_time) => parts.push(right),
-                BinaryOp::Greater | BinaryOp::GreaterOrEqual => parts.extend(Some(right).filter(may_fall)),
-                BinaryOp::Equal | BinaryOp::NotEqual => parts.extend([left, right].into_iter().filter(may_fall)),
-                _ => {}
-            }
-        }
-        _ => {}
-    });
-    parts.retain(|part| has(part, |inner| inner.selector().is_some()));
-    parts
-}
+    /// The effect on results that need one of each expression.
+    fn join(self, other: Self) -> Self {
+        Self { reach: self.reach.min(other.reach), is_age: false, ..self.union(other) }
+    }
 
-fn is_time(expr: &Expr) -> bool {
-    matches!(expr, Expr::Call(call) if call.function.name == "time")
-}
+    /// The effect on the results of one expression, which those of another replace when they end.
+    fn replaced_by(self, other: Self) -> Self {
+        self.union(other).union(Self { falls: self.reach, rises: self.reach, ..self })
+    }
 
-fn is_falling(expr: &Expr) -> bool {
-    match expr {
-        Expr::Call(call) => FALLING.contains(&call.function.name),
-        Expr::Aggregation(aggregation) => matches!(aggregation.op, AggregateOp::Sum | AggregateOp::Count),
-        _ => false,
+    /// The effect on a difference or a ratio. If both sides fall, only the one that runs out sooner counts.
+    fn minus(self, other: Self) -> Self {
+        let beside = |side: Self, opposite: Self| match side.falls == opposite.falls && side.reach >= opposite.reach {
+            true => Self { falls: NEVER, ..side },
+            false => side,
+        };
+        beside(self, other).join(beside(other, self).negated())
+    }
+
+    fn negated(self) -> Self {
+        Self { falls: self.rises, rises: self.falls, is_age: false, ..self }
+    }
+
+    fn with_steady_values(self) -> Self {
+        Self { reach: self.reach, appears: self.appears, ..Self::NONE }
+    }
+
+    /// The effect on a range of the results, with an offset.
+    fn over(self, range_ms: i64, shift: &TimeShift) -> Self {
+        let later = |ms: i64| ms.saturating_add(duration_ms(&shift.offset));
+        let reach = later(self.reach.saturating_add(range_ms));
+        Self { reach, appears: later(self.appears), falls: later(self.falls), rises: later(self.rises), ..self }
+    }
+
+    /// Nothing changes after the last result.
+    fn within_reach(self) -> Self {
+        let within = |ms: i64| if ms < self.reach { ms } else { NEVER };
+        Self { appears: within(self.appears), falls: within(self.falls), rises: within(self.rises), ..self }
     }
 }
 
-fn has(expr: &Expr, is_wanted: impl Fn(&Expr) -> bool) -> bool {
-    let mut has_one = false;
-    visit(expr, &mut |part| has_one |= is_wanted(part));
-    has_one
-}
-
-fn visit<'a>(expr: &'a Expr, each: &mut impl FnMut(&'a Expr)) {
-    expr.walk(&mut |part, _| {
-        each(part);
-        Descend::Into
-    });
-}
-
-/// The positions of the recording rules, by their metrics.
-struct Recordings<'a> {
-    rules: &'a [&'a Rule],
-    by_metric: BTreeMap<&'a str, Vec<usize>>,
-}
-
-impl<'a> Recordings<'a> {
-    fn new(rules: &'a [&'a Rule]) -> Self {
-        let mut by_metric: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-        for (at, rule) in rules.iter().enumerate().filter(|(_, rule)| rule.alerting().is_none()) {
-            by_metric.entry(&rule.name).or_default().push(at);
-        }
-        Self { rules, by_metric }
+impl Silence<'_> {
+    pub(crate) fn effect_on(&self, expr: &Expr) -> Effect {
+        let mut expr = expr.clone();
+        // A rule with an invalid duration never has results.
+        expr.resolve_durations(0, 0).map_or(Effect::NONE, |()| self.of(&expr))
     }
 
-    fn read_by(&self, expr: &Expr) -> Vec<usize> {
-        let mut found = Vec::new();
-        visit(expr, &mut |part| {
-            let Some(selector) = part.selector() else { return };
-            let of_name: Vec<&Matcher> = selector.matchers.iter().filter(|it| it.name() == METRIC_NAME).collect();
-            match of_name.iter().find(|matcher| matcher.op() == MatchOp::Equal) {
-                Some(equal) => found.extend(self.by_metric.get(equal.value()).into_iter().flatten()),
-                None => {
-                    let matching = self.by_metric.iter().filter(|(name, _)| of_name.iter().all(|it| it.matches(name)));
-                    found.extend(matching.flat_map(|(_, positions)| positions));
+    fn of(&self, expr: &Expr) -> Effect {
+        let effect = match expr {
+            Expr::Number(_) | Expr::String(_) => Effect::NONE,
+            Expr::Vector(selector) => self.of_selector(selector, None),
+            Expr::Matrix(matrix) => self.of_selector(&matrix.selector, Some(duration_ms(&matrix.range))),
+            Expr::Subquery(subquery) => self.of(&subquery.expr).over(duration_ms(&subquery.range), &subquery.shift),
+            Expr::Paren(paren) => self.of(&paren.expr),
+            Expr::Unary(unary) if unary.sign == Sign::Minus => self.of(&unary.expr).negated(),
+            Expr::Unary(unary) => self.of(&unary.expr),
+            Expr::Call(call) => self.of_call(call),
+            Expr::Binary(binary) => self.of_binary(binary),
+            Expr::Aggregation(aggregation) => {
+                let input = self.of(&aggregation.expr);
+                match aggregation.op {
+                    AggregateOp::Group | AggregateOp::Count | AggregateOp::CountValues => input.with_steady_values(),
+                    _ => input,
                 }
             }
-        });
-        found
+        };
+        effect.within_reach()
     }
 
-    /// Whether an expression reads a recording whose values fall when samples are missing.
-    fn reads_falling(&self, expr: &Expr) -> bool {
-        let is_read = self.with_inputs(self.read_by(expr));
-        self.rules.iter().zip(is_read).any(|(rule, is_read)| is_read && has(&rule.expr, is_falling))
-    }
-
-    /// For each rule, whether it is one of these recordings, or they depend on it.
-    fn with_inputs(&self, mut next: Vec<usize>) -> Vec<bool> {
-        let mut is_reached = vec![false; self.rules.len()];
-        while let Some(at) = next.pop() {
-            if !std::mem::replace(&mut is_reached[at], true) {
-                next.extend(self.read_by(&self.rules[at].expr));
+    fn of_selector(&self, selector: &VectorSelector, range_ms: Option<i64>) -> Effect {
+        match (self.recorded)(&selector.matchers) {
+            // A recorded series ends with a staleness marker, so the lookback adds nothing.
+            Some(recorded) => recorded.over(range_ms.unwrap_or(0), &selector.shift),
+            None => {
+                let range_ms = range_ms.unwrap_or(milliseconds(self.lookback));
+                Effect { reach: 0, ..Effect::NONE }.over(range_ms, &selector.shift)
             }
         }
-        is_reached
     }
+
+    fn of_call(&self, call: &Call) -> Effect {
+        let has_series = |arg: &&Expr| matches!(arg.value_type(), ValueType::Vector | ValueType::Matrix);
+        let Some(arg) = call.args.iter().find(has_series).or(call.args.first()) else { return Effect::NONE };
+        let input = self.of(arg);
+        match call.function.name {
+            "absent" | "absent_over_time" => Effect { appears: input.reach, ..Effect::NONE },
+            "abs" => Effect { is_age: input.is_age, ..input.union(input.negated()) },
+            name if FALLING.contains(&name) => {
+                let falls = arg.without_parens().shift().map_or(0, |shift| duration_ms(&shift.offset));
+                Effect { falls, is_age: false, ..input }
+            }
+            name if UNSCALED.contains(&name) => input.with_steady_values(),
+            _ => input,
+        }
+    }
+
+    fn of_binary(&self, binary: &Binary) -> Effect {
+        let left = self.of(&binary.left);
+        let right = self.of(&binary.right);
+        let matching = binary.matching.as_deref();
+        let fill = matching.map(|matching| matching.fill);
+        let filled = |side: Effect, other: Effect, value: Option<f64>| value.map_or(side, |_| side.replaced_by(other));
+        let left = filled(left, right, fill.and_then(|fill| fill.left));
+        let right = filled(right, left, fill.and_then(|fill| fill.right));
+        match binary.op {
+            BinaryOp::And => Effect { is_age: left.is_age, ..left.join(right.with_steady_values()) },
+            BinaryOp::Unless => Effect { appears: left.appears.min(right.reach), ..left },
+            // The results of the right side may have other labels than those that they replace.
+            BinaryOp::Or if matching.is_some_and(|it| it.on || !it.labels.is_empty()) => {
+                Effect { appears: left.appears.min(left.reach), ..left }.replaced_by(right)
+            }
+            BinaryOp::Or => left.replaced_by(right),
+            BinaryOp::Sub if seconds_ago(&binary.left).is_some() && has_selector(&binary.right) => {
+                Effect { rises: 0, is_age: true, ..right.with_steady_values() }
+            }
+            BinaryOp::Sub | BinaryOp::Div => left.minus(right),
+            op if op.is_comparison() => of_comparison(binary, left, right),
+            _ => left.join(right),
+        }
+    }
+}
+
+fn of_comparison(binary: &Binary, left: Effect, right: Effect) -> Effect {
+    let difference = left.minus(right);
+    // When the left side becomes the greater one because samples age, and when the right side does.
+    let left_aged = aged_beyond(&binary.left, left, &binary.right);
+    let right_aged = aged_beyond(&binary.right, right, &binary.left);
+    let greater = left_aged.unwrap_or(difference.rises);
+    let less = right_aged.unwrap_or(difference.falls);
+    let (holds, fails, ends) = match binary.op {
+        BinaryOp::Greater | BinaryOp::GreaterOrEqual => (greater, less, right_aged),
+        BinaryOp::Less | BinaryOp::LessOrEqual => (less, greater, left_aged),
+        _ => (greater.min(less), greater.min(less), None),
+    };
+    if binary.returns_bool {
+        return Effect { rises: holds, falls: fails, ..difference };
+    }
+    let values = if binary.left.value_type() == ValueType::Scalar { right } else { left };
+    Effect { reach: difference.reach.min(ends.unwrap_or(NEVER)), appears: difference.appears.min(holds), ..values }
+}
+
+/// When `age > 60`, `time() - 60 > timestamp` or `-60 > timestamp - time()` becomes true, if the sides have one of these forms.
+fn aged_beyond(side: &Expr, effect: Effect, other: &Expr) -> Option<i64> {
+    let seconds = if effect.is_age { constant(other) } else { seconds_ago(side).filter(|_| has_selector(other)) };
+    let negated = || constant(side).filter(|limit| *limit < 0.0 && is_negated_age(other)).map(f64::abs);
+    seconds.or_else(negated).map(|seconds| (seconds.max(0.0) * 1000.0) as i64)
+}
+
+fn is_negated_age(expr: &Expr) -> bool {
+    let Expr::Binary(binary) = expr.without_parens() else { return false };
+    binary.op == BinaryOp::Sub && has_selector(&binary.left) && seconds_ago(&binary.right).is_some()
+}
+
+/// The number in an expression such as `time() - 60`.
+fn seconds_ago(expr: &Expr) -> Option<f64> {
+    match expr.without_parens() {
+        Expr::Call(call) if call.function.name == "time" => Some(0.0),
+        Expr::Call(call) if call.function.name == "vector" => seconds_ago(call.args.first()?),
+        Expr::Binary(binary) if binary.op == BinaryOp::Sub => {
+            Some(seconds_ago(&binary.left)? + constant(&binary.right)?)
+        }
+        _ => None,
+    }
+}
+
+/// The value of a number, or of a product such as `12 * 3600`.
+fn constant(expr: &Expr) -> Option<f64> {
+    match expr.without_parens() {
+        Expr::Number(number) => Some(number.value),
+        Expr::Unary(unary) if unary.sign == Sign::Minus => Some(-constant(&unary.expr)?),
+        Expr::Binary(binary) if binary.op == BinaryOp::Mul => Some(constant(&binary.left)? * constant(&binary.right)?),
+        _ => None,
+    }
+}
+
+/// A negative offset counts as none.
+pub(crate) fn duration_ms(resolved: &DurationArg) -> i64 {
+    resolved.fixed().unwrap_or(0).max(0)
 }

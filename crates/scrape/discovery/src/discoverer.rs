@@ -104,6 +104,8 @@ pub struct Discoverer {
     tasks: Tasks,
     board: Arc<Board>,
     running: Vec<Running>,
+    /// Whether some mechanism could not be started.
+    has_invalid: bool,
     next_id: u64,
     discovered: watch::Receiver<Discovered>,
 }
@@ -132,7 +134,8 @@ impl Discoverer {
         };
         tasks.spawn_until_stopped("discoverer", publisher.run());
         let pool = pool.to_owned();
-        let mut discoverer = Self { pool, context, tasks, board, running: Vec::new(), next_id: 0, discovered };
+        let mut discoverer =
+            Self { pool, context, tasks, board, running: Vec::new(), has_invalid: false, next_id: 0, discovered };
         discoverer.reload(configs);
         discoverer
     }
@@ -140,6 +143,11 @@ impl Discoverer {
     /// A watch on all groups, updated soon after any change. Initially empty.
     pub fn discovered(&self) -> watch::Receiver<Discovered> {
         self.discovered.clone()
+    }
+
+    /// Whether all mechanisms work, so that a pool without targets really has none.
+    pub fn succeeds(&self) -> bool {
+        !self.has_invalid && self.board.succeeds()
     }
 
     /// Replaces the mechanisms. Those with unchanged settings keep running; the groups of removed ones are dropped.
@@ -174,6 +182,7 @@ impl Discoverer {
                 }
             }
         }
+        self.has_invalid = failed_count > 0;
         before.iter().for_each(|running| running.tasks.stop());
         self.context.metrics.failed_configs.get_or_create(&pool_labels(&self.pool)).set(failed_count);
         let ids: Vec<_> = self.running.iter().map(|running| running.id).collect();

@@ -39,6 +39,8 @@ struct KnownFile {
     stamp: Stamp,
     /// The number of its groups when it was last read successfully.
     group_count: usize,
+    /// Whether the last attempt to read it has failed.
+    is_invalid: bool,
 }
 
 /// Metadata that differ between a changed and an unchanged file.
@@ -98,7 +100,9 @@ impl Files {
                 // The runtime is shutting down.
                 return;
             };
+            let is_listed = poll.failures.is_empty();
             let groups = self.take(poll);
+            updates.set_failing(!is_listed || self.known.values().any(|file| file.is_invalid));
             if is_refresh {
                 self.metrics.refreshed(NAME, self.clock.now() - now);
             }
@@ -128,6 +132,8 @@ impl Files {
         }
         for (path, SeenFile { stamp, groups }) in poll.files {
             let group_count = self.known.get(&path).map_or(0, |file| file.group_count);
+            let was_invalid = self.known.get(&path).is_some_and(|file| file.is_invalid);
+            let is_invalid = groups.as_ref().map_or(was_invalid, Result::is_err);
             let group_count = match groups {
                 None => group_count,
                 Some(Ok(groups)) => {
@@ -142,7 +148,7 @@ impl Files {
                     group_count
                 }
             };
-            self.known.insert(path, KnownFile { stamp, group_count });
+            self.known.insert(path, KnownFile { stamp, group_count, is_invalid });
         }
         changed
     }

@@ -4,6 +4,8 @@
 //! passes all groups together to the pool, at a limited rate.
 //!
 //! `providers.rs` says how to add a mechanism.
+//!
+//! A source that fails keeps its last targets.
 
 mod config;
 mod discoverer;

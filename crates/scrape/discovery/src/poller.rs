@@ -53,12 +53,15 @@ impl<S: Source> Poller<S> {
             if S::IS_CLOUD
                 && let Some(Polled { groups, age }) = self.sharing.of_ring().await
             {
+                updates.set_failing(false);
                 updates.send(groups);
                 self.clock.sleep((self.interval + MARGIN).saturating_sub(age).max(self.interval / 4)).await;
                 continue;
             }
             let started = self.clock.now();
-            match self.source.refresh().await {
+            let refreshed = self.source.refresh().await;
+            updates.set_failing(refreshed.is_err());
+            match refreshed {
                 Ok(groups) => {
                     if S::IS_CLOUD {
                         self.sharing.offer(&groups, self.clock.now(), self.interval);

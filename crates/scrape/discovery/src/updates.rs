@@ -1,6 +1,6 @@
 //! Updates from mechanisms to their discoverer.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -28,6 +28,8 @@ type BySource = BTreeMap<String, Arc<TargetGroup>>;
 struct Known {
     /// The mechanisms that run, in the order of their settings, with their groups by source; `None` until its first update.
     mechanisms: Vec<(MechanismId, Option<BySource>)>,
+    /// Those whose last attempt has failed.
+    failing: BTreeSet<MechanismId>,
 }
 
 impl Board {
@@ -36,7 +38,14 @@ impl Board {
         let mut known = self.known.lock();
         let mut before: BTreeMap<_, _> = std::mem::take(&mut known.mechanisms).into_iter().collect();
         known.mechanisms = ids.iter().map(|id| (*id, before.remove(id).unwrap_or_default())).collect();
+        known.failing.retain(|id| ids.contains(id));
         self.changed.notify_one();
+    }
+
+    /// Whether each mechanism has reported, and its last attempt has not failed.
+    pub(crate) fn succeeds(&self) -> bool {
+        let known = self.known.lock();
+        known.mechanisms.iter().all(|(id, groups)| groups.is_some() && !known.failing.contains(id))
     }
 
     /// All groups in order.
@@ -61,6 +70,16 @@ pub struct Updates {
 impl Updates {
     pub(crate) fn new(board: Arc<Board>, id: MechanismId, received: Counter) -> Self {
         Self { board, id, received }
+    }
+
+    /// Notes whether the last attempt to find targets has failed.
+    pub(crate) fn set_failing(&self, is_failing: bool) {
+        let failing = &mut self.board.known.lock().failing;
+        if is_failing {
+            failing.insert(self.id);
+        } else {
+            failing.remove(&self.id);
+        }
     }
 
     /// Replaces the groups with the same sources; a group without targets removes the old one. Other groups are kept. Never

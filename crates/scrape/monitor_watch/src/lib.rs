@@ -3,6 +3,8 @@
 //! [`start`] watches ServiceMonitors, PodMonitors, Probes and ScrapeConfigs, the namespaces that they are in, and the Secrets and
 //! ConfigMaps that they refer to. After each change, the crate `monitors` translates them. Invalid objects are left out alone, and
 //! reported in [`Monitored::rejected`] and as Kubernetes events. Objects without targets are reported likewise.
+//!
+//! The last known jobs stay while the API server is unreachable.
 
 mod alertmanager_config;
 mod definitions;

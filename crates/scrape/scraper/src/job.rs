@@ -49,6 +49,8 @@ pub struct Job {
     pub metric_relabel_rules: Vec<Rule>,
     /// Labels that are added to all series that do not have them, after relabelling.
     pub external_labels: Labels,
+    /// Whether they replace other values, which are kept as `exported_NAME`. Federated series keep theirs.
+    pub enforces_external_labels: bool,
     /// Limits.
     pub limits: Limits,
     /// How histograms are read.
@@ -125,6 +127,7 @@ impl Job {
             relabel_rules: Vec::new(),
             metric_relabel_rules: Vec::new(),
             external_labels: Labels::empty(),
+            enforces_external_labels: false,
             limits: Limits::default(),
             histograms: Histograms::default(),
             start_timestamps: false,

@@ -29,5 +29,5 @@ mod url;
 
 pub use job::{Histograms, Job, Limits};
 pub use scraper::{Config, Environment, MakeClient, Scraper};
-pub use status::{ActiveTarget, Health, PoolTargets, ScrapeStatus};
+pub use status::{ActiveTarget, Health, Overrides, PoolTargets, ScrapeStatus};
 pub use target::{Populated, Target, TargetError};

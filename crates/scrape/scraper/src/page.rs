@@ -18,7 +18,7 @@ use row_writer::{KnownFamilies, Numbers, PartRow, ResultSeries, Scratch, Stamp, 
 pub(crate) use report::Report;
 
 use crate::job::Job;
-use crate::status::Health;
+use crate::status::{Health, Overrides};
 use crate::target::Target;
 use known::{Known, exemplars_of, numbers_of};
 use parse::parse;
@@ -103,6 +103,7 @@ pub(crate) struct Pages {
     has_report_series: bool,
     /// The layouts of the target's series. They have those of the last valid page.
     pub(crate) layouts: TargetRows,
+    pub(crate) overrides: Overrides,
 }
 
 impl Tools {
@@ -174,6 +175,7 @@ impl Pages {
             Ok(parsed) => {
                 self.read_method = ReadMethod::Parsed;
                 self.known = Known::of(page, &parsed, reader);
+                self.overrides.clone_from(&parsed.overrides);
                 let series = &parsed.series;
                 let families = &parsed.families;
                 let added = self.layouts.set_series(ResultSeries {
@@ -207,7 +209,7 @@ impl Pages {
         if self.read_method == ReadMethod::Changed || reader.read(page.body, &known.shape).is_none() {
             let (changes, columns) = reader.read_changed(page.body, &known.shape, known.lines.as_ref()?)?;
             if changes.shape != known.shape {
-                let added = known.follow(page, changes, columns, &mut self.layouts)?;
+                let added = known.follow(page, changes, columns, &mut self.layouts, &mut self.overrides)?;
                 self.layouts.share_families(families);
                 self.read_method = ReadMethod::Changed;
                 return Some(Counts { added, ..known.counts });

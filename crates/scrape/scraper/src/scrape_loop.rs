@@ -374,6 +374,7 @@ impl ScrapeLoop {
         status.last_duration = duration;
         status.has_samples = counts.post_relabel > 0;
         status.families = self.pages.layouts.families().clone();
+        status.overrides.clone_from(&self.pages.overrides);
         drop(status);
         let metrics = &self.shared.metrics;
         metrics.delivery.duplicate_timestamp.inc_by(counts.duplicates.into());

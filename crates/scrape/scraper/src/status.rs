@@ -1,6 +1,6 @@
 //! The status of targets, for users.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -59,6 +59,28 @@ pub struct ScrapeStatus {
     pub has_samples: bool,
     /// The metadata of the last valid page.
     pub families: Families,
+    /// The metrics that have overridden an external label since the page was last parsed as a whole.
+    pub overrides: Overrides,
+}
+
+/// Some of the metrics whose series have their own value for an external label, each with the name of that label.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Overrides(BTreeSet<(String, String)>);
+
+impl Overrides {
+    /// How many are kept. They are examples: one exporter may have thousands.
+    const MOST: usize = 3;
+
+    /// The metrics and the labels, sorted.
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().map(|(metric, label)| (metric.as_str(), label.as_str()))
+    }
+
+    pub(crate) fn add(&mut self, metric: &str, label: &str) {
+        if self.0.len() < Self::MOST {
+            self.0.insert((metric.to_owned(), label.to_owned()));
+        }
+    }
 }
 
 impl ScrapeStatus {

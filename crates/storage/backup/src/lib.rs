@@ -4,6 +4,8 @@
 //! copies the files that the repository lacks, writes the samples that are in no run yet as new files, and writes the document last.
 //! A [`Plan`] says what a cluster lacks of a backup, and [`restore`] adds that, day by day, and reads it back.
 //! `docs/formats/backup.md` describes the format.
+//!
+//! A backup has every sample that was acknowledged before it began.
 
 mod copy;
 mod create;

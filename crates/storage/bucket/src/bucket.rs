@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::StreamExt;
+use futures::future::BoxFuture;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt};
 use parking_lot::Mutex;
@@ -136,36 +137,40 @@ impl Bucket {
     ///
     /// # Errors
     /// [`ErrorKind::NotFound`](crate::ErrorKind::NotFound); [`ErrorKind::Rejected`](crate::ErrorKind::Rejected) if it is longer.
-    pub async fn read(&self, key: &str, limit_bytes: u64) -> Result<Bytes, BucketError> {
-        let read = |path: Path, fault: Fault| async move {
-            let object = self.store.get(&path).await?;
-            let expected = object.meta.size;
-            if expected > limit_bytes {
-                return Err(Failure::TooLarge { found: expected, limit: limit_bytes });
-            }
-            whole(fault.apply(object.bytes().await?), expected)
-        };
-        let bytes = self.run(Operation::Read, key, self.timeouts(), read).await?;
-        self.core.metrics.read(bytes.len());
-        Ok(bytes)
+    pub fn read<'a>(&'a self, key: &'a str, limit_bytes: u64) -> BoxFuture<'a, Result<Bytes, BucketError>> {
+        Box::pin(async move {
+            let read = |path: Path, fault: Fault| async move {
+                let object = self.store.get(&path).await?;
+                let expected = object.meta.size;
+                if expected > limit_bytes {
+                    return Err(Failure::TooLarge { found: expected, limit: limit_bytes });
+                }
+                whole(fault.apply(object.bytes().await?), expected)
+            };
+            let bytes = self.run(Operation::Read, key, self.timeouts(), read).await?;
+            self.core.metrics.read(bytes.len());
+            Ok(bytes)
+        })
     }
 
     /// Reads a range of an object, which must be within it.
     ///
     /// # Errors
     /// [`ErrorKind::NotFound`](crate::ErrorKind::NotFound); [`ErrorKind::Unavailable`](crate::ErrorKind::Unavailable) if the object is too short.
-    pub async fn read_range(&self, key: &str, range: Range<u64>) -> Result<Bytes, BucketError> {
-        let length = range.end.saturating_sub(range.start);
-        if length == 0 {
-            return Ok(Bytes::new());
-        }
-        let read = |path: Path, fault: Fault| {
-            let range = range.clone();
-            async move { whole(fault.apply(self.store.get_range(&path, range).await?), length) }
-        };
-        let bytes = self.run(Operation::Read, key, self.timeouts(), read).await?;
-        self.core.metrics.read(bytes.len());
-        Ok(bytes)
+    pub fn read_range<'a>(&'a self, key: &'a str, range: Range<u64>) -> BoxFuture<'a, Result<Bytes, BucketError>> {
+        Box::pin(async move {
+            let length = range.end.saturating_sub(range.start);
+            if length == 0 {
+                return Ok(Bytes::new());
+            }
+            let read = |path: Path, fault: Fault| {
+                let range = range.clone();
+                async move { whole(fault.apply(self.store.get_range(&path, range).await?), length) }
+            };
+            let bytes = self.run(Operation::Read, key, self.timeouts(), read).await?;
+            self.core.metrics.read(bytes.len());
+            Ok(bytes)
+        })
     }
 
     /// The bytes of some ranges of an object, if it is a local file whose pages are in the page cache. Does not block.
@@ -180,9 +185,11 @@ impl Bucket {
     ///
     /// # Errors
     /// [`ErrorKind::NotFound`](crate::ErrorKind::NotFound).
-    pub async fn size(&self, key: &str) -> Result<u64, BucketError> {
-        let head = |path: Path, _| async move { Ok(self.store.head(&path).await?.size) };
-        self.run(Operation::Head, key, self.timeouts(), head).await
+    pub fn size<'a>(&'a self, key: &'a str) -> BoxFuture<'a, Result<u64, BucketError>> {
+        Box::pin(async move {
+            let head = |path: Path, _| async move { Ok(self.store.head(&path).await?.size) };
+            self.run(Operation::Head, key, self.timeouts(), head).await
+        })
     }
 
     /// All objects below a directory, recursively, in order of their keys; none if it does not exist. Empty: all objects.
@@ -191,21 +198,23 @@ impl Bucket {
     ///
     /// # Errors
     /// If the request fails.
-    pub async fn list(&self, folder: &str) -> Result<Vec<Listed>, BucketError> {
-        let listed = Mutex::new(Vec::new());
-        let timeouts = Timeouts { attempt: NO_TIMEOUT, ..self.timeouts() };
-        loop {
-            let before = listed.lock().len();
-            match self.run(Operation::List, folder, timeouts, |path, _| self.list_on(path, &listed)).await {
-                Ok(()) => break,
-                // A listing that advances is continued, however long it takes.
-                Err(error) if error.is_retryable() && self.continues_after(&listed).0 > before => {}
-                Err(error) => return Err(error),
+    pub fn list<'a>(&'a self, folder: &'a str) -> BoxFuture<'a, Result<Vec<Listed>, BucketError>> {
+        Box::pin(async move {
+            let listed = Mutex::new(Vec::new());
+            let timeouts = Timeouts { attempt: NO_TIMEOUT, ..self.timeouts() };
+            loop {
+                let before = listed.lock().len();
+                match self.run(Operation::List, folder, timeouts, |path, _| self.list_on(path, &listed)).await {
+                    Ok(()) => break,
+                    // A listing that advances is continued, however long it takes.
+                    Err(error) if error.is_retryable() && self.continues_after(&listed).0 > before => {}
+                    Err(error) => return Err(error),
+                }
             }
-        }
-        let mut listed = listed.into_inner();
-        listed.sort_unstable_by(|a, b| a.key.cmp(&b.key));
-        Ok(listed)
+            let mut listed = listed.into_inner();
+            listed.sort_unstable_by(|a, b| a.key.cmp(&b.key));
+            Ok(listed)
+        })
     }
 
     /// The names of the directories in a directory. Those of a local one may be empty.
@@ -256,14 +265,16 @@ impl Bucket {
     ///
     /// # Errors
     /// If the request fails.
-    pub async fn delete(&self, key: &str) -> Result<(), BucketError> {
-        let delete = |path: Path, _| async move {
-            match self.store.delete(&path).await {
-                Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
-                Err(error) => Err(error.into()),
-            }
-        };
-        self.run(Operation::Delete, key, self.timeouts(), delete).await
+    pub fn delete<'a>(&'a self, key: &'a str) -> BoxFuture<'a, Result<(), BucketError>> {
+        Box::pin(async move {
+            let delete = |path: Path, _| async move {
+                match self.store.delete(&path).await {
+                    Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
+                    Err(error) => Err(error.into()),
+                }
+            };
+            self.run(Operation::Delete, key, self.timeouts(), delete).await
+        })
     }
 
     pub(crate) fn error(&self, operation: Operation, key: &str, failure: Failure) -> BucketError {

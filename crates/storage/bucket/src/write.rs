@@ -8,6 +8,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use object_store::path::Path;
 use object_store::{Error, MultipartUpload, ObjectStore, ObjectStoreExt, PutMode, PutMultipartOptions, PutPayload};
@@ -33,31 +34,33 @@ impl Bucket {
     /// # Errors
     /// [`ErrorKind::AlreadyExists`] if it exists with other contents, which are kept. After [`ErrorKind::Unavailable`], it may
     /// exist or not.
-    pub async fn create(&self, key: &str, bytes: Bytes) -> Result<(), BucketError> {
-        for _ in 0..CONFLICTS {
-            match self.put_if_absent(Operation::Create, key, std::slice::from_ref(&bytes)).await {
-                Ok(()) => return Ok(()),
-                Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
-                Err(error) => return Err(error),
+    pub fn create<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BucketError>> {
+        Box::pin(async move {
+            for _ in 0..CONFLICTS {
+                match self.put_if_absent(Operation::Create, key, std::slice::from_ref(&bytes)).await {
+                    Ok(()) => return Ok(()),
+                    Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
+                    Err(error) => return Err(error),
+                }
+                // An earlier attempt may have created it, if its response was lost.
+                match self.has_bytes(key, &bytes).await {
+                    Ok(true) => return Ok(()),
+                    Ok(false) => return Err(self.error(Operation::Create, key, Failure::OtherBytes)),
+                    // Another writer was creating the object, but failed.
+                    Err(error) if error.kind() == ErrorKind::NotFound => {}
+                    Err(error) => return Err(error),
+                }
             }
-            // An earlier attempt may have created it, if its response was lost.
-            match self.has_bytes(key, &bytes).await {
-                Ok(true) => return Ok(()),
-                Ok(false) => return Err(self.error(Operation::Create, key, Failure::OtherBytes)),
-                // Another writer was creating the object, but failed.
-                Err(error) if error.kind() == ErrorKind::NotFound => {}
-                Err(error) => return Err(error),
-            }
-        }
-        Err(self.error(Operation::Create, key, Failure::Vanished))
+            Err(self.error(Operation::Create, key, Failure::Vanished))
+        })
     }
 
     /// Writes an object whether it exists or not. Only for an object whose earlier contents no reader needs.
     ///
     /// # Errors
     /// If the request fails.
-    pub async fn overwrite(&self, key: &str, bytes: Bytes) -> Result<(), BucketError> {
-        self.put(Operation::Create, key, &[bytes], PutMode::Overwrite).await
+    pub fn overwrite<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BucketError>> {
+        Box::pin(async move { self.put(Operation::Create, key, &[bytes], PutMode::Overwrite).await })
     }
 
     async fn has_bytes(&self, key: &str, bytes: &Bytes) -> Result<bool, BucketError> {
@@ -121,25 +124,27 @@ impl Bucket {
     ///
     /// # Errors
     /// [`ErrorKind::Corrupt`] if there is an object with this key but another size.
-    pub async fn upload(&self, key: &str, parts: &[Bytes]) -> Result<(), BucketError> {
-        let expected = parts.iter().map(|part| part.len() as u64).sum();
-        for _ in 0..CONFLICTS {
-            match self.size(key).await {
-                Ok(found) if found == expected => return Ok(()),
-                Ok(found) => return Err(self.error(Operation::Upload, key, Failure::Size { found, expected })),
-                Err(error) if error.kind() == ErrorKind::NotFound => {}
-                Err(error) => return Err(error),
+    pub fn upload<'a>(&'a self, key: &'a str, parts: &'a [Bytes]) -> BoxFuture<'a, Result<(), BucketError>> {
+        Box::pin(async move {
+            let expected = parts.iter().map(|part| part.len() as u64).sum();
+            for _ in 0..CONFLICTS {
+                match self.size(key).await {
+                    Ok(found) if found == expected => return Ok(()),
+                    Ok(found) => return Err(self.error(Operation::Upload, key, Failure::Size { found, expected })),
+                    Err(error) if error.kind() == ErrorKind::NotFound => {}
+                    Err(error) => return Err(error),
+                }
+                if expected > self.core.config.part_bytes as u64 {
+                    self.upload_parts(key, parts, expected).await?;
+                    continue;
+                }
+                match self.put_if_absent(Operation::Upload, key, parts).await {
+                    Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
+                    put => put?,
+                }
             }
-            if expected > self.core.config.part_bytes as u64 {
-                self.upload_parts(key, parts, expected).await?;
-                continue;
-            }
-            match self.put_if_absent(Operation::Upload, key, parts).await {
-                Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
-                put => put?,
-            }
-        }
-        Err(self.error(Operation::Upload, key, Failure::Vanished))
+            Err(self.error(Operation::Upload, key, Failure::Vanished))
+        })
     }
 
     pub(crate) async fn upload_parts(&self, key: &str, parts: &[Bytes], length: u64) -> Result<(), BucketError> {

@@ -5,6 +5,8 @@
 //!
 //! Further jobs apply deletions and retention policies, and compute hourly aggregates. Imports write runs with a [`Sorter`], and add
 //! them to a [`Destination`], which also combines aggregates from elsewhere with those of its cluster.
+//!
+//! A merge changes no result of a query.
 
 mod checksum;
 mod conflicts;

@@ -17,6 +17,7 @@ use block::{MetricRange, WriteError};
 use bucket::{Bucket, BucketError};
 use cluster_state::wire::{WireError, range_from_proto};
 use cluster_state::{day_of, day_range, period_of};
+use futures::future::BoxFuture;
 use model::{Labels, TimeRange, Timestamp};
 use proto::compaction as wire;
 use runs::{Filter, RunFile};
@@ -98,36 +99,38 @@ impl Merger {
     }
 
     /// Writes the files of a task: aggregates in one pass over the inputs, and runs in one for each day in which these have samples.
-    pub(crate) async fn run(&self, task: &wire::Task) -> Result<wire::Done, MergeError> {
-        let filter = task.filter.as_ref().map(Filter::from_proto).transpose()?.unwrap_or_default();
-        let files = task.inputs.iter().flat_map(|input| &input.files);
-        // The block of a cut whose rows have no samples has an empty range.
-        let files = files.filter(|file| file.range.is_none_or(|range| range.start_ms != range.end_ms));
-        let ranges = files.map(|file| range_from_proto(file.range)).collect::<Result<Vec<_>, _>>()?;
-        let first_from =
-            |time: Timestamp| ranges.iter().map(|range| range.start()).filter(|start| *start >= time).min();
-        let mut done = wire::Done::default();
-        let mut next = first_from(Timestamp::MIN);
-        if let (Some(aggregation), Some(time)) = (&task.aggregation, next) {
-            let mut inputs = self.inputs(task, TimeRange::ALL);
-            if !aggregation.kept_days.is_empty() {
-                let days = aggregation.kept_days.iter().copied().map(day_range).collect();
-                inputs.read_as_aggregates(task.inputs.len() - 1, days);
+    pub(crate) fn run<'a>(&'a self, task: &'a wire::Task) -> BoxFuture<'a, Result<wire::Done, MergeError>> {
+        Box::pin(async move {
+            let filter = task.filter.as_ref().map(Filter::from_proto).transpose()?.unwrap_or_default();
+            let files = task.inputs.iter().flat_map(|input| &input.files);
+            // The block of a cut whose rows have no samples has an empty range.
+            let files = files.filter(|file| file.range.is_none_or(|range| range.start_ms != range.end_ms));
+            let ranges = files.map(|file| range_from_proto(file.range)).collect::<Result<Vec<_>, _>>()?;
+            let first_from =
+                |time: Timestamp| ranges.iter().map(|range| range.start()).filter(|start| *start >= time).min();
+            let mut done = wire::Done::default();
+            let mut next = first_from(Timestamp::MIN);
+            if let (Some(aggregation), Some(time)) = (&task.aggregation, next) {
+                let mut inputs = self.inputs(task, TimeRange::ALL);
+                if !aggregation.kept_days.is_empty() {
+                    let days = aggregation.kept_days.iter().copied().map(day_range).collect();
+                    inputs.read_as_aggregates(task.inputs.len() - 1, days);
+                }
+                let aggregate = self.write(task, inputs, Aggregate::new(period_of(time), &filter), &mut done).await?;
+                done.histogram_metrics = aggregate.histogram_metrics.into_iter().collect();
+                return Ok(done);
             }
-            let aggregate = self.write(task, inputs, Aggregate::new(period_of(time), &filter), &mut done).await?;
-            done.histogram_metrics = aggregate.histogram_metrics.into_iter().collect();
-            return Ok(done);
-        }
-        while let Some(time) = next {
-            let day = day_range(day_of(time));
-            let merge = MergeDay::new(day, filter.of_day(day_of(time)));
-            let merged = self.write(task, self.inputs(task, day), merge, &mut done).await?;
-            done.input_samples += merged.input_samples;
-            done.dropped_samples += merged.dropped_samples;
-            // The last day that a timestamp can have ends with it.
-            next = merged.later.into_iter().chain(first_from(day.end())).min().filter(|next| *next > time);
-        }
-        Ok(done)
+            while let Some(time) = next {
+                let day = day_range(day_of(time));
+                let merge = MergeDay::new(day, filter.of_day(day_of(time)));
+                let merged = self.write(task, self.inputs(task, day), merge, &mut done).await?;
+                done.input_samples += merged.input_samples;
+                done.dropped_samples += merged.dropped_samples;
+                // The last day that a timestamp can have ends with it.
+                next = merged.later.into_iter().chain(first_from(day.end())).min().filter(|next| *next > time);
+            }
+            Ok(done)
+        })
     }
 
     /// The files of a task that have samples in a range.

@@ -85,38 +85,40 @@ impl Scheduler {
     }
 
     /// Works whenever this node leads meta. Never returns.
-    pub async fn run(&self) {
-        let mut planning = Planning::default();
-        loop {
-            let interval = self.settings.lease / 10;
-            self.env.clock.timeout(interval, self.progress.notified()).await;
-            let Some((state, _)) = self.env.catalog.leading().await else {
-                *self.board.lock() = None;
-                planning = Planning::default();
-                self.report(&ClusterState::default());
-                continue;
-            };
-            let now = self.env.clock.now();
-            let new = || Board::new(self.settings, state.cluster_id, self.metrics.clone(), now);
-            self.board.lock().get_or_insert_with(new).expire(now);
-            while let Some((job, failure)) = self.with_board(Board::take_failed).flatten() {
-                self.fail(&job, failure, &mut planning.removed).await;
-            }
-            while let Some((job, results)) = self.with_board(Board::take_finished).flatten() {
-                if let Err(failure) = self.commit(&job, results, &mut planning.removed).await {
+    pub fn run(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let mut planning = Planning::default();
+            loop {
+                let interval = self.settings.lease / 10;
+                self.env.clock.timeout(interval, self.progress.notified()).await;
+                let Some((state, _)) = self.env.catalog.leading().await else {
+                    *self.board.lock() = None;
+                    planning = Planning::default();
+                    self.report(&ClusterState::default());
+                    continue;
+                };
+                let now = self.env.clock.now();
+                let new = || Board::new(self.settings, state.cluster_id, self.metrics.clone(), now);
+                self.board.lock().get_or_insert_with(new).expire(now);
+                while let Some((job, failure)) = self.with_board(Board::take_failed).flatten() {
                     self.fail(&job, failure, &mut planning.removed).await;
                 }
+                while let Some((job, results)) = self.with_board(Board::take_finished).flatten() {
+                    if let Err(failure) = self.commit(&job, results, &mut planning.removed).await {
+                        self.fail(&job, failure, &mut planning.removed).await;
+                    }
+                }
+                // Plans must see what was just committed.
+                let Some((state, now_ms)) = self.env.catalog.leading().await else { continue };
+                planning.note_expiry(self.expiry_ms(&state));
+                if self.why_paused(&state).is_none() && planning.is_due(&state, &self.settings, self.env.clock.now()) {
+                    let has_planned = self.plan(&state, now_ms, &mut planning).await;
+                    let versions = (state.version, planning.settled_version);
+                    planning.fruitless = (!has_planned).then(|| (versions, self.env.clock.now()));
+                }
+                self.report(&state);
             }
-            // Plans must see what was just committed.
-            let Some((state, now_ms)) = self.env.catalog.leading().await else { continue };
-            planning.note_expiry(self.expiry_ms(&state));
-            if self.why_paused(&state).is_none() && planning.is_due(&state, &self.settings, self.env.clock.now()) {
-                let has_planned = self.plan(&state, now_ms, &mut planning).await;
-                let versions = (state.version, planning.settled_version);
-                planning.fruitless = (!has_planned).then(|| (versions, self.env.clock.now()));
-            }
-            self.report(&state);
-        }
+        })
     }
 
     /// The status for operators, given the state of the leader of meta.

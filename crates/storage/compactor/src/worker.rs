@@ -105,7 +105,7 @@ impl Worker {
             }
         };
         self.merger.metrics.running_tasks.set(1);
-        let result = match futures::future::select(self.merger.run(task).boxed(), pin!(renewals)).await {
+        let result = match futures::future::select(self.merger.run(task), pin!(renewals)).await {
             futures::future::Either::Left((result, _)) => Some(result),
             futures::future::Either::Right(_) => None,
         };

@@ -7,6 +7,9 @@
 //! Scraped samples are appended in rows: one value for each series of a target, all with the same timestamp. Every 32 raw rows
 //! are encoded as a *frame* (each series separately), and four frames as a *granule*. Granules are stored in segments (immutable
 //! files), and shipped to the bucket when their window is cut.
+//!
+//! For each part of a target and each tick, the first committed row wins. Exemplars are part of this replicated state,
+//! and never reach a block.
 
 mod bits;
 mod cut;

@@ -134,6 +134,12 @@ impl HeadView {
         self.0.slots.get(&slot).filter(|state| state.last_move > 0).map(|state| (state.last_move, state.is_gone))
     }
 
+    /// Whether this head has adopted the pieces of an export up to this index, or has completed that move or a later one of the slot.
+    pub fn has_adopted(&self, slot: Slot, by: u64, export: u64, piece: u32) -> bool {
+        let state = self.0.slots.get(&slot).copied().unwrap_or_default();
+        state.last_move >= by || state.adopting.is_some_and(|it| (it.by, it.export) == (by, export) && piece < it.next)
+    }
+
     /// Exports the state of a slot for its next owner. The slot must be fenced before, or later records would be missing from
     /// the export. Tenants that are not in `resized` have all slots. Walks over all targets and series.
     pub fn export_slot(&self, slot: Slot, resized: &BTreeMap<TenantId, TenantSlots>, sites: &Sites) -> SlotExport {

@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use transport::{RECEIVERS, RULERS, without_tenant};
 
 use crate::budget::{Admitted, MemoryBudget, Reservation};
+use crate::limits::ConfiguredLimits;
 use crate::loads::{Loads, slot_of};
 use crate::metrics::Metrics;
 use crate::quotas::Quotas;
@@ -70,7 +71,7 @@ impl Batcher {
         quotas: Quotas,
         metrics: Metrics,
         time: ClusterTime,
-        meta: cluster_state::Client,
+        limits: ConfiguredLimits,
         tasks: &Tasks,
     ) -> Self {
         let (sender, requests) = mpsc::unbounded_channel();
@@ -86,7 +87,8 @@ impl Batcher {
             metrics,
             clock,
             time,
-            meta,
+            meta: limits.client.clone(),
+            limits,
             tasks: tasks.clone(),
             loads: loads.clone(),
             admitted: admitted.clone(),
@@ -128,6 +130,7 @@ struct Batching {
     clock: Clock,
     time: ClusterTime,
     meta: cluster_state::Client,
+    limits: ConfiguredLimits,
     tasks: Tasks,
     loads: Arc<Loads>,
     admitted: Admitted,
@@ -136,6 +139,7 @@ struct Batching {
 impl Batching {
     async fn run(self, mut requests: mpsc::UnboundedReceiver<Request>) {
         let mut led = false;
+        let mut limits_term = None;
         while let Some(first) = requests.recv().await {
             let leads = self.group.role() == RaftRole::Leader;
             // The first records for a new leader have waited already, and a replica that does not lead rejects at once.
@@ -150,7 +154,7 @@ impl Batching {
                 bytes += next.bytes;
                 batch.push(next);
             }
-            self.propose(batch).await;
+            self.propose(batch, &mut limits_term).await;
         }
     }
 
@@ -162,12 +166,15 @@ impl Batching {
         }
     }
 
-    /// Submits an entry to the log, and returns before it is committed.
-    async fn propose(&self, mut batch: Vec<Request>) {
+    /// Submits an entry to the log, and returns before it is committed. `limits_term` is the last term whose log has the limits.
+    async fn propose(&self, mut batch: Vec<Request>, limits_term: &mut Option<u64>) {
         let status = self.group.status();
         if status.role != RaftRole::Leader {
             answer_all(batch, || Outcome::NotLeader(status.leader));
             return;
+        }
+        if limits_term.replace(status.term) != Some(status.term) {
+            self.limits.submit(&self.group).await;
         }
         // Their senders have given up, and send them again.
         batch.retain(|request| !request.reply.is_closed());

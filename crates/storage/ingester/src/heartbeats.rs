@@ -91,6 +91,7 @@ impl Heartbeats {
                 incarnation: self.incarnation,
                 replicas: reports,
                 memory_bytes,
+                memory_limit_bytes: Some(self.budget.limit_bytes()),
                 wall_ms: self.time.own_wall_ms(),
                 received_bytes: self.receiving.taken_bytes(),
                 receives_bytes_per_second: self.receives_bytes_per_second(),

@@ -184,11 +184,15 @@ async fn append_one(
             ..Default::default()
         };
     }
-    let ingest::AppendRequest { sequence, shard, map_epoch, records, trace_parents, .. } = request;
+    let ingest::AppendRequest { sequence, shard, map_epoch, records, trace_parents, lost_node, .. } = request;
     let span = |parent: &String| Span::root("commit to a shard", Some(parent)).with("shard", shard);
     let _spans: Vec<Span> = trace_parents.iter().take(records.len()).map(span).collect();
     let started = replicas.clock().now();
     let outcome = match replicas.get(ShardId(shard)) {
+        // A sender whose leader does not answer asks the other replicas with an empty batch.
+        Some(replica) if records.is_empty() && forbidden.is_empty() && !replica.leads() => {
+            Outcome::NotLeader(replica.group.status().leader)
+        }
         Some(_) if records.is_empty() => Outcome::Answered(Vec::new()),
         Some(replica) => match site_hints::deferred(&replica, replicas.client(), &records).await {
             Ok(deferred) => append_except(replicas, &replica, records, &deferred, map_epoch).await,
@@ -207,6 +211,12 @@ async fn append_one(
             Reply::Answer(proto::entry::Answer { records: forbidden.among(records, refusal) })
         }
         Outcome::NotLeader(leader) => {
+            if let Some(leader) = leader {
+                replicas.groups().suspect(leader);
+                if leader.0 == lost_node {
+                    replicas.groups().note_complaint(leader);
+                }
+            }
             Reply::NotLeader(ingest::NotLeader { leader: leader.map_or(0, |leader| leader.0) })
         }
         Outcome::Unknown => Reply::Unknown(ingest::Unknown {}),

@@ -2,6 +2,26 @@
 //!
 //! An [`Ingester`] belongs to a cluster and holds the replicas that the shard map assigns to it. It accepts records for the
 //! shards that it leads, answers reads if its replica is fresh enough, and, as a leader, cuts and ships blocks.
+//!
+//! A leader batches records into entries, with its time and its verdicts (`batch`). Above the memory limit of the
+//! heads, its entries say that new series are refused, so that all replicas decide alike (`budget`). The shards of a
+//! tenant divide its series limits in rounds, without meta (`quotas`).
+//!
+//! Each cut is shipped once (`ship`). A block is assembled one series at a time, and a large one in a scratch file. A
+//! backlog for windows that are already cut stays readable in the head until a later cut ships it.
+//!
+//! A node reports wrong checksums (`damage`) and the hashes of its replicas' states (`digests`) to meta, which has a
+//! damaged replica rebuilt.
+//!
+//! # Rules that protect acknowledged samples
+//!
+//! - A record is acknowledged only after it is committed.
+//! - A node whose log or snapshot can't be written exits (`fatal`). So does one that meets an entry or a snapshot of a
+//!   later feature level.
+//! - A leader proposes series of a site only if its head has that site, or after meta has registered it and earlier
+//!   leases have ended (`site_hints`).
+//! - A node deletes a replica only if meta confirms its removal while it receives no Raft messages (`replicas`).
+//! - A shard that is far ahead of the cluster's time rewinds to it, and keeps all its samples (`head::rewind`).
 
 mod admitted_sites;
 mod batch;
@@ -16,6 +36,7 @@ mod digests;
 mod edge_gate;
 mod error;
 mod fatal;
+mod handovers;
 mod heartbeats;
 mod ingest_service;
 mod limits;

@@ -4,19 +4,17 @@
 //! by the leader, when it is elected and whenever its configuration changes. So the leader's configuration applies, and all
 //! replicas decide alike.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use cluster_state::{Client, ClusterParams, ClusterState};
-use consensus::RaftRole;
+use consensus::{Group, RaftRole};
 use head::HeadLimits;
 use prost::Message;
 use proto::entry;
 use proto::entry::entry::Entry as Command;
+use shard::ShardMachine;
 use tokio::sync::watch;
-
-use crate::replica::Replica;
 
 /// A late tick is stored up to this part of a block's window, ...
 const TICK_WINDOW_PART: i64 = 12;
@@ -37,65 +35,83 @@ fn share(max_exemplars: u64, shards: u32) -> u64 {
     max_exemplars.div_ceil(u64::from(shards.max(1)))
 }
 
-/// Writes the configured limits into the shard whenever this node leads and the shard's limits differ. Runs until the group
-/// stops.
-///
-/// `max_exemplars` is how many all shards keep together; while it is `None`, nothing is written.
-pub(crate) async fn keep_limits(
-    replica: Arc<Replica>,
-    mut max_exemplars: watch::Receiver<Option<u64>>,
-    client: Client,
-) {
-    let count_of = |state: &ClusterState| state.shard_map.as_ref().map_or(1, |map| map.shard_count());
-    let mut states = client.watch();
-    loop {
-        let Some(led) = replica.group.wait_for_role(|role, _| role == RaftRole::Leader).await else { return };
-        let wanted = *max_exemplars.borrow_and_update();
-        let shards = count_of(&client.state());
-        if let Some(wanted) = wanted.map(|wanted| share(wanted, shards))
-            && !write(&replica, wanted).await
-        {
-            replica.clock().sleep_about(PAUSE).await;
-            continue;
-        }
-        let left = replica.group.wait_for_role(|role, term| role != RaftRole::Leader || term != led);
-        let changed = async {
-            if max_exemplars.changed().await.is_err() {
-                // The value is final, but this node has to write it again if it is elected again.
-                std::future::pending().await
+/// The limits by this node's configuration.
+#[derive(Clone)]
+pub(crate) struct ConfiguredLimits {
+    /// How many exemplars all shards keep together. While it is `None`, nothing is written.
+    pub(crate) max_exemplars: watch::Receiver<Option<u64>>,
+    pub(crate) client: Client,
+}
+
+impl ConfiguredLimits {
+    /// Writes them into a shard whenever this node leads and the shard's limits differ. Runs until the group stops.
+    pub(crate) async fn keep(mut self, group: Group<ShardMachine>) {
+        let mut states = self.client.watch();
+        loop {
+            let Some(led) = group.wait_for_role(|role, _| role == RaftRole::Leader).await else { return };
+            self.max_exemplars.mark_unchanged();
+            let shards = shard_count(&self.client.state());
+            if !self.write(&group).await {
+                self.client.clock().sleep_about(PAUSE).await;
+                continue;
             }
-        };
-        tokio::select! {
-            status = left => if status.is_none() { return },
-            () = changed => {}
-            true = async { states.wait_for(|state| count_of(state) != shards).await.is_ok() } => {}
+            let left = group.wait_for_role(|role, term| role != RaftRole::Leader || term != led);
+            let changed = async {
+                if self.max_exemplars.changed().await.is_err() {
+                    // The value is final, but this node has to write it again if it is elected again.
+                    std::future::pending().await
+                }
+            };
+            tokio::select! {
+                status = left => if status.is_none() { return },
+                () = changed => {}
+                true = async { states.wait_for(|state| shard_count(state) != shards).await.is_ok() } => {}
+            }
         }
+    }
+
+    /// Puts them into the log before the first records of a leader. A new shard keeps no exemplars until it has them.
+    pub(crate) async fn submit(&self, group: &Group<ShardMachine>) {
+        if let Some(limits) = self.missing_in(group).await {
+            // If that fails, so do the records.
+            drop(group.submit(entry_of(limits)).await);
+        }
+    }
+
+    /// Returns whether the shard has them.
+    async fn write(&self, group: &Group<ShardMachine>) -> bool {
+        let Some(limits) = self.missing_in(group).await else { return true };
+        match group.propose(entry_of(limits)).await {
+            Ok(_) => {
+                tracing::info!(shard = %group.id(), max_exemplars = limits.max_exemplars, "shard limits written");
+                true
+            }
+            Err(error) => {
+                tracing::warn!(shard = %group.id(), %error, "can't write shard limits, retrying");
+                false
+            }
+        }
+    }
+
+    async fn missing_in(&self, group: &Group<ShardMachine>) -> Option<entry::Limits> {
+        let of_all_shards = (*self.max_exemplars.borrow())?;
+        let max_exemplars = share(of_all_shards, shard_count(&self.client.state()));
+        let limits = group.view().await.1.limits();
+        (limits.max_exemplars != max_exemplars).then_some(entry::Limits {
+            block_window_ms: limits.window_ms,
+            tick_window_ms: limits.tick_window_ms,
+            out_of_order_window_ms: limits.out_of_order_ms,
+            max_exemplars,
+        })
     }
 }
 
-/// Writes the limit unless the shard has it. Returns whether the shard has it.
-async fn write(replica: &Replica, max_exemplars: u64) -> bool {
-    let limits = replica.group.view().await.1.limits();
-    if limits.max_exemplars == max_exemplars {
-        return true;
-    }
-    let limits = entry::Limits {
-        block_window_ms: limits.window_ms,
-        tick_window_ms: limits.tick_window_ms,
-        out_of_order_window_ms: limits.out_of_order_ms,
-        max_exemplars,
-    };
-    let bytes = Bytes::from(entry::Entry { entry: Some(Command::Limits(limits)) }.encode_to_vec());
-    match replica.group.propose(bytes).await {
-        Ok(_) => {
-            tracing::info!(shard = %replica.shard, max_exemplars, "shard limits written");
-            true
-        }
-        Err(error) => {
-            tracing::warn!(shard = %replica.shard, %error, "can't write shard limits, retrying");
-            false
-        }
-    }
+fn shard_count(state: &ClusterState) -> u32 {
+    state.shard_map.as_ref().map_or(1, |map| map.shard_count())
+}
+
+fn entry_of(limits: entry::Limits) -> Bytes {
+    entry::Entry { entry: Some(Command::Limits(limits)) }.encode_to_vec().into()
 }
 
 #[cfg(test)]

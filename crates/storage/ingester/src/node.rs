@@ -196,12 +196,9 @@ impl Ingester {
         let owner_server = Deferred::new();
         let quotas_server = Deferred::new();
         let select_server = Deferred::new();
-        let routes = Routes::new(RaftService::new(groups.clone(), losses))
-            .add_service(service.clone().into_server())
-            .add_service(service.event_server())
-            .add_service(service.site_hints_server())
-            .add_service(service.shared_state_server(tenant_settings::for_receiver))
-            .add_service(service.join_server(config.authority.clone()))
+        let routes = Routes::new(RaftService::new(groups.clone(), losses));
+        let routes = service
+            .add_to(routes, tenant_settings::for_receiver, config.authority.clone())
             .add_service(compaction_server.clone())
             .add_service(ingest_server.clone())
             .add_service(owner_server.clone())
@@ -215,7 +212,7 @@ impl Ingester {
         if let Some(first) = &founding {
             first.addresses().for_each(|(node, address)| env.nodes.set_address(node, address));
         }
-        let group_env = group_env(&config, &env, identity.node);
+        let group_env = group_env(&config, &env, &groups, identity.node);
         let folder = config.folder.join(ShardId::META.to_string());
         // Leases wait for the entries of meta, so these must not wait for shards that catch up.
         let meta_env = GroupEnv { applying: env.applying.sibling("meta"), ..group_env.clone() };
@@ -454,7 +451,7 @@ fn bootstrap_of(config: &IngesterConfig, env: &IngesterEnv) -> Bootstrap {
     }
 }
 
-/// Starts the timer that all groups of a node share, and the heartbeats that are coalesced for each peer.
+/// Starts the timer that all groups of a node share, the heartbeats that are coalesced for each peer, and the probes.
 fn start_heartbeats(groups: &Groups, env: &GroupEnv) {
     let paced = groups.clone();
     let heartbeat = env.timing.heartbeat;
@@ -464,18 +461,19 @@ fn start_heartbeats(groups: &Groups, env: &GroupEnv) {
     let network = env.network.clone();
     let tasks = env.tasks.clone();
     env.tasks.spawn_until_stopped("coalesced-heartbeats", async move {
-        speaking.send_heartbeats(own, network, &tasks).await
+        let probing = speaking.replace_slow_leaders(own, &*network, &tasks);
+        tokio::join!(speaking.send_heartbeats(own, network.clone(), &tasks), probing);
     });
 }
 
-fn group_env(config: &IngesterConfig, env: &IngesterEnv, node: NodeId) -> GroupEnv {
+fn group_env(config: &IngesterConfig, env: &IngesterEnv, groups: &Groups, node: NodeId) -> GroupEnv {
     let receiving = Throttle::new(env.clock.clone(), config.move_bytes_per_second);
     let network = RaftNetwork::new(env.nodes.clone(), env.clock.clone(), env.tasks.clone());
     GroupEnv {
         node,
         timing: config.timing,
         log_tail: config.log_tail,
-        log: env.log.clone(),
+        log: groups.timed_log(env.log.clone()),
         disk: env.disk.clone(),
         network: Arc::new(network.on_failure(crate::metrics::unanswered_calls(&env.registry))),
         clock: env.clock.clone(),
@@ -569,8 +567,8 @@ async fn campaign_after_disconnect(
         replicas.clone().tasks().spawn_until_stopped("succession", async move {
             let clock = replicas.clock();
             let groups = replicas.all();
-            let all = groups.iter().map(|replica| replica.group.campaign_after_disconnect(node, clock));
-            tokio::join!(meta_group.campaign_after_disconnect(node, clock), join_all(all));
+            let all = groups.iter().map(|replica| replica.group.campaign_against(node, clock));
+            tokio::join!(meta_group.campaign_against(node, clock), join_all(all));
         });
     }
 }

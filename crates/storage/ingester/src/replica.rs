@@ -18,6 +18,7 @@ use crate::admitted_sites::AdmittedSites;
 use crate::batch::Batcher;
 use crate::damage::DamageReporter;
 use crate::digests::Digest;
+use crate::handovers::Handovers;
 use crate::site_sizes::SiteSizes;
 
 /// The staleness bound of bounded reads.
@@ -45,6 +46,7 @@ pub(crate) struct Replica {
     /// Set when the shard is retired and has shipped all its samples: the time just after the newest one, in ms.
     pub(crate) shipped_until_ms: OnceLock<i64>,
     pub(crate) sites: AdmittedSites,
+    pub(crate) handovers: Handovers,
     site_sizes: SiteSizes,
     digest: Mutex<Option<Digest>>,
     counts: Mutex<HeadCounts>,
@@ -78,6 +80,7 @@ impl Replica {
             damage,
             shipped_until_ms,
             sites,
+            handovers: Handovers::default(),
             site_sizes,
             digest,
             counts,
@@ -138,7 +141,10 @@ impl Replica {
     pub(crate) async fn read_index(&self) -> Result<u64, RpcError> {
         let status = self.group.status();
         if status.role == RaftRole::Leader {
-            return Ok(self.group.read_index().await?);
+            // A deposed leader keeps its role until its disk has stored the new term.
+            let stalled =
+                || RpcError::new(ErrorKind::Unavailable, format!("this replica of shard {} is stalled", self.shard));
+            return Ok(self.clock.timeout(CATCH_UP_LIMIT, self.group.read_index()).await.ok_or_else(stalled)??);
         }
         let client = status.leader.and_then(|leader| self.nodes.client(leader));
         let client = client.ok_or_else(|| {

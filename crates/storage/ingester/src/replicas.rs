@@ -1,6 +1,7 @@
 //! The replicas of this node: those that the shard map assigns to it, and no others.
 
 mod forced;
+mod preferred;
 mod rebuild;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_state::{Client, ClusterParams};
-use consensus::{Group, GroupEnv, GroupError, Groups, RaftRole};
+use consensus::{Group, GroupEnv, GroupError, Groups};
 use futures::future::join_all;
 use model::{NodeId, ShardId};
 use parking_lot::{Mutex, RwLock};
@@ -23,12 +24,13 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use transport::{ErrorKind, Nodes, RpcError};
 
+use self::preferred::prefer_leader;
 use crate::batch::Batcher;
 use crate::budget::MemoryBudget;
 use crate::damage::Damage;
 use crate::digests;
 use crate::fatal::FatalErrors;
-use crate::limits::{keep_limits, limits_of};
+use crate::limits::{ConfiguredLimits, limits_of};
 use crate::metrics::Metrics;
 use crate::quotas::Quotas;
 use crate::replica::Replica;
@@ -45,11 +47,6 @@ const LINGER: Duration = Duration::from_secs(5);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The timeout for the newest map from the leader of meta.
 const ASK_LIMIT: Duration = Duration::from_secs(2);
-/// How long an answer of meta's leader that a replica is not wanted stays valid. The leader adds a joining node to the map
-/// first, and asks the shard to add it no sooner than in its next round, which is much later than this.
-const MAX_ANSWER_AGE: Duration = Duration::from_millis(100);
-/// How long a leader leads without interruption before it transfers the leadership to the preferred replica.
-const STABLE_LEADERSHIP: Duration = Duration::from_secs(10);
 
 /// The environment of a node's replicas.
 pub(crate) struct ReplicasEnv {
@@ -118,6 +115,10 @@ impl Replicas {
 
     pub(crate) fn client(&self) -> &Client {
         &self.env.client
+    }
+
+    pub(crate) fn groups(&self) -> &Groups {
+        &self.env.groups
     }
 
     pub(crate) fn feature_level(&self) -> u32 {
@@ -226,8 +227,17 @@ impl Replicas {
                 continue;
             }
             let id = replica.shard;
-            if stdx::bug_injected("close on hearsay") || self.is_confirmed(id, |newest| !is_wanted(newest, id)).await {
+            let is_unwanted = || self.is_confirmed(id, |newest| !is_wanted(newest, id));
+            if stdx::bug_injected("close on hearsay") {
                 self.close(replica).await;
+            } else if is_unwanted().await {
+                // The shard may have added the replica again since that answer. The next answer counts, because the replica
+                // acknowledges nothing while that one is under way.
+                self.env.groups.remove(id);
+                match is_unwanted().await {
+                    true => self.close(replica).await,
+                    false => self.env.groups.insert(&replica.group),
+                }
             }
         }
     }
@@ -235,16 +245,10 @@ impl Replicas {
     /// Whether `holds` is true for the current map of meta's leader.
     ///
     /// A replica that is added back without its data would break the guarantees of its shard. So nothing is removed because of
-    /// a map that may be stale, nor if the answer took longer than [`MAX_ANSWER_AGE`].
+    /// a map that may be stale.
     async fn is_confirmed(&self, id: ShardId, holds: impl Fn(&ShardMap) -> bool) -> bool {
-        let asked = self.clock().now();
         match self.env.client.newest_shard_map(ASK_LIMIT).await {
-            Ok(newest) if !holds(&newest) => false,
-            Ok(_) if self.clock().now() - asked < MAX_ANSWER_AGE => true,
-            Ok(_) => {
-                tracing::debug!(shard = %id, "meta's answer came too late to act on");
-                false
-            }
+            Ok(newest) => holds(&newest),
             Err(error) => {
                 tracing::debug!(shard = %id, %error, "can't confirm the shard map with meta");
                 false
@@ -276,9 +280,16 @@ impl Replicas {
         let clock = env.group.clock.clone();
         let budget = env.budget.clone();
         let quotas = env.quotas.clone();
-        let meta = env.client.clone();
-        let batcher =
-            Batcher::start(group.clone(), budget, quotas, env.metrics.clone(), env.time.clone(), meta, &tasks);
+        let limits = ConfiguredLimits { max_exemplars: env.max_exemplars.clone(), client: env.client.clone() };
+        let batcher = Batcher::start(
+            group.clone(),
+            budget,
+            quotas,
+            env.metrics.clone(),
+            env.time.clone(),
+            limits.clone(),
+            &tasks,
+        );
         let replica = Replica::new(group, batcher, env.damage.reporter(id), env.nodes.clone(), clock, tasks.clone());
         tasks.spawn_until_stopped(
             "shard-snapshots",
@@ -290,7 +301,9 @@ impl Replicas {
                 env.metrics.clone(),
             ),
         );
-        tasks.spawn_until_stopped("shard-preferred", prefer_leader(replica.clone(), env.client.clone(), self.node()));
+        let preferring =
+            prefer_leader(replica.clone(), env.client.clone(), env.groups.clone(), env.group.network.clone());
+        tasks.spawn_until_stopped("shard-preferred", preferring);
         env.fatal_errors.watch(&replica.group, &tasks);
         tasks.spawn_until_stopped(
             "shard-digests",
@@ -298,8 +311,7 @@ impl Replicas {
         );
         let scrubbing = scrub(replica.clone(), env.scrub_every, env.reading.clone());
         tasks.spawn_until_stopped("shard-scrub", scrubbing);
-        let limiting = keep_limits(replica.clone(), env.max_exemplars.clone(), env.client.clone());
-        tasks.spawn_until_stopped("shard-limits", limiting);
+        tasks.spawn_until_stopped("shard-limits", limits.keep(replica.group.clone()));
         tasks.spawn_until_stopped("shard-fences", forget_fences(replica.clone(), env.shipper.client.clone()));
         tasks.spawn_until_stopped(
             "shard-sites",
@@ -449,36 +461,6 @@ async fn stop(replica: &Replica) {
     replica.tasks.stop();
     replica.group.shutdown().await;
     replica.tasks.wait().await;
-}
-
-/// Transfers the leadership to the replica that the map prefers, so that leaders are spread as placement plans it.
-async fn prefer_leader(replica: Arc<Replica>, client: Client, own: NodeId) {
-    loop {
-        let Some(led) = replica.group.wait_for_role(|role, _| role == RaftRole::Leader).await else { return };
-        let left = replica.group.wait_for_role(|role, term| role != RaftRole::Leader || term != led);
-        match replica.clock().timeout(STABLE_LEADERSHIP, left).await {
-            Some(Some(_)) => continue,
-            // A group that has panicked keeps its last status.
-            Some(None) => return,
-            None => {}
-        }
-        let preferred = client.state().shard_map.as_ref().and_then(|map| map.replicas(replica.shard).first().copied());
-        let in_service: BTreeSet<NodeId> = client.state().nodes_in_service().map(|(node, _)| node).collect();
-        let status = replica.group.status();
-        let voters = status.transfer_targets(own);
-        let can_lead = |node: &NodeId| {
-            voters.contains(node)
-                && in_service.contains(node)
-                && status.is_reachable(*node)
-                && status.is_caught_up(*node)
-        };
-        if let Some(target) = preferred.filter(can_lead) {
-            tracing::info!(shard = %replica.shard, %target, "transferring leadership to the preferred replica");
-            if let Err(error) = replica.group.transfer_leader(target).await {
-                tracing::info!(shard = %replica.shard, %error, "the leadership was not transferred");
-            }
-        }
-    }
 }
 
 /// Why a replica can't be opened.

@@ -7,69 +7,70 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster_state::{Client, FORGOTTEN_TENANTS, SITES, wire};
 use futures::future::BoxFuture;
-use futures::future::try_join_all;
 use model::{NodeId, ShardId, TenantId};
 use proto::entry::entry::Entry as Command;
 use proto::ingest::AdoptTenantRequest;
-use proto::{entry, ingest, meta, site};
+use proto::{entry, ingest, site};
 use ring::{Item, Routing, ShardMap, SiteChange, TenantSlots};
-use transport::{RpcError, deadline};
+use transport::RpcError;
 
+use crate::handovers::{self, Export, Piece};
 use crate::replica::Replica;
 use crate::replicas::Replicas;
-use crate::shard_steps::client_of;
-use crate::slots::{PIECE_LIMIT, admit_sites, led, propose, rejected, unavailable};
-
-/// The pieces of an export for each new owner.
-type Exported = BTreeMap<ShardId, Vec<Vec<u8>>>;
+use crate::slots::{admit_sites, led, propose, rejected};
 
 /// Fences what the request's map resizes. Returns when the new owners have all that leaves the shard.
 ///
 /// # Errors
 /// If this node does not lead, or another shard could not be reached; the caller then retries.
-pub(crate) fn give(replicas: &Replicas, request: ingest::GiveTenantRequest) -> BoxFuture<'_, Result<(), RpcError>> {
+pub(crate) fn give(
+    replicas: &Arc<Replicas>,
+    request: ingest::GiveTenantRequest,
+) -> BoxFuture<'_, Result<(), RpcError>> {
     Box::pin(async move {
         let map = wire::shard_map_from_proto(&request.shard_map.unwrap_or_default());
         let map = map.map_err(|error| rejected(error.to_string()))?;
         let replica = led(replicas, ShardId(request.shard))?;
+        let leaders = request.leaders.iter().map(|hint| (ShardId(hint.shard), NodeId(hint.node_id))).collect();
         match (map.resizing.clone(), map.site_change.clone()) {
-            (Some((tenant, new)), _) => give_tenant(replicas, &replica, map, tenant, new, &request.leaders).await,
-            (None, Some(change)) => give_sites(replicas, &replica, map, &change, &request.leaders).await,
+            (Some((tenant, new)), _) => give_tenant(replicas, &replica, map, tenant, new, leaders).await,
+            (None, Some(change)) => give_sites(replicas, &replica, map, &change, leaders).await,
             (None, None) => Err(rejected("nothing is being resized".to_owned())),
         }
     })
 }
 
 async fn give_tenant(
-    replicas: &Replicas,
-    replica: &Replica,
+    replicas: &Arc<Replicas>,
+    replica: &Arc<Replica>,
     map: ShardMap,
     tenant: TenantId,
     new: TenantSlots,
-    leaders: &[meta::LeaderHint],
+    leaders: BTreeMap<ShardId, NodeId>,
 ) -> Result<(), RpcError> {
     let fence = entry::ResizeTenant { resize: new.resize(), tenant: tenant.as_str().to_owned(), ..Default::default() };
     step(replica, Command::ResizeTenant(fence.clone())).await?;
     let (_, view) = replica.group.view().await;
     let own = replica.shard;
-    let exporting = replicas.reading().run(move || {
+    let export = move || {
         let old = map.routing(tenant.as_str());
         let next = Routing { tenant: new, ..old.clone() };
-        view.export_tenant(&tenant, new.resize(), |item| new_owner(&map, own, [&old, &next], &tenant, item))
-    });
-    let request = |exported| AdoptTenantRequest {
-        piece: Some(entry::ResizeTenant { exported, ..fence.clone() }),
-        ..Default::default()
+        let exported =
+            view.export_tenant(&tenant, new.resize(), |item| new_owner(&map, own, [&old, &next], &tenant, item));
+        as_requests(exported, |exported| AdoptTenantRequest {
+            piece: Some(entry::ResizeTenant { exported, ..fence.clone() }),
+            ..Default::default()
+        })
     };
-    send(replicas, exporting.await, leaders, request).await
+    handovers::resume(replicas, replica, new.resize(), leaders, export).await
 }
 
 async fn give_sites(
-    replicas: &Replicas,
-    replica: &Replica,
+    replicas: &Arc<Replicas>,
+    replica: &Arc<Replica>,
     map: ShardMap,
     change: &SiteChange,
-    leaders: &[meta::LeaderHint],
+    leaders: BTreeMap<ShardId, NodeId>,
 ) -> Result<(), RpcError> {
     let id = change.id;
     let fence = site::Step {
@@ -82,19 +83,19 @@ async fn give_sites(
     step(replica, Command::PlaceSites(fence.clone())).await?;
     let (_, view) = replica.group.view().await;
     let own = replica.shard;
-    let exporting = replicas.reading().run(move || {
+    let export = move || {
         let sites = map.next_sites();
-        view.export_sites(id, |tenant, item| {
+        let exported = view.export_sites(id, |tenant, item| {
             let old = map.routing(tenant.as_str());
             let next = Routing { tenant: old.tenant, sites: sites.clone() };
             new_owner(&map, own, [&old, &next], tenant, item)
+        });
+        as_requests(exported, |exported| AdoptTenantRequest {
+            piece_of_sites: Some(site::Step { exported, ..fence.clone() }),
+            ..Default::default()
         })
-    });
-    let request = |exported| AdoptTenantRequest {
-        piece_of_sites: Some(site::Step { exported, ..fence.clone() }),
-        ..Default::default()
     };
-    send(replicas, exporting.await, leaders, request).await
+    handovers::resume(replicas, replica, id, leaders, export).await
 }
 
 /// The shard of an item by the second routing, if it leaves the `own` shard. That also has outdated state of what it gave away earlier.
@@ -109,24 +110,12 @@ fn new_owner(
     (from == own && to != own).then_some(to)
 }
 
-async fn send(
-    replicas: &Replicas,
-    exported: Exported,
-    leaders: &[meta::LeaderHint],
-    request_of: impl Fn(Bytes) -> AdoptTenantRequest,
-) -> Result<(), RpcError> {
-    let request_of = &request_of;
-    let send_to = |(to, pieces): (ShardId, Vec<Vec<u8>>)| async move {
-        let leader = leaders.iter().find(|hint| hint.shard == to.0);
-        let leader = leader.ok_or_else(|| unavailable(format!("shard {to} has no leader")))?;
-        let mut client = client_of(replicas.nodes(), NodeId(leader.node_id))?;
-        for piece in pieces {
-            let adopting = client.adopt_tenant(AdoptTenantRequest { shard: to.0, ..request_of(piece.into()) });
-            deadline(replicas.clock(), PIECE_LIMIT, adopting).await?;
-        }
-        Ok(())
+fn as_requests(exported: BTreeMap<ShardId, Vec<Vec<u8>>>, request_of: impl Fn(Bytes) -> AdoptTenantRequest) -> Export {
+    let for_owner = |(to, pieces): (ShardId, Vec<Vec<u8>>)| {
+        let request = |piece: Vec<u8>| AdoptTenantRequest { shard: to.0, ..request_of(piece.into()) };
+        (to, pieces.into_iter().map(request).map(Piece::OfResize).collect())
     };
-    try_join_all(exported.into_iter().map(send_to)).await.map(drop)
+    exported.into_iter().map(for_owner).collect()
 }
 
 /// Stores one piece of an exported tenant, or of exported sites.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use cluster_state::{Client, ClusterState, SITES};
 use meta::Leader;
 use parking_lot::Mutex;
+use proto::health::Check;
 use proto::meta::{RingReport, RingReports};
 use telemetry::Registry;
 
@@ -16,7 +17,7 @@ const INTERVAL: Duration = Duration::from_millis(600);
 type Reading = fn(&RingReport, i64) -> Option<f64>;
 
 /// The names, descriptions and values of the metrics about reports.
-const OF_REPORTS: [(&str, &str, Reading); 4] = [
+const OF_REPORTS: [(&str, &str, Reading); 6] = [
     (
         "ring_lateness_seconds",
         "Age of the time up to which a named ring has delivered all scrapes.",
@@ -33,7 +34,21 @@ const OF_REPORTS: [(&str, &str, Reading); 4] = [
     ("ring_renewal_overdue", "Whether the scrapers of a ring should have renewed their certificate.", |report, _| {
         report.certificate_expires_ms.map(|_| f64::from(report.is_renewal_overdue))
     }),
+    (
+        "ring_losing_samples",
+        "Whether scrapers of a ring have most scrapes refused, fail to discover any target, or have lately dropped samples.",
+        |report, _| Some(f64::from(has_problem(report, Check::RingSilent))),
+    ),
+    (
+        "ring_scrapers_differ",
+        "Whether scrapers of an edge site have different targets, or two processes of a ring have the same name.",
+        |report, _| Some(f64::from(has_problem(report, Check::TargetsDiffer))),
+    ),
 ];
+
+fn has_problem(report: &RingReport, check: Check) -> bool {
+    report.problems.iter().any(|problem| problem.check() == check)
+}
 
 /// What the metrics show.
 #[derive(Default)]

@@ -14,7 +14,7 @@ use transport::{ErrorKind, Nodes, RpcError, deadline};
 
 /// The timeout of one step of a replica change.
 const STEP_LIMIT: Duration = Duration::from_secs(5);
-/// The timeout for handing a slot or a tenant to other shards, which copies its state.
+/// How long one call waits for a handover. A longer one goes on, and the next call waits for the rest.
 const GIVE_LIMIT: Duration = Duration::from_secs(30);
 
 pub(crate) fn shard_steps(nodes: &Nodes, clock: &Clock) -> ShardSteps {

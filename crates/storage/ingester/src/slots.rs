@@ -4,7 +4,7 @@
 //! The leader of the new owner writes the export into its own log. Every step may be repeated, by this leader or the next one:
 //! the state of a shard has the last move of each slot that the shard took part in.
 
-use std::time::Duration;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster_state::INHERITED_FENCES;
@@ -14,21 +14,18 @@ use model::{NodeId, ShardId, Slot, TenantId};
 use prost::Message;
 use proto::entry::entry::Entry as Command;
 use proto::{entry, ingest, meta};
-use transport::{ErrorKind, RpcError, deadline};
+use transport::{ErrorKind, RpcError};
 
+use crate::handovers::{self, Export, Piece};
 use crate::replica::Replica;
 use crate::replicas::Replicas;
-use crate::shard_steps::client_of;
 use crate::site_hints;
-
-/// The timeout for one piece of an export.
-pub(crate) const PIECE_LIMIT: Duration = Duration::from_secs(5);
 
 /// Moves a slot to another shard, whose leader the request names. Returns when that shard has it.
 ///
 /// # Errors
 /// If this node does not lead, or the other shard could not be reached; the caller then retries.
-pub(crate) fn give(replicas: &Replicas, request: ingest::GiveSlotRequest) -> BoxFuture<'_, Result<(), RpcError>> {
+pub(crate) fn give(replicas: &Arc<Replicas>, request: ingest::GiveSlotRequest) -> BoxFuture<'_, Result<(), RpcError>> {
     Box::pin(async move {
         let slot = slot_of(request.slot)?;
         let replica = led(replicas, ShardId(request.from))?;
@@ -52,21 +49,21 @@ pub(crate) fn give(replicas: &Replicas, request: ingest::GiveSlotRequest) -> Box
         let resized = resized.map_err(|error| rejected(error.to_string()))?;
         let sites = cluster_state::wire::sites_from_proto(request.sites.as_ref())
             .map_err(|error| rejected(error.to_string()))?;
-        let export = replicas.reading().run(move || view.export_slot(slot, &resized, &sites)).await;
-        send(replicas, &request, export).await
+        let (id, to) = (request.r#move, ShardId(request.to));
+        let leaders = [(to, NodeId(request.to_leader))].into();
+        let export = move || Export::from([(to, pieces_of(&request, view.export_slot(slot, &resized, &sites)))]);
+        handovers::resume(replicas, &replica, id, leaders, export).await
     })
 }
 
-/// Sends all pieces to the new owner, one after another.
-async fn send(replicas: &Replicas, request: &ingest::GiveSlotRequest, export: SlotExport) -> Result<(), RpcError> {
-    let mut client = client_of(replicas.nodes(), NodeId(request.to_leader))?;
+fn pieces_of(request: &ingest::GiveSlotRequest, export: SlotExport) -> Vec<Piece> {
     let pieces = export.pieces.len() as u32;
     let fence = |tenant: &meta::Tenant| entry::ResizeTenant {
         resize: tenant.resize,
         tenant: tenant.name.clone(),
         exported: Bytes::new(),
     };
-    for (piece, exported) in (0..).zip(export.pieces) {
+    let piece_of = |(piece, exported): (u32, Vec<u8>)| {
         let is_last = piece + 1 == pieces;
         let adopt = entry::Adopt {
             r#move: request.r#move,
@@ -78,16 +75,9 @@ async fn send(replicas: &Replicas, request: &ingest::GiveSlotRequest, export: Sl
             sites_version: request.sites.as_ref().map(|sites| sites.version),
             fences: if is_last { request.tenants.iter().map(fence).collect() } else { Vec::new() },
         };
-        let asked = ingest::AdoptSlotRequest { shard: request.to, piece: Some(adopt) };
-        let reply = deadline(replicas.clock(), PIECE_LIMIT, client.adopt_slot(asked)).await?;
-        if !reply.taken {
-            return Err(unavailable(format!(
-                "shard {} lacks pieces before {piece} of slot {}",
-                request.to, request.slot
-            )));
-        }
-    }
-    Ok(())
+        Piece::OfSlot(ingest::AdoptSlotRequest { shard: request.to, piece: Some(adopt) })
+    };
+    (0..).zip(export.pieces).map(piece_of).collect()
 }
 
 /// Stores one piece of an exported slot. Returns whether the shard has this piece and all pieces before it.
@@ -98,10 +88,11 @@ pub(crate) fn adopt(replicas: &Replicas, request: ingest::AdoptSlotRequest) -> B
     Box::pin(async move {
         let mut piece = request.piece.ok_or_else(|| rejected("the request has no piece".to_owned()))?;
         let slot = slot_of(piece.slot)?;
-        let by = piece.r#move;
+        let entry::Adopt { r#move: by, export, piece: index, .. } = piece;
         let replica = led(replicas, ShardId(request.shard))?;
-        let is_done = async || last_move(&replica.group.view().await.1, slot) >= by;
-        if is_done().await {
+        // A piece is repeated if its reply was lost.
+        let is_adopted = async || replica.group.view().await.1.has_adopted(slot, by, export, index);
+        if is_adopted().await {
             return Ok(true);
         }
         if replicas.feature_level() < INHERITED_FENCES {
@@ -114,7 +105,7 @@ pub(crate) fn adopt(replicas: &Replicas, request: ingest::AdoptSlotRequest) -> B
         let answer = propose(&replica, Command::Adopt(piece)).await?;
         match answer.outcome() {
             entry::Outcome::Stored => Ok(true),
-            entry::Outcome::Duplicate => Ok(is_done().await),
+            entry::Outcome::Duplicate => Ok(is_adopted().await),
             _ => Err(rejected(answer.reason)),
         }
     })
@@ -131,7 +122,7 @@ fn remove_present_fences(piece: &mut entry::Adopt, view: &shard::ShardView) {
     piece.fences.retain(|fence| TenantId::new(&fence.tenant).is_none_or(|it| !view.has_fence(&it, fence.resize)));
 }
 
-pub(crate) fn led(replicas: &Replicas, shard: ShardId) -> Result<std::sync::Arc<Replica>, RpcError> {
+pub(crate) fn led(replicas: &Replicas, shard: ShardId) -> Result<Arc<Replica>, RpcError> {
     let replica = replicas.require(shard)?;
     match replica.leads() {
         true => Ok(replica),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_state::ClusterState;
+use futures::future::BoxFuture;
 use model::NodeId;
 use parking_lot::Mutex;
 use proto::health::{Activity, ActivityState, Check, Problem};
@@ -124,9 +125,11 @@ impl Auditor {
     }
 
     /// Never returns.
-    pub async fn run(&self) {
-        // A search of the bucket takes time, in which the other findings must be published.
-        tokio::join!(self.follow_neighbors(), self.publish());
+    pub fn run(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            // A search of the bucket takes time, in which the other findings must be published.
+            tokio::join!(self.follow_neighbors(), self.publish());
+        })
     }
 
     async fn publish(&self) {

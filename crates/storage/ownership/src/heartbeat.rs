@@ -19,8 +19,10 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) const HEARTBEAT: &str = "heartbeat";
 /// All releases refuse to read a larger heartbeat.
 pub(crate) const LIMIT_BYTES: u64 = 1024;
-/// How often a key is written. Stores limit the versions of an object, and some rewrite all of them for a new one.
+/// How often a key is written in a row. Stores limit the versions of an object, and some rewrite all of them for a new one.
 const MOST_VERSIONS: u32 = 60;
+/// How many keys take turns. In a versioned bucket a deleted key leaves a marker, which each listing has to read.
+const KEYS: u64 = 64;
 /// With this many records of a kind, the store does not delete them, so no more are written in place of a heartbeat.
 pub(crate) const MOST_RECORDS: usize = 8;
 const NOTICE: &str = "This cluster has feature level 7 or higher. Releases before 0.4.0 can't tell whether it runs.\n";
@@ -40,23 +42,30 @@ impl Heartbeat {
         self.refusal.as_ref().map(|(error, _)| error)
     }
 
-    /// Overwrites the present key. It is replaced after a while, or if the store refuses it.
+    /// Overwrites the present key. The next one follows after a while. If the store refuses a key, a new set of keys begins.
     pub(crate) async fn write(&mut self, records: &Records, bucket: &Bucket, rng: &Rng) -> Result<(), BucketError> {
         let may_add = records.heartbeats.len() < MOST_RECORDS;
         if !may_add && self.key.is_none() {
             self.key = records.heartbeats.last().map(|key| (key.clone(), 0));
         }
+        if may_add && self.key.as_ref().is_none_or(|(_, versions)| *versions >= MOST_VERSIONS) {
+            let last = self.key.as_ref().map(|(key, _)| key).or(records.heartbeats.last());
+            self.key = last.and_then(|key| key_after(key)).map(|key| (key, 0));
+        }
         let mut refusal = None;
-        if let Some((key, versions)) = self.key.as_mut().filter(|(_, versions)| *versions < MOST_VERSIONS || !may_add) {
-            *versions = versions.saturating_add(1);
+        if let Some((key, versions)) = &mut self.key {
+            let version = versions.saturating_add(1);
             match bucket.overwrite(key, content(rng)).await {
                 Err(error) if error.kind() == ErrorKind::Rejected && may_add => {
-                    tracing::warn!(name: event::LIMIT, %error, "the bucket refuses a version of the heartbeat; using another key");
-                    refusal = Some((error, *versions));
+                    refusal = Some((error, version));
                 }
                 Err(error) => return Err(error),
                 Ok(()) => {
-                    self.refusal.take_if(|(_, refused)| *versions >= *refused);
+                    *versions = version;
+                    self.refusal.take_if(|(_, refused)| version >= *refused);
+                    if version == 1 {
+                        delete_others(key, records, bucket).await;
+                    }
                     return Ok(());
                 }
             }
@@ -64,16 +73,31 @@ impl Heartbeat {
         self.key = None;
         let key = format!("{}-{:016x}", records.first_heartbeat_key(), rng.u64());
         bucket.overwrite(&key, content(rng)).await?;
+        delete_others(&key, records, bucket).await;
         self.key = Some((key, 1));
+        if let Some((error, _)) = &refusal {
+            tracing::warn!(name: event::LIMIT, %error, "the bucket refuses a version of the heartbeat; using another key");
+        }
         // A store that refuses the new key, too, has another fault, which ends with the next success.
         self.refusal = refusal.or(self.refusal.take());
-        for earlier in &records.heartbeats {
-            if let Err(error) = bucket.delete(earlier).await {
-                tracing::debug!(%error, "can't delete an earlier heartbeat");
-                break;
-            }
-        }
         Ok(())
+    }
+}
+
+/// The next key of the set that a key belongs to; `None` if it has no valid token.
+fn key_after(key: &str) -> Option<String> {
+    let (name, token) = key.rsplit_once('-')?;
+    let token = u64::from_str_radix(token, 16).ok()?;
+    Some(format!("{name}-{:016x}", token - token % KEYS + token.wrapping_add(1) % KEYS))
+}
+
+/// Deletes the newest ones first: a key with too many versions may not even take a delete marker.
+async fn delete_others(key: &str, records: &Records, bucket: &Bucket) {
+    for earlier in records.heartbeats.iter().rev().filter(|other| *other != key) {
+        if let Err(error) = bucket.delete(earlier).await {
+            tracing::debug!(%error, "can't delete an earlier heartbeat");
+            break;
+        }
     }
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use bucket::{Bucket, BucketError, ErrorKind};
+use bucket::{Bucket, BucketError, ErrorKind, Operation};
 use cluster_state::{ClusterState, PROTECTED_HISTORY, SITES};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
@@ -84,6 +84,21 @@ struct Term {
     catalog: Option<CatalogMark>,
     has_failed: bool,
     has_heartbeat_failed: bool,
+    /// Whether the store has not taken the record of the last attempt to begin an incarnation.
+    has_record_failed: bool,
+}
+
+impl Term {
+    /// Notes an attempt to begin an incarnation, and returns whether the store may be full. S3 has no error code for that, so it
+    /// holds for any store that lists the records and repeatedly takes no new one.
+    fn note_attempt(&mut self, begun: &Result<(), OwnershipError>) -> bool {
+        let failure = match begun {
+            Err(OwnershipError::Bucket(error)) if error.operation() == Operation::Create => Some(error),
+            _ => None,
+        };
+        let is_repeated = std::mem::replace(&mut self.has_record_failed, failure.is_some());
+        failure.is_some_and(|error| error.is_full() || is_repeated)
+    }
 }
 
 /// Changes with the catalog and the settings.
@@ -149,37 +164,39 @@ impl Keeper {
     }
 
     /// Never returns.
-    pub async fn run(&self) {
-        loop {
-            self.clock.sleep_about(INTERVAL).await;
-            let mut term = self.term.lock().await;
-            let Some((state, _)) = self.meta.leading().await else {
-                *term = Term::default();
-                self.listings.reset();
-                self.writes.reset();
-                *self.heartbeat_refusal.lock() = None;
-                self.ownership.send_replace(Ownership::Undecided);
-                continue;
-            };
-            if !self.is_due(&term, &state).await {
-                continue;
-            }
-            term.checked = Some(self.clock.now());
-            let kept = self.keep(&mut term).await;
-            let had_failed = std::mem::take(&mut term.has_failed);
-            match kept {
-                Ok(()) => self.decide(Ownership::Owner),
-                Err(OwnershipError::NotOwner(reason)) => self.decide(Ownership::ReadOnly(reason)),
-                // The next leader checks again.
-                Err(OwnershipError::Meta(_) | OwnershipError::Undecided) => term.has_failed = true,
-                Err(error) => {
-                    term.has_failed = true;
-                    if !had_failed {
-                        tracing::warn!(%error, "can't record the owner in the bucket; trying again");
+    pub fn run(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            loop {
+                self.clock.sleep_about(INTERVAL).await;
+                let mut term = self.term.lock().await;
+                let Some((state, _)) = self.meta.leading().await else {
+                    *term = Term::default();
+                    self.listings.reset();
+                    self.writes.reset();
+                    *self.heartbeat_refusal.lock() = None;
+                    self.ownership.send_replace(Ownership::Undecided);
+                    continue;
+                };
+                if !self.is_due(&term, &state).await {
+                    continue;
+                }
+                term.checked = Some(self.clock.now());
+                let kept = self.keep(&mut term).await;
+                let had_failed = std::mem::take(&mut term.has_failed);
+                match kept {
+                    Ok(()) => self.decide(Ownership::Owner),
+                    Err(OwnershipError::NotOwner(reason)) => self.decide(Ownership::ReadOnly(reason)),
+                    // The next leader checks again.
+                    Err(OwnershipError::Meta(_) | OwnershipError::Undecided) => term.has_failed = true,
+                    Err(error) => {
+                        term.has_failed = true;
+                        if !had_failed {
+                            tracing::warn!(%error, "can't record the owner in the bucket; trying again");
+                        }
                     }
                 }
             }
-        }
+        })
     }
 
     /// Makes this state the owner, with an incarnation that an operator has recorded.
@@ -263,10 +280,10 @@ impl Keeper {
         self.check_directory(state.cluster_id).await?;
         if self.needs_incarnation(term, &state).await {
             let begun = self.begin_incarnation(term, &state, &claim, &records).await;
-            let is_full = matches!(&begun, Err(OwnershipError::Bucket(error)) if error.is_full());
+            let may_be_full = term.note_attempt(&begun);
             // The owner has to delete before it can write again. It goes on with the newest incarnation, as one does that runs.
             let is_newest = claim.current.is_some() && records.check(&claim).is_ok();
-            if is_full && is_newest && !self.is_unproven.load(Ordering::Relaxed) {
+            if may_be_full && is_newest && !self.is_unproven.load(Ordering::Relaxed) {
                 self.decide(Ownership::Owner);
             }
             begun?;

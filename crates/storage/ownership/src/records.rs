@@ -31,7 +31,7 @@ pub struct Records {
     pub adopters: Vec<u128>,
     /// When its owner last wrote a record, in ms, by the clock of the store; `None`: never, as in earlier releases.
     pub ran_ms: Option<i64>,
-    /// The keys of the heartbeats with a token.
+    /// The keys of the heartbeats with a token, the newest one last.
     pub(crate) heartbeats: Vec<String>,
     pub(crate) is_first_heartbeat_retired: bool,
 }
@@ -53,7 +53,10 @@ impl Records {
 
     fn parse(listed: &[Listed]) -> BTreeMap<u128, Self> {
         let mut all = BTreeMap::new();
-        for object in listed {
+        let mut by_age = Vec::from_iter(listed);
+        // The other records stay in the order of their keys.
+        by_age.sort_by_key(|object| object.key.contains(HEARTBEAT).then_some(object.modified_ms));
+        for object in by_age {
             let parts: Vec<&str> = object.key.split('/').collect();
             let [_, cluster, name] = parts[..] else { continue };
             let Ok(cluster_id) = u128::from_str_radix(cluster, 16) else { continue };

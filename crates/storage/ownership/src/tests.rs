@@ -159,27 +159,33 @@ async fn a_process_that_is_killed_at_any_step_is_the_owner_again() {
 }
 
 /// Takes no object, not even an empty one.
-struct Full;
+struct Full(Fault);
 
 impl Faults for Full {
     fn next(&self, operation: Operation, _: &str) -> Fault {
-        if matches!(operation, Operation::Create | Operation::Upload) { Fault::Full } else { Fault::None }
+        if matches!(operation, Operation::Create | Operation::Upload) { self.0 } else { Fault::None }
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn only_the_newest_state_in_its_original_directory_owns_a_full_store_after_a_start() {
+    for answer in [Fault::Full, Fault::Denied, Fault::Refused] {
+        start_on_full_store(answer).await;
+    }
+}
+
+async fn start_on_full_store(answer: Fault) {
     let bucket = bucket();
     let stored = stopped_cluster(1, &bucket).await;
     let older = stored.copy();
     assert_eq!(Process::start(&stored, &bucket, Directory::Original, 2).settled().await, Ownership::Owner);
-    let full = bucket.with_faults(Arc::new(Full));
+    let full = bucket.with_faults(Arc::new(Full(answer)));
     for (state, directory, expected) in [
         (older, Directory::Original, Ownership::ReadOnly(NotOwner::Outdated)),
         (stored.copy(), Directory::Unknown, Ownership::Undecided),
         (stored, Directory::Original, Ownership::Owner),
     ] {
-        assert_eq!(Process::start(&state, &full, directory, 3).settled().await, expected, "{directory:?}");
+        assert_eq!(Process::start(&state, &full, directory, 3).settled().await, expected, "{directory:?}, {answer:?}");
     }
 }
 
@@ -376,6 +382,18 @@ async fn no_key_gets_many_versions_and_earlier_releases_can_not_read_the_heartbe
     assert!(crate::is_running(&bucket, 1, &Clock::system()).await.unwrap());
     drop(process);
     assert!(!crate::is_running(&bucket, 1, &Clock::system()).await.unwrap());
+}
+
+#[tokio::test(start_paused = true)]
+async fn heartbeats_use_the_same_keys_again_also_after_restarts() {
+    let (bucket, stored, versions) = (bucket(), newest_cluster(), Arc::new(Versions::default()));
+    for seed in 0..40 {
+        let _process = Process::start(&stored, &bucket.with_faults(versions.clone()), Directory::Original, seed);
+        sleep(615_000).await;
+        assert_eq!(Records::read(&bucket, 1).await.unwrap().heartbeats.len(), 1);
+        assert!(is_running(&bucket, 1, &Clock::system()).await.unwrap());
+    }
+    assert_eq!(versions.writes.lock().keys().filter(|key| key.contains("heartbeat-")).count(), 64);
 }
 
 #[tokio::test(start_paused = true)]

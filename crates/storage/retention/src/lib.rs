@@ -5,6 +5,9 @@
 //! compaction removes parts of them. Their files are deleted when the undo has ended and no query reads them any more. In between, a
 //! record in the bucket names them, so that the next leader goes on. It also begins and completes the deletions of series, which
 //! compaction applies. `docs/operate/deleting.md` describes all this.
+//!
+//! Nothing that the retention keeps is deleted before the bucket alone has all samples without it, and nothing is
+//! removed during a hold.
 
 mod configure;
 mod deletions;

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use bucket::{Bucket, BucketError, Operation};
 use cluster_state::{ClusterState, Configured, FOREVER_MS, Lifecycle, LifecycleChange, Limits, Policies};
+use futures::future::BoxFuture;
 use model::BlockId;
 use runs::{Editor, Filter, LeaderCatalog, RunsError, SavedCatalog};
 use series::QueryError;
@@ -189,29 +190,31 @@ impl Retention {
     }
 
     /// Checks the retention again and again while this node is the leader of meta. Never returns.
-    pub async fn run(mut self) {
-        let mut worked = self.clock.now();
-        loop {
-            self.clock.sleep_about(SHORTEST_PAUSE).await;
-            let Some((state, now_ms)) = self.catalog.leading().await else {
-                // The next leader has its own figures.
-                self.metrics.clear();
-                self.expiry_ms.send_replace(Filter::HELD_MS);
-                self.term = Term::default();
-                continue;
-            };
-            let may_save = self.clock.now().duration_since(worked) >= SAVE_INTERVAL;
-            if may_save {
-                worked = self.clock.now();
+    pub fn run(mut self) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let mut worked = self.clock.now();
+            loop {
+                self.clock.sleep_about(SHORTEST_PAUSE).await;
+                let Some((state, now_ms)) = self.catalog.leading().await else {
+                    // The next leader has its own figures.
+                    self.metrics.clear();
+                    self.expiry_ms.send_replace(Filter::HELD_MS);
+                    self.term = Term::default();
+                    continue;
+                };
+                let may_save = self.clock.now().duration_since(worked) >= SAVE_INTERVAL;
+                if may_save {
+                    worked = self.clock.now();
+                }
+                if let Err(error) = self.work(&state, now_ms, may_save).await {
+                    self.metrics.failures.inc();
+                    tracing::warn!(
+                        error = stdx::error_chain(&error),
+                        "can't save the catalog or delete blocks; trying again"
+                    );
+                }
             }
-            if let Err(error) = self.work(&state, now_ms, may_save).await {
-                self.metrics.failures.inc();
-                tracing::warn!(
-                    error = stdx::error_chain(&error),
-                    "can't save the catalog or delete blocks; trying again"
-                );
-            }
-        }
+        })
     }
 
     async fn work(&mut self, state: &ClusterState, now_ms: i64, may_save: bool) -> Result<(), RetentionError> {

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cluster_state::{ClusterState, ManifestChange, PERIOD_DAYS, Replacement, period_of};
+use futures::future::BoxFuture;
 use model::{BlockId, TenantId};
 use stdx::Rng;
 use transport::ErrorKind;
@@ -183,40 +184,47 @@ impl Editor {
     ///
     /// # Errors
     /// [`RunsError::Gone`] if the state lacks what the edit replaces; [`RunsError::Outdated`]; if a request fails.
-    pub async fn prepare(&self, state: &ClusterState, now_ms: i64, edit: &Edit) -> Result<Replacement, RunsError> {
-        let bucket = self.manifests.bucket();
-        let keys = RunKeys(state.cluster_id);
-        let tenant = &edit.tenant;
-        let new_id = || BlockId::new(now_ms, self.rng.u128());
-        let mut removal = Removal { tenant: tenant.clone(), ..Removal::default() };
-        for id in &edit.merged_blocks {
-            let block = state.blocks.get(id).ok_or_else(|| RunsError::Gone(format!("block {id}")))?;
-            removal.blocks.push((*id, block.key.clone()));
-        }
-        removal.keys.extend(edit.removed_keys());
-        removal.keys.extend(edit.consumed_keys.iter().cloned());
-        SavedCatalog::check_current(bucket, state).await?;
-
-        let mut changes = Vec::new();
-        for period in edit.periods() {
-            let current = state.runs.manifest(tenant, period);
-            let mut manifest = match current {
-                Some(current) => Manifest::clone(&*self.manifests.load(current).await?),
-                None => Manifest::default(),
-            };
-            edit.apply(period, &mut manifest)?;
-            let new = manifest.reference(tenant, keys.manifest(tenant, new_id()));
-            if let Some(new) = &new {
-                self.manifests.write(&new.key, manifest).await?;
+    pub fn prepare<'a>(
+        &'a self,
+        state: &'a ClusterState,
+        now_ms: i64,
+        edit: &'a Edit,
+    ) -> BoxFuture<'a, Result<Replacement, RunsError>> {
+        Box::pin(async move {
+            let bucket = self.manifests.bucket();
+            let keys = RunKeys(state.cluster_id);
+            let tenant = &edit.tenant;
+            let new_id = || BlockId::new(now_ms, self.rng.u128());
+            let mut removal = Removal { tenant: tenant.clone(), ..Removal::default() };
+            for id in &edit.merged_blocks {
+                let block = state.blocks.get(id).ok_or_else(|| RunsError::Gone(format!("block {id}")))?;
+                removal.blocks.push((*id, block.key.clone()));
             }
-            let expected_key = current.map(|current| current.key.clone());
-            removal.keys.extend(expected_key.iter().flat_map(|key| copies_of(key)));
-            changes.push(ManifestChange { tenant: tenant.clone(), period, expected_key, new });
-        }
-        if edit.is_by_retention {
-            self.record_edit(state, now_ms, edit).await?;
-        }
-        bucket.create(&keys.removal(now_ms, new_id()), removal.encode()).await?;
-        Ok(Replacement { merged_blocks: edit.merged_blocks.clone(), manifests: changes, adopted: None })
+            removal.keys.extend(edit.removed_keys());
+            removal.keys.extend(edit.consumed_keys.iter().cloned());
+            SavedCatalog::check_current(bucket, state).await?;
+
+            let mut changes = Vec::new();
+            for period in edit.periods() {
+                let current = state.runs.manifest(tenant, period);
+                let mut manifest = match current {
+                    Some(current) => Manifest::clone(&*self.manifests.load(current).await?),
+                    None => Manifest::default(),
+                };
+                edit.apply(period, &mut manifest)?;
+                let new = manifest.reference(tenant, keys.manifest(tenant, new_id()));
+                if let Some(new) = &new {
+                    self.manifests.write(&new.key, manifest).await?;
+                }
+                let expected_key = current.map(|current| current.key.clone());
+                removal.keys.extend(expected_key.iter().flat_map(|key| copies_of(key)));
+                changes.push(ManifestChange { tenant: tenant.clone(), period, expected_key, new });
+            }
+            if edit.is_by_retention {
+                self.record_edit(state, now_ms, edit).await?;
+            }
+            bucket.create(&keys.removal(now_ms, new_id()), removal.encode()).await?;
+            Ok(Replacement { merged_blocks: edit.merged_blocks.clone(), manifests: changes, adopted: None })
+        })
     }
 }

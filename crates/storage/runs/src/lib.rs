@@ -6,6 +6,8 @@
 //! A manifest may also list hourly [`Aggregates`], and a [`Filter`] says what deletions and policies remove from both.
 //! What retention removes stays in the bucket for a while, as a [`Removed`].
 //! `docs/formats/runs.md` describes the formats.
+//!
+//! Meta replaces the references only if they are still the expected ones.
 
 mod aggregates;
 mod catalog;

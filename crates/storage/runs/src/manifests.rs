@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bucket::Bucket;
 use cluster_state::{ClusterState, ManifestRef};
 use futures::FutureExt;
-use futures::future::try_join_all;
+use futures::future::{BoxFuture, try_join_all};
 use model::{TenantId, TimeRange};
 use moka::future::Cache;
 
@@ -39,17 +39,19 @@ impl Manifests {
     ///
     /// # Errors
     /// If the request fails, or both copies are damaged.
-    pub async fn load(&self, reference: &ManifestRef) -> Result<Arc<Manifest>, RunsError> {
-        // At times of the system's clock, the cache does maintenance, which wakes the calling task. The simulator needs the same
-        // wake-ups in each run, so a hit causes none, and a miss always does.
-        if let Some(Some(manifest)) = self.cache.get(&reference.key).now_or_never() {
-            return Ok(manifest);
-        }
-        self.cache.run_pending_tasks().await;
-        let read = async { document::read_any(&self.bucket, &reference.key, Manifest::decode).await.map(Arc::new) };
-        let loaded = self.cache.try_get_with_by_ref(&reference.key, Box::pin(read)).await;
-        self.cache.run_pending_tasks().await;
-        loaded.map_err(|error| RunsError::clone(&error))
+    pub fn load<'a>(&'a self, reference: &'a ManifestRef) -> BoxFuture<'a, Result<Arc<Manifest>, RunsError>> {
+        Box::pin(async move {
+            // At times of the system's clock, the cache does maintenance, which wakes the calling task. The simulator needs the same
+            // wake-ups in each run, so a hit causes none, and a miss always does.
+            if let Some(Some(manifest)) = self.cache.get(&reference.key).now_or_never() {
+                return Ok(manifest);
+            }
+            self.cache.run_pending_tasks().await;
+            let read = async { document::read_any(&self.bucket, &reference.key, Manifest::decode).await.map(Arc::new) };
+            let loaded = self.cache.try_get_with_by_ref(&reference.key, Box::pin(read)).await;
+            self.cache.run_pending_tasks().await;
+            loaded.map_err(|error| RunsError::clone(&error))
+        })
     }
 
     /// The runs of a tenant that have samples in a range. Of two that overlap, the one whose samples are used comes first.
@@ -82,10 +84,12 @@ impl Manifests {
     }
 
     /// Writes a new manifest.
-    pub(crate) async fn write(&self, key: &str, manifest: Manifest) -> Result<(), RunsError> {
-        document::write_both(&self.bucket, key, manifest.encode()).await?;
-        self.cache.insert(key.to_owned(), Arc::new(manifest)).await;
-        self.cache.run_pending_tasks().await;
-        Ok(())
+    pub(crate) fn write<'a>(&'a self, key: &'a str, manifest: Manifest) -> BoxFuture<'a, Result<(), RunsError>> {
+        Box::pin(async move {
+            document::write_both(&self.bucket, key, manifest.encode()).await?;
+            self.cache.insert(key.to_owned(), Arc::new(manifest)).await;
+            self.cache.run_pending_tasks().await;
+            Ok(())
+        })
     }
 }

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use crate::lane::Lane;
 use crate::repair::Repair;
-use crate::slot_order::Queued;
+use crate::slot_order::{BatchOrder, Queued};
 
 /// A record to be delivered.
 #[derive(Clone, Debug)]
@@ -180,6 +180,20 @@ impl Batch {
             trace_parents: Vec::from_iter(traced),
             ..AppendRequest::default()
         }
+    }
+
+    /// Removes the records that would reach a shard before earlier ones of their queues.
+    pub(crate) fn take_overtaking(&mut self, shard: ShardId) -> Vec<Waiting> {
+        let mut order = BatchOrder::default();
+        let mut taken = Vec::new();
+        for waiting in std::mem::take(self).records {
+            if waiting.routed.queued.as_ref().is_none_or(|queued| order.admit(queued, shard)) {
+                self.push(waiting);
+            } else {
+                taken.push(waiting);
+            }
+        }
+        taken
     }
 
     /// Removes the records that are not finished by their outcomes, and their answers.

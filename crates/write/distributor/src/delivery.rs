@@ -13,7 +13,7 @@ use crate::buffer::Buffer;
 use crate::lane::Lane;
 use crate::link::{Failure, Links};
 use crate::metrics::Metrics;
-use crate::moved::{follow, moved_answers};
+use crate::moved::{follow, moved_answers, queue_again};
 use crate::route::{Round, Routes};
 use crate::slot_order::SlotOrder;
 
@@ -66,14 +66,34 @@ impl Sender {
     pub(crate) async fn run(mut self) {
         let shared = self.shared.clone();
         loop {
-            let batch = tokio::select! {
+            let mut batch = tokio::select! {
                 batch = shared.buffer.next_batch(self.lane, shared.links.batch_bytes()) => batch,
                 () = shared.tasks.stopped() => return,
             };
+            self.hold_back(&mut batch);
+            if batch.records.is_empty() {
+                continue;
+            }
             tokio::select! {
                 answers = self.deliver(&batch) => self.finish(batch, answers),
                 () = shared.tasks.stopped() => return shared.buffer.give_back(self.lane, batch.records),
             }
+        }
+    }
+
+    /// Lets the records of a batch wait that would overtake refused ones.
+    fn hold_back(&mut self, batch: &mut Batch) {
+        if self.following.is_none() {
+            return;
+        }
+        let held = batch.take_overtaking(self.shard);
+        if !held.is_empty() {
+            let (done, closed) = oneshot::channel();
+            let queueing = queue_again(self.shared.clone(), self.rng.fork(), held, self.following.replace(closed));
+            self.shared.tasks.spawn("append-held", async move {
+                queueing.await;
+                drop(done);
+            });
         }
     }
 
@@ -115,7 +135,8 @@ impl Sender {
                 continue;
             };
             let map_epoch = map.map_or(0, |map| map.epoch);
-            let request = batch.to_request(self.shard, map_epoch);
+            let mut request = batch.to_request(self.shard, map_epoch);
+            request.lost_node = self.round.lost_node();
             let failure = match shared.links.append(node, batch.bytes, request, &*shared.routes).await {
                 Ok(answers) => {
                     self.backoff.reset();
@@ -141,6 +162,9 @@ impl Sender {
     async fn prepare_retry(&mut self, node: NodeId, failure: Failure) {
         let Shared { routes, metrics, clock, .. } = &*self.shared;
         let is_hint = routes.leader_hint(self.shard) == Some(node);
+        if failure == Failure::Lost {
+            self.round.note_lost(node);
+        }
         match failure {
             Failure::NotLeader(leader) => {
                 metrics.count_retry("not_leader");

@@ -28,6 +28,9 @@ use crate::repair::Repair;
 use crate::route::Routes;
 use crate::slot_order::SlotOrder;
 
+/// A longer delay of an uplink counts as waiting, so that a backlog is reported before its ring is late.
+const LONGEST_USUAL_DELAY: Duration = Duration::from_secs(3);
+
 /// Delivers records to the leaders of their shards. Cheap to clone; clones share one buffer.
 #[derive(Clone)]
 pub struct Distributor {
@@ -90,7 +93,17 @@ impl Distributor {
 
     /// How long the oldest record that is being sent has waited for its answer, without the delay of an uplink; zero if there is none.
     pub fn longest_wait(&self) -> Duration {
-        self.shared.buffer.longest_wait().saturating_sub(self.shared.links.delay())
+        self.shared.buffer.longest_wait().saturating_sub(self.delay().min(LONGEST_USUAL_DELAY))
+    }
+
+    /// How much longer a record may take because it leaves this network: about two round trips over an uplink, and otherwise zero.
+    pub fn delay(&self) -> Duration {
+        self.shared.links.delay()
+    }
+
+    /// The size of the records that were sent to a gateway, and have not arrived yet.
+    pub fn bytes_on_uplink(&self) -> u64 {
+        self.shared.links.bytes_on_uplink()
     }
 
     /// What shards have answered so far.

@@ -6,6 +6,9 @@
 //!
 //! The records of a shard are sent in order, also after an outage: docs/adr/0006-outages.md. When the buffer is full, the oldest
 //! records are dropped.
+//!
+//! Scrapes are flushed at multiples of a period of the wall clock, so that all scrapers share messages, entries and
+//! syncs. A silent connection costs probes, so unused streams are closed (`link`).
 
 mod batch;
 mod buffer;

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use model::{NodeId, ShardId};
 use parking_lot::Mutex;
 use prost::Message;
@@ -30,7 +32,9 @@ const FIRST_WINDOW: u64 = 4 << 20;
 
 /// How often it is checked whether a node with an overdue batch still leads its shard.
 const LEADER_CHECK: Duration = Duration::from_millis(50);
-/// How long a batch waits for a node that counts as the leader. Meta may not know better during a partition.
+/// How often the other replicas are asked that. Only the processes that watch the leader of meta get its hints.
+const SUCCESSOR_CHECK: Duration = Duration::from_secs(1);
+/// How long a batch waits for a node that counts as the leader.
 const LONGEST_WAIT: Duration = Duration::from_secs(15);
 /// A stream without a batch for this long is closed, so that its connection can be. One over an uplink stays: it knows the pace.
 const UNUSED_LIMIT: Duration = Duration::from_secs(35);
@@ -111,6 +115,10 @@ impl Links {
         *self.acknowledged.lock()
     }
 
+    pub(crate) fn bytes_on_uplink(&self) -> u64 {
+        self.open.lock().values().filter_map(|link| link.pace.as_ref()).map(Pace::bytes_on_link).sum()
+    }
+
     /// The size of the next batch.
     pub(crate) fn batch_bytes(&self) -> usize {
         let most = self.config.batch.bytes();
@@ -162,6 +170,7 @@ impl Links {
                     biased;
                     reply = awaited.reply() => (reply, sent_bytes),
                     () = self.overdue(|| routes.leader_hint(shard) == Some(node)) => return Err(Failure::Deadline),
+                    leader = self.successor_of(node, shard, routes) => return Err(Failure::NotLeader(Some(leader))),
                 }
             }
         };
@@ -184,6 +193,33 @@ impl Links {
         self.clock.sleep(self.config.deadline).await;
         while is_leader() && self.clock.now() < end {
             self.clock.sleep(LEADER_CHECK).await;
+        }
+    }
+
+    /// Waits until a batch that was just sent is overdue, and another replica names another leader.
+    async fn successor_of(self: &Arc<Self>, node: NodeId, shard: ShardId, routes: &dyn Routes) -> NodeId {
+        let mut next = self.clock.now() + self.config.deadline;
+        loop {
+            self.clock.sleep_until(next).await;
+            next = self.clock.now() + SUCCESSOR_CHECK;
+            let mut others = routes.shard_map().map_or_else(Vec::new, |map| map.replicas(shard).to_vec());
+            others.retain(|other| *other != node);
+            let named: FuturesUnordered<_> =
+                others.into_iter().map(|other| self.leader_named_by(other, shard)).collect();
+            let mut successors = named.filter_map(|leader| std::future::ready(leader.filter(|it| *it != node)));
+            if let Some(Some(leader)) = self.clock.timeout(SUCCESSOR_CHECK, successors.next()).await {
+                return leader;
+            }
+        }
+    }
+
+    /// Sends an empty batch. A node that accepts it may be a follower of an earlier release.
+    async fn leader_named_by(self: &Arc<Self>, node: NodeId, shard: ShardId) -> Option<NodeId> {
+        let link = self.link(node)?;
+        let mut awaited = link.send(AppendRequest { shard: shard.0, ..AppendRequest::default() })?;
+        match awaited.reply().await? {
+            Reply::NotLeader(other) if other.leader != 0 => Some(NodeId(other.leader)),
+            _ => None,
         }
     }
 

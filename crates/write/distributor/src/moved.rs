@@ -29,12 +29,22 @@ pub(crate) async fn follow(shared: Arc<Shared>, rng: Rng, moved: Vec<Waiting>, e
         () = newer_map(&shared, oldest) => {}
         () = shared.tasks.stopped() => {}
     }
+    queue_again(shared, rng, moved, earlier).await;
+}
+
+/// Queues records by their current routes, as soon as those that were refused `earlier` are queued.
+pub(crate) async fn queue_again(
+    shared: Arc<Shared>,
+    rng: Rng,
+    records: Vec<Waiting>,
+    earlier: Option<oneshot::Receiver<()>>,
+) {
     if let Some(earlier) = earlier {
         // Nothing is sent: the channel is closed.
         earlier.await.ok();
     }
     let map = shared.routes.shard_map().expect("routed records have a shard map");
-    for mut waiting in moved {
+    for mut waiting in records {
         let Some(queued) = waiting.routed.queued.clone() else {
             waiting.routed.by = map.epoch;
             split_by_shard(&shared, &rng, &map, waiting);

@@ -89,6 +89,11 @@ impl Pace {
         self.estimate.lock().limit / BATCHES
     }
 
+    /// The bytes that the gateway has not received yet.
+    pub(crate) fn bytes_on_link(&self) -> u64 {
+        self.estimate.lock().on_link
+    }
+
     /// Waits until a batch may be sent; `None` once the stream is closed.
     pub(crate) async fn enter(&self, bytes: u64) -> Option<OnLink<'_>> {
         let mut earliest = self.turn.lock().await;

@@ -21,7 +21,7 @@ use crate::pushed;
 use crate::route::{Round, Routes};
 use crate::turns::{Turns, backlog_ring};
 
-/// How long the leader of a shard is looked for. Shorter than the deadline of a sender of release 0.3.0.
+/// For how long further rounds look for the leader of a shard. Shorter than the deadline of a sender of release 0.3.0.
 const LIMIT: Duration = Duration::from_millis(1500);
 
 /// Passes batches on. It has no buffer: a batch is kept by its sender until a shard has answered. Cheap to clone.
@@ -91,7 +91,8 @@ impl Relay {
         let mut until = self.clock.now() + LIMIT;
         let mut backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(200), self.rng.fork());
         let mut round = Round::default();
-        while self.clock.now() < until {
+        // Each replica is asked, or a silent first one would hide the leader from every attempt.
+        while self.clock.now() < until || round.is_under_way() {
             if self.routes.shard_map().is_some_and(|map| map.has_removed(shard)) {
                 return Reply::Answer(Answer { records: moved_answers(records.len()) });
             }
@@ -104,9 +105,19 @@ impl Relay {
             let _credit = OptionFuture::from(backlog.map(|ring| self.turns.take(ring, bytes))).await;
             until += self.clock.now() - queued;
             let records = records.clone();
-            let request =
-                AppendRequest { shard: shard.0, map_epoch, records, is_relayed: true, ..AppendRequest::default() };
-            match self.links.append(node, bytes, request, &*self.routes).await {
+            let request = AppendRequest {
+                shard: shard.0,
+                map_epoch,
+                records,
+                is_relayed: true,
+                lost_node: round.lost_node(),
+                ..AppendRequest::default()
+            };
+            let appended = self.links.append(node, bytes, request, &*self.routes).await;
+            if appended == Err(Failure::Lost) {
+                round.note_lost(node);
+            }
+            match appended {
                 Ok(records) => {
                     if !is_hint {
                         self.routes.set_leader_hint(shard, Some(node));

@@ -55,6 +55,8 @@ impl Routes for cluster_state::Client {
 #[derive(Debug, Default)]
 pub(crate) struct Round {
     tried: Vec<NodeId>,
+    /// The first of them whose connection has failed.
+    lost: Option<NodeId>,
 }
 
 impl Round {
@@ -65,9 +67,22 @@ impl Round {
         let candidate = routes.leader_hint(shard).into_iter().chain(replicas).find(|node| !self.tried.contains(node));
         match candidate {
             Some(node) => self.tried.push(node),
-            None => self.tried.clear(),
+            None => self.restart(),
         }
         candidate
+    }
+
+    pub(crate) fn note_lost(&mut self, node: NodeId) {
+        self.lost.get_or_insert(node);
+    }
+
+    /// The field of that name in the next request. Followers replace a leader that senders keep losing.
+    pub(crate) fn lost_node(&self) -> u64 {
+        self.lost.map_or(0, |node| node.0)
+    }
+
+    pub(crate) fn is_under_way(&self) -> bool {
+        !self.tried.is_empty()
     }
 
     /// Allows a node to be tried again in this round, because it is the leader but busy.
@@ -78,5 +93,6 @@ impl Round {
     /// Starts another round.
     pub(crate) fn restart(&mut self) {
         self.tried.clear();
+        self.lost = None;
     }
 }

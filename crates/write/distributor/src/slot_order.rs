@@ -3,11 +3,14 @@
 //! A shard refuses a sample with its own timestamp if its series has a newer one. So new records must not reach the new owner
 //! before a backlog that is still queued for the old one. Therefore only the first record of a queue is routed by the shard map.
 //! Each other one takes the route of the record before it, when it is new and each time that it is refused.
+//!
+//! A shard may also accept a record that it has just refused, as when it registers a site. So no record is sent to a shard while
+//! the one before it waits to be repeated there.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::Slot;
+use model::{ShardId, Slot};
 use parking_lot::Mutex;
 use proto::entry::Record;
 use ring::ShardMap;
@@ -74,6 +77,24 @@ impl Queued {
         send(&route);
         // Only now may later records take this route.
         self.order.0.lock().queues.get_mut(&self.key).expect(QUEUE_EXISTS).routes.insert(self.number, route);
+    }
+}
+
+/// The number of the last record of each queue in a batch.
+#[derive(Default)]
+pub(crate) struct BatchOrder(BTreeMap<Key, u64>);
+
+impl BatchOrder {
+    /// Adds a record, unless the one before it is routed to the same shard and is not in the batch. Returns whether it was added.
+    pub(crate) fn admit(&mut self, queued: &Queued, shard: ShardId) -> bool {
+        let state = queued.order.0.lock();
+        let before = state.queues[&queued.key].routes.range(..queued.number).next_back();
+        let is_next =
+            before.is_none_or(|(number, route)| route.to.shard != shard || self.0.get(&queued.key) == Some(number));
+        if is_next {
+            self.0.insert(queued.key.clone(), queued.number);
+        }
+        is_next
     }
 }
 

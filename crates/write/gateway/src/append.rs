@@ -19,6 +19,7 @@ use tonic::{Extensions, Request, Response, Status, Streaming};
 use transport::Forbidden;
 
 use crate::refused;
+use crate::streams::Streams;
 use crate::windows::{Window, Windows};
 
 /// The most replies that are queued for the connection.
@@ -29,6 +30,7 @@ const HEARTBEAT: Duration = Duration::from_secs(1);
 pub(crate) struct AppendService {
     pub(crate) relay: Relay,
     pub(crate) windows: Windows,
+    pub(crate) streams: Streams,
     pub(crate) clock: Clock,
     pub(crate) tasks: Tasks,
 }
@@ -48,7 +50,7 @@ impl Ingest for AppendService {
     {
         let (sender, replies) = mpsc::channel(REPLIES);
         let passing = pass_on(self.relay.clone(), self.windows.open(), request, self.clock.clone(), sender);
-        self.tasks.spawn_until_stopped("gateway-append", passing);
+        self.tasks.spawn_until_stopped("gateway-append", self.streams.clone().counting(passing));
         Box::pin(async { Ok(Response::new(Box::pin(ReceiverStream::new(replies)) as Replies)) })
     }
 

@@ -2,14 +2,20 @@
 //!
 //! To a scraper, a [`Gateway`] looks like a cluster of one node that leads all shards. It forwards records to the shard leaders and
 //! leases to meta, relays the replies, and sends the part of the cluster's state that the scraper needs. It keeps nothing and
-//! acknowledges nothing by itself, so any gateway can continue for another one.
+//! acknowledges nothing by itself, so any gateway can continue for another one. Scrapers choose among them: see [`Choice`].
 //!
 //! Processes of the cluster can't connect to such scrapers. They read their pages through the gateway: see [`ScraperPages`].
 
 mod append;
+mod choice;
+mod gateway_service;
+mod isolation;
 mod joining;
 mod meta_service;
 mod pages;
+mod reach;
+mod standing;
+mod streams;
 mod windows;
 
 use std::sync::Arc;
@@ -24,11 +30,16 @@ use stdx::{Clock, Rng, Tasks};
 use tonic::service::Routes;
 use transport::{Listener, Nodes, RequestIdentity};
 
+pub use choice::Choice;
 pub use pages::{AnswerPage, PageError, ScraperPages, scraper_key, serve_pages};
 
 use append::AppendService;
+use gateway_service::GatewayService;
+use isolation::Isolation;
 use joining::JoinService;
 use meta_service::MetaService;
+use reach::Reach;
+use streams::Streams;
 use windows::Windows;
 
 /// The largest message: a batch of records, or the targets of a scraper.
@@ -51,6 +62,8 @@ pub struct Environment {
 /// A running gateway.
 pub struct Gateway {
     pages: ScraperPages,
+    client: Client,
+    isolation: Isolation,
 }
 
 impl Gateway {
@@ -58,17 +71,35 @@ impl Gateway {
     pub fn start(http_address: String, environment: Environment, listener: Box<dyn Listener>) -> Self {
         let Environment { client, nodes, clock, rng, tasks } = environment;
         let pages = ScraperPages::new(clock.clone(), tasks.clone());
-        let relay = Relay::new(nodes, Arc::new(client.clone()), clock.clone(), rng, &tasks);
-        let meta = MetaService { client: client.clone(), http_address, clock: clock.clone(), tasks: tasks.clone() };
-        let append = AppendService { relay, windows: Windows::default(), clock: clock.clone(), tasks: tasks.clone() };
+        let (reach, watches, appends) = (Reach::unknown(), Streams::default(), Streams::default());
+        let own = GatewayService {
+            id: rng.u64(),
+            pages: pages.clone(),
+            reach: reach.clone(),
+            watches: watches.clone(),
+            appends: appends.clone(),
+        };
+        let relay = Relay::new(nodes.clone(), Arc::new(client.clone()), clock.clone(), rng, &tasks);
+        let meta =
+            MetaService { client: client.clone(), http_address, watches, clock: clock.clone(), tasks: tasks.clone() };
+        let append = AppendService {
+            relay,
+            windows: Windows::default(),
+            streams: appends,
+            clock: clock.clone(),
+            tasks: tasks.clone(),
+        };
         let routes = Routes::new(MetaServer::new(meta).max_decoding_message_size(MESSAGE_BYTES))
             .add_service(IngestServer::new(append).max_decoding_message_size(MESSAGE_BYTES))
             .add_service(
                 JoinServer::new(JoinService::new(client.clone())).max_decoding_message_size(joining::REQUEST_BYTES),
             )
-            .add_service(GatewayServer::new(pages.clone()).max_decoding_message_size(MESSAGE_BYTES));
+            .add_service(GatewayServer::new(own).max_decoding_message_size(MESSAGE_BYTES));
         let identity = RequestIdentity::new();
-        transport::serve_other_networks(listener, routes, identity.clone(), &clock, &tasks);
+        let isolation = Isolation::default();
+        tasks
+            .spawn_until_stopped("gateway-reach", reach.watch(isolation.clone(), client.clone(), nodes, clock.clone()));
+        transport::serve_other_networks(isolation.guard(listener), routes, identity.clone(), &clock, &tasks);
         client.follow_successors();
         let mut states = client.watch();
         tasks.spawn_until_stopped("gateway-identity", async move {
@@ -80,7 +111,12 @@ impl Gateway {
                 known = id;
             }
         });
-        Self { pages }
+        Self { pages, client, isolation }
+    }
+
+    /// Whether no ingester has answered for some seconds.
+    pub fn is_cut_off(&self) -> bool {
+        self.isolation.is_cut_off() && !self.client.is_current()
     }
 
     /// The pages of the scrapers that are connected to this gateway.

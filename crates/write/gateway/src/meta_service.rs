@@ -17,6 +17,7 @@ use transport::{ErrorKind, RpcError, certificate_expiry_s, check_writer};
 
 use crate::pages::page_address;
 use crate::refused;
+use crate::streams::Streams;
 
 /// The interval of messages without changes, which tell a scraper that the stream is alive.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
@@ -30,6 +31,7 @@ pub(crate) struct MetaService {
     pub(crate) client: Client,
     /// The address of this process's HTTP server.
     pub(crate) http_address: String,
+    pub(crate) watches: Streams,
     pub(crate) clock: Clock,
     pub(crate) tasks: Tasks,
 }
@@ -116,7 +118,7 @@ impl Meta for MetaService {
             }
             let (sender, replies) = mpsc::channel(4);
             let sending = send_state(self.client.clone(), ring, request, self.clock.clone(), sender);
-            self.tasks.spawn_until_stopped("gateway-watch", sending);
+            self.tasks.spawn_until_stopped("gateway-watch", self.watches.clone().counting(sending));
             Ok(Response::new(Box::pin(ReceiverStream::new(replies)) as Replies))
         })
     }

@@ -11,7 +11,6 @@ use futures::Stream;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::gateway::gateway_client::GatewayClient;
-use proto::gateway::gateway_server::Gateway;
 use proto::gateway::scraper_message::Message;
 use proto::gateway::{PageReply, PageRequest, ScraperHello, ScraperMessage};
 use proto::peer::{ReadReply, ReadRequest};
@@ -161,13 +160,14 @@ impl ScraperPages {
     }
 }
 
-type Requests = Pin<Box<dyn Stream<Item = Result<PageRequest, Status>> + Send>>;
+pub(crate) type Requests = Pin<Box<dyn Stream<Item = Result<PageRequest, Status>> + Send>>;
 
-#[tonic::async_trait]
-impl Gateway for ScraperPages {
-    type ServeStream = Requests;
-
-    async fn serve(&self, request: Request<Streaming<ScraperMessage>>) -> Result<Response<Requests>, Status> {
+impl ScraperPages {
+    /// Accepts the stream of a scraper.
+    pub(crate) async fn serve(
+        &self,
+        request: Request<Streaming<ScraperMessage>>,
+    ) -> Result<Response<Requests>, Status> {
         let (_, sender, mut messages) = request.into_parts();
         let first = messages.message().await?.and_then(|message| message.message);
         let Some(Message::Hello(hello)) = first else {

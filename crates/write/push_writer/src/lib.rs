@@ -2,6 +2,8 @@
 //!
 //! A [`Writer`] asks the shards which replica of an HA pair is elected, sends the samples of that one and all other series to their
 //! shards, and returns what these have rejected.
+//!
+//! A sample of an HA pair is dropped only if the other replica has covered its time.
 
 mod aggregated;
 mod collisions;

@@ -1,7 +1,7 @@
 //! The disk buffer: scrapes that their shards do not accept for a while are kept in files, and delivered in order afterwards.
 //!
 //! ```text
-//! direct ──a scrape has waited for seconds, or too many wait──▶ through files ──everything is delivered──▶ direct
+//! direct ──a scrape has waited for seconds, or too many wait──▶ through files ──the delivery has caught up──▶ direct
 //! ```
 //!
 //! While the buffer is in use, every scrape passes through the files, behind the earlier ones. A file is removed once all of its
@@ -17,9 +17,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
+use futures::{FutureExt, StreamExt};
 use model::{LayoutHash, TargetId};
 use parking_lot::Mutex;
 use stdx::{ByteSize, Clock, CpuPool, Disk, Tasks};
@@ -35,6 +35,9 @@ use crate::sink::Sink;
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
 /// The time until the first write, in which the scrapes that wait for their answers are kept, too.
 const FIRST_SAVE_DELAY: Duration = Duration::from_millis(100);
+/// The delivery has caught up if the newest file is delivered within this time and [`Sink::delay`]. On a long link, further files are
+/// under way by then. It is shorter than the wait that makes scrapes pass through the files.
+const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(3);
 /// How long to wait before records that could not be sent are tried again.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
@@ -166,8 +169,12 @@ impl DiskBuffer {
         let mut deliveries = FuturesUnordered::new();
         let mut next_save = self.clock.now();
         loop {
+            let mut has_caught_up = false;
             tokio::select! {
-                Some(number) = deliveries.next() => self.remove(number).await,
+                Some((number, newest_at)) = deliveries.next() => {
+                    self.remove(number).await;
+                    has_caught_up = self.has_caught_up(number, newest_at);
+                }
                 () = self.begun_and(next_save) => {
                     self.save().await;
                     next_save = self.clock.now() + SAVE_INTERVAL;
@@ -175,9 +182,10 @@ impl DiskBuffer {
                 () = tasks.stopped() => break,
             }
             while let Some((number, shipments)) = self.next_file().await {
-                deliveries.push(self.clone().deliver(number, shipments));
+                let newest_at = self.is_all_under_way().then(|| self.clock.now());
+                deliveries.push(self.clone().deliver(number, shipments).map(move |number| (number, newest_at)));
             }
-            if deliveries.is_empty() {
+            if deliveries.is_empty() || has_caught_up {
                 self.end(&tasks);
             }
         }
@@ -199,7 +207,7 @@ impl DiskBuffer {
         self.clock.sleep_until(next_save).await;
     }
 
-    /// Waits until everything is delivered, for at most `limit`.
+    /// Waits until the delivery has caught up, for at most `limit`.
     pub(crate) async fn drain(&self, limit: Duration) {
         let mut in_use = self.in_use.subscribe();
         if self.clock.timeout(limit, in_use.wait_for(|in_use| !*in_use)).await.is_none() {
@@ -207,10 +215,21 @@ impl DiskBuffer {
         }
     }
 
-    /// Sends scrapes directly again, if all earlier ones are delivered.
+    /// Whether a file that was just delivered was the newest one a moment ago, and no earlier one waits.
+    fn has_caught_up(&self, number: u64, newest_at: Option<Instant>) -> bool {
+        newest_at.is_some_and(|at| self.clock.now() <= at + CAUGHT_UP_WITHIN + self.sink.delay())
+            && self.under_way.lock().range(..number).next().is_none()
+    }
+
+    fn is_all_under_way(&self) -> bool {
+        let under_way = self.under_way.lock();
+        self.files.lock().numbers().all(|number| under_way.contains_key(&number))
+    }
+
+    /// Sends scrapes directly again, if all earlier ones are in the sink, which keeps their order.
     fn end(&self, tasks: &Tasks) {
         let mut unsaved = self.unsaved.lock();
-        if !self.sink.is_ready() || self.files.lock().numbers().next().is_some() || !*self.in_use.borrow() {
+        if !self.sink.is_ready() || !self.is_all_under_way() || !*self.in_use.borrow() {
             return;
         }
         // The last ones are being sent before any later one, because these need the lock.

@@ -12,6 +12,13 @@
 //!
 //! [`ComputedSeries`] and [`BufferedSeries`] take all these steps for a list of labels and values. A scraper takes them one by one,
 //! because it reads only the [`Numbers`] of a page whose series have not changed.
+//!
+//! # A target grows
+//!
+//! A large target is split into two *parts*, then four, and so on, each with its own layout and shard. The number only
+//! grows, and shards remember it: a writer that uses fewer parts is told so, and splits its row. Two writers may
+//! briefly disagree, so a part is sent only after its parent has been stored with the same number. No series is
+//! therefore stored twice for one tick.
 
 mod computed;
 mod definition;

@@ -19,7 +19,7 @@ use crate::shipment::{PartOrder, Shipment, Shipped, ship_within};
 use crate::sink::Sink;
 
 /// How long a scrape may wait for its answer in memory, if there is a disk buffer: longer than an election takes. A process
-/// that is killed loses the scrapes of this time.
+/// that is killed loses the scrapes of this time. [`Sink::delay`] is added to it.
 const LONGEST_WAIT: Duration = Duration::from_secs(5);
 /// How long a stopping scraper waits until all waiting scrapes are kept.
 const KEEPING_LIMIT: Duration = Duration::from_secs(1);
@@ -131,12 +131,13 @@ impl Outbox {
         let waiting = WaitingBytes { total: self.waiting_bytes.clone(), own };
         let mut sent = ship_within(self.sink.clone(), shipments, part_order, limit);
         let clock = self.clock.clone();
+        let longest_wait = LONGEST_WAIT + self.sink.delay();
         async move {
             let _in_flow = in_flow;
             tokio::select! {
                 shipped = &mut sent => return shipped,
                 () = disk.begun() => {}
-                () = clock.sleep(LONGEST_WAIT) => disk.begin(),
+                () = clock.sleep(longest_wait) => disk.begin(),
             }
             // The scrape is kept, too: if this process ends before there is an answer, the next one sends it again. If the use
             // of the files has ended meanwhile, so has the outage.

@@ -5,10 +5,10 @@ mod slots;
 use model::{Labels, Timestamp};
 
 pub(crate) use self::slots::{PartChange, Placing};
-use crate::handshake::{Handshake, Reply};
+use crate::handshake::Handshake;
 use crate::numbers::{MAX_AHEAD_MS, Numbers, Stamp};
 use crate::row::{Extras, PartRow, Scratch, SentExemplars, all_present, is_set, set};
-use crate::shipment::ReportedParts;
+use crate::shipment::{ReportedParts, Shipped};
 
 /// The source of a slot whose series is not in the result.
 const ABSENT: u32 = u32::MAX;
@@ -140,8 +140,12 @@ impl Part {
         self.handshake.set_starts(known.filter(|(_, start)| *start != 0).collect());
     }
 
-    /// Updates the state with the reply to a row.
-    pub(crate) fn on_reply(&mut self, reply: &Reply) {
+    /// Updates the state with the outcome of a row.
+    pub(crate) fn on_shipped(&mut self, shipped: &Shipped) {
+        if shipped.is_lost() {
+            self.sent_exemplars.clear();
+        }
+        let reply = &shipped.reply;
         self.reported_parts = reply.reported_parts.or(self.reported_parts);
         if let Some(exchange) = &reply.exchange {
             self.handshake.on_reply(exchange, reply.outcome);

@@ -92,6 +92,11 @@ impl Shipped {
         self.reply.reported_parts.map(|reported| reported.parts)
     }
 
+    /// Whether no shard has its tick, or will get it.
+    pub(crate) fn is_lost(&self) -> bool {
+        self.delivery.is_some() && !matches!(self.reply.outcome, Some(Outcome::Stored | Outcome::Duplicate))
+    }
+
     /// Whether it was dropped for a reason that passes.
     pub(crate) fn may_be_sent_again(&self) -> bool {
         matches!(self.delivery, Some(Err(Dropped::BufferFull | Dropped::NoShardMap | Dropped::Stopped)))

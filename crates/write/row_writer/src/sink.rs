@@ -36,6 +36,11 @@ pub trait Sink: Send + Sync + 'static {
         Duration::ZERO
     }
 
+    /// How much longer an answer may take because of a long link: a record waits for the batch before it, and then for its own.
+    fn delay(&self) -> Duration {
+        Duration::ZERO
+    }
+
     /// What shards have answered so far.
     fn acknowledged(&self) -> Acknowledged {
         Acknowledged::default()
@@ -70,6 +75,10 @@ impl Sink for Distributor {
 
     fn longest_wait(&self) -> Duration {
         Distributor::longest_wait(self)
+    }
+
+    fn delay(&self) -> Duration {
+        Distributor::delay(self)
     }
 
     fn acknowledged(&self) -> Acknowledged {

@@ -178,7 +178,7 @@ impl TargetRows {
     /// Updates the state with the outcome of one row.
     pub fn on_shipped(&mut self, shipped: &Shipped) {
         if let Some(part) = self.parts.get_mut(shipped.part as usize) {
-            part.on_reply(&shipped.reply);
+            part.on_shipped(shipped);
         }
         self.waiting_tick_ms.take_if(|tick_ms| *tick_ms <= shipped.stamp.tick_ms);
         self.known_parts = self.known_parts.max(shipped.reported_parts().unwrap_or(0));

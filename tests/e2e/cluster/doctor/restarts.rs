@@ -107,7 +107,7 @@ fn what_has_worked_is_missed_after_a_restart_and_what_was_removed_is_not() {
     };
     let rules =
         |expression: &str| json!({"groups": [{"name": "all", "rules": [{"record": "one", "expr": expression}]}]});
-    configure(["emptied", "removed", "slow", "undiscovered"].map(|name| job(name, &[&up])).into(), "");
+    configure(["emptied", "removed", "scaled", "slow", "undiscovered"].map(|name| job(name, &[&up])).into(), "");
     for file in ["own/rules.yml", "tenants/pay/rules.yml", "tenants/shop/rules.yml"] {
         site.write(file, &rules("vector(1)"));
     }
@@ -118,7 +118,7 @@ fn what_has_worked_is_missed_after_a_restart_and_what_was_removed_is_not() {
             site.push(name, replica, name);
         }
     };
-    assert_eq!(site.wait_for(&["jobs that deliver samples: 5", "sites that push: 2"], push_pairs), [""; 0]);
+    assert_eq!(site.wait_for(&["jobs that deliver samples: 6", "sites that push: 2"], push_pairs), [""; 0]);
     let now_ms = stdx::Clock::system().wall_ms();
     for (time_ms, status) in [(now_ms, 204), (now_ms - 1000, 400)] {
         let series = encode_series(&[("__name__", "twin"), ("cluster", "east")], &[(1.0, time_ms)], &[]);
@@ -133,7 +133,9 @@ fn what_has_worked_is_missed_after_a_restart_and_what_was_removed_is_not() {
 
     let mut emptied = job("emptied", &[&up]);
     emptied["metric_relabel_configs"] = json!([{"action": "drop"}]);
-    configure(vec![emptied, job("slow", &[&silent]), job("undiscovered", &[])], "/dev/full");
+    site.write("targets.json", &json!("no list"));
+    let undiscovered = json!({"job_name": "undiscovered", "file_sd_configs": [{"files": ["targets.json"]}]});
+    configure(vec![emptied, job("scaled", &[]), job("slow", &[&silent]), undiscovered], "/dev/full");
     fs::remove_file(site.path().join("own/rules.yml")).unwrap();
     site.write("tenants/pay/rules.yml", &rules("vector(1"));
     let _process = site.start(&[&flags[..], &["--scrape.tenant=anonymous"]].concat());
@@ -145,8 +147,6 @@ fn what_has_worked_is_missed_after_a_restart_and_what_was_removed_is_not() {
         "ctl forget job/slow",
         "no target is discovered",
         "The rules of rule_files are gone",
-        "its scrapers now have --scrape.tenant=anonymous",
-        "ctl forget site/anonymous/west",
         "keeps refusing queries at the limit",
         "keeps logging: can't write the query log",
     ];
@@ -158,7 +158,8 @@ fn what_has_worked_is_missed_after_a_restart_and_what_was_removed_is_not() {
         assert!(query(site.port, "vector(1)[1h:1s]").is_null());
     });
     assert!(problems[0].contains(expected[0]), "{problems:#?}");
-    for healthy in ["job/half", "job/never", "job/removed", "site/anonymous/east", "role/", "crashed"] {
+    // The sites and the former tenant have worked for less than an hour.
+    for healthy in ["job/half", "job/never", "job/removed", "job/scaled", "site/", "tenant/", "role/", "crashed"] {
         assert!(!problems.concat().contains(healthy), "{problems:#?}");
     }
     monitor.wait_for_alerts(&[
@@ -168,9 +169,9 @@ fn what_has_worked_is_missed_after_a_restart_and_what_was_removed_is_not() {
         "RingwoodSitesCollide",
         "RingwoodWorkMissing",
     ]);
-    assert!(ctl(site.path(), site.port, &["forget", "tenant/home", "job/slow"]).0);
+    assert!(ctl(site.path(), site.port, &["forget", "job/undiscovered", "job/slow"]).0);
     let problems = site.wait_for(&["job/emptied"], || ()).concat();
-    assert!(!problems.contains("tenant/home") && !problems.contains("job/slow"), "{problems}");
+    assert!(!problems.contains("job/undiscovered") && !problems.contains("job/slow"), "{problems}");
 }
 
 #[test]

@@ -155,15 +155,30 @@ fn a_certificate_that_is_not_renewed_is_reported_before_it_ends() {
 
 #[test]
 fn the_doctor_at_the_centre_names_the_problems_of_an_edge() {
-    let centre = Centre::start(HOUR_S);
+    let mut centre = Centre::start(HOUR_S);
     let pages = Pages::start(1, 3);
     let target = json!({"targets": [format!("127.0.0.1:{}", pages.port)], "labels": {"__metrics_path__": "/0"}});
     let job = json!({"job_name": "app", "scrape_interval": "1s", "sample_limit": 1, "static_configs": [target]});
     centre.write("scrape.yml", &json!({"scrape_configs": [job]}).to_string());
     succeeded(centre.join("shop", &centre.invite("shop"), "--ring=shop"));
-    let _scraper = centre.scraper("shop", "a", "");
+    let [grpc, web, closed] = processes::free_ports(3)[..] else { unreachable!("three ports were requested") };
+    let flags = format!(
+        "--role=gateway --grpc.listen-address=127.0.0.1:{grpc} --web.listen-address=127.0.0.1:{web} \
+         --web.advertise-address=127.0.0.1:{closed} {}",
+        centre.flags_of("gateway")
+    );
+    let _gateway = centre.spawn("unreachable", &flags);
+    centre.gateway = grpc;
+    let _scraper = centre.scraper("shop", "a", "--scrape.tenant=other");
     let text = "A scraper of ring shop has lately dropped whole scrapes at a job's sample_limit.";
     wait_for_text(centre.web, "/api/v1/status/cluster", text);
     let doctor = String::from_utf8(centre.ctl("doctor").stdout).unwrap();
     assert!(doctor.contains(&format!("RingwoodScrapeLimitHit: {text}")), "{doctor}");
+    // Its token does not allow that tenant.
+    for text in ["fails to scrape all its targets", "the last scrape of 1 of its 1 targets is not stored"] {
+        wait_for_text(centre.web, "/api/v1/status/cluster", text);
+    }
+    wait_for_text(centre.web, "/metrics", "ringwood_ring_losing_samples{ring=\"shop\"} 1");
+    wait_for_text(centre.web, "/api/v1/status/cluster", "ring shop: rulers must reach the --web.advertise-address");
+    wait_for_text(centre.web, "/metrics", "ringwood_rule_mistakes{tenant=\"anonymous\"} 1");
 }

@@ -89,11 +89,11 @@ fn a_site_joins_and_delivers_through_a_proxy() {
     let wrong = format!("http://ann:hush@127.0.0.1:{port}");
     let without_password = join(&centre, OUTSIDE, &[("RINGWOOD_CLUSTER_PROXY_URL", &wrong)]);
     assert!(!String::from_utf8_lossy(&without_password.stderr).contains("hush"));
-    refused(without_password, "proxy authorization required");
+    refused(without_password, "proxy authorization required: status 407");
     refused(join(&centre, OUTSIDE, &[("RINGWOOD_CLUSTER_PROXY_URL", "proxy:3128")]), "--proxy-url: the URL must begin");
     refused(join(&centre, OUTSIDE, &[("RINGWOOD_CLUSTER_PROXY_URL", &url.replace("%2F", "/"))]), "written as %2F");
     succeeded(join(&centre, OUTSIDE, &[("RINGWOOD_CLUSTER_PROXY_URL", &format!("{url}\n"))]));
-    succeeded(join(&centre, OUTSIDE, &[("HTTPS_PROXY", &url), ("NO_PROXY", ".example.org")]));
+    succeeded(join(&centre, OUTSIDE, &[("HTTPS_PROXY", &url), ("NO_PROXY", ".example.org"), ("HTTP_PROXY", "[")]));
     assert_delivers(&centre, &format!("--cluster.gateway={OUTSIDE} --cluster.proxy-url={url}"));
 
     // The flag has no direct route beside it, and an invalid variable does not stop a site that needs no proxy.

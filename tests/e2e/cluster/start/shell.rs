@@ -18,12 +18,14 @@ pub(super) struct Shell {
 }
 
 impl Shell {
-    /// `ringwood` is the binary of this test, in `target/release` and in the `PATH`.
+    /// `ringwood` is the binary of this test, in `target/debug`, in `target/release` and in the `PATH`.
     pub(super) fn new() -> Self {
         let shell = Self { folder: tempfile::tempdir().unwrap(), profile: "PATH=$PWD/target/release:$PATH\n".into() };
-        fs::create_dir_all(shell.path("target/release")).unwrap();
-        symlink(binary(), shell.path("target/release/ringwood")).unwrap();
-        for folder in ["deploy", "target/tools"] {
+        for folder in ["target/debug", "target/release"] {
+            fs::create_dir_all(shell.path(folder)).unwrap();
+            symlink(binary(), shell.path(folder).join("ringwood")).unwrap();
+        }
+        for folder in ["deploy", "xtask", "target/tools"] {
             symlink(workspace_root().join(folder), shell.path(folder)).unwrap();
         }
         shell

@@ -22,17 +22,17 @@ use telemetry::Registry;
 use crate::{Outsider, World};
 
 /// The interval of all groups.
-pub(super) const INTERVAL: Duration = Duration::from_secs(5);
+pub(crate) const INTERVAL: Duration = Duration::from_secs(5);
 
 /// Keeps the alerts that it receives.
 #[derive(Debug)]
-pub(super) struct Alertmanager {
+pub(crate) struct Alertmanager {
     clock: Clock,
     received: Mutex<Vec<(i64, Value)>>,
 }
 
 impl Alertmanager {
-    pub(super) fn new(clock: &Clock) -> Arc<Self> {
+    pub(crate) fn new(clock: &Clock) -> Arc<Self> {
         Arc::new(Self { clock: clock.clone(), received: Mutex::default() })
     }
 
@@ -55,8 +55,13 @@ impl Transport for Alertmanager {
 }
 
 /// Starts a ruler without rules. Stopping the outsider kills it.
-pub(super) fn start(world: &World, config: ruler::Config, alertmanager: &Arc<Alertmanager>) -> (Outsider, Ruler) {
-    let process = world.outsider();
+pub(crate) fn start(
+    world: &World,
+    process: Outsider,
+    config: ruler::Config,
+    options: EngineOptions,
+    alertmanager: &Arc<Alertmanager>,
+) -> (Outsider, Ruler) {
     let clock = &world.clock;
     let registry = Registry::new();
     let client = Arc::new(process.client.clone());
@@ -67,7 +72,7 @@ pub(super) fn start(world: &World, config: ruler::Config, alertmanager: &Arc<Ale
     let sink = Distributor::new(Default::default(), nodes, client.clone(), clock.clone(), rng, &registry, tasks);
     let notifier = Notifier::with_transport(clock.clone(), &registry, tasks, alertmanager.clone());
     add_alertmanager(&notifier);
-    let engine = Engine::new(EngineOptions::default(), clock.clone(), CpuPool::inline());
+    let engine = Engine::new(options, clock.clone(), CpuPool::inline());
     let environment = ruler::Environment {
         state: SharedState::new(client.clone(), &world.bucket, CpuPool::inline(), clock.clone()),
         cluster: client,
@@ -92,7 +97,7 @@ pub(super) fn start(world: &World, config: ruler::Config, alertmanager: &Arc<Ale
 }
 
 /// The groups of a rule file.
-pub(super) fn parse(text: &str) -> Vec<Group> {
+pub(crate) fn parse(text: &str) -> Vec<Group> {
     let defaults = Defaults {
         interval: INTERVAL,
         query_offset: Duration::ZERO,
@@ -103,7 +108,7 @@ pub(super) fn parse(text: &str) -> Vec<Group> {
     file.groups.iter().map(|group| Group::new("rules.yml", group, &defaults).unwrap()).collect()
 }
 
-pub(super) fn config(number: u64, tenant: &TenantId) -> ruler::Config {
+pub(crate) fn config(number: u64, tenant: &TenantId) -> ruler::Config {
     let hour = Duration::from_secs(3600);
     ruler::Config {
         name: format!("ruler-{number}"),

@@ -26,8 +26,6 @@ pub(super) const SCRAPE_INTERVAL: Duration = Duration::from_secs(2);
 const HOLD_TICKS: i64 = 2;
 /// A tick without an offset may lack the scrapes of this many ms before it, while its site does not count as late yet.
 const UNNOTICED_MS: i64 = 7_000;
-/// This long before a tick at which `Phase` is pending, its condition does not hold.
-const MIDDLE_OF_PAUSE_MS: i64 = 20_000;
 const INTERVAL_MS: i64 = INTERVAL.as_millis() as i64;
 
 type Stored = [(Labels, Vec<(i64, f64)>)];
@@ -37,8 +35,6 @@ pub(super) struct Troubles {
     pub(super) sends_duplicates: bool,
     /// The most by which its link has delayed a lease.
     pub(super) delay: Duration,
-    /// When its link was cut or slow, in ms.
-    pub(super) faults: Vec<Range<i64>>,
 }
 
 /// The page at a time.
@@ -78,12 +74,9 @@ pub(super) fn check(stored: &Stored, range: &Range<i64>, troubles: &Troubles) ->
         }
         let holds = |ticks_ago: &i64| second_at(time_ms - ticks_ago * INTERVAL_MS).is_some_and(|it| it % 60.0 >= 30.0);
         let found = results_at(stored, time_ms);
-        // An alert that was kept firing through the pause of its condition is not resolved when the condition holds again.
-        let is_kept = found.contains("ALERTS Phase firing 1")
-            && troubles.faults.iter().any(|fault| fault.contains(&(time_ms - MIDDLE_OF_PAUSE_MS)));
         expected.extend(match (0..=HOLD_TICKS).take_while(holds).count() as i64 {
             0 => None,
-            1..=HOLD_TICKS if !is_kept => Some("ALERTS Phase pending 1".to_owned()),
+            1..=HOLD_TICKS => Some("ALERTS Phase pending 1".to_owned()),
             _ => Some("ALERTS Phase firing 1".to_owned()),
         });
         ensure!(found == expected, "at {time_ms} it has {found:?} instead of {expected:?}");

@@ -6,25 +6,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use cluster_state::ClusterParams;
-use discovery::{Discovered, TargetGroup};
+use engine::EngineOptions;
 use futures::future::BoxFuture;
 use http_client::{Body, HttpError, Outgoing, Transport};
-use model::{Labels, Matcher, RingName, TenantId, TimeRange};
-use parking_lot::Mutex;
+use model::{Matcher, TenantId};
 use ruler::Ruler;
-use scraper::Job;
 use serde_json::Value;
-use series::Consistency;
-use stdx::{Clock, Instant, Rng};
-use tokio::runtime::{Builder, RngSeed};
-use tokio::sync::watch;
+use stdx::{Clock, Instant};
 
-use super::process::{Alertmanager, INTERVAL, config, parse, start};
-use super::site_model::{self, RULES, SCRAPE_INTERVAL, Troubles};
-use crate::{Bug, Line, Outsider, Place, ScraperNode, World, virtual_clock};
+use super::fleet::{Fleet, GATEWAY, SiteScraper, Storage, behind_gateway};
+use super::process::{INTERVAL, config, parse};
+use super::site_model::{self, RULES, Troubles};
+use crate::scrapers::Host;
+use crate::time::block_on;
+use crate::{Line, Outsider, World};
 
-const GATEWAY: &str = "gateway";
 const CUT: &str = "cut";
 const SLOW: &str = "slow";
 const TWICE: &str = "twice";
@@ -60,12 +56,8 @@ impl Transport for Page {
     }
 }
 
-struct Fleet {
-    world: World,
-    reader: Outsider,
-    alertmanager: Arc<Alertmanager>,
-    /// When the links of sites were cut or slow, in ms.
-    faults: Mutex<Vec<(&'static str, Range<i64>)>>,
+struct Sites {
+    fleet: Fleet,
 }
 
 /// Runs the sites with the faults of a seed.
@@ -73,79 +65,49 @@ struct Fleet {
 /// # Errors
 /// The first difference from the model.
 pub fn simulate_sites(seed: u64) -> Result<()> {
-    raftlog::seed_thread(seed);
-    let order = RngSeed::from_bytes(&seed.to_le_bytes());
-    Builder::new_current_thread().enable_time().start_paused(true).rng_seed(order).build()?.block_on(run(seed))
+    block_on(seed, run(seed))
 }
 
 async fn run(seed: u64) -> Result<()> {
-    let clock = virtual_clock(1_790_000_000_000);
-    let params = ClusterParams { shards: 2, replication: 1, block_window_ms: 7_200_000 };
-    let world = World::with_bug(&["a"], params, clock.clone(), Rng::from_seed(seed), Bug::NONE);
-    let ingesters = world.start_all().await;
-    let gateway = world.start_gateway(GATEWAY).await;
-    let fleet =
-        Fleet { reader: world.outsider(), alertmanager: Alertmanager::new(&clock), faults: Mutex::default(), world };
-    fleet.world.wires.lay(CUT, GATEWAY, &Line::new(THIN_BYTES_PER_SECOND, Duration::from_millis(20)));
-    let scrapers = SITES.map(|site| fleet.start_scraper(site));
-    let mut rulers: Vec<_> = (0..RULERS).map(|number| fleet.start_ruler(number)).collect();
+    let sites = Sites { fleet: Fleet::start(seed, Storage::Busy).await };
+    let World { clock, wires, .. } = &sites.fleet.world;
+    wires.lay(CUT, GATEWAY, &Line::new(THIN_BYTES_PER_SECOND, Duration::from_millis(20)));
+    let scrapers = SITES.map(|site| sites.start_scraper(site));
+    let mut rulers: Vec<_> = (0..RULERS).map(|number| sites.start_ruler(number)).collect();
     clock.sleep(START_UP).await;
 
     let (since_ms, until) = (clock.wall_ms(), clock.now() + FAULTS);
     let (on_time, ..) = tokio::join!(
-        fleet.watch_healthy_links(until),
-        fleet.cut_link(until),
-        fleet.slow_link(until),
-        fleet.replace_rulers(&mut rulers, until)
+        sites.watch_healthy_links(until),
+        sites.cut_link(until),
+        sites.slow_link(until),
+        sites.replace_rulers(&mut rulers, until)
     );
     let range = since_ms..clock.wall_ms() + 2 * INTERVAL.as_millis() as i64;
     clock.sleep(CATCH_UP).await;
-    let outcome = on_time.and(fleet.check(range).await);
-
-    for (process, _ruler) in rulers {
-        process.stop().await;
-    }
-    for (scraper, _targets) in scrapers {
-        scraper.kill().await;
-    }
-    gateway.kill().await;
-    for ingester in ingesters {
-        ingester.kill().await;
-    }
-    fleet.reader.stop().await;
+    let outcome = on_time.and(sites.check(range).await);
+    sites.fleet.stop(rulers, scrapers.into()).await;
     outcome
 }
 
-impl Fleet {
-    fn start_scraper(&self, site: &'static str) -> (ScraperNode, watch::Sender<Discovered>) {
-        let group = TargetGroup::new(site, ["target:80"], Labels::empty());
-        let (targets, discovered) = watch::channel(Discovered { groups: [Arc::new(group)].into(), is_complete: true });
-        let place = Place { ring: RingName::new(site).unwrap(), gateway: Some(GATEWAY.to_owned()) };
-        let external_labels = Labels::from_pairs([("cluster", site)]);
-        let job = Job { interval: SCRAPE_INTERVAL, timeout: SCRAPE_INTERVAL, external_labels, ..Job::new("job") };
-        let page = Arc::new(Page { clock: self.world.clock.clone(), site });
-        (self.world.run_scraper(&place, site, job, discovered, None, page), targets)
+impl Sites {
+    fn start_scraper(&self, site: &'static str) -> SiteScraper {
+        let clock = self.fleet.world.clock.clone();
+        let page = Arc::new(Page { clock: clock.clone(), site });
+        self.fleet.start_scraper(Host::new(site, clock), &behind_gateway(site), site, "job", page)
     }
 
     fn start_ruler(&self, number: u64) -> (Outsider, Ruler) {
         let config = ruler::Config { resend_delay: RESEND_DELAY, ..config(number, &TenantId::default()) };
-        let (process, ruler) = start(&self.world, config, &self.alertmanager);
-        ruler.apply(&TenantId::default(), parse(RULES), rules::Context::default(), &[]);
-        (process, ruler)
+        self.fleet.start_ruler(config, EngineOptions::default(), parse(RULES))
     }
 
     /// Waits for a random number of seconds. Returns whether there is time for another fault.
     async fn pause(&self, least_s: u64, most_s: u64, until: Instant) -> bool {
-        let World { clock, rng, .. } = &self.world;
+        let World { clock, rng, .. } = &self.fleet.world;
         let pause = rng.duration(Duration::from_secs(least_s), Duration::from_secs(most_s));
         clock.sleep_until(until.min(clock.now() + pause)).await;
         clock.now() < until
-    }
-
-    async fn keep_fault(&self, site: &'static str, until: Instant) {
-        let since_ms = self.world.clock.wall_ms();
-        self.pause(15, 60, until).await;
-        self.faults.lock().push((site, since_ms..self.world.clock.wall_ms()));
     }
 
     async fn cut_link(&self, until: Instant) {
@@ -155,17 +117,17 @@ impl Fleet {
         while let Some(longest_s) = longest_returns_s.next()
             && self.pause(1, longest_s, until).await
         {
-            links.iter().for_each(|(from, to)| self.world.wires.cut(from, to));
-            self.keep_fault(CUT, until).await;
-            links.iter().for_each(|(from, to)| self.world.wires.restore(from, to));
+            links.iter().for_each(|(from, to)| self.fleet.world.wires.cut(from, to));
+            self.pause(15, 60, until).await;
+            links.iter().for_each(|(from, to)| self.fleet.world.wires.restore(from, to));
         }
     }
 
     async fn slow_link(&self, until: Instant) {
-        let World { wires, rng, .. } = &self.world;
+        let World { wires, rng, .. } = &self.fleet.world;
         while self.pause(1, 20, until).await {
             wires.slow(SLOW, GATEWAY, rng.duration(Duration::from_millis(500), LONGEST_DELAY));
-            self.keep_fault(SLOW, until).await;
+            self.pause(15, 60, until).await;
             wires.speed_up(SLOW, GATEWAY);
         }
     }
@@ -184,8 +146,8 @@ impl Fleet {
     /// Checks that the troubles of other sites delay no tick of those with healthy links.
     async fn watch_healthy_links(&self, until: Instant) -> Result<()> {
         while self.pause(1, 2, until).await {
-            let now_ms = self.world.clock.wall_ms();
-            let recorded = self.read(Matcher::equal("__name__", site_model::PRESENT)).await?;
+            let now_ms = self.fleet.world.clock.wall_ms();
+            let recorded = self.fleet.read(Matcher::equal("__name__", site_model::PRESENT)).await?;
             for site in [TWICE, HEALTHY] {
                 let of_site = recorded.iter().filter(|(labels, _)| labels.value("cluster") == site);
                 let newest_ms = of_site.filter_map(|(_, samples)| Some(samples.last()?.0)).max().unwrap_or(0);
@@ -196,17 +158,12 @@ impl Fleet {
         Ok(())
     }
 
-    async fn read(&self, matcher: Matcher) -> Result<Vec<(Labels, Vec<(i64, f64)>)>> {
-        Ok(self.reader.read(matcher, TimeRange::ALL, Consistency::Strong).await?)
-    }
-
     async fn check(&self, range: Range<i64>) -> Result<()> {
-        let sent = self.alertmanager.take();
+        let sent = self.fleet.alertmanager.take();
         for site in SITES {
-            let stored = self.read(Matcher::equal("cluster", site)).await?;
+            let stored = self.fleet.read(Matcher::equal("cluster", site)).await?;
             let delay = if site == SLOW { LONGEST_DELAY } else { Duration::ZERO };
-            let faults = self.faults.lock().iter().filter(|(of, _)| *of == site).map(|(_, it)| it.clone()).collect();
-            site_model::check(&stored, &range, &Troubles { sends_duplicates: site == TWICE, delay, faults })
+            site_model::check(&stored, &range, &Troubles { sends_duplicates: site == TWICE, delay })
                 .and_then(|()| check_keeps_firing(&sent, site, &range))
                 .with_context(|| format!("site {site}"))?;
         }

@@ -4,9 +4,11 @@
 
 mod acked;
 mod extras;
+mod gateways;
 mod idle;
 mod meta;
 mod pushing;
+mod replicas;
 mod scraping;
 mod seeds;
 mod site_rules;

@@ -23,7 +23,7 @@ const TARGETS: u32 = 24;
 /// Values by time, by the external label `cluster` and the instance.
 type Readable = BTreeMap<String, BTreeMap<i64, f64>>;
 
-async fn read(outsider: &Outsider, metric: &str) -> Readable {
+pub(crate) async fn read(outsider: &Outsider, metric: &str) -> Readable {
     let matchers = Arc::new([Matcher::equal("__name__", metric)]);
     let select = Select { matchers, range: TimeRange::ALL, hints: Hints::default() };
     let storage = outsider.storage(Consistency::Strong);
@@ -68,7 +68,7 @@ fn assert_honest(readable: &Readable) {
 }
 
 /// The longest time between two scrapes of a target.
-fn longest_gap(readable: &Readable) -> Duration {
+pub(crate) fn longest_gap(readable: &Readable) -> Duration {
     let gaps = readable.values().flat_map(|samples| {
         let times: Vec<i64> = samples.keys().copied().collect();
         times.windows(2).map(|pair| pair[1] - pair[0]).collect::<Vec<_>>()
@@ -196,7 +196,7 @@ async fn an_outage_of_half_an_hour_between_two_networks_loses_no_scrape() {
     outsider.stop().await;
 }
 
-fn targets(addresses: impl Iterator<Item = String>, labels: Labels) -> Discovered {
+pub(crate) fn targets(addresses: impl Iterator<Item = String>, labels: Labels) -> Discovered {
     let addresses: Vec<String> = addresses.collect();
     let group = TargetGroup::new("test", addresses.iter().map(String::as_str), labels);
     Discovered { groups: [Arc::new(group)].into(), is_complete: true }

@@ -5,7 +5,10 @@
 use std::path::Path;
 use std::process::Command;
 
-use sim::{Bug, Event, KeptPlan, Scenario, Tally, plan_of_scenario, run, simulate, try_simulate};
+use sim::{
+    Bug, Event, KeptPlan, RuleFaults, Scenario, Tally, plan_of_scenario, run, run_seeds, simulate,
+    simulate_lasting_fault, simulate_rules, try_simulate,
+};
 
 /// How many seeds are run; `make sim` runs more.
 const FIRST: u64 = 30;
@@ -100,9 +103,95 @@ fn the_first_seeds_pass() {
     assert!(events.into_iter().all(|event| tally.events.contains_key(&event)), "{:?}", tally.events);
 }
 
+#[test]
+fn generated_rules_that_have_failed_before_pass() {
+    for (seed, fault) in [
+        (50, "a group went on before its input"),
+        (51, "a restored replay repeated a tick"),
+        (285, "a replay began with frozen alerts"),
+        (1027, "a replay read the fence of an input with a query offset"),
+        (1074, "an input left its newest tick to the replay"),
+        (1208, "a query offset kept a newer alert"),
+        (1229, "an alert was on time before its recordings"),
+        (1363, "a query offset reached behind a fence"),
+        (1558, "a new ruler skipped the tick at which the former one had ended"),
+        (2233, "a series did not end after two rulers had stored a tick"),
+        (4094, "a ring on a very long link reported no backlog"),
+        (4286, "a query offset covered the lateness of a ring, but not that of an input"),
+        (6241, "a ruler went on with a replay after its successor had restored the alerts"),
+        (7193, "a series that the replay had added to the present tick outlasted the next one"),
+        (7341, "a new ruler let a recording wait whose reader was on time in another ruler"),
+        (7350, "a new ruler let an alert wait that its former owner had just fired"),
+        (8815, "an alert with a query offset saw half of a replay"),
+    ] {
+        assert_eq!(simulate_rules(seed, RuleFaults::All).violations, [""; 0], "{fault}");
+    }
+}
+
+#[test]
+fn generated_rules_of_late_sites_send_the_alerts_of_their_oracles() {
+    let print_failure = |seed: u64, violations: &[String]| {
+        eprintln!(
+            "seed {seed} failed; reproduce it with `make sim-rules WITH=--seed={seed}`\n{}",
+            violations.join("\n")
+        );
+    };
+    let tally = run_seeds(1, FIRST, 2, |seed| simulate_rules(seed, RuleFaults::All), false, print_failure);
+    assert_passed(&tally);
+    let faults = [
+        Event::RingCut,
+        Event::RulerKilled,
+        Event::RingCutAgain,
+        Event::RingTrailed,
+        Event::ScraperClockAhead,
+        Event::ScraperClockBehind,
+        Event::SecondRing,
+        Event::CentralSender,
+        Event::RulerReplaced,
+        Event::RulerChangedWhileLate,
+    ];
+    let judged = [
+        Event::LateTickCompared,
+        Event::WaitingChangeJudged,
+        Event::DelayedChangeJudged,
+        Event::OwnChangeJudged,
+        Event::AlertsReaderChangeJudged,
+        Event::SilenceChangeJudged,
+        Event::OtherSenderChangeJudged,
+        Event::AlertKept,
+    ];
+    for (events, least) in [(&faults[..], 1), (&judged[..], 10)] {
+        for event in events {
+            assert!(tally.events.get(event) >= Some(&least), "too few of {event:?}: {:?}", tally.events);
+        }
+    }
+}
+
 /// Lost votes also make openraft panic, after which no task may spin.
 #[test]
 fn a_log_that_forgets_votes_is_detected() {
     let tally = run(1, 2, 2, Bug::find("forget votes").unwrap(), false, |_, _| {});
     assert_eq!(tally.failures.len(), 2);
+}
+
+#[test]
+fn sites_are_written_and_read_while_a_fault_lasts() {
+    let print_failure = |seed: u64, violations: &[String]| {
+        eprintln!("seed {seed} failed; reproduce it with `make sim-lasting WITH=--seed={seed}`\n{violations:?}");
+    };
+    let tally = run_seeds(1, FIRST, 2, simulate_lasting_fault, false, print_failure);
+    assert_passed(&tally);
+    for event in [
+        Event::LastingDelay,
+        Event::LastingLoss,
+        Event::LastingWrongMtu,
+        Event::LastingCut,
+        Event::LastingFirewall,
+        Event::LastingSlowDisk,
+        Event::StaggeredReturn,
+        Event::ImpairedLeaderReplaced,
+        Event::WorkerImpaired,
+    ] {
+        assert!(tally.events.contains_key(&event), "no seed has {event:?}");
+    }
 }

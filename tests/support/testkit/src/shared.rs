@@ -1,7 +1,7 @@
 //! Test data that is not part of the repository: conformance cases and a corpus of real queries, rules and pages.
 //!
 //! It is in a folder `shared`, given by the variable `RINGWOOD_SHARED`, or next to the repository or to one of its parent
-//! folders. Without it, the tests that need it are skipped.
+//! folders. Without it, the tests that need it are skipped. docs/internals/test-data.md has its sources.
 
 use std::env;
 use std::fs;

@@ -47,6 +47,8 @@ impl TargetsBackend for Process {
 
 impl RulesBackend for Process {}
 
+impl api::SitesBackend for Process {}
+
 impl api::LifecycleBackend for Process {}
 
 impl StatusBackend for Process {

@@ -70,8 +70,8 @@ pub trait RulesBackend {
         &'a self,
         _tenant: &'a TenantId,
         _request: AlertmanagerRequest<'a>,
-    ) -> BoxFuture<'a, Result<(u16, Bytes), BackendError>> {
-        Box::pin(async { Err(BackendError::setup("this process sends no alerts")) })
+    ) -> BoxFuture<'a, Result<(u16, Bytes), AlertmanagerError>> {
+        Box::pin(async { Err(AlertmanagerError::Absent(BackendError::setup("this process sends no alerts"))) })
     }
 }
 
@@ -265,6 +265,17 @@ pub enum AlertmanagerRequest<'a> {
     AddSchedule(Bytes),
     /// Removes the schedule with this id.
     RemoveSchedule(&'a str),
+}
+
+/// Why a request has no answer from an Alertmanager.
+#[derive(Debug, thiserror::Error)]
+pub enum AlertmanagerError {
+    /// This process has no Alertmanager that the tenant may use.
+    #[error(transparent)]
+    Absent(BackendError),
+    /// The request has failed.
+    #[error(transparent)]
+    Failed(#[from] BackendError),
 }
 
 /// A request for stored rule groups. The texts are a namespace and the name of a group.

@@ -21,12 +21,13 @@ use crate::params::Params;
 use crate::route::Route;
 
 /// The paths of the application's pages.
-const PAGES: [&str; 16] = [
+const PAGES: [&str; 17] = [
     "query",
     "explore",
     "alerts",
     "silences",
     "rules",
+    "sites",
     "targets",
     "service-discovery",
     "cardinality",

@@ -208,7 +208,7 @@ async fn evaluate(
     let trace = query.request().budget.trace().clone();
     let left = limit.saturating_sub(waited);
     let evaluation =
-        if caller.slices { app.frontend.run(query, storage).boxed() } else { app.engine.run(query, storage).boxed() };
+        if caller.slices { app.frontend.run(query, storage) } else { app.engine.run(query, storage).boxed() };
     let span = Span::child("evaluate a query").with("query", &text).with("tenant", &caller.tenant);
     let result = tokio::select! {
         result = app.clock.timeout(left, span.run(evaluation)) => result,

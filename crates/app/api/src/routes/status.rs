@@ -4,6 +4,7 @@ pub(super) mod blocks;
 pub(super) mod cardinality;
 pub(super) mod features;
 pub(super) mod openapi;
+pub(super) mod sites;
 pub(super) mod stored;
 
 use std::sync::Arc;

@@ -5,4 +5,5 @@ mod fixture;
 mod login;
 mod provider;
 mod routes;
+mod sites;
 mod tokens;

@@ -41,7 +41,7 @@ fn errors_of_alertmanager_are_passed_on() {
     for (answer, status, error) in [
         (Some((400, "\"invalid silence\"")), 400, "invalid silence"),
         (Some((500, "x")), 500, "Alertmanager answered with status 500: x"),
-        (None, 500, "there is no Alertmanager"),
+        (None, 404, "there is no Alertmanager"),
     ] {
         let (answer, _) = ask(answer, Method::POST, "silences", "");
         assert_eq!(answer.status, status);

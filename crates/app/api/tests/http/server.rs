@@ -50,6 +50,7 @@ pub(crate) struct Process {
     pub(crate) metadata: MetadataByMetric,
     pub(crate) target_metadata: Vec<TargetMetadata>,
     pub(crate) rule_groups: Vec<RuleGroup>,
+    pub(crate) site_senders: Vec<api::SiteSender>,
     /// The relabelling rules of the scrape pool `p`.
     pub(crate) relabel_rules: Vec<relabel::Rule>,
     pub(crate) not_ready: Option<NotReady>,
@@ -323,13 +324,20 @@ impl RulesBackend for Process {
         &'a self,
         _: &'a TenantId,
         request: api::AlertmanagerRequest<'a>,
-    ) -> BoxFuture<'a, Result<(u16, Bytes), BackendError>> {
+    ) -> BoxFuture<'a, Result<(u16, Bytes), api::AlertmanagerError>> {
+        let absent = || api::AlertmanagerError::Absent(BackendError::setup("there is no Alertmanager"));
         let api::AlertmanagerRequest::Forward(method, path, body) = request else {
-            return Box::pin(async { Err(BackendError::setup("there is no Alertmanager")) });
+            return Box::pin(async move { Err(absent()) });
         };
         self.asked.lock().unwrap().push(format!("{method} {path} {}", String::from_utf8_lossy(&body)));
         let answer = self.alertmanager.map(|(status, body)| (status, Bytes::from(body)));
-        Box::pin(async move { answer.ok_or_else(|| BackendError::setup("there is no Alertmanager")) })
+        Box::pin(async move { answer.ok_or_else(absent) })
+    }
+}
+
+impl api::SitesBackend for Process {
+    fn site_senders(&self) -> BoxFuture<'_, Result<Vec<api::SiteSender>, BackendError>> {
+        Box::pin(async { Ok(self.site_senders.clone()) })
     }
 }
 

@@ -1,7 +1,7 @@
 //! Changes the number of shards.
 
 use anyhow::{Context, Result, anyhow, bail};
-use ring::{ShardCount, Stage};
+use ring::{ShardCount, ShardMap, Stage};
 use serde_json::json;
 
 use crate::cluster::{Cluster, ORDER_LIMIT, failed};
@@ -13,7 +13,7 @@ pub(crate) async fn reshard(cluster: &Cluster, count: ShardCount, output: Output
     let version = ordered.map_err(|error| failed(&format!("set the number of shards to {count}"), &error))?;
     cluster.client.reached(version).await;
     let mut states = cluster.client.watch();
-    let mut reported = None;
+    let mut reported = Progress::default();
     loop {
         let map = states.borrow_and_update().shard_map.clone().context("the cluster has no shard map")?;
         if map.scaling.wanted != count {
@@ -32,14 +32,55 @@ pub(crate) async fn reshard(cluster: &Cluster, count: ShardCount, output: Output
             let data = json!({"wanted": count.to_string(), "shards": shards, "retired": retired});
             return Ok(CommandOutput::good(data, text + "\n"));
         }
-        let step = if map.scaling.is_balancing {
-            "slots are moving; this goes on without this command"
-        } else {
-            "waiting for the first step, which needs all nodes and a leader of each shard"
-        };
-        if reported.replace(step) != Some(step) {
-            progress(output, step);
+        if let Some(line) = reported.next_line(&map, count) {
+            progress(output, &line);
         }
         states.changed().await.map_err(|_| anyhow!("the client of meta ended"))?;
+    }
+}
+
+/// What the command has reported.
+#[derive(Default)]
+struct Progress {
+    /// The most slots that had yet to move.
+    total: u32,
+    line: String,
+}
+
+impl Progress {
+    /// The line for a map, unless that is the last one again.
+    fn next_line(&mut self, map: &ShardMap, count: ShardCount) -> Option<String> {
+        let line = if count == ShardCount::Fixed(map.shard_count()) {
+            let left = map.slots_to_move();
+            self.total = self.total.max(left);
+            let note = if left == self.total { "; this goes on without this command" } else { "" };
+            format!("{} of {} slots have moved{note}", self.total - left, self.total)
+        } else {
+            "waiting for the first step, which needs all nodes and a leader of each shard".to_owned()
+        };
+        (std::mem::replace(&mut self.line, line.clone()) != line).then_some(line)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{NodeId, ShardId, Slot};
+    use ring::Shard;
+
+    use super::*;
+
+    #[test]
+    fn progress_is_counted_in_slots() {
+        let mut map = ShardMap::initial([(ShardId(1), Shard::initial(vec![NodeId(1)]))].into());
+        let mut progress = Progress::default();
+        let mut line = |map: &ShardMap| progress.next_line(map, ShardCount::Fixed(2));
+        assert!(line(&map).unwrap().starts_with("waiting for the first step"));
+        map.add_shards([vec![NodeId(1)]]);
+        assert_eq!(line(&map).unwrap(), "0 of 2048 slots have moved; this goes on without this command");
+        map.start_shards(|_| true);
+        map.begin_move(Slot(1), ShardId(2));
+        assert_eq!(line(&map), None);
+        assert!(map.end_move(1, 0));
+        assert_eq!(line(&map).unwrap(), "1 of 2048 slots have moved");
     }
 }

@@ -193,7 +193,11 @@ fn state_of(node: &NodeStatus) -> String {
 }
 
 fn silence(since_heartbeat_ms: i64) -> String {
-    if since_heartbeat_ms >= 0 { format!("{since_heartbeat_ms} ms") } else { "-".to_owned() }
+    match since_heartbeat_ms {
+        ..0 => "-".to_owned(),
+        0..10_000 => format!("{since_heartbeat_ms} ms"),
+        _ => model::format_duration(since_heartbeat_ms / 1000 * 1000),
+    }
 }
 
 /// The shards as a table, with a row for each replica.
@@ -378,6 +382,7 @@ mod tests {
         status.nodes[1].since_heartbeat_ms = 9000;
         status.nodes[1].is_silent = true;
         assert!(nodes_text(&status).contains("silent  9000 ms"), "{}", nodes_text(&status));
+        assert_eq!(silence(408_335), "6m48s");
         status.shards.clear();
         assert!(!status.leaderless().is_empty(), "the map is not loaded yet");
     }

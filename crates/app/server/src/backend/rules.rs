@@ -8,8 +8,9 @@ mod stored;
 use std::collections::BTreeMap;
 
 use api::{
-    Alert, AlertState, AlertingRule, AlertmanagerRequest, Alertmanagers, BackendError, Backfilled, Rule,
-    RuleConfigError, RuleConfigRequest, RuleGroup, RuleGroups, RuleHealth, RulesBackend, Scope, SiteSet, WriteError,
+    Alert, AlertState, AlertingRule, AlertmanagerError, AlertmanagerRequest, Alertmanagers, BackendError, Backfilled,
+    Rule, RuleConfigError, RuleConfigRequest, RuleGroup, RuleGroups, RuleHealth, RulesBackend, Scope, SiteSet,
+    WriteError,
 };
 use bytes::Bytes;
 use cluster_state::ScraperId;
@@ -66,7 +67,7 @@ impl RulesBackend for ProcessBackend {
         &'a self,
         tenant: &'a TenantId,
         request: AlertmanagerRequest<'a>,
-    ) -> BoxFuture<'a, Result<(u16, Bytes), BackendError>> {
+    ) -> BoxFuture<'a, Result<(u16, Bytes), AlertmanagerError>> {
         self.ask_alertmanager(tenant, request).boxed()
     }
 }

@@ -27,7 +27,7 @@ use crate::flags::effective::ShownRetention;
 /// The timeout of a status request to meta.
 const STATUS_LIMIT: Duration = Duration::from_secs(5);
 /// How long pages and `ctl` wait for the leader of meta, before they get what is known without it.
-const LEADER_LIMIT: Duration = Duration::from_secs(2);
+pub(super) const LEADER_LIMIT: Duration = Duration::from_secs(2);
 
 impl StatusBackend for ProcessBackend {
     fn readiness(&self) -> Result<(), NotReady> {
@@ -36,6 +36,13 @@ impl StatusBackend for ProcessBackend {
         }
         if self.client.state().shard_map.is_none() {
             return Err(NotReady::Starting("the state of the cluster is not loaded yet".to_owned()));
+        }
+        if self.cut_off.get() {
+            return Err(NotReady::Degraded("this process reaches no ingester".to_owned()));
+        }
+        // A querier in the same process decides by itself whether it is of use without ingesters.
+        if self.querier.is_none() && self.gateway.as_ref().is_some_and(|gateway| gateway.is_cut_off()) {
+            return Err(NotReady::Degraded("the gateway reaches no ingester".to_owned()));
         }
         let ingester =
             self.ingester.as_ref().map_or(Ok(()), |ingester| ingester.readiness()).map_err(|error| error.to_string());

@@ -36,7 +36,8 @@ impl TargetsBackend for ProcessBackend {
                 let silent_rings =
                     state.scrapers.rings().filter(|(name, ring)| name.is_named() && ring.members.is_empty());
                 let silent_rings = silent_rings.filter(|(name, _)| WorkerRing::of(name.as_str()).is_none());
-                all.silent_scrapers.extend(silent_rings.map(|(name, _)| format!("ring {name} has no scraper")));
+                all.silent_scrapers
+                    .extend(silent_rings.map(|(name, _)| format!("ring {name} has no scraper in contact")));
                 for others in answers {
                     all.active.extend(others.active);
                     all.warnings.extend(others.warnings);

@@ -22,12 +22,9 @@ impl WriteBackend for ProcessBackend {
         async move {
             let absent = || WriteError::Unavailable("this process does not store samples".to_owned());
             let writer = self.writer.as_ref().ok_or_else(absent)?;
-            // A sender gives all its series its external labels.
+            self.pushing_sites.note_request(tenant, &written.series, self.clock.now());
             let first = written.series.iter().next();
             let site = first.map(|series| series.labels.get(ring::SITE_LABEL).unwrap_or("").to_owned());
-            if let Some(site) = &site {
-                self.pushing_sites.note(tenant, site, self.clock.now());
-            }
             let window = self.settings.current().config.storage.tsdb.as_ref().map(|tsdb| tsdb.out_of_order_time_window);
             let pairs =
                 PairLabels { cluster: &self.flags.receiver.cluster_label, replica: &self.flags.receiver.replica_label };

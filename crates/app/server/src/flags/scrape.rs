@@ -23,6 +23,10 @@ pub(crate) struct ScrapeFlags {
         value_parser = scrape_ring
     )]
     pub(crate) ring: RingName,
+    /// Store the external labels of a named ring also with series that have another value for one, and keep that value as
+    /// `exported_NAME`. Series from `/federate` keep their labels.
+    #[arg(long = "scrape.enforce-external-labels", env = "RINGWOOD_SCRAPE_ENFORCE_EXTERNAL_LABELS")]
+    pub(crate) enforces_external_labels: bool,
     /// Tenant of the scraped samples, unless a target has the label `__tenant_id__` after relabelling.
     #[arg(
         long = "scrape.tenant",

@@ -1,5 +1,6 @@
 //! What this process does or has to do. The leader of meta expects what has worked: the reports of all processes decide.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use proto::health::{Activity, ActivityKind, ActivityState};
@@ -46,14 +47,15 @@ pub(super) fn of_rule_files((setting, has_rules): (&str, bool)) -> Activity {
     }
 }
 
-/// `None` if other scrapers own all targets of the job.
-pub(super) fn of_job(ring: &str, pool: &PoolTargets) -> Option<Activity> {
+/// `None` if other scrapers own all targets of the job. `undiscovered` has the jobs whose discovery does not succeed.
+pub(super) fn of_job(ring: &str, pool: &PoolTargets, undiscovered: &BTreeSet<String>) -> Option<Activity> {
     let owned = || pool.active.iter().filter(|target| target.is_owned);
     let (state, error) = match owned().next() {
-        _ if pool.active.is_empty() && pool.dropped_count > 0 => {
-            (ActivityState::Failing, "relabeling drops all its targets".to_owned())
+        _ if pool.active.is_empty() && undiscovered.contains(&pool.scrape_pool) => {
+            (ActivityState::Failing, "its service discovery fails, so no target is discovered".to_owned())
         }
-        _ if pool.active.is_empty() => (ActivityState::Failing, "no target is discovered".to_owned()),
+        // It is scaled to zero. In Kubernetes, relabeling then still drops the pods of other jobs.
+        _ if pool.active.is_empty() => (ActivityState::Pending, String::new()),
         None => return None,
         _ if owned().any(delivers) => (ActivityState::Working, String::new()),
         _ if owned().any(|target| target.status.health == Health::Unknown) => (ActivityState::Pending, String::new()),

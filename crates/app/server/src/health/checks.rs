@@ -8,7 +8,7 @@ use std::time::Duration;
 use http_security::WebSecurity;
 use model::{RingName, Timestamp};
 use parking_lot::Mutex;
-use proto::health::{self as wire, Activity, Check, Problem, Work};
+use proto::health::{self as wire, Activity, Check, Work};
 use rustix::io::Errno;
 use rustix::process::{Resource, getrlimit};
 use stdx::{ByteSize, Clock, Instant, event};
@@ -20,14 +20,16 @@ use super::failing_jobs::FailingJobs;
 use super::found::Found;
 use super::identity::shown_error;
 use super::losses::of_losses;
+use super::overrides::of_overrides;
 use super::panics::first_panic;
 use super::probe::{Read, Reads};
 use super::readings::Readings;
+use super::undelivered::Undelivered;
 use crate::addresses::web_security;
 use crate::process::Process;
 use crate::reload::Settings;
 
-/// The least time between two examinations, each of which encodes all metrics.
+/// The least time between two examinations, each of which reads all metrics.
 pub(super) const INTERVAL: Duration = Duration::from_secs(9);
 /// How long the discovery of Alertmanagers may take after a reload.
 const DISCOVERY_MS: i64 = 15_000;
@@ -35,6 +37,9 @@ const DISCOVERY_MS: i64 = 15_000;
 const ENDING_MS: i64 = 20_000;
 /// Further jobs do not fit into a report.
 const MOST_JOBS: usize = 3000;
+/// How many problems of one check a report has. Those of an edge are in each renewal of its lease, on a link that may be slow.
+const MOST_OF_CHECK: usize = 20;
+const MOST_OF_CHECK_AT_EDGE: usize = 4;
 /// The checks whose beginning and end are events.
 const LIMITS: [Check; 4] =
     [Check::DiskFilling, Check::MemoryShort, Check::TenantLimitReached, Check::ScrapeBufferFilling];
@@ -57,8 +62,11 @@ pub(super) struct Examiner {
     readings: Readings,
     /// Only for a scraper behind a gateway.
     edge_jobs: Option<FailingJobs>,
+    /// Only for a scraper of a named ring.
+    undelivered: Option<Undelivered>,
     lasting_warnings: Gauge,
     found: Found,
+    most_of_check: usize,
     started: Instant,
     due: Instant,
 }
@@ -82,7 +90,9 @@ impl Examiner {
             clock: process.clock.clone(),
             readings: Readings::default(),
             edge_jobs: flags.cluster.gateway.is_some().then(FailingJobs::default),
-            found: Found::new(),
+            undelivered: (flags.has(Role::Scraper) && flags.scrape.ring.is_named()).then(Undelivered::default),
+            found: Found::default(),
+            most_of_check: if flags.cluster.gateway.is_some() { MOST_OF_CHECK_AT_EDGE } else { MOST_OF_CHECK },
             started: process.clock.now(),
             // Some gauges are not set yet.
             due: process.clock.now() + INTERVAL / 3,
@@ -94,14 +104,10 @@ impl Examiner {
         if is_last || self.clock.now() >= self.due {
             self.examine();
         }
-        let problems =
-            self.found.iter().map(|((check, _), text)| Problem { check: (*check).into(), text: text.clone() });
         let peers = self.readings.risen_by("ingester_unanswered_calls_total", 3.0).into_iter();
         wire::Process {
-            problems: problems.collect(),
-            lossy_peers: peers
-                .filter_map(|labels| labels.trim_matches(|c: char| !c.is_ascii_digit()).parse().ok())
-                .collect(),
+            problems: self.found.problems(self.most_of_check),
+            lossy_peers: peers.filter_map(|labels| labels.value("peer").parse().ok()).collect(),
             uptime_seconds: self.clock.now().duration_since(self.started).as_secs(),
             is_certificate_ending: (1..self.clock.wall_ms() + ENDING_MS)
                 .contains(&expiry_ms(&self.readings, "cluster")),
@@ -130,19 +136,20 @@ impl Examiner {
     }
 
     fn examine(&mut self) {
-        self.readings.update(&self.registry.encode().expect("writing into a string can't fail"), self.clock.now());
+        self.readings.update(self.registry.values().expect("reading a metric can't fail"), self.clock.now());
         // After an upgrade, reports begin long after the start.
         if self.clock.now() > self.due + 2 * INTERVAL {
             self.readings.forget_increases();
         }
         self.due = self.clock.now() + INTERVAL;
-        let mut found = Found::new();
+        let mut found = Found::default();
         if let Some(place) = first_panic() {
-            found.insert(
-                (Check::Panicked, "panic"),
+            found.add(
+                Check::Panicked,
+                "panic",
                 format!("has had an internal error at {place}: save its log, and restart it"),
             );
-            if !self.found.contains_key(&(Check::Panicked, "panic")) {
+            if !self.found.has(Check::Panicked, "panic") {
                 tracing::error!(name: event::NODE, place, "a task has panicked");
             }
         }
@@ -155,25 +162,28 @@ impl Examiner {
         of_open_files(&self.readings, &mut found);
         let warnings = telemetry::lasting_warnings();
         self.lasting_warnings.set(warnings.len() as i64);
-        if let Some(line) = warnings.first() {
-            found.insert((Check::WarningsRepeated, "log"), format!("keeps logging: {}", shown_error(line)));
+        for line in &warnings {
+            found.add(Check::WarningsRepeated, line, format!("keeps logging: {}", shown_error(line)));
         }
         of_reads(&self.reads.lock(), &mut found);
         of_certificates(&self.readings, self.clock.wall_ms(), &mut found);
-        found.extend(self.full_disk().map(|text| ((Check::DiskFilling, "disk"), text)));
+        if let Some(text) = self.full_disk() {
+            found.add(Check::DiskFilling, "disk", text);
+        }
         if self.web.as_ref().is_some_and(|web| web.expiry_s().is_err()) {
-            found.insert(
-                (Check::TlsFilesInvalid, "web"),
+            found.add(
+                Check::TlsFilesInvalid,
+                "web",
                 "can't load --web.config.file, so it serves no requests".to_owned(),
             );
         }
         if self.expects_alertmanagers() && self.readings.value("notifications_alertmanagers_discovered") == 0.0 {
-            found.insert((Check::NotificationsFailing, "discovery"), "has discovered no Alertmanager".to_owned());
+            found.add(Check::NotificationsFailing, "discovery", "has discovered no Alertmanager".to_owned());
         }
-        for text in limits_only_in(&found, &self.found) {
+        for text in found.missing_in(&self.found, &LIMITS) {
             tracing::warn!(name: event::LIMIT, "this process {text}");
         }
-        for text in limits_only_in(&self.found, &found) {
+        for text in self.found.missing_in(&found, &LIMITS) {
             tracing::info!(name: event::LIMIT, "this process no longer {text}");
         }
         self.found = found;
@@ -181,10 +191,17 @@ impl Examiner {
 
     fn examine_configured(&mut self, settings: &Settings, found: &mut Found) {
         let pools = settings.scraper().map(|scraper| scraper.targets()).unwrap_or_default();
-        if let Some(jobs) = &mut self.edge_jobs {
-            return jobs.examine(&pools, self.clock.now(), found);
+        let undiscovered = settings.scraper_role().map(|role| role.undiscovered_jobs()).unwrap_or_default();
+        of_overrides(&pools, found);
+        if let Some(undelivered) = &mut self.undelivered {
+            undelivered.examine_targets(&pools, &undiscovered, self.clock.now(), found);
+            undelivered.examine_buffers(&self.readings, self.clock.now(), found);
         }
-        self.configured = pools.iter().filter_map(|pool| activities::of_job(self.ring.as_str(), pool)).collect();
+        if let Some(jobs) = &mut self.edge_jobs {
+            return jobs.examine(&pools, &undiscovered, self.clock.now(), found);
+        }
+        self.configured =
+            pools.iter().filter_map(|pool| activities::of_job(self.ring.as_str(), pool, &undiscovered)).collect();
         let first_omitted = self.configured.get(MOST_JOBS);
         if let Some(job) = first_omitted.filter(|_| !self.omits_jobs) {
             tracing::warn!(
@@ -197,10 +214,10 @@ impl Examiner {
         self.configured.truncate(MOST_JOBS);
         let Some(ruler) = settings.ruler() else { return };
         self.configured.extend(ruler.file_settings(&settings.current()).into_iter().map(activities::of_rule_files));
-        if let Some((tenant, why)) = ruler.rules.first_mistake() {
+        for (tenant, why) in ruler.rules.faults() {
             let text =
                 format!("does not evaluate the rules of tenant {tenant} as they are written: {}", shown_error(&why));
-            found.insert((Check::RulesInvalid, "rules"), text);
+            found.add(Check::RulesInvalid, &format!("{tenant} {why}"), text);
         }
     }
 
@@ -222,10 +239,6 @@ impl Examiner {
         let is_full = disk.f_bavail < disk.f_blocks / 10 && free < ByteSize::mib(2048);
         is_full.then(|| format!("has only {} free on the disk of {}", free.rounded(), folder.display()))
     }
-}
-
-fn limits_only_in<'a>(found: &'a Found, other: &'a Found) -> impl Iterator<Item = &'a String> {
-    found.iter().filter(|(key, _)| LIMITS.contains(&key.0) && !other.contains_key(key)).map(|(_, text)| text)
 }
 
 fn of_resources(readings: &Readings, found: &mut Found) {
@@ -256,20 +269,17 @@ fn of_resources(readings: &Readings, found: &mut Found) {
     ] {
         let percent = readings.percent(used, limit);
         if percent > most {
-            found.insert((check, used), format!("uses {percent:.0} % of {what}"));
+            found.add(check, used, format!("uses {percent:.0} % of {what}"));
         }
     }
     let offsets = ["ingester_clock_offset_seconds", "scraper_clock_offset_seconds", "clock_offset_seconds"];
     let offset = offsets.into_iter().map(|name| readings.value(name).abs()).fold(0.0, f64::max);
     if offset > 2.0 {
-        found.insert(
-            (Check::ClockSkew, "clock"),
-            format!("has a clock that differs from the cluster's by {offset:.0} s"),
-        );
+        found.add(Check::ClockSkew, "clock", format!("has a clock that differs from the cluster's by {offset:.0} s"));
     }
     let sync = readings.mean("raftlog_sync_duration_seconds");
     if sync > 0.5 {
-        found.insert((Check::LogSlow, "sync"), format!("has a slow disk: a write of its log takes {sync:.1} s"));
+        found.add(Check::LogSlow, "sync", format!("has a slow disk: a write of its log takes {sync:.1} s"));
     }
 }
 
@@ -278,7 +288,7 @@ fn of_open_files(readings: &Readings, found: &mut Found) {
     // Without a free descriptor, the open ones can't be counted.
     let is_exhausted = File::open("/dev/null").is_err_and(|error| Errno::from_io_error(&error) == Some(Errno::MFILE));
     if is_exhausted || readings.value("process_open_fds") > 0.9 * most as f64 {
-        found.insert((Check::FilesShort, "files"), format!("is running out of file descriptors: its limit is {most}"));
+        found.add(Check::FilesShort, "files", format!("is running out of file descriptors: its limit is {most}"));
     }
 }
 
@@ -286,7 +296,10 @@ fn of_work(readings: &Readings, found: &mut Found) {
     let value = |name| readings.value(name);
     let is_unanswered = readings.increase("bucket_errors_total")
         >= readings.increase("bucket_request_duration_seconds_count")
-        && readings.risen_by("bucket_errors_total", 1.0).iter().any(|labels| labels.contains("unavailable"));
+        && readings
+            .risen_by("bucket_errors_total", 1.0)
+            .iter()
+            .any(|labels| labels.value("kind") == bucket::ErrorKind::Unavailable.as_str());
     let fails_to_ship =
         value("ingester_unshipped_cuts") > 0.0 && readings.risen("ingester_ship_failures_total").is_some();
     for (check, has_failed, text) in [
@@ -318,12 +331,12 @@ fn of_work(readings: &Readings, found: &mut Found) {
         ),
         (
             Check::DiscoveryFailing,
-            value("kubernetes_monitors{state=\"rejected\"}") > 0.0,
+            readings.value_with("kubernetes_monitors", ("state", "rejected")) > 0.0,
             "skips monitors that are invalid, so it misses their targets: `kubectl get events` has the reasons",
         ),
         (
             Check::QueriesLimited,
-            readings.pages_above_zero("api_queries_waiting") >= 3,
+            readings.times_above_zero("api_queries_waiting") >= 3,
             "keeps letting queries wait at --query.max-concurrency",
         ),
         (Check::RuleGroupsPaused, value("rule_groups_paused") > 0.0, "has paused rule groups"),
@@ -333,7 +346,9 @@ fn of_work(readings: &Readings, found: &mut Found) {
             "waits for the confirmation of a retention",
         ),
     ] {
-        found.extend(has_failed.then(|| ((check, text), text.to_owned())));
+        if has_failed {
+            found.add(check, text, text.to_owned());
+        }
     }
     for (check, counter, text) in [
         (Check::TenantLimitReached, "tenant_rate_limited_pushes_total", "refuses pushes at the rate limit of"),
@@ -344,14 +359,16 @@ fn of_work(readings: &Readings, found: &mut Found) {
         (Check::NotificationsFailing, "notifications_dropped_total", "has lately dropped alerts for"),
         (Check::NotificationsFailing, "notifications_errors_total", "has lately failed to send alerts to"),
     ] {
-        found.extend(readings.risen(counter).map(|labels| ((check, counter), format!("{text} {labels}"))));
+        if let Some(labels) = readings.risen(counter) {
+            found.add(check, counter, format!("{text} {labels}"));
+        }
     }
 }
 
 fn of_reads(reads: &Reads, found: &mut Found) {
     for (read, what) in [(&reads.shards, "recent samples"), (&reads.bucket, "the bucket")] {
         if let Read::Fails(why) = read {
-            found.insert((Check::ReadsFailing, what), format!("can't read {what}: {why}"));
+            found.add(Check::ReadsFailing, what, format!("can't read {what}: {why}"));
         }
     }
 }
@@ -365,8 +382,9 @@ fn of_certificates(readings: &Readings, now_ms: i64, found: &mut Found) {
             } else {
                 (Check::CertificateExpiring, "expires")
             };
-            found.insert(
-                (check, kind),
+            found.add(
+                check,
+                kind,
                 format!("has a {kind} certificate that {verb} at {}", api::rfc3339(Timestamp(end_ms))),
             );
         }

@@ -1,9 +1,12 @@
 //! Finds lost samples and failed requests by the counters of this process.
 
+use bucket::{ErrorKind, Operation};
+use http::StatusCode;
+use model::Labels;
 use proto::health::Check;
 
 use super::found::Found;
-use super::readings::Readings;
+use super::readings::{Readings, shown};
 
 /// Counters, each with the number of examinations at which it must have risen lately.
 const COUNTERS: &[(Check, &str, u32, &str)] = &[
@@ -143,59 +146,76 @@ const COUNTERS: &[(Check, &str, u32, &str)] = &[
     (Check::DeletionFailing, "retention_failures_total", 2, "keeps failing to save the catalog or to delete blocks"),
 ];
 
-/// Parts of the label `handler`, with its quotes. `RingwoodPushesUnauthorized` selects the same pushes.
-const PUSHES: [&str; 4] = ["/write\"", "/push\"", "/v1/metrics\"", "\"/metrics/"];
-const QUERIES: [&str; 7] =
-    ["/query\"", "/query_range\"", "/labels\"", "/values\"", "/series\"", "/read\"", "/federate\""];
-const UNAUTHORIZED: [&str; 2] = ["code=\"401\"", "code=\"403\""];
+/// The routes of pushes, which `RingwoodPushesUnauthorized` also selects. The label `handler` may have a prefix before a route.
+const PUSHES: &[&str] = &["/api/v1/push", "/metrics/{*group}", "/otlp/v1/metrics", "/write"];
+const QUERIES: &[&str] = &[
+    "/api/v1/label/{name}/values",
+    "/api/v1/labels",
+    "/api/v1/query",
+    "/api/v1/query_range",
+    "/api/v1/read",
+    "/api/v1/series",
+    "/federate",
+];
 
 pub(super) fn of_losses(readings: &Readings, found: &mut Found) {
+    let mut add = |check, what: &str, labels: &Labels| {
+        let text = format!("{what} {}", shown(labels));
+        found.add(check, &text, text.trim_end().to_owned());
+    };
     for &(check, counter, least, what) in COUNTERS {
-        if let Some(labels) = readings.rising(counter, least).next() {
-            found.insert((check, counter), format!("{what} {labels}").trim_end().to_owned());
+        readings.rising(counter, least).for_each(|labels| add(check, what, labels));
+    }
+    for labels in readings.rising("distributor_dropped_samples_total", 1) {
+        // Records are also dropped while a process starts or stops.
+        if matches!(labels.value("reason"), "buffer_full" | "too_large") {
+            add(Check::ScrapeBufferFilling, "has lately dropped unsent samples", labels);
         }
     }
-    // Records are also dropped while a process starts or stops.
-    let mut dropped = readings.rising("distributor_dropped_samples_total", 1);
-    if let Some(labels) = dropped.find(|labels| has_any(labels, &["buffer_full", "too_large"])) {
-        found.insert((Check::ScrapeBufferFilling, "dropped"), format!("has lately dropped unsent samples {labels}"));
+    for labels in readings.rising("bucket_errors_total", 3) {
+        if labels.value("operation") == Operation::Delete.as_str()
+            && labels.value("kind") != ErrorKind::NotFound.as_str()
+        {
+            add(Check::DeletionFailing, "keeps failing to delete from the bucket", labels);
+        }
     }
-    let mut errors = readings.rising("bucket_errors_total", 3);
-    if let Some(labels) = errors.find(|labels| labels.contains("\"delete\"") && !labels.contains("not found")) {
-        found.insert((Check::DeletionFailing, "bucket"), format!("keeps failing to delete from the bucket {labels}"));
-    }
-    let mut reads = readings.rising("remote_read_client_queries_total", 3);
-    if let Some(labels) = reads.find(|labels| labels.contains("outcome=\"error\"")) {
-        found.insert((Check::ReadsFailing, "remote"), format!("keeps failing to read from remote_read {labels}"));
+    for labels in readings.rising("remote_read_client_queries_total", 3) {
+        if labels.value("outcome") == "error" {
+            add(Check::ReadsFailing, "keeps failing to read from remote_read", labels);
+        }
     }
     for labels in readings.rising("api_requests_total", 3) {
         if let Some((check, what)) = failed_requests(labels) {
-            found.insert((check, what), format!("{what} {labels}"));
+            add(check, what, labels);
         }
     }
 }
 
 /// What is wrong if requests with these labels keep coming. An invalid query is the mistake of its author.
-fn failed_requests(labels: &str) -> Option<(Check, &'static str)> {
-    let has = |parts: &[&str]| has_any(labels, parts);
-    match (has(&PUSHES), has(&QUERIES), has(&UNAUTHORIZED)) {
-        (true, _, true) => Some((Check::PushesRefused, "keeps refusing the credentials of pushes")),
-        (true, _, false) if has(&["code=\"4", "code=\"5"]) => Some((Check::PushesRefused, "keeps refusing pushes")),
-        (_, true, true) => Some((Check::ReadsFailing, "keeps refusing the credentials of queries")),
-        (_, true, false) if has(&["code=\"5"]) => Some((Check::ReadsFailing, "keeps failing queries")),
-        (_, true, false) if has(&["code=\"429"]) => Some((Check::QueriesLimited, "keeps refusing queries as too many")),
-        _ => None,
-    }
-}
-
-fn has_any(labels: &str, parts: &[&str]) -> bool {
-    parts.iter().any(|part| labels.contains(part))
+fn failed_requests(labels: &Labels) -> Option<(Check, &'static str)> {
+    let handler = labels.value("handler");
+    let [is_push, is_query] = [PUSHES, QUERIES].map(|routes| routes.iter().any(|route| handler.ends_with(route)));
+    Some(match labels.value("code").parse::<StatusCode>().ok()? {
+        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN if is_push => {
+            (Check::PushesRefused, "keeps refusing the credentials of pushes")
+        }
+        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN if is_query => {
+            (Check::ReadsFailing, "keeps refusing the credentials of queries")
+        }
+        StatusCode::TOO_MANY_REQUESTS if is_query => (Check::QueriesLimited, "keeps refusing queries as too many"),
+        code if is_query && code.is_server_error() => (Check::ReadsFailing, "keeps failing queries"),
+        code if is_push && (code.is_client_error() || code.is_server_error()) => {
+            (Check::PushesRefused, "keeps refusing pushes")
+        }
+        _ => return None,
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
 
+    use super::super::readings::series;
     use super::*;
 
     /// The counters of failures that no check reads, by the reason.
@@ -262,10 +282,10 @@ mod tests {
             assert!(reference.contains(&format!("`ringwood_{counter}` | counter")), "{counter}");
             let mut readings = Readings::default();
             for value in 0..=least {
-                readings.update(&format!("ringwood_{counter} {value}\n"), stdx::Clock::system().now());
-                let mut found = Found::new();
+                readings.update(vec![series(counter, &[], value.into())], stdx::Clock::system().now());
+                let mut found = Found::default();
                 of_losses(&readings, &mut found);
-                assert_eq!(found.contains_key(&(check, counter)), value == least, "{counter}");
+                assert_eq!(found.problems(1).iter().any(|it| it.check() == check), value == least, "{counter}");
             }
         }
     }
@@ -277,6 +297,8 @@ mod tests {
             ("/api/v1/write", 413, Some(Check::PushesRefused)),
             ("/otlp/v1/metrics", 503, Some(Check::PushesRefused)),
             ("/metrics/{*group}", 403, Some(Check::PushesRefused)),
+            ("/metrics/api/v1/query", 422, None),
+            ("/prometheus/api/v1/query", 500, Some(Check::ReadsFailing)),
             ("/metrics", 401, None),
             ("/api/v1/query", 422, None),
             ("/api/v1/query", 429, Some(Check::QueriesLimited)),
@@ -284,7 +306,7 @@ mod tests {
             ("/api/v1/query", 401, Some(Check::ReadsFailing)),
             ("/api/v1/query_range", 503, Some(Check::ReadsFailing)),
         ] {
-            let labels = format!("{{handler=\"{handler}\",code=\"{code}\"}}");
+            let labels = Labels::from_pairs([("handler", handler), ("code", &code.to_string())]);
             assert_eq!(failed_requests(&labels).map(|(check, _)| check), expected, "{labels}");
         }
     }

@@ -5,7 +5,7 @@
 mod polls;
 mod reporting;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -28,6 +28,7 @@ use crate::services::Services;
 pub(crate) struct ScraperRole {
     features: ScrapeFeatures,
     pub(crate) ring: RingName,
+    enforces_external_labels: bool,
     pub(crate) scraper: Arc<Scraper>,
     pub(crate) context: Context,
     discoverers: Mutex<BTreeMap<String, Discoverer>>,
@@ -42,7 +43,20 @@ impl ScraperRole {
         let flags = &process.flags;
         let clock = &process.clock;
         let registry = &process.registry;
+        if let Some(address) = flags.cluster.gateway.clone() {
+            let choice = gateway::Choice {
+                address,
+                nodes: process.nodes.clone(),
+                distributor: distributor.as_ref().clone(),
+                clock: clock.clone(),
+                rng: process.rng.fork(),
+            };
+            process.tasks.spawn_until_stopped("gateway-choice", choice.run());
+        }
         let tasks = &process.tasks;
+        if flags.scrape.enforces_external_labels && !flags.scrape.ring.is_named() {
+            tracing::warn!("--scrape.enforce-external-labels has no effect without --scrape.ring");
+        }
         let config = scraper::Config {
             ring: flags.scrape.ring.clone(),
             name: member_name(flags),
@@ -79,11 +93,17 @@ impl ScraperRole {
                 zstd: flags.enables("zstd-scrape"),
             },
             ring: flags.scrape.ring.clone(),
+            enforces_external_labels: flags.scrape.enforces_external_labels,
             scraper: Arc::new(scraper),
             context: polls::shared_in_ring(process, services),
             discoverers: Mutex::default(),
             awaits_monitors: flags.kubernetes.monitors()?.is_some().into(),
         }))
+    }
+
+    /// The jobs whose discovery fails, or has no result yet.
+    pub(crate) fn undiscovered_jobs(&self) -> BTreeSet<String> {
+        self.discoverers.lock().iter().filter(|(_, it)| !it.succeeds()).map(|(job, _)| job.clone()).collect()
     }
 
     /// Applies the scrape configurations.
@@ -98,7 +118,12 @@ impl ScraperRole {
         for scrape_config in &loaded.scrape_configs {
             let job =
                 job_of(scrape_config, self.features).with_context(|| format!("job {}", scrape_config.job_name))?;
-            let job = Job { external_labels: external_labels.clone(), out_of_order_ms, ..job };
+            let job = Job {
+                external_labels: external_labels.clone(),
+                enforces_external_labels: self.enforces_external_labels,
+                out_of_order_ms,
+                ..job
+            };
             jobs.push((job, scrape_config.discovery.mechanisms()));
         }
         let mut discoverers = self.discoverers.lock();

@@ -14,6 +14,7 @@ use tracing_subscriber::layer::Context;
 use tracing_subscriber::registry::LookupSpan;
 
 use super::fields::Fields;
+use super::level::is_trouble;
 use super::repeats::OMISSIONS;
 
 /// A statement keeps warning once it has done so for this long, and this often.
@@ -73,7 +74,7 @@ pub(super) fn layer<S: Subscriber + for<'a> LookupSpan<'a>>() -> impl Layer<S> {
     // Events and the audit log tell of other processes, and of users.
     let is_own_trouble = |line: &Metadata<'_>| {
         line.is_event()
-            && *line.level() <= Level::WARN
+            && is_trouble(line)
             && line.target() != "audit"
             && line.name() != OMISSIONS
             && !line.name().starts_with(event::PREFIX)
@@ -97,6 +98,8 @@ impl<S: Subscriber> Layer<S> for Keeper {
 
 #[cfg(test)]
 mod tests {
+    use tracing_subscriber::layer::SubscriberExt;
+
     use super::*;
 
     #[test]
@@ -115,5 +118,18 @@ mod tests {
         assert!(!lasts(&[5, 10, 15], 15), "a burst");
         assert!(!lasts(&[1, 2, 40, 41], 41), "two bursts");
         assert!(!lasts(&[20, 120, 140], 140), "a long pause");
+    }
+
+    #[test]
+    fn lines_that_the_default_level_hides_begin_no_streak() {
+        tracing::subscriber::with_default(tracing_subscriber::registry().with(layer()), || {
+            tracing::warn!(target: "openraft::core::heartbeat", "a reply is late");
+            tracing::error!(target: "openraft::raft", "a call has timed out");
+            tracing::error!(target: "openraft::storage", "a write has failed");
+            tracing::warn!(target: "query_log", "a write has failed");
+        });
+        let has = |target| STREAKS.lock().keys().any(|statement| statement.0.metadata().target() == target);
+        assert!(has("openraft::storage") && has("query_log"));
+        assert!(!has("openraft::core::heartbeat") && !has("openraft::raft"));
     }
 }

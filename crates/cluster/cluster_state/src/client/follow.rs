@@ -294,6 +294,10 @@ impl Client {
             earlier.partial = Some(state);
             return Ok(());
         }
+        // Only a replacement changes the cluster that requests name, so it must have the id.
+        if earlier.expected == Expected::Replacement && state.cluster_id == 0 {
+            return Err(RpcError::new(ErrorKind::Unavailable, "the other cluster is still forming"));
+        }
         earlier.expected = Expected::Continuation;
         state.generation = old.generation + u64::from(replaces);
         if replaces {

@@ -98,6 +98,17 @@ impl Client {
         Ok(self.survey().await.status)
     }
 
+    /// Whether any known ingester answers a large request in time, if only with an error of its own.
+    pub async fn reaches_an_ingester(&self) -> bool {
+        let state = self.state();
+        let replies = state.nodes.keys().filter_map(|node| self.config.nodes.client(*node)).map(|node| async move {
+            let mut client = MetaClient::new(node).max_decoding_message_size(MESSAGE_BYTES);
+            let request = transport::padded(meta::StatusRequest { stale_ok: true });
+            deadline(&self.config.clock, NODE_LIMIT, client.status(request)).await.err()
+        });
+        join_all(replies).await.into_iter().any(|error| error.is_none_or(|error| error.kind != ErrorKind::Unknown))
+    }
+
     fn own_status(&self) -> Option<StatusReply> {
         let state = self.state();
         state.shard_map.is_some().then(|| status_without_leader(&state, self.age()))

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cluster_state::ClusterState;
 use proto::health::{Activity, ActivityKind, ActivityState, Expected};
+use proto::meta::LeaseRequest;
 use proto::ownership::{Findings, ReportReply};
 use stdx::{Instant, event};
 
@@ -16,8 +17,12 @@ use crate::expected::{EXPECTED, activity_id};
 
 /// A job, a tenant or a setting that no process has had for this long was removed.
 const REMOVED_AFTER: Duration = Duration::from_secs(3600);
-/// For how long a ring may deliver nothing to its tenant, as while its scrapers discover their targets.
+/// A tenant or a pushing site is expected once it has worked for this long. Tests and trials end sooner.
+const ESTABLISHED_AFTER: Duration = Duration::from_secs(3600);
+/// For how long a ring may deliver nothing to its tenant, as while its scrapers read their monitors.
 const TENANT_TIMEOUT_SECONDS: u64 = 30;
+/// For how long the scrapers without a ring name may go on after a named ring has begun their jobs, as in a rolling update.
+const RENAMING: Duration = Duration::from_secs(900);
 /// The most activities of a kind. Senders and tenants choose their names.
 const MOST_OF_KIND: usize = 5000;
 
@@ -32,6 +37,8 @@ pub(super) struct Observed {
     missing: Vec<Activity>,
     /// The kinds for which it was logged that the list is full.
     full_kinds: BTreeSet<ActivityKind>,
+    /// When a named ring has last begun a job that the ring without a name has.
+    renamed_at: Option<Instant>,
 }
 
 struct Reported {
@@ -41,6 +48,8 @@ struct Reported {
     /// When it last worked or was pending.
     alive_at: Option<Instant>,
     worked_at: Option<Instant>,
+    /// For how long it had worked by then, without a pause beyond its timeout.
+    worked_for: Duration,
     /// Whether it has worked since the last comparison with the saved list.
     is_new: bool,
     failure: Option<Failure>,
@@ -65,13 +74,17 @@ impl Leader {
             let leases = observed.leases.iter().map(|(id, lease)| (id.ring.as_str(), &lease.request));
             let scrapers =
                 leases.filter(|(ring, lease)| (ring.is_empty() || is_named(ring)) && !lease.tenant.is_empty());
-            let scrapers = scrapers.map(|(ring, lease)| (ring, lease.tenant.as_str(), lease.targets));
+            let working = scrapers.clone().filter(|(ring, lease)| is_named(ring) && lease.targets > 0);
+            let rings: BTreeSet<_> =
+                working.map(|(_, lease)| (lease.tenant.as_str(), lease.external_labels.as_str())).collect();
             observed.activities.note(tenants_of(scrapers, &saved), now);
             // An earlier release does not report what it does.
             if !has_all_reports {
                 observed.activities.restart();
             }
-            observed.activities.compare(&saved, adopted, now)
+            let mut expected = observed.activities.compare(&saved, adopted, now);
+            observed.activities.drop_replaced(&mut expected, &rings, now);
+            expected
         };
         if expected != saved
             && let Err(error) = self.save(EXPECTED, version, &expected).await
@@ -107,11 +120,13 @@ impl Leader {
     }
 }
 
-/// The activities of scrapers, each of which has a ring, a tenant and a number of targets. Their leases also cover edge sites.
-fn tenants_of<'a>(scrapers: impl Iterator<Item = (&'a str, &'a str, u32)>, saved: &Expected) -> Vec<Activity> {
+/// The activities of scrapers, by their rings and leases. These also cover edge sites.
+fn tenants_of<'a>(scrapers: impl Iterator<Item = (&'a str, &'a LeaseRequest)>, saved: &Expected) -> Vec<Activity> {
     let mut rings: BTreeMap<&str, BTreeMap<&str, bool>> = BTreeMap::new();
-    for (ring, tenant, targets) in scrapers {
-        *rings.entry(ring).or_default().entry(tenant).or_default() |= targets > 0;
+    for (ring, lease) in scrapers {
+        // Jobs may be scaled to zero. A scraper with jobs reports their external labels, if only as `{}`.
+        let has_jobs = lease.targets > 0 || !lease.external_labels.is_empty();
+        *rings.entry(ring).or_default().entry(&lease.tenant).or_default() |= has_jobs;
     }
     let activity = |ring: &str, tenant: &str, error: Option<String>| Activity {
         kind: ActivityKind::Tenant.into(),
@@ -123,8 +138,8 @@ fn tenants_of<'a>(scrapers: impl Iterator<Item = (&'a str, &'a str, u32)>, saved
         ..Activity::default()
     };
     let present = rings.iter().flat_map(|(ring, tenants)| {
-        let error = |has_targets: bool| (!has_targets).then(|| "its scrapers have no targets".to_owned());
-        tenants.iter().map(move |(tenant, has_targets)| activity(ring, tenant, error(*has_targets)))
+        let error = |has_jobs: bool| (!has_jobs).then(|| "its scrapers have no jobs".to_owned());
+        tenants.iter().map(move |(tenant, has_jobs)| activity(ring, tenant, error(*has_jobs)))
     });
     let left = saved.activities.iter().filter(|it| it.kind() == ActivityKind::Tenant).filter_map(|it| {
         let tenants = rings.get(it.scope.as_str()).filter(|tenants| !tenants.contains_key(it.name.as_str()))?;
@@ -137,6 +152,11 @@ fn tenants_of<'a>(scrapers: impl Iterator<Item = (&'a str, &'a str, u32)>, saved
 /// Whether an activity of this kind is in a configuration, so that it was removed if no process reports it.
 fn is_configured(kind: ActivityKind) -> bool {
     !matches!(kind, ActivityKind::Role | ActivityKind::Site | ActivityKind::Cluster)
+}
+
+/// Whether a set of labels has this one. Both are written as in PromQL, which escapes the quotes within a value.
+fn has_label(labels: &str, label: &str) -> bool {
+    labels.match_indices(label).any(|(at, _)| labels[..at].ends_with(['{', ',', ' ']))
 }
 
 fn timeout(activity: &Activity) -> Duration {
@@ -155,6 +175,7 @@ impl Observed {
                 at: now,
                 alive_at: None,
                 worked_at: None,
+                worked_for: Duration::ZERO,
                 is_new: false,
                 failure: None,
             };
@@ -168,6 +189,10 @@ impl Observed {
             let seen_at = now.checked_sub(Duration::from_secs(idle_seconds));
             known.alive_at = known.alive_at.max(seen_at);
             if state == i32::from(ActivityState::Working) {
+                if let Some(pause) = seen_at.zip(known.worked_at).map(|(at, last)| at.saturating_duration_since(last)) {
+                    let is_steady = pause <= timeout(&known.activity);
+                    known.worked_for = if is_steady { known.worked_for + pause } else { Duration::ZERO };
+                }
                 known.activity = activity;
                 known.worked_at = known.worked_at.max(seen_at);
                 known.is_new = true;
@@ -201,6 +226,7 @@ impl Observed {
                 // The pauses of a sender vary, and each change is a write.
                 Some(old) if timeout(old).abs_diff(timeout(&known.activity)) <= timeout(old) / 2 => {}
                 Some(old) => old.clone_from(&known.activity),
+                None if known.is_young() => {}
                 None if *count >= MOST_OF_KIND => {
                     if self.full_kinds.insert(known.activity.kind()) {
                         tracing::warn!(
@@ -213,6 +239,10 @@ impl Observed {
                 }
                 None => {
                     *count += 1;
+                    let unnamed = Activity { scope: String::new(), ..known.activity.clone() };
+                    if unnamed.kind() == ActivityKind::Job && activities.contains_key(&activity_id(&unnamed)) {
+                        self.renamed_at = Some(now);
+                    }
                     self.full_kinds.remove(&known.activity.kind());
                     activities.insert(id.clone(), known.activity.clone());
                 }
@@ -231,6 +261,40 @@ impl Observed {
         Expected { activities: activities.into_values().collect(), unrelated_clusters: unrelated.into_iter().collect() }
     }
 
+    /// Stops expecting the missing senders whose work another one does. `rings` has the tenant and the external labels of each named
+    /// ring.
+    fn drop_replaced(&mut self, expected: &mut Expected, rings: &BTreeSet<(&str, &str)>, now: Instant) {
+        let is_renamed = self.renamed_at.is_some_and(|at| now.duration_since(at) < RENAMING);
+        let is_replaced = |it: &&Activity| match it.kind() {
+            ActivityKind::Role => is_renamed && it.name == "scraper",
+            ActivityKind::Site if it.name.is_empty() => {
+                it.idle_seconds < RENAMING.as_secs() && self.has_new_sender(&it.scope, expected, now)
+            }
+            ActivityKind::Site => {
+                let label = format!("cluster={:?}", it.name);
+                rings.iter().any(|(tenant, labels)| *tenant == it.scope && has_label(labels, &label))
+            }
+            _ => false,
+        };
+        let replaced: BTreeSet<String> = self.missing.iter().filter(is_replaced).map(activity_id).collect();
+        if !replaced.is_empty() {
+            self.missing.retain(|it| !replaced.contains(&activity_id(it)));
+            expected.activities.retain(|it| !replaced.contains(&activity_id(it)));
+        }
+    }
+
+    /// Whether a ring or a site that is not expected yet delivers to a tenant.
+    fn has_new_sender(&self, tenant: &str, expected: &Expected, now: Instant) -> bool {
+        let has_tenant = |it: &Activity| match it.kind() {
+            ActivityKind::Site => it.scope == tenant,
+            ActivityKind::Tenant => it.name == tenant,
+            _ => false,
+        };
+        let mut senders = self.by_id.iter().filter(|(_, known)| has_tenant(&known.activity) && known.works(now));
+        let known: BTreeSet<String> = expected.activities.iter().filter(|it| has_tenant(it)).map(activity_id).collect();
+        senders.any(|(id, _)| !known.contains(id))
+    }
+
     fn lacks_history(&self, now: Instant) -> Option<bool> {
         let settled = self.settled_clusters.as_ref()?;
         let reported = self.by_id.range("cluster/".to_owned()..).map(|(_, known)| known);
@@ -240,13 +304,19 @@ impl Observed {
     }
 
     fn working(&self, kind: ActivityKind, now: Instant) -> u64 {
-        let works =
-            |known: &&Reported| known.worked_at.is_some_and(|at| now.duration_since(at) <= timeout(&known.activity));
-        self.by_id.values().filter(|known| known.activity.kind() == kind).filter(works).count() as u64
+        self.by_id.values().filter(|known| known.activity.kind() == kind && known.works(now)).count() as u64
     }
 }
 
 impl Reported {
+    fn is_young(&self) -> bool {
+        matches!(self.activity.kind(), ActivityKind::Tenant | ActivityKind::Site) && self.worked_for < ESTABLISHED_AFTER
+    }
+
+    fn works(&self, now: Instant) -> bool {
+        self.worked_at.is_some_and(|at| now.duration_since(at) <= timeout(&self.activity))
+    }
+
     /// The failure that is being reported.
     fn failure(&self, now: Instant) -> Option<&Failure> {
         self.failure.as_ref().filter(|failure| now.duration_since(failure.last) <= SILENT_AFTER)
@@ -268,7 +338,7 @@ fn if_missing(activity: &Activity, known: Option<&Reported>, since: Instant, now
 
 #[cfg(test)]
 mod tests {
-    use ActivityKind::{Cluster, Job, Role, Site};
+    use ActivityKind::{Cluster, Job, Role, Site, Tenant};
     use ActivityState::{Failing, Pending, Working};
 
     use super::*;
@@ -289,14 +359,20 @@ mod tests {
         fn missing_after(&mut self, seconds: u64, reports: &[(ActivityKind, &str, ActivityState)]) -> Vec<String> {
             for _ in 0..seconds / 5 {
                 self.now += Duration::from_secs(5);
-                let activity = |&(kind, name, state): &(ActivityKind, &str, ActivityState)| Activity {
-                    kind: kind.into(),
-                    name: name.to_owned(),
-                    state: state.into(),
-                    ..Activity::default()
+                let activity = |&(kind, name, state): &(ActivityKind, &str, ActivityState)| {
+                    let (scope, name) = name.split_once('/').unwrap_or(("", name));
+                    Activity {
+                        kind: kind.into(),
+                        scope: scope.to_owned(),
+                        name: name.to_owned(),
+                        state: state.into(),
+                        ..Activity::default()
+                    }
                 };
                 self.observed.note(reports.iter().map(activity).collect(), self.now);
                 self.saved = self.observed.compare(&self.saved, ["adopted".to_owned()].into(), self.now);
+                let rings = [("home", r#"{cluster="shop", old_cluster="depot"}"#)].into();
+                self.observed.drop_replaced(&mut self.saved, &rings, self.now);
             }
             self.observed.missing.iter().map(activity_id).collect()
         }
@@ -317,7 +393,7 @@ mod tests {
     #[test]
     fn the_next_leader_misses_roles_and_sites_until_they_are_forgotten() {
         let mut scene = Scene::new();
-        scene.missing_after(5, &[(Role, "ruler", Working), (Role, "receiver", Pending), (Site, "east", Working)]);
+        scene.missing_after(3700, &[(Role, "ruler", Working), (Role, "receiver", Pending), (Site, "east", Working)]);
         scene.observed = Observed::default();
         assert_eq!(scene.missing_after(10, &[]), [""; 0]);
         assert_eq!(scene.missing_after(7200, &[]), ["role/ruler", "site/east"]);
@@ -326,15 +402,36 @@ mod tests {
     }
 
     #[test]
+    fn a_pushing_site_is_replaced_by_a_ring_with_its_tenant_and_label() {
+        let mut scene = Scene::new();
+        scene.missing_after(3700, &["home/shop", "home/depot", "other/shop"].map(|site| (Site, site, Working)));
+        assert_eq!(scene.missing_after(60, &[]), ["site/home/depot", "site/other/shop"]);
+        assert_eq!(scene.saved.activities.len(), 2);
+    }
+
+    #[test]
+    fn scrapers_without_a_ring_name_are_replaced_by_a_ring_that_has_just_begun_their_job() {
+        for (job, overlap, is_missed) in
+            [("home/app", 0, false), ("home/app", 120, false), ("home/app", 1000, true), ("home/other", 0, true)]
+        {
+            let mut scene = Scene::new();
+            let reports = [(Role, "scraper", Working), (Job, "app", Working), (Job, job, Working)];
+            scene.missing_after(5, &reports[..2]);
+            scene.missing_after(overlap, &reports);
+            assert_eq!(scene.missing_after(1000, &reports[2..]).len(), usize::from(is_missed), "{job}, {overlap} s");
+        }
+    }
+
+    #[test]
     fn a_full_list_is_logged_until_it_has_room() {
         let mut scene = Scene::new();
         let names = Vec::from_iter((0..MOST_OF_KIND).map(|number| number.to_string()));
-        scene.missing_after(5, &Vec::from_iter(names.iter().map(|name| (Site, name.as_str(), Working))));
+        scene.missing_after(5, &Vec::from_iter(names.iter().map(|name| (Job, name.as_str(), Working))));
         assert!(scene.observed.full_kinds.is_empty());
-        scene.missing_after(5, &[(Site, "further", Working), (Role, "ruler", Working)]);
-        assert_eq!(scene.observed.full_kinds, [Site].into());
-        assert!(forget(&mut scene.saved, "site/0"));
-        scene.missing_after(5, &[(Site, "further", Working)]);
+        scene.missing_after(5, &[(Job, "further", Working), (Role, "ruler", Working)]);
+        assert_eq!(scene.observed.full_kinds, [Job].into());
+        assert!(forget(&mut scene.saved, "job/0"));
+        scene.missing_after(5, &[(Job, "further", Working)]);
         assert!(scene.observed.full_kinds.is_empty());
         assert_eq!(scene.saved.activities.len(), MOST_OF_KIND + 1);
     }
@@ -353,5 +450,39 @@ mod tests {
         assert!(forget(&mut scene.saved, "cluster/lost"));
         assert_eq!(scene.missing_after(5, &stopped), [""; 0]);
         assert_eq!(scene.observed.lacks_history(scene.now), Some(false));
+    }
+
+    #[test]
+    fn a_site_or_a_tenant_is_missed_only_if_it_has_worked_for_an_hour_on_end() {
+        let mut scene = Scene::new();
+        for (seconds, missed) in [(10, 0), (3500, 0), (3500, 0), (3700, 2), (10, 2)] {
+            scene.missing_after(seconds, &[(Site, "ci/run", Working), (Tenant, "ring/ci", Working)]);
+            assert_eq!(scene.missing_after(60, &[(Tenant, "ring/ci", Failing)]).len(), missed, "{seconds} s");
+        }
+    }
+
+    #[test]
+    fn senders_without_a_label_are_replaced_by_a_new_sender_of_their_tenant() {
+        for (kind, name, missed) in
+            [(Site, "pay/new", 0), (Tenant, "ring/pay", 0), (Site, "pay/old", 1), (Site, "ci/new", 1)]
+        {
+            let mut scene = Scene::new();
+            let old = (Site, "pay/old", Working);
+            scene.missing_after(3700, &[(Site, "pay/", Working), old]);
+            assert_eq!(scene.missing_after(60, &[(kind, name, Working), old]).len(), missed, "{name}");
+        }
+    }
+
+    #[test]
+    fn a_ring_fails_its_tenant_without_jobs_or_with_another_tenant_but_not_without_targets() {
+        let reported = |tenant: &str, labels: &str, saved: &Expected| {
+            let lease =
+                LeaseRequest { tenant: tenant.into(), external_labels: labels.into(), ..LeaseRequest::default() };
+            tenants_of([("shop", &lease)].into_iter(), saved)
+        };
+        let saved = Expected { activities: reported("pay", "{}", &Expected::default()), ..Expected::default() };
+        assert_eq!(saved.activities[0].state(), Working);
+        assert_eq!(reported("pay", "", &saved)[0].error, "its scrapers have no jobs");
+        assert_eq!(reported("other", "{}", &saved)[1].error, "its scrapers now have --scrape.tenant=other");
     }
 }

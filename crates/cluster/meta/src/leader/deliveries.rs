@@ -3,21 +3,18 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster_state::ScraperId;
+use cluster_state::{EXCESSIVE_SKEW_MS, LATE_AFTER_MS, LONGEST_REPLAY_MS, ScraperId};
 use prost::Message;
 use proto::meta::{AllRingLabels, LatePeriod, LateRing, LeaseReply, RingLabels, RingReport};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::ring_progress::RingProgress;
 use super::ring_reports::is_named;
 use super::{LEASE, Leader, Lease};
 use crate::machine::MetaView;
 
-/// A ring is late if what it has delivered is older than this, in ms: longer than an election and the period of leases.
-const LATE_AFTER_MS: i64 = 5_000;
 /// For so long after an election, a backlog from before it may follow from an outage of the cluster.
 const AFTERMATH: Duration = Duration::from_secs(60);
-/// How long the end of a late period is remembered, in ms: as long as rulers wait for its gap.
-const REMEMBERED_MS: i64 = 600_000;
 
 /// The last late period of each ring, for rulers that have not seen it.
 #[derive(Default)]
@@ -25,7 +22,7 @@ pub(super) struct LatePeriods(BTreeMap<String, LatePeriod>);
 
 impl LatePeriods {
     fn note(&mut self, late: &[LateRing], now_ms: i64) {
-        self.0.retain(|_, period| now_ms - period.until_ms < REMEMBERED_MS);
+        self.0.retain(|_, period| now_ms - period.until_ms < LONGEST_REPLAY_MS);
         for LateRing { ring, delivered_ms, .. } in late {
             let lasting = self.0.get(ring).filter(|period| now_ms - period.until_ms <= LATE_AFTER_MS);
             let since_ms = lasting.map_or(*delivered_ms, |period| period.since_ms.min(*delivered_ms));
@@ -33,20 +30,20 @@ impl LatePeriods {
         }
     }
 
-    /// The rings that are late, or have just been. The lease of one that returns is known before its backlog.
-    fn recent(&self, now_ms: i64) -> Vec<String> {
-        let recent = self.0.iter().filter(|(_, period)| now_ms - period.until_ms <= 2 * LATE_AFTER_MS);
-        recent.map(|(ring, _)| ring.clone()).collect()
+    /// Whether a ring is late, or has just been. The lease of one that returns is known before its backlog.
+    pub(super) fn is_recent(&self, ring: &str, now_ms: i64) -> bool {
+        self.0.get(ring).is_some_and(|period| now_ms - period.until_ms <= 2 * LATE_AFTER_MS)
     }
 }
 
 impl Leader {
-    /// See [`LatePeriods::recent`].
+    /// See [`LatePeriods::is_recent`].
     pub(super) fn lately_late_rings(&self, view: &MetaView) -> Vec<String> {
         // This brings the periods up to date.
         self.deliveries(view, 0);
         let now_ms = self.time_for_shared_state();
-        self.observed.lock().late_periods.recent(now_ms)
+        let periods = &self.observed.lock().late_periods;
+        periods.0.keys().filter(|ring| periods.is_recent(ring, now_ms)).cloned().collect()
     }
 
     /// The fields of the reply to a worker that asks for backlogs, and knows the labels of rings with this digest.
@@ -69,10 +66,12 @@ impl Leader {
         for (name, ring) in scrapers.rings() {
             let Some(report) = reports.get(name.as_str()) else { continue };
             let is_silent = ring.members.is_empty();
-            // A new leader has the saved report at first, which is older than the leases.
-            let delivered_ms = delivered_ms(report).filter(|_| is_silent || report.has_backlog);
-            if let Some(delivered_ms) = delivered_ms.filter(|ms| now_ms - ms > LATE_AFTER_MS) {
-                late_rings.push(LateRing { ring: name.as_str().to_owned(), delivered_ms, is_silent });
+            let progress = observed.ring_reports.progress.get(name.as_str());
+            let is_held_up = progress.is_some_and(|it| Some(it.delivered_ms + LATE_AFTER_MS) < report.contact_ms);
+            // The age of a report alone means nothing: a new leader has the saved one at first, and a busy one sums up late.
+            if is_held_up || is_silent || report.has_backlog {
+                let ring = describe(name.as_str(), report, progress, is_silent);
+                late_rings.extend(ring.filter(|ring| now_ms - ring.delivered_ms > LATE_AFTER_MS));
             }
         }
         let backlog_is_pending = pending().next().is_some();
@@ -91,9 +90,17 @@ impl Leader {
     }
 }
 
-/// Below feature level 7, a saved report has only the time of the last contact.
-fn delivered_ms(report: &RingReport) -> Option<i64> {
-    report.delivered_ms.or(report.contact_ms)
+/// Without `progress`, the report is a saved one, and the clocks of the ring are not known.
+fn describe(ring: &str, report: &RingReport, progress: Option<&RingProgress>, is_silent: bool) -> Option<LateRing> {
+    let contact_ms = report.contact_ms?;
+    // Below feature level 7, a saved report has only the time of the last contact.
+    let delivered_ms = progress.map(|it| it.delivered_ms).or(report.delivered_ms).unwrap_or(contact_ms);
+    let newest_ms = match progress {
+        Some(progress) if is_silent => progress.contact_ms,
+        Some(progress) => progress.newest_ms,
+        None => contact_ms + EXCESSIVE_SKEW_MS,
+    };
+    Some(LateRing { ring: ring.to_owned(), delivered_ms, is_silent, newest_ms: Some(newest_ms) })
 }
 
 fn ring_labels<'a>(reports: impl Iterator<Item = (&'a String, &'a RingReport)>) -> AllRingLabels {

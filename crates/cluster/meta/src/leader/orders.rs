@@ -5,6 +5,7 @@ use model::{NodeId, ShardId};
 use proto::meta;
 use proto::meta::command::Command;
 use proto::meta::place_request::Order;
+use ring::Shard;
 use transport::RpcError;
 
 use super::{LEASE, Leader};
@@ -29,6 +30,9 @@ impl Leader {
         let before = state.shard_map.as_ref().and_then(|map| map.shards.get(&id));
         if before != Some(&next) {
             self.check(state, id, &order)?;
+            if let (Order::Recover(meta::RecoverShard { survivor: 0 }), Some(shard)) = (&order, before) {
+                self.remove_former_replicas(state, id, shard).await?;
+            }
         }
         if let (ShardId::META, Order::Lead(node)) = (id, &order) {
             // The metadata group has no preferred leader: the transfer is done once, and later elections may undo it.
@@ -44,7 +48,7 @@ impl Leader {
         if let Order::Recover(order) = order {
             self.check_is_lost(state, id, NodeId(order.survivor))?;
             return match order.survivor {
-                0 => self.check_former_replicas_are_gone(state, id),
+                0 => Ok(()),
                 survivor => self.check_none_is_ahead(id, NodeId(survivor)),
             };
         }
@@ -89,16 +93,17 @@ impl Leader {
         }
     }
 
-    /// Checks that no node has a replica from which the shard has moved away. A node keeps that for some seconds, and would join the
-    /// recreated shard with a log that its leader does not have.
-    fn check_former_replicas_are_gone(&self, state: &ClusterState, id: ShardId) -> Result<(), Refusal> {
-        let Some(shard) = state.shard_map.as_ref().and_then(|map| map.shards.get(&id)) else { return Ok(()) };
-        let is_former = |node: &NodeId| !shard.replicas.contains(node) && !shard.joining.contains(node);
-        let mut former = state.nodes_in_service().map(|(node, _)| node).filter(is_former);
-        match former.find(|node| self.has_intact(*node, id)) {
-            Some(node) => Err(Refusal::FormerReplicaRemains { node, shard: id }),
-            None => Ok(()),
+    /// Fails while a node has a replica of a lost shard, because it would join the recreated shard with a log that the new leader does
+    /// not have. A node keeps one for some seconds after the shard has moved away. A move to it can't end any more, and is canceled.
+    async fn remove_former_replicas(&self, state: &ClusterState, id: ShardId, shard: &Shard) -> Result<(), Refusal> {
+        let mut nodes = state.nodes_in_service().map(|(node, _)| node);
+        let Some(node) = nodes.find(|node| self.has_intact(*node, id)) else { return Ok(()) };
+        if !shard.joining.is_empty() {
+            let canceled = Shard { joining: Vec::new(), leaving: Vec::new(), ..shard.clone() };
+            // If this fails, the repeated order does it.
+            self.set_replicas(id, shard, &canceled).await;
         }
+        Err(Refusal::FormerReplicaRemains { node, shard: id })
     }
 
     pub(super) fn is_reachable(&self, node: NodeId) -> bool {

@@ -130,15 +130,15 @@ impl Leader {
 
     /// Whether all nodes have room for the series of further slots, which are then in two shards.
     pub(super) fn has_room(&self) -> bool {
-        let Some(limit_bytes) = self.delays.memory_limit_bytes else { return true };
+        let Some(own_limit_bytes) = self.delays.memory_limit_bytes else { return true };
         let mut observed = self.observed.lock();
-        let used = observed
-            .heartbeats
-            .keys()
-            .filter_map(|node| Some((self.fresh_heartbeat(&observed, *node)?.memory_bytes, *node)));
-        let full = used.max().filter(|(bytes, _)| *bytes as f64 > MOST_MEMORY * limit_bytes as f64);
+        let used = observed.heartbeats.keys().filter_map(|node| {
+            let heartbeat = self.fresh_heartbeat(&observed, *node)?;
+            Some((heartbeat.memory_bytes, heartbeat.memory_limit_bytes.unwrap_or(own_limit_bytes), *node))
+        });
+        let full = used.filter(|(bytes, limit_bytes, _)| *bytes as f64 > MOST_MEMORY * *limit_bytes as f64).max();
         let was_logged = std::mem::replace(&mut observed.waits_for_memory, full.is_some());
-        if let Some((bytes, node)) = full.filter(|_| !was_logged) {
+        if let Some((bytes, limit_bytes, node)) = full.filter(|_| !was_logged) {
             tracing::warn!(%node, bytes, limit_bytes, "shards and sites change their slots when the heads take less memory; see --storage.memory-limit");
         }
         full.is_none()

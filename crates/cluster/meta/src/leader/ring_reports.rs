@@ -1,6 +1,6 @@
 //! What each ring has reported last. Operators need it most when the ring is silent, so it outlives leases and leaders.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster_state::{JOIN_TOKENS, SITES};
@@ -9,6 +9,7 @@ use proto::meta::command::Command;
 use proto::meta::{LeaseRequest, RingReport, RingReports};
 use tokio::time::Instant;
 
+use super::ring_progress::{RingProgress, ScraperProgress};
 use super::{LEASE, Leader};
 use crate::machine::MetaView;
 
@@ -16,8 +17,8 @@ use crate::machine::MetaView;
 const SAVE_INTERVAL: Duration = Duration::from_secs(30);
 /// How many characters of a scraper's version are kept. The text comes from other networks, and reaches terminals.
 const VERSION_LENGTH: usize = 64;
-/// The same for the problems of a ring, and for the characters of each.
-const PROBLEMS: usize = 4;
+/// The same for the problems of a ring with the same check, and for the characters of each.
+const PROBLEMS_OF_CHECK: usize = 10;
 const PROBLEM_LENGTH: usize = 300;
 /// Longer external labels are not kept, so that one ring can't fill the log of meta.
 const LABELS_BYTES: usize = 4 << 10;
@@ -31,6 +32,7 @@ const OVERDUE_REST: Duration = Duration::from_secs(14 * 86_400);
 pub(super) struct Observed {
     /// Each with the time of its newest lease.
     rings: BTreeMap<String, (Instant, RingReport)>,
+    pub(super) progress: BTreeMap<String, RingProgress>,
     summed_at: Option<Instant>,
     saved_at: Option<Instant>,
 }
@@ -125,6 +127,7 @@ impl Leader {
         let saved = view.ring_reports();
         let observed = &mut *self.observed.lock();
         let mut sums: BTreeMap<&str, (Instant, RingReport)> = BTreeMap::new();
+        let mut scrapers: BTreeMap<&str, Vec<ScraperProgress<'_>>> = BTreeMap::new();
         for (id, lease) in &observed.leases {
             let name = id.ring.as_str();
             let before = observed.ring_reports.rings.get(name).map(|(_, report)| report);
@@ -143,14 +146,29 @@ impl Leader {
             };
             sum.delivered_ms = sum.delivered_ms.into_iter().chain(delivered_ms).min();
             add(sum, &lease.request);
+            scrapers.entry(name).or_default().push(ScraperProgress {
+                name: &id.name,
+                joined_ms: time_of(lease.since),
+                contact_ms: time_of(lease.at),
+                delivered_ms: delivered_ms.unwrap_or(time_of(lease.at)),
+                sent_ms: lease.request.sent_ms,
+                clock_ahead_ms: lease.request.clock_ahead_ms,
+            });
         }
-        let mut before = std::mem::take(&mut observed.ring_reports.rings);
-        for (name, _) in view.state().scrapers.rings() {
+        let Observed { rings, progress, .. } = &mut observed.ring_reports;
+        for (name, (newest, sum)) in sums {
             // The leases of a silent ring expire one by one. Without a newer lease, the sum of all of them stays.
-            let candidates = sums.remove(name.as_str()).into_iter().chain(before.remove(name.as_str()));
-            let newest = candidates.max_by_key(|(at, _)| *at);
-            observed.ring_reports.rings.extend(newest.map(|report| (name.as_str().to_owned(), report)));
+            if rings.get(name).is_some_and(|(known, _)| *known >= newest) {
+                continue;
+            }
+            let was_late = observed.late_periods.is_recent(name, now_ms);
+            let next = RingProgress::next(progress.get(name), &scrapers[name], was_late);
+            progress.extend(next.map(|next| (name.to_owned(), next)));
+            rings.insert(name.to_owned(), (newest, sum));
         }
+        let names: BTreeSet<&str> = view.state().scrapers.rings().map(|(name, _)| name.as_str()).collect();
+        rings.retain(|name, _| names.contains(name.as_str()));
+        progress.retain(|name, _| names.contains(name.as_str()));
     }
 }
 
@@ -193,13 +211,32 @@ fn add(sum: &mut RingReport, lease: &LeaseRequest) {
         sum.needed = sum.needed.saturating_add(own.needed);
     }
     for Problem { check, text } in &lease.problems {
-        if sum.problems.len() < PROBLEMS && sum.problems.iter().all(|known| known.check != *check) {
-            let text = text.chars().take(PROBLEM_LENGTH).filter(|it| !it.is_control()).collect();
-            sum.problems.push(Problem { check: *check, text });
+        let text = text.chars().take(PROBLEM_LENGTH).filter(|it| !it.is_control()).collect();
+        let problem = Problem { check: *check, text };
+        let alike = sum.problems.iter().filter(|known| known.check() == problem.check());
+        if alike.count() < PROBLEMS_OF_CHECK && !sum.problems.contains(&problem) {
+            sum.problems.push(problem);
         }
     }
     let version: String = lease.version.chars().take(VERSION_LENGTH).filter(char::is_ascii_graphic).collect();
     if !version.is_empty() && !sum.versions.contains(&version) {
         sum.versions.push(version);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_ring_has_each_problem_of_its_scrapers_once_and_no_check_displaces_another() {
+        let problems =
+            |check, count| (0..count).map(move |number| Problem { check, text: format!("problem {number}") });
+        let all = problems(1, 50).chain((2..8).flat_map(|check| problems(check, 2)));
+        let lease = LeaseRequest { problems: all.collect(), ..LeaseRequest::default() };
+        let mut sum = RingReport::default();
+        add(&mut sum, &lease);
+        add(&mut sum, &lease);
+        assert_eq!(sum.problems.len(), PROBLEMS_OF_CHECK + 12);
     }
 }

@@ -45,7 +45,15 @@ impl Leader {
         let has_targets = sent.is_some();
         let known = sent.or_else(|| before.and_then(|lease| lease.known.clone()));
         observed.seen.note_lease(&id, &request.address);
-        observed.leases.insert(id, Lease { at: self.clock.now(), request, known });
+        let at = self.clock.now();
+        let is_held = |it: &&Lease| it.request.incarnation == request.incarnation && at.duration_since(it.at) <= LEASE;
+        let since = observed.leases.get(&id).filter(is_held).map_or(at, |lease| lease.since);
+        let takeovers = observed.leases.get(&id).map(|lease| lease.takeovers).unwrap_or_default();
+        let takeovers = takeovers.after(request.incarnation, at);
+        if let Some(problem) = takeovers.problem(&id.name) {
+            request.problems.insert(0, problem);
+        }
+        observed.leases.insert(id, Lease { at, since, request, known, takeovers });
         has_targets
     }
 
@@ -148,7 +156,10 @@ mod tests {
             let id = ScraperId { ring: RingName::new(&format!("ring-{number}")).unwrap(), name: "a".to_owned() };
             let request = meta::LeaseRequest::default();
             Arc::make_mut(&mut state.scrapers).set(id.clone(), Some(ScraperMember::asked_for(&request)));
-            observed.leases.insert(id.clone(), Lease { at: clock.now(), request, known: None });
+            observed.leases.insert(
+                id.clone(),
+                Lease { at: clock.now(), since: clock.now(), request, known: None, takeovers: Default::default() },
+            );
             observed.rings.insert(id.ring.clone(), RingObservations::default());
             clock.sleep(2 * LEASE).await;
             observed.drop_former_scrapers(&state, clock.now());

@@ -1,6 +1,6 @@
 //! Gives sites other slots. A change is written to the shard map, and carried out like the resize of a tenant.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster_state::{ClusterState, SITES, wire};
@@ -53,6 +53,10 @@ impl Leader {
     }
 
     fn due_change(&self, fleet: &Fleet<'_>) -> Option<Vec<(SiteId, SiteSlots)>> {
+        if !fleet.leaderless.is_empty() {
+            // Shares and loads are unknown, so only sites with full slots change.
+            return Some(fleet.growth(false)).filter(|growth| !growth.is_empty());
+        }
         let now = self.clock.now();
         let shrink_after = self.delays.tenants.shrink_after;
         let is_steady = self.steady_for() >= STEADY_FOR.min(shrink_after);
@@ -78,7 +82,7 @@ impl Leader {
         })
     }
 
-    /// The sizes of all sites. `None` if a shard has no leader: they would be too low, and a change would have to wait for that shard.
+    /// The sizes of all sites, as far as their shards have leaders.
     fn fleet<'a>(&self, state: &ClusterState, map: &'a ShardMap) -> Option<Fleet<'a>> {
         let now = self.clock.now();
         let leaders = self.shard_leaders();
@@ -90,10 +94,15 @@ impl Leader {
             series_per_slot: self.delays.tenants.series_per_slot,
             sites: BTreeMap::new(),
             series: 0,
+            leaderless: BTreeSet::new(),
         };
         for shard in map.data_shards() {
-            let heartbeat = observed.heartbeats.get(leaders.get(&shard)?);
-            let report = heartbeat.filter(|heartbeat| now.duration_since(heartbeat.at) < LEASE)?.report(shard)?;
+            let heartbeat = leaders.get(&shard).and_then(|leader| observed.heartbeats.get(leader));
+            let heartbeat = heartbeat.filter(|heartbeat| now.duration_since(heartbeat.at) < LEASE);
+            let Some(report) = heartbeat.and_then(|heartbeat| heartbeat.report(shard)) else {
+                fleet.leaderless.insert(shard);
+                continue;
+            };
             fleet.series += report.series_count.saturating_sub(series_of_sites(report));
             for size in &report.sites {
                 let site = SiteId(size.site);
@@ -118,9 +127,28 @@ impl Leader {
         led.into_iter().map(|(shard, it)| (shard, it.series_count.saturating_sub(series_of_sites(it)) + mean)).collect()
     }
 
-    /// Asks all shards to hand over the sites of a change, and ends it if they have.
+    /// The old and the new shards of the sites of a change. No other shard takes their records, however old the sender's map is: it was
+    /// fenced when the site, its slot or its tenant left.
+    fn shards_of_change(&self, map: &ShardMap, change: &SiteChange) -> BTreeSet<ShardId> {
+        let new_slots: BTreeMap<SiteId, SiteSlots> = change.sites.iter().copied().collect();
+        let heartbeats = self.heartbeats();
+        let sizes = heartbeats.values().flat_map(|it| &it.request.replicas).flat_map(|report| &report.sites);
+        let mut tenants = BTreeMap::<SiteId, BTreeSet<&str>>::new();
+        for size in sizes.filter(|size| new_slots.contains_key(&SiteId(size.site))) {
+            tenants.entry(SiteId(size.site)).or_default().insert(&size.tenant);
+        }
+        // The first change concerns all records. A site that no shard reports may be of any tenant, and thus in any shard.
+        if map.sites.version.is_none() || tenants.len() < new_slots.len() {
+            return map.data_shards().collect();
+        }
+        let sites = tenants.iter().flat_map(|(site, tenants)| tenants.iter().map(move |tenant| (*site, *tenant)));
+        sites.flat_map(|(site, tenant)| map.shards_of_change(tenant, site, new_slots[&site])).collect()
+    }
+
+    /// Asks the shards of a change to hand over its sites, and ends it if they have.
     pub(super) async fn step_site_change(&self, map: &ShardMap, change: &SiteChange) {
-        let shards = map.data_shards().collect();
+        // The new shards are fenced too, so that they ignore a piece that arrives after the change.
+        let shards = self.shards_of_change(map, change);
         match self.hand_over(map, &shards, &shards, change.id).await {
             Ok(true) => tracing::info!(name: event::MOVE, sites = change.sites.len(), "sites have got other slots"),
             Ok(false) => {}

@@ -34,7 +34,7 @@ impl Leader {
     /// Accepts an order to move a slot.
     ///
     /// # Errors
-    /// [`ErrorKind::Rejected`] with the reason.
+    /// [`ErrorKind::Rejected`] with the reason; [`ErrorKind::Unavailable`] until the leaders of the shards are known.
     pub(crate) async fn move_slot(
         &self,
         state: &ClusterState,
@@ -50,7 +50,14 @@ impl Leader {
         if let Some(map) = placement::slot_ordered(state, slot, to)? {
             let leaders = self.shard_leaders();
             if let Some(shard) = [map.shard_of(slot), to].into_iter().find(|shard| !leaders.contains_key(shard)) {
-                return Err(refused(format!("shard {shard} has no leader: no slot can move before it has one")));
+                // A new leader of meta has no heartbeats yet, so the caller tries again.
+                let silences = self.silences(state);
+                let may_report =
+                    |node| self.heartbeat_of(node).is_none() && silences.get(&node).is_some_and(|it| *it < LEASE);
+                let is_unknown = map.replicas(shard).iter().copied().any(may_report);
+                let kind = if is_unknown { ErrorKind::Unavailable } else { ErrorKind::Rejected };
+                let why = format!("shard {shard} has no leader: no slot can move before it has one");
+                return Err(RpcError::new(kind, why));
             }
         }
         let answer = self.propose(Command::MoveSlot(request)).await?;

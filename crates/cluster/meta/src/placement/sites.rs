@@ -23,6 +23,9 @@ const SHARD_WEIGHT: f64 = 0.1;
 const MIN_GAIN: f64 = 0.002;
 /// One change moves about this fraction of all series at most, because they are then in two shards.
 const MOVED_SHARE: u64 = 5;
+/// The sites of one change have at most this many series in any old or new shard, because they are all fenced until the slowest shard
+/// is done. A site with more changes alone.
+const FENCED_PER_SHARD: f64 = 250_000.0;
 /// How many sites of an overloaded ingester or shard are tried.
 const CANDIDATES: usize = 16;
 
@@ -45,13 +48,16 @@ pub(crate) struct Fleet<'a> {
     pub(crate) sites: BTreeMap<SiteId, SiteSize>,
     /// The series of these sites, and all that have no site.
     pub(crate) series: u64,
+    /// The shards without a leader. Their series are not counted.
+    pub(crate) leaderless: BTreeSet<ShardId>,
 }
 
 /// The series of each shard.
 type Loads = BTreeMap<ShardId, f64>;
 
 impl Fleet<'_> {
-    /// The sites that need more slots: by their size, and if `by_share` also by their share of all series.
+    /// The next sites that need more slots: by their size, and if `by_share` also by their share of all series. Their old and new shards
+    /// have leaders.
     pub(crate) fn growth(&self, by_share: bool) -> Vec<(SiteId, SiteSlots)> {
         let piece = self.piece();
         let grown = self.sites.iter().filter_map(|(site, size)| {
@@ -63,13 +69,17 @@ impl Fleet<'_> {
             let has_effect = count.min(most) > slots.count() && self.shard_count() > 1;
             Some((*site, SiteSlots::around(slots.first().0.into(), count.into()).filter(|_| has_effect)?))
         });
-        grown.collect()
+        let is_led = |(site, to): &(SiteId, SiteSlots)| {
+            self.map.shards_of_change(self.sites[site].tenant.as_str(), *site, *to).is_disjoint(&self.leaderless)
+        };
+        let mut fenced = Loads::new();
+        grown.filter(is_led).filter(|(site, to)| self.try_fence(&mut fenced, *site, *to)).collect()
     }
 
-    /// The changes that can wait: sites without series are forgotten, sites with too many slots shrink, and the load is evened out.
+    /// The changes that can wait: sites with too many slots shrink, the load is evened out, and then sites without series are forgotten.
     pub(crate) fn improvement(&self) -> Vec<(SiteId, SiteSlots)> {
-        let gone = self.map.sites.placed.keys().filter(|site| !self.sites.contains_key(site));
-        let mut changed: BTreeMap<SiteId, SiteSlots> = gone.map(|site| (*site, SiteSlots::initial(*site))).collect();
+        let mut changed = BTreeMap::new();
+        let mut fenced = Loads::new();
         let mut loads = self.loads();
         let mut room = self.series / MOVED_SHARE + 1;
         let piece = self.piece();
@@ -78,6 +88,9 @@ impl Fleet<'_> {
             let count = slot_count(size.series, slots.count(), piece, self.shard_count());
             if count < slots.count() && room > 0 {
                 let (_, to, after) = self.best_place(*site, count, &loads);
+                if !self.try_fence(&mut fenced, *site, to) {
+                    return changed.into_iter().collect();
+                }
                 changed.insert(*site, to);
                 loads = after;
                 room = room.saturating_sub(size.series);
@@ -85,12 +98,34 @@ impl Fleet<'_> {
         }
         while room > 0
             && let Some((site, to, after)) = self.best_move(&loads, &changed)
+            && self.try_fence(&mut fenced, site, to)
         {
             changed.insert(site, to);
             loads = after;
             room = room.saturating_sub(self.sites[&site].series);
         }
+        if changed.is_empty() {
+            // Their tenants are unknown, so all shards take part. No site with series should wait for that.
+            let gone = self.map.sites.placed.keys().filter(|site| !self.sites.contains_key(site));
+            changed.extend(gone.map(|site| (*site, SiteSlots::initial(*site))));
+        }
         changed.into_iter().collect()
+    }
+
+    /// Adds a site to the series that a change fences in each shard. Returns false if it has to wait for a later change.
+    fn try_fence(&self, fenced: &mut Loads, site: SiteId, to: SiteSlots) -> bool {
+        let SiteSize { tenant, series, .. } = &self.sites[&site];
+        let mut after = fenced.clone();
+        for (shard, share) in [self.map.sites.slots_of(site), to].into_iter().flat_map(|it| self.shards_of(tenant, it))
+        {
+            let with_site = fenced.get(&shard).unwrap_or(&0.0) + share * *series as f64;
+            after.entry(shard).and_modify(|it| *it = it.max(with_site)).or_insert(with_site);
+        }
+        let fits = fenced.is_empty() || after.values().all(|series| *series <= FENCED_PER_SHARD);
+        if fits {
+            *fenced = after;
+        }
+        fits
     }
 
     /// Whether an ingester has far more than the mean load.
@@ -239,6 +274,7 @@ mod tests {
             series_per_slot: NonZeroU64::new(100_000),
             sites: sizes.iter().enumerate().map(site).collect(),
             series: sizes.iter().sum(),
+            leaderless: BTreeSet::new(),
         }
     }
 
@@ -316,5 +352,34 @@ mod tests {
         assert!(map.begin_site_change(same) && map.end_resize(1));
         settle(&mut map, 3, "a", &sizes);
         assert_eq!(fleet(&map, 3, "a", &sizes).loads().values().filter(|load| **load > 0.0).count(), 4);
+    }
+
+    /// A map in which all sites have the same slots.
+    fn map_with(slots: SiteSlots, sizes: &[u64]) -> ShardMap {
+        let mut map = map(3, 8);
+        let same = fleet(&map, 3, "a", sizes).sites.keys().map(|site| (*site, slots)).collect();
+        assert!(map.begin_site_change(same) && map.end_resize(1));
+        map
+    }
+
+    #[test]
+    fn a_change_is_bounded_by_the_series_in_each_shard() {
+        let one = SiteSlots::around(5, 1).unwrap();
+        let growing = |sizes: &[u64]| fleet(&map_with(one, sizes), 3, "a", sizes).growth(false).len();
+        assert_eq!([growing(&[110_000; 6]), growing(&[300_000; 6])], [2, 1]);
+        let sizes = [50_000; 400];
+        let improving = |slots| fleet(&map_with(slots, &sizes), 3, "a", &sizes).improvement().len();
+        assert_eq!(improving(one), 5);
+        assert!((8..=40).contains(&improving(SiteSlots::ALL)));
+    }
+
+    #[test]
+    fn a_site_grows_unless_its_old_or_new_shard_has_no_leader() {
+        let map = map_with(SiteSlots::around(5, 1).unwrap(), &[150_000]);
+        let grows_without = |slot| {
+            let leaderless = [map.shard_of(model::Slot(slot))].into();
+            !Fleet { leaderless, ..fleet(&map, 3, "a", &[150_000]) }.growth(false).is_empty()
+        };
+        assert_eq!([3, 4, 5, 6].map(grows_without), [true, false, false, true]);
     }
 }

@@ -16,7 +16,7 @@ const MAX_EVENT_BYTES: usize = 2048;
 
 impl MetaService {
     /// The service for events, to be added to a server.
-    pub fn event_server(&self) -> EventLogServer<Self> {
+    pub(super) fn event_server(&self) -> EventLogServer<Self> {
         EventLogServer::new(self.clone())
     }
 }

@@ -25,7 +25,7 @@ type Exists<'a> = &'a dyn Fn(&RingName) -> bool;
 
 impl MetaService {
     /// The service for edge clusters, to be added to a server. Without an authority, it only revokes.
-    pub fn join_server(&self, authority: Option<Authority>) -> JoinServer<impl Join + use<>> {
+    pub(super) fn join_server(&self, authority: Option<Authority>) -> JoinServer<impl Join + use<>> {
         JoinServer::new(JoinService { meta: self.clone(), authority })
     }
 

@@ -11,7 +11,7 @@ use transport::{ErrorKind, QUERIERS, RECEIVERS, RpcError, is_ingester_or_operato
 use super::{MetaService, Replica, audit};
 
 /// Reduces a document with the settings of tenants to what a receiver needs. It is told which tenants the receiver may write.
-type SettingsFilter = fn(&[u8], &dyn Fn(&str) -> bool) -> Vec<u8>;
+pub(super) type SettingsFilter = fn(&[u8], &dyn Fn(&str) -> bool) -> Vec<u8>;
 
 struct StateService {
     meta: MetaService,
@@ -20,7 +20,10 @@ struct StateService {
 
 impl MetaService {
     /// The service for shared state, to be added to a server.
-    pub fn shared_state_server(&self, for_receiver: SettingsFilter) -> SharedStateServer<impl SharedState + use<>> {
+    pub(super) fn shared_state_server(
+        &self,
+        for_receiver: SettingsFilter,
+    ) -> SharedStateServer<impl SharedState + use<>> {
         SharedStateServer::new(StateService { meta: self.clone(), for_receiver })
             .max_decoding_message_size(MESSAGE_BYTES)
     }

@@ -14,7 +14,7 @@ use crate::leader::HINTS_LEASE;
 
 impl MetaService {
     /// The service for the sites of shards, to be added to a server.
-    pub fn site_hints_server(&self) -> HintsServer<Self> {
+    pub(super) fn site_hints_server(&self) -> HintsServer<Self> {
         HintsServer::new(self.clone()).max_decoding_message_size(MESSAGE_BYTES)
     }
 }

@@ -12,8 +12,7 @@ use futures::future::BoxFuture;
 use http::Uri;
 use http::uri::Scheme;
 use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::client::legacy::connect::proxy::{SocksV5, Tunnel};
-use hyper_util::client::proxy::matcher::Intercept;
+use hyper_util::client::legacy::connect::proxy::SocksV5;
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
@@ -21,7 +20,9 @@ use tokio_rustls::TlsConnector;
 use tower_service::Service;
 
 use super::address::{address, default_port, with_port, without_zone};
+use super::connect_request::open_tunnel;
 use super::proxy::Proxies;
+use super::proxy_url::ProxyUrl;
 use super::resolve::Resolver;
 use super::socket::Socket;
 use crate::cause::Cause;
@@ -92,13 +93,13 @@ impl Connector {
     pub(super) async fn connect_through(
         &self,
         proxies: &Proxies,
-        proxy: &Intercept,
+        proxy: &ProxyUrl,
         uri: &Uri,
     ) -> Result<Socket, HttpError> {
         let failed = |cause| HttpError::Tunnel { proxy: address(proxy.uri()), cause };
         if proxy.uri().scheme_str().is_some_and(|scheme| scheme.starts_with("socks")) {
             let mut socks = SocksV5::new(with_port(proxy.uri(), 1080)?, Dial(self.clone()));
-            if let Some((name, password)) = proxy.raw_auth() {
+            if let Some((name, password)) = proxy.socks_auth() {
                 socks = socks.with_auth(name.to_owned(), password.to_owned());
             }
             let socket =
@@ -113,8 +114,9 @@ impl Connector {
         if let Some(authorization) = proxy.basic_auth() {
             headers.insert(http::header::PROXY_AUTHORIZATION, authorization.clone());
         }
-        let mut tunnel = Tunnel::new(proxy.uri().clone(), Dial(self.clone())).with_headers(headers);
-        tunnel.call(uri.clone()).await.map(TokioIo::into_inner).map_err(|error| failed(Cause::new(error)))
+        let server = address(&with_port(uri, default_port(uri))?);
+        let socket = Dial(self.clone()).connect(proxy.uri()).await.map_err(|error| failed(Cause::new(error)))?;
+        open_tunnel(socket, &server, &headers).await.map_err(|error| failed(Cause::new(error)))
     }
 
     /// Secures a connection.

@@ -4,38 +4,43 @@ use std::fmt;
 
 use http::uri::Scheme;
 use http::{HeaderMap, HeaderName, Uri};
-use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 
 use super::exceptions::Exceptions;
+use super::proxy_url::ProxyUrl;
 use crate::config::Proxy;
 use crate::error::HttpError;
 use crate::source::Source;
 
-/// The protocols that a proxy may have.
-const SCHEMES: [&str; 4] = ["http", "https", "socks5", "socks5h"];
-
 /// Which requests go through a proxy, and through which one.
 pub(super) struct Proxies {
-    http: Option<Intercept>,
-    https: Option<Intercept>,
+    http: Option<ProxyUrl>,
+    https: Option<ProxyUrl>,
     /// `None`: even the local machine is reached through the proxy, as in Go where no exceptions are configured.
     exceptions: Option<Exceptions>,
     /// Headers for `CONNECT` requests.
     connect_headers: Vec<(HeaderName, Source)>,
 }
 
+/// The schemes of the requests. The variable for another scheme is not read, so it may be invalid.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Schemes {
+    Both,
+    OnlyHttps,
+}
+
 impl Proxies {
-    pub(super) fn new(settings: &Proxy) -> Result<Self, HttpError> {
+    pub(super) fn new(settings: &Proxy, schemes: Schemes) -> Result<Self, HttpError> {
         let (http, https, exceptions, headers) = match settings {
             Proxy::None => return Ok(Self { http: None, https: None, exceptions: None, connect_headers: Vec::new() }),
             Proxy::FromEnvironment { connect_headers } => {
-                let proxy = |names: [&str; 2]| variable(names).map(|url| proxy(names[0], &url)).transpose();
+                let proxy = |names: [&str; 2]| variable(names).map(|url| ProxyUrl::parse(names[0], &url)).transpose();
                 let exceptions = Exceptions::new(&variable(["NO_PROXY", "no_proxy"]).unwrap_or_default());
                 let https = proxy(["HTTPS_PROXY", "https_proxy"])?;
-                (proxy(["HTTP_PROXY", "http_proxy"])?, https, Some(exceptions), connect_headers)
+                let http = if schemes == Schemes::Both { proxy(["HTTP_PROXY", "http_proxy"])? } else { None };
+                (http, https, Some(exceptions), connect_headers)
             }
             Proxy::Url { url, no_proxy, connect_headers } => {
-                let proxy = proxy("proxy_url", url)?;
+                let proxy = ProxyUrl::parse("proxy_url", url)?;
                 let exceptions = (!no_proxy.is_empty()).then(|| Exceptions::new(no_proxy));
                 (Some(proxy.clone()), Some(proxy), exceptions, connect_headers)
             }
@@ -49,7 +54,7 @@ impl Proxies {
     }
 
     /// The proxy for requests to a URL, if they go through one.
-    pub(super) fn intercept(&self, uri: &Uri) -> Option<&Intercept> {
+    pub(super) fn intercept(&self, uri: &Uri) -> Option<&ProxyUrl> {
         let proxy = if uri.scheme() == Some(&Scheme::HTTPS) { &self.https } else { &self.http };
         let is_direct = || self.exceptions.as_ref().is_some_and(|exceptions| exceptions.contain(uri));
         proxy.as_ref().filter(|_| !is_direct())
@@ -81,15 +86,4 @@ impl fmt::Debug for Proxies {
 /// The first of these environment variables that is not empty.
 fn variable(names: [&str; 2]) -> Option<String> {
     names.iter().filter_map(|name| std::env::var(name).ok()).find(|value| !value.is_empty())
-}
-
-/// The proxy at a URL; without a scheme it uses HTTP. `setting` is the setting that contains the URL.
-fn proxy(setting: &str, url: &str) -> Result<Intercept, HttpError> {
-    let uri: Uri = url.parse().map_err(|error| HttpError::Proxy(format!("parse {setting}: {error}")))?;
-    if let Some(scheme) = uri.scheme_str().filter(|scheme| !SCHEMES.contains(scheme)) {
-        return Err(HttpError::Proxy(format!("unsupported scheme {scheme:?} in {setting}")));
-    }
-    // The library's matcher gets one proxy for all requests: `Exceptions` decides which of them use it.
-    let matched = Matcher::builder().all(url).build().intercept(&Uri::from_static("http://any/"));
-    matched.ok_or_else(|| HttpError::Proxy(format!("no host in {setting}")))
 }

@@ -5,6 +5,7 @@ use http::uri::Scheme;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::connect::Connector;
+use super::proxy::{Proxies, Schemes};
 use super::{Network, Resolver};
 use crate::config::{Proxy, TlsConfig};
 use crate::error::HttpError;
@@ -19,7 +20,8 @@ impl Tunnels {
     /// # Errors
     /// If the URL of a proxy is invalid.
     pub fn new(proxy: &Proxy) -> Result<Self, HttpError> {
-        Network::new(&TlsConfig::default(), proxy, false, Resolver::new(false)).map(Self)
+        let proxies = Proxies::new(proxy, Schemes::OnlyHttps)?;
+        Network::with_proxies(&TlsConfig::default(), proxies, false, Resolver::new(false)).map(Self)
     }
 
     /// Whether there is a proxy for `host:port`.

@@ -422,6 +422,7 @@ async fn tls_requests_go_through_tunnels() {
     });
     let error = echoed(&through(proxy, ""), get("https://far.invalid/x")).await.unwrap_err();
     assert!(matches!(error, HttpError::Tunnel { .. }), "{error}");
+    assert!(error.to_string().ends_with("status 403 Forbidden"), "{error}");
     assert!(asked.await.unwrap().starts_with("CONNECT far.invalid:443 HTTP/1.1\r\n"));
 }
 

@@ -7,7 +7,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
 
-use fake_kubernetes::FakeKubernetes;
+use fake_kubernetes::{FakeKubernetes, Refusal};
 use http_client::{Authentication, HttpClientConfig, Source};
 use kubernetes::{ApiServer, ConnectError, Environment, Kubernetes, Namespace, Selectors, ServiceAccount, Watch};
 use serde_json::json;
@@ -145,4 +145,40 @@ async fn a_kubeconfig_file_can_have_a_plugin_and_change() {
     let missing = kubernetes.watch::<Namespace>(&address, None, &Selectors::default()).unwrap();
     until(&missing, |missing| missing.status().failure.is_some()).await;
     assert!(missing.status().failure.unwrap().message.contains("No such file"));
+}
+
+#[tokio::test]
+async fn a_plugin_runs_again_when_its_token_expires_or_is_refused() {
+    let directory = tempfile::tempdir().unwrap();
+    let server = FakeKubernetes::start_for_pods(directory.path()).await.unwrap();
+    let output = directory.path().join("output");
+    let issue = |token: &str, year: u32| {
+        let status = json!({"token": token, "expirationTimestamp": format!("{year}-01-01T00:00:00Z")});
+        fs::write(&output, json!({"status": status}).to_string()).unwrap();
+    };
+    let cluster = json!({"server": format!("https://{}/", server.address()), "certificate-authority": "ca.crt"});
+    let config = json!({
+        "current-context": "here",
+        "contexts": [{"name": "here", "context": {"cluster": "here", "user": "me"}}],
+        "clusters": [{"name": "here", "cluster": cluster}],
+        "users": [{"name": "me", "user": {"exec": {"command": "cat", "args": [output]}}}],
+    });
+    let path = directory.path().join("config");
+    fs::write(&path, config.to_string()).unwrap();
+    let requests = kubernetes(None).requests(&ApiServer::Kubeconfig(path)).unwrap();
+    let authorization = async || {
+        requests.get(NAMESPACES).await.unwrap();
+        server.last_authorization()
+    };
+
+    issue("expired", 2001);
+    assert_eq!(authorization().await, "Bearer expired");
+    issue("valid", 2999);
+    assert_eq!(authorization().await, "Bearer valid");
+    issue("next", 2999);
+    assert_eq!(authorization().await, "Bearer valid");
+    server.refuse(NAMESPACES, Some(Refusal::new(401, "revoked")));
+    assert_eq!(requests.get(NAMESPACES).await.unwrap_err().message, "revoked");
+    server.refuse(NAMESPACES, None);
+    assert_eq!(authorization().await, "Bearer next");
 }

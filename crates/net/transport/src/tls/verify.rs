@@ -104,8 +104,17 @@ impl ClientCertVerifier for ClientsOfCluster {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        let verified = self.chains.verify_client_cert(certificate, intermediates, now)?;
-        self.revocations.check(certificate).map(|_| verified)
+        let verify_at = |time| self.chains.verify_client_cert(certificate, intermediates, time);
+        match verify_at(now) {
+            Ok(verified) => self.revocations.check(certificate).map(|_| verified),
+            // A revoked certificate is not renewed. The reason for its refusal stays the same when it expires.
+            Err(expired @ Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. }))
+                if verify_at(not_after).is_ok() =>
+            {
+                self.revocations.check(certificate).and(Err(expired))
+            }
+            Err(error) => Err(error),
+        }
     }
 
     fn verify_tls12_signature(

@@ -13,6 +13,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 use transport::Nodes;
 
+use super::round_trips::RoundTrips;
 use crate::Unreachable;
 
 /// How long a heartbeat waits for others to share its message: all groups of a node send theirs at once. Read indexes wait,
@@ -26,6 +27,7 @@ type Waiting = oneshot::Sender<Result<Reply, Unreachable>>;
 /// Calls to one node, in batches. The stream is opened on demand, and again after it broke.
 pub(super) struct Exchange {
     queue: mpsc::Sender<(Call, Waiting)>,
+    pub(super) round_trips: RoundTrips,
 }
 
 impl Exchange {
@@ -33,7 +35,7 @@ impl Exchange {
         let (queue, calls) = mpsc::channel(BATCH);
         let worker = Worker { to, nodes, clock, calls, next_id: 1, waiting: BTreeMap::new() };
         tasks.spawn_until_stopped("raft-exchange", worker.run());
-        Self { queue }
+        Self { queue, round_trips: RoundTrips::default() }
     }
 
     pub(super) async fn call(&self, call: Call) -> Result<Reply, Unreachable> {
@@ -101,7 +103,7 @@ impl Worker {
 
     /// A message with this call and all others that are queued.
     async fn batch(&mut self, first: (Call, Waiting)) -> Calls {
-        if matches!(first.0.call, Some(Ask::Heartbeat(_))) {
+        if matches!(first.0.call, Some(Ask::Heartbeat(_) | Ask::Probe(_))) {
             self.clock.sleep(HEARTBEAT_LINGER).await;
         }
         let mut calls = Vec::new();

@@ -48,12 +48,15 @@ pub(crate) struct Peer {
     pub(super) folder: SnapshotFolder,
     pub(super) retention: Arc<Retention>,
     pub(super) clock: Clock,
+    /// How long a heartbeat or the opening of a stream may take. openraft suggests the interval of heartbeats, but a later reply
+    /// still renews the leader's lease. Without that reply, the leader would refuse proposals while its heartbeats prevent elections.
+    pub(super) lease: Duration,
 }
 
 impl Peer {
-    async fn call(&self, ask: Ask, option: &RPCOption) -> Result<Told, RpcError> {
+    async fn call(&self, ask: Ask, limit: Duration) -> Result<Told, RpcError> {
         let call = raft::Call { id: 0, group: self.group.0, call: Some(ask) };
-        let reply = self.network.call(self.to, call, option.soft_ttl()).await.map_err(unreachable)?;
+        let reply = self.network.call(self.to, call, limit).await.map_err(unreachable)?;
         match reply.reply {
             Some(Told::Refused(why)) => Err(unreachable(Unreachable(why))),
             Some(reply) => Ok(reply),
@@ -62,7 +65,7 @@ impl Peer {
     }
 
     async fn ask_for_vote(&self, ask: Ask, option: &RPCOption) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        match self.call(ask, option).await? {
+        match self.call(ask, option.soft_ttl()).await? {
             Told::Vote(reply) => wire::vote_reply_from_proto(&reply).map_err(malformed),
             _ => Err(malformed(WireError("the reply to a vote request has another type".to_owned()))),
         }
@@ -75,9 +78,9 @@ impl RaftNetworkV2<TypeConfig> for Peer {
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<AppendResult<TypeConfig>, RpcError> {
-        match self.call(Ask::Heartbeat(wire::append_to_proto(&request)), &option).await? {
+        match self.call(Ask::Heartbeat(wire::append_to_proto(&request)), self.lease).await? {
             Told::Append(reply) => wire::heartbeat_reply_from_proto(reply, request.last_log_id()).map_err(malformed),
             _ => Err(malformed(WireError("the reply to a heartbeat has another type".to_owned()))),
         }
@@ -96,14 +99,8 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         }
         // The stream is opened with the first request: openraft delays that request after a failure, and a failure that came
         // earlier would be retried at once, in a loop.
-        let opening = open_append_stream(
-            self.group,
-            self.to,
-            self.network.clone(),
-            self.clock.clone(),
-            option.hard_ttl(),
-            requests,
-        );
+        let opening =
+            open_append_stream(self.group, self.to, self.network.clone(), self.clock.clone(), self.lease, requests);
         let replies = futures::stream::once(opening).try_flatten();
         Box::pin(async move { Ok(Box::pin(replies) as BoxStream<'s, _>) })
     }
@@ -150,7 +147,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         request: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
-        match self.call(Ask::Transfer(wire::transfer_to_proto(&request)), &option).await? {
+        match self.call(Ask::Transfer(wire::transfer_to_proto(&request)), option.soft_ttl()).await? {
             Told::Accepted(_) => Ok(Ok(())),
             _ => Err(malformed(WireError("the reply to a leader transfer has another type".to_owned()))),
         }

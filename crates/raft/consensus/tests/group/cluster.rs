@@ -77,6 +77,8 @@ pub(crate) struct Wires {
     pub(crate) without_coalesced: Mutex<BTreeSet<NodeId>>,
     /// The delay of coalesced heartbeats.
     pub(crate) delay: Mutex<Duration>,
+    /// How long the reply to a call and the opening of an append stream take.
+    pub(crate) round_trip: Mutex<Duration>,
     /// The rate limit for received snapshots on nodes that are opened later.
     pub(crate) bytes_per_second: Mutex<Option<NonZeroU64>>,
 }
@@ -89,6 +91,13 @@ impl Wires {
         } else {
             nodes.remove(&node)
         };
+    }
+
+    async fn wait_for_round_trip(&self) {
+        let round_trip = *self.round_trip.lock();
+        if !round_trip.is_zero() {
+            tokio::time::sleep(round_trip).await;
+        }
     }
 
     fn find(&self, from: NodeId, to: NodeId) -> Result<Groups, Unreachable> {
@@ -107,7 +116,7 @@ pub(crate) fn network(node: NodeId, wires: &Arc<Wires>) -> Arc<dyn Network> {
 }
 
 impl Network for Ends {
-    fn call(&self, to: NodeId, call: raft::Call, _: Duration) -> BoxFuture<'_, Result<raft::Reply, Unreachable>> {
+    fn call(&self, to: NodeId, call: raft::Call, limit: Duration) -> BoxFuture<'_, Result<raft::Reply, Unreachable>> {
         async move {
             let wires = &self.1;
             let id = call.id;
@@ -124,7 +133,9 @@ impl Network for Ends {
                 }
                 _ => {}
             }
-            Ok(wires.find(self.0, to)?.call(call).await)
+            let reply = wires.find(self.0, to)?.call(call).await;
+            let arrived = tokio::time::timeout(limit, wires.wait_for_round_trip()).await;
+            arrived.map(|()| reply).map_err(|_| Unreachable("the reply is late".to_owned()))
         }
         .boxed()
     }
@@ -132,6 +143,7 @@ impl Network for Ends {
     fn append(&self, to: NodeId) -> BoxFuture<'_, Result<AppendStream, Unreachable>> {
         async move {
             let groups = self.1.find(self.0, to)?;
+            self.1.wait_for_round_trip().await;
             let (requests, frames) = mpsc::channel(16);
             let wires = self.1.clone();
             let from = self.0;

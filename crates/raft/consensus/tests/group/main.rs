@@ -6,6 +6,7 @@ mod cluster;
 mod coalesced_heartbeats;
 mod gate;
 mod lagging;
+mod long_links;
 mod overlaps;
 mod raft_over_grpc;
 
@@ -70,7 +71,7 @@ async fn a_leader_whose_connections_broke_is_replaced_before_the_election_timeou
     let began = clock.now();
     cluster.wires.set_down(old.id, true);
     let others = cluster.nodes.iter().filter(|node| node.id != old.id);
-    futures::future::join_all(others.map(|node| node.group.campaign_after_disconnect(old.id, &clock))).await;
+    futures::future::join_all(others.map(|node| node.group.campaign_against(old.id, &clock))).await;
     cluster.leader(Some(old.id)).await;
     assert!(clock.now() - began < Timing::default().election_timeout / 2);
 }
@@ -82,7 +83,7 @@ async fn a_leader_survives_the_loss_of_its_connection_to_one_follower() {
     let leader = cluster.leader(None).await;
     let term = leader.group.status().term;
     let follower = cluster.nodes.iter().find(|node| node.id != leader.id).unwrap();
-    follower.group.campaign_after_disconnect(leader.id, &stdx::Clock::system()).await;
+    follower.group.campaign_against(leader.id, &stdx::Clock::system()).await;
     tokio::time::sleep(Timing::default().election_timeout * 4).await;
     assert_eq!((leader.group.status().role, leader.group.status().term), (RaftRole::Leader, term));
 }

@@ -1,31 +1,27 @@
 //! A group at a time that has passed.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::future::join_all;
-use model::{Labels, STALE_NAN, TargetId, Value};
-use rules::{Alerts, At};
+use rules::{Alerts, At, Group};
 use series::Consistency;
 
+use super::late_rule::LateRule;
+use super::work::Step;
 use crate::division::{Division, Part};
-use crate::failure::Failure;
-use crate::group_loop::{Order, Shared, tick_of};
+use crate::failure::{Failure, keep_permanent};
+use crate::ids::{group_id, late_id};
+use crate::order::Order;
 use crate::plan::Plan;
-use crate::rule_state::{Input, RuleState, Tick, derived_id, group_id, late_id};
-use crate::sets::{SetQueries, Sizing};
+use crate::requests::{PastTick, Requests};
+use crate::results::ResultWriter;
+use crate::rule_state::{Input, RuleState};
+use crate::schedule::Tick;
+use crate::services::Services;
+use crate::sets::SetQueries;
+use crate::sizing::Sizing;
 use crate::{from_series, progress};
-
-type Series = Vec<(Labels, Value)>;
-
-/// What is known about a part at one of its missing ticks.
-#[derive(Clone, Copy)]
-pub(super) struct Step {
-    /// Whether its gap grows.
-    pub(super) is_open: bool,
-    /// The tick from which present queries must not see the results of earlier ones; `None` while these are the newest knowledge.
-    pub(super) fence_ms: Option<i64>,
-}
 
 /// The parts of a group that are within a gap.
 pub(super) struct LateGroup {
@@ -36,24 +32,15 @@ pub(super) struct LateGroup {
 }
 
 struct LatePart {
-    /// In the order of the plan.
-    rules: Vec<LateRule>,
+    /// The rules that are evaluated, by their positions in the plan.
+    rules: BTreeMap<usize, LateRule>,
     progress: RuleState,
     /// The tick with which it can continue.
     next_ms: i64,
+    /// How many ticks it has had.
+    count: u64,
     /// Why shards refused a result first, such as that it is older than what they keep.
     refused: Option<Failure>,
-}
-
-struct LateRule {
-    id: TargetId,
-    state: RuleState,
-    /// The series of the evaluation before the gap, which end if the first one in it lacks them.
-    before: Vec<Labels>,
-    /// The series that have a staleness marker at the end of the gap, with the tick of the last one.
-    fenced: BTreeMap<Labels, i64>,
-    /// The result of the tick, until it is stored.
-    result: Option<Series>,
 }
 
 impl LateGroup {
@@ -74,97 +61,130 @@ impl LateGroup {
 
     /// The tick after the last one that was evaluated for a part, if its gap has not ended.
     pub(super) fn next_ms(&self, part: &Part) -> Option<i64> {
-        self.parts.get(part).map(|late| late.next_ms).filter(|next_ms| *next_ms > i64::MIN)
+        self.parts.get(part).map(|late| late.next_ms)
     }
 
-    pub(super) fn alerts_of(&self, part: &Part) -> HashMap<TargetId, Alerts> {
-        self.parts[part].rules.iter().map(|late| (late.id, late.state.alerts().clone())).collect()
+    /// The rules of a part that has just had a tick.
+    pub(super) fn rules_of(&self, part: &Part, tick_ms: i64) -> PastTick {
+        let rules = self.parts[part].rules.iter().map(|(at, late)| (self.plan.ids[*at], late.to_past()));
+        PastTick { tick_ms, rules: rules.collect() }
     }
 
     /// Evaluates and stores one tick of some parts.
     pub(super) async fn evaluate(
         &mut self,
         steps: &BTreeMap<Part, Step>,
-        tick_ms: i64,
+        tick: Tick,
+        requests: &Requests,
         order: &Order,
-        shared: &Arc<Shared>,
+        services: &Services,
     ) -> Result<(), Failure> {
-        let queries = SetQueries::new(shared.storage.queries(Consistency::Strong), &self.division, None);
-        let tick = tick_of(order, tick_ms);
-        let is_new = |part: &&Part| self.parts.get(part).is_none_or(|late| late.next_ms != tick_ms);
-        let new: Vec<Part> = steps.keys().filter(is_new).cloned().collect();
-        if !new.is_empty() {
-            self.begin(&new, tick_of(order, tick_ms - tick.interval_ms).at, order, shared, &queries).await?;
+        let tick_ms = tick.at.tick_ms;
+        let queries = SetQueries::new(services.storage.queries(Consistency::Strong), &self.division, None);
+        let before = order.tick(tick_ms - tick.interval_ms).at;
+        for (at, parts) in self.add_rules(steps, tick, requests, order, services).await? {
+            self.restore(at, &parts, before, order, services, &queries).await?;
+            let restored: Vec<Alerts> =
+                parts.iter().map(|it| self.parts[it].rules[&at].state.alerts().clone()).collect();
+            let permit = services.permits.late.acquire().await;
+            self.find_results(at, &parts, before, services, &queries).await?;
+            drop(permit);
+            for ((part, late), restored) in column(&mut self.parts, at, &parts).into_iter().zip(restored) {
+                late.return_to(&restored, &requests.known_alerts(part, self.plan.ids[at]), &steps[part]);
+                late.begin_after(before.tick_ms, &order.group.rules[at], &steps[part]);
+            }
         }
-        let parts: Vec<Part> = steps.keys().cloned().collect();
         let group = &order.group;
-        let labels = shared.metrics.labels_of(group);
+        let labels = services.metrics.labels_of(group);
         for stage in self.plan.stages.clone() {
             // All groups take turns, so that none waits for another with a longer gap, nor while another one's results are stored.
-            let permit = shared.late_permits.acquire().await;
-            for at in &stage {
-                if let Some(error) = self.find_results(*at, &parts, tick.at, shared, &queries).await? {
-                    shared.metrics.failures.get_or_create(&labels).inc();
-                    let rule = &group.rules[*at].name;
+            let permit = services.permits.late.acquire().await;
+            for at in stage {
+                let parts: Vec<Part> =
+                    steps.keys().filter(|it| self.parts[*it].rules.contains_key(&at)).cloned().collect();
+                if let Some(error) = self.find_results(at, &parts, tick.at, services, &queries).await? {
+                    services.metrics.failures.get_or_create(&labels).inc();
+                    let rule = &group.rules[at].name;
                     tracing::debug!(file = group.file, group = group.name, rule, %error, tick_ms, "evaluating a rule failed");
                 }
             }
             drop(permit);
             let evaluated = self.parts.iter_mut().filter_map(|(part, late)| Some((late, steps.get(part)?)));
-            let storing = evaluated.map(|(late, step)| {
-                late.store(tick, step.fence_ms.filter(|ms| *ms > tick_ms).map(|ms| tick_of(order, ms)), shared)
-            });
+            let storing = evaluated.map(|(late, step)| late.store(tick, step, order, services));
             join_all(storing.collect::<Vec<_>>()).await.into_iter().collect::<Result<(), Failure>>()?;
         }
         let evaluated = self.parts.iter_mut().filter(|(part, _)| steps.contains_key(part));
-        let recording =
-            evaluated.map(|(part, late)| late.record(progress::sample(group, part, group.interval), tick, shared));
+        let recording = evaluated.map(|(part, late)| late.record(group, part, tick, services));
         join_all(recording.collect::<Vec<_>>()).await.into_iter().collect::<Result<(), Failure>>()?;
-        shared.metrics.evaluations.get_or_create(&labels).inc_by(group.rules.len() as u64);
-        shared.metrics.caught_up.get_or_create(&labels).inc();
+        services.metrics.evaluations.get_or_create(&labels).inc_by(group.rules.len() as u64);
+        services.metrics.caught_up.get_or_create(&labels).inc();
         Ok(())
     }
 
-    /// Adds a part without alerts and results.
-    pub(super) fn add(&mut self, part: &Part, shared: &Shared) {
-        let group = &self.plan.group;
-        let late_rule = |id: &TargetId| LateRule {
-            id: *id,
-            state: RuleState::new(shared, late_id(*id), part, &group.scope),
-            before: Vec::new(),
-            fenced: BTreeMap::new(),
-            result: None,
-        };
-        let rules = self.plan.ids.iter().map(late_rule).collect();
-        let progress = RuleState::new(shared, late_id(group_id(group)), part, &group.scope);
-        self.parts.insert(part.clone(), LatePart { rules, progress, next_ms: i64::MIN, refused: None });
+    /// Gives each part the rules of its step. Returns for each rule the parts in which it has to be restored.
+    async fn add_rules(
+        &mut self,
+        steps: &BTreeMap<Part, Step>,
+        tick: Tick,
+        requests: &Requests,
+        order: &Order,
+        services: &Services,
+    ) -> Result<BTreeMap<usize, Vec<Part>>, Failure> {
+        let group = &order.group;
+        let tick_ms = tick.at.tick_ms;
+        let before_ms = tick_ms - tick.interval_ms;
+        let is_interrupted = |part: &&Part| self.next_ms(part).is_some_and(|next_ms| next_ms != tick_ms);
+        let interrupted: Vec<Part> = steps.keys().filter(is_interrupted).cloned().collect();
+        self.end(&interrupted, order, services).await?;
+        let mut unknown: BTreeMap<usize, Vec<Part>> = BTreeMap::new();
+        for (part, step) in steps {
+            let late = self.parts.entry(part.clone()).or_insert_with(|| LatePart::new(group, part, tick_ms, services));
+            let is_evaluated = |at: &usize| step.evaluates(self.plan.ids[*at], &group.rules[*at], tick_ms);
+            let on_time: Vec<_> = late.rules.extract_if(.., |at, _| !is_evaluated(at)).collect();
+            for (_, mut rule) in on_time {
+                keep_permanent(rule.state.store(Vec::new(), tick, &services.writer).await, &mut late.refused)?;
+            }
+            let new: Vec<usize> =
+                (0..group.rules.len()).filter(|at| is_evaluated(at) && !late.rules.contains_key(at)).collect();
+            if new.is_empty() {
+                continue;
+            }
+            let mut handed_over = requests.take_over(part, before_ms);
+            let read_before = order.configured.rules_beside(group, part).read_before_their_turn(group);
+            for at in new {
+                let id = self.plan.ids[at];
+                let rule = &group.rules[at];
+                let mut added = LateRule::new(id, part, &group.scope, read_before.contains(&at), services);
+                match handed_over.remove(&id).filter(|_| rule.alerting().is_some()) {
+                    Some(past) => {
+                        added.state.begin_with(past.alerts);
+                        added.begin_after(before_ms, rule, step);
+                    }
+                    None => unknown.entry(at).or_default().push(part.clone()),
+                }
+                late.rules.insert(at, added);
+            }
+        }
+        Ok(unknown)
     }
 
-    /// Makes some parts as they were at the tick before their gap.
-    async fn begin(
+    /// Gives a rule in some parts the alerts that it had at the tick before their gap.
+    async fn restore(
         &mut self,
+        position: usize,
         parts: &[Part],
         before: At,
         order: &Order,
-        shared: &Shared,
+        services: &Services,
         queries: &SetQueries,
     ) -> Result<(), Failure> {
-        for part in parts {
-            self.add(part, shared);
-        }
-        for (at, rule) in order.group.rules.iter().enumerate() {
-            let _permit = shared.late_permits.acquire().await;
-            let mut alerts = Alerts::default();
-            if rule.alerting().is_some() {
-                alerts = from_series::restore(rule, order, before, shared, &queries.of(parts)?).await?;
-            }
-            for (part, late) in self.parts.iter_mut().filter(|(part, _)| parts.binary_search(part).is_ok()) {
+        let rule = &order.group.rules[position];
+        let _permit = services.permits.late.acquire().await;
+        if rule.alerting().is_some() {
+            let mut alerts = from_series::restore(rule, order, before, services, &queries.of(parts)?).await?;
+            for (part, late) in column(&mut self.parts, position, parts) {
                 let own = alerts.take_if(|labels| self.division.part_of(labels) == *part);
-                late.rules[at].state.begin_with(Alerts::from_iter(own));
-            }
-            self.find_results(at, parts, before, shared, queries).await?;
-            for late in self.parts.values_mut().map(|late| &mut late.rules[at]) {
-                late.before.extend(late.result.take().into_iter().flatten().map(|(labels, _)| labels));
+                late.state.begin_with(Alerts::from_iter(own));
             }
         }
         Ok(())
@@ -176,112 +196,82 @@ impl LateGroup {
         position: usize,
         parts: &[Part],
         at: At,
-        shared: &Shared,
+        services: &Services,
         queries: &SetQueries,
     ) -> Result<Option<Failure>, Failure> {
         let group = &self.plan.group;
         let rule = &group.rules[position];
         let mut found = BTreeMap::new();
         if parts.len() > 1 {
-            found = queries.evaluate(rule, group, at, parts, &mut self.sizings[position]).await;
+            found = self.sizings[position].evaluate(queries, rule, group, at, parts).await;
         }
         let mut failure = None;
-        for (part, late) in self.parts.iter_mut().filter(|(part, _)| parts.binary_search(part).is_ok()) {
-            let late = &mut late.rules[position];
+        for (part, late) in column(&mut self.parts, position, parts) {
             let outcome =
-                late.state.results(rule, group, at, shared, Input { queries, found: found.remove(part) }).await;
+                late.state.results(rule, group, at, services, Input { queries, found: found.remove(part) }).await;
+            late.failure = outcome.as_ref().err().cloned();
             keep_permanent(outcome.map(|series| late.result = Some(series)), &mut failure)?;
         }
         Ok(failure)
     }
 
     /// Ends the series of some parts at the tick after their gap. Those that have a sample there go on.
-    pub(super) async fn end(
-        &mut self,
-        parts: &[Part],
-        next_ms: i64,
-        order: &Order,
-        shared: &Shared,
-    ) -> Result<(), Failure> {
-        let tick = tick_of(order, next_ms);
-        let ending: Vec<_> =
-            parts.iter().filter_map(|part| self.parts.remove(part)).map(|late| late.end(tick, shared)).collect();
+    pub(super) async fn end(&mut self, parts: &[Part], order: &Order, services: &Services) -> Result<(), Failure> {
+        let Group { file, name, .. } = &*order.group;
+        let ended: Vec<LatePart> = parts.iter().filter_map(|part| self.parts.remove(part)).collect();
+        let Some(count) = ended.iter().map(|late| late.count).max() else { return Ok(()) };
+        let ending: Vec<_> = ended.into_iter().map(|late| late.end(order, &services.writer)).collect();
         for outcome in join_all(ending).await {
             if let Some(error) = outcome? {
-                let group = &order.group;
-                tracing::warn!(file = group.file, group = group.name, %error, "some late evaluations of a rule group could not be stored");
+                tracing::warn!(file, group = name, %error, "some late evaluations of a rule group could not be stored");
             }
         }
+        tracing::info!(file, group = name, count, "missed evaluations of a rule group were made up for");
         Ok(())
     }
 }
 
+/// One rule in some parts, which are sorted.
+fn column<'a>(
+    all: &'a mut BTreeMap<Part, LatePart>,
+    position: usize,
+    parts: &[Part],
+) -> Vec<(&'a Part, &'a mut LateRule)> {
+    let chosen = all.iter_mut().filter(|(part, _)| parts.binary_search(part).is_ok());
+    chosen.filter_map(|(part, late)| Some((part, late.rules.get_mut(&position)?))).collect()
+}
+
 impl LatePart {
-    /// Stores the results that were found. `end` is the tick after the gap.
-    async fn store(&mut self, tick: Tick, end: Option<Tick>, shared: &Shared) -> Result<(), Failure> {
-        let storing: Vec<_> =
-            self.rules.iter_mut().filter(|it| it.result.is_some()).map(|it| it.store(tick, end, shared)).collect();
-        join_all(storing).await.into_iter().try_for_each(|outcome| keep_permanent(outcome, &mut self.refused))
+    fn new(group: &Group, part: &Part, next_ms: i64, services: &Services) -> Self {
+        let progress = RuleState::new(services, late_id(group_id(group)), part, &group.scope);
+        Self { rules: BTreeMap::new(), progress, next_ms, count: 0, refused: None }
     }
 
-    async fn record(&mut self, sample: (Labels, Value), tick: Tick, shared: &Shared) -> Result<(), Failure> {
+    /// Stores the results that were found.
+    async fn store(&mut self, tick: Tick, step: &Step, order: &Order, services: &Services) -> Result<(), Failure> {
+        let with_results = self.rules.values_mut().filter(|late| late.result.is_some());
+        let storing: Vec<_> = with_results.map(|late| late.store(tick, step, order, services)).collect();
+        for refused in join_all(storing).await {
+            self.refused = self.refused.take().or(refused?);
+        }
+        Ok(())
+    }
+
+    async fn record(&mut self, group: &Group, part: &Part, tick: Tick, services: &Services) -> Result<(), Failure> {
         self.next_ms = tick.at.tick_ms + tick.interval_ms;
-        keep_permanent(self.progress.store(vec![sample], tick.without_offset(), shared).await, &mut self.refused)
+        self.count += 1;
+        let sample = progress::sample(group, part, group.interval);
+        let stored = self.progress.store(vec![sample], tick.without_offset(), &services.writer).await;
+        services.unrecorded.note(group_id(group), [part], tick.at.tick_ms, &stored);
+        keep_permanent(stored, &mut self.refused)
     }
 
     /// Returns why shards have refused a result of the gap.
-    async fn end(mut self, tick: Tick, shared: &Shared) -> Result<Option<Failure>, Failure> {
-        let ending: Vec<_> = self.rules.iter_mut().map(|late| late.state.store(Vec::new(), tick, shared)).collect();
+    async fn end(mut self, order: &Order, writer: &ResultWriter) -> Result<Option<Failure>, Failure> {
+        let tick = order.tick(self.next_ms);
+        let ending: Vec<_> = self.rules.values_mut().map(|late| late.state.store(Vec::new(), tick, writer)).collect();
         join_all(ending).await.into_iter().try_for_each(|outcome| keep_permanent(outcome, &mut self.refused))?;
-        keep_permanent(self.progress.store(Vec::new(), tick.without_offset(), shared).await, &mut self.refused)?;
+        keep_permanent(self.progress.store(Vec::new(), tick.without_offset(), writer).await, &mut self.refused)?;
         Ok(self.refused)
-    }
-}
-
-impl LateRule {
-    async fn store(&mut self, tick: Tick, end: Option<Tick>, shared: &Shared) -> Result<(), Failure> {
-        let mut series = self.result.take().unwrap_or_default();
-        if let Some(end) = end {
-            self.fence(&series, tick, end, shared).await?;
-        }
-        let present: BTreeSet<Labels> = series.iter().map(|(labels, _)| labels.clone()).collect();
-        let ended = std::mem::take(&mut self.before).into_iter().filter(|labels| !present.contains(labels));
-        series.extend(ended.map(marker));
-        self.state.store(series, tick, shared).await
-    }
-
-    /// Ends series at the end of the gap before they get a sample in it. Otherwise present queries would take that sample for the
-    /// newest one, until the catch-up reaches the tick at which the series ends.
-    async fn fence(&mut self, series: &Series, tick: Tick, end: Tick, shared: &Shared) -> Result<(), Failure> {
-        let age_ms = shared.clock.wall_ms() - tick.at.tick_ms;
-        if age_ms > i64::try_from(shared.storage.lookback().as_millis()).unwrap_or(i64::MAX) {
-            return Ok(());
-        }
-        let is_new = |labels: &Labels| self.fenced.insert(labels.clone(), end.at.tick_ms) != Some(end.at.tick_ms);
-        let new = series.iter().map(|(labels, _)| labels.clone()).filter(is_new);
-        let markers: Series = new.map(marker).collect();
-        if markers.is_empty() {
-            return Ok(());
-        }
-        // A target has one row for each tick.
-        let id = derived_id(self.id, &format!("ends of {}", tick.at.tick_ms));
-        let stored = self.state.sibling(shared, id).store(markers, end, shared).await;
-        // A series that goes on has a sample there.
-        keep_permanent(stored, &mut None)
-    }
-}
-
-fn marker(labels: Labels) -> (Labels, Value) {
-    (labels, Value::Float(STALE_NAN))
-}
-
-/// Keeps the first failure that another attempt would not avoid, instead of returning it.
-fn keep_permanent(outcome: Result<(), Failure>, refused: &mut Option<Failure>) -> Result<(), Failure> {
-    match outcome {
-        Err(failure) if !failure.is_temporary => {
-            refused.get_or_insert(failure);
-            Ok(())
-        }
-        outcome => outcome,
     }
 }

@@ -8,11 +8,10 @@ use model::{ParseDurationError, RingName, parse_duration};
 use rules::AlertChange;
 use serde::{Deserialize, Serialize};
 
-use super::RingRules;
+use super::offer::{ALERT_CHANGES, RingRules};
 
 /// The changes are the comment in a rule file without groups. So rulers of earlier releases hash and save them like an object, and
-/// evaluate nothing. No object has this name, which lacks a namespace.
-pub(super) const FILE: &str = "alert-changes";
+/// evaluate nothing.
 const BEFORE: &str = "# ";
 const AFTER: &str = "\ngroups: []\n";
 
@@ -57,7 +56,7 @@ impl RingRules {
     pub fn with_alert_changes(mut self, changes: &AlertChanges) -> Self {
         if !changes.0.is_empty() {
             let json = serde_json::to_string(changes).expect("maps of strings are valid JSON");
-            self.files.insert(FILE.to_owned(), format!("{BEFORE}{json}{AFTER}"));
+            self.files.insert(ALERT_CHANGES.to_owned(), format!("{BEFORE}{json}{AFTER}"));
         }
         self
     }
@@ -69,7 +68,7 @@ impl RingRules {
         ring: &RingName,
         label: &str,
     ) -> (BTreeMap<String, AlertChange>, Vec<ChangeError>) {
-        let Some(text) = self.files.get(FILE) else { return Default::default() };
+        let Some(text) = self.files.get(ALERT_CHANGES) else { return Default::default() };
         if self.labels.get(label).is_none_or(|site| site != ring.as_str()) {
             return (BTreeMap::new(), vec![ChangeError::OtherSite { label: label.to_owned(), ring: ring.clone() }]);
         }
@@ -106,7 +105,9 @@ mod tests {
     fn the_format_is_stable_and_has_no_rules_for_earlier_releases() {
         let rules = of_site("east");
         assert_eq!(rules.files["alert-changes"], format!("# {JSON}\ngroups: []\n"));
-        assert!(rules::read_file(&rules.files[FILE], &rules::FileOptions::default()).unwrap().groups.is_empty());
+        assert!(
+            rules::read_file(&rules.files[ALERT_CHANGES], &rules::FileOptions::default()).unwrap().groups.is_empty()
+        );
         assert_eq!(rules.objects().count(), 0);
         assert_eq!(RingRules::default().with_alert_changes(&AlertChanges::default()), RingRules::default());
     }

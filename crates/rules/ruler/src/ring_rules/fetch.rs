@@ -17,12 +17,14 @@ use stdx::Clock;
 use tokio::sync::OnceCell;
 use transport::RpcError;
 
-use super::{Offer, RingRules, alert_changes};
+use super::offer::{ALERT_CHANGES, Offer, RingRules};
 
 /// The time between two requests to a ring.
 const INTERVAL: Duration = Duration::from_secs(5);
 /// The timeout of a status request to meta.
 const STATUS_LIMIT: Duration = Duration::from_secs(5);
+/// After so many rounds without an answer, a scraper is not just restarting or moving to another gateway.
+const TOLERATED_ROUNDS: u32 = 5;
 const ALL_TENANTS_FLAG: &str = "--rules.rings-of-all-tenants";
 
 /// The client for scrapers.
@@ -34,6 +36,9 @@ pub trait Scrapers: Send + Sync + 'static {
         address: &'a str,
         known: &'a str,
     ) -> BoxFuture<'a, Result<Offer, Box<dyn Error + Send + Sync>>>;
+
+    /// Whether an address is that of a scraper behind a gateway.
+    fn is_behind_gateway(&self, address: &str) -> bool;
 }
 
 /// The rules of the rings of one tenant at one time.
@@ -45,6 +50,8 @@ pub struct FetchedRules {
     pub alert_changes: BTreeMap<RingName, BTreeMap<String, AlertChange>>,
     /// For users: why the rules of a ring may be outdated, or are not evaluated.
     pub warnings: Vec<String>,
+    /// For users and operators: the rings that deliver samples, but whose rules this ruler keeps failing to fetch.
+    pub unreachable: Vec<String>,
 }
 
 /// The saved rules of a ring with another tenant than the ruler's. They have a key of their own, which earlier releases do not read:
@@ -68,6 +75,8 @@ struct Known {
     /// Whether a scraper or the shared state was read.
     is_loaded: bool,
     needs_saving: bool,
+    /// In how many rounds in a row its scrapers have not answered.
+    unanswered_rounds: u32,
     /// Why the offered rules are not evaluated.
     refusal: Option<Refusal>,
     /// The offered objects that need a join token with global rules.
@@ -114,6 +123,12 @@ enum LoadError {
     Tenant(Key, String),
 }
 
+/// An entry of one of the lists in [`FetchedRules`].
+enum Notice {
+    Warning(String),
+    Unreachable(String),
+}
+
 /// The status of the cluster, which all rings of a round share. Meta is asked when the first of them needs it.
 type RoundStatus = OnceCell<Result<ClusterStatus, RpcError>>;
 
@@ -146,8 +161,12 @@ impl RingRulesFetcher {
         self.client.reached(1).await;
         loop {
             let mut tenants: BTreeMap<TenantId, FetchedRules> = BTreeMap::new();
-            for (tenant, warning) in self.update_all(&mut known).await {
-                tenants.entry(tenant).or_default().warnings.push(warning);
+            for (tenant, notice) in self.update_all(&mut known).await {
+                let fetched = tenants.entry(tenant).or_default();
+                match notice {
+                    Notice::Warning(text) => fetched.warnings.push(text),
+                    Notice::Unreachable(text) => fetched.unreachable.push(text),
+                }
             }
             for (name, known) in known.iter().filter(|(_, known)| !known.rules.files.is_empty()) {
                 let fetched = tenants.entry(self.tenant_of(known)).or_default();
@@ -178,8 +197,8 @@ impl RingRulesFetcher {
         known.tenant.as_ref().unwrap_or(&self.tenant).clone()
     }
 
-    /// Returns warnings for the users of tenants.
-    async fn update_all(&self, rings: &mut BTreeMap<RingName, Known>) -> Vec<(TenantId, String)> {
+    /// Returns what the users of tenants are told.
+    async fn update_all(&self, rings: &mut BTreeMap<RingName, Known>) -> Vec<(TenantId, Notice)> {
         let state = self.client.state();
         for (name, _) in
             state.scrapers.rings().filter(|(name, _)| name.is_named() && WorkerRing::of(name.as_str()).is_none())
@@ -188,7 +207,11 @@ impl RingRulesFetcher {
         }
         let status = &RoundStatus::new();
         let updates = rings.iter_mut().map(|(name, known)| async move {
-            let why = match self.update(name, known, status).await {
+            let outcome = self.update(name, known, status).await;
+            if let Some(text) = self.if_unreachable(name, known, outcome.as_ref().err(), status).await {
+                return Some((self.tenant_of(known), Notice::Unreachable(text)));
+            }
+            let why = match outcome {
                 Ok(()) if !known.forbidden.is_empty() => format!(
                     "its join token allows no global rules, so an object needs the external label cluster=\"{name}\" and must not have \
                      the scope global. These are not evaluated: {}",
@@ -197,11 +220,48 @@ impl RingRulesFetcher {
                 Ok(()) => known.refusal.as_ref()?.to_string(),
                 Err(error) => error.to_string(),
             };
-            Some((self.tenant_of(known), format!("PrometheusRule objects of ring {name}: {why}")))
+            Some((self.tenant_of(known), Notice::Warning(format!("PrometheusRule objects of ring {name}: {why}"))))
         });
-        let warnings = join_all(updates).await.into_iter().flatten().collect();
+        let notices = join_all(updates).await.into_iter().flatten().collect();
         rings.retain(|name, known| state.scrapers.ring(name).is_some() || known.needs_saving);
-        warnings
+        notices
+    }
+
+    /// Counts a round. Returns what to repair, if the ring keeps giving no answer.
+    async fn if_unreachable(
+        &self,
+        name: &RingName,
+        known: &mut Known,
+        error: Option<&FetchError>,
+        status: &RoundStatus,
+    ) -> Option<String> {
+        let Some(error @ FetchError::NoAnswer { address, .. }) = error else {
+            known.unanswered_rounds = 0;
+            return None;
+        };
+        known.unanswered_rounds = known.unanswered_rounds.saturating_add(1);
+        let whom = match self.scrapers.is_behind_gateway(address) {
+            _ if known.unanswered_rounds <= TOLERATED_ROUNDS => return None,
+            true => "gateway",
+            // A ring in another network may have neither rules nor an open port.
+            false if known.rules.files.is_empty() => return None,
+            false => "scrapers",
+        };
+        if known.unanswered_rounds == TOLERATED_ROUNDS + 1 {
+            tracing::warn!(ring = %name, %error, "can't fetch the rules of a ring");
+        }
+        // With a backlog the cause is the site's link, which has its own alerts.
+        let has_backlog = self.status(status).await.is_ok_and(|status| {
+            let ring = status.rings.iter().find(|ring| ring.name == name.as_str());
+            ring.and_then(|ring| ring.last_report.as_ref()).is_some_and(|report| report.has_backlog)
+        });
+        let advice = format!("rulers must reach the --web.advertise-address of its {whom}");
+        (!has_backlog).then(|| format!("PrometheusRule objects of ring {name}: {advice}, but {error}"))
+    }
+
+    async fn status<'a>(&self, status: &'a RoundStatus) -> Result<&'a ClusterStatus, RpcError> {
+        let ask = || async { self.client.status(STATUS_LIMIT).await.map(|status| ClusterStatus::from(&status)) };
+        status.get_or_init(ask).await.as_ref().map_err(RpcError::clone)
     }
 
     async fn update(&self, name: &RingName, known: &mut Known, status: &RoundStatus) -> Result<(), FetchError> {
@@ -283,7 +343,7 @@ impl RingRulesFetcher {
         };
         let hash = rules.hash();
         if self.changeable_site_label.is_none() {
-            rules.files.remove(alert_changes::FILE);
+            rules.files.remove(ALERT_CHANGES);
         }
         let owner = if rules.files.is_empty() { Ok(None) } else { self.owner_of(name, status).await? };
         let tenant = owner.as_ref().ok().cloned().flatten();
@@ -327,8 +387,7 @@ impl RingRulesFetcher {
         ring: &RingName,
         status: &RoundStatus,
     ) -> Result<Result<Option<TenantId>, Refusal>, FetchError> {
-        let ask = || async { self.client.status(STATUS_LIMIT).await.map(|status| ClusterStatus::from(&status)) };
-        let status = status.get_or_init(ask).await.as_ref().map_err(RpcError::clone)?;
+        let status = self.status(status).await?;
         let scrapers = status.scrapers.iter().filter(|scraper| scraper.ring == ring.as_str());
         let tenants: Vec<String> = scrapers.map(|scraper| scraper.tenant.clone()).collect();
         if tenants.is_empty() || tenants.iter().any(String::is_empty) {

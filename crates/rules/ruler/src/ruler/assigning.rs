@@ -12,9 +12,12 @@ use stdx::{Instant, Tasks};
 use tokio::sync::{Notify, watch};
 use tracing::Instrument;
 
-use super::{Entry, Tenant};
+use super::tenant::{Entry, Tenant};
 use crate::division::{Division, Part};
-use crate::group_loop::{GroupLoop, Order, Shared, Work};
+use crate::group_loop::GroupLoop;
+use crate::lint::OptionalMetrics;
+use crate::order::{Order, Work};
+use crate::services::Services;
 use crate::sites::Sites;
 use crate::status::GroupStatus;
 
@@ -26,12 +29,13 @@ const FIRST_MOMENTS: Duration = Duration::from_secs(10);
 /// Starts and stops the loops of groups.
 pub(super) struct Assigning {
     /// Of the ruler's own tenant.
-    pub(super) shared: Arc<Shared>,
+    pub(super) services: Arc<Services>,
     pub(super) tenants: Arc<Mutex<BTreeMap<TenantId, Tenant>>>,
     pub(super) changed: Arc<Notify>,
     pub(super) started: Instant,
     /// The division of the groups that have none.
     pub(super) undivided: Arc<Division>,
+    pub(super) optional: Arc<OptionalMetrics>,
     /// Gets what meta reports of backlogs, in whichever ring this ruler is.
     pub(super) deliveries: Deliveries,
     pub(super) cluster: Arc<dyn Cluster>,
@@ -42,7 +46,8 @@ impl Assigning {
     /// Evaluates groups as a member of its tenant's ring until it has left. That ring changes with the feature level.
     pub(super) async fn run(self, identity: Identity, mut leaving: watch::Receiver<Option<Duration>>) {
         let mut states = self.cluster.watch();
-        let ring_in = |state: &ClusterState| WorkerRing::Rulers.of_tenant(&self.shared.tenant, state.feature_level);
+        let ring_in =
+            |state: &ClusterState| WorkerRing::Rulers.of_tenant(&self.services.storage.tenant, state.feature_level);
         let mut is_leaving = tokio::select! {
             _ = states.wait_for(|state| state.version > 0 || state.feature_level > 0) => false,
             _ = leaving.wait_for(Option::is_some) => true,
@@ -51,7 +56,7 @@ impl Assigning {
             let ring = ring_in(&states.borrow());
             let identity = Identity { ring: ring.clone(), ..identity.clone() };
             let cluster = self.cluster.clone();
-            let clock = self.shared.clock.clone();
+            let clock = self.services.clock.clone();
             let mut member =
                 RingMember::join(identity, Backlogs::Watch(self.deliveries.clone()), cluster, clock, &self.tasks);
             let handle = member.leaving();
@@ -83,7 +88,7 @@ impl Assigning {
 
     fn assign(&self, member: &mut RingMember) {
         let mut tenants = self.tenants.lock();
-        let known: Vec<Option<Arc<Sites>>> = tenants.values().map(|tenant| tenant.shared.sites.get()).collect();
+        let known: Vec<Option<Arc<Sites>>> = tenants.values().map(|tenant| tenant.services.sites.get()).collect();
         let division_of = |entry: &Entry, sites: &Option<Arc<Sites>>| match sites {
             Some(sites) if entry.is_divisible() => sites.division.clone(),
             _ => self.undivided.clone(),
@@ -100,8 +105,8 @@ impl Assigning {
         }
         let assignment = member.assign(&items);
         let mut works = assignment.work.iter();
-        let takes_over = self.shared.clock.now().duration_since(self.started) > FIRST_MOMENTS;
-        for (Tenant { shared, entries, configured, .. }, sites) in tenants.values_mut().zip(&known) {
+        let takes_over = self.services.clock.now().duration_since(self.started) > FIRST_MOMENTS;
+        for (Tenant { services, entries, configured, .. }, sites) in tenants.values_mut().zip(&known) {
             for entry in entries.values_mut() {
                 entry.orders.take_if(|orders| orders.is_closed());
                 let running = entry.orders.as_ref().map(|orders| orders.borrow().parts.clone()).unwrap_or_default();
@@ -111,8 +116,10 @@ impl Assigning {
                     ItemWork::HandOver => running.contains(part),
                     ItemWork::Stop => false,
                 };
-                let parts: BTreeSet<Part> =
-                    division.parts().zip(&mut works).filter(is_kept).map(|(part, _)| part).collect();
+                let kept: Vec<(Part, &ItemWork)> = division.parts().zip(&mut works).filter(is_kept).collect();
+                let handed_over = kept.iter().filter(|(_, work)| **work == ItemWork::HandOver);
+                let handed_over = handed_over.map(|(part, _)| part.clone()).collect();
+                let parts: BTreeSet<Part> = kept.into_iter().map(|(part, _)| part).collect();
                 let work = match entry.is_configured {
                     _ if parts.is_empty() => Work::Stop,
                     true => Work::Evaluate,
@@ -122,29 +129,31 @@ impl Assigning {
                     work,
                     owner_epoch: assignment.epoch,
                     group: entry.group.clone(),
-                    configured: configured.clone(),
+                    configured: configured.borrow().clone(),
                     is_divisible: entry.is_divisible(),
                     division,
                     parts: Arc::new(parts),
+                    handed_over: Arc::new(handed_over),
                     takes_over,
                 };
                 match &entry.orders {
                     Some(orders) => drop(orders.send_replace(order)),
                     // Otherwise the rest would take the alerts of the sites for new ones.
                     None if work == Work::Evaluate && sites.is_some() => {
-                        entry.orders = Some(self.start(shared, order, entry.status.clone(), member.work()))
+                        entry.orders = Some(self.start(services, order, entry.status.clone(), member.work()))
                     }
                     None => {}
                 }
             }
             for (_, removed) in entries.extract_if(.., |_, entry| !entry.is_configured && entry.orders.is_none()) {
-                shared.metrics.remove(&shared.metrics.labels_of(&removed.group));
+                services.metrics.remove(&services.metrics.labels_of(&removed.group));
             }
         }
-        for (id, removed) in tenants.extract_if(.., |id, tenant| *id != self.shared.tenant && tenant.entries.is_empty())
+        for (id, removed) in
+            tenants.extract_if(.., |id, tenant| *id != self.services.storage.tenant && tenant.entries.is_empty())
         {
             removed.watching.stop();
-            self.shared.notifiers.remove(&id);
+            self.services.notifications.notifiers.remove(&id);
         }
         if known.iter().all(Option::is_some) {
             member.begun(&configured_items, &assignment);
@@ -153,20 +162,21 @@ impl Assigning {
 
     fn start(
         &self,
-        shared: &Arc<Shared>,
+        services: &Arc<Services>,
         order: Order,
         status: Arc<Mutex<GroupStatus>>,
         work: &Tasks,
     ) -> watch::Sender<Order> {
         let (sender, orders) = watch::channel(order);
-        let span = tracing::warn_span!("rules", tenant = %shared.tenant);
-        let span = if shared.tenant == self.shared.tenant { tracing::Span::none() } else { span };
-        let group_loop = GroupLoop { shared: shared.clone(), orders, status };
+        let span = tracing::warn_span!("rules", tenant = %services.storage.tenant);
+        let span = if services.storage.tenant == self.services.storage.tenant { tracing::Span::none() } else { span };
+        let group_loop = GroupLoop { services: services.clone(), orders, status };
+        let optional = self.optional.clone();
         let tasks = work.clone();
         let changed = self.changed.clone();
         work.spawn("rule-group", async move {
             tokio::select! {
-                () = group_loop.run().instrument(span) => changed.notify_one(),
+                () = group_loop.run(optional).instrument(span) => changed.notify_one(),
                 () = tasks.stopped() => {}
             }
         });

@@ -25,13 +25,13 @@ struct Site {
 
 impl LabelHistory {
     /// Labels that have always applied.
-    pub(super) fn new(present: &BTreeMap<String, Labels>) -> Self {
+    pub(crate) fn new(present: &BTreeMap<String, Labels>) -> Self {
         let site = |labels: &Labels| Site { former: Vec::new(), present: labels.clone() };
         Self(present.iter().map(|(name, labels)| (name.clone(), site(labels))).collect())
     }
 
     /// The history after a report. It forgets the sites that are not in it.
-    pub(super) fn followed_by(&self, present: &BTreeMap<String, Labels>, now_ms: i64) -> Self {
+    pub(crate) fn followed_by(&self, present: &BTreeMap<String, Labels>, now_ms: i64) -> Self {
         let next = |(name, labels): (&String, &Labels)| {
             let mut site = self.0.get(name).cloned().unwrap_or_default();
             if site.present != *labels {
@@ -50,7 +50,7 @@ impl LabelHistory {
     }
 
     /// The names of all labels at any time.
-    pub(super) fn names(&self) -> BTreeSet<&str> {
+    pub(crate) fn names(&self) -> BTreeSet<&str> {
         let sets = self.0.values().flat_map(|site| site.former.iter().map(|(_, labels)| labels).chain([&site.present]));
         sets.flat_map(|labels| labels.iter().map(|(name, _)| name)).collect()
     }

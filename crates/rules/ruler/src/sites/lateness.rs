@@ -1,29 +1,36 @@
 //! How the late rings advance.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use cluster_state::{EXCESSIVE_SKEW_MS, LONGEST_REPLAY_MS};
 use proto::meta::{LatePeriod, LateRing};
 
-use crate::timing::LONGEST_WAIT;
+use crate::schedule::milliseconds;
 
+/// How far back the ticks of a late site are filled in, in ms: as far as shards take a backlog.
+pub(crate) const LONGEST_BACKLOG_MS: i64 = 7 * 86_400_000;
 /// The time over which the speed of a ring is measured, in ms.
 const MEASURED_MS: i64 = 10_000;
 /// A ring that delivers this many times as fast as time passes is soon on time.
 const QUICK: i64 = 2;
-
-/// Meta notes the lease of a ring that returns before it has summed up its backlog, and the first lease may have been under way for
-/// seconds. So a silent ring stays late for this long after its return, in ms.
+/// The scrapers of a ring return one by one, and the first lease may have been under way for seconds. So the reports of a ring that
+/// was silent count only this long after its return, in ms.
 const RETURN_MS: i64 = 3_000;
+/// The delivered time of a ring that stands still varies by this much, in ms.
+const JITTER_MS: i64 = 1_000;
 
-/// The state of a late ring.
+/// The state of a late ring. Times are in ms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Lateness {
+    /// What it had delivered when it became late.
+    pub(crate) since_ms: i64,
     /// The time before which all its scrapes are stored.
     pub(crate) delivered_ms: i64,
-    /// When it has last delivered something.
-    pub(crate) advanced_ms: i64,
-    /// While it is silent, the time of the newest scrape that may have arrived. Some arrive ahead of its backlog.
-    pub(crate) heard_ms: i64,
+    /// The newest scrape that it has reported, by its own clock.
+    pub(crate) newest_ms: i64,
+    /// From when no rule waits for it, unless it delivers something before.
+    pub(crate) expires_ms: i64,
     pub(crate) pace: Pace,
 }
 
@@ -31,108 +38,221 @@ pub(crate) struct Lateness {
 pub(crate) enum Pace {
     /// It has no lease.
     Silent,
-    /// It delivers, and stays late.
-    Trailing,
-    /// Its backlog passes quickly. Its newest samples are not the best knowledge for long, so they must start no alerts.
+    /// Its backlog passes quickly, so it will soon be on time.
     CatchingUp,
+    /// It delivers, and stays late: since it had delivered up to this time.
+    Trailing { from_ms: i64 },
 }
 
-pub(super) struct Tracker {
+/// The rings of one site or scope that are late, by their names.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct LateRings {
+    /// Those for which rules wait, ...
+    pub(crate) awaited: BTreeMap<String, Lateness>,
+    /// ... and those that have delivered nothing for the limit.
+    pub(crate) expired: BTreeMap<String, Lateness>,
+    /// The last time for which one was awaited, if that ended a short time ago.
+    pub(crate) ended: Option<LatePeriod>,
+}
+
+/// Follows the reports of meta.
+pub(crate) struct Tracker {
+    limit_ms: i64,
+    /// The time of the last report; `None` before the first.
+    now_ms: Option<i64>,
     late: BTreeMap<String, Tracked>,
-    /// Until when each ring that was silent stays late, whatever is reported about it meanwhile.
-    returning: BTreeMap<String, i64>,
-    /// The last period of each ring, for as long as rules may wait for its gap.
-    periods: BTreeMap<String, LatePeriod>,
-    /// Whether it has seen no report.
-    is_new: bool,
+    /// The last period of each other ring, for as long as its replay may run.
+    ended: BTreeMap<String, LatePeriod>,
 }
 
+#[derive(Clone, Copy)]
 struct Tracked {
     lateness: Lateness,
+    /// Until when reports about it are ignored, because it has just returned.
+    held_until_ms: i64,
+    /// What it had delivered when it last advanced.
+    advanced_to_ms: i64,
     /// When the measurement of its speed began, and what it had delivered then.
     measured_since: (i64, i64),
 }
 
-impl Tracker {
-    /// Continues the periods from before the start of this process.
-    pub(super) fn new(periods: BTreeMap<String, LatePeriod>) -> Self {
-        Self { late: BTreeMap::new(), returning: BTreeMap::new(), periods, is_new: true }
+impl LateRings {
+    /// The awaited ring that is furthest behind.
+    pub(crate) fn slowest(&self) -> Option<Lateness> {
+        self.awaited.values().copied().min_by_key(|ring| ring.delivered_ms)
     }
 
-    /// The state of each ring of a report, by name.
-    pub(super) fn update(&mut self, late: &[LateRing], now_ms: i64) -> impl Iterator<Item = (&str, Lateness)> {
-        let mut before = std::mem::take(&mut self.late);
-        self.periods.retain(|ring, period| {
-            before.contains_key(ring) || now_ms - period.until_ms < LONGEST_WAIT.as_millis() as i64
-        });
-        let is_first = std::mem::take(&mut self.is_new);
-        for LateRing { ring, delivered_ms, .. } in late {
-            let lasting = self.periods.get(ring).filter(|_| is_first || before.contains_key(ring));
-            let since_ms = lasting.map_or(*delivered_ms, |period| period.since_ms.min(*delivered_ms));
-            self.periods.insert(ring.clone(), LatePeriod { since_ms, until_ms: now_ms });
-        }
-        // A report may stay the same for a whole outage.
-        for (_, period) in self.periods.iter_mut().filter(|(ring, _)| before.contains_key(*ring)) {
-            period.until_ms = now_ms;
-        }
-        let was_silent = before.iter().filter(|(_, tracked)| tracked.lateness.pace == Pace::Silent);
-        self.returning.extend(was_silent.map(|(ring, _)| (ring.clone(), now_ms + RETURN_MS)));
-        self.late =
-            late.iter().map(|ring| (ring.ring.clone(), next(before.remove(&ring.ring), ring, now_ms))).collect();
-        let is_silent = |ring: &str| self.late.get(ring).is_some_and(|tracked| tracked.lateness.pace == Pace::Silent);
-        self.returning.retain(|ring, until_ms| now_ms < *until_ms && !is_silent(ring));
-        for (ring, mut tracked) in before.into_iter().filter(|(ring, _)| self.returning.contains_key(ring)) {
-            tracked.lateness.pace = Pace::CatchingUp;
-            tracked.measured_since.0 = now_ms;
-            self.late.insert(ring, tracked);
-        }
-        self.late.iter().map(|(ring, tracked)| (ring.as_str(), tracked.lateness))
+    /// The same among the expired ones, too.
+    pub(crate) fn slowest_of_all(&self) -> Option<Lateness> {
+        self.awaited.values().chain(self.expired.values()).copied().min_by_key(|ring| ring.delivered_ms)
     }
 
-    /// When the same report will give other states.
-    pub(super) fn next_change_ms(&self) -> Option<i64> {
-        self.returning.values().copied().min()
-    }
-
-    /// The last period of each ring that was late a short time ago, by name.
-    pub(super) fn periods(&self) -> &BTreeMap<String, LatePeriod> {
-        &self.periods
+    /// Whether one has been awaited at or after a time in ms.
+    pub(crate) fn was_awaited_after(&self, time_ms: i64) -> bool {
+        !self.awaited.is_empty() || self.ended.is_some_and(|period| period.until_ms >= time_ms)
     }
 }
 
-fn next(before: Option<Tracked>, ring: &LateRing, now_ms: i64) -> Tracked {
-    let delivered_ms = ring.delivered_ms;
-    let heard_ms = match before.as_ref().map(|tracked| tracked.lateness) {
-        Some(last) if last.pace == Pace::Silent && ring.is_silent && delivered_ms == last.delivered_ms => last.heard_ms,
-        // It was on time until now.
-        None if now_ms - delivered_ms <= MEASURED_MS => delivered_ms,
-        _ => now_ms,
-    };
-    let begin = |pace, advanced_ms| Tracked {
-        lateness: Lateness { delivered_ms, advanced_ms, heard_ms, pace },
-        measured_since: (now_ms, delivered_ms),
-    };
-    let Some(Tracked { lateness: last, measured_since }) = before else {
-        // Without a history, a large backlog is taken for that of an outage until its speed is known.
-        return match ring.is_silent {
-            true => begin(Pace::Silent, delivered_ms),
-            false if now_ms - delivered_ms > MEASURED_MS => begin(Pace::CatchingUp, now_ms),
-            false => begin(Pace::Trailing, now_ms),
+impl Tracker {
+    /// Continues the periods from before the start of this process. A ring expires when it has stood still for `limit`.
+    pub(crate) fn new(periods: &BTreeMap<String, LatePeriod>, limit: Duration) -> Self {
+        let limit_ms = milliseconds(limit).min(LONGEST_BACKLOG_MS);
+        Self { limit_ms, now_ms: None, late: BTreeMap::new(), ended: periods.clone() }
+    }
+
+    pub(crate) fn update(&mut self, late: &[LateRing], now_ms: i64) {
+        let is_first = self.now_ms.replace(now_ms).is_none();
+        let mut before = std::mem::take(&mut self.late);
+        for ring in late {
+            let lasting = self.ended.remove(&ring.ring).filter(|_| is_first);
+            let known = before.remove(&ring.ring);
+            if ring.is_silent && now_ms - ring.delivered_ms >= LONGEST_BACKLOG_MS {
+                continue;
+            }
+            let mut tracked = known.unwrap_or_else(|| Tracked::new(ring, lasting, now_ms, self.limit_ms));
+            if ring.is_silent || !tracked.hold(now_ms) {
+                tracked.follow(ring, now_ms, self.limit_ms);
+            }
+            self.late.insert(ring.ring.clone(), tracked);
+        }
+        for (name, mut tracked) in before {
+            if tracked.hold(now_ms) {
+                self.late.insert(name, tracked);
+            } else if !self.has_expired(tracked.lateness) {
+                self.ended.insert(name, LatePeriod { since_ms: tracked.lateness.since_ms, until_ms: now_ms });
+            }
+        }
+        self.ended.retain(|_, period| self.limit_ms > 0 && now_ms - period.until_ms < LONGEST_REPLAY_MS);
+    }
+
+    /// When the same report will give other states.
+    pub(crate) fn next_change_ms(&self) -> Option<i64> {
+        let of_late = self.late.values().flat_map(|Tracked { lateness, held_until_ms, .. }| {
+            [*held_until_ms, lateness.expires_ms, lateness.delivered_ms + LONGEST_BACKLOG_MS]
+        });
+        let of_ended = self.ended.values().map(|period| period.until_ms + LONGEST_REPLAY_MS);
+        of_late.chain(of_ended).filter(|time_ms| Some(*time_ms) > self.now_ms).min()
+    }
+
+    /// The rings that are late, or were a short time ago.
+    pub(crate) fn rings(&self) -> impl Iterator<Item = &str> {
+        self.late.keys().chain(self.ended.keys()).map(String::as_str)
+    }
+
+    /// Adds one of them to others.
+    pub(crate) fn add_to(&self, rings: &mut LateRings, ring: &str) {
+        if let Some(Tracked { lateness, .. }) = self.late.get(ring) {
+            let kind = if self.has_expired(*lateness) { &mut rings.expired } else { &mut rings.awaited };
+            kind.insert(ring.to_owned(), *lateness);
+        }
+        rings.ended = rings.ended.into_iter().chain(self.ended.get(ring).copied()).max_by_key(|it| it.until_ms);
+    }
+
+    fn has_expired(&self, lateness: Lateness) -> bool {
+        self.limit_ms == 0 || Some(lateness.expires_ms) <= self.now_ms
+    }
+}
+
+impl Tracked {
+    fn new(ring: &LateRing, lasting: Option<LatePeriod>, now_ms: i64, limit_ms: i64) -> Self {
+        let delivered_ms = ring.delivered_ms;
+        let pace = match ring.is_silent {
+            true => Pace::Silent,
+            // A large backlog is taken for that of an outage until its speed is known.
+            false if now_ms - delivered_ms > MEASURED_MS => Pace::CatchingUp,
+            false => Pace::Trailing { from_ms: delivered_ms },
         };
-    };
-    if ring.is_silent {
-        return begin(Pace::Silent, last.advanced_ms);
+        let lateness = Lateness {
+            since_ms: lasting.map_or(delivered_ms, |period| period.since_ms.min(delivered_ms)),
+            delivered_ms,
+            newest_ms: delivered_ms,
+            expires_ms: limit_ms + if ring.is_silent { delivered_ms } else { now_ms },
+            pace,
+        };
+        Self { lateness, held_until_ms: i64::MIN, advanced_to_ms: delivered_ms, measured_since: (now_ms, delivered_ms) }
     }
-    if last.pace == Pace::Silent {
-        return begin(Pace::CatchingUp, now_ms);
+
+    /// Notes that the ring has a lease. Returns whether it has only just returned.
+    fn hold(&mut self, now_ms: i64) -> bool {
+        if self.lateness.pace == Pace::Silent {
+            self.lateness.pace = Pace::CatchingUp;
+            self.held_until_ms = now_ms + RETURN_MS;
+            self.measured_since = (now_ms, self.lateness.delivered_ms);
+        }
+        now_ms < self.held_until_ms
     }
-    let advanced_ms = if delivered_ms > last.delivered_ms + 100 { now_ms } else { last.advanced_ms };
-    let (passed_ms, gained_ms) = (now_ms - measured_since.0, delivered_ms - measured_since.1);
-    if gained_ms >= QUICK * passed_ms.max(MEASURED_MS) {
-        begin(Pace::CatchingUp, advanced_ms)
-    } else if passed_ms >= MEASURED_MS {
-        begin(Pace::Trailing, advanced_ms)
-    } else {
-        Tracked { lateness: Lateness { delivered_ms, advanced_ms, heard_ms, pace: last.pace }, measured_since }
+
+    fn follow(&mut self, ring: &LateRing, now_ms: i64, limit_ms: i64) {
+        let lateness = &mut self.lateness;
+        lateness.delivered_ms = ring.delivered_ms;
+        lateness.newest_ms = ring.newest_ms.unwrap_or(ring.delivered_ms + EXCESSIVE_SKEW_MS);
+        if ring.delivered_ms > self.advanced_to_ms + JITTER_MS {
+            lateness.expires_ms = now_ms + limit_ms;
+        }
+        if (ring.delivered_ms - self.advanced_to_ms).abs() > JITTER_MS {
+            self.advanced_to_ms = ring.delivered_ms;
+        }
+        let passed_ms = now_ms - self.measured_since.0;
+        let gained_ms = ring.delivered_ms - self.measured_since.1;
+        lateness.pace = match lateness.pace {
+            _ if ring.is_silent => Pace::Silent,
+            _ if gained_ms >= QUICK * passed_ms.max(MEASURED_MS) => Pace::CatchingUp,
+            _ if passed_ms < MEASURED_MS => return,
+            trailing @ Pace::Trailing { .. } => trailing,
+            _ => Pace::Trailing { from_ms: ring.delivered_ms },
+        };
+        self.measured_since = (now_ms, ring.delivered_ms);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each row has a time, what meta reports as delivered then (negative: the ring is silent), and the state. Times are in seconds.
+    #[track_caller]
+    fn check(limit: u64, rows: &[(i64, Option<i64>, &str)]) {
+        let mut tracker = Tracker::new(&BTreeMap::new(), Duration::from_secs(limit));
+        for (now, delivered, expected) in rows {
+            let report = delivered.map(|it| LateRing {
+                ring: "a".to_owned(),
+                delivered_ms: it.abs() * 1000,
+                is_silent: it < 0,
+                newest_ms: None,
+            });
+            tracker.update(report.as_slice(), now * 1000);
+            let mut rings = LateRings::default();
+            tracker.add_to(&mut rings, "a");
+            let found = match (rings.slowest().map(|it| it.pace), rings.ended) {
+                (Some(Pace::Silent), _) => "silent",
+                (Some(Pace::CatchingUp), _) => "catching up",
+                (Some(Pace::Trailing { .. }), _) => "trailing",
+                _ if !rings.expired.is_empty() => "expired",
+                (None, Some(_)) => "back",
+                (None, None) => "on time",
+            };
+            assert_eq!(found, *expected, "at {now}");
+        }
+    }
+
+    #[test]
+    fn a_ring_that_returns_is_late_for_three_more_seconds() {
+        check(
+            60,
+            &[(106, Some(-100), "silent"), (130, None, "catching up"), (133, None, "back"), (733, None, "on time")],
+        );
+    }
+
+    #[test]
+    fn a_ring_trails_unless_it_delivers_twice_as_fast_as_time_passes() {
+        check(60, &[(106, Some(100), "trailing"), (150, Some(110), "trailing"), (155, Some(135), "catching up")]);
+        check(60, &[(150, Some(100), "catching up"), (160, Some(120), "catching up"), (170, Some(135), "trailing")]);
+    }
+
+    #[test]
+    fn a_ring_expires_when_it_stands_still_and_is_forgotten_after_a_week() {
+        check(60, &[(106, Some(-100), "silent"), (160, Some(-100), "expired"), (604_900, Some(-100), "on time")]);
+        check(60, &[(106, Some(100), "trailing"), (166, Some(100), "expired"), (170, Some(105), "trailing")]);
+        check(0, &[(106, Some(100), "expired"), (110, None, "on time")]);
     }
 }

@@ -5,8 +5,10 @@ use rules::Mistake;
 use shared_state::StateError;
 use stdx::{Classified, ErrorClass};
 
-use super::MAX_NAME_BYTES;
-use crate::LimitError;
+use crate::limits::LimitError;
+
+/// The longest name of a namespace or a group. Both are in the value of a label.
+pub(super) const MAX_NAME_BYTES: usize = 255;
 
 /// Why a request has failed.
 #[derive(Debug, thiserror::Error)]

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use model::TenantId;
 use shared_state::{Key, Listing, SharedState, Space, StateError, Version};
 
-use super::{Rights, StoredGroup};
+use super::group::StoredGroup;
+use super::owner::Rights;
 
 /// The values of a tenant by their names; an error if one is damaged.
 type Values = BTreeMap<String, (Version, Result<Arc<StoredGroup>, Damage>)>;

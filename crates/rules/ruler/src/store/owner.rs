@@ -4,9 +4,8 @@
 
 use model::TenantId;
 use rules::Restriction;
-use serde::{Deserialize, Serialize};
 
-use super::StoredGroup;
+use super::group::{Owner, StoredGroup};
 
 /// The user of a request. The default is anyone, without access control.
 #[derive(Clone, Debug, Default)]
@@ -31,19 +30,6 @@ pub struct Rights<'a> {
     pub now_ms: i64,
     /// The matchers of an entry; `None` unless it may store rules for the tenant.
     pub matchers_of: &'a (dyn Fn(&str, &TenantId) -> Option<Restriction> + Sync),
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Owner {
-    pub(super) entry: String,
-    /// Processes with another file may know other users, so only this one can remove the owner.
-    access_file: String,
-    /// When the version of the file was loaded that has last changed the group. Older versions do not change it back.
-    as_of_ms: i64,
-    pub(super) is_removed: bool,
-    /// The matchers of the group when it got its first owner.
-    pub(super) first_matchers: String,
 }
 
 impl RuleUser {

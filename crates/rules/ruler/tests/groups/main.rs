@@ -10,6 +10,7 @@ mod on_call;
 mod order;
 mod outage;
 mod renames;
+mod replay;
 mod restore;
 mod returns;
 mod site;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use proto::meta::{LatePeriod, LateRing};
 
-use crate::site::{Link, Site, start_probe};
+use crate::site::{Link, Site, start_sender};
 use crate::{INTERVAL, Running, START, World};
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -32,7 +32,12 @@ async fn a_ring_that_returns_stays_late_whatever_its_first_reports_say() {
     let report = |late| world.cluster.report("east", r#"{cluster="east", environment="of east"}"#.to_owned(), late);
     // Meta has a lease, and the sum from before it. Then it has the sum of that lease, which was sent before the backlog began.
     sleep_until(&world, 122_600).await;
-    report(Some(LateRing { ring: "east".to_owned(), delivered_ms: (START + 65) * 1000, is_silent: false }));
+    report(Some(LateRing {
+        ring: "east".to_owned(),
+        delivered_ms: (START + 65) * 1000,
+        is_silent: false,
+        newest_ms: None,
+    }));
     sleep_until(&world, 123_400).await;
     report(None);
     sleep_until(&world, 141_000).await;
@@ -64,7 +69,7 @@ async fn rules_about_a_probe_go_on_through_an_outage_and_its_backlog() {
     let world = World::new();
     let (east, _ruler) =
         start(&world, "{record: probed, expr: probe_success}, {alert: Down, expr: probe_success == 0}");
-    start_probe(&world, "east");
+    start_sender(&world, "east", "probe_success", |_| 0.0);
     let is_current =
         async |metric| world.at(&format!("last_over_time({metric}[2s])"), world.clock.wall_ms()).await.is_some();
     sleep_until(&world, 61_000).await;

@@ -32,10 +32,14 @@ pub(crate) struct Site {
 
 impl Site {
     pub(crate) fn start(world: &World, name: &'static str, link: Link) -> Self {
+        Self::start_ring(world, name, name, link)
+    }
+
+    pub(crate) fn start_ring(world: &World, ring: &'static str, name: &'static str, link: Link) -> Self {
         let site = Self { link: Arc::new(Mutex::new(link)), owners: Arc::new(Mutex::new(1)) };
         let (this, clock, cluster) = (site.clone(), world.clock.clone(), world.cluster.clone());
         let sink: Arc<dyn Sink> = world.storage.clone();
-        let id = TargetId(u128::from(xxhash_rust::xxh3::xxh3_64(name.as_bytes())));
+        let id = TargetId(u128::from(xxhash_rust::xxh3::xxh3_64(ring.as_bytes())));
         let mut target = ComputedSeries::new(RingName::default(), TenantId::default(), id);
         let labels = format!("{{cluster=\"{name}\", environment=\"of {name}\"}}");
         let scrape = async move {
@@ -54,12 +58,13 @@ impl Site {
                     target.store(&sink, at, page).await.unwrap();
                 }
                 let late = buffer.front().map(|(delivered_ms, _)| LateRing {
-                    ring: name.to_owned(),
+                    ring: ring.to_owned(),
                     delivered_ms: *delivered_ms,
                     is_silent: link == Link::Cut,
+                    newest_ms: Some(*delivered_ms),
                 });
                 if link != Link::Pushing {
-                    cluster.report(name, labels.clone(), late);
+                    cluster.report(ring, labels.clone(), late);
                 }
             }
         };
@@ -88,16 +93,17 @@ impl Site {
     }
 }
 
-/// Sends `probe_success` for a site, without using its link.
-pub(crate) fn start_probe(world: &World, site: &str) {
+/// Sends a metric for a site, without using its link. Its value follows from the seconds since the start of the test.
+pub(crate) fn start_sender(world: &World, site: &str, metric: &str, value: fn(f64) -> f64) {
     let (clock, sink): (_, Arc<dyn Sink>) = (world.clock.clone(), world.storage.clone());
     let mut target = ComputedSeries::new(RingName::default(), TenantId::default(), TargetId(1));
-    let page = vec![(Labels::from_pairs([("__name__", "probe_success"), ("cluster", site)]), Value::Float(0.0))];
+    let labels = Labels::from_pairs([("__name__", metric), ("cluster", site), ("job", "other")]);
     world.scrapers.spawn("probe", async move {
         loop {
             let tick_ms = clock.wall_ms();
             let at = ComputedTick { tick_ms, timestamp_ms: tick_ms, interval_ms: SCRAPE_MS, owner_epoch: 1 };
-            target.store(&sink, at, page.clone()).await.unwrap();
+            let page = vec![(labels.clone(), Value::Float(value((tick_ms / 1000 - START) as f64)))];
+            target.store(&sink, at, page).await.unwrap();
             clock.sleep(Duration::from_millis(SCRAPE_MS.unsigned_abs())).await;
         }
     });

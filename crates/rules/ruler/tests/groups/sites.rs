@@ -308,7 +308,7 @@ async fn the_rules_of_a_ring_read_what_is_recorded_centrally_for_its_site() {
 }
 
 /// Asserts that two sites have the same samples of a selector, in which `SITE` stands for their matcher.
-async fn assert_are_alike(world: &World, ruler: &Running, selector: &str, minutes: i64) {
+pub(crate) async fn assert_are_alike(world: &World, ruler: &Running, selector: &str, minutes: i64) {
     let stored = |site| format!("sum(last_over_time({}[15s]))", selector.replace("SITE", &format!("cluster='{site}'")));
     let expected = world.at_ticks(ruler, &stored("west"), minutes * 4).await;
     assert!(expected.iter().any(Option::is_some), "{selector}");

@@ -29,6 +29,7 @@ pub(crate) struct FakeStorage {
     is_away: Arc<Mutex<bool>>,
     copies: Mutex<Option<CopyOf>>,
     write_time: Mutex<Duration>,
+    refusal: Mutex<String>,
 }
 
 /// The sender of a copy that the shard gets before each record.
@@ -48,6 +49,7 @@ impl FakeStorage {
             is_away: Arc::default(),
             copies: Mutex::default(),
             write_time: Mutex::default(),
+            refusal: Mutex::default(),
         })
     }
 
@@ -59,6 +61,10 @@ impl FakeStorage {
     /// Delays the answers to writes.
     pub(crate) fn set_write_time(&self, time: Duration) {
         *self.write_time.lock() = time;
+    }
+
+    pub(crate) fn refuse_new_series(&self) {
+        *self.refusal.lock() = "the limit is reached".to_owned();
     }
 
     /// Lets all reads and writes fail, or ends that.
@@ -78,13 +84,15 @@ impl FakeStorage {
             is_away: self.is_away.clone(),
             copies: Mutex::default(),
             write_time: Mutex::default(),
+            refusal: Mutex::default(),
         })
     }
 
-    fn apply(&self, outgoing: Outgoing) -> Delivery {
+    fn apply(&self, mut outgoing: Outgoing) -> Delivery {
         if *self.is_away.lock() {
             return Err(Dropped::BufferFull);
         }
+        outgoing.record.verdict.get_or_insert_default().refuse_new_series.clone_from(&self.refusal.lock());
         let copy = self.copies.lock().map(|sender| {
             let mut copy = outgoing.record.clone();
             if let (CopyOf::OtherRuler, Some(entry::record::Record::Scrape(scrape))) = (sender, &mut copy.record) {

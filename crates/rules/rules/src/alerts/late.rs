@@ -1,70 +1,60 @@
 //! The alerts of a site whose samples are late, and of a site that is evaluated apart from the others.
 
-use model::{Labels, Value};
+use model::Labels;
 
-use super::{Alert, AlertState, Alerts};
+use super::{Alert, AlertState, Alerts, RESOLVED_RETENTION_MS};
 use crate::group::Rule;
 
-/// Whether alerts without a result keep their state, because their samples may only be late.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Holding {
-    /// They do not.
-    #[default]
-    No,
-    /// They do.
-    Yes,
-    /// They do, and no alert becomes active: the newest samples are those of a backlog.
-    WithoutNew,
-}
-
 impl Alerts {
-    /// Sets that for the next evaluations.
-    pub fn set_holding(&mut self, holding: Holding) {
-        self.holding = holding;
+    /// In the next evaluations, the alerts that have fired by a time in ms keep firing without a result. `None` ends that.
+    pub fn keep_those_fired_by(&mut self, time_ms: Option<i64>) {
+        self.kept_ms = time_ms;
     }
 
-    /// The series of the firing alerts that became active after a time, and had a result at the last evaluation while holding.
-    pub fn series_of_new(&self, rule: &Rule, after_ms: i64) -> Vec<(Labels, Value)> {
-        let confirmed = self.confirmed_while_holding.iter().filter_map(|labels| self.alerts.get(labels));
-        let new = confirmed.filter(|alert| alert.state == AlertState::Firing && alert.active_at_ms > after_ms);
-        new.flat_map(|alert| alert.series(rule)).collect()
+    /// Lets the pending alerts begin again.
+    pub fn forget_pending(&mut self) {
+        self.alerts.retain(|_, alert| alert.state != AlertState::Pending);
     }
 
-    /// Like [`Self::follow`], for a rule that is also evaluated on time. The alerts for which that has a result stay.
-    pub fn follow_beside_present(&mut self, behind: &Self, tick_ms: i64, now_ms: i64) {
-        let is_only_present = |labels: &Labels, alert: &mut Alert| {
-            let is_active_behind = behind.alerts.get(labels).is_some_and(|it| it.state != AlertState::Inactive);
-            self.confirmed_while_holding.contains(labels) && alert.state != AlertState::Inactive && !is_active_behind
-        };
-        let present: Vec<_> = self.alerts.extract_if(.., is_only_present).collect();
-        self.follow(behind, tick_ms, now_ms);
-        self.alerts.extend(present);
+    /// Whether an alert has changed its state after one time, and up to another. Later times are from a wrong clock.
+    pub fn has_changed_between(&self, after_ms: i64, now_ms: i64) -> bool {
+        let mut times = self.iter().flat_map(|alert| [alert.fired_at_ms, alert.resolved_at_ms]).flatten();
+        times.any(|time_ms| after_ms < time_ms && time_ms <= now_ms)
     }
 
-    /// Takes over what the evaluations of late samples have found. `behind` are the alerts after their last tick, `tick_ms`. Alerts
-    /// that became active later stay as they are.
-    pub fn follow(&mut self, behind: &Self, tick_ms: i64, now_ms: i64) {
-        let is_active = |alert: &Alert| alert.state != AlertState::Inactive;
-        self.alerts.retain(|labels, alert| {
-            if !is_active(alert) || alert.active_at_ms > tick_ms || behind.alerts.get(labels).is_some_and(is_active) {
-                return true;
-            }
-            let was_firing = std::mem::replace(&mut alert.state, AlertState::Inactive) == AlertState::Firing;
-            alert.resolved_at_ms = Some(now_ms);
-            was_firing
-        });
-        for found in behind.active().filter(|alert| !alert.is_assumed) {
-            match self.alerts.get_mut(&found.labels).filter(|alert| alert.state >= found.state) {
-                Some(alert) => (alert.value, alert.annotations) = (found.value, found.annotations.clone()),
-                None => drop(self.alerts.insert(found.labels.clone(), found.clone())),
+    /// Replaces the alerts that were sent last by those after a later tick. Alerts that have started and ended in between are
+    /// left out. Returns those that have ended and are pending again: they have to be sent as resolved once.
+    pub fn replace(&mut self, later: &Self, tick_ms: i64) -> Vec<Alert> {
+        let active = later.active().filter(|alert| !alert.is_assumed);
+        let sent = std::mem::replace(self, active.map(|it| Alert { last_sent_ms: None, ..it.clone() }).collect());
+        let mut paused = Vec::new();
+        for (labels, sent) in sent.alerts.into_iter().filter(|(_, alert)| !alert.is_assumed) {
+            match (sent.state, self.alerts.get_mut(&labels)) {
+                (AlertState::Firing, Some(alert)) if alert.state == AlertState::Pending => {
+                    paused.push(sent.resolved_at(alert.active_at_ms));
+                }
+                (AlertState::Firing, Some(alert)) if alert.fired_at_ms == sent.fired_at_ms => {
+                    alert.last_sent_ms = sent.last_sent_ms;
+                    alert.valid_until_ms = sent.valid_until_ms;
+                }
+                (AlertState::Firing, None) => {
+                    let last = later.alerts.get(&labels).filter(|alert| !alert.is_assumed).unwrap_or(&sent);
+                    let ended = Alert { fired_at_ms: sent.fired_at_ms, ..last.clone() };
+                    self.alerts.insert(labels, ended.resolved_at(last.resolved_at_ms.unwrap_or(tick_ms)));
+                }
+                (AlertState::Inactive, None) if sent.resolved_at_ms >= Some(tick_ms - RESOLVED_RETENTION_MS) => {
+                    self.alerts.insert(labels, sent);
+                }
+                _ => {}
             }
         }
+        paused
     }
 
-    /// Like [`Self::follow`], if `tick_ms` is the tick before the present one. Alerts also get the times since which they are active.
-    pub fn continue_from(&mut self, behind: &Self, tick_ms: i64, now_ms: i64) {
-        self.follow(behind, tick_ms, now_ms);
-        self.correct(behind, now_ms);
+    /// The series that tell about the active alerts.
+    pub fn series_labels(&self, rule: &Rule) -> Vec<Labels> {
+        let series = self.active().flat_map(|alert| alert.series(rule)).chain(self.keep_firing_series(rule));
+        series.map(|(labels, _)| labels).collect()
     }
 
     /// Removes the alerts with some labels, without resolving them.
@@ -78,5 +68,13 @@ impl Alerts {
             self.alerts.entry(labels).or_insert(alert);
         }
         self.unnamed.extend(others.unnamed);
+    }
+}
+
+impl Alert {
+    /// Alertmanager refuses an alert that ends before its start.
+    fn resolved_at(self, time_ms: i64) -> Self {
+        let resolved_at_ms = Some(time_ms).max(self.fired_at_ms);
+        Self { state: AlertState::Inactive, resolved_at_ms, last_sent_ms: None, ..self }
     }
 }

@@ -39,19 +39,38 @@ pub(super) fn attach(series: &Series<'_>, job: &Job, target: &Target) -> Result<
     }
     check_names(&labels, job.names)?;
     check_limits(&labels, &job.limits)?;
-    Ok(Some(with_external(labels, &job.external_labels)))
+    Ok(Some(with_external(labels, job, target)))
 }
 
-/// The labels, and the external ones that are absent.
-pub(super) fn with_external(labels: Labels, external: &Labels) -> Labels {
-    if external.is_empty() {
+/// The labels, and the external ones that are absent or enforced.
+pub(super) fn with_external(labels: Labels, job: &Job, target: &Target) -> Labels {
+    if job.external_labels.is_empty() {
         return labels;
     }
     let mut all = LabelsBuilder::from(&labels);
-    for (name, value) in external.iter().filter(|(name, _)| labels.get(name).is_none()) {
+    for (name, value) in job.external_labels.iter().filter(|(name, _)| labels.get(name).is_none()) {
         all.set(name, value);
     }
+    if job.enforces_external_labels && overridden(&labels, job, target).next().is_some() {
+        override_labels(&labels, &Labels::from_pairs(overridden(&labels, job, target)), &mut all);
+    }
     all.build()
+}
+
+/// The external labels for which a series has another value. A federated series names its own origin, and does not count.
+pub(super) fn overridden<'a>(
+    labels: &'a Labels,
+    job: &'a Job,
+    target: &'a Target,
+) -> impl Iterator<Item = (&'a str, &'a str)> {
+    let differing =
+        job.external_labels.iter().filter(|(name, value)| labels.get(name).is_some_and(|own| own != *value));
+    differing.filter(|_| !is_federation(&target.url))
+}
+
+fn is_federation(url: &str) -> bool {
+    let without_query = url.split_once('?').map_or(url, |(before, _)| before);
+    without_query.trim_end_matches('/').ends_with("/federate")
 }
 
 /// Sets the labels of the target, and renames conflicting scraped ones.

@@ -6,6 +6,7 @@ use row_writer::{NumberedExemplar, Numbers, TargetRows};
 use super::parse::{Parsed, parse};
 use super::{Counts, Page};
 use crate::job::Job;
+use crate::status::Overrides;
 
 /// The last valid page.
 #[derive(Debug)]
@@ -39,9 +40,10 @@ impl Known {
         changes: Changes,
         columns: Columns<'_>,
         layouts: &mut TargetRows,
+        known_overrides: &mut Overrides,
     ) -> Option<u32> {
         let Changes { shape, lines, moved, new_samples, excerpt } = changes;
-        let Parsed { mut series, mut duplicates, families, several, .. } =
+        let Parsed { mut series, mut duplicates, families, several, overrides, .. } =
             parse(Page { body: &excerpt, ..page }).ok()?;
         for number in series.iter_mut().map(|(_, number)| number).chain(&mut duplicates) {
             *number = new_samples[*number as usize];
@@ -55,6 +57,7 @@ impl Known {
         if !several.is_empty() || duplicates.iter().any(is_timed) || exceeds_limit {
             return None;
         }
+        overrides.iter().for_each(|(metric, label)| known_overrides.add(metric, label));
         self.shape = shape;
         self.lines = Some(without(lines, &duplicates));
         self.counts = Counts {

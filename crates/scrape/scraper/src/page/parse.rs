@@ -9,8 +9,9 @@ use foldhash::fast::RandomState;
 use model::{Histogram, Labels, Metadata, Timestamp, Value};
 use row_writer::{NumberedExemplar, Numbers, Several};
 
-use super::attach::attach;
+use super::attach::{attach, overridden};
 use super::{Counts, Page, PageError, buckets};
+use crate::status::Overrides;
 
 /// The most buckets, spans and bounds of a histogram, in total: the limit of a shard.
 const MAX_HISTOGRAM_CELLS: usize = 16_384;
@@ -23,6 +24,7 @@ pub(super) struct Parsed {
     /// The metadata of the page's metric families.
     pub(super) families: Vec<(Box<str>, Metadata)>,
     pub(super) counts: Counts,
+    pub(super) overrides: Overrides,
     /// The samples that are dropped as duplicates.
     pub(super) duplicates: Vec<u32>,
     values: Vec<f64>,
@@ -138,6 +140,9 @@ impl Reading<'_> {
         self.parsed.push_numbers(sample, job.honor_timestamps);
         let Some(labels) = attach(&sample.series, job, target)? else { return Ok(()) };
         self.parsed.counts.post_relabel += 1;
+        for (label, _) in overridden(&labels, job, target) {
+            self.parsed.overrides.add(labels.metric(), label);
+        }
         let first = match seen.entry(labels.clone()) {
             Entry::Occupied(entry) => Some(*entry.get()),
             Entry::Vacant(entry) => {

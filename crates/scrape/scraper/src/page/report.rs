@@ -44,5 +44,5 @@ impl Report {
 pub(super) fn report_series(job: &Job, target: &Target) -> Vec<Labels> {
     let names = if job.extra_scrape_metrics { &REPORT_SERIES[..] } else { &REPORT_SERIES[..BASIC_SERIES] };
     let labels = |name| LabelsBuilder::from(&target.labels).set(METRIC_NAME, name).build();
-    names.iter().map(|name| with_external(labels(*name), &job.external_labels)).collect()
+    names.iter().map(|name| with_external(labels(*name), job, target)).collect()
 }

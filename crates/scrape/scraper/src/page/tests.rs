@@ -390,6 +390,10 @@ async fn exemplars_and_starts_are_sent_once() {
     );
     let third = bench.scrape(&page(2, "y")).await;
     assert_eq!((third.way, third.records[0].0.exemplars.len()), ("skimmed", 1));
+    bench.shard.answer_next(&[Outcome::TooNew]);
+    bench.scrape(&page(3, "z")).await;
+    let after_refusal = bench.scrape(&page(3, "z")).await;
+    assert_eq!(after_refusal.records[0].0.exemplars.len(), 1);
 }
 
 #[tokio::test]

@@ -385,6 +385,18 @@ fn a_change_of_sites_fences_only_its_sites_and_hands_over_their_newest_samples()
 }
 
 #[test]
+fn a_repeated_piece_is_recognized() {
+    let slot = slot_of(0);
+    let mut head = Head::new(LIMITS);
+    let exported = &head.view().export_slot(slot, &BTreeMap::new(), &ring::Sites::default()).pieces[0];
+    for piece in 0..2 {
+        head.adopt(&SlotPiece { sites_version: None, by: 1, slot, export: 7, piece, pieces: 3, exported }).unwrap();
+    }
+    let has = |(by, export, piece)| head.view().has_adopted(slot, by, export, piece);
+    assert_eq!([(1, 7, 0), (1, 7, 1), (1, 7, 2), (1, 8, 0), (2, 7, 0)].map(has), [true, true, false, false, false]);
+}
+
+#[test]
 fn pieces_of_two_exports_are_not_mixed() {
     let mut from = World::new();
     from.scrape(0, 110, ScrapeKind::Row, [1].into(), BTreeSet::new());

@@ -154,6 +154,25 @@ async fn new_records_do_not_overtake_the_backlog_of_a_moved_slot() {
     assert_eq!(test.world.lock().order, (0..50).collect::<Vec<_>>());
 }
 
+#[tokio::test(start_paused = true)]
+async fn only_later_records_of_its_slot_wait_for_a_record_that_a_shard_has_deferred() {
+    let test = Test::new(1, Config::default(), Faults::default(), 1).await;
+    // The refusal ends without a new shard map, as when a site is registered.
+    test.world.lock().fenced = Some(1);
+    let mut appended = vec![test.distributor.append(vec![outgoing(0, 1)])];
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    test.world.lock().fenced = None;
+    appended.push(test.distributor.append(vec![outgoing(0, 2), outgoing(1, 0)]));
+    for tick in 3..20 {
+        appended.push(test.distributor.append(vec![outgoing(0, tick)]));
+        tokio::time::sleep(Duration::from_millis(300)).await;
+    }
+    assert_eq!(test.world.lock().order, (0..20).collect::<Vec<i64>>());
+    futures::future::join_all(appended).await;
+    assert_eq!(test.metric("buffer_records"), 0);
+    test.end().await;
+}
+
 /// Adds a definition to a scrape whose layout is unknown.
 #[derive(Debug)]
 struct Define;
@@ -246,6 +265,21 @@ async fn a_slow_leader_gets_no_copy_until_another_node_leads() {
     test.world.lock().leaders = [(1, 3)].into();
     test.routes.hints.lock().insert(ShardId(1), model::NodeId(3));
     let deliveries = tokio::time::timeout(Duration::from_millis(200), pending).await.unwrap();
+    assert_eq!(outcome(&deliveries[0]), Outcome::Stored);
+    assert_eq!(test.world.lock().asked, [1, 3]);
+    test.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn other_replicas_name_the_successor_of_a_silent_leader() {
+    let test = Test::new(1, Config::default(), Faults::default(), 1).await;
+    test.routes.hints.lock().insert(ShardId(1), model::NodeId(1));
+    test.world.lock().frozen = true;
+    let pending = test.distributor.append(vec![outgoing(0, 1)]);
+    tokio::time::sleep(Duration::from_millis(3_500)).await;
+    test.world.lock().frozen = false;
+    test.world.lock().leaders = [(1, 3)].into();
+    let deliveries = tokio::time::timeout(Duration::from_secs(1), pending).await.unwrap();
     assert_eq!(outcome(&deliveries[0]), Outcome::Stored);
     assert_eq!(test.world.lock().asked, [1, 3]);
     test.end().await;

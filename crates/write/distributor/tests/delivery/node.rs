@@ -81,11 +81,18 @@ impl FakeNode {
     /// Chooses the reaction to a request, and stores its records accordingly.
     fn decide(&self, request: &AppendRequest) -> Plan {
         let mut world = self.world.lock();
+        let leader = world.leaders.get(&request.shard).copied().unwrap_or(1);
+        if request.records.is_empty() {
+            let reply = match leader == self.id {
+                true => Reply::Answer(Answer::default()),
+                false => Reply::NotLeader(NotLeader { leader }),
+            };
+            return Plan::Reply(reply);
+        }
         world.asked.push(self.id);
         if world.frozen {
             return Plan::Silence;
         }
-        let leader = world.leaders.get(&request.shard).copied().unwrap_or(1);
         if leader != self.id {
             let leader = if world.hints { leader } else { 0 };
             return Plan::Reply(Reply::NotLeader(NotLeader { leader }));

@@ -34,6 +34,8 @@ struct Link {
 #[derive(Default)]
 struct LinkState {
     is_down: bool,
+    /// How long answers take.
+    delay: Duration,
     queue: Vec<(Outgoing, oneshot::Sender<Delivery>)>,
 }
 
@@ -76,7 +78,19 @@ impl Sink for Link {
             }
             answers.push(answer);
         }
-        async move { futures::future::join_all(answers).await.into_iter().map(Result::unwrap).collect() }.boxed()
+        let delay = state.delay;
+        async move {
+            let answers = futures::future::join_all(answers).await;
+            if !delay.is_zero() {
+                Clock::system().sleep(delay).await;
+            }
+            answers.into_iter().map(Result::unwrap).collect()
+        }
+        .boxed()
+    }
+
+    fn delay(&self) -> Duration {
+        self.state.lock().delay
     }
 
     fn push(&self, _: &TenantId, _: &RingName, _: &[PushedSeries]) -> BoxFuture<'static, Vec<Delivery>> {
@@ -304,4 +318,29 @@ async fn damaged_files_are_counted_and_do_not_stop_the_others() {
     let newest = stored.values().flatten().map(|(time, _)| *time).max();
     assert_eq!(newest, Some(tick_ms(19)));
     scraper.tasks.stop();
+}
+
+#[tokio::test(start_paused = true)]
+async fn scrapes_leave_the_files_although_some_are_always_on_a_long_link() {
+    for delay_ms in [2500, 5500] {
+        let folder = tempfile::tempdir().unwrap();
+        let link = Link::new();
+        link.state.lock().delay = Duration::from_millis(delay_ms);
+        let scraper = Scraper::start(&link, config(folder.path(), ByteSize::mib(64)));
+        let mut target = Target::new(1, INTERVAL.as_millis() as i64, TargetRows::default());
+        link.interrupt();
+        for second in 0..70 {
+            let (shipments, _) = target.shipments(tick_ms(second), Some(page(0, 0)));
+            scraper.tasks.spawn("scrape", scraper.outbox.send(shipments, PartOrder::AfterParents).map(drop));
+            Clock::system().sleep(Duration::from_secs(1)).await;
+            match second {
+                15..20 => assert!(scraper.outbox.is_on_disk()),
+                20 => link.repair(),
+                40.. => assert!(!scraper.outbox.is_on_disk(), "{delay_ms} ms, after {second} s"),
+                _ => {}
+            }
+        }
+        assert_eq!(scraper.metric("scraper_disk_buffer_bytes"), 0.0);
+        assert_eq!(link.shard.read().values().map(|samples| samples.len()).min(), Some(70));
+    }
 }

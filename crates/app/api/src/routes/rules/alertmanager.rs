@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::answer::success;
 use crate::app::App;
-use crate::backend::AlertmanagerRequest as Request;
+use crate::backend::{AlertmanagerError, AlertmanagerRequest as Request};
 use crate::caller::Caller;
 use crate::caller::tenants::TENANT;
 use crate::description::{Parameter, Right};
@@ -27,7 +27,7 @@ use crate::route::Route;
 const SILENCES: Request<'static> = Request::Forward(Method::GET, "silences", Bytes::new());
 
 pub(crate) fn routes() -> Vec<Route> {
-    let forwarded = "The answer of the first Alertmanager that can be reached.";
+    let forwarded = "The answer of the first Alertmanager that can be reached. Without any, the status is 404.";
     let of_silences = "List the silences of Alertmanager, or create one from a JSON body.";
     let of_schedules = "List the schedules of weekly silences, or add one from a JSON body.";
     let deliveries = "For each Alertmanager: whether and when it received the alert, what mutes it, and its routes.";
@@ -211,7 +211,10 @@ async fn ask(app: &App, caller: &Caller, request: Request<'_>) -> Result<Respons
 
 /// The body of a successful answer: JSON, or nothing.
 async fn answer_to(app: &App, caller: &Caller, request: Request<'_>) -> Result<String, ApiError> {
-    let (status, body) = app.backend.alertmanager(&caller.tenant, request).await.map_err(unavailable)?;
+    let (status, body) = app.backend.alertmanager(&caller.tenant, request).await.map_err(|error| match error {
+        AlertmanagerError::Absent(why) => ApiError::new(ErrorKind::NotFound, why),
+        AlertmanagerError::Failed(why) => unavailable(why),
+    })?;
     let text = String::from_utf8_lossy(&body);
     match status {
         200..300 => Ok(text.trim().to_owned()),

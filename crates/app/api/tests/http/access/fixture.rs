@@ -8,11 +8,12 @@ use std::time::Duration;
 use access::Access;
 use api::endpoint::Right;
 use api::{
-    ActiveTarget, Alert, AlertState, AlertingRule, ApiConfig, DroppedTarget, Rule, RuleGroup, TargetMetadata, Targets,
+    ActiveTarget, Alert, AlertState, AlertingRule, ApiConfig, DroppedTarget, Rule, RuleGroup, SenderState, SiteSender,
+    TargetMetadata, Targets,
 };
 use axum::body::Body;
 use http::Request;
-use model::{Labels, Metadata, MetricType};
+use model::{Labels, Metadata, MetricType, TenantId};
 use promqltest::MemoryStorage;
 use serde_json::{Value, json};
 use series::Samples;
@@ -171,6 +172,22 @@ users:
     write("kubeconfig", &kubeconfig.to_string());
 }
 
+fn site_senders() -> Vec<SiteSender> {
+    let sender = |tenant: Option<&str>, labels: &[(&str, &str)]| SiteSender {
+        tenant: tenant.and_then(TenantId::new),
+        labels: labels.iter().copied().collect(),
+        state: SenderState::Silent,
+        lateness: None,
+        ring: None,
+    };
+    vec![
+        sender(Some("team"), &[("cluster", OWN), ("namespace", OWN)]),
+        sender(Some("team"), &[("cluster", HIDDEN), ("namespace", HIDDEN)]),
+        sender(Some("team"), &[("cluster", "all-namespaces")]),
+        sender(None, &[("cluster", "without-tenant")]),
+    ]
+}
+
 fn filled() -> Process {
     let mut storage = MemoryStorage::default();
     let mut process = Process::default();
@@ -218,6 +235,7 @@ fn filled() -> Process {
         storage: Arc::new(storage),
         targets,
         rule_groups: vec![RuleGroup { rules, ..RuleGroup::default() }, foreign],
+        site_senders: site_senders(),
         alertmanager: Some((200, OF_ALERTMANAGER)),
         cluster: Some(format!("{HIDDEN:?}")),
         ..process

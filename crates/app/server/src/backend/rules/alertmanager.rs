@@ -1,7 +1,7 @@
 //! Requests of users to the Alertmanagers that get this process' alerts.
 
 use alertmanager::{Schedule, deliveries};
-use api::{AlertmanagerRequest as Request, BackendError};
+use api::{AlertmanagerError, AlertmanagerRequest as Request, BackendError};
 use bytes::Bytes;
 use model::TenantId;
 use serde::de::IgnoredAny;
@@ -15,18 +15,23 @@ impl ProcessBackend {
         &self,
         tenant: &TenantId,
         request: Request<'_>,
-    ) -> Result<(u16, Bytes), BackendError> {
-        let ruler = self.ruler_of(tenant)?;
+    ) -> Result<(u16, Bytes), AlertmanagerError> {
+        let ruler = self.ruler_of(tenant).map_err(AlertmanagerError::Absent)?;
         let notifier = ruler.notifiers.own(tenant).ok_or_else(|| {
-            BackendError::setup(format!(
+            AlertmanagerError::Absent(BackendError::setup(format!(
                 "tenant {tenant} has no Alertmanager of its own, and the common ones have the alerts of other tenants"
-            ))
+            )))
         })?;
+        let needs_one = !matches!(request, Request::Delivery(_) | Request::Schedules);
+        if needs_one && notifier.alertmanagers().active.is_empty() {
+            let why = "there is no Alertmanager: none is configured in the section alerting, or none was discovered";
+            return Err(AlertmanagerError::Absent(BackendError::setup(why)));
+        }
         let schedules = ruler.silences.schedules(tenant, notifier.clone());
         let answer = match request {
             Request::Forward(method, path, body) => {
                 let answer = notifier.ask(method, path, body).await.map_err(BackendError::of)?;
-                return checked(answer.status, answer.body);
+                return Ok(checked(answer.status, answer.body)?);
             }
             Request::Delivery(labels) => deliveries(&notifier, &labels).await,
             Request::Schedules => schedules.list().await.map_err(BackendError::of)?,
@@ -35,7 +40,8 @@ impl ProcessBackend {
                 Err(fault) => return Ok((400, fault.to_string().into())),
             },
             Request::RemoveSchedule(id) => {
-                return schedules.remove(id).await.map(|()| (204, Bytes::new())).map_err(BackendError::of);
+                schedules.remove(id).await.map_err(BackendError::of)?;
+                return Ok((204, Bytes::new()));
             }
         };
         Ok((200, answer.to_string().into()))

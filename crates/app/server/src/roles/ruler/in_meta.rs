@@ -44,7 +44,7 @@ pub(super) fn follow_ring_tenants(process: &Process, mut tenants: RingTenants, r
     let cpu = process.pools.scraping.clone();
     process.tasks.spawn_until_stopped("ring-tenants", async move {
         while let Some(current) = tenants.changed().await {
-            let defaults = Offer { sources: vec![Source::Defaults], warnings: Vec::new() };
+            let defaults = Offer { sources: vec![Source::Defaults], ..Offer::default() };
             let offers = current.into_iter().map(|tenant| (tenant, defaults.clone())).collect();
             let rules = rules.clone();
             cpu.run(move || rules.offer(Origin::Defaults, offers)).await;
@@ -89,5 +89,5 @@ pub(super) fn follow_groups(process: &Process, services: &Services, rules: Arc<T
 }
 
 fn offer_of(StoredOfTenant { groups, warnings }: StoredOfTenant) -> Offer {
-    Offer { sources: groups.into_iter().map(Source::Stored).collect(), warnings }
+    Offer { sources: groups.into_iter().map(Source::Stored).collect(), warnings, doubts: Vec::new() }
 }

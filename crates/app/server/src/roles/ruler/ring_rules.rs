@@ -37,16 +37,17 @@ pub(crate) fn follow(process: &Process, client: &Client, rules: Arc<TenantRules>
     process.tasks.spawn_until_stopped("ring-rules", fetcher.run(process.clock.clone(), apply));
 }
 
-fn offer_of(FetchedRules { rings, alert_changes, warnings }: FetchedRules) -> rule_sources::Offer {
+fn offer_of(FetchedRules { rings, alert_changes, warnings, unreachable }: FetchedRules) -> rule_sources::Offer {
     let sources = rings.iter().flat_map(|(ring, rules)| {
         rules.objects().map(move |(name, text)| Source::File {
             name: format!("PrometheusRule {name} of ring {ring}"),
             text: text.as_str().into(),
             scope: rules.scope_of(name),
+            is_enforced: rules.enforces_labels(),
         })
     });
     let changes = alert_changes.into_iter().map(|(site, changes)| Source::AlertChanges { site, changes });
-    rule_sources::Offer { sources: sources.chain(changes).collect(), warnings }
+    rule_sources::Offer { sources: sources.chain(changes).collect(), warnings: unreachable, doubts: warnings }
 }
 
 struct OtherProcesses(Peers);
@@ -60,5 +61,9 @@ impl Scrapers for OtherProcesses {
     ) -> BoxFuture<'a, Result<Offer, Box<dyn Error + Send + Sync>>> {
         let scraper = Callee { ring: ring.clone(), address: address.to_owned() };
         async move { self.0.rule_objects(scraper, known).await.map_err(Into::into) }.boxed()
+    }
+
+    fn is_behind_gateway(&self, address: &str) -> bool {
+        gateway::scraper_key(address).is_some()
     }
 }

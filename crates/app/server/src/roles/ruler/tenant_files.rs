@@ -50,7 +50,9 @@ fn read_folder(folder: &Path, defaults: &Defaults, former: &[Source], offer: &mu
         let name = path.to_string_lossy().into_owned();
         let check = |text: &str| rule_files::parse(&name, text, defaults, Some(&mut re2::Allowance::default()));
         match rule_files::text_of(path).and_then(|text| check(&text).map(|_| text)) {
-            Ok(text) => offer.sources.push(Source::File { name, text: text.into(), scope: Labels::empty() }),
+            Ok(text) => {
+                offer.sources.push(Source::File { name, text: text.into(), scope: Labels::empty(), is_enforced: false })
+            }
             Err(mistakes) => {
                 let kept = former.iter().find(|it| matches!(it, Source::File { name: own, .. } if *own == name));
                 let effect = if kept.is_some() { "its previous rules stay" } else { "it is left out" };

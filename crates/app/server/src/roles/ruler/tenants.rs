@@ -97,12 +97,10 @@ impl TenantRules {
         self.applied.lock().get(tenant).map_or_else(Vec::new, |it| [&it.mistakes[..], &it.warnings].concat())
     }
 
-    /// A mistake of any tenant.
-    pub(crate) fn first_mistake(&self) -> Option<(TenantId, String)> {
-        self.applied
-            .lock()
-            .iter()
-            .find_map(|(tenant, applied)| Some((tenant.clone(), applied.faults().next()?.clone())))
+    /// Why rules of any tenant are left out or out of date, apart from limits.
+    pub(crate) fn faults(&self) -> Vec<(TenantId, String)> {
+        let all = self.applied.lock();
+        all.iter().flat_map(|(tenant, applied)| applied.faults().map(|why| (tenant.clone(), why.clone()))).collect()
     }
 
     /// Whether `rule_files` has any groups.

@@ -39,7 +39,7 @@ impl ReportingCluster {
             memory_limit_bytes: process.sizes.scrape_buffer.bytes(),
             disk_bytes: AtomicU64::new(0),
             has_backlog: Notify::new(),
-            problems: services.edge_problems.subscribe(),
+            problems: services.lease_problems.subscribe(),
         });
         let Some(folder) = process.flags.scrape.buffer_path.clone() else { return cluster };
         let measured = cluster.clone();

@@ -60,6 +60,7 @@ fn changes() -> Vec<Change> {
         http: _,
         // These come from flags.
         enable_zstd: _,
+        enforces_external_labels: _,
         start_timestamps: _,
         type_and_unit_labels: _,
         openmetrics2: _,

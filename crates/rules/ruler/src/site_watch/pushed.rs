@@ -10,8 +10,8 @@ use series::{Budget, Consistency, LabelQuery, QueryError};
 use shared_state::{Key, Space, StateError, Version};
 use tokio::sync::watch;
 
-use super::is_site;
-use crate::group_loop::Shared;
+use crate::services::Services;
+use crate::sites::is_site;
 
 /// The range of the period at which the list is read. Within it, that is the shortest interval of a divisible group.
 const SHORTEST_PERIOD: Duration = Duration::from_secs(2);
@@ -39,39 +39,39 @@ enum SearchError {
 
 /// Sends the list to `listed` whenever it changes. Never returns.
 pub(super) async fn follow(
-    shared: &Shared,
+    services: &Services,
     mut states: watch::Receiver<Arc<ClusterState>>,
     listed: watch::Sender<Option<Names>>,
 ) {
-    let key = Key { space: Space::Alerts, tenant: shared.tenant.clone(), name: "sites".to_owned() };
-    let mut intervals = shared.sites.interval.subscribe();
+    let key = Key { space: Space::Alerts, tenant: services.storage.tenant.clone(), name: "sites".to_owned() };
+    let mut intervals = services.sites.interval.subscribe();
     drop(states.wait_for(|state| state.version > 0 || state.feature_level > 0).await);
     for round in 0u32.. {
         let interval = *intervals.borrow_and_update();
         let can_divide = states.borrow_and_update().feature_level >= SITES;
         // The first reading does not wait for groups, which may be loaded at any moment.
         let is_needed = can_divide && (round == 0 || interval.is_some());
-        let stored = if is_needed { read(shared, &key).await } else { None };
+        let stored = if is_needed { read(services, &key).await } else { None };
         listed.send_if_modified(|known| {
             let names = stored.as_ref().map(|(_, names)| names.clone()).or_else(|| known.clone()).unwrap_or_default();
             known.replace(names) != *known
         });
-        let suspects = std::mem::take(&mut *shared.sites.suspects.lock());
+        let suspects = std::mem::take(&mut *services.sites.suspects.lock());
         let is_due = interval.is_some() && (round % SEARCH_PERIODS == 1 || !suspects.is_empty());
         if let Some((version, names)) = stored.filter(|_| is_due)
-            && let Err(error) = update(shared, &key, version, &names, suspects).await
+            && let Err(error) = update(services, &key, version, &names, suspects).await
         {
             tracing::debug!(%error, "can't update the list of sites");
         }
         // All rulers read it at the same times, and write it in between.
         let period_ms = interval.unwrap_or(LONGEST_PERIOD).clamp(SHORTEST_PERIOD, LONGEST_PERIOD).as_millis() as i64;
-        let pause_ms = period_ms - shared.clock.wall_ms().rem_euclid(period_ms);
-        shared.clock.timeout(Duration::from_millis(pause_ms.unsigned_abs()), intervals.changed()).await;
+        let pause_ms = period_ms - services.clock.wall_ms().rem_euclid(period_ms);
+        services.clock.timeout(Duration::from_millis(pause_ms.unsigned_abs()), intervals.changed()).await;
     }
 }
 
-async fn read(shared: &Shared, key: &Key) -> Option<(Version, Names)> {
-    match shared.state.with_limit(READ_LIMIT).get(key).await {
+async fn read(services: &Services, key: &Key) -> Option<(Version, Names)> {
+    match services.alert_store.state.with_limit(READ_LIMIT).get(key).await {
         Ok(None) => Some((Version::Absent, Names::new())),
         Ok(Some(entry)) => {
             let text = String::from_utf8_lossy(&entry.value);
@@ -87,22 +87,22 @@ async fn read(shared: &Shared, key: &Key) -> Option<(Version, Names)> {
 
 /// A site is a value of the label in `up`, or in the metrics of a rule that fails.
 async fn update(
-    shared: &Shared,
+    services: &Services,
     key: &Key,
     version: Version,
     listed: &Names,
     suspects: BTreeSet<String>,
 ) -> Result<(), SearchError> {
-    shared.clock.sleep(SHORTEST_PERIOD / 4).await;
-    let mut names = values(shared, Matcher::equal(METRIC_NAME, "up"), MOST_SITES).await?;
+    services.clock.sleep(SHORTEST_PERIOD / 4).await;
+    let mut names = values(services, Matcher::equal(METRIC_NAME, "up"), MOST_SITES).await?;
     for site in listed.difference(&names.clone()) {
-        names.extend(values(shared, Matcher::equal(&shared.site_label, site), 1).await?);
+        names.extend(values(services, Matcher::equal(&services.sites.label, site), 1).await?);
     }
     for metric in suspects {
-        let found = values(shared, Matcher::equal(METRIC_NAME, &metric), MOST_SUSPECTS + 1).await?;
+        let found = values(services, Matcher::equal(METRIC_NAME, &metric), MOST_SUSPECTS + 1).await?;
         names.extend(Some(found).filter(|found| found.len() <= MOST_SUSPECTS).into_iter().flatten());
     }
-    let sites = shared.sites.get().unwrap_or_default();
+    let sites = services.sites.now();
     names.retain(|name| sites.labels_of(name).is_none());
     // One site alone gains nothing.
     if names.len() + sites.labels.len() < 2 {
@@ -114,18 +114,18 @@ async fn update(
         return Ok(());
     }
     let text = names.iter().map(|name| &**name).collect::<Vec<_>>().join("\n");
-    match shared.state.swap(key, version, (!names.is_empty()).then(|| text.into())).await {
+    match services.alert_store.state.swap(key, version, (!names.is_empty()).then(|| text.into())).await {
         // Another ruler has searched at the same time.
         Ok(_) | Err(StateError::Conflict) => Ok(()),
         Err(error) => Err(error.into()),
     }
 }
 
-async fn values(shared: &Shared, matcher: Matcher, limit: usize) -> Result<Names, QueryError> {
-    let now = Timestamp(shared.clock.wall_ms());
+async fn values(services: &Services, matcher: Matcher, limit: usize) -> Result<Names, QueryError> {
+    let now = Timestamp(services.clock.wall_ms());
     let range = TimeRange::inclusive(now.saturating_sub(ACTIVE_FOR), now);
     let query = LabelQuery { matchers: [matcher].into(), range, limit, budget: Budget::unlimited() };
-    let storage = shared.storage.queries(Consistency::Bounded).storage;
-    let found = storage.label_values(&shared.site_label, query).await?;
+    let storage = services.storage.queries(Consistency::Bounded).storage;
+    let found = storage.label_values(&services.sites.label, query).await?;
     Ok(found.iter().filter(|name| is_site(name)).map(Arc::from).collect())
 }

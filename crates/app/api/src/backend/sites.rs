@@ -1,0 +1,71 @@
+//! What the cluster knows about the senders of sites.
+
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use model::{Labels, TenantId};
+
+use super::error::BackendError;
+
+/// What the route for sites needs of a process.
+pub trait SitesBackend {
+    /// The label that names the site of a series.
+    fn site_label(&self) -> &str {
+        "cluster"
+    }
+
+    /// The senders of all tenants.
+    fn site_senders(&self) -> BoxFuture<'_, Result<Vec<SiteSender>, BackendError>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+}
+
+/// A named ring, or a client that has stopped pushing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SiteSender {
+    /// Its tenant; `None` if it has not reported one.
+    pub tenant: Option<TenantId>,
+    /// The labels that it adds to its series.
+    pub labels: Labels,
+    /// Whether its samples arrive.
+    pub state: SenderState,
+    /// The age of the time up to which it has delivered; `None` if that is not known.
+    pub lateness: Option<Duration>,
+    /// `None` for a client that pushes.
+    pub ring: Option<SiteRing>,
+}
+
+/// What a ring has reported at its last contact.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SiteRing {
+    /// Its name.
+    pub name: String,
+    /// The number of its targets.
+    pub targets: u64,
+    /// The series on their pages; `None` from an earlier release.
+    pub series: Option<u64>,
+    /// The versions of its scrapers.
+    pub versions: Vec<String>,
+}
+
+/// Whether the samples of a sender arrive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SenderState {
+    /// They arrive without delay.
+    OnTime,
+    /// It has contact with the cluster, and is behind.
+    Late,
+    /// It has no contact with the cluster.
+    Silent,
+}
+
+impl SenderState {
+    /// The name in the HTTP API.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::OnTime => "onTime",
+            Self::Late => "late",
+            Self::Silent => "silent",
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! What a former ruler has left unfinished for the sites with rings, as the stored progress shows it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cluster_state::LATE_AFTER_MS;
+use rules::Group;
+
+use crate::division::Part;
+use crate::failure::Failure;
+use crate::order::Order;
+use crate::progress::{Gap, find_gaps, was_any_evaluated};
+use crate::schedule::{Schedule, Tick, milliseconds};
+use crate::services::Services;
+
+/// The parts of which it is known whether their replay was unfinished. Meta does not know of their outage if it has restarted, too.
+#[derive(Default)]
+pub(crate) struct Replays(BTreeSet<Part>);
+
+impl Replays {
+    /// Those of some parts that are new to this ruler and whose replay has not reached the present, each with its first missing tick.
+    pub(crate) async fn unfinished(
+        &mut self,
+        order: &Order,
+        chosen: &BTreeSet<Part>,
+        tick: Tick,
+        services: &Services,
+    ) -> BTreeMap<Part, i64> {
+        let group = &order.group;
+        self.0.retain(|part| order.parts.contains(part));
+        let new = able_to_wait(chosen.difference(&self.0), group, services);
+        if new.is_empty() {
+            return BTreeMap::new();
+        }
+        let finding = Box::pin(find_left_behind(group, &new, tick, services));
+        let Some(Ok(found)) = services.clock.timeout(group.interval / 2, finding).await else {
+            tracing::debug!(group = group.name, "storage does not tell yet whether a replay is unfinished");
+            return BTreeMap::new();
+        };
+        self.0.extend(new);
+        found
+    }
+
+    /// What these parts lack before their complete tick is an ordinary gap.
+    pub(crate) fn note_complete<'a>(&mut self, parts: impl Iterator<Item = &'a Part>) {
+        self.0.extend(parts.cloned());
+    }
+}
+
+/// Whether some site has had all ticks except this one. If storage does not tell, the catch-up fills it in.
+pub(crate) async fn has_stopped_at(last_ms: i64, order: &Order, services: &Services) -> bool {
+    let group = &order.group;
+    let range = (last_ms - Schedule::of(group).interval_ms, last_ms + 1);
+    let ranges = able_to_wait(order.parts.iter(), group, services).into_iter().map(|part| (part, range)).collect();
+    let finding = Box::pin(find_gaps(group, &ranges, services));
+    let Some(Ok(gaps)) = services.clock.timeout(group.interval / 4, finding).await else { return false };
+    gaps.values().any(|gaps| *gaps == [Gap { first_ms: last_ms, last_ms }])
+}
+
+fn able_to_wait<'a>(parts: impl Iterator<Item = &'a Part>, group: &Group, services: &Services) -> Vec<Part> {
+    let sites = services.sites.now();
+    let is_on = !services.max_catch_up.is_zero() && !services.sites.late_limit.is_zero();
+    parts.filter(|part| is_on && sites.has_ring(group, part)).cloned().collect()
+}
+
+/// Those of some parts that lack the ticks before this one although rules were evaluated then, each with its first missing tick.
+async fn find_left_behind(
+    group: &Group,
+    parts: &[Part],
+    tick: Tick,
+    services: &Services,
+) -> Result<BTreeMap<Part, i64>, Failure> {
+    let Tick { at, interval_ms, .. } = tick;
+    let since_ms = at.tick_ms.saturating_sub(milliseconds(services.max_catch_up)).max(0);
+    let ranges = parts.iter().map(|part| (part.clone(), (since_ms, at.tick_ms))).collect();
+    // A part without any tick is new. Others are compared with a time that is certainly before the start of this ruler.
+    let beginnings = since_ms + interval_ms..at.tick_ms - 3 * interval_ms - LATE_AFTER_MS;
+    let is_open = |gap: &&Gap| gap.last_ms + interval_ms >= at.tick_ms && beginnings.contains(&gap.first_ms);
+    let gaps = find_gaps(group, &ranges, services).await?.into_iter();
+    let mut behind: BTreeMap<Part, i64> =
+        gaps.filter_map(|(part, gaps)| Some((part, gaps.last().filter(is_open)?.first_ms))).collect();
+    for first_ms in behind.values().copied().collect::<BTreeSet<i64>>() {
+        if !was_any_evaluated(first_ms + 2 * interval_ms, interval_ms, &services.storage).await? {
+            behind.retain(|_, of_part_ms| *of_part_ms != first_ms);
+        }
+    }
+    Ok(behind)
+}

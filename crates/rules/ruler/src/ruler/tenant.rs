@@ -1,0 +1,61 @@
+//! The groups of one tenant in a ruler.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use model::TargetId;
+use parking_lot::Mutex;
+use rules::{Group, Undivided};
+use stdx::Tasks;
+use tokio::sync::watch;
+
+use crate::configured::Configured;
+use crate::order::Order;
+use crate::outage_watch;
+use crate::services::Services;
+use crate::site_watch::{self, Sources};
+use crate::status::GroupStatus;
+
+/// The ruler's own tenant, or one that has groups.
+pub(super) struct Tenant {
+    pub(super) services: Arc<Services>,
+    /// By their ids in the ring.
+    pub(super) entries: BTreeMap<TargetId, Entry>,
+    pub(super) configured: watch::Sender<Arc<Configured>>,
+    /// The tasks that notice outages, and follow the sites.
+    pub(super) watching: Tasks,
+}
+
+impl Tenant {
+    pub(super) fn start(services: Arc<Services>, sources: &Sources, tasks: &Tasks) -> Self {
+        let configured = watch::Sender::default();
+        let watching = tasks.child();
+        watching.spawn_until_stopped("storage-outage", outage_watch::watch(services.clone()));
+        watching.spawn_until_stopped(
+            "sites",
+            site_watch::follow(services.clone(), sources.clone(), configured.subscribe()),
+        );
+        Self { services, entries: BTreeMap::new(), configured, watching }
+    }
+
+    /// The groups that were not removed.
+    pub(super) fn current(&self) -> impl Iterator<Item = (&TargetId, &Entry)> {
+        self.entries.iter().filter(|(_, entry)| entry.is_configured)
+    }
+}
+
+pub(super) struct Entry {
+    pub(super) group: Arc<Group>,
+    /// Why the results for one site may depend on another; `None` if they do not.
+    pub(super) undivided: Option<Undivided>,
+    pub(super) is_configured: bool,
+    pub(super) status: Arc<Mutex<GroupStatus>>,
+    pub(super) orders: Option<watch::Sender<Order>>,
+}
+
+impl Entry {
+    /// The rules of a ring see only one site.
+    pub(super) fn is_divisible(&self) -> bool {
+        self.group.scope.is_empty() && self.undivided.is_none()
+    }
+}

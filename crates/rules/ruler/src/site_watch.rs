@@ -1,0 +1,174 @@
+//! Keeps the [`Sites`] of a tenant current.
+
+mod findings;
+mod other_senders;
+mod pushed;
+mod sender_search;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster_state::{ClusterState, SITES};
+use futures::future::OptionFuture;
+use membership::Rings;
+use model::{Labels, TenantId};
+use promql::ParseOptions;
+use proto::meta::AllRingLabels;
+use tokio::sync::{Notify, watch};
+
+use self::findings::Findings;
+use crate::configured::Configured;
+use crate::division::{Division, Part};
+use crate::services::Services;
+use crate::sites::{LabelHistory, Sites, Tracker, is_site};
+
+/// The sources of [`Sites`].
+#[derive(Clone)]
+pub(crate) struct Sources {
+    pub(crate) rings: watch::Receiver<Option<Rings>>,
+    pub(crate) states: watch::Receiver<Arc<ClusterState>>,
+    /// Is notified when groups have other parts.
+    pub(crate) changed: Arc<Notify>,
+}
+
+/// The external labels in a report.
+#[derive(Default)]
+struct RingLabels {
+    reported: Arc<AllRingLabels>,
+    of_rings: Arc<BTreeMap<String, Labels>>,
+    of_sites: Arc<BTreeMap<String, Labels>>,
+}
+
+/// Never returns.
+pub(crate) async fn follow(services: Arc<Services>, sources: Sources, configured: watch::Receiver<Arc<Configured>>) {
+    if services.sites.label.is_empty() {
+        services.sites.current.send_replace(Some(Arc::default()));
+        sources.changed.notify_one();
+        return std::future::pending().await;
+    }
+    let (pushed, listed) = watch::channel(None);
+    let listing = pushed::follow(&services, sources.states.clone(), pushed);
+    let following = async {
+        let (findings, found) = watch::channel(first_findings(&services, sources.states.clone()).await);
+        let searching = other_senders::follow(&services, configured, findings);
+        tokio::join!(combine(&services, sources, listed, found), searching);
+    };
+    tokio::join!(listing, following);
+}
+
+async fn first_findings(services: &Services, mut states: watch::Receiver<Arc<ClusterState>>) -> Findings {
+    drop(states.wait_for(|state| state.version > 0 || state.feature_level > 0).await);
+    let can_divide = states.borrow().feature_level >= SITES;
+    if can_divide { Findings::load(&services.alert_store).await } else { Findings::default() }
+}
+
+async fn combine(
+    services: &Services,
+    sources: Sources,
+    mut pushed: watch::Receiver<Option<BTreeSet<Arc<str>>>>,
+    mut findings: watch::Receiver<Findings>,
+) {
+    let Sources { mut rings, mut states, changed } = sources;
+    let mut tracker: Option<Tracker> = None;
+    let mut parsed = RingLabels::default();
+    loop {
+        let can_divide = states.borrow_and_update().feature_level >= SITES;
+        let known = rings.borrow_and_update().clone().zip(pushed.borrow_and_update().clone());
+        if let Some((Rings { labels, mut late, late_before }, pushed)) = known {
+            if !Arc::ptr_eq(&parsed.reported, &labels) {
+                let of_rings = Arc::new(labels_of_rings(&labels, &services.storage.tenant));
+                let of_sites = Arc::new(labels_of_sites(&of_rings, &services.sites.label));
+                parsed = RingLabels { reported: labels, of_rings, of_sites };
+            }
+            let found = findings.borrow_and_update();
+            late.retain(|ring| !found.is_replaced(ring));
+            let tracker = tracker.get_or_insert_with(|| Tracker::new(&late_before, services.sites.late_limit));
+            tracker.update(&late, services.clock.wall_ms());
+            let mut sites = named_sites(services, &parsed.of_sites, pushed, can_divide);
+            sites.rings = parsed.of_rings.clone();
+            add_late_rings(&mut sites, tracker);
+            sites.senders = found.senders_of(&sites);
+            let division = sites.division.clone();
+            let before = services.sites.current.send_replace(Some(Arc::new(sites)));
+            if before.is_none_or(|before| !Arc::ptr_eq(&before.division, &division)) {
+                changed.notify_one();
+            }
+        }
+        let next_change_ms = tracker.as_ref().and_then(Tracker::next_change_ms);
+        let pause_ms = next_change_ms.map(|time_ms| (time_ms - services.clock.wall_ms()).max(1).unsigned_abs());
+        tokio::select! {
+            biased;
+            Ok(()) = rings.changed() => {}
+            Ok(()) = pushed.changed() => {}
+            Ok(()) = findings.changed() => {}
+            true = async { states.wait_for(|it| (it.feature_level >= SITES) != can_divide).await.is_ok() } => {}
+            Some(()) = OptionFuture::from(pause_ms.map(|ms| services.clock.sleep(Duration::from_millis(ms)))) => {}
+            else => return std::future::pending().await,
+        }
+    }
+}
+
+/// The sites with their labels. The division stays the same object while they are the same.
+fn named_sites(
+    services: &Services,
+    of_sites: &Arc<BTreeMap<String, Labels>>,
+    pushed: BTreeSet<Arc<str>>,
+    can_divide: bool,
+) -> Sites {
+    let recorded_labels = recorded_labels(services, of_sites, can_divide);
+    // Rulers hide these labels before any ruler adds them.
+    let present_names = of_sites.values().flat_map(|labels| labels.iter().map(|(name, _)| name));
+    let label_names = present_names.chain(recorded_labels.names()).filter(|name| *name != services.sites.label);
+    let label_names = Arc::new(label_names.collect::<BTreeSet<_>>().into_iter().map(str::to_owned).collect());
+    let names = of_sites.keys().map(|site| Arc::from(site.as_str())).chain(pushed).filter(|_| can_divide);
+    let division = Arc::new(Division { label: services.sites.label.clone(), sites: names.collect() });
+    let before = services.sites.get().map(|sites| sites.division.clone()).filter(|before| *before == division);
+    Sites {
+        division: before.unwrap_or(division),
+        labels: of_sites.clone(),
+        label_names,
+        recorded_labels: Arc::new(recorded_labels),
+        ..Sites::default()
+    }
+}
+
+fn add_late_rings(sites: &mut Sites, tracker: &Tracker) {
+    for ring in tracker.rings() {
+        let Some(labels) = sites.rings.get(ring).filter(|labels| !labels.is_empty()) else { continue };
+        tracker.add_to(sites.late_scopes.entry(labels.clone()).or_default(), ring);
+        if let Part::Site(site) = sites.division.part_of(labels) {
+            tracker.add_to(sites.late.entry(site).or_default(), ring);
+        }
+    }
+}
+
+/// The history with the present labels of sites. None is added below the feature level at which all rulers hide them.
+fn recorded_labels(services: &Services, of_sites: &BTreeMap<String, Labels>, can_divide: bool) -> LabelHistory {
+    let present = if can_divide { of_sites } else { &BTreeMap::new() };
+    match services.sites.get() {
+        Some(before) => before.recorded_labels.followed_by(present, services.clock.wall_ms()),
+        None => LabelHistory::new(present),
+    }
+}
+
+/// The external labels of the rings of a tenant, by ring. Those that can't be parsed count as none.
+fn labels_of_rings(all: &AllRingLabels, tenant: &TenantId) -> BTreeMap<String, Labels> {
+    let parse = |text: &str| {
+        let matchers = promql::parse_selector(text, &ParseOptions::default()).unwrap_or_default();
+        Labels::from_pairs(matchers.iter().map(|matcher| (matcher.name(), matcher.value())))
+    };
+    let own = all.rings.iter().filter(|ring| ring.tenant == tenant.as_str());
+    own.map(|ring| (ring.ring.clone(), parse(&ring.external_labels))).collect()
+}
+
+/// A site with several rings has the labels on which these agree. A ring can't set reserved labels, such as that of the tenant.
+fn labels_of_sites(of_rings: &BTreeMap<String, Labels>, label: &str) -> BTreeMap<String, Labels> {
+    let mut sites: BTreeMap<String, Labels> = BTreeMap::new();
+    for labels in of_rings.values().filter(|labels| is_site(labels.value(label))) {
+        let common = sites.entry(labels.value(label).to_owned()).or_insert_with(|| labels.clone());
+        let agreed = common.iter().filter(|(name, value)| labels.value(name) == *value && !name.starts_with("__"));
+        *common = Labels::from_sorted(agreed);
+    }
+    sites
+}

@@ -1,0 +1,189 @@
+//! Which rules are on time for a site whose samples are late.
+
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::{Labels, NameScheme};
+use promql::ParseOptions;
+use rules::{Class, Defaults, FileOptions, Group, Senders, SiteRules, read_file};
+
+fn parse(file: &str, text: &str) -> Vec<Group> {
+    let defaults = Defaults {
+        interval: Duration::from_secs(15),
+        query_offset: Duration::ZERO,
+        syntax: ParseOptions::default(),
+        names: NameScheme::Utf8,
+    };
+    let groups = read_file(text, &FileOptions::default()).unwrap().groups;
+    groups.iter().map(|group| Group::new(file, group, &defaults).unwrap()).collect()
+}
+
+fn group(name: &str, rules: &str) -> Group {
+    parse("rules.yml", &format!("groups: [{{name: {name}, rules: [{rules}]}}]")).remove(0)
+}
+
+fn of_ring(zone: &str, rules: &str) -> Group {
+    group(zone, rules).within(&Labels::from_pairs([("cluster", "east"), ("zone", zone)]))
+}
+
+fn site_rules(groups: &[Group]) -> SiteRules {
+    SiteRules::new(groups.iter().cloned().map(Arc::new).collect(), "cluster", Duration::from_secs(300))
+}
+
+/// The rules that are on time if the late ring sends `up{job="ring"}`, and another sender has these jobs. Those that keep no alerts
+/// end with `!`. Only the ring of the zone `healthy` is not late.
+fn on_time(groups: &[Group], other_jobs: &[&str]) -> Vec<String> {
+    let rules = site_rules(groups);
+    let up = |job: &str| rules.sources_of(&Labels::from_pairs([("__name__", "up"), ("cluster", "east"), ("job", job)]));
+    let with_others = other_jobs.iter().copied().flat_map(up).collect();
+    let without_ring = rules.read_together_with(&with_others).into_keys().filter(|it| !up("ring").contains(it));
+    let senders = Senders { without_ring: without_ring.collect(), with_others };
+    let mut names = Vec::new();
+    for group in groups {
+        let classes = rules.classes(group, &senders, &|scope| scope.value("zone") != "healthy");
+        for (rule, class) in group.rules.iter().zip(classes) {
+            if let Class::OnTime { keeps_alerts } = class {
+                names.push(rule.name.clone() + if keeps_alerts { "" } else { "!" });
+            }
+        }
+    }
+    names
+}
+
+#[test]
+fn an_alert_is_on_time_if_the_silence_of_its_site_can_start_it() {
+    for (expression, hold, is_on_time) in [
+        ("absent(up)", "1d", true),
+        ("up offset 1h unless up", "5m", true),
+        ("last_over_time(up[15m]) unless up", "5m", true),
+        ("max_over_time(up[1h:1m]) unless up", "5m", true),
+        ("time() - last_success > 60", "0s", true),
+        ("(time() - last_success) / 60 > 1", "0s", true),
+        ("timestamp(up) - time() < -60", "0s", true),
+        ("last_success < time() - 60", "0s", true),
+        ("time() - last_over_time(last_success[1d]) > 3600", "1h", true),
+        ("up unless time() - timestamp(up) < 60", "0s", true),
+        ("rate(requests[5m]) == 0", "0s", true),
+        ("1 > sum by (cluster) (rate(orders[5m]))", "1m", true),
+        ("rate(orders[5m]) / rate(orders[5m] offset 1w) < 0.5", "1m", true),
+        ("rate(orders[5m]) < 0.5 * rate(orders[1h])", "1m", true),
+        ("(count(up) or vector(0)) < 3", "1h", true),
+        ("(up or 0 * last_over_time(up[1h])) == 0", "5m", true),
+        ("(rate(orders[5m]) < bool 1) == 1", "0s", true),
+        ("up == 0", "0s", false),
+        ("free_bytes < 10", "0s", false),
+        ("count by (cluster) (up) < 3", "0s", false),
+        ("rate(errors[5m]) > 1", "0s", false),
+        ("rate(good[5m]) / rate(all[5m]) < 0.99", "0s", false),
+        ("rate(errors[5m]) > 2 * rate(errors[1h])", "0s", false),
+        ("rate(errors[5m]) > 1 or rate(errors[1h]) > 1", "0s", false),
+        ("histogram_quantile(0.01, rate(days_bucket[5m])) < 7", "0s", false),
+        ("rate(orders[5m]) < 1", "5m", false),
+        ("expiry - time() < 86400", "0s", false),
+        ("time() - started > 12 * 3600", "0s", false),
+        ("up unless on () hour() > 8", "0s", false),
+        ("up unless up offset 1h", "0s", false),
+        ("last_over_time(broken[5m]) unless up == 1", "0s", false),
+        ("last_over_time(up[15m]) unless up", "15m", false),
+        ("last_over_time(up[1h]) and up unless up == 1", "0s", false),
+        ("(last_over_time(up[1h]) unless up) and on (cluster) up", "0s", false),
+        ("broken unless (last_over_time(up[1h]) unless up)", "0s", false),
+    ] {
+        let groups = [group("g", &format!("{{alert: A, expr: '{expression}', for: {hold}}}"))];
+        assert_eq!(on_time(&groups, &[]).len(), usize::from(is_on_time), "{expression} for {hold}");
+    }
+}
+
+#[test]
+fn all_recordings_that_it_reads_are_on_time() {
+    let groups = [
+        group(
+            "a",
+            "{alert: Gone, expr: known unless seen}, {alert: Errors, expr: errors > 1}, {alert: Slow, expr: double < 1}",
+        ),
+        group("b", "{record: seen, expr: base}, {record: double, expr: speed * 2}, {record: watched, expr: up}"),
+        group("c", "{record: speed, expr: 'rate(orders[5m])'}, {record: errors, expr: 'rate(failures[5m])'}"),
+        group("undivided", "{alert: Absent, expr: absent(watched)}, {alert: Many, expr: sum(errors) > 1}"),
+        of_ring(
+            "late",
+            "{record: base, expr: up}, {record: known, expr: up or known}, {alert: Own, expr: absent(errors)}",
+        ),
+    ];
+    assert_eq!(
+        on_time(&groups, &[]),
+        ["Gone", "Slow", "seen", "double", "watched", "speed", "Absent", "base", "known"]
+    );
+}
+
+#[test]
+fn other_senders_count_by_selectors_also_through_recordings() {
+    let rules = "{alert: Any, expr: up == 0}, {alert: Probe, expr: 'up{job=`probe`} == 0 unless maintenance'}, \
+                 {alert: Ring, expr: 'up{job=`ring`} == 0'}, {record: probes, expr: 'up{job=`probe`}'}, \
+                 {record: unread, expr: 'sum by (cluster) (up)'}, {record: read, expr: 'sum by (cluster) (up)'}, \
+                 {alert: Sum, expr: read > 5}, {record: by_job, expr: 'sum by (cluster, job) (up)'}, \
+                 {alert: Job, expr: 'by_job{job=`ring`} > 5'}";
+    assert_eq!(on_time(&[group("g", rules)], &["probe"]), ["Any", "Probe!", "probes!", "read", "Sum"]);
+    assert_eq!(on_time(&[group("g", rules)], &[]), [""; 0]);
+}
+
+#[test]
+fn an_alert_is_on_time_if_an_undivided_group_records_its_input_for_each_site() {
+    let groups = [
+        group("undivided", "{record: copy, expr: up}, {record: limit, expr: vector(1)}, {alert: Own, expr: copy}"),
+        group("g", "{record: twice, expr: 2 * copy}, {alert: Chain, expr: twice}, {alert: Limit, expr: up > limit}"),
+    ];
+    assert_eq!(on_time(&groups, &[]), ["copy", "twice", "Chain"]);
+    assert_eq!(site_rules(&groups).undivided_delay(&groups[1]), Duration::from_secs(15));
+}
+
+#[test]
+fn ranges_and_offsets_over_recordings_add_up() {
+    let rules = "{record: a, expr: 'rate(raw[5s])'}, {record: b, expr: 'rate(a[1s] offset 2s) + raw offset 1h'}, \
+                 {alert: C, expr: 'max_over_time(b[4s:1s])'}";
+    let groups = [group("g", rules)];
+    assert_eq!(site_rules(&groups).recorded_past(&groups[0]), [0, 3_000, 7_000]);
+}
+
+#[test]
+fn the_readers_of_alerts_wait() {
+    let rules = "{alert: Down, expr: up == 0}, {record: firing, expr: 'count by (cluster) (ALERTS)'}, \
+                 {record: copy, expr: up}, {alert: Both, expr: 'copy and on (cluster) firing'}";
+    assert_eq!(on_time(&[group("g", rules)], &["probe"]), ["Down"]);
+}
+
+#[test]
+fn what_a_healthy_ring_of_the_site_reads_is_on_time() {
+    let groups = [
+        group("g", "{record: read, expr: up}, {record: unread, expr: up}"),
+        of_ring("healthy", "{alert: Own, expr: read}"),
+    ];
+    assert_eq!(on_time(&groups, &[]), ["read", "Own"]);
+}
+
+#[test]
+fn inputs_cross_rings_and_may_be_mutual() {
+    let groups = [
+        group("a", "{record: first, expr: second + own}, {record: count, expr: count + 1}, {record: plain, expr: up}"),
+        group("b", "{record: second, expr: first}"),
+        of_ring("late", "{record: own, expr: up}"),
+    ];
+    let rules = site_rules(&groups);
+    let inputs = rules.inputs_of(&groups[0]);
+    let inputs: Vec<_> = inputs.iter().map(|it| (it.group.name.as_str(), it.is_mutual)).collect();
+    assert_eq!(inputs, [("b", true), ("late", false)]);
+    assert_eq!(rules.read_before_their_turn(&groups[0]), [0, 1].into());
+}
+
+#[test]
+fn one_default_alert_is_about_silence() {
+    let mut groups = Vec::new();
+    for file in std::fs::read_dir(testkit::workspace_root().join("deploy/helm/ringwood/rules/kubernetes")).unwrap() {
+        let path = file.unwrap().path();
+        groups.extend(parse(path.to_str().unwrap(), &std::fs::read_to_string(&path).unwrap()));
+    }
+    let mut names = on_time(&groups, &[]);
+    names.sort();
+    assert_eq!(names, ["KubeClusterSilent", "cluster_job:up:last_success_timestamp_seconds"]);
+}

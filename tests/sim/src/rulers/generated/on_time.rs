@@ -1,0 +1,199 @@
+//! Judges the alerts that are on time, by the condition that their undivided twin has recorded at the same ticks.
+//!
+//! It follows all states that an alert may have. Usually that is one, and an allowance adds others. After each tick, only those remain
+//! that agree with Alertmanager, and there must be one.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+
+use anyhow::{Result, anyhow, ensure};
+
+use super::alert_state::{Durations, State};
+use super::memory::{Vector, Written, id_of};
+use super::plan::Sender;
+use super::rule_set::{Class, Rule};
+use super::sent::{History, Sent, describe};
+use super::timeline::{Timeline, UNDER_WAY_MS, steps};
+use crate::{Coverage, Event};
+
+pub(super) struct OnTime<'a> {
+    pub(super) rule: &'a Rule,
+    pub(super) durations: Durations,
+    /// The results of its twin.
+    pub(super) undivided: Arc<Written>,
+    /// The possible results of each tick once the gaps of its inputs are filled.
+    pub(super) filled: BTreeMap<i64, Vec<Vector>>,
+    pub(super) timeline: &'a Timeline<'a>,
+    pub(super) coverage: &'a Coverage,
+}
+
+/// Whether an alert that fires is kept at a tick.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Kept {
+    No,
+    /// Rulers may or may not know that the site is late, or the alert has fired just when it became so.
+    Maybe,
+    /// The site is back. The alert may end, but only over inputs whose gaps are filled.
+    UntilFilled,
+    Yes,
+}
+
+impl OnTime<'_> {
+    pub(super) fn check(&self, sent: &Sent) -> Result<()> {
+        let searches =
+            if self.rule.class == Class::OtherSender { self.timeline.searches(self.rule) } else { Vec::new() };
+        for id in self.undivided.0.keys().map(id_of).chain(sent.ids(&self.rule.name)).collect::<BTreeSet<_>>() {
+            let sent = sent.of(&self.rule.name, id);
+            self.check_alert(id, &sent, &searches).map_err(|error| {
+                anyhow!("alert {id:?} {error}\n    undivided {}\n    sent      {sent}", self.undivided_history(id))
+            })?;
+        }
+        Ok(())
+    }
+
+    fn check_alert(&self, id: &str, sent: &History, searches: &[Range<i64>]) -> Result<()> {
+        let Self { rule, timeline, .. } = *self;
+        let is_searching = |time_ms: i64| searches.iter().any(|search| search.contains(&time_ms));
+        let starts = sent.0.iter().filter(|(_, starts_ms)| starts_ms.is_some());
+        let is_in_order = starts.is_sorted_by(|a, b| a.1 < b.1 || is_searching(b.0));
+        ensure!(is_in_order, "has ended, and then fired again without a later start");
+        let mut possible = BTreeSet::from([State::Inactive]);
+        // The states of its replay at the last tick, and at all ticks. A new ruler replays it from where its group stands.
+        let (mut replay, mut replayed) = (BTreeSet::new(), BTreeSet::new());
+        for &tick_ms in self.filled.keys() {
+            let conditions = self.conditions(id, tick_ms, searches);
+            let mut next: BTreeSet<_> =
+                possible.iter().flat_map(|it| self.next(*it, id, tick_ms, &conditions)).collect();
+            if is_searching(tick_ms - rule.schedule.interval_ms) || is_searching(tick_ms) {
+                next.extend(replayed.iter().flat_map(|it| self.next(*it, id, tick_ms, &conditions)));
+            }
+            if timeline.may_wait(rule, tick_ms) || is_searching(tick_ms) {
+                let filled = self.holds_filled(id, tick_ms);
+                replay = replay.union(&possible).flat_map(|state| self.advance(*state, tick_ms, &filled)).collect();
+                replayed.extend(replay.union(&possible).copied());
+                next.extend(replayed.iter().filter(|_| is_searching(tick_ms)));
+            } else {
+                replay.clear();
+                replayed.clear();
+            }
+            if timeline.take_over_at(tick_ms).is_some() {
+                // The tick may be evaluated later, or not at all.
+                possible.extend(next);
+                continue;
+            }
+            let found = sent.at(tick_ms + UNDER_WAY_MS);
+            possible = next.iter().copied().filter(|state| state.starts_ms() == found).collect();
+            ensure!(!possible.is_empty(), "is {} after the tick {tick_ms}, instead of {next:?}", describe(found));
+            if possible == next && found != sent.at(tick_ms - 1) && timeline.is_known_late(rule, tick_ms) {
+                let is_silence = rule.class == Class::Silence;
+                self.coverage.note(if is_silence {
+                    Event::SilenceChangeJudged
+                } else {
+                    Event::OtherSenderChangeJudged
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// The states that may follow one.
+    fn next(&self, state: State, id: &str, tick_ms: i64, conditions: &BTreeSet<bool>) -> Vec<State> {
+        let mut next = self.advance(state, tick_ms, conditions);
+        let State::Firing { since_ms, missing_since_ms } = state else { return next };
+        let kept = self.timeline.late.iter().map(|period| self.kept(since_ms, tick_ms, period)).max();
+        match kept.unwrap_or(Kept::No) {
+            Kept::No => return next,
+            Kept::Maybe => {}
+            Kept::UntilFilled => next = self.advance(state, tick_ms, &self.holds_filled(id, tick_ms)),
+            Kept::Yes => {
+                self.coverage.add(Event::AlertKept, (next == [State::Inactive]).into());
+                next.clear();
+            }
+        }
+        // The time for which it is kept may count for `keep_firing_for`, or not.
+        let missing = [None, missing_since_ms.or(Some(tick_ms))];
+        next.extend(missing.map(|missing_since_ms| State::Firing { since_ms, missing_since_ms }));
+        next
+    }
+
+    fn advance(&self, state: State, tick_ms: i64, conditions: &BTreeSet<bool>) -> Vec<State> {
+        conditions.iter().map(|holds| state.next(*holds, tick_ms, self.durations)).collect()
+    }
+
+    fn kept(&self, fired_ms: i64, tick_ms: i64, period: &Range<i64>) -> Kept {
+        let Self { rule, timeline, .. } = *self;
+        let known_ms = steps(period.clone()).find(|time_ms| timeline.is_known_late(rule, *time_ms));
+        let can_be_kept = rule.expression.senders.contains(&Sender::Ring) && !rule.is_undivided;
+        let is_in_period = (period.start..timeline.replayed_ms(rule, period)).contains(&tick_ms);
+        if !can_be_kept || !is_in_period || fired_ms > known_ms.unwrap_or(period.end) {
+            return Kept::No;
+        }
+        // A period that begins during a replay may continue the one before.
+        let is_continued = timeline.may_wait(rule, period.start - 1) && timeline.may_wait(rule, fired_ms);
+        if fired_ms >= period.start || is_continued || known_ms.is_none() {
+            Kept::Maybe
+        } else if timeline.is_known_late(rule, tick_ms) {
+            Kept::Yes
+        } else if tick_ms >= period.end {
+            Kept::UntilFilled
+        } else {
+            Kept::Maybe
+        }
+    }
+
+    /// Whether the condition may hold at a tick, and whether it may not.
+    fn conditions(&self, id: &str, tick_ms: i64, searches: &[Range<i64>]) -> BTreeSet<bool> {
+        let Self { rule, timeline, .. } = *self;
+        let past_ms = rule.expression.past_ms;
+        let is_reached_by = |range: &Range<i64>| (range.start..range.end + past_ms + rule.chain_ms).contains(&tick_ms);
+        if past_ms > 0 && searches.iter().any(is_reached_by) {
+            // It reads ticks that its recordings have skipped until the other sender was confirmed.
+            return [false, true].into();
+        }
+        let mut conditions = BTreeSet::from([self.holds_undivided(id, tick_ms)]);
+        let is_late = timeline.is_known_late(rule, tick_ms);
+        if timeline.take_overs().any(|range| is_reached_by(&range)) {
+            // Its groups and their twins resume in any order.
+            let near = self.filled.range(tick_ms - rule.chain_ms..=tick_ms + rule.chain_ms);
+            conditions.extend(near.map(|(near_ms, _)| self.holds_undivided(id, *near_ms)));
+            conditions.extend(self.holds_filled(id, tick_ms).into_iter().filter(|_| !is_late));
+        }
+        // The catch-up fills the gaps of its recordings, and not those of their twins. While the site is late, only ranges and
+        // offsets may see that.
+        let sees_catch_up = timeline.late.iter().any(|period| {
+            let delivers_ms = timeline.plan.cut_at(period.start).map_or(period.start, |cut| cut.end);
+            is_reached_by(&(if past_ms > 0 { delivers_ms } else { period.end }..timeline.replayed_ms(rule, period)))
+        });
+        let was_back = || steps(tick_ms - rule.chain_ms..tick_ms + 1).any(|it| !timeline.is_known_late(rule, it));
+        if sees_catch_up && (past_ms > 0 || was_back()) {
+            conditions.extend(self.holds_filled(id, tick_ms));
+        }
+        // `count_over_time(…) < 3` has no result for an empty range or a full one, and has one while the range is partly filled.
+        if sees_catch_up && past_ms > 0 && rule.class == Class::Silence {
+            conditions.insert(true);
+        }
+        conditions
+    }
+
+    fn holds_undivided(&self, id: &str, tick_ms: i64) -> bool {
+        has(&self.undivided.at(tick_ms - self.rule.schedule.offset_ms), id)
+    }
+
+    fn holds_filled(&self, id: &str, tick_ms: i64) -> BTreeSet<bool> {
+        self.filled[&tick_ms].iter().map(|result| has(result, id)).collect()
+    }
+
+    fn undivided_history(&self, id: &str) -> History {
+        let (mut history, mut state) = (History::default(), State::Inactive);
+        for &tick_ms in self.filled.keys() {
+            state = state.next(self.holds_undivided(id, tick_ms), tick_ms, self.durations);
+            history.note(tick_ms, state.starts_ms());
+        }
+        history
+    }
+}
+
+fn has(result: &Vector, id: &str) -> bool {
+    result.keys().any(|labels| id_of(labels) == id)
+}
