@@ -6,6 +6,7 @@
 
 import "./browser/queries.js";
 import "./browser/alerts.js";
+import "./browser/sites.js";
 import "./browser/status.js";
 import "./browser/storage.js";
 import "./browser/everywhere.js";

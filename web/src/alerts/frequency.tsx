@@ -2,14 +2,13 @@
 
 import { useState } from "preact/hooks";
 
-import type { InstantSeries } from "../api/types.ts";
+import type { InstantSeries, Labels } from "../api/types.ts";
 import { Failure, Loading, PageLink, Wrapped } from "../parts/basics.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { roughDuration } from "../text/duration.ts";
 import { whole } from "../text/number.ts";
-
-const FIRING = 'ALERTS{alertstate="firing"}';
+import { selector } from "../text/series.ts";
 
 /** The number of minutes of the last week in which an expression had a result, by alert name. */
 function useMinutes(expression: string, time: number) {
@@ -17,11 +16,13 @@ function useMinutes(expression: string, time: number) {
   return { ...loaded, byName: new Map(loaded.answer?.data.result.map(({ metric, value }) => [metric.alertname ?? "", Number(value?.[1])])) };
 }
 
-export function AlertFrequency() {
+/** Only the alerts with these labels count. */
+export function AlertFrequency({ labels }: { labels: Labels }) {
+  const firing = selector({ __name__: "ALERTS", alertstate: "firing", ...labels });
   // The end of this minute, so that alerts which have just begun are counted.
   const [time] = useState(() => Math.ceil(Date.now() / 60_000) * 60);
-  const all = useMinutes(FIRING, time);
-  const first = useMinutes(`${FIRING} unless ${FIRING} offset 1m`, time);
+  const all = useMinutes(firing, time);
+  const first = useMinutes(`${firing} unless ${firing} offset 1m`, time);
   if (all.error || first.error) return <Failure error={all.error ?? first.error} />;
   if (!all.answer || !first.answer) return <Loading cancel={() => [all, first].forEach((each) => each.cancel())} />;
   const rows = [...all.byName].map(([name, minutes]) => {

@@ -89,6 +89,8 @@ export interface ActiveTarget {
   scrapeTimeout: string;
   ring?: string;
   scraper?: string;
+  /** The external labels that its ring stores with its series. */
+  ringLabels?: Labels;
 }
 
 export interface DroppedTarget {

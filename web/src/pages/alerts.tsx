@@ -3,6 +3,7 @@
 import { useMemo, useState } from "preact/hooks";
 
 import type { Alert, AlertingRule, Labels, RuleGroup } from "../api/types.ts";
+import { availability } from "../alerts/availability.ts";
 import { countAlerts, isWatchdog } from "../alerts/counting.ts";
 import { Delivery } from "../alerts/delivery.tsx";
 import { AlertFrequency } from "../alerts/frequency.tsx";
@@ -12,6 +13,10 @@ import { Ago, Code, Failure, Filter, LabelList, LinkedText, PageLink, queryParam
 import { Disclosure } from "../parts/disclosure.tsx";
 import { NoMatch, Nothing, Toggles } from "../parts/filters.tsx";
 import { GrowingTable, useGrowing } from "../parts/growing.tsx";
+import { type Fleet, useFleet } from "../sites/fleet.ts";
+import { groupsOfSite } from "../sites/groups.ts";
+import { sampleAge, SiteChoice, SiteRemark, STATE_WORDS } from "../sites/parts.tsx";
+import { isBehind, type Site } from "../sites/site.ts";
 import { useAnswer } from "../state/answer.ts";
 import { usePublishedCount } from "../state/counts.ts";
 import { useListParameter, useParameter } from "../state/location.ts";
@@ -30,28 +35,39 @@ interface Row {
   alerts: Alert[];
 }
 
+/** What the page knows besides the rules. */
+interface Context {
+  fleet: Fleet;
+  canSilence: boolean;
+}
+
 export default function AlertsPage() {
   const { answer, error, again } = useAnswer<{ groups: RuleGroup[] }>("rules", { type: "alert", lint: true }, 15);
   const managed = useAnswer<ManagedAlert[]>("alertmanagers/alerts", {}, 30);
+  const { canSilence, absence } = availability(managed);
+  const fleet = useFleet();
+  const [site] = useParameter("site");
   const [filter, setFilter] = useParameter("search");
   const [states, setStates] = useListParameter("state", STATES);
   const [week, setWeek] = useParameter("week");
+  const groups = useMemo(() => groupsOfSite(answer?.data.groups ?? [], site, fleet), [answer, site, fleet.sites]);
   const rows = useMemo(() => {
-    const all = (answer?.data.groups ?? []).flatMap((group) => (group.rules as AlertingRule[]).map((rule): Row => ({ rule, group, alerts: rule.alerts ?? [] })));
+    const all = groups.flatMap((group) => (group.rules as AlertingRule[]).map((rule): Row => ({ rule, group, alerts: rule.alerts ?? [] })));
     const rank = ({ rule }: Row) => (isWatchdog(rule.name) && rule.state === "firing" ? 1.5 : STATES.indexOf(rule.state));
     return all.sort((a, b) => rank(a) - rank(b));
-  }, [answer]);
+  }, [groups]);
   const found = useMemo(() => narrow(rows, filter, states), [rows, filter, states.join()]);
-  const { shown, end } = useGrowing(found, filter + states.join());
+  const { shown, end } = useGrowing(found, site + filter + states.join());
   // A rule is inactive, and an alert is pending or firing.
   const number = (state: (typeof STATES)[number]) =>
     state === "firing" || state === "pending" ? countAlerts(rows.flatMap((row) => row.alerts), state) : rows.filter((row) => row.rule.state === state).length;
-  usePublishedCount("firing", answer && number("firing"));
+  usePublishedCount("firing", answer && !site ? number("firing") : undefined);
   const offered = STATES.filter((state) => state !== "unknown" || states.includes(state) || number(state) > 0);
   return (
     <>
       <div class="controls">
         <h1>Alerts</h1>
+        <SiteChoice fleet={fleet} />
         <Filter value={filter} change={setFilter} placeholder="Name, text, or severity=critical" />
         <Toggles label="State" values={states} options={offered.map((state) => [state, `${whole(number(state))} ${state}`])} change={setStates} />
         <span class="choice">
@@ -62,13 +78,22 @@ export default function AlertsPage() {
       </div>
       <Failure error={error} again={again} />
       <Remarks warnings={answer?.warnings} infos={answer?.infos} />
-      {week && <AlertFrequency />}
+      <Remarks warnings={fleet.warnings} />
+      <SiteRemark site={fleet.sites.get(site)} />
+      {week && (!site || fleet.label) && <AlertFrequency labels={site ? { [fleet.label]: site } : {}} />}
       {shown.map((row) => (
-        <RuleView key={`${row.group.file};${row.group.name};${row.rule.name};${selector(row.rule.labels)};${row.rule.query}`} {...row} managed={managed.answer?.data ?? []} />
+        <RuleView
+          key={`${site};${row.group.file};${row.group.name};${row.rule.name};${selector(row.rule.labels)};${row.rule.query}`}
+          {...row}
+          managed={managed.answer?.data ?? []}
+          fleet={fleet}
+          canSilence={canSilence}
+        />
       ))}
       {end}
-      {answer && rows.length === 0 && <Nothing what="alerting rules">The configuration names them in rule_files.</Nothing>}
-      {rows.length > 0 && found.length === 0 && <NoMatch what="alert" />}
+      {answer?.data.groups.length === 0 && <Nothing what="alerting rules">The configuration names them in rule_files.</Nothing>}
+      {answer && answer.data.groups.length > 0 && found.length === 0 && <NoMatch what="alert" />}
+      {found.some((row) => row.alerts.length > 0) && <Remarks infos={absence} />}
     </>
   );
 }
@@ -90,7 +115,7 @@ function narrow(rows: Row[], filter: string, states: string[]): Row[] {
   return [...found.values()];
 }
 
-function RuleView({ rule, group, alerts, managed }: Row & { managed: ManagedAlert[] }) {
+function RuleView({ rule, group, alerts, managed, fleet, canSilence }: Row & Context & { managed: ManagedAlert[] }) {
   const [isOpen, open] = useState(rule.state === "firing" && !isWatchdog(rule.name));
   const [hasHistory, showHistory] = useState(false);
   const all = rule.alerts?.length ?? 0;
@@ -121,7 +146,7 @@ function RuleView({ rule, group, alerts, managed }: Row & { managed: ManagedAler
             {rule.keepFiringFor > 0 && <span class="quiet"> keeps firing for {formatDuration(rule.keepFiringFor)}</span>}
             <span class="quiet">
               {" "}
-              · <Wrapped text={group.file} /> · evaluated <Ago time={rule.lastEvaluation} />
+              · <Wrapped text={group.file} /> · <Evaluated rule={rule} alerts={alerts} fleet={fleet} />
             </span>{" "}
             <button type="button" aria-pressed={hasHistory} onClick={() => showHistory(!hasHistory)}>
               History
@@ -130,14 +155,34 @@ function RuleView({ rule, group, alerts, managed }: Row & { managed: ManagedAler
           <Failure error={rule.lastError ? new Error(rule.lastError) : undefined} />
           <Remarks warnings={rule.warnings} />
           {hasHistory && <AlertHistory rule={rule} />}
-          {alerts.length > 0 ? <AlertTable rule={rule} alerts={alerts} mutings={mutings} /> : <Annotations annotations={rule.annotations} />}
+          {alerts.length > 0 ? <AlertTable rule={rule} alerts={alerts} mutings={mutings} fleet={fleet} canSilence={canSilence} /> : <Annotations annotations={rule.annotations} />}
         </div>
       )}
     </details>
   );
 }
 
-function AlertTable({ rule, alerts, mutings }: { rule: AlertingRule; alerts: Alert[]; mutings: Map<Alert, Muting | null> }) {
+/** The site with this name, if its samples are late. */
+function siteBehind(fleet: Fleet, name = ""): Site | undefined {
+  const site = fleet.sites.get(name);
+  return site && isBehind(site) ? site : undefined;
+}
+
+/** The time of a rule is that of its newest evaluation for any site, so it says nothing about a site that is behind. */
+function Evaluated({ rule, alerts, fleet }: { rule: AlertingRule; alerts: Alert[]; fleet: Fleet }) {
+  const [chosen] = useParameter("site");
+  const names = chosen ? [chosen] : [...new Set(alerts.map((alert) => alert.labels[fleet.label]))];
+  const behind = names.filter((name) => siteBehind(fleet, name));
+  if (behind.length > 0 && behind.length === names.length) return <>lacks the current samples of {behind.length === 1 ? behind[0] : count(behind.length, "site")}</>;
+  return (
+    <>
+      evaluated <Ago time={rule.lastEvaluation} />
+      {behind.length > 0 && " for the sites that are on time"}
+    </>
+  );
+}
+
+function AlertTable({ rule, alerts, mutings, fleet, canSilence }: Context & { rule: AlertingRule; alerts: Alert[]; mutings: Map<Alert, Muting | null> }) {
   // A label of the rule with a template has another value in each alert.
   const own = (alert: Alert) => ["alertname", ...Object.keys(rule.labels).filter((name) => rule.labels[name] === alert.labels[name])];
   return (
@@ -155,26 +200,32 @@ function AlertTable({ rule, alerts, mutings }: { rule: AlertingRule; alerts: Ale
       )}
       columns={[
         { title: "Alert", share: 55, order: (alert) => selector(alert.labels), cell: (alert) => <LabelList labels={alert.labels} without={own(alert)} /> },
-        { title: "State", order: (alert) => alert.state, cell: (alert) => <AlertState alert={alert} muting={mutings.get(alert) ?? null} /> },
+        { title: "State", order: (alert) => alert.state, cell: (alert) => <AlertState alert={alert} muting={mutings.get(alert) ?? null} behind={siteBehind(fleet, alert.labels[fleet.label])} /> },
         { title: "Since", order: (alert) => alert.activeAt, cell: (alert) => <Ago time={alert.activeAt} /> },
         { title: "Value", isNumber: true, order: (alert) => Number(alert.value), cell: (alert) => <span title={String(Number(alert.value))}>{plain(Number(alert.value))}</span> },
         {
           title: "",
-          cell: (alert) => (
-            <PageLink page="silences" class="button" parameters={{ new: JSON.stringify(alert.labels) }}>
-              Silence
-            </PageLink>
-          ),
+          cell: (alert) =>
+            canSilence && (
+              <PageLink page="silences" class="button" parameters={{ new: JSON.stringify(alert.labels) }}>
+                Silence
+              </PageLink>
+            ),
         },
       ]}
     />
   );
 }
 
-function AlertState({ alert, muting }: { alert: Alert; muting: Muting | null }) {
+function AlertState({ alert, muting, behind }: { alert: Alert; muting: Muting | null; behind: Site | undefined }) {
   return (
     <>
       <State kind={KINDS[alert.state]}>{alert.state}</State> {muting?.isMuted && <State kind="quiet">{muting.reason}</State>}{" "}
+      {behind && (
+        <>
+          <State kind="warning">site {STATE_WORDS[behind.state]}</State> <span class="quiet">{sampleAge(behind)}</span>{" "}
+        </>
+      )}
       {alert.keepFiringSince && <span class="quiet">although the condition is not met</span>}{" "}
       {muting && muting.receivers.length > 0 && <span class="quiet">to {muting.receivers.join(", ")}</span>}
     </>

@@ -3,7 +3,7 @@
 import { useMemo } from "preact/hooks";
 
 import { ApiError } from "../api/client.ts";
-import { Failure, State } from "../parts/basics.tsx";
+import { Failure, PageLink, State } from "../parts/basics.tsx";
 import { Blocks } from "../parts/blocks.tsx";
 import { Compaction, type CompactionStatus } from "../parts/compaction.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
@@ -178,6 +178,9 @@ function Overview({ status }: { status: Status }) {
       />
       {status.slotMoves.length > 0 && <p>{count(status.slotMoves.length, "slot")} moving to other shards.</p>}
       <h2>Rings</h2>
+      <p class="quiet">
+        <PageLink page="sites">Sites</PageLink> shows the state and the alerts of each site, including those that push.
+      </p>
       <Rings rings={status.rings} isStale={status.isStale} />
       <Members title="Scrapers" members={status.scrapers} what="Targets" isStale={status.isStale} />
       <Members title="Rulers" members={status.rulers} what="Groups" isStale={status.isStale} />

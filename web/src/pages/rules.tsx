@@ -8,6 +8,9 @@ import { Ago, Code, Failure, Filter, LabelList, PageLink, queryParameters, Remar
 import { Disclosure } from "../parts/disclosure.tsx";
 import { NoMatch, Nothing, Toggles } from "../parts/filters.tsx";
 import { GrowingTable, useGrowing } from "../parts/growing.tsx";
+import { useFleet } from "../sites/fleet.ts";
+import { groupsOfSite } from "../sites/groups.ts";
+import { SiteChoice, SiteRemark } from "../sites/parts.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { useListParameter, useParameter } from "../state/location.ts";
 import { formatDuration, roughDuration } from "../text/duration.ts";
@@ -24,10 +27,12 @@ function has(rule: Rule, health: (typeof HEALTHS)[number]): boolean {
 
 export default function RulesPage() {
   const { answer, error, again } = useAnswer<{ groups: RuleGroup[] }>("rules", { exclude_alerts: true, lint: true }, 15);
+  const fleet = useFleet();
+  const [site] = useParameter("site");
   const [filter, setFilter] = useParameter("search");
   const [health, setHealth] = useListParameter("health", HEALTHS);
   const canBackfill = useAnswer<Record<string, string>>("status/flags").answer?.data["rules.enable-backfill"] === "true";
-  const groups = answer?.data.groups ?? [];
+  const groups = useMemo(() => groupsOfSite(answer?.data.groups ?? [], site, fleet), [answer, site, fleet.sites]);
   const found = useMemo(() => {
     const wanted = groups.flatMap((group) => group.rules.filter((rule) => health.length === 0 || health.some((each) => has(rule, each))).map((rule) => ({ group, rule })));
     const passed = search(filter, wanted, ({ group, rule }) => ({
@@ -36,8 +41,8 @@ export default function RulesPage() {
     }));
     const rules = new Set(passed.map(({ rule }) => rule));
     return groups.map((group) => ({ group, shown: group.rules.filter((rule) => rules.has(rule)) })).filter(({ shown }) => shown.length > 0);
-  }, [answer, filter, health.join()]);
-  const { shown, end } = useGrowing(found, filter + health.join(), 10);
+  }, [groups, filter, health.join()]);
+  const { shown, end } = useGrowing(found, site + filter + health.join(), 10);
   const words = { ok: "ok", err: "failed", warning: "with warnings", unknown: WORDS.unknown };
   const numbers = HEALTHS.map((each) => [each, groups.flatMap((group) => group.rules).filter((rule) => has(rule, each)).length] as const);
   const offered = numbers.filter(([each, number]) => each !== "unknown" || number > 0 || health.includes(each));
@@ -45,16 +50,19 @@ export default function RulesPage() {
     <>
       <div class="controls">
         <h1>Rules</h1>
+        <SiteChoice fleet={fleet} />
         <Filter value={filter} change={setFilter} placeholder="Name, text, or severity=critical" />
         <Toggles label="Health" values={health} options={offered.map(([each, number]) => [each, `${whole(number)} ${words[each]}`])} change={setHealth} />
       </div>
       <Failure error={error} again={again} />
       <Remarks warnings={answer?.warnings} infos={answer?.infos} />
+      {site && <Remarks warnings={fleet.warnings} />}
+      <SiteRemark site={fleet.sites.get(site)} />
       {shown.map((each) => (
         <GroupView key={`${each.group.file};${each.group.name}`} {...each} canBackfill={canBackfill} />
       ))}
       {end}
-      {answer && found.length === 0 && (groups.length ? <NoMatch what="rule" /> : <Nothing what="rules">The configuration names them in rule_files.</Nothing>)}
+      {answer && found.length === 0 && (answer.data.groups.length ? <NoMatch what="rule" /> : <Nothing what="rules">The configuration names them in rule_files.</Nothing>)}
     </>
   );
 }
@@ -138,11 +146,12 @@ function Sites({ group }: { group: RuleGroup }) {
 }
 
 function RuleName({ rule }: { rule: Rule }) {
+  const [site] = useParameter("site");
   return (
     <>
       <b>
         {rule.type === "alerting" ? (
-          <PageLink page="alerts" parameters={{ search: rule.name }}>
+          <PageLink page="alerts" parameters={{ search: rule.name, ...(site && { site }) }}>
             <Wrapped text={rule.name} />
           </PageLink>
         ) : (

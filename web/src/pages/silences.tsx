@@ -4,11 +4,12 @@ import { useState } from "preact/hooks";
 
 import { tell } from "../api/client.ts";
 import type { Alert, Labels } from "../api/types.ts";
+import { availability } from "../alerts/availability.ts";
 import { EndedAlerts } from "../alerts/ended.tsx";
 import { type Scheduled, Schedules } from "../alerts/schedules.tsx";
 import { matchersText, muted, type Silence } from "../alerts/silence.ts";
 import { SilenceForm } from "../alerts/silence-form.tsx";
-import { Choice, Code, Failure, Filter, State } from "../parts/basics.tsx";
+import { Choice, Code, Failure, Filter, Remarks, State } from "../parts/basics.tsx";
 import { Disclosure } from "../parts/disclosure.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
@@ -22,6 +23,7 @@ const KINDS = { active: "good", pending: "warning", expired: "quiet" } as const;
 export default function SilencesPage() {
   useSettings();
   const silences = useAnswer<Silence[]>("alertmanagers/silences", {}, 15);
+  const { canSilence, absence } = availability(silences);
   const schedules = useAnswer<Scheduled[]>("alertmanagers/schedules", {}, 60);
   const alerts = useAnswer<{ alerts: Alert[] }>("alerts", {}, 15).answer?.data.alerts ?? [];
   const [wanted] = useParameter("new");
@@ -50,11 +52,13 @@ export default function SilencesPage() {
         <h1>Silences</h1>
         <Filter value={filter} change={setFilter} placeholder="Text, or job=node" />
         <Choice label="State" value={state} options={[["current", "Current"], ["expired", "Expired"]]} change={setState} />
-        <button type="button" aria-expanded={wanted !== ""} onClick={() => setParameters({ new: wanted ? "" : "{}" })}>
-          New silence
-        </button>
+        {canSilence && (
+          <button type="button" aria-expanded={wanted !== ""} onClick={() => setParameters({ new: wanted ? "" : "{}" })}>
+            New silence
+          </button>
+        )}
       </div>
-      {wanted && (
+      {wanted && canSilence && (
         <SilenceForm
           key={wanted}
           labels={readLabels(wanted)}
@@ -65,7 +69,7 @@ export default function SilencesPage() {
           }}
         />
       )}
-      <Failure error={silences.error ?? error} again={silences.again} />
+      {canSilence ? <Failure error={silences.error ?? error} again={silences.again} /> : <Remarks infos={absence} />}
       {silences.answer && (
         <GrowingTable
           label="Silences"

@@ -2,11 +2,13 @@
 
 import { useMemo, useState } from "preact/hooks";
 
-import type { ActiveTarget, Targets } from "../api/types.ts";
+import type { ActiveTarget, Labels, Targets } from "../api/types.ts";
 import { Ago, Failure, Filter, LabelList, PageLink, Remarks, State, Wrapped } from "../parts/basics.tsx";
 import { NoMatch, Nothing, PoolChoice, Toggles, usePool } from "../parts/filters.tsx";
 import { GrowingTable, useGrowing } from "../parts/growing.tsx";
 import { PoolConfiguration } from "../parts/pool-configuration.tsx";
+import { useFleet } from "../sites/fleet.ts";
+import { SiteChoice, SiteRemark } from "../sites/parts.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { usePublishedCount } from "../state/counts.ts";
 import { useListParameter, useParameter } from "../state/location.ts";
@@ -19,10 +21,13 @@ const HEALTHS = ["down", "unknown", "up"] as const;
 
 export default function TargetsPage() {
   const pool = usePool();
+  const fleet = useFleet();
+  const [site] = useParameter("site");
   const [filter, setFilter] = useParameter("search");
   const [health, setHealth] = useListParameter("health", HEALTHS);
   const { answer, error, again } = useAnswer<Targets>("targets", { state: "active", owners: true, scrapePool: pool || undefined }, 10);
-  const targets = answer?.data.activeTargets ?? [];
+  const label = site && fleet.label;
+  const targets = useMemo(() => (answer?.data.activeTargets ?? []).filter((target) => !site || labelsOf(target)[label] === site), [answer, site, label]);
   const byPool = useMemo(() => {
     const found = new Map<string, { all: number; up: number; shown: ActiveTarget[] }>();
     for (const target of targets) {
@@ -32,17 +37,18 @@ export default function TargetsPage() {
       if (target.health === "up") entry.up++;
     }
     const wanted = HEALTHS.filter((each) => health.length === 0 || health.includes(each)).flatMap((each) => targets.filter((target) => target.health === each));
-    const passed = search(filter, wanted, (target) => ({ texts: [target.scrapePool, target.scrapeUrl, target.lastError, target.ring, target.scraper], labels: target.labels }));
+    const passed = search(filter, wanted, (target) => ({ texts: [target.scrapePool, target.scrapeUrl, target.lastError, target.ring, target.scraper], labels: labelsOf(target) }));
     for (const target of passed) found.get(target.scrapePool)?.shown.push(target);
     return [...found].filter(([, entry]) => entry.shown.length > 0).sort(([a, x], [b, y]) => Number(x.up === x.all) - Number(y.up === y.all) || a.localeCompare(b));
-  }, [answer, filter, health.join()]);
-  const { shown, end } = useGrowing(byPool, pool + filter + health, 10);
+  }, [targets, filter, health.join()]);
+  const { shown, end } = useGrowing(byPool, site + pool + filter + health, 10);
   const number = (state: string) => targets.filter((target) => target.health === state).length;
-  usePublishedCount("down", answer && !pool ? number("down") : undefined);
+  usePublishedCount("down", answer && !pool && !site ? number("down") : undefined);
   return (
     <>
       <div class="controls">
         <h1>Targets</h1>
+        <SiteChoice fleet={fleet} />
         <PoolChoice />
         <Filter value={filter} change={setFilter} placeholder='Address, error, or job="node"' />
         <Toggles
@@ -55,13 +61,21 @@ export default function TargetsPage() {
       </div>
       <Failure error={error} again={again} />
       <Remarks warnings={answer?.warnings} infos={answer?.infos} />
+      {site && <Remarks warnings={fleet.warnings} />}
+      <SiteRemark site={fleet.sites.get(site)} />
+      {site && answer && !pool && targets.length === 0 && <p class="quiet">A site that pushes its samples or is silent does not list its targets.</p>}
       {shown.map(([name, entry]) => (
         <Pool key={name} name={name} {...entry} reset={filter + health} />
       ))}
       {end}
-      {answer && byPool.length === 0 && (targets.length || pool ? <NoMatch what="target" /> : <Nothing what="targets" />)}
+      {answer && byPool.length === 0 && (targets.length || pool || site ? <NoMatch what="target" /> : <Nothing what="targets" />)}
     </>
   );
+}
+
+/** The labels that the series of a target get. */
+function labelsOf({ ringLabels, labels }: ActiveTarget): Labels {
+  return ringLabels ? { ...ringLabels, ...labels } : labels;
 }
 
 function Pool({ name, all, up, shown, reset }: { name: string; all: number; up: number; shown: ActiveTarget[]; reset: string }) {
@@ -100,7 +114,7 @@ function Pool({ name, all, up, shown, reset }: { name: string; all: number; up: 
               </a>
             ),
           },
-          { title: "Labels", share: 36, cell: (target) => <LabelList labels={target.labels} without={target.labels.job === name ? ["job"] : []} /> },
+          { title: "Labels", share: 36, cell: (target) => <LabelList labels={labelsOf(target)} without={target.labels.job === name ? ["job"] : []} /> },
           {
             title: "State",
             order: (target) => target.health,

@@ -36,12 +36,17 @@ export function usePool(): string {
 export function PoolChoice() {
   const pool = usePool();
   const pools = useAnswer<{ scrapePools: string[] }>("scrape_pools").answer?.data.scrapePools ?? [];
+  return <NameChoice label="Pool" value={pool} names={pools} change={(name) => setParameters({ pool: name, scrapePool: "" })} />;
+}
+
+/** Chooses one of many names. The empty one means all. */
+export function NameChoice({ label, value, names, change }: { label: string; value: string; names: string[]; change: (name: string) => void }) {
   return (
     <label class="field">
-      Pool
-      <select value={pool} onChange={(event) => setParameters({ pool: event.currentTarget.value, scrapePool: "" })}>
+      {label}
+      <select value={value} onChange={(event) => change(event.currentTarget.value)}>
         <option value="">all</option>
-        {(pool && !pools.includes(pool) ? [pool, ...pools] : pools).map((name) => (
+        {(value && !names.includes(value) ? [value, ...names] : names).map((name) => (
           <option key={name}>{name}</option>
         ))}
       </select>
@@ -55,7 +60,7 @@ export function NoMatch({ what }: { what: string }) {
   return (
     <p class="quiet">
       {filterFault(parameters.get("search") ?? "") || `No ${what} matches.`}{" "}
-      <button type="button" class="plain" onClick={() => setParameters({ search: "", state: "", health: "", pool: "", scrapePool: "" })}>
+      <button type="button" class="plain" onClick={() => setParameters({ search: "", state: "", health: "", site: "", pool: "", scrapePool: "" })}>
         Remove the filters
       </button>
     </p>

@@ -56,8 +56,10 @@ function contact({ lastReport }: Ring): string {
   return lastReport ? `${roughDuration(Math.max(0, Math.round((Date.now() - lastReport.contactMs) / 1000)))} ago` : "";
 }
 
-function backlog({ lastReport }: Ring) {
+function backlog({ lastReport, scrapers }: Ring) {
   if (!lastReport) return "";
+  // A ring that is cut off buffers its samples, and cannot report that.
+  if (!scrapers && !lastReport.hasBacklog) return "unknown";
   return lastReport.hasBacklog ? <State kind="warning">{lastReport.backlogBytes ? bytes(lastReport.backlogBytes) : "some"}</State> : "none";
 }
 

@@ -76,6 +76,8 @@ const strategy = newCompleteStrategy({ remote: client, maxMetricsMetadata: MAX_N
 
 export const completion = {
   async promQL(context: CompletionContext): Promise<CompletionResult | null> {
+    // The expression may be complete, and Enter would accept an operator instead of running it.
+    if (!context.explicit && context.matchBefore(/[)\]}]/)) return null;
     const result = await strategy.promQL(context);
     return result && !client.isComplete ? { ...result, validFor: undefined } : result;
   },

@@ -13,6 +13,7 @@ export const PAGES: Record<string, Page> = {
   alerts: { title: "Alerts", load: () => import("../pages/alerts.tsx") },
   silences: { title: "Silences", load: () => import("../pages/silences.tsx") },
   rules: { title: "Rules", load: () => import("../pages/rules.tsx") },
+  sites: { title: "Sites", load: () => import("../pages/sites.tsx") },
   targets: { title: "Targets", load: () => import("../pages/targets.tsx") },
   "service-discovery": { title: "Service discovery", load: () => import("../pages/discovery.tsx") },
   cardinality: { title: "Cardinality", load: () => import("../pages/cardinality.tsx") },
@@ -30,7 +31,7 @@ export const ALIASES: Record<string, string> = { "": "query", graph: "query", "t
 /** The menu. */
 export const GROUPS: [title: string, pages: string[]][] = [
   ["", ["query", "explore", "alerts", "silences", "rules"]],
-  ["Scraping", ["targets", "service-discovery"]],
+  ["Scraping", ["sites", "targets", "service-discovery"]],
   ["Storage", ["cardinality", "queries", "cluster"]],
   ["Process", ["alertmanager-discovery", "config", "flags", "status"]],
 ];

@@ -1,13 +1,7 @@
 /** The settings that keep less of some metrics, and what they save. */
 
-import { quote } from "../text/series.ts";
+import { anyOf, quote } from "../text/series.ts";
 import { shellWord } from "../text/shell.ts";
-
-/** A regular expression that matches exactly these names. It has no control characters, which a terminal would act on. */
-function anyOf(names: readonly string[]): string {
-  const literal = (name: string) => name.replace(/[\\.+*?()|[\]{}^$]/g, "\\$&").replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (sign) => `\\x{${sign.codePointAt(0)!.toString(16)}}`);
-  return names.map(literal).join("|");
-}
 
 /** The command that keeps these metrics for some days. */
 export function retentionCommand(tenant: string, names: readonly string[], days: number): string {

@@ -10,6 +10,12 @@ export function quote(text: string): string {
   return `"${text.replace(/[\\"]/g, "\\$&").replace(/\n/g, "\\n").replace(/\r/g, "\\r").replace(/\t/g, "\\t")}"`;
 }
 
+/** A regular expression that matches exactly these names. It has no control characters, which a terminal would act on. */
+export function anyOf(names: readonly string[]): string {
+  const literal = (name: string) => name.replace(/[\\.+*?()|[\]{}^$]/g, "\\$&").replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (sign) => `\\x{${sign.codePointAt(0)!.toString(16)}}`);
+  return names.map(literal).join("|");
+}
+
 export function labelName(name: string): string {
   return PLAIN_LABEL.test(name) ? name : quote(name);
 }

@@ -87,6 +87,7 @@ test("the menu and the page count alerts alike, and a filter finds single alerts
     await page.setViewportSize(PHONE);
     await page.getByRole("searchbox").fill("severity=critical");
     await sees(page, "1 of 3 alerts");
+    await page.getByRole("link", { name: "Silence", exact: true }).first().waitFor();
     assert.equal(await page.getByRole("link", { name: "Silence", exact: true }).count(), 1);
     await isReadable(page);
   }));

@@ -10,6 +10,7 @@ export const PAGES = {
   "alerts?week=1": "Times fired",
   "silences?new=%7B%22alertname%22%3A%22TargetDown%22%7D": "Create silence",
   rules: "node_laod1 matches no series",
+  sites: "There are no sites.",
   targets: "of 1 up",
   "service-discovery": "dropped",
   cardinality: "in the last three hours",

@@ -1,0 +1,38 @@
+/** Rule groups as they are for one site. */
+
+import type { Rule, RuleGroup } from "../api/types.ts";
+import type { Fleet } from "./fleet.ts";
+
+/** How rulers name the file of a ring's own rules. */
+const FILE_OF_RING = /^PrometheusRule \S+ of ring (\S+)$/;
+
+/** Leaves out the rules, alerts and failures of other sites. Without a site, nothing is left out. */
+export function groupsOfSite(groups: RuleGroup[], site: string, { label, sites }: Pick<Fleet, "label" | "sites">): RuleGroup[] {
+  if (!site) return groups;
+  if (!label) return [];
+  const known = sites.get(site)?.rings ?? [];
+  // A user who may not see the rings gets the one with the name of the site.
+  const rings = known.length > 0 ? known.map((ring) => ring.name) : [site];
+  const applies = (group: RuleGroup) => {
+    const owner = FILE_OF_RING.exec(group.file)?.[1];
+    const hasAlerts = group.rules.some((rule) => rule.type === "alerting" && rule.alerts?.length);
+    return owner === undefined || rings.includes(owner) || group.siteSets !== undefined || hasAlerts;
+  };
+  return groups.map((group) => groupOfSite(group, site, label)).filter(applies);
+}
+
+function groupOfSite(group: RuleGroup, site: string, label: string): RuleGroup {
+  const own = (names: string[]) => names.filter((name) => name === site);
+  const sets = group.siteSets?.filter((set) => set.sites.includes(site));
+  const siteSets = sets?.map(({ ruler, late, failing }) => ({ ruler, sites: [site], late: own(late), failing: own(failing) }));
+  const succeeds = siteSets?.some((set) => set.failing.length === 0);
+  const withOwnHealth = (rule: Rule): Rule => (succeeds && rule.health === "err" ? { ...rule, health: "ok", lastError: undefined } : rule);
+  return { ...group, siteSets, rules: group.rules.map((rule) => withOwnAlerts(withOwnHealth(rule), site, label)) };
+}
+
+function withOwnAlerts(rule: Rule, site: string, label: string): Rule {
+  if (rule.type !== "alerting" || !rule.alerts?.length) return rule;
+  const alerts = rule.alerts.filter((alert) => alert.labels[label] === site);
+  const state = (["firing", "pending"] as const).find((each) => alerts.some((alert) => alert.state === each));
+  return { ...rule, alerts, state: state ?? "inactive" };
+}

@@ -1,0 +1,67 @@
+/** The state of each site: by the reports of its senders, or else by the age of its samples. */
+
+import type { Labels } from "../api/types.ts";
+
+/** The worst first. */
+export const STATES = ["silent", "late", "unknown", "onTime"] as const;
+export type SiteState = (typeof STATES)[number];
+
+export interface SiteRing {
+  name: string;
+  targets: number;
+  series: number | null;
+  versions: string[];
+}
+
+/** A ring, or a client that has stopped pushing. */
+export interface Sender {
+  labels: Labels;
+  state: SiteState;
+  latenessSeconds: number | null;
+  ring: SiteRing | null;
+}
+
+export interface Site {
+  name: string;
+  labels: Labels;
+  state: SiteState;
+  latenessSeconds: number | null;
+  /** None if it pushes, or if the user may not see them. */
+  rings: SiteRing[];
+}
+
+/** Samples of this age are overdue at Prometheus' default interval of a minute, with time for their delivery. */
+const LATE_SAMPLE_SECONDS = 90;
+
+/** The sites of these senders. A site with several is as late as the worst. */
+export function reportedSites(label: string, senders: readonly Sender[]): Map<string, Site> {
+  const sites = new Map<string, Site>();
+  for (const { labels, state, latenessSeconds, ring } of [...senders].sort(byDelay)) {
+    const name = labels[label];
+    if (!name) continue;
+    const site = sites.get(name) ?? { name, labels, state, latenessSeconds, rings: [] };
+    sites.set(name, site);
+    if (ring) site.rings.push(ring);
+  }
+  return sites;
+}
+
+/** A site without a report. `ages` has the seconds since the newest sample of each site that queries still see, if that is known. */
+export function sampledSite(label: string, name: string, ages: ReadonlyMap<string, number> | undefined): Site {
+  const site = { name, labels: { [label]: name }, rings: [] };
+  const age = ages?.get(name);
+  if (age === undefined) return { ...site, state: ages ? "silent" : "unknown", latenessSeconds: null };
+  return { ...site, state: age > LATE_SAMPLE_SECONDS ? "late" : "onTime", latenessSeconds: Math.max(0, Math.round(age)) };
+}
+
+type Delay = Pick<Site, "state" | "latenessSeconds">;
+
+export function isBehind({ state }: Delay): boolean {
+  return state === "silent" || state === "late";
+}
+
+/** Sorts the worst first. Sites that are on time are equal, so that they keep their places. */
+export function byDelay(a: Delay, b: Delay): number {
+  const seconds = (delay: Delay) => (isBehind(delay) ? (delay.latenessSeconds ?? Number.MAX_SAFE_INTEGER) : 0);
+  return STATES.indexOf(a.state) - STATES.indexOf(b.state) || seconds(b) - seconds(a);
+}

@@ -1,0 +1,39 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import type { AlertingRule, RuleGroup } from "../../src/api/types.ts";
+import { groupsOfSite } from "../../src/sites/groups.ts";
+import { reportedSites, sampledSite, type Sender, type SiteState } from "../../src/sites/site.ts";
+
+function ring(name: string, dc: string, state: SiteState, latenessSeconds: number): Sender {
+  return { labels: { dc }, state, latenessSeconds, ring: { name, targets: 1, series: 1, versions: [] } };
+}
+
+const sites = reportedSites("dc", [ring("a-1", "a", "onTime", 0), ring("a-2", "a", "late", 9), ring("a-3", "a", "late", 40), ring("other", "", "silent", 1)]);
+
+test("a site is as late as its worst ring", () => {
+  assert.deepEqual([...sites.values()].map((site) => [site.name, site.state, site.latenessSeconds, site.rings.length]), [["a", "late", 40, 3]]);
+});
+
+test("a site without a report has the state of its samples", () => {
+  const ages = new Map([["a", 90], ["b", 91]]);
+  assert.deepEqual(["a", "b", "c"].map((name) => sampledSite("dc", name, ages).state), ["onTime", "late", "silent"]);
+  assert.equal(sampledSite("dc", "a", undefined).state, "unknown");
+});
+
+test("a site has neither the alerts, the failures nor the own rules of others", () => {
+  const alerts = [{ labels: { dc: "a" }, state: "pending" }, { labels: { dc: "b" }, state: "firing" }];
+  const siteSets = [{ ruler: "r", sites: ["a", "b", "c"], late: [], failing: ["b"] }];
+  const groups = [
+    { name: "central", file: "rules.yml", siteSets, rules: [{ type: "alerting", state: "firing", health: "err", alerts }] },
+    { name: "own", file: "PrometheusRule shop/orders of ring a-2", rules: [] },
+  ] as RuleGroup[];
+  const seen = (site: string) => {
+    const found = groupsOfSite(groups, site, { label: "dc", sites });
+    const rule = found[0].rules[0] as AlertingRule;
+    return [found.map((group) => group.name).join(), rule.state, rule.health];
+  };
+  assert.deepEqual(seen("a"), ["central,own", "pending", "ok"]);
+  assert.deepEqual(seen("b"), ["central", "firing", "err"]);
+  assert.deepEqual(seen("c"), ["central", "inactive", "ok"]);
+});
