@@ -14,7 +14,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations:
-              summary: "2 shards on a have no leader: scrapers buffer their samples."
+              summary: "2 shards on a have no leader: scrapers buffer their samples, unless only this ingester is cut off."
               runbook: docs/runbooks/RingwoodShardWithoutLeader.md
               runbook_url: "/docs/runbooks/RingwoodShardWithoutLeader.md"
   - name: shared state near a limit is one alert for all ingesters
@@ -272,7 +272,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, ring: east}
             exp_annotations:
-              summary: "Ring east has no scraper: none of its targets is scraped."
+              summary: "Ring east has no scraper in contact: its samples do not arrive."
               runbook: docs/runbooks/RingwoodRingSilent.md
               runbook_url: "/docs/runbooks/RingwoodRingSilent.md"
       - eval_time: 20m
@@ -281,6 +281,55 @@ tests:
           - exp_labels: {severity: warning, instance: s}
             exp_annotations:
               summary: "s scrapes 3 targets in place of their owners, which have not discovered them."
+              runbook: docs/runbooks/RingwoodTargetsDiffer.md
+              runbook_url: "/docs/runbooks/RingwoodTargetsDiffer.md"
+  - name: of the rings with scrapers, only one that delivers nothing is silent
+    interval: 1m
+    input_series:
+      - series: ringwood_ring_scrapers{job="ringwood", instance="a", ring="stalled"}
+        values: 1x20
+      - series: ringwood_ring_lateness_seconds{job="ringwood", instance="a", ring="stalled"}
+        values: 0+60x10 1x9
+      - series: ringwood_ring_lateness_seconds{job="ringwood", instance="a", ring="healthy"}
+        values: 1x20
+      - series: ringwood_ring_lateness_seconds{job="ringwood", instance="a", ring="returned"}
+        values: 3600-30x20
+      - series: ringwood_ring_lateness_seconds{job="ringwood", instance="a", ring="slow"}
+        values: 100+20x20
+    alert_rule_test:
+      - {eval_time: 5m, alertname: RingwoodRingSilent}
+      - eval_time: 10m
+        alertname: RingwoodRingSilent
+        exp_alerts:
+          - exp_labels: {severity: critical, ring: stalled}
+            exp_annotations:
+              summary: "Ring stalled has contact, but its samples have not arrived for 10m 0s."
+              runbook: docs/runbooks/RingwoodRingSilent.md
+              runbook_url: "/docs/runbooks/RingwoodRingSilent.md"
+      - {eval_time: 12m, alertname: RingwoodRingSilent}
+  - name: a ring that loses samples, and one with a copy
+    interval: 1m
+    input_series:
+      - {series: 'ringwood_ring_losing_samples{job="ringwood", ring="refused"}', values: '1x10 0x10'}
+      - {series: 'ringwood_ring_losing_samples{job="ringwood", ring="cloned"}', values: '0x20'}
+      - {series: 'ringwood_ring_scrapers_differ{job="ringwood", ring="refused"}', values: '0x20'}
+      - {series: 'ringwood_ring_scrapers_differ{job="ringwood", ring="cloned"}', values: '1x20'}
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: RingwoodRingSilent
+        exp_alerts:
+          - exp_labels: {severity: critical, ring: refused}
+            exp_annotations:
+              summary: "Ring refused has contact, but loses samples: `ringwood ctl doctor` says why, and since when."
+              runbook: docs/runbooks/RingwoodRingSilent.md
+              runbook_url: "/docs/runbooks/RingwoodRingSilent.md"
+      - {eval_time: 12m, alertname: RingwoodRingSilent}
+      - eval_time: 16m
+        alertname: RingwoodTargetsDiffer
+        exp_alerts:
+          - exp_labels: {severity: warning, ring: cloned}
+            exp_annotations:
+              summary: "The scrapers of ring cloned have different targets or the same name: a copy of the site may be running."
               runbook: docs/runbooks/RingwoodTargetsDiffer.md
               runbook_url: "/docs/runbooks/RingwoodTargetsDiffer.md"
   - name: a ring behind a slow link, whose certificate is not renewed

@@ -46,7 +46,7 @@ crds:
   # Scrapers create the definitions of ServiceMonitor and the other kinds if they are missing. They never change or delete one.
   enabled: true
 
-# Set it to "0.4" for a new release under Argo CD or `helm template`, and keep it in upgrades. The release then has the defaults that
+# Set it to "0.5" for a new release under Argo CD or `helm template`, and keep it in upgrades. The release then has the defaults that
 # `helm install` gives it. Where Helm can see the cluster, it finds the version itself.
 installedWith: ""
 # Whether the first generation of this chart installed the release: see "Earlier releases" in the chart's README.
@@ -68,6 +68,9 @@ edge:
   proxyUrlSecret: ""
   # Size of the volume that keeps samples while the gateway is not reachable.
   bufferSize: 10Gi
+  # Whether the site's external labels replace those of series, such as Ceph's `cluster`, which is then stored as `exported_cluster`.
+  # Default: true for a release that 0.5 or later installed.
+  enforceExternalLabels: null
   # The join token that `ringwood ctl clusters invite` prints. With it, this cluster gets and renews its certificate by itself.
   joinToken: ""
   # Instead of joinToken: a Secret that has it in the key `token`.

@@ -89,7 +89,7 @@ fn values_are_converted() {
         "protobuf_message: io.prometheus.write.v2.Request",
         "read_recent: true",
         "out_of_order_time_window: 30m",
-        "RINGWOOD_STORAGE_MEMORY_LIMIT, value: \"768MiB\"",
+        "memory: 1.5Gi\n",
         "averageValue: \"2000000\"",
         "kcm/metrics, ksh/metrics",
     ] {

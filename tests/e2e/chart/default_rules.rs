@@ -271,7 +271,7 @@ fn a_part_that_is_switched_off_is_forgotten_only_in_the_own_cluster() {
     let record = with(&rules, "record", "cluster_job:up:last_success_timestamp_seconds");
     let series = [
         ("up{cluster='hub.1', job='kubelet'}", "1x30"),
-        ("up{cluster='hub.1', job='kube-proxy'}", "1"),
+        ("up{cluster='hub.1', job='kube-proxy'}", "1x29"),
         ("up{cluster='hub.1', job='kube-scheduler'}", "1"),
         ("up{cluster='hub-1', job='kubelet'}", "1x30"),
         ("up{cluster='hub-1', job='kube-proxy'}", "1"),

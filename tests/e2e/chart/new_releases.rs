@@ -29,6 +29,21 @@ fn the_value_does_not_make_an_existing_release_new() {
 }
 
 #[test]
+fn only_new_edge_releases_enforce_their_labels() {
+    let values = |more: &str| format!("{{mode: edge, clusterName: a, edge: {{gateway: 'centre:9095', {more}}}}}");
+    let enforces = |release: Option<Release>| {
+        release.unwrap().variable("-scraper", "RINGWOOD_SCRAPE_ENFORCE_EXTERNAL_LABELS") == "true"
+    };
+    let Some(new) = in_cluster(&[], |arguments| Release::with(&values(""), arguments)) else { return };
+    let earlier = Release::with(&values(""), &["--set", "installedWith=0.4"]).unwrap();
+    assert!(enforces(upgrade(&new.objects, &values(""))));
+    assert!(!enforces(upgrade(&new.objects, &values("enforceExternalLabels: false"))));
+    assert!(!enforces(upgrade(&earlier.objects, &values(""))));
+    assert!(enforces(upgrade(&earlier.objects, &values("enforceExternalLabels: true"))));
+    assert_eq!([Some(new), Some(earlier), Release::new(&values(""))].map(enforces), [true, false, false]);
+}
+
+#[test]
 fn only_a_name_that_is_too_long_for_alertmanager_gets_a_warning() {
     for (length, is_too_long) in [(39, false), (40, true)] {
         let Some(release) = Release::new(&format!("fullnameOverride: {}", "a".repeat(length))) else { return };
@@ -46,7 +61,7 @@ fn only_new_releases_get_memory_limits() {
     let values = "gateway: {enabled: true}";
     let Some(new) = Release::with(values, NEW) else { return };
     assert_eq!(memory_limits(&new), json!(["2304Mi", "2Gi", "2Gi", "2Gi", "2Gi"]));
-    assert_eq!(new.variable("-ingester", "RINGWOOD_STORAGE_MEMORY_LIMIT"), "1152MiB");
+    assert!(new.variable("-ingester", "RINGWOOD_STORAGE_MEMORY_LIMIT").is_null(), "it follows a resize");
     for existing in [upgrade(&release_of_0_3(), values), Release::new(values)].map(Option::unwrap) {
         assert_eq!(memory_limits(&existing), json!([null, null, null, null, null]));
         assert!(existing.variable("-ingester", "RINGWOOD_STORAGE_MEMORY_LIMIT").is_null());

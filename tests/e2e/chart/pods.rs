@@ -25,7 +25,7 @@ alertmanager: {alertmanagerSpec: {tolerations: [{key: alerts, operator: Exists}]
     }
     assert_eq!(release.pod("-alertmanager")["tolerations"], json!([{"key": "alerts", "operator": "Exists"}]));
     assert_eq!(release.container("-ingester")["resources"], json!({"limits": {"memory": "4Gi"}}));
-    assert_eq!(release.variable("-ingester", "RINGWOOD_STORAGE_MEMORY_LIMIT"), "2048MiB");
+    assert!(release.variable("-ingester", "RINGWOOD_STORAGE_MEMORY_LIMIT").is_null(), "it follows a resize");
     let required =
         &release.pod("-ingester")["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
     assert_eq!(required[0]["labelSelector"]["matchLabels"]["app.kubernetes.io/component"], "ingester");

@@ -15,7 +15,7 @@ const NOTES: &str = r#"{kind: Notes, text: {{ include (print .Template.BasePath 
 /// Helm can't look at a cluster here, so the chart takes an upgrade for that of an earlier release.
 pub(crate) const UPGRADE: &[&str] = &["--is-upgrade"];
 /// The release has the defaults of a new one.
-pub(crate) const NEW: &[&str] = &["--set", "installedWith=0.4"];
+pub(crate) const NEW: &[&str] = &["--set", "installedWith=0.5"];
 
 pub(crate) fn chart() -> PathBuf {
     testkit::workspace_root().join("deploy/helm/ringwood")

@@ -1,7 +1,6 @@
 package kubernetes
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -55,14 +54,17 @@ func TestOperations(t *testing.T) {
 	}
 }
 
-// defineKindsOfOperator applies the definitions of prometheus-operator, if the shared corpus is there.
+// defineKindsOfOperator applies the definitions of prometheus-operator. Without the shared corpus, the scrapers define the kinds.
 func (r *release) defineKindsOfOperator(t *testing.T) {
-	folder := cmp.Or(os.Getenv("RINGWOOD_SHARED"), "../../../../shared") + "/corpus/crds/definitions"
-	if _, err := os.Stat(folder); err != nil {
-		t.Logf("the scrapers define the kinds of monitors: %v", err)
+	shared := os.Getenv("RINGWOOD_SHARED")
+	if shared == "" {
+		fmt.Printf("SKIPPED kubernetes %s: the operator's definitions: there is no shared folder\n", t.Name())
+		if os.Getenv("RINGWOOD_REQUIRE_ALL") != "" {
+			t.Fatal("RINGWOOD_REQUIRE_ALL is set, so nothing may be skipped")
+		}
 		return
 	}
-	r.Do(t, "kubectl", "create", "--filename", absolute(folder))
+	r.Do(t, "kubectl", "create", "--filename", absolute(shared+"/corpus/crds/definitions"))
 }
 
 func (r *release) scaleScrapers(t *testing.T) {

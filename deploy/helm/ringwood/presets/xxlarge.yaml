@@ -2,7 +2,7 @@
 # Set objectStorage.url, and the gateway for the other clusters, which have the preset edge. The scrapers here take ten million series.
 ingester:
   replicas: 189
-  persistentVolume: {size: 200Gi}
+  persistentVolume: {size: 250Gi}
   resources:
     requests: {cpu: "4", memory: 32Gi}
     limits: {memory: 96Gi}

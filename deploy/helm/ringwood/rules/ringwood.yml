@@ -15,7 +15,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} shards on {{ $labels.instance }} have no leader: scrapers buffer their samples."
+          summary: "{{ $value }} shards on {{ $labels.instance }} have no leader: scrapers buffer their samples, unless only this ingester is cut off."
           runbook: docs/runbooks/RingwoodShardWithoutLeader.md
           runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodShardWithoutLeader.md"
       - alert: RingwoodFollowerLagging
@@ -308,16 +308,30 @@ groups:
           runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodScraperLeaseLost.md"
       - alert: RingwoodRingSilent
         # The second operand bridges a failed scrape of the only ingester.
+        # A ring with scrapers is silent if its lateness grows with the clock. That of a slow ring grows less.
+        # The value is 0 without scrapers, 1 for lost samples, and otherwise the lateness.
         expr: |
           (
             max by (ring) (ringwood_ring_scrapers{job="ringwood", ring!=""})
               or
             max by (ring) (last_over_time(ringwood_ring_scrapers{job="ringwood", ring!=""}[2m30s]))
           ) == 0
+            or
+          (
+            max by (ring) (last_over_time(ringwood_ring_lateness_seconds{job="ringwood"}[2m30s])) > 60
+              unless
+            max by (ring) (deriv(ringwood_ring_lateness_seconds{job="ringwood"}[2m30s])) < 0.9
+          )
+            or
+          max by (ring) (last_over_time(ringwood_ring_losing_samples{job="ringwood"}[2m30s])) == 1
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Ring {{ $labels.ring }} has no scraper: none of its targets is scraped."
+          summary: >-
+            Ring {{ $labels.ring }}
+            {{ if eq $value 1.0 }}has contact, but loses samples: `ringwood ctl doctor` says why, and since when
+            {{- else if $value }}has contact, but its samples have not arrived for {{ $value | humanizeDuration }}
+            {{- else }}has no scraper in contact: its samples do not arrive{{ end }}.
           runbook: docs/runbooks/RingwoodRingSilent.md
           runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodRingSilent.md"
       - alert: RingwoodRingFallsBehind
@@ -340,11 +354,19 @@ groups:
           runbook: docs/runbooks/RingwoodRenewalOverdue.md
           runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodRenewalOverdue.md"
       - alert: RingwoodTargetsDiffer
-        expr: sum by (cluster, instance) (ringwood_scraper_stand_in_targets{job="ringwood"}) > 0
+        # The leases of a ring also cover scrapers whose own metrics are not scraped.
+        expr: |
+          sum by (cluster, instance) (ringwood_scraper_stand_in_targets{job="ringwood"}) > 0
+            or
+          max by (ring) (last_over_time(ringwood_ring_scrapers_differ{job="ringwood"}[2m30s])) > 0
+            unless on (ring)
+          label_replace(ringwood_scraper_stand_in_targets{job="ringwood"} > 0, "ring", "$1", "cluster", "(.+)")
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} scrapes {{ $value }} targets in place of their owners, which have not discovered them."
+          summary: >-
+            {{ if $labels.ring }}The scrapers of ring {{ $labels.ring }} have different targets or the same name: a copy of the site may be running
+            {{- else }}{{ $labels.instance }} scrapes {{ $value }} targets in place of their owners, which have not discovered them{{ end }}.
           runbook: docs/runbooks/RingwoodTargetsDiffer.md
           runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodTargetsDiffer.md"
       - alert: RingwoodClockSkew

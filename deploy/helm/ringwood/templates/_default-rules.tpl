@@ -93,7 +93,7 @@ of the own cluster. A template is left alone. Arguments: root, rule.
 {{- if hasKey $limits $severity }}{{ $_ := set $changes (cat $comparison $default) (printf "%s (%v)" $comparison (get $limits $severity)) }}{{ end -}}
 {{- end -}}
 {{- end -}}
-{{- /* A part that this release does not scrape is forgotten after a day, in its own cluster. */ -}}
+{{- /* A part that this release does not scrape is forgotten as soon as it has no targets, in its own cluster. */ -}}
 {{- $absent := include "ringwood.absentParts" . | fromYamlArray -}}
 {{- $unscraped := list -}}
 {{- range $part, $job := dict "kube-state-metrics" "kube-state-metrics" "kubeScheduler" "kube-scheduler" "kubeControllerManager" "kube-controller-manager" "kubeProxy" "kube-proxy" -}}
@@ -103,7 +103,9 @@ of the own cluster. A template is left alone. Arguments: root, rule.
 {{- $form := "last_over_time(cluster_job:up:last_success_timestamp_seconds{%s}[2h])" -}}
 {{- $kept := printf $form `job=~"kube-(state-metrics|scheduler|controller-manager|proxy)"` -}}
 {{- $own := printf "cluster=~%q, job=~%q" (include "ringwood.ownCluster" $ | regexQuoteMeta | printf "|%s") (join "|" .) -}}
-{{- $_ := set $changes $kept (printf "%s unless %s" $kept (printf $form $own)) -}}
+{{- range list $kept "last_over_time(cluster_job:up:last_success_timestamp_seconds[2h]) > time() - 86400" -}}
+{{- $_ := set $changes . (printf "%s unless %s" . (printf $form $own)) -}}
+{{- end -}}
 {{- end -}}
 {{- /* Labels that differ within a cluster would break the joins between its jobs. */ -}}
 {{- with without ($values.additionalAggregationLabels | default list) "cluster" "job" "instance" "node" "namespace" "service" "endpoint" "pod" "container" "workload" -}}

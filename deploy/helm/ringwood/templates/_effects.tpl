@@ -20,7 +20,7 @@
 {{- else if $values.objectStorage.url -}}
 {{- $_ := set $reasons (printf "%s.volumeName" $claim) "each ingester needs a volume of its own, and the history is in the bucket" -}}
 {{- end -}}
-{{- if and $values.installedWith (not (include "ringwood.installedWith" .)) -}}
+{{- if and $values.installedWith (gt (toString $values.installedWith) (include "ringwood.installedWith" .)) -}}
 {{- $_ := set $reasons "installedWith" "an earlier chart installed this release" -}}
 {{- end -}}
 {{- with include "ringwood.scrapeTimeout" . -}}

@@ -56,6 +56,7 @@ It is looked up once.
 {{- $namespace := include "ringwood.namespace" . -}}
 {{- $record := lookup "v1" "ConfigMap" $namespace (printf "%s-monitors" (include "ringwood.fullname" .)) -}}
 {{- $origin := "unknown" -}}
+{{- $new := .Values.installedWith | default "0.5" | toString -}}
 {{- if $record -}}
 {{- $origin = dig "metadata" "annotations" "ringwood/origin" "previous" $record -}}
 {{- /* Every namespace has this ConfigMap. With --create-namespace, the namespace does not exist yet. */ -}}
@@ -64,14 +65,14 @@ It is looked up once.
 {{- else if .Values.installedWith -}}
 {{- $origin = "current" -}}
 {{- end -}}
-{{- $version := and (not $record) (eq $origin "current") | ternary "0.4" (dig "metadata" "annotations" "ringwood/installed-with" "" $record) -}}
+{{- $version := and (not $record) (eq $origin "current") | ternary $new (dig "metadata" "annotations" "ringwood/installed-with" "" $record) -}}
 {{- $_ := set . "installedWith" $version -}}
 {{- $_ := set . "origin" $origin -}}
 {{- end -}}
 {{- .origin -}}
 {{- end -}}
 
-{{/* The version of the chart that installed the release, or nothing if that is unknown or before 0.4. Defaults of 0.4 depend on it. */}}
+{{/* The version of the chart that installed the release, or nothing if that is unknown or before 0.4. Later defaults depend on it. */}}
 {{- define "ringwood.installedWith" -}}
 {{- $_ := include "ringwood.origin" . -}}
 {{- .installedWith -}}

@@ -7,8 +7,8 @@
 {{- if get .Values "kube-prometheus-stack" }}
 {{- fail "kube-prometheus-stack: these are the values of a subchart, which would all be lost. Move them to the top level" }}
 {{- end }}
-{{- if and .Values.installedWith (ne (toString .Values.installedWith) "0.4") }}
-{{- fail (printf "installedWith: %v is not known. Use \"0.4\" for a new release, and no value for one that an earlier chart installed" .Values.installedWith) }}
+{{- if and .Values.installedWith (not (has (toString .Values.installedWith) (list "0.4" "0.5"))) }}
+{{- fail (printf "installedWith: %v is not known. Use \"0.5\" for a new release, \"0.4\" for one that 0.4 installed, and no value for one that an earlier chart installed" .Values.installedWith) }}
 {{- end }}
 {{- if and .Values.installedWith .Values.earlierRelease }}
 {{- fail "installedWith is for a new release, and earlierRelease for one that the first generation of this chart installed: set only one" }}

@@ -36,8 +36,9 @@
 {{- $_ := set $defaults "STORAGE_DISK_LIMIT" (include "ringwood.shareOf" (dict "quantity" $size "share" 0.8)) }}
 {{- end }}
 {{- $resources := include "ringwood.ingesterResources" . | include "ringwood.withoutNulls" | fromYaml }}
-{{- with ((include "ringwood.withMemoryLimit" (merge (dict "resources" $resources) $object) | fromYaml).limits).memory }}
-{{- $_ := set $defaults "STORAGE_MEMORY_LIMIT" (include "ringwood.shareOf" (dict "quantity" . "share" 0.5)) }}
+{{- /* The limit is only checked. The process reads it from its cgroup, because a pod can be resized. */}}
+{{- with ($resources.limits).memory }}
+{{- $_ := include "ringwood.bytes" . }}
 {{- end }}
 {{- $tenants := printf "%s-tenants" (include "ringwood.fullname" .) }}
 {{- $volumes := list (dict "name" "tenants" "secret" (dict "secretName" $tenants)) }}

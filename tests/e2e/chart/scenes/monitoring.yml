@@ -63,6 +63,16 @@
     - 'ringwood_ring_scrapers{job="ringwood", ring="failing"} 2x5 0x40 | _'
   fires: [{alertname: RingwoodRingSilent, severity: critical, ring: failing, cluster: ""}]
 
+# RingwoodRingSilent also stands for a ring that has scrapers and loses their samples.
+- alert: KubeClusterSilent
+  minutes: 20
+  labels: {}
+  series:
+    - 'up{job="kubelet"} 1 | 1x2'
+    - 'ringwood_ring_scrapers{job="ringwood", ring="failing"} 2x40 | _'
+    - 'ringwood_ring_losing_samples{job="ringwood", ring="failing"} 0x2 1x40 | _'
+  fires: []
+
 # The ring was removed.
 - alert: KubeClusterSilent
   minutes: 20

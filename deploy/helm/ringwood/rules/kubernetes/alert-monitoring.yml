@@ -34,8 +34,8 @@ groups:
 
   - name: general.silence
     rules:
-      # RingwoodRingSilent reports a ring without scrapers, and a ring that was removed needs no alert. Series without `cluster` end
-      # when the cluster gets a name.
+      # RingwoodRingSilent reports a ring that has no scrapers, is late or loses samples, and a ring that was removed needs no alert.
+      # Series without `cluster` end when the cluster gets a name.
       # `on(cluster)` has no space, so that the chart adds no aggregation labels: the ring's series has those of another cluster.
       - alert: KubeClusterSilent
         expr: |
@@ -48,7 +48,13 @@ groups:
           label_replace(
             present_over_time(ringwood_ring_scrapers{job="ringwood", ring!=""}[1d])
               unless on (ring)
-            last_over_time(ringwood_ring_scrapers{job="ringwood", ring!=""}[5m]) > 0,
+            (
+              last_over_time(ringwood_ring_scrapers{job="ringwood", ring!=""}[5m]) > 0
+                unless on (ring)
+              ringwood_ring_lateness_seconds{job="ringwood"} > 60
+                unless on (ring)
+              ringwood_ring_losing_samples{job="ringwood"} == 1
+            ),
             "cluster", "$1", "ring", "(.+)"
           )
         for: 5m

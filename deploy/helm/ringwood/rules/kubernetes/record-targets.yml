@@ -3,7 +3,7 @@ groups:
   - name: clusters
     rules:
       # When a part of a cluster last answered. It is kept while the part has targets, or else for a day. The parts whose `…Down`
-      # alert reads it are kept until their whole cluster has been silent for a day; the chart excepts those that it has switched off.
+      # alert reads it are kept until their whole cluster has been silent for a day. Those that the chart has switched off end with their targets.
       # A part that has never answered, such as a managed scheduler, has no series, and so no alert.
       - record: cluster_job:up:last_success_timestamp_seconds
         expr: |
