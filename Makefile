@@ -6,9 +6,9 @@ RELEASE = $(abspath $(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/release/ring
 .DEFAULT_GOAL := help
 include tests/support/tools/parts.mk
 
-.PHONY: help run dist kubernetes containers cluster cluster-down test test-crate test-slow build-packages test-packages packages web-packages deny lint lint-scripts \
+.PHONY: help build binary-to-run run dist kubernetes containers cluster cluster-down test test-crate test-slow build-packages test-packages packages web-packages deny lint lint-scripts \
 	test-binaries kubernetes-short tools test-neon dashboards dashboard-packages dashboard-picture test-dashboards screenshots release \
-	bench bench-fleet bench-memory bench-storage bench-history bench-tenants bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-scale sim-bugs sim-mistakes chaos careless overload many-clusters site-rules upgrade figures soak
+	bench bench-fleet bench-memory bench-storage bench-history bench-tenants bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-rules sim-lasting sim-scale sim-bugs sim-mistakes chaos careless overload many-clusters site-rules upgrade figures soak
 
 # A line `##@ Title` begins a section, and a target with a comment `## Text` is listed in it.
 help:
@@ -19,17 +19,40 @@ help:
 build-packages:
 	@xtask/toolchain/packages build
 
-release: build-packages
+# With the second package and `--examples`, all dependencies get the features of `make test`, which then reuses this build.
+build: build-packages ## Build target/debug/ringwood, which compiles sooner and runs slower.
+	cargo build --package ringwood-cli --package ringwood-features --bin ringwood --examples
+
+release: build-packages ## Build target/release/ringwood, for production and for measuring.
 	cargo build --release --package ringwood-cli
 
-run: release ## Build and run a whole cluster in one process: http://localhost:9090.
-	exec $${CARGO_TARGET_DIR:-target}/release/ringwood --storage.path=data
+binary-to-run:
+	@[ "$$(xtask/toolchain/folder-to-run)" = release ] || $(MAKE) --no-print-directory build
 
-cluster: release s3-server alertmanager ## Start three ingesters, two scrapers, a querier, a compactor and two Alertmanagers on this machine.
+run: binary-to-run ## Build and run a whole cluster in one process: http://localhost:9090.
+	exec $${CARGO_TARGET_DIR:-target}/$$(xtask/toolchain/folder-to-run)/ringwood --storage.path=data
+
+cluster: build s3-server any-alertmanager ## Start three ingesters, two scrapers, a querier, a compactor and two Alertmanagers on this machine.
 	deploy/cluster up
 
 cluster-down: ## Stop the cluster that `make cluster` started.
 	deploy/cluster down
+
+.PHONY: fleet-packages fleet fleet-cut fleet-restore fleet-down
+fleet-packages: build-packages
+	@xtask/toolchain/packages fleet
+
+fleet: fleet-packages build ## Start a centre, a gateway and three sites with example metrics on this machine: docs/start/fleet.md.
+	@deploy/fleet up
+
+fleet-cut: ## Cut the link of one of these sites: make fleet-cut SITE=eu-west-1.
+	@deploy/fleet cut "$$SITE"
+
+fleet-restore: ## Restore that link: make fleet-restore SITE=eu-west-1.
+	@deploy/fleet restore "$$SITE"
+
+fleet-down: ## Stop the fleet that `make fleet` started.
+	@deploy/fleet down
 
 dist: packages helm ## Build with profile-guided optimization, write a tarball, a Debian package, an image, an SBOM and the chart into dist/, and try each. BINARY=PATH skips the build.
 	$(if $(BINARY),,deploy/optimize $${CARGO_TARGET_DIR:-target}/optimized/ringwood)
@@ -68,6 +91,9 @@ REPORT_SKIPPED = @tests/support/report-skipped $(RINGWOOD_SKIPPED)
 
 # $(call skip,REASON) does the same for a whole target.
 skip = echo "SKIPPED make $@: $(1)" && [ -z "$${RINGWOOD_REQUIRE_ALL:-}" ]
+
+# The folder of docs/internals/test-data.md; empty if there is none.
+SHARED = $(shell RINGWOOD_SHARED='$(RINGWOOD_SHARED)' tests/support/find-shared)
 
 # .config/nextest.toml has the tests of each size, and explains the slots.
 SLOTS ?= $(shell echo $$((3 * $$(nproc))))
@@ -126,12 +152,12 @@ test-dashboards: $(if $(BINARY),,test-binaries) dashboard-packages ## Check that
 	$(REPORT_SKIPPED)
 
 .PHONY: test-manual manual-short
-test-manual: $(if $(BINARY),,test-binaries) ## Lose disks, shards and blocks, and recover with the manual's commands (needs Python): make test-manual BINARY=PATH ONLY=blocks.
-	python3 -B tests/e2e/manual/recovery.py $(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/debug/ringwood) $(if $(ONLY),--only $(ONLY))
+test-manual: $(if $(BINARY),,test-binaries) ## Run the manual's commands for lost disks, shards and blocks, and the fleet tutorial (needs Python): make test-manual BINARY=PATH ONLY=blocks.
+	python3 -B tests/e2e/manual/run.py $(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/debug/ringwood) $(if $(ONLY),--only $(ONLY))
 
 # The other scenarios wait for half a minute, or need seven processes.
 manual-short:
-	@if command -v python3 >/dev/null; then $(MAKE) --no-print-directory test-manual ONLY='one_ingester blocks bucket'; \
+	@if command -v python3 >/dev/null; then $(MAKE) --no-print-directory test-manual ONLY='one_ingester blocks bucket fleet'; \
 		else $(call skip,it needs Python); fi
 
 tools: $(addprefix $(TOOLS)/,prometheus promtool oracle read-chunks operator-config versitygw alertmanager helm) ## Build Prometheus, promtool, its PromQL engine, prometheus-operator, Alertmanager and an S3 server for tests into target/tools (needs Go).
@@ -148,13 +174,14 @@ screenshots: packages web-packages real-parts ## Save all web pages in both them
 # $(call kubernetes-test,BINARY) needs Go, and root for its namespaces. It leaves the logs of all programs in target/kubernetes.
 kubernetes-test = tests/support/tools/kubernetes/install $(CURDIR)/target/tools/kubernetes && \
 	PATH=$(dir $(abspath $(1))):$(CURDIR)/target/tools:$(CURDIR)/target/tools/kubernetes/bin:$$PATH \
-	go test -C tests/e2e/kubernetes -v -timeout=2h
+	RINGWOOD_SHARED='$(SHARED)' go test -C tests/e2e/kubernetes -v -timeout=2h
 
 # Compiling a control plane would take longer than all other tests, so this needs micromamba, or the programs of `make kubernetes`.
 kubernetes-short: test-binaries real-parts
-	@if [ "$$(id -u)" = 0 ] && [ -x target/tools/helm ] && { command -v micromamba >/dev/null || [ -x target/tools/kubernetes/bin/coredns ]; }; \
+	@if [ "$$(id -u)" = 0 ] && unshare --net --mount true && command -v go >/dev/null && [ -x target/tools/versitygw ] && \
+		[ -x target/tools/helm ] && { command -v micromamba >/dev/null || [ -x target/tools/kubernetes/bin/coredns ]; }; \
 		then $(call kubernetes-test,$(or $(CARGO_TARGET_DIR),target)/debug/ringwood) -run Short; \
-		else $(call skip,it needs Go and micromamba and must run as root); fi
+		else $(call skip,it needs Go and micromamba and must run as root with namespaces); fi
 
 kubernetes: $(if $(BINARY),,release) packages real-parts kube-state-metrics dashboard-packages ## Install, scale and upgrade the Helm chart on a real control plane: make kubernetes ONLY=Operations/edge.
 	$(call kubernetes-test,$(RELEASE)) -run "$${ONLY:-Install|Operations|Upgrade|Autoscaling|Join}"
@@ -182,6 +209,12 @@ sim: ## Simulate clusters with injected faults, one run per seed: make sim SEEDS
 
 sim-one: ## Show the events of one simulation run: make sim-one SEED=7 WITH=--shrink.
 	cargo run --release --package ringwood-sim -- --seed=$(SEED) $(WITH)
+
+sim-rules: ## Simulate late sites with generated rules, and check their alerts: make sim-rules SEEDS=1000 FIRST=1.
+	cargo run --profile=$${PROFILE:-release} --package ringwood-sim -- --rules --seeds=$${SEEDS:-1000} --first=$${FIRST:-1} $(WITH)
+
+sim-lasting: ## Simulate a part that stays slow or half connected, and check that the service goes on: make sim-lasting SEEDS=500 FIRST=1.
+	cargo run --profile=$${PROFILE:-release} --package ringwood-sim -- --lasting --seeds=$${SEEDS:-500} --first=$${FIRST:-1} $(WITH)
 
 sim-scale: ## Simulate 200 ingesters and 2,000 scrapers that lose a zone, and print the load of each machine.
 	cargo run --release --package ringwood-sim -- --scale=1
@@ -226,9 +259,10 @@ compare-pushes: release real-parts ## Compare generated pushes with Prometheus (
 		pushes --seeds=$${SEEDS:-20} --seed=$${SEED:-1}
 
 corpus: release tools ## Compare the results of public dashboard and rule queries with Prometheus, over recorded scrapes with changing values, before and after compaction, and after an import.
-	cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood corpus
-	cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood corpus --compacted
-	cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood corpus --imported
+	@[ -n "$(SHARED)" ] || { $(call skip,there is no shared folder); exit; }; \
+	for storage in "" --compacted --imported; do \
+		cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood corpus $$storage || exit 1; \
+	done
 
 fuzz-promql: release tools ## Compare the PromQL engine, and then whole clusters, with Prometheus on random queries: make fuzz-promql SECONDS=60 SEED=1 SLICE_SECONDS=0 CLUSTERS=16.
 	cargo run --release --package ringwood-compare-promql --bin fuzz-promql -- \
@@ -241,9 +275,10 @@ fuzz-monitors: tools ## Compare the translation of random monitoring objects wit
 	cargo test --package ringwood-alertmanager_config --test config_objects -- --ignored
 
 promqltest-cluster: release ## Run Prometheus' PromQL test scripts on clusters: make promqltest-cluster RINGWOOD_SHARED=DIR (has conformance/promqltest).
+	@[ -n "$(SHARED)" ] || { $(call skip,there is no shared folder); exit; }; \
 	for options in --shards=1 "--shards=1 --ship" --shards=4 "--shards=4 --ship" "--shards=4 --ship --compact" "--shards=4 --ship --compact --slice=1m --queriers=3"; do \
 		echo "$$options" && $${CARGO_TARGET_DIR:-target}/release/ringwood tool promqltest --cluster $$options \
-			$${RINGWOOD_SHARED:-../shared}/conformance/promqltest/*.test || exit 1; \
+			"$(SHARED)"/conformance/promqltest/*.test || exit 1; \
 	done
 
 ##@ Measure

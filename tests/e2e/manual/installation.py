@@ -1,5 +1,6 @@
 """Runs the manual's commands. A machine is a folder with free ports of the loopback interface, and a bucket is a folder."""
 
+import errno
 import json
 import os
 import re
@@ -73,12 +74,30 @@ class Installation:
         # Stands for http://localhost:9090.
         self.url = ""
 
-    def _address(self) -> str:
+    def _reserve(self, port: int = 0) -> int:
         """A socket that does not listen keeps the port from other tests, and lets the server bind it."""
         holder = self.cleanup.enter_context(socket.socket())
+        # The option is set afterwards, so that the bind fails if another test holds the port in the same way.
+        holder.bind(("127.0.0.1", port))
         holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.bind(("127.0.0.1", 0))
-        return f"127.0.0.1:{holder.getsockname()[1]}"
+        return int(holder.getsockname()[1])
+
+    def _address(self) -> str:
+        return f"127.0.0.1:{self._reserve()}"
+
+    def free_port(self, offsets: range) -> int:
+        """Reserves a port, and those at these offsets from it."""
+        while True:
+            port = self._reserve()
+            if port + offsets[-1] > 65535:
+                continue
+            try:
+                for offset in offsets:
+                    self._reserve(port + offset)
+                return port
+            except OSError as error:
+                if error.errno != errno.EADDRINUSE:
+                    raise
 
     def _fill(self, command: str) -> str:
         return re.sub("|".join(map(re.escape, self.names)), lambda name: self.names[name[0]], command)

@@ -3,7 +3,8 @@
 import re
 from pathlib import Path
 
-DOCS = Path(__file__).resolve().parents[3] / "docs"
+ROOT = Path(__file__).resolve().parents[3]
+DOCS = ROOT / "docs"
 
 
 def commands(page: str) -> dict[str, list[str]]:
@@ -11,9 +12,14 @@ def commands(page: str) -> dict[str, list[str]]:
     found: dict[str, list[str]] = {}
     for section in (DOCS / page).read_text().split("\n## "):
         heading = section.partition("\n")[0]
-        for block in re.findall(r"```sh\n(.*?)\n *```", section, re.DOTALL):
+        for block in _blocks(section, "sh"):
             found.setdefault(heading, []).extend(line.strip() for line in block.splitlines())
     return found
+
+
+def blocks(page: str, language: str) -> list[str]:
+    """The contents of a page's code blocks in this language."""
+    return _blocks((DOCS / page).read_text(), language)
 
 
 def runbook(alert: str, beginning: str) -> str:
@@ -21,3 +27,7 @@ def runbook(alert: str, beginning: str) -> str:
     match = re.search(f"`(ringwood {beginning}[^`]*)`", (DOCS / "runbooks" / f"{alert}.md").read_text())
     assert match, f"the runbook of {alert} has no command {beginning}"
     return match[1]
+
+
+def _blocks(text: str, language: str) -> list[str]:
+    return re.findall(rf"```{language}\n(.*?)\n *```", text, re.DOTALL)

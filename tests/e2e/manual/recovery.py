@@ -3,16 +3,8 @@
 Clusters are formed with the commands of docs/start/cluster.md. tests/e2e/cluster/start runs the rest of Start.
 """
 
-import argparse
 import shutil
-import sys
-import tempfile
 import time
-import traceback
-from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
-from pathlib import Path
 
 from installation import Installation, wait_until
 from pages import commands, runbook
@@ -202,35 +194,3 @@ def bucket(site: Installation) -> None:
 
 
 SCENARIOS = [one_ingester, no_majority, all_ingesters, blocks, single_from_copy, single_from_bucket, bucket]
-
-
-def passes(scenario: Callable[[Installation], None], binary: Path) -> bool:
-    folder = Path(tempfile.mkdtemp(prefix="manual-"))
-    start = time.monotonic()
-    try:
-        with ExitStack() as cleanup:
-            scenario(Installation(binary, folder, cleanup))
-    except Exception:
-        print(f"FAILED {scenario.__name__}: the logs are in {folder}\n{traceback.format_exc()}", flush=True)
-        return False
-    shutil.rmtree(folder)
-    print(f"passed {scenario.__name__} in {time.monotonic() - start:.0f} s", flush=True)
-    return True
-
-
-def main() -> None:
-    by_name = {scenario.__name__: scenario for scenario in SCENARIOS}
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("binary", type=Path)
-    parser.add_argument("--only", nargs="+", choices=by_name, default=list(by_name))
-    options = parser.parse_args()
-    if not options.binary.is_file():
-        parser.error(f"{options.binary} is not a file")
-    # Several scenarios only wait, for the 30 seconds in which a recovery watches the bucket.
-    with ThreadPoolExecutor(len(SCENARIOS)) as pool:
-        results = list(pool.map(lambda name: passes(by_name[name], options.binary.resolve()), options.only))
-    sys.exit(0 if all(results) else 1)
-
-
-if __name__ == "__main__":
-    main()

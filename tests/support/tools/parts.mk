@@ -10,7 +10,7 @@ NEXTEST = $(TOOLS)/nextest/bin/cargo-nextest
 CARGO_DENY = $(TOOLS)/cargo-deny/bin/cargo-deny
 LINTERS = $(TOOLS)/linters/bin
 
-.PHONY: real-parts s3-server alertmanager kube-state-metrics helm
+.PHONY: real-parts s3-server alertmanager any-alertmanager kube-state-metrics helm
 
 real-parts: $(addprefix $(TOOLS)/,versitygw alertmanager prometheus promtool pprof oracle read-chunks trace-receiver \
 	prometheus-2 pushgateway influxd victoria-metrics helm)
@@ -19,6 +19,11 @@ real-parts: $(addprefix $(TOOLS)/,versitygw alertmanager prometheus promtool ppr
 s3-server: $(TOOLS)/versitygw
 
 alertmanager: $(TOOLS)/alertmanager
+
+# Tests need the pinned version, but any will do for `make cluster`.
+any-alertmanager: $(TOOLS)/alertmanager
+	@[ -x $< ] || command -v alertmanager >/dev/null || command -v prometheus-alertmanager >/dev/null || \
+		$(MAKE) --silent $(TOOLS)/prometheus-alertmanager
 
 kube-state-metrics: $(TOOLS)/kube-state-metrics
 
@@ -82,6 +87,11 @@ $(TOOLS)/influxd: $(PINS)
 
 $(TOOLS)/victoria-metrics: $(PINS)
 	$(call debian-part,victoria-metrics,victoria-metrics)
+
+# It finds its templates only if it runs in the root of the repository.
+$(TOOLS)/prometheus-alertmanager: $(PINS)
+	@$(PARTS)/unpack-debian $(@F) $(@F) $@ /usr/share/prometheus/alertmanager $(TOOLS)/alertmanager-data || \
+		echo "$(@F) could not be unpacked"
 
 # From conda-forge, because compiling them would take minutes
 
