@@ -27,7 +27,9 @@ impl From<NotStored> for Failure {
     fn from(error: NotStored) -> Self {
         let is_temporary = match &error {
             NotStored::Invalid(_) | NotStored::Rejected(_) | NotStored::Undelivered(Dropped::TooLarge) => false,
-            NotStored::Undelivered(Dropped::BufferFull | Dropped::NoShardMap | Dropped::Stopped) => true,
+            NotStored::Undelivered(
+                Dropped::BufferFull | Dropped::NoShardMap | Dropped::ShardStalled | Dropped::Stopped,
+            ) => true,
         };
         Self { message: error.to_string(), is_temporary }
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use model::{ShardId, Slot};
 use prost::Message;
@@ -9,6 +10,7 @@ use proto::entry::{Outcome, Record, RecordAnswer, Scrape, record};
 use proto::ingest::AppendRequest;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
+use transport::RECEIVERS;
 
 use crate::lane::Lane;
 use crate::repair::Repair;
@@ -42,6 +44,9 @@ pub enum Dropped {
     /// The shard map is not loaded yet.
     #[error("the shard map is not loaded yet")]
     NoShardMap,
+    /// The record is of a push, and its shard does not answer. The client has to repeat it.
+    #[error("their shard has not answered for {STALLED_AFTER:?}")]
+    ShardStalled,
     /// The distributor was stopped before the record could be delivered.
     #[error("the distributor was stopped")]
     Stopped,
@@ -54,10 +59,14 @@ impl Dropped {
             Self::BufferFull => "buffer_full",
             Self::TooLarge => "too_large",
             Self::NoShardMap => "no_shard_map",
+            Self::ShardStalled => "shard_stalled",
             Self::Stopped => "stopped",
         }
     }
 }
+
+/// A shard whose batch has waited for this long is not just electing a leader.
+pub(crate) const STALLED_AFTER: Duration = Duration::from_secs(10);
 
 /// Half of the largest message that an ingester accepts. A larger record would break every stream that it is sent on.
 pub(crate) const MAX_RECORD_BYTES: usize = 32 << 20;
@@ -127,6 +136,16 @@ impl Waiting {
             Some(record::Record::Scrape(scrape)) => Some(scrape),
             _ => None,
         }
+    }
+
+    /// Whether the record is of a client's request. The client repeats that until it is stored, so the buffer need not keep it.
+    pub(crate) fn is_of_push(&self) -> bool {
+        self.record.ring == RECEIVERS && self.scrape().is_none()
+    }
+
+    /// Whether it is of a request that has failed already.
+    pub(crate) fn is_abandoned(&self) -> bool {
+        self.answer.is_closed() && self.is_of_push()
     }
 
     /// Adds to the record what its shard lacks. Returns whether it has to be sent again.

@@ -9,7 +9,7 @@ use stdx::Clock;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::batch::{Batch, Dropped, MAX_RECORD_BYTES, Waiting};
+use crate::batch::{Batch, Dropped, MAX_RECORD_BYTES, STALLED_AFTER, Waiting};
 use crate::config::Config;
 use crate::lane::Lane;
 use crate::metrics::Metrics;
@@ -86,6 +86,11 @@ impl Buffer {
             self.drop_record(waiting, Dropped::TooLarge);
             return false;
         }
+        if waiting.is_of_push() && self.refuses_pushes(&mut state, lane, &waiting.record.tenant) {
+            // Nothing is lost, so the record does not count as dropped.
+            waiting.finish(Err(Dropped::ShardStalled));
+            return false;
+        }
         let capacity = self.config.buffer.bytes() as usize;
         while state.held_bytes + waiting.held_bytes() > capacity {
             match state.remove_oldest() {
@@ -107,6 +112,31 @@ impl Buffer {
         let queue = state.lanes.entry(lane).or_default();
         queue.insert_by_age(waiting, &self.config);
         is_new
+    }
+
+    /// Whether a tenant has a full batch waiting for a shard that does not answer. Further requests would only take the memory that
+    /// the sites of other shards need.
+    fn refuses_pushes(&self, state: &mut State, lane: Lane, tenant: &str) -> bool {
+        let since = state.lanes.get(&lane).and_then(|queue| queue.in_flight_since);
+        if since.is_none_or(|since| self.clock.now() < since + STALLED_AFTER) {
+            return false;
+        }
+        self.remove_abandoned(state);
+        let queued = state.lanes[&lane].records.get(tenant).into_iter().flatten();
+        queued.map(Waiting::held_bytes).sum::<usize>() >= self.config.batch.bytes() as usize
+    }
+
+    /// Removes the queued records of pushes that have failed. Each retry of a client would add another copy.
+    pub(crate) fn withdraw_abandoned(&self) {
+        self.remove_abandoned(&mut self.state.lock());
+    }
+
+    fn remove_abandoned(&self, state: &mut State) {
+        let abandoned: Vec<Waiting> = state.lanes.values_mut().flat_map(Queue::take_abandoned).collect();
+        for waiting in abandoned {
+            state.remove_size(&waiting);
+            self.metrics.count_out(waiting.held_bytes(), 1);
+        }
     }
 
     /// Counts a dropped record, and notifies the caller.
@@ -250,6 +280,18 @@ impl Queue {
         if is_earlier || self.bytes >= config.batch.bytes() as usize {
             self.changed.notify_waiters();
         }
+    }
+
+    fn take_abandoned(&mut self) -> Vec<Waiting> {
+        let mut taken = Vec::new();
+        for records in self.records.values_mut().filter(|records| records.iter().any(Waiting::is_abandoned)) {
+            let (abandoned, kept): (VecDeque<_>, _) = records.drain(..).partition(Waiting::is_abandoned);
+            *records = kept;
+            taken.extend(abandoned);
+        }
+        self.records.retain(|_, records| !records.is_empty());
+        self.bytes -= taken.iter().map(|waiting| waiting.bytes).sum::<usize>();
+        taken
     }
 
     /// The next batch. It is requested when the one before is answered.

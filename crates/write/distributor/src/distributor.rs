@@ -41,7 +41,8 @@ pub struct Distributor {
 
 /// A future of the outcomes of several records, in their order.
 ///
-/// It completes when each record was answered or dropped. Dropping the future does not cancel the delivery.
+/// It completes when each record was answered or dropped. Dropping the future does not cancel the delivery, except
+/// that the records of a client's push may then be withdrawn.
 #[derive(Debug)]
 pub struct Appended {
     pending: std::vec::IntoIter<oneshot::Receiver<Delivery>>,
@@ -89,6 +90,11 @@ impl Distributor {
     /// their requests should refuse them before that.
     pub fn fill_ratio(&self) -> f64 {
         self.shared.buffer.fill_ratio()
+    }
+
+    /// Makes room by removing the queued records of clients' pushes whose futures were dropped.
+    pub fn withdraw_abandoned_pushes(&self) {
+        self.shared.buffer.withdraw_abandoned();
     }
 
     /// How long the oldest record that is being sent has waited for its answer, without the delay of an uplink; zero if there is none.

@@ -5,7 +5,7 @@
 //! is answered by its shard, or counted as dropped because the buffer is full.
 //!
 //! The records of a shard are sent in order, also after an outage: docs/adr/0006-outages.md. When the buffer is full, the oldest
-//! records are dropped.
+//! records are dropped. Pushes are repeated by their clients, so a shard that does not answer keeps only about a batch of them.
 //!
 //! Scrapes are flushed at multiples of a period of the wall clock, so that all scrapers share messages, entries and
 //! syncs. A silent connection costs probes, so unused streams are closed (`link`).

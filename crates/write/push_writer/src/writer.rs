@@ -10,7 +10,10 @@ use proto::entry::record::Record as Body;
 use proto::entry::{Families, Outcome, Record, RecordAnswer};
 use proto::quota::RateRequest;
 use receiver::{Rejection, WriteError, Written};
-use record::{BACKLOG_MS, COVERED_TIMES, POSTPONED, PUSH_OPTIONS, PushedBatch, SUMMED_DELTAS, WAITS_FOR_ROOM};
+use record::{
+    BACKLOG_MS, COVERED_TIMES, PLACED_SITES, POSTPONED, PUSH_OPTIONS, PushedBatch, SUMMED_DELTAS, WAITS_FOR_ROOM,
+};
+use ring::SITE_LABEL;
 use stdx::Clock;
 use telemetry::{Counter, Family, Registry};
 use transport::RECEIVERS;
@@ -112,7 +115,7 @@ impl Writer {
         let Some(paired) = Paired::find(&scrapes.series, scrapes.pairs(), self.client.state().feature_level) else {
             return Ok(());
         };
-        let answers = self.append(&scrapes.tenant, paired.claims(true)).await?;
+        let answers = self.append(&scrapes.tenant, "", paired.claims(true)).await?;
         let settings = PushSettings {
             out_of_order_window: Duration::from_millis(BACKLOG_MS.unsigned_abs()),
             postpones_new_series: false,
@@ -135,10 +138,13 @@ impl Writer {
         options: WriteOptions<'_>,
     ) -> Result<Vec<Rejection>, WriteError> {
         let unavailable = |why: &str| WriteError::Unavailable(why.to_owned());
+        if self.distributor.fill_ratio() >= FULL / 2.0 {
+            self.distributor.withdraw_abandoned_pushes();
+        }
         if self.distributor.fill_ratio() >= FULL {
             return Err(unavailable("too many samples wait for their shards"));
         }
-        // After the limit the samples are still delivered. The client repeats them.
+        // After the limit the samples may still be delivered. The client repeats them.
         let stored = self.clock.timeout(LIMIT, self.store(tenant, written, options)).await;
         stored.ok_or_else(|| unavailable("the shards did not answer in time"))?
     }
@@ -164,6 +170,9 @@ impl Writer {
             return Ok(rejections);
         }
         let sent = series.sample_count();
+        // Queries read the metadata of all shards, so these go to one that the request needs anyway.
+        let site = series.iter().next().and_then(|first| first.labels.get(SITE_LABEL));
+        let site = site.filter(|_| state.feature_level >= PLACED_SITES).unwrap_or_default().to_owned();
         let Kept { elected, others, undecided, undecided_for } =
             self.admit(tenant, series, options, state.feature_level).await?;
         self.undecided.add(tenant, undecided, options.pairs, undecided_for);
@@ -174,7 +183,7 @@ impl Writer {
         let (mut rejections, of_pairs, ()) = try_join3(
             self.store_series(tenant, others, settings(options.out_of_order_window)),
             self.store_series(tenant, elected, settings(window_of_pairs)),
-            self.store_metadata(tenant, metadata),
+            self.store_metadata(tenant, &site, metadata),
         )
         .await?;
         rejections.extend(of_pairs);
@@ -193,7 +202,7 @@ impl Writer {
         if let Some(paired) = Paired::find(&series, options.pairs, feature_level) {
             // A claim covers its times for the other replica, so the request must not be refused after it.
             self.check_rate(tenant, Counted::Refusable(0), options.rate).await?;
-            let answers = self.append(tenant, paired.claims(false)).await?;
+            let answers = self.append(tenant, "", paired.claims(false)).await?;
             self.count_unmatched(tenant, &paired, &answers, options.pairs.cluster);
             let kept = paired.keep_elected(&answers);
             let count = kept.elected.sample_count() + kept.others.sample_count();
@@ -273,11 +282,12 @@ impl Writer {
     async fn store_metadata(
         &self,
         tenant: &TenantId,
+        site: &str,
         mut families: Vec<(Box<str>, Metadata)>,
     ) -> Result<(), WriteError> {
         self.stored_metadata.keep_new(tenant, &mut families);
         let records: Vec<Body> = families.chunks(FAMILIES_PER_RECORD).map(metadata_record).collect();
-        for answer in self.append(tenant, records).await? {
+        for answer in self.append(tenant, site, records).await? {
             if answer.refused_series > 0 {
                 tracing::warn!(%tenant, families = answer.refused_series, answer.reason, "pushed metadata are not stored");
             }
@@ -286,11 +296,17 @@ impl Writer {
         Ok(())
     }
 
-    /// Appends records without samples.
-    async fn append(&self, tenant: &TenantId, bodies: Vec<Body>) -> Result<Vec<RecordAnswer>, WriteError> {
+    /// Appends records without samples, to the slots of a site unless its name is empty.
+    async fn append(&self, tenant: &TenantId, site: &str, bodies: Vec<Body>) -> Result<Vec<RecordAnswer>, WriteError> {
         let outgoing = |body| {
             let tenant = tenant.as_str().to_owned();
-            let record = Record { tenant, ring: RECEIVERS.to_owned(), record: Some(body), ..Record::default() };
+            let record = Record {
+                tenant,
+                ring: RECEIVERS.to_owned(),
+                site: site.to_owned(),
+                record: Some(body),
+                ..Record::default()
+            };
             Outgoing {
                 slot: record::key_slot(&record).expect("claims and metadata have a slot"),
                 record,

@@ -7,7 +7,7 @@ use ring::{Key, Routing, ShardMap, SiteId, SiteSlots, Sites, TenantSlots};
 
 use crate::decode::{Malformed, decode_target};
 
-/// The slot for the pushed metadata of a tenant that has all slots.
+/// The slot for the pushed metadata of a tenant and a site that have all slots.
 pub const METADATA_SLOT: Slot = Slot(0);
 
 /// The slot of a record if its site and its tenant have all slots; `None` if it is invalid, or has series of several slots.
@@ -21,11 +21,11 @@ pub fn key_slot(record: &entry::Record) -> Option<Slot> {
     }
 }
 
-/// The site of a record's target: the ring of its scraper, or the one that a ruler names.
+/// The site of a scrape or of metadata: the ring of a scraper, or the one that a ruler or a receiver names.
 pub fn site_of(record: &entry::Record) -> Option<SiteId> {
     // The rings of other workers than scrapers begin with an underscore.
     let name = if record.ring.starts_with('_') { &record.site } else { &record.ring };
-    SiteId::of(&record.tenant, name).filter(|_| matches!(record.record, Some(Body::Scrape(_))))
+    SiteId::of(&record.tenant, name).filter(|_| matches!(record.record, Some(Body::Scrape(_) | Body::Metadata(_))))
 }
 
 /// Returns the shard for a record with this [`key_slot`], and writes into the record how it was routed.

@@ -491,3 +491,48 @@ proptest! {
         runtime.block_on(check_with_faults(seed, faults, buffer));
     }
 }
+
+/// A record of a client's push to a slot.
+fn pushed(slot: u16) -> Outgoing {
+    let mut outgoing = outgoing(slot, 0);
+    outgoing.record.ring = transport::RECEIVERS.to_owned();
+    outgoing.record.record = Some(record::Record::Metadata(proto::entry::Families::default()));
+    outgoing
+}
+
+#[tokio::test(start_paused = true)]
+async fn failed_pushes_are_withdrawn_and_scrapes_are_kept() {
+    let test = Test::new(1, Config::default(), Faults::default(), 1).await;
+    test.world.lock().frozen = true;
+    drop(test.distributor.append(vec![outgoing(0, 1)]));
+    Clock::system().sleep(Duration::from_secs(1)).await;
+    drop(test.distributor.append(vec![pushed(0), outgoing(0, 2), pushed(0)]));
+    let _awaited = test.distributor.append(vec![pushed(0)]);
+    assert_eq!(test.metric("buffer_records"), 5);
+    test.distributor.withdraw_abandoned_pushes();
+    assert_eq!([test.metric("buffer_records"), test.metric("dropped_records")], [3, 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shard_that_does_not_answer_keeps_one_batch_of_pushes() {
+    let test = Test::new(2, Config { batch: ByteSize::kib(2), ..Config::default() }, Faults::default(), 1).await;
+    let clock = Clock::system();
+    let is_refused = async |record| {
+        let answers = clock.timeout(Duration::from_millis(1), test.distributor.append(vec![record])).await;
+        answers == Some(vec![Err(Dropped::ShardStalled)])
+    };
+    test.world.lock().frozen = true;
+    drop(test.distributor.append(vec![outgoing(0, 1)]));
+    clock.sleep(Duration::from_secs(1)).await;
+    let awaited = test.distributor.append(vec![pushed(0), pushed(0)]);
+    assert!(!is_refused(pushed(0)).await, "the shard may be electing a leader");
+    clock.sleep(Duration::from_secs(10)).await;
+    assert!(is_refused(pushed(0)).await);
+    assert!(!is_refused(pushed(1)).await, "another shard");
+    let mut of_other_tenant = pushed(0);
+    of_other_tenant.record.tenant = "b".to_owned();
+    assert!(!is_refused(of_other_tenant).await);
+    drop(awaited);
+    assert!(!is_refused(pushed(0)).await, "failed pushes take no room");
+    assert_eq!(test.metric("dropped_records"), 0);
+}
