@@ -129,3 +129,59 @@ fn if_both_replicas_fail_a_killed_receiver_loses_neither_the_failure_nor_its_mar
     assert_eq!(times(port, "up"), [start_ms, start_ms + 60_000, start_ms + 125_000]);
     assert_eq!(query(port, "orders")["data"]["result"], json!([]));
 }
+
+#[test]
+fn pairs_with_one_name_in_two_sites_are_both_stored() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("empty.yml"), "scrape_configs: []\n").unwrap();
+    let flags = [
+        "--config.file=empty.yml",
+        "--storage.path=data",
+        "--web.enable-remote-write-receiver",
+        "--receiver.cluster-label=prometheus",
+        "--receiver.replica-label=prometheus_replica",
+    ];
+    let (_receiver, port) = Running::single(folder.path(), &flags);
+    let start_ms = stdx::Clock::system().wall_ms() - 200_000;
+    for scrape in 0..3 {
+        for (site, replica, second) in [("production", "0", 0), ("production", "1", 5), ("staging", "1", 9)] {
+            let labels = [
+                ("__name__", "up"),
+                ("cluster", site),
+                ("instance", "a"),
+                ("job", "pair"),
+                ("prometheus", "monitoring/k8s"),
+                ("prometheus_replica", replica),
+            ];
+            assert_eq!(write(port, &labels, &[(1.0, start_ms + (scrape * 60 + second) * 1000)], &[]).0, 204);
+        }
+    }
+    for (site, first_ms) in [("production", start_ms), ("staging", start_ms + 9_000)] {
+        let stored = times(port, &format!("up%7Bcluster%3D%22{site}%22%7D"));
+        assert_eq!(stored, [first_ms, first_ms + 60_000, first_ms + 120_000], "{site}");
+    }
+}
+
+#[test]
+fn a_late_marker_of_a_pair_ends_only_a_series_without_later_samples() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("empty.yml"), "scrape_configs: []\n").unwrap();
+    let flags = ["--config.file=empty.yml", "--storage.path=data", "--web.enable-remote-write-receiver"];
+    let (_receiver, port) = Running::single(folder.path(), &flags);
+    let start = stdx::Clock::system().wall_ms() / 1000 - 200;
+    let send = |metric, second: i64, value| {
+        let labels = [("__name__", metric), ("__replica__", "a"), ("cluster", "east"), ("instance", "a"), ("job", "j")];
+        write(port, &labels, &[(value, (start + second) * 1000)], &[]).0
+    };
+    // The target is replaced by one with the same labels, which lacks a metric.
+    for second in [0, 30, 60, 80, 110] {
+        assert_eq!(send("up", second, 1.0), 204);
+    }
+    assert_eq!(send("former", 60, 1.0), 204);
+    assert_eq!([send("up", 90, model::STALE_NAN), send("former", 90, model::STALE_NAN)], [400, 204]);
+    let exists = |metric: &str| {
+        let answer = get_json(port, &format!("/api/v1/query?query={metric}&time={}", start + 95)).unwrap();
+        answer["data"]["result"] != json!([])
+    };
+    assert_eq!([exists("up"), exists("former")], [true, false]);
+}

@@ -2,13 +2,14 @@
 //!
 //! The series of a target are spread over shards, so one shard elects its replica before any of them is sent.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use model::{Labels, Value};
 use proto::entry::record::Record as Body;
 use proto::entry::{Claim, RecordAnswer};
 use record::{COVERED_TIMES, FAILED_SCRAPES, PushedBatch, PushedRef};
+use ring::SITE_LABEL;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 use crate::collisions::Sent;
@@ -56,6 +57,8 @@ pub(crate) struct Paired<'a> {
 pub(crate) struct Kept {
     /// Those of elected replicas, without the label of the replica.
     pub(crate) elected: PushedBatch,
+    /// Their staleness markers that are stored only if their series has no later sample.
+    pub(crate) ends: PushedBatch,
     /// Those of no pair.
     pub(crate) others: PushedBatch,
     /// Failed scrapes, as they were sent, that are stored unless the other replica has a result for their time, ...
@@ -126,23 +129,42 @@ impl<'a> Paired<'a> {
         let mut others = PushedBatch::default();
         self.others.into_iter().for_each(|series| others.add_series(series, |_| true));
         let mut elected = PushedBatch::default();
+        let mut ends = PushedBatch::default();
         let mut undecided = PushedBatch::default();
         for (series, answer) in self.paired.into_values().zip(answers) {
             let is_elected = |time| answer.terms.iter().any(|term| (term.first_ms..=term.last_ms).contains(&time));
             // Exemplars are older than their scrape, which may be the first one of a term.
             let has_elected_samples = series.iter().flat_map(times).any(is_elected);
+            let end_times = end_times(&series, answer);
+            let is_end = |time| end_times.contains(&time);
             for Member { labels, sent } in series {
                 if answer.undecided_ms > 0 {
                     undecided.add_series(PushedRef { exemplars: &[], ..sent }, |time| !is_elected(time));
                 }
                 let sent = PushedRef { labels: labels.borrowed(), ..sent };
-                elected.add_series(PushedRef { exemplars: &[], ..sent }, is_elected);
+                ends.add_series(PushedRef { exemplars: &[], ..sent }, is_end);
+                elected.add_series(PushedRef { exemplars: &[], ..sent }, |time| is_elected(time) && !is_end(time));
                 elected.add_series(PushedRef { samples: &[], ..sent }, |time| has_elected_samples || is_elected(time));
             }
         }
         let undecided_ms = answers.iter().map(|answer| answer.undecided_ms).max().unwrap_or(0);
-        Kept { elected, others, undecided, undecided_for: Duration::from_millis(undecided_ms) }
+        Kept { elected, ends, others, undecided, undecided_for: Duration::from_millis(undecided_ms) }
     }
+}
+
+/// The times of a target that have only staleness markers, although its replica has scraped it without a break before and after.
+/// These end a former target with the same labels, and fill no gap.
+fn end_times(series: &[Member<'_>], answer: &RecordAnswer) -> BTreeSet<i64> {
+    let samples = || series.iter().flat_map(|one| one.sent.samples);
+    let is_within_term = |time: &i64| answer.terms.iter().any(|term| term.first_ms < *time && *time < term.last_ms);
+    let markers = samples().filter(|(_, value)| value.is_stale());
+    let mut times: BTreeSet<i64> = markers.map(|(time, _)| *time).filter(is_within_term).collect();
+    if !times.is_empty() {
+        for (time, _) in samples().filter(|(_, value)| !value.is_stale()) {
+            times.remove(time);
+        }
+    }
+    times
 }
 
 /// The hash of the series that share an election with this one.
@@ -152,7 +174,8 @@ fn target_of(labels: &Labels, cluster: &str, feature_level: u32) -> u128 {
     let is_of_rule = labels.metric().contains(':') || labels.metric().starts_with("ALERTS");
     let is_of_target = labels.get("job").is_some() && labels.get("instance").is_some() && !is_of_rule;
     if is_of_target || feature_level < COVERED_TIMES {
-        xxh3_128(labels.only(&[cluster, "job", "instance"]).canonical_bytes())
+        // Pairs of different sites may have one name, and their targets one address.
+        xxh3_128(labels.only(&[cluster, SITE_LABEL, "job", "instance"]).canonical_bytes())
     } else {
         xxh3_128(labels.canonical_bytes())
     }

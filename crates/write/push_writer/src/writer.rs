@@ -120,7 +120,10 @@ impl Writer {
             out_of_order_window: Duration::from_millis(BACKLOG_MS.unsigned_abs()),
             postpones_new_series: false,
         };
-        let rejections = self.store_series(&scrapes.tenant, paired.keep_elected(&answers).elected, settings).await?;
+        let Kept { mut elected, ends, .. } = paired.keep_elected(&answers);
+        // All these markers are of failed scrapes.
+        ends.iter().for_each(|series| elected.add_series(series, |_| true));
+        let rejections = self.store_series(&scrapes.tenant, elected, settings).await?;
         if let Some(first) = rejections.first() {
             tracing::debug!(tenant = %scrapes.tenant, first.reason, "shards reject the failed scrapes of an HA pair");
         }
@@ -173,10 +176,12 @@ impl Writer {
         // Queries read the metadata of all shards, so these go to one that the request needs anyway.
         let site = series.iter().next().and_then(|first| first.labels.get(SITE_LABEL));
         let site = site.filter(|_| state.feature_level >= PLACED_SITES).unwrap_or_default().to_owned();
-        let Kept { elected, others, undecided, undecided_for } =
+        let Kept { elected, ends, others, undecided, undecided_for } =
             self.admit(tenant, series, options, state.feature_level).await?;
         self.undecided.add(tenant, undecided, options.pairs, undecided_for);
-        let kept = elected.sample_count() + others.sample_count();
+        let kept = elected.sample_count() + ends.sample_count() + others.sample_count();
+        // The later samples of this request would make the markers out of order.
+        let of_ends = self.store_series(tenant, ends, settings(options.out_of_order_window)).await?;
         // A replica fills the gaps of the other one, whose later samples may be stored already.
         let gaps_ms = if state.feature_level >= COVERED_TIMES { BACKLOG_MS.unsigned_abs() } else { 0 };
         let window_of_pairs = options.out_of_order_window.max(Duration::from_millis(gaps_ms));
@@ -186,7 +191,7 @@ impl Writer {
             self.store_metadata(tenant, &site, metadata),
         )
         .await?;
-        rejections.extend(of_pairs);
+        rejections.extend(of_pairs.into_iter().chain(of_ends));
         self.deduplicated_samples.inc_by((sent - kept) as u64);
         Ok(rejections)
     }
@@ -205,7 +210,7 @@ impl Writer {
             let answers = self.append(tenant, "", paired.claims(false)).await?;
             self.count_unmatched(tenant, &paired, &answers, options.pairs.cluster);
             let kept = paired.keep_elected(&answers);
-            let count = kept.elected.sample_count() + kept.others.sample_count();
+            let count = kept.elected.sample_count() + kept.ends.sample_count() + kept.others.sample_count();
             self.check_rate(tenant, Counted::Admitted(count), options.rate).await?;
             return Ok(kept);
         }
