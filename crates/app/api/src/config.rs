@@ -63,7 +63,7 @@ pub struct ApiConfig {
     pub pushgateway_is_enabled: bool,
     /// Whether `/write` and `/api/v2/write` accept Influx line protocol.
     pub influx_is_enabled: bool,
-    /// Whether start timestamps of received samples are stored: `st-storage`.
+    /// Whether start timestamps of received samples are passed to storage: `st-storage` or `created-timestamp-zero-ingestion`.
     pub start_timestamps_are_stored: bool,
     /// The labels added to series that are sent to other servers. A reload may change them.
     pub external_labels: watch::Receiver<Labels>,

@@ -26,7 +26,8 @@ pub(crate) fn features(flags: &ServerFlags) -> Features {
             [
                 ("extra_scrape_metrics", true),
                 ("openmetrics2", flags.enables("openmetrics2")),
-                ("start_timestamp_zero_ingestion", false),
+                ("st-synthesis", flags.enables("st-synthesis")),
+                ("start_timestamp_zero_ingestion", flags.enables("created-timestamp-zero-ingestion")),
                 ("type_and_unit_labels", types),
             ],
         ),

@@ -54,8 +54,9 @@ pub struct ServerFlags {
     /// running.
     #[arg(long = "config.file", env = "RINGWOOD_CONFIG_FILE")]
     pub(crate) config_file: Option<PathBuf>,
-    /// Comma separated feature names to enable, as in Prometheus: those for queries, exemplar-storage (ingesters), st-storage,
-    /// openmetrics2 and zstd-scrape (scrapers), otlp-deltatocumulative or otlp-native-delta-ingestion (receivers).
+    /// Comma separated feature names to enable, as in Prometheus: those for queries, exemplar-storage (ingesters), st-storage and
+    /// created-timestamp-zero-ingestion (scrapers and receivers), st-synthesis, extra-scrape-metrics, openmetrics2 and zstd-scrape
+    /// (scrapers), otlp-deltatocumulative or otlp-native-delta-ingestion (receivers).
     #[arg(long = "enable-feature", env = "RINGWOOD_ENABLE_FEATURE", value_delimiter = ',')]
     pub(crate) enable_feature: Vec<String>,
     /// Only log messages with this severity or above: debug, info, warn or error. `runtime.log_level` of the configuration
@@ -145,6 +146,16 @@ impl ServerFlags {
     /// Whether a feature flag of Prometheus is set.
     pub(crate) fn enables(&self, feature: &str) -> bool {
         self.enable_feature.iter().any(|enabled| enabled == feature)
+    }
+
+    /// What shards do with the start timestamps of scraped and pushed samples; `None`: they get none.
+    pub(crate) fn start_use(&self) -> Option<record::StartUse> {
+        match ["st-storage", "created-timestamp-zero-ingestion"].map(|name| self.enables(name)) {
+            [false, false] => None,
+            [true, false] => Some(record::StartUse::Keep),
+            [false, true] => Some(record::StartUse::Zero),
+            [true, true] => Some(record::StartUse::KeepAndZero),
+        }
     }
 
     /// Whether the process is a whole cluster: its roles are then connected in memory.

@@ -180,7 +180,7 @@ fn api_config(process: &Process, roles: &Roles, external_path: String) -> ApiCon
         otlp_is_enabled: flags.receiver.enable_otlp,
         pushgateway_is_enabled: flags.receiver.enable_pushgateway,
         influx_is_enabled: flags.receiver.enable_influx,
-        start_timestamps_are_stored: flags.enables("st-storage"),
+        start_timestamps_are_stored: flags.start_use().is_some(),
         // A ring with a name stores its external labels with the series.
         external_labels: match flags.scrape.ring.is_named() {
             true => roles.settings.active.watch(|_| Labels::empty()),

@@ -3,13 +3,16 @@
 use config::relabel::compile;
 use config::scrape::ScrapeConfig;
 use model::{Labels, RingName};
+use record::StartUse;
 use scraper::{Histograms, Job, Limits};
 
 /// The feature flags that apply to all jobs of a process.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ScrapeFeatures {
-    /// Whether start timestamps of counters are parsed.
-    pub(crate) start_timestamps: bool,
+    /// What the start timestamps of counters are used for; `None`: they are not parsed.
+    pub(crate) start_use: Option<StartUse>,
+    /// Whether counters without one count from their first scrape.
+    pub(crate) synthesizes_starts: bool,
     /// Whether series get their type and unit as labels.
     pub(crate) type_and_unit_labels: bool,
     /// Whether OpenMetrics 2.0.0 is accepted.
@@ -43,8 +46,10 @@ pub(crate) fn job_of(config: &ScrapeConfig, features: ScrapeFeatures) -> Result<
         honor_labels: config.honor_labels,
         honor_timestamps: config.honor_timestamps,
         track_timestamps_staleness: config.track_timestamps_staleness,
-        protocols: if features.start_timestamps { config.protocols_with_starts() } else { config.protocols() },
-        start_timestamps: features.start_timestamps,
+        protocols: if features.start_use.is_some() { config.protocols_with_starts() } else { config.protocols() },
+        start_timestamps: features.start_use.is_some(),
+        start_use: features.start_use.unwrap_or_default(),
+        synthesizes_starts: features.synthesizes_starts,
         type_and_unit_labels: features.type_and_unit_labels,
         openmetrics2: features.openmetrics2,
         fallback_protocol: config.fallback_protocol(),

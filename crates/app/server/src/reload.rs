@@ -36,6 +36,7 @@ pub(crate) struct Settings {
     file: Option<PathBuf>,
     /// The address at which this process scrapes itself if it has no configuration file.
     own_address: OwnAddress,
+    defaults: config::Defaults,
     has_node_exporter: Mutex<bool>,
     /// The users of the HTTP server.
     pub(crate) access: Option<Access>,
@@ -137,6 +138,7 @@ impl Settings {
         let settings = Self {
             file: flags.config_file.clone(),
             own_address,
+            defaults: config::Defaults { extra_scrape_metrics: flags.enables("extra-scrape-metrics") },
             has_node_exporter,
             access: access_control::load(flags, &clock)?,
             clock,
@@ -277,8 +279,8 @@ impl Settings {
 
     fn reload_configuration(&self) -> Result<()> {
         let mut loaded = match &self.file {
-            Some(file) => settings::load(file)?,
-            None => settings::without_file(&self.own_address, *self.has_node_exporter.lock())?,
+            Some(file) => settings::load_with(file, self.defaults)?,
+            None => settings::without_file(&self.own_address, *self.has_node_exporter.lock(), self.defaults)?,
         };
         if self.exemplars.is_on {
             loaded.config.storage.complete_exemplars();

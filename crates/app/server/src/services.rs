@@ -248,15 +248,33 @@ pub(crate) fn features_of(names: &[String]) -> Features {
             "promql-delayed-name-removal" => features.delayed_name_removal = true,
             "use-start-timestamps" => features.start_timestamps = true,
             "type-and-unit-labels" => features.type_and_unit_labels = true,
-            "promql-extended-range-selectors" => {
+            "promql-extended-range-selectors"
+            | "promql-duration-expr"
+            | "concurrent-rule-eval"
+            | "metadata-wal-records"
+            | "ooo-native-histograms" => {
                 tracing::warn!(feature = name, "the feature is always on: its flag has no effect");
+            }
+            "auto-reload-config"
+            | "native-histograms"
+            | "memory-snapshot-on-shutdown"
+            | "delayed-compaction"
+            | "fast-startup"
+            | "histograms-st-encoding"
+            | "use-uncached-io"
+            | "xor2-encoding"
+            | "old-ui" => {
+                tracing::warn!(feature = name, "the feature flag has no effect: docs/operate/configuration.md")
             }
             // Other parts of the process check these flags.
             "promql-per-step-stats"
             | "query-cost"
             | "search-api"
             | "exemplar-storage"
+            | "extra-scrape-metrics"
+            | "created-timestamp-zero-ingestion"
             | "st-storage"
+            | "st-synthesis"
             | "openmetrics2"
             | "otlp-deltatocumulative"
             | "otlp-native-delta-ingestion"

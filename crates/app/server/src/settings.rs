@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use config::{Errors, Loaded, Mode, RealFiles};
+use config::{Defaults, Errors, Loaded, Mode, RealFiles};
 
 /// The default address of node_exporter.
 pub(crate) const NODE_EXPORTER: &str = "localhost:9100";
@@ -15,6 +15,14 @@ pub(crate) fn load(path: &Path) -> Result<Loaded, Errors> {
     config::load(path, Mode::Server, &RealFiles)
 }
 
+/// The same for the running process, whose feature flags may change defaults.
+///
+/// # Errors
+/// All errors in the file.
+pub(crate) fn load_with(path: &Path, defaults: Defaults) -> Result<Loaded, Errors> {
+    config::load_with(path, Mode::Server, defaults, &RealFiles)
+}
+
 /// The address at which a process without a configuration file scrapes itself.
 #[derive(Clone, Debug)]
 pub(crate) struct OwnAddress {
@@ -23,7 +31,7 @@ pub(crate) struct OwnAddress {
 }
 
 /// The built-in configuration: the process scrapes itself, and a running node_exporter.
-pub(crate) fn without_file(own: &OwnAddress, has_node_exporter: bool) -> Result<Loaded, Errors> {
+pub(crate) fn without_file(own: &OwnAddress, has_node_exporter: bool, defaults: Defaults) -> Result<Loaded, Errors> {
     let mut text = format!(
         "global: {{scrape_interval: 15s}}\nscrape_configs:\n\
          - job_name: ringwood\n  static_configs: [{{targets: ['{}']}}]\n",
@@ -36,5 +44,5 @@ pub(crate) fn without_file(own: &OwnAddress, has_node_exporter: bool) -> Result<
     if has_node_exporter {
         text.push_str(&format!("- job_name: node\n  static_configs: [{{targets: ['{NODE_EXPORTER}']}}]\n"));
     }
-    config::parse(&text, Path::new("built-in.yml"), Mode::Server, &RealFiles)
+    config::parse_with(&text, Path::new("built-in.yml"), Mode::Server, defaults, &RealFiles)
 }

@@ -61,10 +61,19 @@ impl Config {
     }
 
     /// Fills in defaults, and checks constraints between parts of the document. Invalid parts are skipped, so that no mistake
-    /// is reported twice. `at` is the root.
-    pub(crate) fn complete(&mut self, environment: &mut environment::Reader<'_>, at: &mut At<'_>) {
+    /// is reported twice. `extra_scrape_metrics` is the default of that setting, and `at` is the root.
+    pub(crate) fn complete(
+        &mut self,
+        extra_scrape_metrics: bool,
+        environment: &mut environment::Reader<'_>,
+        at: &mut At<'_>,
+    ) {
         if yaml::Value::is_empty(&self.global) {
             self.global = Global::unwritten();
+        }
+        let written = at.node().get("global").and_then(|global| global.get("extra_scrape_metrics"));
+        if written.is_none_or(|node| node.is_null()) {
+            self.global.extra_scrape_metrics = Some(extra_scrape_metrics);
         }
         if yaml::Value::is_empty(&self.runtime) {
             self.runtime = Runtime::default();

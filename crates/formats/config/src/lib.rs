@@ -52,5 +52,5 @@ pub use config::Config;
 pub use errors::{Error, Errors, Problem};
 pub use files::RealFiles;
 pub use invalid::InvalidText;
-pub use load::{Files, Loaded, Mode, load, load_http, load_web, parse};
+pub use load::{Defaults, Files, Loaded, Mode, load, load_http, load_web, load_with, parse, parse_with};
 pub use notice::Notice;

@@ -44,6 +44,13 @@ pub enum Mode {
     Agent,
 }
 
+/// The defaults that feature flags change.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Defaults {
+    /// That of `global.extra_scrape_metrics`.
+    pub extra_scrape_metrics: bool,
+}
+
 /// A complete and valid configuration.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Loaded {
@@ -60,8 +67,16 @@ pub struct Loaded {
 /// # Errors
 /// All mistakes in it and in the files it includes.
 pub fn load(path: &Path, mode: Mode, files: &dyn Files) -> Result<Loaded, Errors> {
+    load_with(path, mode, Defaults::default(), files)
+}
+
+/// Like [`load`], with other defaults.
+///
+/// # Errors
+/// All mistakes in it and in the files it includes.
+pub fn load_with(path: &Path, mode: Mode, defaults: Defaults, files: &dyn Files) -> Result<Loaded, Errors> {
     let text = read_text(path, files).map_err(|error| Errors(vec![error]))?;
-    parse(&text, path, mode, files)
+    parse_with(&text, path, mode, defaults, files)
 }
 
 /// Reads a configuration from a string, as if it were the content of the file `path`: relative paths in it are relative to that
@@ -70,11 +85,25 @@ pub fn load(path: &Path, mode: Mode, files: &dyn Files) -> Result<Loaded, Errors
 /// # Errors
 /// All mistakes in it and in the files it includes.
 pub fn parse(text: &str, path: &Path, mode: Mode, files: &dyn Files) -> Result<Loaded, Errors> {
+    parse_with(text, path, mode, Defaults::default(), files)
+}
+
+/// Like [`parse`], with other defaults.
+///
+/// # Errors
+/// All mistakes in it and in the files it includes.
+pub fn parse_with(
+    text: &str,
+    path: &Path,
+    mode: Mode,
+    defaults: Defaults,
+    files: &dyn Files,
+) -> Result<Loaded, Errors> {
     let fail = |problem| Errors(vec![Error { file: path.to_owned(), problem }]);
     let root = document(text).map_err(|error| fail(Mistakes::from(error).into()))?;
     let variable = |name: &str| files.variable(name);
     let mut environment = environment::Reader::new(&variable);
-    let config = read_config(&root, path, &mut environment).map_err(|mistakes| fail(mistakes.into()))?;
+    let config = read_config(&root, path, defaults, &mut environment).map_err(|mistakes| fail(mistakes.into()))?;
     let forbidden = forbidden_keys(&config, mode);
     if !forbidden.is_empty() {
         let problem = |key| Problem::Conflict(format!("field {key} is not allowed in agent mode"));
@@ -133,11 +162,16 @@ fn document(text: &str) -> Result<Arc<Node>, SyntaxError> {
     }))
 }
 
-fn read_config(root: &Node, path: &Path, environment: &mut environment::Reader<'_>) -> Result<Config, Mistakes> {
+fn read_config(
+    root: &Node,
+    path: &Path,
+    defaults: Defaults,
+    environment: &mut environment::Reader<'_>,
+) -> Result<Config, Mistakes> {
     let mut reader = Reader::new(folder(path));
     let mut config = Config::default();
     reader.read(root, &mut config);
-    config.complete(environment, &mut At::new(&mut reader, root));
+    config.complete(defaults.extra_scrape_metrics, environment, &mut At::new(&mut reader, root));
     reader.finish(config)
 }
 

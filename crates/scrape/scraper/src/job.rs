@@ -29,7 +29,7 @@ pub struct Job {
     pub honor_timestamps: bool,
     /// Whether series with timestamps of their own get staleness markers when they disappear from the page.
     pub track_timestamps_staleness: bool,
-    /// Prometheus' `out_of_order_time_window`, for samples with timestamps of their own, in ms.
+    /// Prometheus' `out_of_order_time_window`, for exemplars and samples with timestamps of their own, in ms.
     pub out_of_order_ms: i64,
     /// The scrape protocols, most preferred first.
     pub protocols: Vec<ScrapeProtocol>,
@@ -57,6 +57,10 @@ pub struct Job {
     pub histograms: Histograms,
     /// Whether start timestamps are read.
     pub start_timestamps: bool,
+    /// What shards do with them.
+    pub start_use: record::StartUse,
+    /// Whether counters and histograms without a start timestamp count from their first scrape: `st-synthesis`.
+    pub synthesizes_starts: bool,
     /// Whether series get the type and the unit of their family as labels, `__type__` and `__unit__`.
     pub type_and_unit_labels: bool,
     /// Whether pages in OpenMetrics 2.0.0 are read.
@@ -131,6 +135,8 @@ impl Job {
             limits: Limits::default(),
             histograms: Histograms::default(),
             start_timestamps: false,
+            start_use: record::StartUse::Keep,
+            synthesizes_starts: false,
             type_and_unit_labels: false,
             openmetrics2: false,
             extra_scrape_metrics: false,

@@ -9,6 +9,7 @@ mod buckets;
 mod known;
 mod parse;
 mod report;
+mod synthesis;
 
 use distributor::PushedSeries;
 use exposition::{Format, PageReader, ParseError};
@@ -104,6 +105,7 @@ pub(crate) struct Pages {
     /// The layouts of the target's series. They have those of the last valid page.
     pub(crate) layouts: TargetRows,
     pub(crate) overrides: Overrides,
+    synthesis: synthesis::Synthesis,
 }
 
 impl Tools {
@@ -172,8 +174,9 @@ impl Pages {
             return self.full_rows(page.job, numbers, counts, stamp, &report(counts, Health::Up), scratch);
         }
         match parse(page) {
-            Ok(parsed) => {
+            Ok(mut parsed) => {
                 self.read_method = ReadMethod::Parsed;
+                self.synthesis.apply(&mut parsed, page.job, stamp.timestamp_ms);
                 self.known = Known::of(page, &parsed, reader);
                 self.overrides.clone_from(&parsed.overrides);
                 let series = &parsed.series;
@@ -246,6 +249,7 @@ impl Pages {
         let numbers = Numbers {
             track_timestamps_staleness,
             out_of_order_ms: job.out_of_order_ms,
+            start_use: job.start_use,
             report: &report.values(),
             ..numbers
         };

@@ -16,7 +16,7 @@ use record::SentExemplar;
 pub(crate) enum ExemplarError {
     #[error("label length for exemplar exceeds maximum of 128 UTF-8 characters")]
     TooLong,
-    #[error("out of order exemplar")]
+    #[error("{}", record::EXEMPLAR_OUT_OF_ORDER)]
     OutOfOrder,
     #[error("exemplar of an unknown series")]
     UnknownSeries,

@@ -16,7 +16,10 @@ use crate::standalone::{Bounds, Fingerprint};
 use crate::tenant::TenantHead;
 use crate::view::HeadView;
 use crate::writes::LogPosition;
-use record::{BACKLOG_MS, BACKLOGS, Outcome, PushOptions, PushedRef, RecordResult, Rejected, ScrapeRow, SentExemplar};
+use record::{
+    BACKLOG_MS, BACKLOGS, LATE_EXEMPLARS, Outcome, PushOptions, PushedRef, RecordResult, Rejected, ScrapeRow,
+    SentExemplar,
+};
 
 /// The limits of a head. Part of the replicated state, so that all replicas decide alike.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -163,7 +166,8 @@ impl Head {
         if answer.outcome == Outcome::Stored && !row.exemplars.is_empty() {
             let head = self.tenants.get(tenant).cloned().unwrap_or_default();
             let sent = row.exemplars.iter().map(|(slot, sent)| (*slot, sent));
-            self.keep_exemplars(tenant, sent.collect(), |slot| head.labels_of_slot(row, slot), &mut answer);
+            let limits = self.exemplar_limits(row.out_of_order_ms, row.feature_level);
+            self.keep_exemplars(tenant, sent.collect(), &limits, |slot| head.labels_of_slot(row, slot), &mut answer);
         }
         answer
     }
@@ -214,7 +218,8 @@ impl Head {
             let head = self.tenants.get(tenant).cloned().unwrap_or_default();
             let labels =
                 |at: u32| Some(pushed[at as usize].labels.to_labels()).filter(|labels| head.has_pushed(labels));
-            let rejected = self.keep_exemplars(tenant, sent, labels, &mut answer);
+            let limits = self.exemplar_limits(options.out_of_order_ms, options.feature_level);
+            let rejected = self.keep_exemplars(tenant, sent, &limits, labels, &mut answer);
             answer.rejected.extend(rejected.into_iter().map(|(at, exemplars, reason)| {
                 let series = pushed[at as usize].labels.series_hash();
                 Rejected { exemplars, ..Rejected::new(series, reason.to_string()) }
@@ -223,17 +228,24 @@ impl Head {
         answer
     }
 
+    /// The limits for the exemplars of a record with this out-of-order window.
+    fn exemplar_limits(&self, out_of_order_ms: i64, feature_level: u32) -> HeadLimits {
+        let of_record = if feature_level >= LATE_EXEMPLARS { out_of_order_ms } else { 0 };
+        HeadLimits { out_of_order_ms: self.limits.out_of_order_ms.max(of_record), ..self.limits }
+    }
+
     /// Appends the exemplars of a record, which refer to its series by number. `labels` returns the labels of a series, or
     /// `None` if the series was refused. Returns how many exemplars of which series were rejected, and why.
     fn keep_exemplars(
         &mut self,
         tenant: &TenantId,
         mut sent: Vec<(u32, &SentExemplar)>,
+        limits: &HeadLimits,
         labels: impl Fn(u32) -> Option<Labels>,
         answer: &mut RecordResult,
     ) -> Vec<(u32, u32, ExemplarError)> {
         let mut rejected = Vec::new();
-        if self.limits.max_exemplars == 0 {
+        if limits.max_exemplars == 0 {
             return rejected;
         }
         // A scrape response has the exemplars of a histogram in the order of its buckets, but they must be appended in their
@@ -246,7 +258,7 @@ impl Head {
                 continue;
             };
             for (at, sent) in of_series {
-                if let Err(why) = self.exemplars.append(tenant, &labels, sent, &self.limits) {
+                if let Err(why) = self.exemplars.append(tenant, &labels, sent, limits) {
                     answer.refused_exemplars += 1;
                     answer.reason.get_or_insert_with(|| why.to_string().into());
                     rejected.push((*at, 1, why));

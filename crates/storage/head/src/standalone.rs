@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use chunk::{Presence, State};
 use index::PairId;
-use model::{Histogram, Labels, LabelsRef, TimeRange, Value, is_stale};
+use model::{CounterReset, Histogram, Labels, LabelsRef, TimeRange, Value, is_stale};
 use series::{Chunk, QueryError, Samples, Series, Times};
 
 use crate::granule::Granules;
@@ -145,6 +145,26 @@ impl Timed {
     #[inline]
     pub(crate) fn plain_float(&self) -> Option<f64> {
         if let Self { value: Value::Float(value), start: 0, .. } = self { Some(*value) } else { None }
+    }
+
+    /// The sample with the value 0 at its start timestamp. `None` unless that is after the newest sample of its series, which has
+    /// the time `last`, and recent: the series may have had samples that the head has dropped.
+    pub(crate) fn zero_at_start(&self, last: Option<i64>, rules: &Rules) -> Option<Self> {
+        let recent = self.time.saturating_sub(rules.window_ms / 2)..self.time;
+        if self.start == 0 || !recent.contains(&self.start) || last >= Some(self.start) {
+            return None;
+        }
+        let value = match &self.value {
+            Value::Float(_) => Value::Float(0.0),
+            Value::Histogram(histogram) => Value::Histogram(Arc::new(Histogram {
+                schema: histogram.schema,
+                counter_reset: CounterReset::Reset,
+                zero_threshold: histogram.zero_threshold,
+                custom_values: histogram.custom_values.clone(),
+                ..Histogram::default()
+            })),
+        };
+        Some(Self { time: self.start, value, start: 0 })
     }
 
     /// What the rules of Prometheus make of it after the newest sample of its series.

@@ -26,7 +26,7 @@ use crate::target::{Families, Target};
 use crate::time_group::TimeGroup;
 use crate::writes::Writes;
 pub(crate) use places::{Place, Places};
-use record::{PARTS_ARE_KEPT, PushOptions, PushedRef, RecordResult, SUMMED_DELTAS, ScrapeKind, ScrapeRow};
+use record::{PARTS_ARE_KEPT, PushOptions, PushedRef, RecordResult, SUMMED_DELTAS, ScrapeKind, ScrapeRow, StartUse};
 use rejections::Rejections;
 use scrape::Scrape;
 
@@ -150,8 +150,8 @@ impl TenantHead {
             }
             let sample = Timed { time, value: value.clone(), start };
             let mut appended = match pushed.delta.filter(|_| options.feature_level >= SUMMED_DELTAS) {
-                Some(range) => self.add_delta(at, &sample, *range, options.wall_ms, rules, closed),
-                None => self.append_timed(at, sample.clone(), rules, closed),
+                Some(range) => self.add_delta(at, &sample, *range, options, rules, closed),
+                None => self.append_with_start(at, sample.clone(), options.start_use, rules, closed),
             };
             if rejections.is_stored(appended, &sample, self.standalone.get(at), closed.all()) {
                 appended = Appended::Known;
@@ -249,6 +249,29 @@ impl TenantHead {
         self.standalone.insert(at, series, additions.add(&mut self.index, series, labels), fingerprint);
         self.pushed.insert(fingerprint.hash(), at);
         at
+    }
+
+    /// Appends a pushed sample, and what its start timestamp is used for.
+    #[inline]
+    fn append_with_start(
+        &mut self,
+        at: u32,
+        mut sample: Timed,
+        start_use: StartUse,
+        rules: &Rules,
+        closed: &mut Closed<'_>,
+    ) -> Appended {
+        if start_use != StartUse::Keep && sample.start != 0 {
+            let last = self.standalone.get(at).and_then(|series| series.last()).map(|last| last.time);
+            if let Some(zero) = sample.zero_at_start(last, rules) {
+                // The sender has not sent it, so its outcome is not reported.
+                self.append_timed(at, zero, rules, closed);
+            }
+        }
+        if start_use == StartUse::Zero {
+            sample.start = 0;
+        }
+        self.append_timed(at, sample, rules, closed)
     }
 
     /// Appends a sample to a standalone series.

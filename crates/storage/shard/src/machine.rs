@@ -97,10 +97,15 @@ impl ShardMachine {
                 self.head.append_scrape(&tenant, &ScrapeRow { limits, site, ..row })
             }
             Some(Body::Samples(samples)) => {
-                let routing = record::decode_routing(record)?;
-                let out_of_order_ms = samples.out_of_order_window_ms;
-                let options =
-                    PushOptions { refuse_new_series, limits, routing, out_of_order_ms, feature_level, wall_ms };
+                let options = PushOptions {
+                    refuse_new_series,
+                    limits,
+                    routing: record::decode_routing(record)?,
+                    out_of_order_ms: samples.out_of_order_window_ms,
+                    start_use: samples.start_use(),
+                    feature_level,
+                    wall_ms,
+                };
                 self.head.append_pushed(&tenant, record::decode_samples(samples)?.iter(), &options)
             }
             Some(Body::Claim(claim)) => {

@@ -9,7 +9,7 @@ use chunk::{MAX_ROWS, floats, histograms, times};
 use model::{Exemplar, Histogram, Labels, LabelsRef, Sample, ShardId, TenantId, Timestamp, Value};
 use proto::entry;
 use proto::entry::record::Record as Body;
-use record::{PushedBatch, PushedRef, Route, SentExemplar};
+use record::{PushedBatch, PushedRef, Route, SentExemplar, StartUse};
 use ring::{ShardMap, SiteId};
 use series::Samples;
 
@@ -31,6 +31,8 @@ pub struct PushSettings {
     pub out_of_order_window: Duration,
     /// Whether new series are refused, with the reason [`record::POSTPONED`]. Leaders of older versions accept them.
     pub postpones_new_series: bool,
+    /// What they do with start timestamps. Zeros need the feature level [`record::START_ZEROS`].
+    pub start_use: StartUse,
 }
 
 /// The size of the labels and exemplars from which on further series get a record of their own.
@@ -144,6 +146,7 @@ pub(crate) fn split(record: &entry::Record, map: &ShardMap) -> Result<Vec<(Shard
     let settings = PushSettings {
         out_of_order_window: Duration::from_millis(samples.out_of_order_window_ms.max(0).unsigned_abs()),
         postpones_new_series: samples.postpone_new_series,
+        start_use: samples.start_use(),
     };
     let envelope = Envelope { tenant: &tenant, ring: &record.ring, settings };
     let batch = record::decode_samples(samples)?;
@@ -262,6 +265,7 @@ impl<'a> Gathering<'a> {
                 .unwrap_or(i64::MAX),
             postpone_new_series: envelope.settings.postpones_new_series,
             has_sites: false,
+            start_use: envelope.settings.start_use.into(),
             deltas,
         };
         let count = samples.len() as u32;

@@ -11,7 +11,8 @@ use proto::entry::{Families, Outcome, Record, RecordAnswer};
 use proto::quota::RateRequest;
 use receiver::{Rejection, WriteError, Written};
 use record::{
-    BACKLOG_MS, COVERED_TIMES, PLACED_SITES, POSTPONED, PUSH_OPTIONS, PushedBatch, SUMMED_DELTAS, WAITS_FOR_ROOM,
+    BACKLOG_MS, COVERED_TIMES, PLACED_SITES, POSTPONED, PUSH_OPTIONS, PushedBatch, START_ZEROS, SUMMED_DELTAS,
+    StartUse, WAITS_FOR_ROOM,
 };
 use ring::SITE_LABEL;
 use stdx::Clock;
@@ -60,6 +61,8 @@ pub struct WriteOptions<'a> {
     pub pairs: PairLabels<'a>,
     /// The tenant's `ingestion_rate`; 0: the request has no rate limit.
     pub rate: f64,
+    /// What shards do with the start timestamps that the request has.
+    pub start_use: StartUse,
 }
 
 /// A number of samples for the rate limit.
@@ -118,7 +121,7 @@ impl Writer {
         let answers = self.append(&scrapes.tenant, "", paired.claims(true)).await?;
         let settings = PushSettings {
             out_of_order_window: Duration::from_millis(BACKLOG_MS.unsigned_abs()),
-            postpones_new_series: false,
+            ..PushSettings::default()
         };
         let Kept { mut elected, ends, .. } = paired.keep_elected(&answers);
         // All these markers are of failed scrapes.
@@ -160,8 +163,9 @@ impl Writer {
     ) -> Result<Vec<Rejection>, WriteError> {
         let Written { series, metadata, is_overloaded } = written;
         let postpones_new_series = is_overloaded || self.distributor.fill_ratio() >= FULL / 2.0;
-        let settings = |out_of_order_window| PushSettings { out_of_order_window, postpones_new_series };
         let state = self.client.state();
+        let start_use = if state.feature_level >= START_ZEROS { options.start_use } else { StartUse::Keep };
+        let settings = |out_of_order_window| PushSettings { out_of_order_window, postpones_new_series, start_use };
         if series.has_deltas() && state.feature_level < SUMMED_DELTAS {
             return Err(WriteError::Unavailable("the state of the cluster is not loaded yet".to_owned()));
         }

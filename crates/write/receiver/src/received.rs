@@ -87,9 +87,11 @@ impl Protocol {
         }
     }
 
-    /// Whether rejected exemplars make the response an error. As in Prometheus, only senders of remote write 2.0 learn of them.
-    pub fn reports_exemplars(self) -> bool {
-        self == Self::RemoteWrite2
+    /// Whether a rejection makes the response an error. As in Prometheus, exemplars do that only in remote write 2.0, and only if
+    /// they are out of order.
+    pub fn reports(self, rejection: &Rejection) -> bool {
+        rejection.floats + rejection.histograms > 0
+            || self == Self::RemoteWrite2 && rejection.reason == record::EXEMPLAR_OUT_OF_ORDER
     }
 }
 
@@ -222,11 +224,7 @@ impl Received {
         }
         self.check_times(&labels, &mut floats, |a, b| normal(*a).to_bits() == normal(*b).to_bits());
         self.check_times(&labels, &mut valid, |a, b| a == b || a.is_stale() && b.is_stale());
-        let count = exemplars.len();
         exemplars.retain(|exemplar| !self.is_early(exemplar.timestamp.as_ms()));
-        if exemplars.len() < count && self.protocol.reports_exemplars() {
-            self.reject(0, format!("{EARLY} for series {labels}"));
-        }
         if floats.is_empty() && valid.is_empty() && exemplars.is_empty() {
             return;
         }

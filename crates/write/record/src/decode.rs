@@ -75,6 +75,7 @@ pub fn decode_scrape<'a>(
         out_of_order_ms: if feature_level >= crate::LATE_SCRAPED_SAMPLES { scrape.out_of_order_window_ms } else { 0 },
         histograms: histograms(scrape)?,
         starts: starts(scrape)?,
+        start_use: scrape.start_use(),
         exemplars: exemplars(&scrape.exemplars)?,
         refuse_new_series,
         limits: RecordLimits::default(),

@@ -20,14 +20,15 @@ pub use definition::{
     DefinitionError, decode_definition, decode_family, encode_definition, encode_family, encode_series,
 };
 pub use limits::{REPORT_SERIES, RecordLimits, SeriesLimits, WAITS_FOR_ROOM};
-pub use proto::entry::DeltaRange;
+pub use proto::entry::{DeltaRange, StartUse};
 pub use pushed::{PushedBatch, PushedRef, PushedSeries};
 pub use routing::{METADATA_SLOT, Route, decode_routing, key_slot, route, site_of};
 pub use row::{
-    BACKLOG_MS, BACKLOGS, CARRIED_REFERENCES, CONTINUED_SERIES, COVERED_TIMES, FAILED_SCRAPES, LATE_SCRAPED_SAMPLES,
-    LONG_INTERVALS, LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, PLACED_SITES, POSTPONED, PROMPT_RETRIES,
-    PUSH_OPTIONS, PushOptions, REFUSED_ARE_ASKED_FOR, RESERVATIONS, REWINDS, RecordResult, Rejected, SUMMED_DELTAS,
-    ScrapeKind, ScrapeRow, SentExemplar, TIME_GROUPS, carried_reference, reference_hash, without_slots,
+    BACKLOG_MS, BACKLOGS, CARRIED_REFERENCES, CONTINUED_SERIES, COVERED_TIMES, EXEMPLAR_OUT_OF_ORDER, FAILED_SCRAPES,
+    LATE_EXEMPLARS, LATE_SCRAPED_SAMPLES, LONG_INTERVALS, LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT,
+    PLACED_SITES, POSTPONED, PROMPT_RETRIES, PUSH_OPTIONS, PushOptions, REFUSED_ARE_ASKED_FOR, RESERVATIONS, REWINDS,
+    RecordResult, Rejected, START_ZEROS, SUMMED_DELTAS, ScrapeKind, ScrapeRow, SentExemplar, TIME_GROUPS,
+    carried_reference, reference_hash, without_slots,
 };
 pub use site_names::site_names;
 pub use times::{decode_times, pack_times};

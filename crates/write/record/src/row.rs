@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use model::{Exemplar, Histogram, Labels, LayoutHash, Metadata, SeriesHash, TargetId, Value};
+use proto::entry::StartUse;
 use ring::{Routing, SiteId};
 
 use crate::limits::RecordLimits;
@@ -28,6 +29,10 @@ pub const COVERED_TIMES: u32 = 6;
 pub const FAILED_SCRAPES: u32 = 7;
 /// From this feature level on, a scrape has a window for late samples.
 pub const LATE_SCRAPED_SAMPLES: u32 = 7;
+/// From this feature level on, a record may ask for samples with the value 0 at its start timestamps.
+pub const START_ZEROS: u32 = 8;
+/// From this feature level on, the out-of-order window of a record also applies to its exemplars.
+pub const LATE_EXEMPLARS: u32 = 8;
 /// The feature level from which shards keep the site of each target.
 pub const PLACED_SITES: u32 = 7;
 /// From this feature level on, shards add up deltas.
@@ -49,6 +54,9 @@ pub const BACKLOG_MS: i64 = 7 * 24 * 3_600_000;
 
 /// The reason for refusing new series of a record whose receiver has asked for that.
 pub const POSTPONED: &str = "new series wait while the receiver is overloaded";
+
+/// The reason for rejecting an exemplar that is too much older than the newest one of its series.
+pub const EXEMPLAR_OUT_OF_ORDER: &str = "out of order exemplar";
 
 /// The kind of a scrape record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,13 +103,15 @@ pub struct ScrapeRow<'a> {
     pub timed: Vec<(u32, i64)>,
     /// Whether series with their own timestamps get staleness markers when they are missing from a scrape.
     pub track_timestamps_staleness: bool,
-    /// How far samples with timestamps of their own may be out of order, in ms.
+    /// How far exemplars, and samples with timestamps of their own, may be out of order, in ms.
     pub out_of_order_ms: i64,
     /// Slots that hold a histogram, ascending.
     pub histograms: Vec<(u32, Arc<Histogram>)>,
     /// The start timestamps by slot, in ms since the epoch, slots ascending; 0: unknown. A row with any of them, or with a
     /// layout definition, has all of them; other rows have those of the previous row.
     pub starts: Vec<(u32, i64)>,
+    /// What the shard does with them.
+    pub start_use: StartUse,
     /// Exemplars of slots, in any order.
     pub exemplars: Vec<(u32, SentExemplar)>,
     /// Why new series are refused; `None` if they are accepted.
@@ -191,6 +201,8 @@ pub struct PushOptions {
     pub routing: Routing,
     /// How much older than the tenant's newest sample the samples may be, in ms; 0: the limit of the shard applies.
     pub out_of_order_ms: i64,
+    /// What the shard does with start timestamps.
+    pub start_use: StartUse,
     /// The feature level that applies: see [`BACKLOGS`] and [`SUMMED_DELTAS`].
     pub feature_level: u32,
     /// The leader's wall clock, in ms.

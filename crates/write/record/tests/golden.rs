@@ -169,3 +169,11 @@ fn the_additions_of_level_6_keep_their_bytes() {
     let bytes = b"\x82\x05\x11\x08\x01\x12\x0d\x09\x02\0\0\0\0\0\0\0\x10\x06\x18\x08";
     check(&entry::Samples { deltas: vec![delta], ..Default::default() }, bytes);
 }
+
+#[test]
+fn the_additions_of_level_8_keep_their_bytes() {
+    let scrape = entry::Scrape { start_use: entry::StartUse::Zero.into(), ..Default::default() };
+    assert_eq!(scrape.encode_to_vec(), b"\xd8\x01\x01");
+    let samples = entry::Samples { start_use: entry::StartUse::KeepAndZero.into(), ..Default::default() };
+    assert_eq!(samples.encode_to_vec(), b"\x68\x02");
+}

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use model::{Histogram, Labels, Timestamp};
+use record::StartUse;
 
 use crate::several::Several;
 
@@ -30,12 +31,14 @@ pub struct Numbers<'a> {
     pub timestamps: &'a [Option<Timestamp>],
     /// Whether series with timestamps of their own get staleness markers when they disappear.
     pub track_timestamps_staleness: bool,
-    /// How far their samples may be out of order, in ms.
+    /// How far their samples, and exemplars, may be out of order, in ms.
     pub out_of_order_ms: i64,
     /// The histograms. They must be valid, and together have at most [`chunk::histograms::MAX_CELLS`] cells.
     pub histograms: &'a [Option<Arc<Histogram>>],
     /// The start timestamps; `None`: as in the previous result.
     pub starts: Option<&'a [Option<Timestamp>]>,
+    /// What shards do with them.
+    pub start_use: StartUse,
     /// The exemplars. One that was sent before is left out.
     pub exemplars: &'a [NumberedExemplar],
     /// Series with several samples, by the number of the first one.

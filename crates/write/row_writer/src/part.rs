@@ -57,7 +57,7 @@ impl Part {
                 scratch.values[*slot as usize] = numbers.report[*index];
             }
         }
-        let mut extras = Extras::default();
+        let mut extras = Extras { start_use: numbers.start_use, ..Extras::default() };
         let mut present = self.present.clone();
         let mut out_of_bounds = 0;
         if !numbers.timestamps.is_empty() {
@@ -70,6 +70,7 @@ impl Part {
             self.note_starts(starts);
         }
         if !numbers.exemplars.is_empty() {
+            extras.out_of_order_ms = numbers.out_of_order_ms;
             extras.exemplars = self.sent_exemplars.news(numbers, &self.sources, stamp.timestamp_ms);
         }
         (self.handshake.encode(present, extras, scratch), out_of_bounds)

@@ -66,6 +66,7 @@ pub(crate) struct Extras {
     pub(crate) exemplars: Vec<entry::Exemplar>,
     pub(crate) track_timestamps_staleness: bool,
     pub(crate) out_of_order_ms: i64,
+    pub(crate) start_use: entry::StartUse,
 }
 
 /// The bitmap of a row whose slots all have samples.

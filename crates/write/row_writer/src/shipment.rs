@@ -134,12 +134,14 @@ impl Shipment {
         (0..).zip(of_parts).map(shipment).collect()
     }
 
-    /// Shortens the record by what the shards of a cluster with this feature level can read.
+    /// Adapts the record to what the shards of a cluster with this feature level can read.
     fn pack_for(&mut self, feature_level: u32) {
-        if feature_level >= ::record::TIME_GROUPS
-            && let Some(record::Record::Scrape(scrape)) = &mut self.outgoing.record.record
-        {
+        let Some(record::Record::Scrape(scrape)) = &mut self.outgoing.record.record else { return };
+        if feature_level >= ::record::TIME_GROUPS {
             ::record::pack_times(scrape);
+        }
+        if feature_level < ::record::START_ZEROS {
+            scrape.set_start_use(entry::StartUse::Keep);
         }
     }
 
@@ -372,6 +374,7 @@ fn scrape_of_row(header: &Header, part: u32, parts: u32, row: &PartRow) -> entry
         timed_offsets: extras.timed_offsets.clone(),
         track_timestamps_staleness: extras.track_timestamps_staleness,
         out_of_order_window_ms: extras.out_of_order_ms,
+        start_use: extras.start_use.into(),
         histogram_slots: extras.histogram_slots.clone(),
         histograms: histograms.into(),
         exemplars: extras.exemplars.clone(),

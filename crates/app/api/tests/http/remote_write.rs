@@ -329,14 +329,18 @@ fn what_storage_rejects_is_reported() {
         histograms: 0,
         exemplars,
     };
-    *writes.rejections.lock().unwrap() = vec![rejection("out of order sample", 1, 0), rejection("too long", 0, 1)];
+    *writes.rejections.lock().unwrap() = vec![
+        rejection("out of order sample", 1, 0),
+        rejection("too long", 0, 1),
+        rejection("out of order exemplar", 0, 1),
+    ];
     let request = V2Request::default().series(&[("__name__", "m")], |request, series| {
         let exemplar = exemplar(request, &[], 1.0, 3);
         series.message(2, float(1.0, 7)).message(2, float(1.0, 8)).message(4, exemplar)
     });
     let request = request.encode();
     let answer = send(&server, V2, &request);
-    let fault = "out of order sample for series m\ntoo long for series m\n";
+    let fault = "out of order sample for series m\nout of order exemplar for series m\n";
     assert_eq!((answer.status.as_u16(), answer.body.as_str(), written(&answer)), (400, fault, [1, 0, 0]));
 
     *writes.error.lock().unwrap() = Some(WriteError::Unavailable("no leader".to_owned()));

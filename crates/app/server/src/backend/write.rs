@@ -29,7 +29,8 @@ impl WriteBackend for ProcessBackend {
             let pairs =
                 PairLabels { cluster: &self.flags.receiver.cluster_label, replica: &self.flags.receiver.replica_label };
             let rate = self.tenants.of(tenant).ingestion_rate;
-            let options = WriteOptions { out_of_order_window: window.unwrap_or_default(), pairs, rate };
+            let start_use = self.flags.start_use().unwrap_or_default();
+            let options = WriteOptions { out_of_order_window: window.unwrap_or_default(), pairs, rate, start_use };
             writer.write(tenant, written, options).await.map_err(|error| match (error, site) {
                 (WriteError::Unavailable(why), Some(site)) if !site.is_empty() => {
                     WriteError::Unavailable(format!("series with {} {site:?}: {why}", ring::SITE_LABEL))

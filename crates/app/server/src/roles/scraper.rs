@@ -87,7 +87,8 @@ impl ScraperRole {
         let scraper = Scraper::new(config, environment).context("start the scraper")?;
         Ok(Arc::new(Self {
             features: ScrapeFeatures {
-                start_timestamps: flags.enables("st-storage"),
+                start_use: flags.start_use(),
+                synthesizes_starts: flags.enables("st-synthesis"),
                 type_and_unit_labels: flags.enables("type-and-unit-labels"),
                 openmetrics2: flags.enables("openmetrics2"),
                 zstd: flags.enables("zstd-scrape"),

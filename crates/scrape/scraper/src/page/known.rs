@@ -22,8 +22,8 @@ pub(super) struct Known {
 impl Known {
     /// `None` if pages like this one need the full parser.
     pub(super) fn of(page: Page<'_>, parsed: &Parsed, reader: &mut PageReader) -> Option<Self> {
-        // Only the parser assigns several samples to one series.
-        if !parsed.several.is_empty() {
+        // Only the parser assigns several samples to one series, and knows the type of each sample.
+        if !parsed.several.is_empty() || page.job.synthesizes_starts {
             return None;
         }
         // The page is valid, because it was parsed before.

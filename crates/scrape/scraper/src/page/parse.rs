@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use exposition::{Item, Parser, Sample};
 use foldhash::fast::RandomState;
-use model::{Histogram, Labels, Metadata, Timestamp, Value};
+use model::{Histogram, Labels, Metadata, MetricType, Timestamp, Value};
 use row_writer::{NumberedExemplar, Numbers, Several};
 
 use super::attach::{attach, overridden};
@@ -27,10 +27,12 @@ pub(super) struct Parsed {
     pub(super) overrides: Overrides,
     /// The samples that are dropped as duplicates.
     pub(super) duplicates: Vec<u32>,
-    values: Vec<f64>,
-    timestamps: Vec<Option<Timestamp>>,
-    histograms: Vec<Option<Arc<Histogram>>>,
-    starts: Vec<Option<Timestamp>>,
+    /// The samples that get a synthetic start timestamp, ascending.
+    pub(super) cumulative: Vec<u32>,
+    pub(super) values: Vec<f64>,
+    pub(super) timestamps: Vec<Option<Timestamp>>,
+    pub(super) histograms: Vec<Option<Arc<Histogram>>>,
+    pub(super) starts: Vec<Option<Timestamp>>,
     exemplars: Vec<NumberedExemplar>,
     /// Series with several samples, by the number of the first one.
     pub(super) several: BTreeMap<u32, Several>,
@@ -85,8 +87,15 @@ fn push_sparse<T: Clone>(list: &mut Vec<Option<T>>, number: u32, item: Option<T>
 /// # Errors
 /// If the page is rejected. The counts are those up to the error.
 pub(super) fn parse(page: Page<'_>) -> Result<Parsed, (Counts, PageError)> {
-    let mut reading =
-        Reading { page, parsed: Parsed::default(), families: HashMap::new(), exceeded: None, stored: 0, cells: 0 };
+    let mut reading = Reading {
+        page,
+        parsed: Parsed::default(),
+        families: HashMap::new(),
+        last_family: None,
+        exceeded: None,
+        stored: 0,
+        cells: 0,
+    };
     let mut seen: HashMap<Labels, u32, RandomState> = HashMap::default();
     let mut parser = Parser::new(page.body, page.format, page.target.options);
     loop {
@@ -123,6 +132,8 @@ struct Reading<'a> {
     parsed: Parsed,
     /// Indices of families by name.
     families: HashMap<Box<str>, usize>,
+    /// The index of the family that was described last.
+    last_family: Option<usize>,
     /// The limit that was exceeded. The rest of the page is still parsed to report its size.
     exceeded: Option<PageError>,
     /// The number of samples that count for the sample limit.
@@ -162,11 +173,26 @@ impl Reading<'_> {
             // This error takes precedence over that of a single histogram.
             self.exceeded = Some(PageError::SampleLimit);
         }
+        if job.synthesizes_starts && sample.start_timestamp.is_none() && self.is_cumulative(labels.metric()) {
+            self.parsed.cumulative.push(number);
+        }
         match first {
             Some(first) => self.parsed.several.entry(first).or_insert_with(|| Several::new(labels)).push(number),
             None => self.parsed.series.push((labels, number)),
         }
         Ok(())
+    }
+
+    /// Whether a metric is of the present family, and only increases by the type of that.
+    fn is_cumulative(&self, metric: &str) -> bool {
+        let Some((family, metadata)) = self.last_family.map(|at| &self.parsed.families[at]) else { return false };
+        let suffixes: &[&str] = match metadata.metric_type {
+            MetricType::Counter => &["", "_total"],
+            MetricType::Histogram => &["", "_bucket", "_count", "_sum"],
+            MetricType::Summary => &["_count", "_sum"],
+            _ => &[],
+        };
+        metric.strip_prefix(&**family).is_some_and(|suffix| suffixes.contains(&suffix))
     }
 
     /// Reduces the buckets of a histogram to the limits of the job, and rejects one that is too large for a shard.
@@ -209,6 +235,7 @@ impl Reading<'_> {
                 families.len() - 1
             }
         };
+        self.last_family = Some(at);
         &mut families[at].1
     }
 }

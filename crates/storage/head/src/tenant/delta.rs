@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use proto::entry::DeltaRange;
+use record::PushOptions;
 
 use super::TenantHead;
 use crate::deltas::{CountedDeltas, Verdict, total_after};
@@ -11,13 +12,13 @@ use crate::head::Rules;
 use crate::standalone::{Appended, StandaloneSeries, Timed};
 
 impl TenantHead {
-    /// Stores the total after a delta, unless that delta is counted already. `wall_ms` is the leader's clock.
+    /// Stores the total after a delta, unless that delta is counted already.
     pub(super) fn add_delta(
         &mut self,
         at: u32,
         delta: &Timed,
         range: DeltaRange,
-        wall_ms: i64,
+        options: &PushOptions,
         rules: &Rules,
         closed: &mut Closed<'_>,
     ) -> Appended {
@@ -30,9 +31,9 @@ impl TenantHead {
             Verdict::New => {}
         }
         let Some(total) = total_after(last.as_ref(), delta) else { return Appended::InvalidTotal };
-        let appended = self.append_timed(at, total, rules, closed);
+        let appended = self.append_with_start(at, total, options.start_use, rules, closed);
         if appended == Appended::Stored {
-            Arc::make_mut(self.deltas.entry(at).or_insert_with(first)).add(range, wall_ms);
+            Arc::make_mut(self.deltas.entry(at).or_insert_with(first)).add(range, options.wall_ms);
         }
         appended
     }

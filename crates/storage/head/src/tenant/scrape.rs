@@ -4,6 +4,7 @@ mod admission;
 mod end;
 mod reserve;
 mod timed;
+mod zeros;
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -22,7 +23,7 @@ use crate::values::Values;
 use crate::{piece, row};
 use record::{
     BACKLOGS, CARRIED_REFERENCES, LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, PROMPT_RETRIES,
-    REFUSED_ARE_ASKED_FOR, RecordResult, ScrapeRow,
+    REFUSED_ARE_ASKED_FOR, RecordResult, ScrapeRow, StartUse,
 };
 
 /// The pause before a layout with refused series is requested again: this long, or this many intervals if that is longer. So a
@@ -74,6 +75,7 @@ impl Scrape<'_, '_, '_> {
         if self.row.becomes_reference {
             self.target.put_reference(layout.hash, &values);
         }
+        self.store_zeros(&layout, &present);
         let starts = self.starts(&layout);
         let timed = self.timed_samples(&layout, &values, &present, &starts);
         self.store(&layout, values, &present, &starts, timed, &mut answer);
@@ -88,7 +90,7 @@ impl Scrape<'_, '_, '_> {
         }
         let members = &self.target.members;
         let known = self.row.starts.iter().map(|(slot, start)| (layout.slots[*slot as usize], *start));
-        let known = known.filter(|(member, _)| *member != NONE);
+        let known = known.filter(|(member, _)| *member != NONE && self.row.start_use != StartUse::Zero);
         let starts = Starts::new(known.map(|(member, start)| (members.series[member as usize], start)));
         self.target.put_starts(starts.clone(), self.row.tick_ms);
         starts

@@ -71,6 +71,7 @@ fn scrape(head: &mut Head, target: u128, tick: i64, is_gone: bool) {
         feature_level: PARTS_ARE_KEPT,
         routing: ring::Routing::default(),
         site: None,
+        start_use: Default::default(),
         is_buffered: false,
         failed_without_lease: false,
         writer: 0,

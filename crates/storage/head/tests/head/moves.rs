@@ -164,6 +164,7 @@ impl World {
             feature_level: record::PARTS_ARE_KEPT,
             routing: ring::Routing::default(),
             site: None,
+            start_use: Default::default(),
             is_buffered: false,
             failed_without_lease: false,
             writer: 0,

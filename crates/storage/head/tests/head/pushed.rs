@@ -171,3 +171,41 @@ fn samples_of_shipped_windows_are_kept_until_their_own_cut_is_shipped() {
     ship(&mut head, 2, 360);
     assert_eq!(read(&head, "late"), []);
 }
+
+#[test]
+fn a_zero_is_stored_once_at_each_recent_start() {
+    let mut head = Head::new(HeadLimits::default());
+    // With this window, a zero that was appended out of order would be stored.
+    let options =
+        PushOptions { start_use: record::StartUse::Zero, out_of_order_ms: 600 * MINUTE, ..Default::default() };
+    for (time, start) in [(100, 10), (101, 10), (103, 102), (103, 102), (105, 102), (107, 104), (108, 108)] {
+        let series = PushedSeries {
+            labels: Labels::from_pairs([("__name__", "a")]),
+            samples: vec![(time * MINUTE, Value::Float(1.0))],
+            starts: vec![start * MINUTE],
+            exemplars: vec![],
+        };
+        assert_eq!(rejected(&head.append_pushed(&TenantId::default(), &[series], &options)), []);
+    }
+    let expected = [(100, 1.0), (101, 1.0), (102, 0.0), (103, 1.0), (105, 1.0), (107, 1.0), (108, 1.0)];
+    assert_eq!(read(&head, "a"), expected.map(|(time, value)| (time * MINUTE, value)));
+}
+
+#[test]
+fn exemplars_have_the_window_of_their_record() {
+    for (feature_level, refused) in [(record::LATE_EXEMPLARS - 1, [0, 1, 1]), (record::LATE_EXEMPLARS, [0, 0, 1])] {
+        let mut head = Head::new(HeadLimits { max_exemplars: 10, ..HeadLimits::default() });
+        let options = PushOptions { out_of_order_ms: 5 * MINUTE, feature_level, ..PushOptions::default() };
+        let push = |minute: i64| {
+            let exemplar = Exemplar { labels: Labels::empty(), value: 1.0, timestamp: Timestamp(minute * MINUTE) };
+            let series = PushedSeries {
+                labels: Labels::from_pairs([("__name__", "a")]),
+                samples: vec![(20 * MINUTE, Value::Float(1.0))],
+                starts: vec![],
+                exemplars: vec![SentExemplar { exemplar, is_timed: true }],
+            };
+            head.append_pushed(&TenantId::default(), &[series], &options).refused_exemplars
+        };
+        assert_eq!([20, 16, 14].map(push), refused, "level {feature_level}");
+    }
+}

@@ -69,6 +69,7 @@ fn row_of(samples: Vec<Sample>, families: &[(Box<str>, Metadata)], whole: &Scrap
     let mut extras = Extras {
         track_timestamps_staleness: whole.track_timestamps_staleness,
         out_of_order_ms: whole.out_of_order_window_ms,
+        start_use: whole.start_use(),
         ..Extras::default()
     };
     let mut starts = Vec::new();

@@ -138,7 +138,7 @@ pub(crate) async fn store(
     for mut rejection in rejections {
         hide_growth(caller.matchers(), &mut rejection.reason);
         counts.subtract(&rejection);
-        if rejection.floats + rejection.histograms == 0 && !protocol.reports_exemplars() {
+        if !protocol.reports(&rejection) {
             continue;
         }
         let fault = match &rejection.series {

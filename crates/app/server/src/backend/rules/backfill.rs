@@ -40,6 +40,7 @@ impl ProcessBackend {
         let options = WriteOptions {
             out_of_order_window: Duration::MAX,
             rate: 0.0,
+            start_use: record::StartUse::Keep,
             pairs: PairLabels { cluster: "", replica: "" },
         };
         match writer.write(tenant, Written { series, ..Written::default() }, options).await?.first() {

@@ -62,6 +62,8 @@ fn changes() -> Vec<Change> {
         enable_zstd: _,
         enforces_external_labels: _,
         start_timestamps: _,
+        start_use: _,
+        synthesizes_starts: _,
         type_and_unit_labels: _,
         openmetrics2: _,
     } = base();

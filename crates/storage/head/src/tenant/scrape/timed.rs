@@ -49,7 +49,7 @@ struct NextRow {
 impl Scrape<'_, '_, '_> {
     /// The rules for samples with timestamps of their own. They belong to a backlog only if their row does: a target that exposes
     /// an old timestamp in every scrape must not have it stored again after each drop.
-    fn timed_rules(&self) -> Rules {
+    pub(super) fn timed_rules(&self) -> Rules {
         let of_row = self.row.timestamp_ms.saturating_sub(self.rules.window_ms / 2);
         let mut rules = *self.rules;
         rules.oldest_backlog_ms = rules.oldest_backlog_ms.max(of_row);
@@ -198,7 +198,7 @@ impl Scrape<'_, '_, '_> {
     }
 
     /// Appends a sample that is in no row of a group.
-    fn append_alone(&mut self, member: u32, sample: Timed, rules: &Rules) -> Appended {
+    pub(super) fn append_alone(&mut self, member: u32, sample: Timed, rules: &Rules) -> Appended {
         if let Some(place) = self.target.time_groups.place(member) {
             match sample.order(self.tenant.last_timed(self.target, member), &rules.bounds(self.tenant.newest)) {
                 Order::NotStored(why) => return why,

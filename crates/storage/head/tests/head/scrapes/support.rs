@@ -31,6 +31,7 @@ pub(crate) fn row_of(time_ms: i64, definition: LayoutDefinition, row: &[u8]) -> 
         feature_level: REWINDS,
         routing: Default::default(),
         site: None,
+        start_use: Default::default(),
         is_buffered: false,
         failed_without_lease: false,
         writer: 0,
