@@ -37,6 +37,7 @@ mod http;
 mod import;
 mod joining;
 mod journal;
+mod leaderless;
 mod lifecycle;
 mod long_queries;
 mod majority;

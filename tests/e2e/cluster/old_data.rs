@@ -7,6 +7,7 @@ use std::process::{Child, Command, Stdio};
 
 use processes::free_ports;
 use serde_json::Value;
+use tempfile::TempDir;
 
 use crate::cluster::{TIMEOUT, binary, wait_until};
 use crate::http::{get, get_json};
@@ -36,14 +37,20 @@ fn data_of_0_1_0_can_be_read() {
     check("0.1.0", 1_797_897_387);
 }
 
-/// Compares all samples of a version up to a time, in seconds, with its own response.
-fn check(version: &str, time: i64) {
+/// The data folder of a version, in `data`, with an empty configuration.
+pub(crate) fn unpack(version: &str) -> TempDir {
     let kept = testkit::workspace_root().join(format!("tests/e2e/cluster/data/{version}.tar.gz"));
     let folder = tempfile::tempdir().unwrap();
     let unpacked = Command::new("tar").arg("-xzf").arg(kept).current_dir(folder.path()).status();
     assert!(unpacked.unwrap().success());
+    std::fs::write(folder.path().join("prometheus.yml"), "scrape_configs: []\n").unwrap();
+    folder
+}
+
+/// Compares all samples of a version up to a time, in seconds, with its own response.
+fn check(version: &str, time: i64) {
+    let folder = unpack(version);
     let config = folder.path().join("prometheus.yml");
-    std::fs::write(&config, "scrape_configs: []\n").unwrap();
     let port = free_ports(1)[0];
     let server = Command::new(binary())
         .arg(format!("--config.file={}", config.display()))

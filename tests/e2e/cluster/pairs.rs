@@ -8,8 +8,8 @@ use processes::free_ports;
 use serde_json::json;
 
 use crate::cluster::{TIMEOUT, wait_until};
-use crate::http::{get, get_json, query};
-use crate::remote_write::write;
+use crate::http::{get, get_json, post_with, query};
+use crate::remote_write::{compress, encode_series, write};
 use crate::running::Running;
 
 /// Starts a replica that scrapes the receiver. It renames one metric, which shows when it is elected.
@@ -184,4 +184,51 @@ fn a_late_marker_of_a_pair_ends_only_a_series_without_later_samples() {
         answer["data"]["result"] != json!([])
     };
     assert_eq!([exists("up"), exists("former")], [true, false]);
+}
+
+#[test]
+fn the_elections_of_an_upgraded_cluster_move_to_their_site_without_a_duplicate() {
+    const TARGETS: usize = 16;
+    let folder = crate::old_data::unpack("0.1.0");
+    let flags = [
+        "--config.file=prometheus.yml",
+        "--storage.path=data",
+        "--web.enable-remote-write-receiver",
+        "--cluster.finalize-after=1s",
+        "--placement.shrink-tenants-after=8s",
+    ];
+    let (_receiver, port) = Running::single(folder.path(), &flags);
+    wait_until("the feature level rises", TIMEOUT, || {
+        let level = get_json(port, "/api/v1/status/cluster")?["data"]["featureLevel"].as_u64()?;
+        (level == u64::from(cluster_state::FEATURE_LEVEL)).then_some(())
+    });
+    let start_ms = stdx::Clock::system().wall_ms() - 200_000;
+    let scrape = |replica, second: i64| {
+        let series = (0..TARGETS).flat_map(|target| {
+            let instance = target.to_string();
+            let labels = [
+                ("__name__", "up"),
+                ("__replica__", replica),
+                ("cluster", "east"),
+                ("instance", &instance),
+                ("job", "j"),
+            ];
+            encode_series(&labels, &[(1.0, start_ms + second * 1000)], &[])
+        });
+        let request = compress(&series.collect::<Vec<u8>>());
+        wait_until("a scrape is accepted", TIMEOUT, || {
+            post_with(port, "/api/v1/write", &[], &request).filter(|(status, _)| *status == 204)
+        });
+    };
+    let has_moved = || fs::read_to_string(folder.path().join("log")).unwrap().contains("have moved to their sites");
+    scrape("a", 0);
+    scrape("a", 60);
+    assert!(!has_moved());
+    wait_until("the elections move", TIMEOUT, || has_moved().then_some(()));
+    // A new election would take the first of these.
+    scrape("b", 65);
+    scrape("a", 120);
+    let counts = query(port, "count(count_over_time(up{cluster='east'}[10m]) == 3)");
+    assert_eq!(counts["data"]["result"][0]["value"][1], TARGETS.to_string());
+    assert_eq!(times(port, "up%7Bcluster%3D%22east%22%7D"), [start_ms, start_ms + 60_000, start_ms + 120_000]);
 }

@@ -1,5 +1,6 @@
 //! `ringwood tool export`.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -75,7 +76,11 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     let cluster = Cluster::with_catalog(&options.place).await?;
     let querier = cluster.querier(cluster.bucket(&options.bucket).await?).await?;
     let storage = querier.storage(&options.tenant, Consistency::Strong);
-    let days = days_within(&querier.days(&options.tenant).await?, range);
+    let mut days = BTreeSet::new();
+    for matchers in selectors.iter().map(Vec::as_slice).chain(selectors.is_empty().then_some(&[][..])) {
+        days.extend(querier.days(&options.tenant, matchers).await?);
+    }
+    let days = days_within(&Vec::from_iter(days), range);
     let nothing = format!("tenant {} has no such samples: check --tenant, --match, --start and --end", options.tenant);
     if days.is_empty() {
         bail!(nothing);

@@ -24,9 +24,9 @@ pub use catalog::Catalog;
 pub use client::{Client, ClientConfig, KnownStatus, Refused, Relay, Relayed, status_without_leader};
 pub use feature::{
     BRIEF_ALERTS, FEATURE_LEVEL, FORGOTTEN_TENANTS, INHERITED_FENCES, JOIN_TOKENS, LEAVING_SCRAPERS, LIFECYCLE,
-    MOVING_SLOTS, NAMED_RINGS, PROTECTED_HISTORY, RELEASED_TOKENS, RESHARDING, RULE_OWNERS, RUNS, SHARED_SLICES,
-    SHARED_STATE, SITES, SMALL_TENANTS, STANDING_STREAMS, TENANT_LIMITS, UNORDERED_GROUPS, check_level, how_to_raise,
-    is_at_birth, level_of,
+    MOVING_SLOTS, NAMED_RINGS, PROTECTED_HISTORY, PUSHING_SITES, RELEASED_TOKENS, RESHARDING, RULE_OWNERS, RUNS,
+    SHARED_SLICES, SHARED_STATE, SITES, SMALL_TENANTS, STANDING_STREAMS, TENANT_LIMITS, UNORDERED_GROUPS, check_level,
+    how_to_raise, is_at_birth, level_of,
 };
 pub use heads::{oldest_in_shards_ms, tenants_in_shards};
 pub use lateness::{EXCESSIVE_SKEW_MS, LATE_AFTER_MS, LONGEST_REPLAY_MS};

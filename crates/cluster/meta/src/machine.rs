@@ -13,8 +13,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster_state::{
-    Change, ClusterState, FEATURE_LEVEL, Lifecycle, Node, NodeState, RESHARDING, Recent, SHARED_STATE, SITES,
-    ScraperId, ScraperMember, Scrapers, wire,
+    Change, ClusterState, FEATURE_LEVEL, Lifecycle, Node, NodeState, PUSHING_SITES, RESHARDING, Recent, SHARED_STATE,
+    SITES, ScraperId, ScraperMember, Scrapers, wire,
 };
 use consensus::{SnapshotReader, SnapshotWriter, StateMachine, TooNew};
 use model::{NodeId, ShardId};
@@ -194,7 +194,7 @@ impl MetaMachine {
             }
             Command::PlaceSites(change) => {
                 let change = wire::site_change_from_proto(&change)?;
-                Ok(self.with_map(|map| map.begin_site_change(change.sites)))
+                Ok(self.with_map(|map| map.begin_change(change)))
             }
             Command::RegisterSites(request) => {
                 self.site_hints.register(request, self.state.shard_map.as_ref().ok_or(Refusal::NotFormed)?);
@@ -235,7 +235,7 @@ impl MetaMachine {
         let mut map = ShardMap::initial(shards);
         map.scaling.is_new = bootstrap.feature_level >= RESHARDING;
         if bootstrap.feature_level >= SITES {
-            map.sites = Sites::initial();
+            map.sites = Sites { places_elections: bootstrap.feature_level >= PUSHING_SITES, ..Sites::initial() };
         }
         changes.push(Change::ShardMap(Arc::new(map)));
         changes.extend(self.raise_feature_level(bootstrap.feature_level, Table::of_new_cluster));

@@ -293,14 +293,25 @@ impl ShardMap {
         true
     }
 
+    /// Whether the change of sites that is under way concerns records of any site, and so fences all. The first one gives the buckets
+    /// of all pushed histograms other slots.
+    pub fn changes_all_sites(&self) -> bool {
+        self.site_change.as_ref().is_some_and(|change| self.sites.version.is_none() || change.places_elections)
+    }
+
     /// Begins to give sites other slots. `false` if a move or a resize is under way.
     pub fn begin_site_change(&mut self, sites: Vec<(SiteId, SiteSlots)>) -> bool {
+        self.begin_change(SiteChange { id: 0, sites, places_elections: false })
+    }
+
+    /// The same for any change, which gets its id here.
+    pub fn begin_change(&mut self, change: SiteChange) -> bool {
         if !self.is_settled() {
             return false;
         }
         self.epoch += 1;
         self.last_move += 1;
-        self.site_change = Some(SiteChange { id: self.last_move, sites });
+        self.site_change = Some(SiteChange { id: self.last_move, ..change });
         true
     }
 
@@ -419,7 +430,7 @@ mod tests {
             let mut routed = BTreeSet::new();
             for sites in [map.sites.clone(), map.next_sites()] {
                 let routing = Routing { sites, ..map.routing("team") };
-                let keys = SiteSlots::ALL.iter().map(|slot| crate::Key { site: Some(site), slot });
+                let keys = SiteSlots::ALL.iter().map(|slot| crate::Key { site: Some(site), slot, is_election: false });
                 routed.extend(keys.map(|key| map.shard_of(routing.slot("team", key))));
             }
             assert_eq!(map.shards_of_change("team", site, to), routed, "{of_tenant} {of_site}");

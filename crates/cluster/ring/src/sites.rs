@@ -67,12 +67,19 @@ pub struct Key {
     pub site: Option<SiteId>,
     /// Its slot if its site and its tenant have all slots.
     pub slot: Slot,
+    /// Whether it is that of an HA pair's election, whose site counts only with [`Sites::places_elections`].
+    pub is_election: bool,
 }
 
 impl Key {
     /// The key of one part of a target.
     pub fn of_target(target: TargetId, part: u32, site: Option<SiteId>) -> Self {
-        Self { site, slot: slot_of_target(target, part) }
+        Self { site, slot: slot_of_target(target, part), is_election: false }
+    }
+
+    /// The key of the election for a pushed target.
+    pub fn of_election(target: TargetId, site: Option<SiteId>) -> Self {
+        Self { is_election: true, ..Self::of_target(target, 0, site) }
     }
 }
 
@@ -92,6 +99,8 @@ pub struct Sites {
     pub version: Option<u64>,
     /// The sites that do not have their [initial](SiteSlots::initial) slot.
     pub placed: OrdMap<SiteId, SiteSlots>,
+    /// Whether the elections of HA pairs are in the slots of their sites. Otherwise they use all slots, as before feature level 8.
+    pub places_elections: bool,
 }
 
 /// New slots for some sites. The first change of an upgraded cluster also begins to place by site.
@@ -101,12 +110,14 @@ pub struct SiteChange {
     pub id: u64,
     /// The sites with their new slots.
     pub sites: Vec<(SiteId, SiteSlots)>,
+    /// Whether it moves the elections of an upgraded cluster to their sites.
+    pub places_elections: bool,
 }
 
 impl Sites {
-    /// Those of a new cluster.
+    /// Those of a new cluster of feature level 7.
     pub fn initial() -> Self {
-        Self { version: Some(0), placed: OrdMap::new() }
+        Self { version: Some(0), ..Self::default() }
     }
 
     /// The slots of a site.
@@ -124,7 +135,7 @@ impl Sites {
         for (site, slots) in change.sites.iter().copied() {
             _ = if slots == SiteSlots::initial(site) { placed.remove(&site) } else { placed.insert(site, slots) };
         }
-        Self { version: Some(change.id), placed }
+        Self { version: Some(change.id), placed, places_elections: self.places_elections || change.places_elections }
     }
 
     /// The key of a pushed series. It does not depend on the metric name, so that the metrics of one source share a slot. Once sites
@@ -139,7 +150,7 @@ impl Sites {
             *name != METRIC_NAME && !(is_by_site && *name == BUCKET_LABEL)
         };
         let slot = slot_of_pairs(tenant, labels.iter().filter(counts), buffer);
-        Key { site, slot }
+        Key { site, slot, is_election: false }
     }
 }
 
@@ -161,7 +172,8 @@ impl From<TenantSlots> for Routing {
 impl Routing {
     /// The slot for a key.
     pub fn slot(&self, tenant: &str, key: Key) -> Slot {
-        let SiteSlots { first, count } = key.site.map_or(SiteSlots::ALL, |site| self.sites.slots_of(site));
+        let site = key.site.filter(|_| !key.is_election || self.sites.places_elections);
+        let SiteSlots { first, count } = site.map_or(SiteSlots::ALL, |site| self.sites.slots_of(site));
         self.tenant.slot(tenant, Slot(first + key.slot.0 % count))
     }
 
@@ -190,7 +202,7 @@ mod tests {
 
     fn with_east(slots: SiteSlots) -> Sites {
         let east = SiteId::of(TenantId::DEFAULT, "east").unwrap();
-        Sites::initial().after(&SiteChange { id: 1, sites: vec![(east, slots)] })
+        Sites::initial().after(&SiteChange { id: 1, sites: vec![(east, slots)], places_elections: false })
     }
 
     #[test]
@@ -226,9 +238,22 @@ mod tests {
     }
 
     #[test]
+    fn elections_keep_their_slots_until_a_change_moves_them_to_their_site() {
+        let east = SiteId::of(TenantId::DEFAULT, "east");
+        let slots = |sites: Sites, site| -> BTreeSet<Slot> {
+            let routing = Routing { sites, ..Routing::default() };
+            (0..50).map(|target| routing.slot(TenantId::DEFAULT, Key::of_election(TargetId(target), site))).collect()
+        };
+        assert_eq!(slots(Sites::initial(), east), slots(Sites::default(), None));
+        let placed = Sites::initial().after(&SiteChange { id: 1, sites: Vec::new(), places_elections: true });
+        let later = placed.after(&SiteChange { id: 2, sites: Vec::new(), places_elections: false });
+        assert_eq!(slots(later.clone(), east), [slot(&later, &[("cluster", "east")])].into());
+    }
+
+    #[test]
     fn a_site_with_its_initial_slot_is_not_listed() {
         let east = SiteId::of(TenantId::DEFAULT, "east").unwrap();
-        let back = SiteChange { id: 2, sites: vec![(east, SiteSlots::initial(east))] };
-        assert_eq!(with_east(SiteSlots::ALL).after(&back), Sites { version: Some(2), placed: OrdMap::new() });
+        let back = SiteChange { id: 2, sites: vec![(east, SiteSlots::initial(east))], places_elections: false };
+        assert_eq!(with_east(SiteSlots::ALL).after(&back), Sites { version: Some(2), ..Sites::default() });
     }
 }

@@ -15,6 +15,7 @@ use crate::exemplars::MESSAGE_BYTES;
 use crate::resharding::last_move;
 use crate::shard_stream::{Held, held_of};
 use crate::shards::{Fault, GROUPED_TIMEOUT, ReplicaError, Shards, to_wire};
+use crate::site_shards::Selected;
 use crate::tenant_shards::Asked;
 
 /// The largest answer of a shard that is sent together with those of others.
@@ -35,7 +36,13 @@ impl Querier {
         self.held_by(Some(tenant), LabelSource::of_metrics(&self.shards, tenant, consistency)).await
     }
 
-    /// The same from each shard, also from those that are known to have no samples of the tenant.
+    /// The same without asking the shards that have none of the sites that a selector may match.
+    pub(crate) async fn held_of_sites(&self, selected: Selected<'_>) -> Result<Vec<(ShardId, Held)>, QueryError> {
+        let source = LabelSource::of_metrics(&self.shards, selected.tenant, Consistency::Strong);
+        self.read_selected(selected, source.consistency, |asked| source.held_by(asked), |held| last_move(held)).await
+    }
+
+    /// What each shard holds, also those that are known to have no samples of the tenant.
     pub(crate) async fn held_by_each(&self, tenant: &TenantId) -> Result<Vec<(ShardId, Held)>, QueryError> {
         self.held_by(None, LabelSource::of_metrics(&self.shards, tenant, Consistency::Strong)).await
     }
@@ -45,11 +52,7 @@ impl Querier {
         shards_of: Option<&TenantId>,
         source: LabelSource<'_>,
     ) -> Result<Vec<(ShardId, Held)>, QueryError> {
-        let source = &source;
-        let ask = |Asked { shards, others }| async move {
-            Ok(source.held(&shards).await?.into_iter().chain(others).collect::<Vec<_>>())
-        };
-        self.read_all_shards(shards_of, source.consistency, ask, |held| last_move(held)).await
+        self.read_all_shards(shards_of, source.consistency, |asked| source.held_by(asked), |held| last_move(held)).await
     }
 }
 
@@ -75,6 +78,11 @@ impl<'a> LabelSource<'a> {
         let query =
             LabelQuery { matchers: [matcher].into(), range: TimeRange::ALL, limit: 0, budget: Budget::unlimited() };
         Ok(self.several(shards, &query).await?.into_iter().map(|(_, held)| held).collect())
+    }
+
+    /// The same together with what is known of the other shards.
+    async fn held_by(&self, Asked { shards, others }: Asked) -> Result<Vec<(ShardId, Held)>, QueryError> {
+        Ok(self.held(&shards).await?.into_iter().chain(others).collect())
     }
 
     async fn one(&self, shard: ShardId, query: &LabelQuery) -> Result<Answer, QueryError> {

@@ -110,7 +110,7 @@ impl Copier<'_> {
         let env = self.env;
         let mut runs = Vec::new();
         for (tenant, ranges) in extents {
-            for day in env.querier.recent_days(&tenant, &ranges).await? {
+            for day in env.querier.recent_days(&tenant, &[], &ranges).await? {
                 let Some(mut run) = recent::write_day(env, &tenant, day).await? else { continue };
                 for file in &mut run.files {
                     let key = self.repository.store(&env.spills, &tenant, file, env.scratch_file()).await?;

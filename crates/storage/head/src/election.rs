@@ -10,7 +10,7 @@ use model::{TargetId, TenantId};
 use proto::entry::{Claim, Term};
 use proto::head;
 use record::{COVERED_TIMES, LONG_INTERVALS};
-use ring::{Key, Routing};
+use ring::{Key, Routing, SiteId};
 
 use crate::head::Head;
 use crate::segment::SegmentError;
@@ -45,6 +45,8 @@ pub(crate) struct Election {
     /// The times at which failed scrapes are stored, ascending.
     failures: Vec<Term>,
     last_scrapes: Vec<head::LastScrapes>,
+    /// The site that its last claim has named.
+    pub(crate) site: Option<SiteId>,
 }
 
 impl Head {
@@ -54,15 +56,20 @@ impl Head {
         tenant: &TenantId,
         routing: &Routing,
         target: TargetId,
+        site: Option<SiteId>,
         claim: &Claim,
         feature_level: u32,
     ) -> Option<Vec<Term>> {
-        if !self.admit(tenant, routing, || std::iter::once(Key::of_target(target, 0, None))) {
+        if !self.admit(tenant, routing, || std::iter::once(Key::of_election(target, site))) {
             return None;
         }
         Some(self.with_tenant(tenant, |head, _| {
             if feature_level >= COVERED_TIMES {
-                return coverage::claim(&mut head.elections, target, claim, feature_level);
+                let terms = coverage::claim(&mut head.elections, target, claim, feature_level);
+                if let Some(election) = head.elections.get_mut(&target) {
+                    election.site = site.or(election.site);
+                }
+                return terms;
             }
             head.elections.entry(target).or_insert_with(|| Election::new(claim)).claim(claim, feature_level)
         }))
@@ -91,6 +98,7 @@ impl Election {
             probes: Vec::new(),
             failures: Vec::new(),
             last_scrapes: Vec::new(),
+            site: None,
         }
     }
 
@@ -179,6 +187,7 @@ impl Election {
             probes: self.probes.clone(),
             failures: self.failures.clone(),
             last_scrapes: self.last_scrapes.clone(),
+            site: self.site.map(|site| site.0),
         }
     }
 
@@ -193,11 +202,15 @@ impl Election {
             probes,
             failures,
             last_scrapes,
+            site,
             ..
         } = saved;
         let target = record::decode_target(&target_id, "").map_err(|error| damaged(error.to_string()))?;
         let current = past.pop().ok_or_else(|| damaged("an election has no term"))?;
-        Ok((target, Self { past, current, probe, probe_times, interval_ms, returned, probes, failures, last_scrapes }))
+        let site = site.map(SiteId);
+        let election =
+            Self { past, current, probe, probe_times, interval_ms, returned, probes, failures, last_scrapes, site };
+        Ok((target, election))
     }
 }
 

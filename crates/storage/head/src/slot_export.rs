@@ -96,7 +96,7 @@ pub(crate) fn pieces<'a, D: Ord>(
             }
         }
         for (target, election) in &tenant.elections {
-            if let Some(to) = destination(name, Item::Keyed(Key::of_target(*target, 0, None))) {
+            if let Some(to) = destination(name, Item::Keyed(Key::of_election(*target, election.site))) {
                 let election = election.to_proto(name.as_str(), *target);
                 packings.entry(to).or_default().add(election, |piece| &mut piece.elections);
             }

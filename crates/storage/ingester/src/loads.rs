@@ -32,7 +32,7 @@ struct Measured {
 
 /// The slot of a record; `None` if it has several.
 pub(crate) fn slot_of(record: &entry::Record) -> Option<Slot> {
-    let key = ring::Key { site: record::site_of(record), slot: record::key_slot(record)? };
+    let key = record::key_of(record, record::key_slot(record)?);
     Some(record::decode_routing(record).ok()?.slot(&record.tenant, key))
 }
 

@@ -75,8 +75,7 @@ async fn give_sites(
     let id = change.id;
     let fence = site::Step {
         change: id,
-        // The first change gives the buckets of all pushed histograms other slots, so it fences all records.
-        least_version: map.sites.version.unwrap_or(id),
+        least_version: map.sites.version.filter(|_| !map.changes_all_sites()).unwrap_or(id),
         sites: change.sites.iter().map(|(site, _)| site.0).collect(),
         exported: Bytes::new(),
     };

@@ -110,7 +110,8 @@ impl ShardMachine {
             }
             Some(Body::Claim(claim)) => {
                 let target = record::decode_target(&claim.target_id, &record.ring)?;
-                match self.head.claim(&tenant, &record::decode_routing(record)?, target, claim, feature_level) {
+                let routing = record::decode_routing(record)?;
+                match self.head.claim(&tenant, &routing, target, record::site_of(record), claim, feature_level) {
                     Some(terms) => {
                         let undecided_ms = self.head.undecided_ms(&tenant, target, claim);
                         return Ok(entry::RecordAnswer { terms, undecided_ms, ..entry::RecordAnswer::default() });

@@ -128,7 +128,7 @@ impl SlotOrder {
 
     /// Adds a new record to the end of its queue.
     pub(crate) fn join(&self, record: &Record, slot: Slot, map: &ShardMap, now: Instant) -> (Arc<Queued>, Route) {
-        let key = (ring::Key { site: record::site_of(record), slot }, Arc::from(&*record.tenant));
+        let key = (record::key_of(record, slot), Arc::from(&*record.tenant));
         let current = Route::of(&key, map);
         let State { queues, lanes } = &mut *self.0.lock();
         let queue = queues.entry(key.clone()).or_insert_with(|| Queue {

@@ -1,10 +1,11 @@
 //! The series of HA pairs: two Prometheus servers that scrape the same targets.
 //!
-//! The series of a target are spread over shards, so one shard elects its replica before any of them is sent.
+//! The series of a target may be spread over the shards of its site, so one of these elects its replica before any of them is sent.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use cluster_state::PUSHING_SITES;
 use model::{Labels, Value};
 use proto::entry::record::Record as Body;
 use proto::entry::{Claim, RecordAnswer};
@@ -94,11 +95,14 @@ impl<'a> Paired<'a> {
         Some(Self { paired, others, feature_level })
     }
 
-    /// A claim for each target and replica.
-    pub(crate) fn claims(&self, is_final: bool) -> Vec<Body> {
-        let claims =
-            self.paired.iter().map(|((target, replica), series)| claim(*target, *replica, series, self.feature_level));
-        claims.map(|claim| Body::Claim(Claim { is_final, ..claim })).collect()
+    /// A claim for each target and replica, with the name of its site.
+    pub(crate) fn claims(&self, is_final: bool) -> Vec<(&str, Body)> {
+        let claims = self.paired.iter().map(|((target, replica), series)| {
+            let site = series[0].labels.get(SITE_LABEL).filter(|_| self.feature_level >= PUSHING_SITES);
+            let claim = Claim { is_final, ..claim(*target, *replica, series, self.feature_level) };
+            (site.unwrap_or_default(), Body::Claim(claim))
+        });
+        claims.collect()
     }
 
     /// The values of the label `cluster` under which samples are dropped for those of another site, each with a number of samples.

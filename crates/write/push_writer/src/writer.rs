@@ -118,7 +118,7 @@ impl Writer {
         let Some(paired) = Paired::find(&scrapes.series, scrapes.pairs(), self.client.state().feature_level) else {
             return Ok(());
         };
-        let answers = self.append(&scrapes.tenant, "", paired.claims(true)).await?;
+        let answers = self.append(&scrapes.tenant, paired.claims(true)).await?;
         let settings = PushSettings {
             out_of_order_window: Duration::from_millis(BACKLOG_MS.unsigned_abs()),
             ..PushSettings::default()
@@ -211,7 +211,7 @@ impl Writer {
         if let Some(paired) = Paired::find(&series, options.pairs, feature_level) {
             // A claim covers its times for the other replica, so the request must not be refused after it.
             self.check_rate(tenant, Counted::Refusable(0), options.rate).await?;
-            let answers = self.append(tenant, "", paired.claims(false)).await?;
+            let answers = self.append(tenant, paired.claims(false)).await?;
             self.count_unmatched(tenant, &paired, &answers, options.pairs.cluster);
             let kept = paired.keep_elected(&answers);
             let count = kept.elected.sample_count() + kept.ends.sample_count() + kept.others.sample_count();
@@ -295,8 +295,8 @@ impl Writer {
         mut families: Vec<(Box<str>, Metadata)>,
     ) -> Result<(), WriteError> {
         self.stored_metadata.keep_new(tenant, &mut families);
-        let records: Vec<Body> = families.chunks(FAMILIES_PER_RECORD).map(metadata_record).collect();
-        for answer in self.append(tenant, site, records).await? {
+        let records = families.chunks(FAMILIES_PER_RECORD).map(|some| (site, metadata_record(some))).collect();
+        for answer in self.append(tenant, records).await? {
             if answer.refused_series > 0 {
                 tracing::warn!(%tenant, families = answer.refused_series, answer.reason, "pushed metadata are not stored");
             }
@@ -305,9 +305,9 @@ impl Writer {
         Ok(())
     }
 
-    /// Appends records without samples, to the slots of a site unless its name is empty.
-    async fn append(&self, tenant: &TenantId, site: &str, bodies: Vec<Body>) -> Result<Vec<RecordAnswer>, WriteError> {
-        let outgoing = |body| {
+    /// Appends records without samples, each with the name of its site, which may be empty.
+    async fn append(&self, tenant: &TenantId, bodies: Vec<(&str, Body)>) -> Result<Vec<RecordAnswer>, WriteError> {
+        let outgoing = |(site, body): (&str, Body)| {
             let tenant = tenant.as_str().to_owned();
             let record = Record {
                 tenant,

@@ -11,7 +11,7 @@ use stdx::{Clock, Tasks};
 use telemetry::Counter;
 use tokio::sync::watch;
 
-use crate::store::{Known, Versioned};
+use crate::store::{Known, Versioned, site_of};
 
 /// The task that stores the last values of the groups that this process owns.
 pub(crate) struct Repeating {
@@ -91,9 +91,11 @@ impl Repeating {
                 let series = before.remove(id);
                 let known = groups.get(id);
                 let Some(known) = known else { continue };
-                let series = match (work, series) {
+                // When the feature level rises, the group goes on in the shards of its site.
+                let site = site_of(&known.group.labels, self.sink.feature_level());
+                let series = match (work, series.filter(|series| series.site() == site)) {
                     (ItemWork::Own | ItemWork::HandOver, Some(series)) => series,
-                    (ItemWork::Own, None) => BufferedSeries::new(self.ring.clone(), known.tenant.clone(), *id),
+                    (ItemWork::Own, None) => BufferedSeries::new(self.ring.clone(), known.tenant.clone(), *id, site),
                     // Another receiver owns it.
                     (ItemWork::HandOver, None) | (ItemWork::Stop, _) => continue,
                 };

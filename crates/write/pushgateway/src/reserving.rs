@@ -14,7 +14,7 @@ use row_writer::{ComputedSeries, Sink};
 use shared_state::StateError;
 use stdx::Clock;
 
-use crate::store::{Known, id_of};
+use crate::store::{Known, id_of, site_of};
 
 /// How long a push with new series waits for the shards.
 const LIMIT: Duration = Duration::from_secs(10);
@@ -55,9 +55,10 @@ impl Reserving {
         if is_known && self.sink.has_backlog() {
             return Ok(());
         }
+        let site = site_of(labels, self.sink.feature_level());
         let limit = if is_known { LIMIT_OF_KNOWN } else { LIMIT };
         let late = || Err(StateError::Unavailable("the shards have not admitted the series in time".to_owned()));
-        match self.clock.timeout(limit, self.ask(tenant, id, &series)).await.unwrap_or_else(late) {
+        match self.clock.timeout(limit, self.ask(tenant, id, site, &series)).await.unwrap_or_else(late) {
             Err(StateError::Unavailable(_)) if is_known => Ok(()),
             outcome => outcome,
         }
@@ -73,10 +74,16 @@ impl Reserving {
     }
 
     /// Repeats the reservation while series wait for the next division of their tenant's limits.
-    async fn ask(&self, tenant: &TenantId, id: TargetId, series: &[Labels]) -> Result<(), StateError> {
+    async fn ask(
+        &self,
+        tenant: &TenantId,
+        id: TargetId,
+        site: Option<&str>,
+        series: &[Labels],
+    ) -> Result<(), StateError> {
         let mut pause = ROOM_PAUSES.0;
         loop {
-            let target = ComputedSeries::new(self.ring.clone(), tenant.clone(), id);
+            let target = ComputedSeries::new(self.ring.clone(), tenant.clone(), id).of_site(site);
             match target.reserve(&self.sink, self.clock.wall_ms(), series).await {
                 Ok(None) => return Ok(()),
                 Ok(Some((_, why))) if why == WAITS_FOR_ROOM => self.clock.sleep(pause).await,

@@ -207,6 +207,11 @@ fn key_of(tenant: &TenantId, id: TargetId) -> Key {
     Key { space: Space::BatchJobs, tenant: tenant.clone(), name: format!("{:032x}", id.0) }
 }
 
+/// The site whose shards store the series of a group.
+pub(crate) fn site_of(labels: &GroupLabels, feature_level: u32) -> Option<&str> {
+    labels.get(ring::SITE_LABEL).map(String::as_str).filter(|_| feature_level >= cluster_state::PUSHING_SITES)
+}
+
 /// The id of a group, which decides its owner and its key.
 pub(crate) fn id_of(tenant: &TenantId, labels: &GroupLabels) -> TargetId {
     let mut hash = Xxh3::new();

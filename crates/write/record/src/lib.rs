@@ -22,7 +22,7 @@ pub use definition::{
 pub use limits::{REPORT_SERIES, RecordLimits, SeriesLimits, WAITS_FOR_ROOM};
 pub use proto::entry::{DeltaRange, StartUse};
 pub use pushed::{PushedBatch, PushedRef, PushedSeries};
-pub use routing::{METADATA_SLOT, Route, decode_routing, key_slot, route, site_of};
+pub use routing::{METADATA_SLOT, Route, decode_routing, key_of, key_slot, route, site_of};
 pub use row::{
     BACKLOG_MS, BACKLOGS, CARRIED_REFERENCES, CONTINUED_SERIES, COVERED_TIMES, EXEMPLAR_OUT_OF_ORDER, FAILED_SCRAPES,
     LATE_EXEMPLARS, LATE_SCRAPED_SAMPLES, LONG_INTERVALS, LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT,

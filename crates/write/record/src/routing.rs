@@ -21,16 +21,21 @@ pub fn key_slot(record: &entry::Record) -> Option<Slot> {
     }
 }
 
-/// The site of a scrape or of metadata: the ring of a scraper, or the one that a ruler or a receiver names.
+/// The site of a record: the ring of a scraper, or the one that a ruler or a receiver names. Pushed series have theirs in their labels.
 pub fn site_of(record: &entry::Record) -> Option<SiteId> {
     // The rings of other workers than scrapers begin with an underscore.
     let name = if record.ring.starts_with('_') { &record.site } else { &record.ring };
-    SiteId::of(&record.tenant, name).filter(|_| matches!(record.record, Some(Body::Scrape(_) | Body::Metadata(_))))
+    SiteId::of(&record.tenant, name).filter(|_| !matches!(record.record, Some(Body::Samples(_))))
+}
+
+/// The key of a record with this [`key_slot`].
+pub fn key_of(record: &entry::Record, slot: Slot) -> Key {
+    Key { site: site_of(record), slot, is_election: matches!(record.record, Some(Body::Claim(_))) }
 }
 
 /// Returns the shard for a record with this [`key_slot`], and writes into the record how it was routed.
 pub fn route(record: &mut entry::Record, slot: Slot, map: &ShardMap) -> ShardId {
-    let route = Route::of(&record.tenant, Key { site: site_of(record), slot }, map);
+    let route = Route::of(&record.tenant, key_of(record, slot), map);
     route.write_into(record);
     route.shard
 }
@@ -54,11 +59,15 @@ impl Route {
 
     /// The route of a record with targets or series of these sites.
     pub fn to(shard: ShardId, routing: &Routing, sites: impl IntoIterator<Item = SiteId>) -> Self {
-        let Routing { tenant, sites: Sites { version, placed } } = routing;
+        let Routing { tenant, sites: Sites { version, placed, places_elections } } = routing;
         // The field is absent for a tenant that was never resized, as older binaries expect.
         let slots = entry::TenantSlots { resize: tenant.resize(), count: tenant.count().into() };
         let listed = sites.into_iter().filter_map(|site| Some(encode_placed(site, *placed.get(&site)?)));
-        let placement = version.map(|version| site::Placement { version, sites: listed.collect() });
+        let placement = version.map(|version| site::Placement {
+            version,
+            sites: listed.collect(),
+            places_elections: *places_elections,
+        });
         Self { shard, slots: (slots.resize > 0).then_some(slots), placement }
     }
 
@@ -85,6 +94,7 @@ pub fn decode_routing(record: &entry::Record) -> Result<Routing, Malformed> {
     }
     let Some(placement) = &record.placement else { return Ok(routing) };
     routing.sites.version = Some(placement.version);
+    routing.sites.places_elections = placement.places_elections;
     for site::Placed { site, first, count } in placement.sites.iter().copied() {
         let invalid = || Malformed::new(format!("a site can't have {count} slots from {first} on"));
         routing.sites.placed.insert(SiteId(site), SiteSlots::around(first, count).ok_or_else(invalid)?);

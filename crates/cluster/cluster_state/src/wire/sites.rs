@@ -8,21 +8,26 @@ use super::WireError;
 /// `None` if nothing is placed by site.
 pub fn sites_to_proto(sites: &Sites) -> Option<site::Placement> {
     let placed = || sites.placed.iter().map(|(site, slots)| placed_to_proto(*site, *slots)).collect();
-    sites.version.map(|version| site::Placement { version, sites: placed() })
+    sites.version.map(|version| site::Placement { version, sites: placed(), places_elections: sites.places_elections })
 }
 
 pub fn sites_from_proto(message: Option<&site::Placement>) -> Result<Sites, WireError> {
     let placed = message.iter().flat_map(|it| &it.sites).map(placed_from_proto).collect::<Result<_, _>>()?;
-    Ok(Sites { version: message.map(|it| it.version), placed })
+    Ok(Sites {
+        version: message.map(|it| it.version),
+        placed,
+        places_elections: message.is_some_and(|it| it.places_elections),
+    })
 }
 
 pub fn site_change_to_proto(change: &SiteChange) -> site::Change {
     let sites = change.sites.iter().map(|(site, slots)| placed_to_proto(*site, *slots)).collect();
-    site::Change { id: change.id, sites }
+    site::Change { id: change.id, sites, places_elections: change.places_elections }
 }
 
 pub fn site_change_from_proto(message: &site::Change) -> Result<SiteChange, WireError> {
-    Ok(SiteChange { id: message.id, sites: message.sites.iter().map(placed_from_proto).collect::<Result<_, _>>()? })
+    let sites = message.sites.iter().map(placed_from_proto).collect::<Result<_, _>>()?;
+    Ok(SiteChange { id: message.id, sites, places_elections: message.places_elections })
 }
 
 fn placed_to_proto(site: SiteId, slots: SiteSlots) -> site::Placed {

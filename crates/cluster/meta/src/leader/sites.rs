@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cluster_state::{ClusterState, SITES, wire};
+use cluster_state::{ClusterState, PUSHING_SITES, SITES, wire};
 use model::{ShardId, TenantId};
 use proto::meta::ReplicaStatus;
 use proto::meta::command::Command;
@@ -25,6 +25,8 @@ pub(super) struct Observed {
     checked_at: Option<Instant>,
     /// Since when some sites have too many slots, or the load is uneven.
     improvable_since: Option<Instant>,
+    /// Since when claims tell the elections of an upgraded cluster their sites.
+    naming_since: Option<Instant>,
 }
 
 impl Leader {
@@ -48,8 +50,23 @@ impl Leader {
                 size.is_late = late.iter().any(|ring| SiteId::of(size.tenant.as_str(), ring) == Some(*site));
             }
         }
-        let Some(sites) = self.due_change(&fleet) else { return };
-        self.try_propose(Command::PlaceSites(wire::site_change_to_proto(&SiteChange { id: 0, sites }))).await;
+        let places_elections = state.feature_level >= PUSHING_SITES && self.are_elections_due(&fleet);
+        let due = if places_elections { Some(Vec::new()) } else { self.due_change(&fleet) };
+        let Some(sites) = due else { return };
+        let change = SiteChange { id: 0, sites, places_elections };
+        self.try_propose(Command::PlaceSites(wire::site_change_to_proto(&change))).await;
+    }
+
+    /// Whether the elections of an upgraded cluster can move to their sites. Each learns its site from its next claim, and one that
+    /// has had none begins again there.
+    fn are_elections_due(&self, fleet: &Fleet<'_>) -> bool {
+        let sites = &fleet.map.sites;
+        if sites.places_elections || sites.version.is_none() || !fleet.leaderless.is_empty() {
+            return false;
+        }
+        let now = self.clock.now();
+        let since = *self.observed.lock().sites.naming_since.get_or_insert(now);
+        now.duration_since(since) >= self.delays.tenants.shrink_after
     }
 
     fn due_change(&self, fleet: &Fleet<'_>) -> Option<Vec<(SiteId, SiteSlots)>> {
@@ -137,8 +154,8 @@ impl Leader {
         for size in sizes.filter(|size| new_slots.contains_key(&SiteId(size.site))) {
             tenants.entry(SiteId(size.site)).or_default().insert(&size.tenant);
         }
-        // The first change concerns all records. A site that no shard reports may be of any tenant, and thus in any shard.
-        if map.sites.version.is_none() || tenants.len() < new_slots.len() {
+        // A site that no shard reports may be of any tenant, and thus in any shard.
+        if map.changes_all_sites() || tenants.len() < new_slots.len() {
             return map.data_shards().collect();
         }
         let sites = tenants.iter().flat_map(|(site, tenants)| tenants.iter().map(move |tenant| (*site, *tenant)));
@@ -150,6 +167,9 @@ impl Leader {
         // The new shards are fenced too, so that they ignore a piece that arrives after the change.
         let shards = self.shards_of_change(map, change);
         match self.hand_over(map, &shards, &shards, change.id).await {
+            Ok(true) if change.places_elections => {
+                tracing::info!(name: event::MOVE, "the elections of HA pairs have moved to their sites");
+            }
             Ok(true) => tracing::info!(name: event::MOVE, sites = change.sites.len(), "sites have got other slots"),
             Ok(false) => {}
             Err(error) => tracing::info!(%error, "sites could not get other slots yet"),

@@ -108,7 +108,9 @@ fn golden_of_level_4() -> Head {
     let tenant = TenantId::new("team-a").unwrap();
     for (replica, newest_ms) in [(1, 10), (1, 20), (2, 50)] {
         let claim = Claim { replica, newest_ms, probe: 3, probe_times_ms: vec![newest_ms], ..Claim::default() };
-        assert!(head.claim(&tenant, &ring::Routing::default(), TargetId(4), &claim, record::PUSH_OPTIONS).is_some());
+        assert!(
+            head.claim(&tenant, &ring::Routing::default(), TargetId(4), None, &claim, record::PUSH_OPTIONS).is_some()
+        );
     }
     let metadata = Metadata { metric_type: MetricType::Gauge, help: "Help.".into(), unit: "bytes".into() };
     head.put_metadata(&tenant, vec![("pushed".into(), metadata)], 60);
@@ -122,7 +124,7 @@ fn golden_of_level_5() -> Head {
     let tenant = TenantId::new("team-a").unwrap();
     let claim = Claim { replica: 1, newest_ms: 90, probe: 3, probe_times_ms: vec![90], ..Claim::default() };
     let slots = ring::TenantSlots::new(2, 1).unwrap();
-    assert_eq!(head.claim(&tenant, &slots.into(), TargetId(4), &claim, record::LONG_INTERVALS).unwrap().len(), 1);
+    assert_eq!(head.claim(&tenant, &slots.into(), TargetId(4), None, &claim, record::LONG_INTERVALS).unwrap().len(), 1);
     head.forget_resizes(2, &[]);
     head
 }
@@ -146,7 +148,7 @@ fn golden_of_level_6() -> Head {
     assert_eq!(head.append_pushed(&tenant, batch.iter(), &options).stored, 1);
     let claim =
         Claim { replica: 1, probe: 3, probe_times_ms: vec![10, 20], times_ms: vec![10, 20, 90], ..Claim::default() };
-    assert_eq!(head.claim(&tenant, &slots.into(), TargetId(5), &claim, record::COVERED_TIMES).unwrap().len(), 2);
+    assert_eq!(head.claim(&tenant, &slots.into(), TargetId(5), None, &claim, record::COVERED_TIMES).unwrap().len(), 2);
     head
 }
 

@@ -336,7 +336,7 @@ fn a_resize_moves_elections_and_its_late_steps_change_nothing() {
     let mut new = Head::new(LIMITS);
     let terms = |head: &mut Head, slots: ring::TenantSlots, replica, newest_ms| {
         let claim = proto::entry::Claim { replica, newest_ms, ..Default::default() };
-        head.claim(&team, &slots.into(), TargetId(1), &claim, record::LONG_INTERVALS).map(|terms| terms.len())
+        head.claim(&team, &slots.into(), TargetId(1), None, &claim, record::LONG_INTERVALS).map(|terms| terms.len())
     };
     assert_eq!(terms(&mut old, Default::default(), 1, 10), Some(1));
     assert!(old.resize_tenant(&team, 7, &[]).unwrap());

@@ -24,9 +24,14 @@ pub struct BufferedSeries {
 
 impl BufferedSeries {
     /// A target without series. `ring` is that of the processes that compute them.
-    pub fn new(ring: RingName, tenant: TenantId, target: TargetId) -> Self {
+    pub fn new(ring: RingName, tenant: TenantId, target: TargetId, site: Option<&str>) -> Self {
         let series = ComputedSeries { record_level: FEATURE_LEVEL, ..ComputedSeries::new(ring, tenant, target) };
-        Self { series, under_way: FuturesUnordered::new() }
+        Self { series: series.of_site(site), under_way: FuturesUnordered::new() }
+    }
+
+    /// The site whose shards store the series.
+    pub fn site(&self) -> Option<&str> {
+        self.series.site()
     }
 
     /// Sends a result. One of `tasks` delivers it, even if this value is dropped. Series with the same labels must not occur.

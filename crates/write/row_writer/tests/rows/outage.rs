@@ -225,7 +225,7 @@ async fn computed_series_go_on_during_an_outage() {
     let link = Link::new();
     let tasks = Tasks::new();
     let sink: Arc<dyn Sink> = link.clone();
-    let mut series = BufferedSeries::new(RingName::default(), TenantId::default(), TargetId(1));
+    let mut series = BufferedSeries::new(RingName::default(), TenantId::default(), TargetId(1), None);
     let mut outcomes = Vec::new();
     for tick in 0..60 {
         match tick {

@@ -67,7 +67,7 @@ impl Snapshots {
 
     async fn write(&self, name: &str, tenant: &TenantId, skips_head: bool) -> Result<Summary, ExportError> {
         let mut storage = self.querier.storage(tenant, Consistency::Strong);
-        let days = days_within(&self.querier.days(tenant).await?, TimeRange::ALL);
+        let days = days_within(&self.querier.days(tenant, &[]).await?, TimeRange::ALL);
         if skips_head {
             let unknown = || QueryError::Unavailable("skip_head needs ingesters of this version".to_owned());
             storage = storage.history(None).await?.ok_or_else(unknown)?.storage();
