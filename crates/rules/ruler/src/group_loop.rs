@@ -102,7 +102,7 @@ impl GroupLoop {
                 return;
             }
             last_tick = tick_ms;
-            let tick = order.tick(tick_ms);
+            let tick = Tick { may_be_repeated: tick_ms == last, ..order.tick(tick_ms) };
             if order.work == Work::End {
                 self.end(&mut state, tick).await;
                 if state.parts.end_removed(&order, tick, &self.services).await {
@@ -129,7 +129,7 @@ impl GroupLoop {
         // The series of a former site end at the next tick.
         let has_former_site = state.parts.states.keys().any(|part| !order.division.has(part));
         if order.takes_over && order.work == Work::Evaluate && !new.is_empty() && !has_former_site {
-            self.evaluate(order, state, &new, order.tick(last_ms)).await;
+            self.evaluate(order, state, &new, Tick { may_be_repeated: true, ..order.tick(last_ms) }).await;
         }
     }
 

@@ -45,6 +45,7 @@ impl Order {
             interval_ms: Schedule::of(&self.group).interval_ms,
             owner_epoch: self.owner_epoch,
             may_wait: Duration::ZERO,
+            may_be_repeated: false,
         }
     }
 }

@@ -78,7 +78,7 @@ impl PartState {
         };
         for (id, rule) in &mut self.rules {
             let class = classes.get(plan.positions[id]).copied().filter(|class| has_replay || *class != Class::Waits);
-            rule.set_class(class.unwrap_or(Class::OnTime { keeps_alerts: true }), kept_ms);
+            rule.set_class(class, kept_ms);
             if action == Action::Resume && has_replay {
                 rule.continue_series_of(late_id(*id));
             }

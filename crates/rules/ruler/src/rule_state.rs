@@ -39,8 +39,8 @@ pub(crate) struct RuleState {
     predecessor: Option<TargetId>,
     /// The series that the replay has stored at the last tick. Those that the next result lacks end with it.
     replayed: BTreeSet<Labels>,
-    /// Whether the replay evaluates the rule. `alerts` are then only what is sent and saved.
-    waits: bool,
+    /// Its class while its site is late. If it waits, the replay evaluates it, and `alerts` are only what is sent and saved.
+    class: Option<Class>,
     alerts: Alerts,
     /// Whether another ruler, or a former process, may have had alerts that are not known yet.
     needs_restoring: bool,
@@ -87,7 +87,7 @@ impl RuleState {
             series,
             predecessor: None,
             replayed: BTreeSet::new(),
-            waits: false,
+            class: None,
             alerts: Alerts::default(),
             needs_restoring: false,
             saved: Saved::of(part),
@@ -117,15 +117,16 @@ impl RuleState {
         self.series.forget();
     }
 
-    /// Sets what the rule does at the next tick. If its class keeps alerts, these are the ones that have fired by `kept_ms`.
-    pub(crate) fn set_class(&mut self, class: Class, kept_ms: Option<i64>) {
+    /// Sets what the rule does at the next tick. Unless its class keeps no alerts, it keeps those that have fired by `kept_ms`.
+    pub(crate) fn set_class(&mut self, class: Option<Class>, kept_ms: Option<i64>) {
         self.predecessor = None;
-        self.waits = class == Class::Waits;
-        self.alerts.keep_those_fired_by(kept_ms.filter(|_| class == Class::OnTime { keeps_alerts: true }));
+        self.class = class;
+        let keeps_alerts = matches!(class, None | Some(Class::OnTime { keeps_alerts: true }));
+        self.alerts.keep_those_fired_by(kept_ms.filter(|_| keeps_alerts));
     }
 
     pub(crate) fn waits(&self) -> bool {
-        self.waits
+        self.class == Some(Class::Waits)
     }
 
     pub(crate) fn part(&self) -> &Part {
@@ -200,7 +201,7 @@ impl RuleState {
 
     /// Whether [`Self::evaluate`] needs the result of the expression.
     pub(crate) fn needs_result(&self, tick: Tick) -> bool {
-        !self.waits && !self.needs_restoring && !self.is_ahead_of(tick)
+        !self.waits() && !self.needs_restoring && !self.is_ahead_of(tick)
     }
 
     /// A group that has taken a rule over may have an earlier tick than the last one of that rule.
@@ -218,12 +219,15 @@ impl RuleState {
         input: Input<'_>,
     ) -> bool {
         let Turn { tick, started, places } = turn;
-        if self.is_ahead_of(tick) {
+        // More samples of a late site have arrived since the former owner had this tick, so its alerts could change twice. They are
+        // not sent either, because that owner may have sent a change that it has not saved.
+        let reads_late_ring = self.class == Some(Class::OnTime { keeps_alerts: true });
+        if self.is_ahead_of(tick) || tick.may_be_repeated && reads_late_ring && rule.alerting().is_some() {
             self.show_alerts(rule);
             return true;
         }
         let replayed = std::mem::take(&mut self.replayed);
-        if self.waits {
+        if self.waits() {
             self.alerts_tick_ms = tick.at.tick_ms;
             services.notifications.send_due(&mut self.alerts, rule, group, tick.at.tick_ms);
             self.show_alerts(rule);
@@ -288,7 +292,7 @@ impl RuleState {
         self.replayed.clone_from(&replayed.unfenced);
         let now_ms = self.alerts_tick_ms;
         // Alertmanagers know of later ticks if the rule was on time before a restart, an upgrade or the return of its ring.
-        if !self.waits || self.needs_restoring || self.alerts.has_changed_between(tick_ms, now_ms) {
+        if !self.waits() || self.needs_restoring || self.alerts.has_changed_between(tick_ms, now_ms) {
             return;
         }
         let paused = self.alerts.replace(&replayed.alerts, tick_ms);

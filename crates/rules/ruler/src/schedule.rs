@@ -51,6 +51,8 @@ pub(crate) struct Tick {
     pub(crate) owner_epoch: u64,
     /// How long its results may wait for other records.
     pub(crate) may_wait: Duration,
+    /// Whether it had begun before this ruler got the part, so that the former owner may have evaluated it.
+    pub(crate) may_be_repeated: bool,
 }
 
 impl Tick {

@@ -123,6 +123,8 @@ fn generated_rules_that_have_failed_before_pass() {
         (7341, "a new ruler let a recording wait whose reader was on time in another ruler"),
         (7350, "a new ruler let an alert wait that its former owner had just fired"),
         (8815, "an alert with a query offset saw half of a replay"),
+        (9129, "a new ruler repeated a tick of an alert that is on time, over more samples"),
+        (30201, "a new ruler sent a saved alert that the former one had just resolved"),
     ] {
         assert_eq!(simulate_rules(seed, RuleFaults::All).violations, [""; 0], "{fault}");
     }
