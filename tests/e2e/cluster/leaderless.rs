@@ -8,10 +8,13 @@ use bytes::Bytes;
 use processes::free_ports;
 use prompb::{FloatSample, SymbolMetadata, SymbolRequest, SymbolSeries};
 use prost::Message;
+use proto::site::LeaseReply;
 use serde_json::json;
+use transport::TcpNet;
 
 use crate::cluster::{TIMEOUT, binary, wait_until};
 use crate::http::{get, post, post_with, query};
+use crate::permissions::{GRPC_PREFIX_BYTES, call_over};
 use crate::remote_write::{compress, encode_series, write};
 use crate::running::Running;
 
@@ -59,6 +62,13 @@ fn push(port: u16, site: &str, metric: &str) -> [u16; WAYS] {
     [plain, pair, with_metadata, otlp, influx, batch].map(|(status, _)| status)
 }
 
+/// The shards whose sites are all known to meta; `None` unless this ingester leads meta.
+fn shards_with_known_sites(grpc_port: u16) -> Option<usize> {
+    let (_, reply) = call_over(&TcpNet, grpc_port, "ringwood.site.v1.Hints/Lease", &[])?;
+    let table = LeaseReply::decode(reply.get(GRPC_PREFIX_BYTES..)?).ok()?.table?;
+    Some(table.shards.values().filter(|sites| sites.is_complete).count())
+}
+
 fn start(folder: &Path, name: &str, flags: &[String]) -> Running {
     let own = folder.join(name);
     fs::create_dir_all(&own).unwrap();
@@ -98,6 +108,10 @@ fn a_site_pushes_in_every_way_while_each_other_shard_has_no_leader() {
             push(port, site, "before_failures").iter().all(|status| *status < 300).then_some(())
         });
     }
+    // A new shard may hold any site until its leader has listed them, a few seconds after its start.
+    wait_until("meta knows the sites of all shards", TIMEOUT, || {
+        ports[..3].iter().find(|port| shards_with_known_sites(**port) == Some(3))
+    });
 
     for at in 0..ingesters.len() {
         wait_until("all shards have leaders", TIMEOUT, || {

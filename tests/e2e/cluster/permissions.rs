@@ -17,7 +17,7 @@ use crate::running::Running;
 
 pub(crate) const PERMISSION_DENIED: u32 = 7;
 /// The flag for compression and the length, before each message.
-const GRPC_PREFIX_BYTES: usize = 5;
+pub(crate) const GRPC_PREFIX_BYTES: usize = 5;
 
 /// The gRPC status of a call; `None` if the connection is refused. `client` is the path of a certificate without its extension.
 fn call(folder: &Path, port: u16, client: Option<&str>, method: &str, message: &[u8]) -> Option<u32> {
