@@ -67,7 +67,7 @@ impl GroupLoop {
         let mut order = self.orders.borrow_and_update().clone();
         let schedule = Schedule::of(&order.group);
         let last = schedule.at_or_before(clock.wall_ms());
-        // The former owner may have ended before it evaluated the last tick. If it did, the result is a duplicate.
+        // The former owner may have ended before it evaluated the last tick.
         let takes_over = order.takes_over || predecessor::has_stopped_at(last, &order, &self.services).await;
         let mut last_tick = if takes_over { last - schedule.interval_ms } else { last };
         let progress = Progress::new(&self.services.writer, group_id(&order.group));
@@ -181,11 +181,15 @@ impl GroupLoop {
         self.follow_catch_up(state);
         self.wait_for_inputs(order, state, tick).await;
         let unfinished = state.replays.unfinished(order, chosen, tick, services).await;
+        let finished = predecessor::finished(chosen, tick, &order.group, services).await;
         let (started, started_ms) = (services.clock.now(), services.clock.wall_ms());
         let Parts { plan, states, .. } = &mut state.parts;
         let mut actions = BTreeMap::new();
         for (part, kept) in states.iter_mut().filter(|(part, _)| chosen.contains(part)) {
             let action = kept.begin_tick(part, plan, order, tick, unfinished.get(part).copied(), services);
+            if tick.may_be_repeated {
+                kept.repeat_tick(plan, tick, finished.contains(part));
+            }
             actions.insert(part.clone(), action);
         }
         let incomplete = evaluate(&mut state.parts, chosen, order, tick, services).await;
@@ -199,13 +203,16 @@ impl GroupLoop {
         actions.into_keys().collect()
     }
 
-    /// Ticks at the present wait for no input, so a replay must not end before those of the groups that it reads have caught up.
+    /// Ticks at the present wait for no input. So a tick is left to the replay while the groups that it reads have not caught up.
     async fn wait_for_inputs(&self, order: &Order, state: &mut State<'_>, tick: Tick) {
-        let states = &mut state.parts.states;
-        let replayed: Vec<_> = states.iter_mut().filter(|(_, kept)| kept.is_replayed(tick)).collect();
-        let parts = replayed.iter().map(|(part, _)| Part::clone(part)).collect();
+        let sites = self.services.sites.now();
+        let states = state.parts.states.iter_mut();
+        let ready: Vec<_> = states
+            .filter(|(part, kept)| kept.may_lack_only_inputs(sites.late_rings(&order.group, part), tick))
+            .collect();
+        let parts = ready.iter().map(|(part, _)| Part::clone(part)).collect();
         let lags = catch_up::lags_of_inputs(parts, tick.at.tick_ms, order, &self.services).await;
-        for (part, kept) in replayed {
+        for (part, kept) in ready {
             kept.wait_for_inputs(lags.get(part).copied());
         }
     }

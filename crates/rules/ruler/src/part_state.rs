@@ -18,7 +18,7 @@ use crate::rule_state::RuleState;
 use crate::schedule::{Tick, milliseconds};
 use crate::services::Services;
 use crate::site_state::{Action, Event, Outage, SiteState};
-use crate::sites::{LateRings, Lateness, Pace, Sites};
+use crate::sites::{LateRings, Lateness, Sites};
 
 #[derive(Default)]
 pub(crate) struct PartState {
@@ -27,7 +27,7 @@ pub(crate) struct PartState {
     site: SiteState,
     /// The last tick of the replay whose alerts the rules have.
     replayed_ms: Option<i64>,
-    /// What its inputs lacked when the replay last reached the present.
+    /// What its inputs lacked at the last tick that lacked nothing else.
     lag: Option<Lag>,
     /// The last tick at which this ruler has evaluated all rules at the present.
     evaluated_ms: Option<i64>,
@@ -50,7 +50,7 @@ impl PartState {
         let sites = services.sites.now();
         let rings = sites.late_rings(&order.group, part);
         let has_replay = !services.max_catch_up.is_zero();
-        let covered_ms = self.covered_lateness(part, order, rings, tick);
+        let covered_ms = self.covered_lateness(rings);
         let until_now = |since_ms: i64| (since_ms, tick.at.tick_ms);
         let ended = covered_ms.map(until_now).or(rings.ended.map(|it| (it.since_ms, it.until_ms)));
         let ended = ended.or(unfinished_ms.map(until_now)).filter(|_| has_replay);
@@ -96,14 +96,22 @@ impl PartState {
         action
     }
 
-    /// Since when a ring is late, if a tick needs the replay even though its query offset may cover that lateness. The former owner of
-    /// the part may have waited. Its inputs wait too, and advance with the delivered samples only while the ring trails.
-    fn covered_lateness(&self, part: &Part, order: &Order, rings: &LateRings, tick: Tick) -> Option<i64> {
-        let ring = rings.slowest()?;
-        let lacks_inputs = !matches!(ring.pace, Pace::Trailing { .. })
-            && (ring.since_ms..ring.delivered_ms).contains(&tick.at.time_ms)
-            && !order.configured.rules_beside(&order.group, part).inputs_of(&order.group).is_empty();
-        (self.site == SiteState::default() || lacks_inputs).then_some(ring.since_ms)
+    /// Since when a ring is late, if a tick needs the replay even though its query offset may cover that lateness: the former owner of
+    /// the part may have waited, or an input lags.
+    fn covered_lateness(&self, rings: &LateRings) -> Option<i64> {
+        rings.slowest().map(|ring| ring.since_ms).filter(|_| self.site == SiteState::default() || self.lag.is_some())
+    }
+
+    /// Lets the alerts skip a tick that the former owner has finished. That of a late site leaves no trace, so the alerts which read the
+    /// late ring skip it in any case.
+    pub(crate) fn repeat_tick(&mut self, plan: &Plan, tick: Tick, is_finished: bool) {
+        for (id, state) in &mut self.rules {
+            let is_alert = plan.group.rules[plan.positions[id]].alerting().is_some();
+            let has_had_it = is_finished || state.reads_late_ring() || state.alerts_tick_ms() == tick.at.tick_ms;
+            if is_alert && has_had_it && !state.waits() {
+                state.skip(tick);
+            }
+        }
     }
 
     /// Notes that a rule waits, or deals with the ticks that it has skipped before it was on time. `past_ms` is how far back it
@@ -129,8 +137,16 @@ impl PartState {
     }
 
     /// Whether the replay has evaluated all ticks before this one.
-    pub(crate) fn is_replayed(&self, tick: Tick) -> bool {
+    fn is_replayed(&self, tick: Tick) -> bool {
         self.replayed_ms >= Some(tick.at.tick_ms - tick.interval_ms)
+    }
+
+    /// Whether only its inputs can keep a tick from running at the present: the replay has reached it, or the query offset covers the
+    /// lateness of a ring.
+    pub(crate) fn may_lack_only_inputs(&self, rings: &LateRings, tick: Tick) -> bool {
+        let is_covered = |ring: Lateness| (ring.since_ms..ring.delivered_ms).contains(&tick.at.time_ms);
+        self.is_replayed(tick)
+            || matches!(self.site, SiteState::OnTime { .. }) && rings.slowest().is_some_and(is_covered)
     }
 
     /// Leaves the next tick to the replay, too, if an input lags. A tick that has just begun delays the end only once: an input

@@ -1,4 +1,4 @@
-//! What a former ruler has left unfinished for the sites with rings, as the stored progress shows it.
+//! What a former ruler has finished and left unfinished, as the stored progress shows it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,6 +54,17 @@ pub(crate) async fn has_stopped_at(last_ms: i64, order: &Order, services: &Servi
     let finding = Box::pin(find_gaps(group, &ranges, services));
     let Some(Ok(gaps)) = services.clock.timeout(group.interval / 4, finding).await else { return false };
     gaps.values().any(|gaps| *gaps == [Gap { first_ms: last_ms, last_ms }])
+}
+
+/// Those of some parts for which a former ruler has finished a tick. If storage does not tell, there are none.
+pub(crate) async fn finished(parts: &BTreeSet<Part>, tick: Tick, group: &Group, services: &Services) -> BTreeSet<Part> {
+    if !tick.may_be_repeated || services.max_catch_up.is_zero() {
+        return BTreeSet::new();
+    }
+    let ranges = parts.iter().map(|part| (part.clone(), (tick.at.tick_ms, tick.at.tick_ms + 1))).collect();
+    let finding = Box::pin(find_gaps(group, &ranges, services));
+    let Some(Ok(gaps)) = services.clock.timeout(group.interval / 4, finding).await else { return BTreeSet::new() };
+    gaps.into_iter().filter(|(_, gaps)| gaps.is_empty()).map(|(part, _)| part).collect()
 }
 
 fn able_to_wait<'a>(parts: impl Iterator<Item = &'a Part>, group: &Group, services: &Services) -> Vec<Part> {

@@ -51,6 +51,8 @@ pub(crate) struct RuleState {
     save_refusal: Option<StateError>,
     /// The tick that the alerts are of; earlier ones are not evaluated.
     alerts_tick_ms: i64,
+    /// A tick that the former owner has evaluated. More samples for it may have arrived since, so its alerts could change twice.
+    skipped_ms: Option<i64>,
     /// The time of the samples of the last result, unless that was empty.
     last_result_ms: Option<i64>,
     /// Whether this ruler has sent the rule's alerts before.
@@ -94,6 +96,7 @@ impl RuleState {
             charge: Arc::new(Mutex::new(services.storage.results.empty_charge())),
             save_refusal: None,
             alerts_tick_ms: i64::MIN,
+            skipped_ms: None,
             last_result_ms: None,
             has_notified: false,
             ended: None,
@@ -127,6 +130,16 @@ impl RuleState {
 
     pub(crate) fn waits(&self) -> bool {
         self.class == Some(Class::Waits)
+    }
+
+    /// Whether it is on time, and reads series of the late ring.
+    pub(crate) fn reads_late_ring(&self) -> bool {
+        self.class == Some(Class::OnTime { keeps_alerts: true })
+    }
+
+    /// Leaves its alerts as they were saved at a tick.
+    pub(crate) fn skip(&mut self, tick: Tick) {
+        self.skipped_ms = Some(tick.at.tick_ms);
     }
 
     pub(crate) fn part(&self) -> &Part {
@@ -201,12 +214,13 @@ impl RuleState {
 
     /// Whether [`Self::evaluate`] needs the result of the expression.
     pub(crate) fn needs_result(&self, tick: Tick) -> bool {
-        !self.waits() && !self.needs_restoring && !self.is_ahead_of(tick)
+        !self.waits() && !self.needs_restoring && !self.skips(tick)
     }
 
-    /// A group that has taken a rule over may have an earlier tick than the last one of that rule.
-    fn is_ahead_of(&self, tick: Tick) -> bool {
-        (1..=tick.interval_ms).contains(&self.alerts_tick_ms.saturating_sub(tick.at.tick_ms))
+    fn skips(&self, tick: Tick) -> bool {
+        // A group that has taken a rule over may have an earlier tick than the last one of that rule.
+        let is_ahead = (1..=tick.interval_ms).contains(&self.alerts_tick_ms.saturating_sub(tick.at.tick_ms));
+        is_ahead || self.skipped_ms == Some(tick.at.tick_ms)
     }
 
     /// Evaluates the rule, stores the result, and notifies Alertmanagers. Returns false if storage was unavailable.
@@ -219,10 +233,11 @@ impl RuleState {
         input: Input<'_>,
     ) -> bool {
         let Turn { tick, started, places } = turn;
-        // More samples of a late site have arrived since the former owner had this tick, so its alerts could change twice. They are
-        // not sent either, because that owner may have sent a change that it has not saved.
-        let reads_late_ring = self.class == Some(Class::OnTime { keeps_alerts: true });
-        if self.is_ahead_of(tick) || tick.may_be_repeated && reads_late_ring && rule.alerting().is_some() {
+        if self.skips(tick) {
+            // The former owner may have ended before it sent these. Older ones may lack a change that it has sent and not saved.
+            if self.alerts_tick_ms == tick.at.tick_ms {
+                services.notifications.send_due(&mut self.alerts, rule, group, tick.at.tick_ms);
+            }
             self.show_alerts(rule);
             return true;
         }

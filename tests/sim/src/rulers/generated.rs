@@ -73,7 +73,7 @@ async fn judge(rules: &RuleSet, observed: &Observed<'_>, coverage: &Coverage) ->
             }
             (Some(durations), _) => {
                 let (undivided, filled) = (stored.of_rule(&rule.twin_name()), prometheus.conditions(rule).await);
-                vec![OnTime { rule, durations, undivided, filled, timeline, coverage }.check(sent)]
+                vec![OnTime { rules, rule, durations, undivided, filled, timeline, coverage }.check(sent)]
             }
         };
         let errors = outcomes.into_iter().filter_map(Result::err);

@@ -125,6 +125,8 @@ fn generated_rules_that_have_failed_before_pass() {
         (8815, "an alert with a query offset saw half of a replay"),
         (9129, "a new ruler repeated a tick of an alert that is on time, over more samples"),
         (30201, "a new ruler sent a saved alert that the former one had just resolved"),
+        (50276, "a new ruler repeated a finished tick, over newer results of a group with a query offset"),
+        (50677, "a query offset covered a ring that trailed, while the replay of an input was a tick behind"),
     ] {
         assert_eq!(simulate_rules(seed, RuleFaults::All).violations, [""; 0], "{fault}");
     }

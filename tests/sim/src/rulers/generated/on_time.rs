@@ -12,12 +12,13 @@ use anyhow::{Result, anyhow, ensure};
 use super::alert_state::{Durations, State};
 use super::memory::{Vector, Written, id_of};
 use super::plan::Sender;
-use super::rule_set::{Class, Rule};
+use super::rule_set::{Class, Rule, RuleSet};
 use super::sent::{History, Sent, describe};
 use super::timeline::{Timeline, UNDER_WAY_MS, steps};
 use crate::{Coverage, Event};
 
 pub(super) struct OnTime<'a> {
+    pub(super) rules: &'a RuleSet,
     pub(super) rule: &'a Rule,
     pub(super) durations: Durations,
     /// The results of its twin.
@@ -166,7 +167,7 @@ impl OnTime<'_> {
             is_reached_by(&(if past_ms > 0 { delivers_ms } else { period.end }..timeline.replayed_ms(rule, period)))
         });
         let was_back = || steps(tick_ms - rule.chain_ms..tick_ms + 1).any(|it| !timeline.is_known_late(rule, it));
-        if sees_catch_up && (past_ms > 0 || was_back()) {
+        if sees_catch_up && (past_ms > 0 || was_back()) || is_late && self.reads_delivered_tick(tick_ms) {
             conditions.extend(self.holds_filled(id, tick_ms));
         }
         // `count_over_time(…) < 3` has no result for an empty range or a full one, and has one while the range is partly filled.
@@ -174,6 +175,17 @@ impl OnTime<'_> {
             conditions.insert(true);
         }
         conditions
+    }
+
+    /// Whether the newest tick that it reads of a recording is delivered, because of its query offset or a long interval. What the
+    /// replay stores there is the whole result, which no fence can hide.
+    fn reads_delivered_tick(&self, tick_ms: i64) -> bool {
+        let time_ms = tick_ms - self.rule.schedule.offset_ms;
+        let mut inputs = self.rules.rules.iter().filter(|it| self.rule.expression.inputs.contains(&it.source()));
+        inputs.any(|input| {
+            let newest_ms = input.schedule.ticks(time_ms + input.schedule.offset_ms + 1).last();
+            newest_ms.is_some_and(|it| it - input.schedule.offset_ms < self.timeline.delivered_at(tick_ms))
+        })
     }
 
     fn holds_undivided(&self, id: &str, tick_ms: i64) -> bool {

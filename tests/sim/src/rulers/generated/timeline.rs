@@ -58,7 +58,7 @@ impl<'a> Timeline<'a> {
         self.plan.end_ms - 2 * UNDER_WAY_MS
     }
 
-    fn delivered_at(&self, time_ms: i64) -> i64 {
+    pub(super) fn delivered_at(&self, time_ms: i64) -> i64 {
         self.delivered_ms[(time_ms.clamp(0, self.plan.end_ms) / STEP_MS) as usize]
     }
 
@@ -127,11 +127,7 @@ impl<'a> Timeline<'a> {
     /// The time up to which the ticks of a waiting alert must have been sent; `None` while it may stand still.
     pub(super) fn due_at(&self, rule: &Rule, now_ms: i64) -> Option<i64> {
         if !self.may_wait(rule, now_ms) {
-            // A new owner repeats the last tick, and may then find results of an input with a query offset.
-            let is_repeated =
-                |range: Range<i64>| (range.start - rule.schedule.interval_ms..range.end).contains(&now_ms);
-            let may_gain = rule.awaited.iter().any(|group| group.offset_ms > 0) && self.take_overs().any(is_repeated);
-            return (self.take_over_at(now_ms).is_none() && !may_gain).then_some(now_ms - UNDER_WAY_MS);
+            return self.take_over_at(now_ms).is_none().then_some(now_ms - UNDER_WAY_MS);
         }
         let before_ms = now_ms - delay_ms(rule);
         self.is_speed_known(before_ms..now_ms).then(|| self.delivered_at(before_ms))
