@@ -136,10 +136,11 @@ fn needs(
     all
 }
 
-/// A tick reads the results with earlier timestamps. Groups that read each other wait only for earlier ticks, so one can always go on.
+/// A tick reads the results up to its own timestamp. Of groups that read each other, only the one with the longer query offset waits
+/// for an equal timestamp, so one can always go on.
 fn shift_ms(reader: &Group, input: &InputGroup) -> i64 {
     let shift_ms = milliseconds(input.group.query_offset) - milliseconds(reader.query_offset);
-    if input.is_mutual { shift_ms.min(-1) } else { shift_ms }
+    if input.is_mutual && shift_ms >= 0 { shift_ms - 1 } else { shift_ms }
 }
 
 /// The end of the ticks that a group can finish. It may lack the samples of a ring that its reader does not wait for.
