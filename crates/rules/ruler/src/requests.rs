@@ -62,7 +62,7 @@ pub(crate) struct PastTick {
 pub(crate) struct PastRule {
     pub(crate) alerts: Alerts,
     pub(crate) failure: Option<Failure>,
-    /// The series that the replay has stored at the present tick of a rule that is on time. No fence can follow that tick yet.
+    /// The series that the replay has stored without a fence: for a rule that waits, or at the present tick.
     pub(crate) unfenced: BTreeSet<Labels>,
 }
 

@@ -37,7 +37,7 @@ pub(crate) struct RuleState {
     series: ComputedSeries,
     /// The id under which the previous tick was stored, if that was another one.
     predecessor: Option<TargetId>,
-    /// The series that the replay has stored at the last tick. Those that the next result lacks end with it.
+    /// The series of the replay that present queries see. Those that the next result lacks end with it.
     replayed: BTreeSet<Labels>,
     /// Its class while its site is late. If it waits, the replay evaluates it, and `alerts` are only what is sent and saved.
     class: Option<Class>,
@@ -241,13 +241,13 @@ impl RuleState {
             self.show_alerts(rule);
             return true;
         }
-        let replayed = std::mem::take(&mut self.replayed);
         if self.waits() {
             self.alerts_tick_ms = tick.at.tick_ms;
             services.notifications.send_due(&mut self.alerts, rule, group, tick.at.tick_ms);
             self.show_alerts(rule);
             return true;
         }
+        let replayed = std::mem::take(&mut self.replayed);
         self.status.last_evaluation_ms = Some(services.clock.wall_ms());
         let evaluated = if self.needs_restoring {
             // An evaluation would take alerts that fire for new ones.

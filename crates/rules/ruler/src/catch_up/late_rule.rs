@@ -125,6 +125,7 @@ impl LateRule {
         self.unfenced.clear();
         if step.has_waited(self.id) && (step.is_newest || self.is_read_before_its_turn) {
             self.visible = (present.clone(), tick.at.tick_ms);
+            self.unfenced = present.clone();
         } else if tick.at.tick_ms >= step.fence_ms {
             self.unfenced = present.clone();
         } else {
