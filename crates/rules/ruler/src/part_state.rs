@@ -108,7 +108,7 @@ impl PartState {
         for (id, state) in &mut self.rules {
             let is_alert = plan.group.rules[plan.positions[id]].alerting().is_some();
             let has_had_it = is_finished || state.reads_late_ring() || state.alerts_tick_ms() == tick.at.tick_ms;
-            if is_alert && has_had_it && !state.waits() {
+            if is_alert && has_had_it {
                 state.skip(tick);
             }
         }

@@ -132,9 +132,9 @@ impl RuleState {
         self.class == Some(Class::Waits)
     }
 
-    /// Whether it is on time, and reads series of the late ring.
+    /// Whether its site is late, and it does not read only other senders.
     pub(crate) fn reads_late_ring(&self) -> bool {
-        self.class == Some(Class::OnTime { keeps_alerts: true })
+        matches!(self.class, Some(Class::Waits | Class::OnTime { keeps_alerts: true }))
     }
 
     /// Leaves its alerts as they were saved at a tick.
@@ -218,9 +218,25 @@ impl RuleState {
     }
 
     fn skips(&self, tick: Tick) -> bool {
-        // A group that has taken a rule over may have an earlier tick than the last one of that rule.
-        let is_ahead = (1..=tick.interval_ms).contains(&self.alerts_tick_ms.saturating_sub(tick.at.tick_ms));
-        is_ahead || self.skipped_ms == Some(tick.at.tick_ms)
+        self.is_ahead_of(tick) || self.skipped_ms == Some(tick.at.tick_ms)
+    }
+
+    /// A group that has taken a rule over may have an earlier tick than the last one of that rule.
+    fn is_ahead_of(&self, tick: Tick) -> bool {
+        (1..=tick.interval_ms).contains(&self.alerts_tick_ms.saturating_sub(tick.at.tick_ms))
+    }
+
+    /// Passes a tick without an evaluation.
+    fn keep_alerts(&mut self, rule: &Rule, group: &Group, tick: Tick, services: &Services) {
+        let tick_ms = tick.at.tick_ms;
+        // The former owner may have ended before it sent the alerts of this tick. Older ones may lack a change that it has not saved.
+        if !self.skips(tick) || self.alerts_tick_ms == tick_ms {
+            services.notifications.send_due(&mut self.alerts, rule, group, tick_ms);
+        }
+        if self.waits() && !self.is_ahead_of(tick) {
+            self.alerts_tick_ms = tick_ms;
+        }
+        self.show_alerts(rule);
     }
 
     /// Evaluates the rule, stores the result, and notifies Alertmanagers. Returns false if storage was unavailable.
@@ -233,18 +249,8 @@ impl RuleState {
         input: Input<'_>,
     ) -> bool {
         let Turn { tick, started, places } = turn;
-        if self.skips(tick) {
-            // The former owner may have ended before it sent these. Older ones may lack a change that it has sent and not saved.
-            if self.alerts_tick_ms == tick.at.tick_ms {
-                services.notifications.send_due(&mut self.alerts, rule, group, tick.at.tick_ms);
-            }
-            self.show_alerts(rule);
-            return true;
-        }
-        if self.waits() {
-            self.alerts_tick_ms = tick.at.tick_ms;
-            services.notifications.send_due(&mut self.alerts, rule, group, tick.at.tick_ms);
-            self.show_alerts(rule);
+        if self.waits() || self.skips(tick) {
+            self.keep_alerts(rule, group, tick, services);
             return true;
         }
         let replayed = std::mem::take(&mut self.replayed);
