@@ -127,8 +127,15 @@ impl OnTime<'_> {
         let known_ms = steps(period.clone()).find(|time_ms| timeline.is_known_late(rule, *time_ms));
         let can_be_kept = rule.expression.senders.contains(&Sender::Ring) && !rule.is_undivided;
         let is_in_period = (period.start..timeline.replayed_ms(rule, period)).contains(&tick_ms);
-        if !can_be_kept || !is_in_period || fired_ms > known_ms.unwrap_or(period.end) {
+        if !can_be_kept || !is_in_period {
             return Kept::No;
+        }
+        if fired_ms > known_ms.unwrap_or(period.end) {
+            let reads_time_before = fired_ms - rule.schedule.offset_ms <= timeline.delivered_at(period.start);
+            // Rulers may have seen the site on time in between.
+            let mut later = steps(fired_ms..period.end).map(|time_ms| timeline.is_known_late(rule, time_ms));
+            let is_late_again = later.any(|is_late| !is_late) && later.any(|is_late| is_late);
+            return if reads_time_before || is_late_again { Kept::Maybe } else { Kept::No };
         }
         // A period that begins during a replay may continue the one before.
         let is_continued = timeline.may_wait(rule, period.start - 1) && timeline.may_wait(rule, fired_ms);
@@ -167,7 +174,14 @@ impl OnTime<'_> {
             is_reached_by(&(if past_ms > 0 { delivers_ms } else { period.end }..timeline.replayed_ms(rule, period)))
         });
         let was_back = || steps(tick_ms - rule.chain_ms..tick_ms + 1).any(|it| !timeline.is_known_late(rule, it));
-        if sees_catch_up && (past_ms > 0 || was_back()) || is_late && self.reads_delivered_tick(tick_ms) {
+        let is_behind = timeline.late.iter().any(|period| period.contains(&tick_ms));
+        // A new owner of its twin repeats the last tick, and stores a result for it if the former owner had none.
+        let is_repeated =
+            timeline.take_overs().any(|it| (it.start - rule.schedule.interval_ms..it.start).contains(&tick_ms));
+        if sees_catch_up && (past_ms > 0 || was_back())
+            || is_behind && self.reads_delivered_tick(tick_ms)
+            || is_repeated
+        {
             conditions.extend(self.holds_filled(id, tick_ms));
         }
         // `count_over_time(…) < 3` has no result for an empty range or a full one, and has one while the range is partly filled.
