@@ -109,6 +109,9 @@ function unitOfBinary({ op, bool, lhs, rhs }: Binary, declared: Declared): Unit 
     case "%":
     case "^":
     case "atan2":
+    case "bitand":
+    case "bitor":
+    case "bitxor":
       return null;
     default:
       return bool ? null : isScalar(lhs) ? right : left;

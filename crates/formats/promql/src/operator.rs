@@ -21,6 +21,12 @@ pub enum BinaryOp {
     Pow,
     /// `atan2`
     Atan2,
+    /// `bitand`
+    BitAnd,
+    /// `bitor`
+    BitOr,
+    /// `bitxor`
+    BitXor,
     /// `==`
     Equal,
     /// `!=`
@@ -56,6 +62,9 @@ impl BinaryOp {
             Self::Mod => "%",
             Self::Pow => "^",
             Self::Atan2 => "atan2",
+            Self::BitAnd => "bitand",
+            Self::BitOr => "bitor",
+            Self::BitXor => "bitxor",
             Self::Equal => "==",
             Self::NotEqual => "!=",
             Self::Less => "<",
@@ -83,6 +92,11 @@ impl BinaryOp {
         matches!(self, Self::And | Self::Or | Self::Unless)
     }
 
+    /// Whether it is a bitwise operator: `bitand`, `bitor`, `bitxor`.
+    pub(crate) fn is_bitwise(self) -> bool {
+        matches!(self, Self::BitAnd | Self::BitOr | Self::BitXor)
+    }
+
     /// The precedence: from 1, `or`, to [`Self::TIGHTEST`], `^`.
     pub(crate) fn precedence(self) -> u8 {
         match self {
@@ -97,7 +111,7 @@ impl BinaryOp {
             | Self::TrimUpper
             | Self::TrimLower => 3,
             Self::Add | Self::Sub => 4,
-            Self::Mul | Self::Div | Self::Mod | Self::Atan2 => 5,
+            Self::Mul | Self::Div | Self::Mod | Self::Atan2 | Self::BitAnd | Self::BitOr | Self::BitXor => 5,
             Self::Pow => Self::TIGHTEST,
         }
     }

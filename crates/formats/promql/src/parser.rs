@@ -25,7 +25,7 @@ pub struct ParseOptions {
     pub experimental_functions: bool,
     /// `fill`, `fill_left` and `fill_right`: `promql-binop-fill-modifiers`.
     pub binop_fill_modifiers: bool,
-    /// Letters of all scripts and dots in names without quotes: `promql-unquoted-utf8-names`.
+    /// Names with dots or letters of any script are also printed without quotes: `promql-unquoted-utf8-names`.
     pub unquoted_utf8_names: bool,
 }
 
@@ -56,14 +56,28 @@ pub const MAX_OPERATORS: u32 = 1000;
 /// The first error: lexical and syntax errors, then type errors. Expressions beyond [`MAX_LENGTH`], [`MAX_NESTING`] or
 /// [`MAX_OPERATORS`] are rejected too.
 pub fn parse(text: &str, options: &ParseOptions) -> Result<Expr, ParseError> {
-    let mut parser = Parser::new(text, *options)?;
-    if parser.peek()?.kind == TokenKind::End {
-        return Err(parser.error(Span::default(), "no expression found in input"));
-    }
-    let mut expr = parser.expression(0)?;
-    parser.expect_end()?;
+    let mut expr = in_either_syntax(text, *options, |mut parser| {
+        if parser.peek()?.kind == TokenKind::End {
+            return Err(parser.error(Span::default(), "no expression found in input"));
+        }
+        let expr = parser.expression(0)?;
+        parser.expect_end().map(|()| expr)
+    })?;
     check::check(text, &mut expr)?;
     Ok(expr)
+}
+
+/// Reads a text with Unicode names. One that is valid with ASCII names keeps that meaning: `bool.5` is then a keyword and a number.
+fn in_either_syntax<T>(
+    text: &str,
+    options: ParseOptions,
+    read: impl Fn(Parser<'_>) -> Result<T, ParseError>,
+) -> Result<T, ParseError> {
+    let read_with = |names| read(Parser::new(text, options, names)?);
+    match options.names() {
+        NameSyntax::Ascii => read_with(NameSyntax::Ascii).or_else(|_| read_with(NameSyntax::Unicode)),
+        NameSyntax::Unicode => read_with(NameSyntax::Unicode),
+    }
 }
 
 /// Parses a selector such as `up{job="api"}`, and returns its matchers, that of the metric name last.
@@ -87,7 +101,7 @@ pub fn parse_selectors<'a>(
     let mut regexes = re2::Allowance::default();
     let mut selectors = Vec::new();
     for text in texts {
-        let mut parser = Parser { regexes, ..Parser::new(text, *options)? };
+        let mut parser = Parser { regexes, ..Parser::new(text, *options, NameSyntax::Unicode)? };
         selectors.push(parser.vector_selector()?.matchers);
         parser.expect_end()?;
         regexes = parser.regexes;
@@ -97,7 +111,7 @@ pub fn parse_selectors<'a>(
 
 /// Parses the labels of a series such as `up{job="api"}` at the start of `text`, and returns the rest.
 pub(crate) fn parse_labels(text: &str) -> Result<(Labels, &str), ParseError> {
-    let mut parser = Parser::new(text, ParseOptions::ALL)?;
+    let mut parser = Parser::new(text, ParseOptions::ALL, NameSyntax::Unicode)?;
     let labels = parser.labels()?;
     Ok((labels, parser.lexer.rest()))
 }
@@ -127,13 +141,13 @@ struct Context {
 }
 
 impl<'a> Parser<'a> {
-    fn new(text: &'a str, options: ParseOptions) -> Result<Self, ParseError> {
+    fn new(text: &'a str, options: ParseOptions, names: NameSyntax) -> Result<Self, ParseError> {
         if text.len() > MAX_LENGTH {
             let message = format!("expression has {} bytes, at most {MAX_LENGTH} are allowed", text.len());
             return Err(ParseError::new(text, Span::default(), message));
         }
         Ok(Self {
-            lexer: Lexer::new(text, options.names()),
+            lexer: Lexer::new(text, names),
             options,
             peeked: None,
             taken_to: 0,

@@ -37,7 +37,7 @@ impl Display for NumberLiteral {
             f.write_str("-")?;
         }
         let nanoseconds = (self.value.abs() * 1e9) as i64;
-        f.write_str(&format_duration(nanoseconds / 1_000_000))
+        f.write_str(&format_duration(nanoseconds.saturating_add(500_000) / 1_000_000))
     }
 }
 
@@ -59,10 +59,11 @@ impl Display for VectorSelector {
 impl VectorSelector {
     /// The name and the matchers, sorted by their printed forms.
     fn fmt_series(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())?;
+        let unquoted = self.name.as_deref().filter(|name| name.chars().all(|c| self.names.continues(c) || c == ':'));
+        f.write_str(unquoted.unwrap_or_default())?;
         let is_shown = |matcher: &&Matcher| {
             let is_name = matcher.name() == METRIC_NAME && matcher.op() == MatchOp::Equal;
-            !(is_name && self.name.as_deref() == Some(matcher.value()))
+            !(is_name && unquoted == Some(matcher.value()))
         };
         let show = |matcher: &Matcher| {
             let name = LabelName(matcher.name(), self.names);

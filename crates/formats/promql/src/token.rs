@@ -86,6 +86,9 @@ pub(crate) fn keyword(word: &str) -> Option<TokenKind> {
         b"or" => Operator(BinaryOp::Or),
         b"unless" => Operator(BinaryOp::Unless),
         b"atan2" => Operator(BinaryOp::Atan2),
+        b"bitand" => Operator(BinaryOp::BitAnd),
+        b"bitor" => Operator(BinaryOp::BitOr),
+        b"bitxor" => Operator(BinaryOp::BitXor),
         b"avg" => Aggregator(AggregateOp::Avg),
         b"bottomk" => Aggregator(AggregateOp::Bottomk),
         b"count" => Aggregator(AggregateOp::Count),
@@ -143,7 +146,7 @@ impl TokenKind {
     pub(crate) fn names_metric(self) -> bool {
         match self {
             Self::Identifier | Self::MetricIdentifier | Self::Aggregator(_) | Self::Builtin(_) => true,
-            Self::Operator(op) => op.is_set(),
+            Self::Operator(op) => op.is_set() || op.is_bitwise(),
             Self::Keyword(keyword) => !matches!(
                 keyword,
                 Keyword::Bool | Keyword::On | Keyword::Ignoring | Keyword::GroupLeft | Keyword::GroupRight
@@ -156,7 +159,7 @@ impl TokenKind {
     pub(crate) fn names_label(self) -> bool {
         match self {
             Self::Identifier | Self::MetricIdentifier | Self::Aggregator(_) | Self::Builtin(_) => true,
-            Self::Operator(op) => op.is_set() || op == BinaryOp::Atan2,
+            Self::Operator(op) => op.is_set() || op.is_bitwise() || op == BinaryOp::Atan2,
             Self::Keyword(keyword) => keyword != Keyword::Without,
             _ => false,
         }

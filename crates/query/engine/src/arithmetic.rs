@@ -1,5 +1,7 @@
 //! Operators and functions of floats.
 
+use std::ops::{BitAnd, BitOr, BitXor};
+
 use promql::BinaryOp;
 
 /// Go's `math.Min`: −Inf beats NaN, and NaN everything else; −0 is less than 0.
@@ -36,8 +38,18 @@ pub(crate) fn arithmetic(op: BinaryOp) -> Option<fn(f64, f64) -> f64> {
         BinaryOp::Mod => |a, b| a % b,
         BinaryOp::Pow => f64::powf,
         BinaryOp::Atan2 => f64::atan2,
+        BinaryOp::BitAnd => |a, b| bitwise(a, b, BitAnd::bitand),
+        BinaryOp::BitOr => |a, b| bitwise(a, b, BitOr::bitor),
+        BinaryOp::BitXor => |a, b| bitwise(a, b, BitXor::bitxor),
         _ => return None,
     })
+}
+
+/// NaN unless both operands are integers from 0 to 2⁵³ − 1. A larger float may have lost its low bits.
+fn bitwise(a: f64, b: f64, combine: fn(u64, u64) -> u64) -> f64 {
+    const END: f64 = (1_u64 << f64::MANTISSA_DIGITS) as f64;
+    let bits = |value: f64| ((0.0..END).contains(&value) && value.fract() == 0.0).then_some(value as u64);
+    bits(a).zip(bits(b)).map_or(f64::NAN, |(a, b)| combine(a, b) as f64)
 }
 
 /// The function of a comparison.
@@ -133,6 +145,17 @@ mod tests {
     fn inverse_hyperbolic_functions_of_large_numbers_are_finite() {
         assert_eq!((asinh(-1e308).round(), acosh(1e308).round()), (-710.0, 710.0));
         assert!((asinh(LARGE) - (LARGE - 1.0).asinh()).abs() < 1e-8 && acosh(0.5).is_nan() && asinh(f64::NAN).is_nan());
+    }
+
+    #[test]
+    fn bitwise_operators_take_only_exact_integers() {
+        let all = |a, b| [BinaryOp::BitAnd, BinaryOp::BitOr, BinaryOp::BitXor].map(|op| scalar_operation(op, a, b));
+        let largest = 9_007_199_254_740_991.0;
+        assert_eq!(all(12.0, 10.0), [8.0, 14.0, 6.0]);
+        assert_eq!(all(largest, -0.0), [0.0, largest, largest]);
+        for invalid in [-1.0, 0.25, largest + 1.0, f64::INFINITY, f64::NAN] {
+            assert!(all(invalid, 2.0).into_iter().chain(all(2.0, invalid)).all(f64::is_nan), "{invalid}");
+        }
     }
 
     #[test]

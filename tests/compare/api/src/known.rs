@@ -19,7 +19,13 @@ pub(crate) fn reason(request: &Request, expected: &Answer, got: &Answer) -> Opti
     KNOWN.iter().find(|known| (known.applies)(request, expected, got)).map(|known| known.reason)
 }
 
-const KNOWN: [Known; 21] = [
+const KNOWN: [Known; 22] = [
+    Known {
+        reason: "a name with Unicode letters needs no quotes here, as in Prometheus 3.17",
+        applies: |request, expected, got| {
+            request.param("query") == "é" && expected.text().contains("unexpected character: 'é'") && got.status == 200
+        },
+    },
     Known {
         reason: "times outside of 1678 to 2262 overflow Go's 64-bit nanoseconds, but not our milliseconds",
         applies: |request, _, _| ["time", "start", "end"].iter().any(|name| is_far(&request.param(name))),

@@ -110,9 +110,7 @@ impl Parser<'_> {
                 kind if kind.names_label() => labels.push(self.text_of(token).to_owned()),
                 _ => return Err(self.unexpected_in(token, LABELS)),
             }
-            // Only the older syntax accepts colons.
-            let has_colon = token.kind == TokenKind::MetricIdentifier && self.options.unquoted_utf8_names;
-            if let Some(label) = labels.last().filter(|label| label.is_empty() || has_colon) {
+            if let Some(label) = labels.last().filter(|label| label.is_empty()) {
                 let message = format!("invalid label name for grouping: {}", go_compat::quote(label));
                 return Err(self.error(token.span, message));
             }

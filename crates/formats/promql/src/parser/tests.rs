@@ -213,7 +213,7 @@ fn experimental_features_must_be_enabled() {
 }
 
 #[test]
-fn utf8_names_need_no_quotes_if_enabled() {
+fn utf8_names_need_no_quotes_and_are_printed_so_if_enabled() {
     let ascii = ParseOptions { unquoted_utf8_names: false, ..ParseOptions::ALL };
     for text in [
         "http.server.requests[5m] offset 5m",
@@ -223,8 +223,14 @@ fn utf8_names_need_no_quotes_if_enabled() {
         "sum by (service.name, équipe) (foo)",
         "a + on (service.name) group_left (équipe) b",
     ] {
-        assert!(parse(text, &ascii).is_err(), "{text}");
+        assert!(parse(text, &ascii).is_ok(), "{text}");
         check(text, text);
+    }
+    for (text, printed) in [
+        ("sum by (équipe, a:b) (a.b{c.d='e'})", r#"sum by ("équipe", "a:b") ({"c.d"="e",__name__="a.b"})"#),
+        ("a:b >bool.5", "a:b > bool 0.5"),
+    ] {
+        assert_eq!(parse(text, &ascii).unwrap().to_string(), printed);
     }
     for (text, quoted) in [
         ("温度", "{\"温度\"}"),
@@ -232,9 +238,8 @@ fn utf8_names_need_no_quotes_if_enabled() {
         // The kelvin sign, whose lower case is an ASCII k.
         ("\u{212a}", "{\"\u{212a}\"}"),
     ] {
-        assert!(parse_selector(text, &ascii).is_err(), "{text}");
         let matchers = |text, options| format!("{:?}", parse_selector(text, options).unwrap());
-        assert_eq!(matchers(text, &ParseOptions::ALL), matchers(quoted, &ascii));
+        assert_eq!(matchers(text, &ascii), matchers(quoted, &ascii));
     }
     check("foo{\".name\"=\"x\",\"a.b\"=\"y\"}", "foo{\".name\"=\"x\",a.b=\"y\"}");
     for (text, message) in [
@@ -242,12 +247,22 @@ fn utf8_names_need_no_quotes_if_enabled() {
         ("foo😀", "1:4: parse error: unexpected character: '😀'"),
         ("foo{a:b=\"x\"}", "1:6: parse error: unexpected character inside braces: ':'"),
         ("温度(foo)", "1:1: parse error: unknown function with name \"温度\""),
-        ("sum by (a:b) (foo)", "1:9: parse error: invalid label name for grouping: \"a:b\""),
         ("a[5m é]", "1:6: parse error: unexpected character: 'é', expected ':'"),
     ] {
         check_error(text, message);
     }
-    assert!(parse("sum by (a:b) (foo)", &ascii).is_ok());
+}
+
+#[test]
+fn bitwise_operators_remain_names() {
+    for text in ["bitand bitand bitor", "sum by (bitxor) (bitxor)", "a bitor on (bitand) group_left (bitor) b"] {
+        check(text, text);
+    }
+}
+
+#[test]
+fn durations_are_printed_with_their_milliseconds() {
+    check("(1s1ms)", "(1s1ms)");
 }
 
 #[test]

@@ -35,6 +35,7 @@ const WORDS: &[&str] = &[
     "or",
     "unless",
     "atan2",
+    "bitand",
     "inf",
     "NaN",
     "rate",

@@ -35,7 +35,7 @@ async fn list(State(app): State<Arc<App>>) -> Response {
 }
 
 /// The operators, aggregations and signs that are always enabled.
-const OPERATORS: [&str; 33] = [
+const OPERATORS: [&str; 36] = [
     "!=",
     "!~",
     "%",
@@ -56,6 +56,9 @@ const OPERATORS: [&str; 33] = [
     "and",
     "atan2",
     "avg",
+    "bitand",
+    "bitor",
+    "bitxor",
     "bottomk",
     "count",
     "count_values",
@@ -99,7 +102,7 @@ fn of_api(config: &ApiConfig, options: &EngineOptions) -> Features {
         ("smoothed", true),
         ("subqueries", true),
         ("type_and_unit_labels", features.type_and_unit_labels),
-        ("unquoted_utf8_names", parse.unquoted_utf8_names),
+        ("unquoted_utf8_names", true),
         ("without", true),
     ];
     let api = [
@@ -162,7 +165,7 @@ mod tests {
             ("api", "query_cost", false),
             ("promql", "anchored", true),
             ("promql", "smoothed", true),
-            ("promql", "unquoted_utf8_names", false),
+            ("promql", "unquoted_utf8_names", true),
             ("promql_functions", "integral", false),
         ] {
             golden.get_mut(category).unwrap().insert(name.to_owned(), is_on);
