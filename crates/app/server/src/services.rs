@@ -255,7 +255,11 @@ pub(crate) fn features_of(names: &[String]) -> Features {
             | "ooo-native-histograms" => {
                 tracing::warn!(feature = name, "the feature is always on: its flag has no effect");
             }
-            "auto-reload-config"
+            "auto-recording-metadata"
+            | "metadata-default-time-range"
+            | "metadata-relabeling"
+            | "promql-native-histograms-as-classic"
+            | "auto-reload-config"
             | "native-histograms"
             | "memory-snapshot-on-shutdown"
             | "delayed-compaction"

@@ -33,6 +33,7 @@ const INACTIVE: &[&str] = &[
     "global.scrape_failure_log_file",
     "scrape_configs.scrape_failure_log_file",
     "runtime.gogc",
+    "remote_write.mode",
     "alerting.alertmanagers.*_sd_configs",
     "alerting.alertmanagers.sigv4",
     "storage.tsdb.chunk_encoding",

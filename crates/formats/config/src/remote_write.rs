@@ -35,6 +35,8 @@ record! {
         pub round_robin_dns: bool,
         /// The protobuf message: `prometheus.WriteRequest` or `io.prometheus.write.v2.Request`.
         pub protobuf_message: String = WRITE_V1.to_owned(),
+        /// The mode of remote write 2.0: `none`, `stateless` or `stateless-st`.
+        pub mode: String,
         /// Whether requests that fail are logged.
         pub failed_request_logging: bool,
         /// The HTTP client settings.
@@ -125,6 +127,7 @@ impl RemoteWrite {
             );
             at.invalid_key("protobuf_message", message);
         }
+        self.check_mode(at);
         self.http.validate(at);
         if let Err(InvalidKey { key, message }) = self.queue_config.validate() {
             at.in_key("queue_config", |at| at.invalid_key(key, message));
@@ -135,6 +138,17 @@ impl RemoteWrite {
             let message = "the series of several tenants would be mixed: remove the header X-Scope-OrgID, or use one entry for each";
             at.invalid_key("tenants", message);
         }
+    }
+
+    fn check_mode(&self, at: &mut At<'_>) {
+        let mode = &self.mode;
+        let message = match mode.trim().to_lowercase().as_str() {
+            "" | "none" => return,
+            "stateless" | "stateless-st" if self.is_version_2() => return,
+            "stateless" | "stateless-st" => format!("the mode {mode:?} needs the protobuf_message {WRITE_V2}"),
+            _ => format!("unknown remote write mode {mode:?}, supported: none, stateless, stateless-st"),
+        };
+        at.invalid_key("mode", message);
     }
 
     fn check_authentication(&self, at: &mut At<'_>) {

@@ -18,6 +18,8 @@ pub enum ScrapeProtocol {
     OpenMetricsText1_0_0,
     /// OpenMetrics with composite values; experimental.
     OpenMetricsText2_0_0,
+    /// Its release candidate.
+    OpenMetricsText2_0_0Rc,
     /// Protobuf.
     PrometheusProto,
     /// The text format.
@@ -28,10 +30,11 @@ pub enum ScrapeProtocol {
 
 impl ScrapeProtocol {
     /// Every protocol, by name.
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 7] = [
         Self::OpenMetricsText0_0_1,
         Self::OpenMetricsText1_0_0,
         Self::OpenMetricsText2_0_0,
+        Self::OpenMetricsText2_0_0Rc,
         Self::PrometheusProto,
         Self::PrometheusText0_0_4,
         Self::PrometheusText1_0_0,
@@ -56,6 +59,7 @@ impl ScrapeProtocol {
             Self::OpenMetricsText0_0_1 => "OpenMetricsText0.0.1",
             Self::OpenMetricsText1_0_0 => "OpenMetricsText1.0.0",
             Self::OpenMetricsText2_0_0 => "OpenMetricsText2.0.0",
+            Self::OpenMetricsText2_0_0Rc => "OpenMetricsText2.0.0-rc",
             Self::PrometheusProto => "PrometheusProto",
             Self::PrometheusText0_0_4 => "PrometheusText0.0.4",
             Self::PrometheusText1_0_0 => "PrometheusText1.0.0",
@@ -65,7 +69,10 @@ impl ScrapeProtocol {
     /// The format of a page without a usable `Content-Type`. It is never OpenMetrics 2.0.0, as in Prometheus.
     pub fn fallback_format(self) -> Format {
         match self {
-            Self::OpenMetricsText0_0_1 | Self::OpenMetricsText1_0_0 | Self::OpenMetricsText2_0_0 => Format::OpenMetrics,
+            Self::OpenMetricsText0_0_1
+            | Self::OpenMetricsText1_0_0
+            | Self::OpenMetricsText2_0_0
+            | Self::OpenMetricsText2_0_0Rc => Format::OpenMetrics,
             Self::PrometheusProto => Format::Protobuf,
             Self::PrometheusText0_0_4 | Self::PrometheusText1_0_0 => Format::Text,
         }
@@ -79,12 +86,19 @@ impl ScrapeProtocol {
             Self::PrometheusText0_0_4 => "version=0.0.4",
             Self::OpenMetricsText1_0_0 | Self::PrometheusText1_0_0 => "version=1.0.0",
             Self::OpenMetricsText2_0_0 => "version=2.0.0",
+            Self::OpenMetricsText2_0_0Rc => "version=2.0.0-rc",
         }
     }
 
     /// Whether the protocol has an `escaping` parameter.
     fn escapes(self) -> bool {
-        matches!(self, Self::OpenMetricsText1_0_0 | Self::OpenMetricsText2_0_0 | Self::PrometheusText1_0_0)
+        matches!(
+            self,
+            Self::OpenMetricsText1_0_0
+                | Self::OpenMetricsText2_0_0
+                | Self::OpenMetricsText2_0_0Rc
+                | Self::PrometheusText1_0_0
+        )
     }
 }
 
@@ -164,7 +178,8 @@ impl EscapingScheme {
 
 /// The `Accept` header for these protocols, most preferred first, followed by `*/*`.
 pub fn accept_header(protocols: &[ScrapeProtocol], escaping: EscapingScheme) -> String {
-    let mut weight = ScrapeProtocol::ALL.len() + 1;
+    // The weights begin at 0.7, as in Prometheus 3.16, unless the last one would then be 0.
+    let mut weight = (protocols.len() + 1).max(7);
     let mut header = String::new();
     for protocol in protocols {
         let media_type = protocol.fallback_format().media_type();
@@ -210,7 +225,7 @@ impl Format {
                     .into_iter()
                     .find(|format| format.media_type() == found)
                 {
-                    Some(Self::OpenMetrics) if version.as_deref() == Some("2.0.0") => {
+                    Some(Self::OpenMetrics) if matches!(version.as_deref(), Some("2.0.0" | "2.0.0-rc")) => {
                         if reads_openmetrics2 {
                             return Ok((Self::OpenMetrics2, None));
                         }
@@ -403,7 +418,7 @@ mod tests {
         assert_eq!(
             "Prometheus".parse::<ScrapeProtocol>().unwrap_err().to_string(),
             "unknown scrape protocol Prometheus, supported: [OpenMetricsText0.0.1 OpenMetricsText1.0.0 \
-             OpenMetricsText2.0.0 PrometheusProto PrometheusText0.0.4 PrometheusText1.0.0]"
+             OpenMetricsText2.0.0 OpenMetricsText2.0.0-rc PrometheusProto PrometheusText0.0.4 PrometheusText1.0.0]"
         );
     }
 
@@ -415,6 +430,7 @@ mod tests {
             (" Text/PLAIN ;a=\"b;\\\"c\" ; d=e", Format::Text),
             ("application/openmetrics-text; version=1.0.0; charset=utf-8", Format::OpenMetrics),
             ("application/openmetrics-text; version=\"2.0.0\"", Format::OpenMetrics2),
+            ("application/openmetrics-text; version=2.0.0-rc", Format::OpenMetrics2),
             ("application/vnd.google.protobuf; proto=io.prometheus.client.MetricFamily", Format::Protobuf),
         ] {
             assert_eq!(Format::of_content_type(content_type, None, true), Ok((format, None)), "{content_type}");

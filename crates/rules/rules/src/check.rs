@@ -11,6 +11,9 @@ use crate::comparison::Comparison;
 use crate::file::{FileOptions, GroupSpec, RuleFile, RuleSpec};
 use crate::mistake::Mistake;
 
+const METRIC_TYPES: [&str; 8] =
+    ["counter", "gauge", "histogram", "gaugehistogram", "summary", "info", "stateset", "unknown"];
+
 /// Everything that is wrong with a file whose structure is valid.
 pub(crate) fn check(file: &RuleFile, root: &Node, options: &FileOptions) -> Vec<Mistake> {
     let mut mistakes = Vec::new();
@@ -80,6 +83,9 @@ fn mistakes_in(rule: &RuleSpec, options: &FileOptions) -> Vec<(&'static str, Str
         found.push(("annotations", format!("invalid annotation name: {name}")));
     }
     if !rule.alert.is_empty() {
+        found.extend(
+            rule.metadata.as_ref().map(|_| ("metadata", "invalid field 'metadata' in alerting rule".to_owned())),
+        );
         let templates = [("labels", "label", &rule.labels), ("annotations", "annotation", &rule.annotations)];
         for (key, what, texts) in templates {
             for (name, text) in texts {
@@ -100,6 +106,10 @@ fn check_record(rule: &RuleSpec, options: &FileOptions, found: &mut Vec<(&'stati
     ];
     for (key, _) in misplaced.into_iter().filter(|(_, is_set)| *is_set) {
         found.push((key, format!("invalid field '{key}' in recording rule")));
+    }
+    let kind = rule.metadata.as_ref().map_or("", |metadata| metadata.kind.as_str());
+    if !kind.is_empty() && !METRIC_TYPES.contains(&kind) {
+        found.push(("metadata", format!("invalid metric type {} in recording rule", quote(kind))));
     }
     if !options.names.allows_metric(&rule.record) {
         found.push(("record", format!("invalid recording rule name: {}", rule.record)));

@@ -53,6 +53,20 @@ record! {
         pub labels: BTreeMap<String, String>,
         /// Templates of the alerts' annotations.
         pub annotations: BTreeMap<String, String>,
+        /// The metadata of a recorded metric. They are checked, and not stored.
+        pub metadata: Option<MetadataSpec>,
+    }
+}
+
+record! {
+    /// The metadata of a recording rule.
+    pub struct MetadataSpec: "metadata.Metadata" {
+        /// The type of the metric.
+        pub kind as "type": String,
+        /// Its unit.
+        pub unit: String,
+        /// Its description.
+        pub help: String,
     }
 }
 
@@ -101,6 +115,23 @@ pub(crate) fn misread(mistakes: Mistakes) -> Vec<Mistake> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_recording_rules_have_metadata() {
+        let read = |rule: &str| {
+            let file =
+                read_file(&format!("groups: [{{name: g, rules: [{{expr: up, {rule}}}]}}]"), &FileOptions::default());
+            file.err().map(|mistakes| mistakes[0].message.clone())
+        };
+        assert_eq!(read("record: a, metadata: {type: gauge, unit: bytes, help: Any text.}"), None);
+        assert_eq!(read("record: a, metadata: {}"), None);
+        assert!(
+            read("record: a, metadata: {type: rate}")
+                .unwrap()
+                .ends_with("invalid metric type \"rate\" in recording rule")
+        );
+        assert!(read("alert: A, metadata: {}").unwrap().ends_with("invalid field 'metadata' in alerting rule"));
+    }
 
     #[test]
     fn mistakes_in_the_structure_have_one_position() {

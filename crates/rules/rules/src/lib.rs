@@ -43,7 +43,7 @@ pub use dependencies::{needs, selected_metrics};
 pub use division::{Undivided, mixing_part};
 pub use evaluate::{At, Context, Queries, QueryFailure, RuleError};
 pub use exported::Exported;
-pub use file::{FileOptions, GroupSpec, RuleFile, RuleSpec, read_file};
+pub use file::{FileOptions, GroupSpec, MetadataSpec, RuleFile, RuleSpec, read_file};
 pub use group::{AlertingRule, Defaults, Group, Rule, RuleKind};
 pub use mistake::Mistake;
 pub use restriction::Restriction;

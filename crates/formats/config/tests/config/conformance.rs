@@ -28,8 +28,9 @@ fn mode(expected: &Value) -> Mode {
 }
 
 fn load(path: &Path, mode: Mode) -> anyhow::Result<Loaded> {
-    // The expectations are those of a version that does not have this protocol.
-    let message = |errors: Errors| anyhow!(errors.to_string().replace("OpenMetricsText2.0.0 ", ""));
+    // The expectations are those of a version that does not have these protocols.
+    let message =
+        |errors: Errors| anyhow!(errors.to_string().replace("OpenMetricsText2.0.0 OpenMetricsText2.0.0-rc ", ""));
     config::load(path, mode, &RealFiles).map_err(message)
 }
 

@@ -118,6 +118,19 @@ fn all_agent_mode_restrictions_are_reported() {
 }
 
 #[test]
+fn a_mode_of_remote_write_is_checked_and_has_a_notice() {
+    let with = |settings: &str| parse(&format!("remote_write: [{{url: 'http://a', {settings}}}]"));
+    let notices = with("protobuf_message: io.prometheus.write.v2.Request, mode: stateless-st").unwrap().notices;
+    assert_eq!(notices.iter().map(|notice| &notice.path).collect::<Vec<_>>(), ["remote_write[0].mode"]);
+    assert!(with("mode: none").is_ok());
+    for (settings, mistake) in
+        [("mode: stateless", "needs the protobuf_message"), ("mode: fast", "unknown remote write mode")]
+    {
+        assert!(with(settings).err().unwrap().to_string().contains(mistake), "{settings}");
+    }
+}
+
+#[test]
 fn notices_name_unsupported_settings_once() {
     let text = "
 global: {scrape_failure_log_file: f, external_labels: {a: $NOTHING}}
