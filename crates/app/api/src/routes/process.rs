@@ -18,10 +18,12 @@ use crate::format::{Encoding, Format};
 use crate::route::Route;
 
 pub(crate) fn routes() -> Vec<Route> {
-    let readiness = Route::public("/-/ready", "Check that the process is ready.")
-        .for_anyone()
-        .get(ready)
-        .note("It also fails while a shard is being opened or elects a leader, so that rolling updates wait.");
+    let readiness = ["/-/ready", "/prometheus/-/ready"].map(|path| {
+        Route::public(path, "Check that the process is ready.")
+            .for_anyone()
+            .get(ready)
+            .note("It also fails while a shard is being opened or elects a leader, so that rolling updates wait.")
+    });
     let others = [
         Route::public("/-/healthy", "Check that the process runs.").for_anyone().get(healthy),
         Route::public("/prometheus/-/healthy", "Check that the process runs.").for_anyone().get(healthy),
@@ -37,7 +39,7 @@ pub(crate) fn routes() -> Vec<Route> {
             .changing(),
         Route::of_cluster("/metrics", "Scrape the metrics of this process.").needs(Right::Read).get(metrics),
     ];
-    let routes = [readiness].into_iter().chain(others.map(Route::also_unready));
+    let routes = readiness.into_iter().chain(others.map(Route::also_unready));
     routes.map(|route| route.origin(Origin::Prometheus)).collect()
 }
 

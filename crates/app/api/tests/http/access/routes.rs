@@ -111,7 +111,15 @@ fn only_probes_and_the_login_need_no_credentials() {
     let open = calls().into_iter().filter(|call| call.endpoint.admits == Admits::Anyone).map(|call| call.endpoint.path);
     assert_eq!(
         open.collect::<Vec<_>>(),
-        ["/-/ready", "/-/healthy", "/prometheus/-/healthy", "/login", "/login/callback", "/logout"]
+        [
+            "/-/ready",
+            "/prometheus/-/ready",
+            "/-/healthy",
+            "/prometheus/-/healthy",
+            "/login",
+            "/login/callback",
+            "/logout"
+        ]
     );
     for Call { endpoint, method, .. } in calls().into_iter().filter(|call| call.endpoint.scope != RouteScope::Public) {
         let right = endpoint.admits.right_for(&method).unwrap();
