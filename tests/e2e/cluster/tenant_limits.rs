@@ -16,7 +16,8 @@ use crate::running::Running;
 const TENANTS: &str = "
 defaults: {max_global_series_per_user: 50, max_label_value_length: 20}
 overrides:
-  scraped: {max_global_series_per_user: 300, max_global_series_per_metric: 320, cost_attribution_labels: [job]}
+  scraped: {max_global_series_per_user: 300, max_global_series_per_metric: 320, cost_attribution_labels: [job],
+    cost_attribution_labels_structured: [{input: job, output: service}]}
 ";
 
 /// A process, asked as a tenant.
@@ -130,7 +131,8 @@ fn limits_of_tenants_apply_to_scrapes_pushes_and_queries() {
         "max_global_series_per_user: 70",
         "ruler_alertmanager_client_config: {alertmanager_url: 'http://a:hunter2@127.0.0.1:1,http://b:hunter2@127.0.0.1:2/x'}",
         "{max_fetched_series_per_query: 60, max_total_query_length: 1h}",
-        "blocked_queries: [{pattern: 'sum(web_logins)', reason: ask the team}, {pattern: '.*topk.*', regex: true}]",
+        "blocked_queries: [{pattern: 'sum(web_logins)', reason: ask the team}, {pattern: '.*topk.*', regex: true}, \
+         {pattern: long, time_range_longer_than: 10m}]",
     ]);
     wait_until("the limit is raised", TIMEOUT, || (pushing.push(0..70).0 == 204).then_some(()));
     let refused = wait_until("all series are readable", TIMEOUT, || {
@@ -141,6 +143,9 @@ fn limits_of_tenants_apply_to_scrapes_pushes_and_queries() {
     assert_refused(pushing.query("(sum( web_logins ))"), 422, "blocks this query: ask the team");
     assert_refused(pushing.ask("GET", "/api/v1/query?query=x&lookback_delta=2h", ""), 422, "covers 2h");
     assert_refused(pushing.query("topk(1,\nx)"), 422, "blocked_queries");
+    let until = |end: u32| pushing.ask("GET", &format!("/api/v1/query_range?query=long&start=0&end={end}&step=60"), "");
+    assert_refused(until(601), 422, "blocked_queries");
+    assert_eq!([until(600).0, pushing.query("long").0], [200; 2]);
     assert_eq!(other.query("topk(1, sum(rate(web_logins[2h])))").0, 200);
 
     pushing.set(&["ingestion_rate: 1", "max_estimated_memory_consumption_per_query: 100"]);
@@ -174,7 +179,8 @@ fn limits_of_tenants_apply_to_scrapes_pushes_and_queries() {
         "RingwoodTenantRateLimited",
     ]);
     wait_until("the usage is reported", TIMEOUT, || {
-        has(r#"ringwood_tenant_attributed_series{tenant="scraped",label="job",value="j"} 300.0"#)
+        has(r#"ringwood_tenant_attributed_series{tenant="scraped",label="job",value="j"} 300.0"#)?;
+        has(r#"ringwood_tenant_attributed_series{tenant="scraped",label="service",value="j"} 300.0"#)
     });
     let (_, page) = get(port, "/metrics").unwrap();
     // Nothing is in the bucket yet.

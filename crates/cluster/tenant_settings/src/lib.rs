@@ -20,7 +20,7 @@ mod values;
 pub use accounts::{Accounts, Activity};
 pub use document::{Document, InvalidSettings, Layer};
 pub use policy::{InvalidEntry, PolicyEntry, WrittenEntry};
-pub use settings::{BlockedQuery, Settings};
+pub use settings::{AttributedLabel, BlockedQuery, Settings};
 pub use store::{Source, Stored, change, for_receiver};
 pub use tenants::Tenants;
 pub use values::{Bytes, InvalidValue, SelectorKey};

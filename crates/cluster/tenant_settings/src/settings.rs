@@ -1,6 +1,6 @@
 //! The settings of one tenant.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster_state::{FOREVER_MS, Policy};
@@ -55,6 +55,8 @@ yaml::record! {
         pub ruler_alertmanager_client_config: AlertmanagerClient,
         /// The labels by whose values active series are reported.
         pub cost_attribution_labels: Vec<String>,
+        /// Further such labels, which may be reported under another name.
+        pub cost_attribution_labels_structured: Vec<AttributedLabel>,
         /// The entries of the retention policy. What is in effect is in the state of the cluster.
         pub retention_policy: Vec<WrittenEntry>,
         /// Mimir's name for the entry `raw`; 0: for ever.
@@ -79,6 +81,18 @@ yaml::record! {
         pub regex: bool,
         /// What the client is told.
         pub reason: String,
+        /// Unless it is 0, only range queries with more time from their start to their end are refused.
+        pub time_range_longer_than: Duration,
+    }
+}
+
+yaml::record! {
+    /// A label by whose values active series are reported.
+    pub struct AttributedLabel: "cost attribution label", check = check_input {
+        /// Its name in the series.
+        pub input: String,
+        /// Its name in the report; empty: the same.
+        pub output: String,
     }
 }
 
@@ -101,6 +115,13 @@ impl Settings {
         self.max_global_series_per_user > 0
             || self.max_global_series_per_metric > 0
             || self.max_global_series_per_selector.values().any(|limit| *limit > 0)
+    }
+
+    /// The labels by whose values active series are reported: the name of each in the series, by its name in the report.
+    pub fn attributed_labels(&self) -> BTreeMap<&str, &str> {
+        let plain = self.cost_attribution_labels.iter().map(|name| (name.as_str(), name.as_str()));
+        let structured = self.cost_attribution_labels_structured.iter().map(|it| (it.reported(), it.input.as_str()));
+        plain.chain(structured).collect()
     }
 
     /// The URLs of the tenant's own Alertmanagers.
@@ -136,9 +157,26 @@ impl Settings {
         if self.active_series_idle_timeout < Duration::from_secs(1) {
             at.invalid_key("active_series_idle_timeout", "the timeout must be at least 1s");
         }
+        let mut reported = BTreeSet::new();
+        let mut names = self.cost_attribution_labels_structured.iter().map(AttributedLabel::reported);
+        if let Some(name) = names.find(|name| !reported.insert(*name)) {
+            at.invalid_key("cost_attribution_labels_structured", format!("two labels have the output {name:?}"));
+        }
         if self.max_global_series_per_selector.len() > MAX_SELECTORS {
             at.invalid_key("max_global_series_per_selector", format!("there are more than {MAX_SELECTORS} selectors"));
         }
+    }
+}
+
+impl AttributedLabel {
+    fn check_input(&mut self, at: &mut At<'_>) {
+        if self.input.is_empty() {
+            at.invalid("a cost attribution label needs an input");
+        }
+    }
+
+    fn reported(&self) -> &str {
+        if self.output.is_empty() { &self.input } else { &self.output }
     }
 }
 

@@ -103,6 +103,19 @@ fn a_setting_of_a_later_release_is_kept_and_disables_no_other() {
 }
 
 #[test]
+fn attributed_labels_have_an_input_and_different_outputs() {
+    let parse = |labels| {
+        Layer::parse(&format!("{{cost_attribution_labels: [a], cost_attribution_labels_structured: {labels}}}"))
+    };
+    let settings = parse("[{input: b}, {input: c, output: d}]").unwrap().settings().clone();
+    assert_eq!(settings.attributed_labels(), [("a", "a"), ("b", "b"), ("d", "c")].into());
+    assert!(parse("[{output: b}]").unwrap_err().to_string().contains("needs an input"));
+    assert!(
+        parse("[{input: b}, {input: c, output: b}]").unwrap_err().to_string().contains("two labels have the output")
+    );
+}
+
+#[test]
 fn a_malformed_url_of_an_alertmanager_is_refused_and_not_shown() {
     let parse = |urls| Layer::parse(&format!("ruler_alertmanager_client_config: {{alertmanager_url: '{urls}'}}"));
     assert!(parse("https://u:zq%2F7@a:9093/base, http://b").is_ok());

@@ -105,6 +105,11 @@ impl Limits {
 
 /// Whether a pattern matches a query as it is written, or as it is printed on one line.
 fn blocks(blocked: &BlockedQuery, query: &Query) -> bool {
+    let (start, end) = query.request().times.bounds();
+    let allowed = blocked.time_range_longer_than;
+    if !allowed.is_zero() && u128::from(end.abs_diff(start)) <= allowed.as_millis() {
+        return false;
+    }
     let texts = [query.request().text.trim(), &query.expr().without_parens().to_string()];
     if blocked.regex {
         return blocked.expression().is_ok_and(|expression| texts.iter().any(|text| expression.is_match(text)));

@@ -237,13 +237,13 @@ impl Measured {
         if let Some(growth) = settings.limits_series().then(|| active.growth(earlier)).flatten() {
             *self.growing.entry(key(&growth.metric, &growth.label)).or_default() += growth.series;
         }
-        for label in settings.cost_attribution_labels.iter().collect::<BTreeSet<_>>() {
+        for (reported, label) in settings.attributed_labels() {
             let mut values: Vec<(&str, u64)> = active.by_value(label).collect();
             values.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
             let without = active.count() - values.iter().map(|(_, count)| count).sum::<u64>();
             values.iter_mut().skip(MAX_ATTRIBUTED_VALUES).for_each(|(value, _)| *value = OTHER_VALUES);
             for (value, count) in values.into_iter().chain([("", without)]) {
-                *self.attributed.entry(key(label, value)).or_default() += count;
+                *self.attributed.entry(key(reported, value)).or_default() += count;
             }
         }
     }
