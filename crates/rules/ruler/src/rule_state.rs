@@ -191,7 +191,7 @@ impl RuleState {
         order: &Order,
         store: &AlertStore,
     ) -> Result<(), StateError> {
-        if self.alerts_tick_ms != tick.at.tick_ms {
+        if self.alerts_tick_ms != tick.at.tick_ms || self.needs_restoring {
             return Ok(());
         }
         let outcome = self.saved.save(rule, &self.alerts, tick.at.tick_ms, order, store).await;
@@ -385,10 +385,14 @@ impl RuleState {
     ) -> Result<(), Failure> {
         let mut storing = pin!(services.writer.store(&mut self.series, series, tick));
         let answer = services.clock.timeout(ANSWER_LIMIT + tick.may_wait, storing.as_mut()).await;
-        // A ruler that takes over sends in any case: the former one may have ended between storing and sending.
-        if !self.has_notified || !matches!(&answer, Some(Ok(stored)) if stored.is_of_other_writer) {
+        let is_second = matches!(&answer, Some(Ok(stored)) if stored.is_of_other_writer);
+        // A ruler that repeats a tick sends in any case: the former one may have ended between storing and sending.
+        if !is_second || tick.may_be_repeated {
             services.notifications.send_due(&mut self.alerts, rule, group, tick.at.tick_ms);
             self.has_notified = true;
+        } else if !self.has_notified {
+            // The former owner still runs, and may have sent other alerts. The next tick continues with those that it saves.
+            self.needs_restoring = true;
         }
         match answer {
             Some(answer) => answer.map(drop),

@@ -130,6 +130,7 @@ fn generated_rules_that_have_failed_before_pass() {
         (60149, "the replay of a group in a cycle read a tick that an input with a query offset had not finished"),
         (70217, "the replayed series of a recording outlasted its first tick on time"),
         (70492, "a new ruler sent a waiting alert that the former one had resolved, and not saved"),
+        (90246, "a new ruler kept an alert that the former one resolved at the same tick"),
     ] {
         assert_eq!(simulate_rules(seed, RuleFaults::All).violations, [""; 0], "{fault}");
     }
