@@ -160,13 +160,16 @@ mod tests {
     fn features_are_those_of_prometheus() {
         let Some(golden) = testkit::read_shared("conformance/http_api/features.json") else { return };
         let mut golden: Features = serde_json::from_str(&golden).unwrap();
-        // The changes of 3.16.
+        // The changes of 3.16 and 3.17.
         for (category, name, is_on) in [
             ("api", "query_cost", false),
             ("promql", "anchored", true),
             ("promql", "smoothed", true),
             ("promql", "unquoted_utf8_names", true),
             ("promql_functions", "integral", false),
+            ("promql_operators", "bitand", true),
+            ("promql_operators", "bitor", true),
+            ("promql_operators", "bitxor", true),
         ] {
             golden.get_mut(category).unwrap().insert(name.to_owned(), is_on);
         }
