@@ -55,11 +55,19 @@ pub(crate) struct RuleState {
     skipped_ms: Option<i64>,
     /// The time of the samples of the last result, unless that was empty.
     last_result_ms: Option<i64>,
-    /// Whether this ruler has sent the rule's alerts before.
-    has_notified: bool,
+    notified: Notified,
     /// When the last evaluation ended, without the wait for the entries of scrapes.
     pub(crate) ended: Option<Instant>,
     pub(crate) status: RuleStatus,
+}
+
+/// Whether this ruler has sent the alerts of a rule.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Notified {
+    Never,
+    /// It has left one tick to the former owner.
+    AtNextTick,
+    Before,
 }
 
 /// What the evaluation of a rule for a part reads.
@@ -98,7 +106,7 @@ impl RuleState {
             alerts_tick_ms: i64::MIN,
             skipped_ms: None,
             last_result_ms: None,
-            has_notified: false,
+            notified: Notified::Never,
             ended: None,
             status: RuleStatus::default(),
         }
@@ -266,7 +274,8 @@ impl RuleState {
         if !evaluated.as_ref().is_err_and(|error| error.is_temporary) {
             self.alerts_tick_ms = tick.at.tick_ms;
         }
-        let is_urgent = rule.alerting().is_some() && !(self.has_notified && self.saved.has_states_of(&self.alerts));
+        let is_known = || self.notified == Notified::Before && self.saved.has_states_of(&self.alerts);
+        let is_urgent = rule.alerting().is_some() && !is_known();
         let tick = if is_urgent { Tick { may_wait: Duration::ZERO, ..tick } } else { tick };
         self.ended = (!tick.may_wait.is_zero()).then(|| services.clock.now());
         let outcome = match evaluated {
@@ -386,13 +395,18 @@ impl RuleState {
         let mut storing = pin!(services.writer.store(&mut self.series, series, tick));
         let answer = services.clock.timeout(ANSWER_LIMIT + tick.may_wait, storing.as_mut()).await;
         let is_second = matches!(&answer, Some(Ok(stored)) if stored.is_of_other_writer);
-        // A ruler that repeats a tick sends in any case: the former one may have ended between storing and sending.
-        if !is_second || tick.may_be_repeated {
-            services.notifications.send_due(&mut self.alerts, rule, group, tick.at.tick_ms);
-            self.has_notified = true;
-        } else if !self.has_notified {
+        match self.notified {
+            Notified::Before if is_second => {}
             // The former owner still runs, and may have sent other alerts. The next tick continues with those that it saves.
-            self.needs_restoring = true;
+            Notified::Never if is_second && !tick.may_be_repeated => {
+                self.needs_restoring = true;
+                self.notified = Notified::AtNextTick;
+            }
+            // A ruler that takes over sends once in any case: the former one may have ended between storing and sending.
+            _ => {
+                services.notifications.send_due(&mut self.alerts, rule, group, tick.at.tick_ms);
+                self.notified = Notified::Before;
+            }
         }
         match answer {
             Some(answer) => answer.map(drop),

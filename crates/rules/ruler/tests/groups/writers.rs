@@ -13,7 +13,7 @@ async fn a_ruler_is_silent_only_while_another_one_stores_its_ticks() {
     world.storage.set_copies(Some(CopyOf::OtherRuler));
     let _running = world.start(RULE, Duration::ZERO);
     world.sleep(5).await;
-    assert_eq!(world.alertmanager.take().len(), 1, "only the first evaluation sends its alerts in any case");
+    assert_eq!(world.alertmanager.take().len(), 1, "a new ruler sends its alerts once in any case");
 
     world.storage.set_copies(Some(CopyOf::SameRuler));
     world.clock.sleep(INTERVAL).await;
