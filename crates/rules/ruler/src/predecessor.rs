@@ -58,7 +58,9 @@ pub(crate) async fn has_stopped_at(last_ms: i64, order: &Order, services: &Servi
 
 /// Those of some parts for which a former ruler has finished a tick. If storage does not tell, there are none.
 pub(crate) async fn finished(parts: &BTreeSet<Part>, tick: Tick, group: &Group, services: &Services) -> BTreeSet<Part> {
-    if !tick.may_be_repeated || services.max_catch_up.is_zero() {
+    // Only alerts skip such a tick. The read would delay other groups for nothing.
+    let has_alerts = || group.rules.iter().any(|rule| rule.alerting().is_some());
+    if !tick.may_be_repeated || services.max_catch_up.is_zero() || !has_alerts() {
         return BTreeSet::new();
     }
     let ranges = parts.iter().map(|part| (part.clone(), (tick.at.tick_ms, tick.at.tick_ms + 1))).collect();
