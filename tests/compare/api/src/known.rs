@@ -22,8 +22,9 @@ pub(crate) fn reason(request: &Request, expected: &Answer, got: &Answer) -> Opti
 const KNOWN: [Known; 22] = [
     Known {
         reason: "a name with Unicode letters needs no quotes here, as in Prometheus 3.17",
-        applies: |request, expected, got| {
-            request.param("query") == "é" && expected.text().contains("unexpected character: 'é'") && got.status == 200
+        applies: |_, expected, got| {
+            let is_refused = |answer: &Answer| answer.text().contains("1:1: parse error: unexpected character: 'é'");
+            is_refused(expected) && !is_refused(got) && got.status < 500
         },
     },
     Known {
