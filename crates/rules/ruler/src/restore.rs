@@ -54,7 +54,7 @@ impl<'a> Continuity<'a> {
     /// Restores the alerts of those rules that have not done so yet. A rule for which that fails is not evaluated, and tries again.
     pub(crate) async fn restore(self, parts: &mut BTreeMap<Part, PartState>) {
         let mut waiting = self.alerting(parts.values_mut());
-        waiting.retain(|(_, state)| state.needs_restoring());
+        waiting.retain(|(_, state)| state.reads_saved_alerts());
         if waiting.is_empty() {
             return;
         }

@@ -42,8 +42,7 @@ pub(crate) struct RuleState {
     /// Its class while its site is late. If it waits, the replay evaluates it, and `alerts` are only what is sent and saved.
     class: Option<Class>,
     alerts: Alerts,
-    /// Whether another ruler, or a former process, may have had alerts that are not known yet.
-    needs_restoring: bool,
+    knowledge: Knowledge,
     saved: Saved,
     /// The memory of its series and alerts.
     charge: Arc<Mutex<Charge>>,
@@ -59,6 +58,15 @@ pub(crate) struct RuleState {
     /// When the last evaluation ended, without the wait for the entries of scrapes.
     pub(crate) ended: Option<Instant>,
     pub(crate) status: RuleStatus,
+}
+
+/// What is known of the alerts that another ruler, or a former process, has had.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Knowledge {
+    Missing,
+    /// The former owner may have changed them after they were read, so they are read again.
+    Provisional,
+    Complete,
 }
 
 /// Whether this ruler has sent the alerts of a rule.
@@ -99,7 +107,7 @@ impl RuleState {
             replayed: BTreeSet::new(),
             class: None,
             alerts: Alerts::default(),
-            needs_restoring: false,
+            knowledge: Knowledge::Complete,
             saved: Saved::of(part),
             charge: Arc::new(Mutex::new(services.storage.results.empty_charge())),
             save_refusal: None,
@@ -114,7 +122,8 @@ impl RuleState {
 
     /// The same for a rule that may have been evaluated before: by another ruler, by a former process, or in another group.
     pub(crate) fn taken_over(services: &Services, id: TargetId, rule: &Rule, part: &Part, scope: &Labels) -> Self {
-        Self { needs_restoring: rule.alerting().is_some(), ..Self::new(services, id, part, scope) }
+        let knowledge = if rule.alerting().is_some() { Knowledge::Missing } else { Knowledge::Complete };
+        Self { knowledge, ..Self::new(services, id, part, scope) }
     }
 
     /// Another target that writes series of the same part.
@@ -169,21 +178,27 @@ impl RuleState {
 
     /// Whether alerts have to be restored before the next evaluation.
     pub(crate) fn needs_restoring(&self) -> bool {
-        self.needs_restoring
+        self.knowledge == Knowledge::Missing
+    }
+
+    /// Whether the saved alerts are read before the next tick.
+    pub(crate) fn reads_saved_alerts(&self) -> bool {
+        self.knowledge != Knowledge::Complete
     }
 
     /// Continues with saved alerts.
     pub(crate) fn resume(&mut self, Loaded { saved, alerts, tick_ms }: Loaded) {
         self.saved = saved;
         self.alerts = alerts;
-        self.alerts_tick_ms = tick_ms;
-        self.needs_restoring = false;
+        // Alerts are saved when they change. Sent as of that tick, they could have expired.
+        self.alerts_tick_ms = self.alerts_tick_ms.max(tick_ms);
+        self.knowledge = Knowledge::Complete;
     }
 
     /// Begins with alerts that are not saved for this part.
     pub(crate) fn begin_with(&mut self, alerts: Alerts) {
         self.alerts = alerts;
-        self.needs_restoring = false;
+        self.knowledge = Knowledge::Complete;
     }
 
     /// Whether the rule has alerts, or had some when it was saved.
@@ -199,7 +214,7 @@ impl RuleState {
         order: &Order,
         store: &AlertStore,
     ) -> Result<(), StateError> {
-        if self.alerts_tick_ms != tick.at.tick_ms || self.needs_restoring {
+        if self.alerts_tick_ms != tick.at.tick_ms || self.reads_saved_alerts() {
             return Ok(());
         }
         let outcome = self.saved.save(rule, &self.alerts, tick.at.tick_ms, order, store).await;
@@ -222,7 +237,7 @@ impl RuleState {
 
     /// Whether [`Self::evaluate`] needs the result of the expression.
     pub(crate) fn needs_result(&self, tick: Tick) -> bool {
-        !self.waits() && !self.needs_restoring && !self.skips(tick)
+        !self.waits() && !self.needs_restoring() && !self.skips(tick)
     }
 
     fn skips(&self, tick: Tick) -> bool {
@@ -237,8 +252,13 @@ impl RuleState {
     /// Passes a tick without an evaluation.
     fn keep_alerts(&mut self, rule: &Rule, group: &Group, tick: Tick, services: &Services) {
         let tick_ms = tick.at.tick_ms;
-        // The former owner may have ended before it sent the alerts of this tick. Older ones may lack a change that it has not saved.
-        if !self.skips(tick) || self.alerts_tick_ms == tick_ms {
+        let is_first = self.notified == Notified::Never && !tick.may_be_repeated && !self.needs_restoring();
+        if is_first && self.waits() && rule.alerting().is_some() {
+            // A rule that waits stores nothing, so it can't tell whether the former owner evaluates this tick, too.
+            self.knowledge = Knowledge::Provisional;
+            self.notified = Notified::AtNextTick;
+        } else if !self.skips(tick) || self.alerts_tick_ms == tick_ms {
+            // The former owner may have ended before it sent the alerts of this tick. Older ones may lack a change that it has not saved.
             services.notifications.send_due(&mut self.alerts, rule, group, tick_ms);
         }
         if self.waits() && !self.is_ahead_of(tick) {
@@ -263,7 +283,7 @@ impl RuleState {
         }
         let replayed = std::mem::take(&mut self.replayed);
         self.status.last_evaluation_ms = Some(services.clock.wall_ms());
-        let evaluated = if self.needs_restoring {
+        let evaluated = if self.needs_restoring() {
             // An evaluation would take alerts that fire for new ones.
             Err(Failure::temporary("the state of the alerts is not restored yet"))
         } else {
@@ -322,12 +342,14 @@ impl RuleState {
         self.replayed.clone_from(&replayed.unfenced);
         let now_ms = self.alerts_tick_ms;
         // Alertmanagers know of later ticks if the rule was on time before a restart, an upgrade or the return of its ring.
-        if !self.waits() || self.needs_restoring || self.alerts.has_changed_between(tick_ms, now_ms) {
+        if !self.waits() || self.needs_restoring() || self.alerts.has_changed_between(tick_ms, now_ms) {
             return;
         }
         let paused = self.alerts.replace(&replayed.alerts, tick_ms);
         services.notifications.send(paused, rule);
         services.notifications.send_due(&mut self.alerts, rule, group, now_ms);
+        self.knowledge = Knowledge::Complete;
+        self.notified = Notified::Before;
         self.status.last_evaluation_ms = Some(tick_ms);
         self.show_alerts(rule);
         self.show_health(replayed.failure.as_ref());
@@ -399,7 +421,7 @@ impl RuleState {
             Notified::Before if is_second => {}
             // The former owner still runs, and may have sent other alerts. The next tick continues with those that it saves.
             Notified::Never if is_second && !tick.may_be_repeated => {
-                self.needs_restoring = true;
+                self.knowledge = Knowledge::Missing;
                 self.notified = Notified::AtNextTick;
             }
             // A ruler that takes over sends once in any case: the former one may have ended between storing and sending.

@@ -130,7 +130,9 @@ fn generated_rules_that_have_failed_before_pass() {
         (60149, "the replay of a group in a cycle read a tick that an input with a query offset had not finished"),
         (70217, "the replayed series of a recording outlasted its first tick on time"),
         (70492, "a new ruler sent a waiting alert that the former one had resolved, and not saved"),
+        (80939, "a new ruler sent and saved a waiting alert that the former one resolved at the same tick"),
         (90246, "a new ruler kept an alert that the former one resolved at the same tick"),
+        (110114, "a new ruler sent an alert as of the tick at which it was saved, so that it had expired"),
     ] {
         assert_eq!(simulate_rules(seed, RuleFaults::All).violations, [""; 0], "{fault}");
     }
