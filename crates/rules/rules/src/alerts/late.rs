@@ -33,7 +33,11 @@ impl Alerts {
                 (AlertState::Firing, Some(alert)) if alert.state == AlertState::Pending => {
                     paused.push(sent.resolved_at(alert.active_at_ms));
                 }
-                (AlertState::Firing, Some(alert)) if alert.fired_at_ms == sent.fired_at_ms => {
+                // The time at which an alert has fired is an estimate if it was restored from its series.
+                (AlertState::Firing, Some(alert))
+                    if alert.fired_at_ms == sent.fired_at_ms || alert.active_at_ms == sent.active_at_ms =>
+                {
+                    alert.fired_at_ms = sent.fired_at_ms;
                     alert.last_sent_ms = sent.last_sent_ms;
                     alert.valid_until_ms = sent.valid_until_ms;
                 }
