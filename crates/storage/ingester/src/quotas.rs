@@ -131,8 +131,7 @@ impl Quotas {
     async fn ask_for_rounds(self, tenant: TenantId) {
         let Inner { client, clock, asking, .. } = &*self.0;
         loop {
-            let home = client.state().shard_map.as_ref().map(|map| map.home_shard_of(&tenant));
-            if let Some(shard) = home {
+            if let Some(shard) = round::coordinating_shard(client, &tenant).await {
                 let request = || quota::DivideRequest { shard: shard.0, tenant: tenant.to_string() };
                 let asked = client
                     .ask_quotas(shard, ROUND_LIMIT, |mut leader| async move { leader.divide_limits(request()).await });

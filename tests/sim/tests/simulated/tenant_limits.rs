@@ -239,3 +239,21 @@ async fn one_shard_gets_the_whole_limit_while_meta_is_away() {
     assert_eq!(bench.push(of_one.take(200), 0).await.0.len(), 96);
     bench.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_shard_gets_the_room_of_the_others_while_any_one_has_no_leader() {
+    for absent in 0..THREE.len() {
+        let mut bench = Bench::start(TenantId::DEFAULT, &THREE, 3, 1, 5).await;
+        bench.set("max_global_series_per_user: 303");
+        let (known, _) = bench.push(0..3, 0).await;
+        let map = bench.outsider.client.state().shard_map.clone().unwrap();
+        let node = bench.nodes.remove(absent);
+        let healthy = map.data_shards().find(|shard| map.replicas(*shard) != [node.ingester.identity().node]).unwrap();
+        node.kill().await;
+        let of_healthy =
+            (3..).filter(|number| map.shard_of(ring::slot_of_series(&bench.tenant, &labels(*number))) == healthy);
+        let more: Vec<u32> = of_healthy.take(180).collect();
+        assert_eq!((known.len(), bench.push(more, 0).await.0.len()), (3, 180), "each shard had room for a hundred");
+        bench.end().await;
+    }
+}

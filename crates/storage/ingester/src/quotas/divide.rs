@@ -1,6 +1,6 @@
 //! Divides what is left of a tenant's series limits among its shards.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use proto::quota::{CollectReply, Count, Growth, Room, Rooms};
 use tenant_settings::{GROWTH_CLAUSE, SelectorKey, Settings};
@@ -49,15 +49,61 @@ pub(super) fn rooms(settings: &Settings, counted: &[CollectReply], common: &Room
     all
 }
 
+/// The rooms of some of a tenant's shards, which divide what is left of their own rooms for the `limits` with this hash. The series of
+/// the other shards are unknown, so no room is added and no limit is found reached. Empty if none has such rooms.
+pub(super) fn rooms_among(counted: &[CollectReply], limits: u64) -> Vec<Rooms> {
+    let held: Vec<Option<&Rooms>> =
+        counted.iter().map(|it| it.rooms.as_ref().filter(|it| it.limits == limits)).collect();
+    let Some(first) = held.iter().flatten().next() else { return Vec::new() };
+    // All shards have the same limits in the same order.
+    let pool = |room_in: &dyn Fn(&Rooms) -> Option<Room>, count_in: &dyn Fn(&CollectReply) -> Option<&Count>| {
+        let rooms: Vec<Room> = held.iter().flatten().filter_map(|rooms| room_in(rooms)).collect();
+        let counts: Vec<_> = counted.iter().map(count_in).collect();
+        let shares = share(rooms.iter().map(|room| room.left).sum(), &counts).into_iter();
+        let Room { metric, matchers, refusal, .. } = rooms.into_iter().next().unwrap_or_default();
+        shares.map(move |room| Room {
+            metric: metric.clone(),
+            matchers: matchers.clone(),
+            refusal: refusal.clone(),
+            ..room
+        })
+    };
+    let empty = |own: &Option<&Rooms>| Rooms {
+        limits,
+        slots: first.slots,
+        final_until_ms: first.final_until_ms,
+        per_metric: first.per_metric.map(|_| own.and_then(|own| own.per_metric).unwrap_or(0)),
+        ..Rooms::default()
+    };
+    let mut all: Vec<Rooms> = held.iter().map(empty).collect();
+    if first.total.is_some() {
+        let rooms = pool(&|rooms| rooms.total.clone(), &|reply| reply.total.as_ref());
+        all.iter_mut().zip(rooms).for_each(|(all, room)| all.total = Some(room));
+    }
+    for at in 0..first.selectors.len() {
+        let rooms = pool(&|rooms| rooms.selectors.get(at).cloned(), &|reply| reply.selectors.get(at));
+        all.iter_mut().zip(rooms).for_each(|(all, room)| all.selectors.push(room));
+    }
+    let listed = held.iter().flatten().flat_map(|rooms| &rooms.metrics).map(|room| &room.metric);
+    for metric in listed.collect::<BTreeSet<_>>() {
+        let room_in = |rooms: &Rooms| match rooms.metrics.binary_search_by(|room| room.metric.cmp(metric)) {
+            Ok(at) => Some(rooms.metrics[at].clone()),
+            Err(_) => Some(Room { metric: metric.clone(), left: rooms.per_metric?, ..Room::default() }),
+        };
+        let rooms = pool(&room_in, &|reply| reply.metrics.iter().find(|count| count.metric == *metric));
+        all.iter_mut().zip(rooms).for_each(|(all, room)| all.metrics.push(room));
+    }
+    all
+}
+
 fn asked(count: &Count) -> u64 {
     count.wanted.saturating_add(count.reserved)
 }
 
-/// Divides one limit. Shards that ask get equal parts of what is left, up to what they ask, and all share the rest.
+/// Divides what is left of one limit.
 fn divide(limit: u64, counts: &[Option<&Count>], name: &str) -> Vec<Room> {
     let active: u64 = counts.iter().flatten().map(|count| count.active).sum();
-    let mut free = limit.saturating_sub(active);
-    let mut rooms = vec![Room::default(); counts.len()];
+    let free = limit.saturating_sub(active);
     if free == 0 {
         let growth = largest_growth(counts.iter().flatten().filter_map(|count| count.growth.as_ref()));
         let cause = growth.map_or_else(String::new, |Growth { metric, label, series }| {
@@ -67,6 +113,12 @@ fn divide(limit: u64, counts: &[Option<&Count>], name: &str) -> Vec<Room> {
         let refusal = format!("the tenant's limit {name} is {limit}, and {active} series are active{cause}");
         return vec![Room { refusal, ..Room::default() }; counts.len()];
     }
+    share(free, counts)
+}
+
+/// Shards that ask get equal parts of the free room, up to what they ask, and all share the rest.
+fn share(mut free: u64, counts: &[Option<&Count>]) -> Vec<Room> {
+    let mut rooms = vec![Room::default(); counts.len()];
     let mut asking: Vec<(usize, &Count)> = (0..).zip(counts).filter_map(|(at, count)| Some((at, (*count)?))).collect();
     asking.retain(|(_, count)| asked(count) > 0);
     // Of equal ones, those with pushed series are first: these come again at once.
@@ -103,6 +155,28 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn some_shards_give_their_own_room_to_one_that_asks_and_add_none() {
+        let room = |metric: &str, left| Room { metric: metric.to_owned(), left, ..Room::default() };
+        let reply = |limits, left, metrics, wanted| CollectReply {
+            total: Some(Count { wanted, ..Count::default() }),
+            metrics: vec![Count { metric: "a".to_owned(), wanted, ..Count::default() }],
+            rooms: Some(Rooms {
+                limits,
+                total: Some(room("", left)),
+                per_metric: Some(9),
+                metrics,
+                ..Rooms::default()
+            }),
+            ..CollectReply::default()
+        };
+        let counted = [reply(7, 0, vec![room("a", 0)], 70), reply(7, 100, Vec::new(), 0), reply(0, 500, Vec::new(), 0)];
+        let left = |rooms: &Rooms| (rooms.total.as_ref().unwrap().left, rooms.metrics[0].left, rooms.per_metric);
+        let divided: Vec<_> = rooms_among(&counted, 7).iter().map(left).collect();
+        assert_eq!(divided, [(80, 9, Some(9)), (10, 0, Some(9)), (10, 0, Some(0))]);
+        assert_eq!(rooms_among(&counted, 8), []);
+    }
 
     proptest! {
         #[test]

@@ -1,13 +1,15 @@
 //! A round: collects the counts of a tenant from all its shards, and grants them what is left of its limits.
 //!
 //! Any number of nodes may coordinate rounds of a tenant at once: a shard takes part only in rounds with rising numbers.
+//! While some shards do not answer, the others divide the room that they have.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster_state::Client;
 use futures::future::BoxFuture;
-use futures::future::{join_all, try_join_all};
+use futures::future::join_all;
 use model::{SLOT_COUNT, ShardId, TenantId};
 use parking_lot::Mutex;
 use proto::ingest::ingest_client::IngestClient;
@@ -18,7 +20,7 @@ use tenant_settings::Settings;
 use tokio::time::Instant;
 use transport::RpcError;
 
-use super::divide::{limited_selectors, rooms};
+use super::divide::{limited_selectors, rooms, rooms_among};
 use super::{Inner, Quotas, idle_ms, series_limits};
 use crate::slots::unavailable;
 
@@ -26,6 +28,8 @@ use crate::slots::unavailable;
 const PAUSE: Duration = Duration::from_millis(100);
 /// The timeout of a step in one shard.
 const STEP_LIMIT: Duration = Duration::from_secs(5);
+/// A shard that does not answer within this time is left out.
+const PROBE_LIMIT: Duration = Duration::from_secs(2);
 /// For how long a round's finding that a limit is reached holds, in ms.
 const FINAL_MS: i64 = 10_000;
 
@@ -76,17 +80,12 @@ async fn coordinate(inner: &Inner, tenant: &TenantId, last: &mut Last) -> Result
     let SeriesLimits::Hashed(limits) = series_limits(&settings) else { return Ok(()) };
     let map = client.state().shard_map.clone().filter(|map| map.resizing.as_ref().is_none_or(|(it, _)| it != tenant));
     let map = map.ok_or_else(|| unavailable("the tenant is being resized".to_owned()))?;
-    let shards = slots_by_shard(&map, tenant);
-    if last.failure.is_some() {
-        // While a round waits for a shard without a leader, the others can't use the room that they have.
-        let probe = |shard: ShardId| {
-            let read = move |leader| async move {
-                IngestClient::new(leader).read_index(ingest::ReadIndexRequest { shard: shard.0 }).await
-            };
-            client.ask_shard(shard, STEP_LIMIT, read)
-        };
-        try_join_all(shards.keys().copied().map(probe)).await?;
-    }
+    let mut shards = slots_by_shard(&map, tenant);
+    // While a round waits for a shard without a leader, the others can't use the room that they have.
+    let probes = join_all(shards.keys().map(|shard| probe(client, *shard))).await;
+    let mut answers = probes.iter();
+    shards.retain(|_, _| answers.next().is_some_and(Result::is_ok));
+    let are_all: Result<(), RpcError> = probes.into_iter().collect();
     last.number = (last.number + 1).max(clock.wall_ms().unsigned_abs());
     let round = last.number;
     let request = collect_request(&map, tenant, &settings, last.number);
@@ -111,8 +110,11 @@ async fn coordinate(inner: &Inner, tenant: &TenantId, last: &mut Last) -> Result
         });
     let common =
         quota::Rooms { limits, slots: request.slots, final_until_ms: clock.wall_ms() + FINAL_MS, ..Default::default() };
-    let mut granted =
-        counted.as_ref().map(|counted| rooms(&settings, counted, &common)).unwrap_or_default().into_iter();
+    let divide = |counted: &Vec<_>| match are_all {
+        Ok(()) => rooms(&settings, counted, &common),
+        Err(_) => rooms_among(counted, limits),
+    };
+    let mut granted = counted.as_ref().map(divide).unwrap_or_default().into_iter();
     let grant = async |shard: ShardId, rooms: Option<quota::Rooms>| {
         let request = &quota::GrantRequest {
             shard: shard.0,
@@ -125,7 +127,28 @@ async fn coordinate(inner: &Inner, tenant: &TenantId, last: &mut Last) -> Result
     let granting: Vec<_> = collected.into_iter().map(|shard| grant(shard, granted.next())).collect();
     let grants = join_all(granting).await;
     counted?;
-    grants.into_iter().try_for_each(|granted| granted.map(drop))
+    grants.into_iter().try_for_each(|granted| granted.map(drop)).and(are_all)
+}
+
+/// Returns once a shard has shown that it has a leader.
+async fn probe(client: &Client, shard: ShardId) -> Result<(), RpcError> {
+    let read = move |leader| async move {
+        IngestClient::new(leader).read_index(ingest::ReadIndexRequest { shard: shard.0 }).await
+    };
+    client.ask_shard(shard, PROBE_LIMIT, read).await.map(drop)
+}
+
+/// The shard whose leader coordinates the rounds of a tenant: its home shard, or else the first one that answers.
+pub(super) async fn coordinating_shard(client: &Client, tenant: &TenantId) -> Option<ShardId> {
+    let map = client.state().shard_map.clone()?;
+    let home = map.home_shard_of(tenant);
+    let others = slots_by_shard(&map, tenant).into_keys().filter(|shard| *shard != home);
+    for shard in std::iter::once(home).chain(others) {
+        if probe(client, shard).await.is_ok() {
+            return Some(shard);
+        }
+    }
+    None
 }
 
 /// The shards that may have or admit series of a tenant, each with the tenant's slots that it owns or is being given.

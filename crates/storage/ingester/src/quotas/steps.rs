@@ -99,7 +99,7 @@ impl Counting {
         };
         let selectors = selectors.iter().map(of_selector).collect();
         let metrics = if by_metric { self.metrics(counted) } else { Vec::new() };
-        quota::CollectReply { later_round: 0, total: Some(total), selectors, metrics }
+        quota::CollectReply { later_round: 0, total: Some(total), selectors, metrics, rooms: Some(rooms.clone()) }
     }
 
     fn metrics(&self, counted: &Census) -> Vec<quota::Count> {
