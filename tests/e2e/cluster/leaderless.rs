@@ -6,7 +6,7 @@ use std::process::Command;
 
 use bytes::Bytes;
 use processes::free_ports;
-use prompb::{FloatSample, SymbolMetadata, SymbolRequest, SymbolSeries};
+use prompb::{FloatSample, PlainMetadata, SymbolMetadata, SymbolRequest, SymbolSeries};
 use prost::Message;
 use proto::site::LeaseReply;
 use serde_json::json;
@@ -60,6 +60,14 @@ fn push(port: u16, site: &str, metric: &str) -> [u16; WAYS] {
     let group = format!("/metrics/job/{metric}/cluster/{site}/way/batch");
     let batch = post_with(port, &group, &[], format!("{metric} 1\n").as_bytes()).unwrap();
     [plain, pair, with_metadata, otlp, influx, batch].map(|(status, _)| status)
+}
+
+/// Sends a request of remote write 1.0 that has only metadata, and returns its status.
+fn describe(port: u16, metric: &str) -> u16 {
+    let metadata = PlainMetadata { metric_type: 2, family: metric.to_owned().into(), ..PlainMetadata::default() };
+    let mut request = Vec::new();
+    prost::encoding::message::encode(3, &metadata, &mut request);
+    post_with(port, "/api/v1/write", &[], &compress(&request)).unwrap().0
 }
 
 /// The shards whose sites are all known to meta; `None` unless this ingester leads meta.
@@ -129,6 +137,7 @@ fn a_site_pushes_in_every_way_while_each_other_shard_has_no_leader() {
             post_with(port, &format!("/metrics/job/probe/cluster/{site}"), &[], b"probe 1\n").filter(|it| it.0 == 200)
         });
         assert_eq!(push(port, site, &metric), [204, 204, 204, 200, 204, 200], "{site} without ingester {at}");
+        assert_eq!(describe(port, &format!("{metric}_described")), 204, "metadata without ingester {at}");
         wait_until("all its pushes are stored", TIMEOUT, || is_stored(site, &metric));
         let selector = format!("--match={metric}{{cluster='{site}'}}");
         let export = Command::new(binary()).args(["tool", "export", "-", &selector]).args(&cluster).output().unwrap();

@@ -1,16 +1,21 @@
 //! Sites that push samples. They appear, grow, pause and return, so that their slots change while the cluster has faults of its own.
 //! A query about some of them skips shards, and must still return every acknowledged sample.
+//!
+//! Series are sent by their fingerprints. Some come so rarely that shards drop them, and give their places to others. Each series has a
+//! value of its own, so a sample that has reached another series shows.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use distributor::{Config, Distributor, PushedSeries};
+use distributor::{Config, Distributor, PushSettings};
 use futures::future::join_all;
-use model::{Labels, METRIC_NAME, MatchOp, Matcher, RingName, Sample, TenantId, TimeRange, Timestamp, Value};
+use model::{Labels, METRIC_NAME, MatchOp, Matcher, RingName, TenantId, TimeRange, Value};
 use parking_lot::Mutex;
+use record::PushedBatch;
 use ring::SITE_LABEL;
-use series::{Consistency, Samples};
+use series::Consistency;
 use stdx::{Instant, Tasks};
 use telemetry::Registry;
 
@@ -22,6 +27,8 @@ const SITES: u64 = 8;
 /// The longest time between two pushes of a site, and the longest pause. Shards drop a site during a long one.
 const LONGEST_STEP: Duration = Duration::from_secs(4);
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+/// Each push has two of these series.
+const RARE: Range<u64> = 100_000..100_024;
 /// How long a push or a read may take in a healthy cluster.
 const LIMIT: Duration = Duration::from_secs(60);
 
@@ -79,22 +86,24 @@ impl PushingSites {
 
     async fn push(&self, site: &str, count: u64) {
         let time_ms = self.shared.clock.wall_ms();
-        let series = |number: u64| {
-            let number = number.to_string();
-            let labels = Labels::from_pairs([(METRIC_NAME, "queue"), (SITE_LABEL, site), ("number", &number)]);
-            let mut samples = Samples::default();
-            samples.push(&Sample { timestamp: Timestamp(time_ms), value: Value::Float(1.0) }, 0);
-            PushedSeries { labels, samples, exemplars: Vec::new() }
-        };
-        let series: Vec<PushedSeries> = (0..count).map(series).collect();
-        let answers = self.distributor.push(&self.tenant, &RingName::default(), &series).unwrap().await;
+        let rare = || RARE.start + self.shared.rng.below(RARE.end - RARE.start);
+        let numbers: BTreeSet<u64> = (0..count).chain([rare(), rare()]).collect();
+        let mut batch = PushedBatch::default();
+        for number in &numbers {
+            let labels = labels_of(site, *number);
+            batch.begin(labels.borrowed());
+            batch.add_sample(time_ms, Value::Float(value_of(&labels)), 0);
+        }
+        let batch = Arc::new(batch);
+        let sent = self.distributor.push_batch(&self.tenant, &RingName::default(), &batch, PushSettings::default());
+        let answers = sent.unwrap().await;
         // A push that has waited for long may be too old.
         if answers.iter().all(|answer| answer.as_ref().is_ok_and(|it| is_stored(it) && it.rejected.is_empty())) {
             self.acknowledged
                 .lock()
                 .entry(site.to_owned())
                 .or_default()
-                .extend((0..count).map(|number| (number, time_ms)));
+                .extend(numbers.into_iter().map(|number| (number, time_ms)));
         }
     }
 
@@ -107,6 +116,9 @@ impl PushingSites {
         let Ok(read) = read else { return false };
         for (labels, samples) in read {
             let number = labels.value("number").parse().unwrap();
+            if let Some((time_ms, _)) = samples.iter().find(|(_, value)| *value != value_of(&labels)) {
+                self.shared.violated(format!("{labels} has the sample of another series at {time_ms}"));
+            }
             if let Some(missing) = missing.get_mut(labels.value(SITE_LABEL)) {
                 samples.into_iter().for_each(|(time_ms, _)| _ = missing.remove(&(number, time_ms)));
             }
@@ -141,4 +153,21 @@ impl PushingSites {
         self.tasks.stop();
         self.tasks.wait().await;
     }
+}
+
+/// Every third series has no target.
+fn labels_of(site: &str, number: u64) -> Labels {
+    let instance = if number.is_multiple_of(3) { String::new() } else { (number / 8).to_string() };
+    let number = number.to_string();
+    Labels::from_pairs([
+        (METRIC_NAME, "queue"),
+        (SITE_LABEL, site),
+        ("instance", &instance),
+        ("job", "a"),
+        ("number", &number),
+    ])
+}
+
+fn value_of(labels: &Labels) -> f64 {
+    f64::from(labels.series_hash().0 as u32)
 }

@@ -53,7 +53,8 @@ pub const SITES: u32 = 7;
 pub const STANDING_STREAMS: u32 = 7;
 /// The level from which shards aggregate series in any order, with only the labels that the query needs.
 pub const UNORDERED_GROUPS: u32 = 7;
-/// The level from which the elections of HA pairs, and the groups of batch jobs, are in the slots of their sites.
+/// The level from which the elections of HA pairs, and the groups of batch jobs, are in the slots of their sites, and sites keep
+/// their pushed targets whole.
 pub const PUSHING_SITES: u32 = 8;
 /// Since this level a new cluster begins with the highest level that its founders support. Older founders can't read that.
 const LEVEL_AT_BIRTH: u32 = 3;

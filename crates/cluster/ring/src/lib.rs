@@ -7,6 +7,7 @@
 mod place;
 mod scaling;
 mod scrapers;
+mod series_keys;
 mod shard_map;
 mod sites;
 mod slot_hash;
@@ -15,6 +16,7 @@ mod tenant_slots;
 pub use place::{Host, place};
 pub use scaling::{InvalidShardCount, Scaling, ShardCount, Stage};
 pub use scrapers::{ScraperRing, Tokens};
+pub use series_keys::{Origin, SeriesKeys, key_of_target};
 pub use shard_map::{Phase, Shard, ShardMap, ShardMapError, SlotMove};
 pub use sites::{Item, Key, Routing, SITE_LABEL, SiteChange, SiteId, SiteSlots, Sites};
 pub use slot_hash::{part_of, slot_of_series, slot_of_target};

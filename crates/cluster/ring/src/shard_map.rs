@@ -430,7 +430,7 @@ mod tests {
             let mut routed = BTreeSet::new();
             for sites in [map.sites.clone(), map.next_sites()] {
                 let routing = Routing { sites, ..map.routing("team") };
-                let keys = SiteSlots::ALL.iter().map(|slot| crate::Key { site: Some(site), slot, is_election: false });
+                let keys = SiteSlots::ALL.iter().map(|slot| crate::Key { site: Some(site), slot, election: None });
                 routed.extend(keys.map(|key| map.shard_of(routing.slot("team", key))));
             }
             assert_eq!(map.shards_of_change("team", site, to), routed, "{of_tenant} {of_site}");

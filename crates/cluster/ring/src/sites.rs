@@ -1,11 +1,11 @@
 //! The slots that sites use: docs/adr/0024-sites-in-shards.md.
 
 use imbl::OrdMap;
-use model::{BUCKET_LABEL, LabelsRef, METRIC_NAME, SLOT_COUNT, Slot, TargetId, TenantId};
+use model::{LabelsRef, SLOT_COUNT, Slot, TargetId, TenantId};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use crate::TenantSlots;
-use crate::slot_hash::{slot_of_pairs, slot_of_target};
+use crate::slot_hash::slot_of_target;
+use crate::{SeriesKeys, TenantSlots};
 
 /// The label by which pushed series are placed, and queries are routed.
 pub const SITE_LABEL: &str = "cluster";
@@ -26,22 +26,40 @@ impl SiteId {
 pub struct SiteSlots {
     first: u16,
     count: u16,
+    /// Never set for a single slot.
+    keeps_targets_whole: bool,
 }
 
 impl SiteSlots {
     /// All slots.
-    pub const ALL: Self = Self { first: 0, count: SLOT_COUNT };
+    pub const ALL: Self = Self { first: 0, count: SLOT_COUNT, keeps_targets_whole: false };
 
     /// The run of `count` slots that has this one; `None` unless the slot exists, and `count` is a power of two up to [`SLOT_COUNT`].
     pub fn around(slot: u32, count: u32) -> Option<Self> {
         let count = u16::try_from(count).ok().filter(|count| count.is_power_of_two() && *count <= SLOT_COUNT)?;
         let slot = u16::try_from(slot).ok().filter(|slot| *slot < SLOT_COUNT)?;
-        Some(Self { first: slot - slot % count, count })
+        Some(Self { first: slot - slot % count, count, keeps_targets_whole: false })
+    }
+
+    /// The same slots, over which pushed series are spread target by target, or else one by one.
+    #[must_use]
+    pub fn with_whole_targets(self, are_whole: bool) -> Self {
+        Self { keeps_targets_whole: are_whole && self.count > 1, ..self }
+    }
+
+    /// Whether pushed series are spread over several slots target by target.
+    pub fn spreads_whole_targets(self) -> bool {
+        self.keeps_targets_whole
+    }
+
+    /// Whether the pushed series of a target share a slot.
+    pub fn has_whole_targets(self) -> bool {
+        self.keeps_targets_whole || self.count == 1
     }
 
     /// The one slot that a site has until it is given others.
     pub fn initial(site: SiteId) -> Self {
-        Self { first: (site.0 % u64::from(SLOT_COUNT)) as u16, count: 1 }
+        Self { first: (site.0 % u64::from(SLOT_COUNT)) as u16, count: 1, keeps_targets_whole: false }
     }
 
     /// The first slot.
@@ -67,19 +85,20 @@ pub struct Key {
     pub site: Option<SiteId>,
     /// Its slot if its site and its tenant have all slots.
     pub slot: Slot,
-    /// Whether it is that of an HA pair's election, whose site counts only with [`Sites::places_elections`].
-    pub is_election: bool,
+    /// For the election of an HA pair: what replaces `slot` with [`Sites::places_elections`]. Its site counts only then.
+    pub election: Option<Slot>,
 }
 
 impl Key {
     /// The key of one part of a target.
     pub fn of_target(target: TargetId, part: u32, site: Option<SiteId>) -> Self {
-        Self { site, slot: slot_of_target(target, part), is_election: false }
+        Self { site, slot: slot_of_target(target, part), election: None }
     }
 
-    /// The key of the election for a pushed target.
-    pub fn of_election(target: TargetId, site: Option<SiteId>) -> Self {
-        Self { is_election: true, ..Self::of_target(target, 0, site) }
+    /// The key of the election for a pushed target. `of_series` is its [`key_of_target`](crate::key_of_target), if that is known.
+    pub fn of_election(target: TargetId, site: Option<SiteId>, of_series: Option<Slot>) -> Self {
+        let key = Self::of_target(target, 0, site);
+        Self { election: Some(of_series.unwrap_or(key.slot)), ..key }
     }
 }
 
@@ -138,19 +157,9 @@ impl Sites {
         Self { version: Some(change.id), placed, places_elections: self.places_elections || change.places_elections }
     }
 
-    /// The key of a pushed series. It does not depend on the metric name, so that the metrics of one source share a slot. Once sites
-    /// are placed, it does not depend on `le` either, so that a histogram is written and read as a whole. `buffer` is reused.
-    pub fn key_of_series(&self, tenant: &TenantId, labels: LabelsRef<'_>, buffer: &mut Vec<u8>) -> Key {
-        let is_by_site = self.version.is_some();
-        let mut site = None;
-        let counts = |(name, value): &(&str, &str)| {
-            if is_by_site && *name == SITE_LABEL {
-                site = SiteId::of(tenant.as_str(), value);
-            }
-            *name != METRIC_NAME && !(is_by_site && *name == BUCKET_LABEL)
-        };
-        let slot = slot_of_pairs(tenant, labels.iter().filter(counts), buffer);
-        Key { site, slot, is_election: false }
+    /// Whether the election for a pushed target of a site has the slot of the target's series.
+    pub fn has_elections_with_series(&self, site: Option<SiteId>) -> bool {
+        self.places_elections && site.is_some_and(|site| self.slots_of(site).has_whole_targets())
     }
 }
 
@@ -172,16 +181,20 @@ impl From<TenantSlots> for Routing {
 impl Routing {
     /// The slot for a key.
     pub fn slot(&self, tenant: &str, key: Key) -> Slot {
-        let site = key.site.filter(|_| !key.is_election || self.sites.places_elections);
-        let SiteSlots { first, count } = site.map_or(SiteSlots::ALL, |site| self.sites.slots_of(site));
-        self.tenant.slot(tenant, Slot(first + key.slot.0 % count))
+        let (site, slot) = match key.election {
+            None => (key.site, key.slot),
+            Some(slot) if self.sites.places_elections => (key.site, slot),
+            Some(_) => (None, key.slot),
+        };
+        let SiteSlots { first, count, .. } = site.map_or(SiteSlots::ALL, |site| self.sites.slots_of(site));
+        self.tenant.slot(tenant, Slot(first + slot.0 % count))
     }
 
     /// The slot of a target or series.
     pub fn slot_of(&self, tenant: &TenantId, item: Item<'_>) -> Slot {
         let key = match item {
             Item::Keyed(key) => key,
-            Item::Series(labels) => self.sites.key_of_series(tenant, labels, &mut Vec::new()),
+            Item::Series(labels) => SeriesKeys::new(&self.sites, tenant).of(labels),
         };
         self.slot(tenant.as_str(), key)
     }
@@ -191,7 +204,7 @@ impl Routing {
 mod tests {
     use std::collections::BTreeSet;
 
-    use model::Labels;
+    use model::{Labels, METRIC_NAME};
 
     use super::*;
 
@@ -242,12 +255,34 @@ mod tests {
         let east = SiteId::of(TenantId::DEFAULT, "east");
         let slots = |sites: Sites, site| -> BTreeSet<Slot> {
             let routing = Routing { sites, ..Routing::default() };
-            (0..50).map(|target| routing.slot(TenantId::DEFAULT, Key::of_election(TargetId(target), site))).collect()
+            (0..50)
+                .map(|target| routing.slot(TenantId::DEFAULT, Key::of_election(TargetId(target), site, None)))
+                .collect()
         };
         assert_eq!(slots(Sites::initial(), east), slots(Sites::default(), None));
         let placed = Sites::initial().after(&SiteChange { id: 1, sites: Vec::new(), places_elections: true });
         let later = placed.after(&SiteChange { id: 2, sites: Vec::new(), places_elections: false });
         assert_eq!(slots(later.clone(), east), [slot(&later, &[("cluster", "east")])].into());
+    }
+
+    #[test]
+    fn the_series_of_a_whole_target_share_a_slot_with_its_election() {
+        let east = SiteId::of(TenantId::DEFAULT, "east");
+        let sites = Sites { places_elections: true, ..with_east(SiteSlots::ALL.with_whole_targets(true)) };
+        let routing = Routing { sites: sites.clone(), ..Routing::default() };
+        let slots = |more: &[(&str, &str)]| -> BTreeSet<Slot> {
+            let of_pod = |pod: u32| slot(&sites, &[&[("cluster", "east"), ("pod", &*pod.to_string())], more].concat());
+            (0..50).map(of_pod).collect()
+        };
+        let of_target = |instance| {
+            let target = [("instance", instance), ("job", "a")];
+            let key = crate::key_of_target(&TenantId::default(), Labels::from_pairs(target).borrowed());
+            let election = routing.slot(TenantId::DEFAULT, Key::of_election(TargetId(1), east, Some(key)));
+            assert_eq!(slots(&target), [election].into());
+            election
+        };
+        assert_ne!(of_target("one"), of_target("other"));
+        assert!(slots(&[("job", "a")]).len() > 40, "series without a target are spread");
     }
 
     #[test]

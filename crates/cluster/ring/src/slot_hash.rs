@@ -11,7 +11,7 @@ pub fn slot_of_target(target: TargetId, part: u32) -> Slot {
     slot_of_key(xxh3_64(&bytes))
 }
 
-/// The slot of a pushed series while nothing is placed by site: see [`Sites::key_of_series`](crate::Sites::key_of_series).
+/// The slot of a pushed series while nothing is placed by site: see [`SeriesKeys`](crate::SeriesKeys).
 pub fn slot_of_series(tenant: &TenantId, labels: &Labels) -> Slot {
     slot_of_pairs(tenant, labels.iter().filter(|(name, _)| *name != METRIC_NAME), &mut Vec::new())
 }

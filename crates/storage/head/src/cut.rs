@@ -172,7 +172,7 @@ impl TenantHead {
                 continue;
             }
             let mut standalone = self.standalone.get_mut(at);
-            let mut store = closed.of(Owner::Standalone(at));
+            let mut store = closed.of_standalone(at);
             if is_due {
                 standalone.close_granule(&mut store);
             }

@@ -6,7 +6,8 @@
 mod coverage;
 mod failures;
 
-use model::{TargetId, TenantId};
+use imbl::OrdMap;
+use model::{Slot, TargetId, TenantId};
 use proto::entry::{Claim, Term};
 use proto::head;
 use record::{COVERED_TIMES, LONG_INTERVALS};
@@ -15,6 +16,7 @@ use ring::{Key, Routing, SiteId};
 use crate::head::Head;
 use crate::segment::SegmentError;
 use crate::slot_export::damaged;
+use crate::view::HeadView;
 
 /// The scrape interval until it is measured, in ms: the default of Prometheus.
 const DEFAULT_INTERVAL_MS: i64 = 60_000;
@@ -45,8 +47,9 @@ pub(crate) struct Election {
     /// The times at which failed scrapes are stored, ascending.
     failures: Vec<Term>,
     last_scrapes: Vec<head::LastScrapes>,
-    /// The site that its last claim has named.
-    pub(crate) site: Option<SiteId>,
+    /// The site and the key that its last claim has named.
+    site: Option<SiteId>,
+    key: Option<Slot>,
 }
 
 impl Head {
@@ -60,7 +63,8 @@ impl Head {
         claim: &Claim,
         feature_level: u32,
     ) -> Option<Vec<Term>> {
-        if !self.admit(tenant, routing, || std::iter::once(Key::of_election(target, site))) {
+        let key = record::key_of_claim(claim);
+        if !self.admit(tenant, routing, || std::iter::once(Key::of_election(target, site, key))) {
             return None;
         }
         Some(self.with_tenant(tenant, |head, _| {
@@ -68,6 +72,7 @@ impl Head {
                 let terms = coverage::claim(&mut head.elections, target, claim, feature_level);
                 if let Some(election) = head.elections.get_mut(&target) {
                     election.site = site.or(election.site);
+                    election.key = key.or(election.key);
                 }
                 return terms;
             }
@@ -79,6 +84,15 @@ impl Head {
     pub fn undecided_ms(&self, tenant: &TenantId, target: TargetId, claim: &Claim) -> u64 {
         let election = self.tenants.get(tenant).and_then(|head| head.elections.get(&target));
         election.map_or(0, |election| election.undecided_ms(claim))
+    }
+}
+
+impl HeadView {
+    /// Whether a claim would elect its replica for all its times if it were the next record.
+    pub fn would_elect(&self, tenant: &TenantId, target: TargetId, claim: &Claim, feature_level: u32) -> bool {
+        let election = self.0.tenants.get(tenant).and_then(|head| head.elections.get(&target));
+        let mut copy: OrdMap<TargetId, Election> = election.map(|it| (target, it.clone())).into_iter().collect();
+        record::is_elected_throughout(claim, &coverage::claim(&mut copy, target, claim, feature_level))
     }
 }
 
@@ -99,7 +113,12 @@ impl Election {
             failures: Vec::new(),
             last_scrapes: Vec::new(),
             site: None,
+            key: None,
         }
+    }
+
+    pub(crate) fn key(&self, target: TargetId) -> Key {
+        Key::of_election(target, self.site, self.key)
     }
 
     pub(crate) fn size_bytes(&self) -> usize {
@@ -188,6 +207,7 @@ impl Election {
             failures: self.failures.clone(),
             last_scrapes: self.last_scrapes.clone(),
             site: self.site.map(|site| site.0),
+            key: self.key.map(|key| key.0.into()),
         }
     }
 
@@ -203,13 +223,26 @@ impl Election {
             failures,
             last_scrapes,
             site,
+            key,
             ..
         } = saved;
         let target = record::decode_target(&target_id, "").map_err(|error| damaged(error.to_string()))?;
         let current = past.pop().ok_or_else(|| damaged("an election has no term"))?;
         let site = site.map(SiteId);
-        let election =
-            Self { past, current, probe, probe_times, interval_ms, returned, probes, failures, last_scrapes, site };
+        let key = key.and_then(record::decode_slot);
+        let election = Self {
+            past,
+            current,
+            probe,
+            probe_times,
+            interval_ms,
+            returned,
+            probes,
+            failures,
+            last_scrapes,
+            site,
+            key,
+        };
         Ok((target, election))
     }
 }

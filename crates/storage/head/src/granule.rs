@@ -1,7 +1,9 @@
 //! Granules: closed pieces of encoded rows.
 //!
-//! A pushed series has granules of its own, about sixteen in a default local retention. So a granule has no allocation: its owner
-//! keeps its id and its times, and everything else is in the directory of its segment.
+//! A pushed series has about sixteen granules in a default local retention, which it shares with a few others at most. So a granule has
+//! no allocation: each owner keeps its id and its times, and everything else is in the directory of its segment.
+
+mod sharing;
 
 use std::sync::Arc;
 
@@ -10,6 +12,7 @@ use model::{TenantId, TimeRange, Timestamp};
 
 use crate::piece::Piece;
 use crate::segment::{Entry, Segment, SegmentError};
+use crate::standalone::StandaloneTable;
 use crate::target::Frame;
 use crate::tenant::Owner;
 
@@ -127,16 +130,23 @@ impl Granules {
     }
 }
 
+/// Takes a closed piece of a standalone series. Returns its granule, unless the series gets that later.
+pub(crate) trait Store: FnMut(Frame) -> Option<Granule> {}
+
+impl<F: FnMut(Frame) -> Option<Granule>> Store for F {}
+
 /// Takes the granules that one change of a tenant closes.
 pub(crate) struct Closed<'a> {
     granules: &'a mut Granules,
     tenant: &'a TenantId,
     added: Vec<Granule>,
+    /// The pieces of standalone series that wait for others with the same times, each with its place. `None`: none waits.
+    waiting: Option<Vec<(u32, Frame)>>,
 }
 
 impl<'a> Closed<'a> {
     pub(crate) fn new(granules: &'a mut Granules, tenant: &'a TenantId) -> Self {
-        Self { granules, tenant, added: Vec::new() }
+        Self { granules, tenant, added: Vec::new(), waiting: None }
     }
 
     /// All granules of the head.
@@ -159,6 +169,30 @@ impl<'a> Closed<'a> {
             }
             self.added.push(granule);
             granule
+        }
+    }
+
+    /// The same for the standalone series at a place.
+    pub(crate) fn of_standalone(&mut self, at: u32) -> impl Store {
+        move |piece| match &mut self.waiting {
+            Some(waiting) => {
+                waiting.push((at, piece));
+                None
+            }
+            None => Some(self.of(Owner::Standalone(at))(piece)),
+        }
+    }
+
+    /// Lets the pieces of standalone series wait for [`Self::end_sharing`].
+    pub(crate) fn begin_sharing(&mut self) {
+        self.waiting = Some(Vec::new());
+    }
+
+    /// Makes granules of the waiting pieces, and adds them to their series.
+    pub(crate) fn end_sharing(&mut self, table: &mut StandaloneTable) {
+        for (places, piece) in sharing::combine(&self.waiting.take().unwrap_or_default()) {
+            let granule = self.of(Owner::Standalone(places[0]))(piece);
+            places.into_iter().for_each(|at| table.get_mut(at).push_granule(granule));
         }
     }
 

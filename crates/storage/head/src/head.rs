@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use imbl::OrdMap;
-use index::Additions;
 use model::{Labels, Slot, TenantId};
 use ring::Key;
 
@@ -12,14 +11,11 @@ use crate::granule::{Closed, Granule, Granules};
 use crate::resizes::Resize;
 use crate::sites::SiteFence;
 use crate::slots::SlotState;
-use crate::standalone::{Bounds, Fingerprint};
+use crate::standalone::Bounds;
 use crate::tenant::TenantHead;
 use crate::view::HeadView;
 use crate::writes::LogPosition;
-use record::{
-    BACKLOG_MS, BACKLOGS, LATE_EXEMPLARS, Outcome, PushOptions, PushedRef, RecordResult, Rejected, ScrapeRow,
-    SentExemplar,
-};
+use record::{BACKLOG_MS, BACKLOGS, LATE_EXEMPLARS, Outcome, RecordResult, ScrapeRow, SentExemplar};
 
 /// The limits of a head. Part of the replicated state, so that all replicas decide alike.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -172,71 +168,15 @@ impl Head {
         answer
     }
 
-    /// Appends pushed samples. Nothing is appended if one of the series belongs to another head: the sender has to route the
-    /// series again.
-    pub fn append_pushed<'a>(
-        &mut self,
-        tenant: &TenantId,
-        pushed: impl IntoIterator<Item: Into<PushedRef<'a>>>,
-        options: &PushOptions,
-    ) -> RecordResult {
-        self.append_series(tenant, &pushed.into_iter().map(Into::into).collect::<Vec<_>>(), options)
-    }
-
-    fn append_series(&mut self, tenant: &TenantId, pushed: &[PushedRef<'_>], options: &PushOptions) -> RecordResult {
-        let keys = || {
-            let mut buffer = Vec::new();
-            pushed.iter().map(move |one| options.routing.sites.key_of_series(tenant, one.labels, &mut buffer))
-        };
-        if !self.admit(tenant, &options.routing, keys) {
-            return RecordResult::of(Outcome::Moved);
-        }
-        let mut rules = self.rules(tenant, options.feature_level);
-        if options.out_of_order_ms > 0 {
-            // Queries read the head at all times, and prefer the sample of a block to one that came later.
-            rules.out_of_order_ms = options.out_of_order_ms;
-            rules.oldest_ms = i64::MIN;
-        }
-        let mut answer = self.with_tenant(tenant, |head, closed| {
-            let mut answer = RecordResult { outcome: Outcome::Stored, ..RecordResult::default() };
-            head.quota.follow(&options.limits);
-            let keys: Vec<Fingerprint> = pushed.iter().map(|series| Fingerprint::of(series.labels)).collect();
-            let found = head.find_all_pushed(&keys);
-            let mut additions = Additions::default();
-            for ((series, key), found) in pushed.iter().zip(keys).zip(found) {
-                // An earlier series of the record may have had the same labels.
-                let found = found.or_else(|| head.find_pushed(key));
-                let found = head.admit_pushed(series, key, found, options, &mut additions, &mut answer);
-                head.push(series, found, options, &rules, closed, &mut answer);
-            }
-            additions.finish(&mut head.index);
-            answer
-        });
-        let sent: Vec<(u32, &SentExemplar)> =
-            (0..).zip(pushed).flat_map(|(at, series)| series.exemplars.iter().map(move |sent| (at, sent))).collect();
-        if !sent.is_empty() {
-            let head = self.tenants.get(tenant).cloned().unwrap_or_default();
-            let labels =
-                |at: u32| Some(pushed[at as usize].labels.to_labels()).filter(|labels| head.has_pushed(labels));
-            let limits = self.exemplar_limits(options.out_of_order_ms, options.feature_level);
-            let rejected = self.keep_exemplars(tenant, sent, &limits, labels, &mut answer);
-            answer.rejected.extend(rejected.into_iter().map(|(at, exemplars, reason)| {
-                let series = pushed[at as usize].labels.series_hash();
-                Rejected { exemplars, ..Rejected::new(series, reason.to_string()) }
-            }));
-        }
-        answer
-    }
-
     /// The limits for the exemplars of a record with this out-of-order window.
-    fn exemplar_limits(&self, out_of_order_ms: i64, feature_level: u32) -> HeadLimits {
+    pub(crate) fn exemplar_limits(&self, out_of_order_ms: i64, feature_level: u32) -> HeadLimits {
         let of_record = if feature_level >= LATE_EXEMPLARS { out_of_order_ms } else { 0 };
         HeadLimits { out_of_order_ms: self.limits.out_of_order_ms.max(of_record), ..self.limits }
     }
 
     /// Appends the exemplars of a record, which refer to its series by number. `labels` returns the labels of a series, or
     /// `None` if the series was refused. Returns how many exemplars of which series were rejected, and why.
-    fn keep_exemplars(
+    pub(crate) fn keep_exemplars(
         &mut self,
         tenant: &TenantId,
         mut sent: Vec<(u32, &SentExemplar)>,
@@ -268,7 +208,7 @@ impl Head {
         rejected
     }
 
-    fn rules(&self, tenant: &TenantId, feature_level: u32) -> Rules {
+    pub(crate) fn rules(&self, tenant: &TenantId, feature_level: u32) -> Rules {
         let HeadLimits { window_ms, tick_window_ms, out_of_order_ms, .. } = self.limits;
         let oldest_backlog_ms = if feature_level >= BACKLOGS {
             let newest = self.tenants.get(tenant).and_then(|head| head.newest);

@@ -21,6 +21,7 @@ mod head;
 mod members;
 mod memory;
 mod piece;
+mod pushed;
 mod pushed_families;
 mod quota;
 mod resizes;
@@ -46,7 +47,10 @@ pub use head::{Head, HeadLimits, HeadStats};
 pub use memory::MemoryUse;
 pub use quota::{Demand, InvalidMatcher, matcher_to_proto, matchers_from_proto};
 pub use segment::{Segment, SegmentError, SegmentFile};
-pub use select::{Census, CutContents, EarlierSeries, IsOwn, IsWanted, Projection, Selected, SelectedChunk, Selection};
+pub use select::{
+    Census, CutContents, Departed, EarlierSeries, IsOwn, IsWanted, Moves, Projection, Selected, SelectedChunk,
+    Selection,
+};
 pub use sites::site_names_in;
 pub use slots::{SlotExport, SlotPiece};
 pub use view::HeadView;

@@ -264,8 +264,17 @@ impl SectionWriter {
 
 /// Encodes a piece.
 pub(crate) fn write(times: &[i64], floats: &SectionWriter, histograms: &SectionWriter) -> Bytes {
+    write_after(|out| chunk::times::encode(times, out), floats, histograms)
+}
+
+/// The same with an encoded column of times.
+pub(crate) fn write_with_column(times: &[u8], floats: &SectionWriter, histograms: &SectionWriter) -> Bytes {
+    write_after(|out| out.extend_from_slice(times), floats, histograms)
+}
+
+fn write_after(write_times: impl FnOnce(&mut Vec<u8>), floats: &SectionWriter, histograms: &SectionWriter) -> Bytes {
     let mut out = Vec::with_capacity(64 + floats.lengths.len() + floats.chunks.len() + histograms.chunks.len());
-    chunk::times::encode(times, &mut out);
+    write_times(&mut out);
     floats.write(&mut out);
     histograms.write(&mut out);
     out.shrink_to_fit();

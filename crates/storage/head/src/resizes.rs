@@ -6,9 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use model::{ShardId, TenantId};
+use model::{ShardId, Slot, TenantId};
 use proto::head;
-use ring::{Item, Key, Routing};
+use ring::{Item, Key, Routing, SiteId};
 
 use crate::head::Head;
 use crate::segment::SegmentError;
@@ -84,17 +84,29 @@ impl Head {
         routing: &Routing,
         keys: impl Fn() -> K,
     ) -> bool {
-        let slots = routing.tenant;
+        let slots = keys().map(|key| routing.slot(tenant.as_str(), key));
+        self.admit_slots(tenant, routing, keys().map(|key| key.site), slots)
+    }
+
+    /// The same for the sites and the slots of a record.
+    pub(crate) fn admit_slots(
+        &mut self,
+        tenant: &TenantId,
+        routing: &Routing,
+        sites: impl Iterator<Item = Option<SiteId>>,
+        mut slots: impl Iterator<Item = Slot>,
+    ) -> bool {
+        let resize = routing.tenant.resize();
         if let Some(last) = self.resizes.get(tenant).copied() {
-            if slots.resize() < last.id && !stdx::bug_injected("resize without a fence") {
+            if resize < last.id && !stdx::bug_injected("resize without a fence") {
                 return false;
             }
-            if !last.is_over && slots.resize() >= last.id {
+            if !last.is_over && resize >= last.id {
                 self.resizes.insert(tenant.clone(), Resize { is_over: true, ..last });
             }
         }
-        self.site_fence.admits(routing.sites.version, keys().map(|key| key.site))
-            && (self.slots.is_empty() || !keys().any(|key| self.moved_away(routing.slot(tenant.as_str(), key))))
+        self.site_fence.admits(routing.sites.version, sites)
+            && (self.slots.is_empty() || !slots.any(|slot| self.moved_away(slot)))
     }
 }
 

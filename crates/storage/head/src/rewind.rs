@@ -100,7 +100,7 @@ impl TenantHead {
         for at in 0..self.standalone.len() {
             let last_ms = self.standalone.get(at).and_then(|series| series.last()).map(|last| last.time);
             if last_ms > Some(latest_ms) {
-                self.standalone.get_mut(at).restart(&mut closed.of(Owner::Standalone(at)));
+                self.standalone.get_mut(at).restart(&mut closed.of_standalone(at));
                 self.deltas.remove(&at);
                 self.future.newest_ms = self.future.newest_ms.max(last_ms);
             }

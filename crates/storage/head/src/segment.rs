@@ -5,7 +5,7 @@
 //! granules     one piece after another (see `piece`)
 //! directory    for each granule:
 //!   tenant     varint length, text
-//!   owner      varint: 2 · target, or 2 · standalone series + 1
+//!   owner      varint: 2 · target, or 2 · its first standalone series + 1
 //!   offset     varint, from the start of the file
 //!   length     varint
 //!   checksum   8  xxh3 of the piece, little endian

@@ -15,7 +15,7 @@ use index::{PairId, Postings, RoaringBitmap};
 use model::{Labels, MatchOp, Matcher, TenantId, TimeRange};
 use series::{KeyRange, Series, Texts};
 
-pub use self::census::{Census, EarlierSeries, IsOwn};
+pub use self::census::{Census, Departed, EarlierSeries, IsOwn, Moves};
 pub use self::cut_contents::CutContents;
 pub use self::projection::Projection;
 use self::ranked::Ranked;
@@ -329,7 +329,7 @@ impl TenantHead {
         }
     }
 
-    fn label_value(&self, series: u32, name: &str) -> Option<&str> {
+    pub(crate) fn label_value(&self, series: u32, name: &str) -> Option<&str> {
         let find = |pairs: &mut dyn Iterator<Item = index::PairId>| {
             pairs.map(|id| self.index.pair(id)).find(|pair| *pair.name == *name).map(|pair| &*pair.value)
         };

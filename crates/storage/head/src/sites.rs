@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use index::Postings;
 use model::{ShardId, TenantId};
 use proto::site;
 use ring::{Item, SITE_LABEL, SiteId};
@@ -12,8 +13,12 @@ use ring::{Item, SITE_LABEL, SiteId};
 use crate::head::Head;
 use crate::segment::SegmentError;
 use crate::slot_export::{self, SlotExportPiece};
-use crate::tenant::TenantHead;
+use crate::tenant::{Place, TenantHead};
 use crate::view::HeadView;
+
+/// The pushed series of a set are estimated from one in this many, or from at least that many.
+const SERIES_PER_SAMPLE: u64 = 1000;
+const FEWEST_SAMPLES: u64 = 4;
 
 /// Which records are rejected because sites have got other slots.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -128,12 +133,45 @@ impl HeadView {
         }
         sizes
     }
+
+    /// For the sites of a tenant whose series are mostly pushed: about the most that share a value of `instance`, and at least 1. Walks
+    /// over the values of that label.
+    pub fn largest_pushed_targets(&self, tenant: &TenantId) -> BTreeMap<SiteId, u64> {
+        let Some(head) = self.0.tenants.get(tenant).filter(|head| !head.pushed.is_empty()) else {
+            return BTreeMap::new();
+        };
+        let is_pushed = |postings: &Postings| 2 * head.pushed_by_site(postings).values().sum::<u64>() > postings.len();
+        let pushing = head.postings_of(SITE_LABEL).filter(|(_, postings)| is_pushed(postings));
+        let mut largest: BTreeMap<&str, u64> = pushing.map(|(site, _)| (site, 1)).collect();
+        let large = head.postings_of("instance").filter(|(_, postings)| postings.len() >= SERIES_PER_SAMPLE);
+        for (site, count) in large.flat_map(|(_, postings)| head.pushed_by_site(postings)) {
+            largest.entry(site).and_modify(|most| *most = count.max(*most));
+        }
+        largest.into_iter().filter_map(|(site, count)| Some((SiteId::of(tenant.as_str(), site)?, count))).collect()
+    }
 }
 
 impl TenantHead {
+    /// About how many pushed series each site has in a set. Targets of several sites may have one address.
+    fn pushed_by_site(&self, postings: &Postings) -> BTreeMap<&str, u64> {
+        let all = postings.to_set();
+        let step = (all.len() / FEWEST_SAMPLES).clamp(1, SERIES_PER_SAMPLE);
+        let sample = (0..all.len()).step_by(step as usize).filter_map(|rank| all.select(rank as u32));
+        let pushed = sample.filter(|series| matches!(self.series.get(*series), Some(Place::Standalone(_))));
+        let mut counts = BTreeMap::new();
+        for site in pushed.filter_map(|series| self.label_value(series, SITE_LABEL)) {
+            *counts.entry(site).or_default() += step;
+        }
+        counts
+    }
+
+    /// The values of a label with their series.
+    fn postings_of(&self, label: &str) -> impl Iterator<Item = (&str, &Postings)> {
+        self.index.labels().find(|(name, _)| *name == label).into_iter().flat_map(|(_, values)| values)
+    }
+
     fn series_by_site_name(&self) -> impl Iterator<Item = (&str, u64)> {
-        let values = self.index.labels().find(|(name, _)| *name == SITE_LABEL).map(|(_, values)| values);
-        values.into_iter().flatten().map(|(name, postings)| (name, postings.len())).filter(|(_, count)| *count > 0)
+        self.postings_of(SITE_LABEL).map(|(name, postings)| (name, postings.len())).filter(|(_, count)| *count > 0)
     }
 }
 

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use model::{Labels, Slot, TargetId, TenantId};
 use prost::Message;
 use proto::head;
-use ring::{Item, Key, SiteId};
+use ring::{Item, SiteId};
 
 use crate::deltas::CountedDeltas;
 use crate::election::Election;
@@ -96,7 +96,7 @@ pub(crate) fn pieces<'a, D: Ord>(
             }
         }
         for (target, election) in &tenant.elections {
-            if let Some(to) = destination(name, Item::Keyed(Key::of_election(*target, election.site))) {
+            if let Some(to) = destination(name, Item::Keyed(election.key(*target))) {
                 let election = election.to_proto(name.as_str(), *target);
                 packings.entry(to).or_default().add(election, |piece| &mut piece.elections);
             }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use chunk::{Presence, State};
 use index::PairId;
-use model::{CounterReset, Histogram, Labels, LabelsRef, TimeRange, Value, is_stale};
+use model::{CounterReset, Histogram, Labels, TimeRange, Value, is_stale};
 use series::{Chunk, QueryError, Samples, Series, Times};
 
 use crate::granule::Granules;
@@ -20,6 +20,7 @@ use crate::head::Rules;
 use crate::piece::{self, OpenPiece, SectionWriter};
 use crate::row::histogram_bytes;
 use crate::target::Frame;
+pub(crate) use record::Fingerprint;
 use record::RecordResult;
 
 use packed::Packed;
@@ -53,22 +54,6 @@ struct Extra {
 struct Plain {
     samples: Vec<Timed>,
     last: Timed,
-}
-
-/// A 96-bit hash of a label set. Comparing the labels themselves would cost several cache misses for each. Among ten million series
-/// of one tenant and shard, the probability of a collision is below 10^-15.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Fingerprint([u32; 3]);
-
-impl Fingerprint {
-    pub(crate) fn of(labels: LabelsRef<'_>) -> Self {
-        let hash = xxhash_rust::xxh3::xxh3_128(labels.canonical_bytes());
-        Self([hash as u32, (hash >> 32) as u32, (hash >> 64) as u32])
-    }
-
-    pub(crate) fn hash(self) -> u64 {
-        u64::from(self.0[0]) << 32 | u64::from(self.0[1])
-    }
 }
 
 /// A sample with its time in ms.

@@ -181,7 +181,9 @@ impl TenantHead {
         let id_at = |head: &Self, at| head.standalone.get(at).expect("it was found or added").id();
         let has_limits = limits.are_set();
         if has_limits && found.is_none_or(|at| self.quota.released.contains(id_at(self, at))) {
-            self.quota.admit(Candidate { labels: pushed.labels, is_scraped: false }, limits, answer)?;
+            let stored = found.map(|at| self.labels_of_pushed(at));
+            let labels = stored.as_ref().map_or(pushed.labels, Labels::borrowed);
+            self.quota.admit(Candidate { labels, is_scraped: false }, limits, answer)?;
         }
         let at = found.unwrap_or_else(|| {
             answer.new_series += 1;
@@ -197,8 +199,9 @@ impl TenantHead {
         Ok(at)
     }
 
-    pub(crate) fn has_pushed(&self, labels: &Labels) -> bool {
-        self.find_pushed(Fingerprint::of(labels.borrowed())).is_some()
+    /// The labels of the pushed series at a place.
+    pub(crate) fn labels_of_pushed(&self, at: u32) -> Labels {
+        labels_of(&self.index, self.standalone.get(at).into_iter().flat_map(|series| series.pairs()))
     }
 
     /// The labels of a slot of a stored row; `None` if there is no such slot, or its series was refused.
@@ -278,7 +281,7 @@ impl TenantHead {
     fn append_timed(&mut self, at: u32, sample: Timed, rules: &Rules, closed: &mut Closed<'_>) -> Appended {
         let bounds = rules.bounds(self.newest);
         let time = sample.time;
-        let appended = self.standalone.get_mut(at).append(sample, &bounds, &mut closed.of(Owner::Standalone(at)));
+        let appended = self.standalone.get_mut(at).append(sample, &bounds, &mut closed.of_standalone(at));
         if appended == Appended::Stored {
             self.note_stored(time);
         }

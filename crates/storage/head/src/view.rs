@@ -120,6 +120,11 @@ impl HeadView {
         })
     }
 
+    /// The size of the segments that are only in memory, until the next snapshot.
+    pub fn unsaved_segment_bytes(&self) -> u64 {
+        self.segments().map(|segment| segment.unsaved_bytes() as u64).sum()
+    }
+
     /// The segments, ascending.
     pub fn segments(&self) -> impl Iterator<Item = &Arc<Segment>> {
         self.0.granules.segments().iter()

@@ -1,6 +1,6 @@
 //! The gRPC service that receives records, and answers calls to the leaders of shards.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use crate::batch::Outcome;
 use crate::edge_gate::{Admission, EdgeGate};
 use crate::replica::Replica;
 use crate::replicas::Replicas;
-use crate::{resizes, site_hints, slots};
+use crate::{references, resizes, site_hints, slots};
 
 /// How many bytes a client may have unacknowledged on one stream.
 const WINDOW_BYTES: u64 = 16 << 20;
@@ -227,7 +227,8 @@ async fn append_one(
     ingest::AppendReply { sequence, reply: Some(reply), ..Default::default() }
 }
 
-/// Appends records, apart from those at some positions. These are answered as moved, so that their sender repeats them later.
+/// Appends records, apart from those at some positions. These are answered as moved, so that their sender repeats them later. Those
+/// that lack the labels of new series are answered at once, too.
 async fn append_except(
     replicas: &Replicas,
     replica: &Replica,
@@ -235,7 +236,16 @@ async fn append_except(
     deferred: &BTreeSet<usize>,
     map_epoch: u64,
 ) -> Outcome {
-    deferred.iter().rev().for_each(|at| drop(records.remove(*at)));
+    let moved = RecordAnswer { outcome: proto::entry::Outcome::Moved.into(), ..RecordAnswer::default() };
+    let mut unproposed: BTreeMap<usize, RecordAnswer> = deferred.iter().map(|at| (*at, moved.clone())).collect();
+    if records.iter().any(references::has_fingerprints) {
+        if !replica.leads() {
+            return Outcome::NotLeader(replica.group.status().leader);
+        }
+        let (_, view) = replica.group.view().await;
+        references::resolve(&view, &mut records, replicas.client().state().feature_level, &mut unproposed);
+    }
+    unproposed.keys().rev().for_each(|at| drop(records.remove(*at)));
     let bytes = records.iter().map(Message::encoded_len).sum();
     replicas.quotas().prepare(&mut records).await;
     let mut outcome = match records.is_empty() {
@@ -243,8 +253,7 @@ async fn append_except(
         false => replica.batcher.append(records, map_epoch, bytes).await,
     };
     if let Outcome::Answered(answers) = &mut outcome {
-        let moved = RecordAnswer { outcome: proto::entry::Outcome::Moved.into(), ..RecordAnswer::default() };
-        deferred.iter().for_each(|at| answers.insert(*at, moved.clone()));
+        unproposed.into_iter().for_each(|(at, answer)| answers.insert(at, answer));
     }
     outcome
 }

@@ -46,6 +46,7 @@ mod metrics;
 mod node;
 mod owner;
 mod quotas;
+mod references;
 mod replica;
 mod replicas;
 mod resizes;

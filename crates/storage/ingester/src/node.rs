@@ -52,7 +52,7 @@ use crate::select_service::SelectService;
 use crate::shard_steps::shard_steps;
 use crate::shared::keep_shared_state;
 use crate::ship::Shipper;
-use crate::snapshots::{ReplayLimit, take_snapshots};
+use crate::snapshots::{ReplayLimit, StateSize, take_snapshots};
 use crate::time::ClusterTime;
 
 /// The timeout of a registration with meta, before it is retried.
@@ -223,7 +223,8 @@ impl Ingester {
         fatal_errors.watch(&meta_group, &env.tasks);
         let metrics = Metrics::new(&env.registry);
         let own = ReplayLimit::new(config.snapshot_bytes).share();
-        let snapshots = take_snapshots(meta_group.clone(), own, |_| 0, env.clock.clone(), metrics.clone());
+        let snapshots =
+            take_snapshots(meta_group.clone(), own, |_| StateSize::default(), env.clock.clone(), metrics.clone());
         env.tasks.spawn_until_stopped("meta-snapshots", snapshots);
         let steps = shard_steps(&env.nodes, &env.clock);
         let delays = PlacementDelays {

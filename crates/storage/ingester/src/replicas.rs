@@ -38,7 +38,7 @@ use crate::resizes::forget_fences;
 use crate::retirement::note_when_shipped;
 use crate::scrub::scrub;
 use crate::ship::Shipper;
-use crate::snapshots::{ReplayLimit, take_snapshots};
+use crate::snapshots::{ReplayLimit, StateSize, take_snapshots};
 use crate::time::ClusterTime;
 
 /// How long a replica is kept after the map has removed it from this node, for pending reads.
@@ -296,7 +296,7 @@ impl Replicas {
             take_snapshots(
                 replica.group.clone(),
                 env.replay_limit.share(),
-                |view| view.series_count(),
+                |view| StateSize { series: view.series_count(), unsaved_bytes: view.unsaved_segment_bytes() },
                 replica.clock().clone(),
                 env.metrics.clone(),
             ),

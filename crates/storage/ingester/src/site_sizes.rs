@@ -29,11 +29,13 @@ impl SiteSizes {
 fn count(view: &ShardView) -> Vec<Size> {
     let mut sizes = Vec::new();
     for tenant in view.tenants() {
+        let largest_targets = view.largest_pushed_targets(tenant);
         let of_sites = view.series_by_site(tenant).into_iter();
         sizes.extend(of_sites.map(|(site, series_count)| Size {
             tenant: tenant.to_string(),
             site: site.0,
             series_count,
+            largest_target_series: largest_targets.get(&site).copied().unwrap_or(0),
         }));
     }
     sizes.sort_by_key(|size| Reverse(size.series_count));

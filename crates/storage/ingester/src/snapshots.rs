@@ -16,8 +16,26 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const META_LOG_BYTES: u64 = 4 << 20;
 /// Without a limit, the groups of a node share this much log, ...
 const DEFAULT_BYTES: u64 = 128 << 20;
-/// ... or each has this much for each of its series. A snapshot encodes all series, and this is the log of eight pushed samples.
+/// ... or each has this much for each of its series. A snapshot encodes all series, and this is the log of about forty pushed samples.
 const BYTES_PER_SERIES: u64 = 150;
+/// A snapshot is also due when it frees this much memory of sealed segments, and as much for each series. Otherwise that memory
+/// would grow with how well the log is compressed.
+const UNSAVED_BYTES: u64 = 1 << 20;
+const UNSAVED_BYTES_PER_SERIES: u64 = 16;
+
+/// What the state of a shard means for its snapshots.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct StateSize {
+    pub(crate) series: u64,
+    /// The memory that a snapshot would free.
+    pub(crate) unsaved_bytes: u64,
+}
+
+impl StateSize {
+    fn is_worth_saving(self) -> bool {
+        self.unsaved_bytes >= UNSAVED_BYTES.max(self.series * UNSAVED_BYTES_PER_SERIES)
+    }
+}
 
 /// The most bytes of entries that the groups of a node replay after a restart.
 #[derive(Debug)]
@@ -72,7 +90,7 @@ fn due_bytes(group: ShardId, share: &ReplayShare, snapshot_bytes: u64, series: u
 pub(crate) async fn take_snapshots<S: StateMachine>(
     group: Group<S>,
     share: ReplayShare,
-    series_of: fn(&S::View) -> u64,
+    size_of: fn(&S::View) -> StateSize,
     clock: Clock,
     metrics: Metrics,
 ) {
@@ -80,8 +98,9 @@ pub(crate) async fn take_snapshots<S: StateMachine>(
     let mut saved_bytes = 0;
     while applied.changed().await.is_ok() {
         let bytes = group.applied_bytes().await;
-        let series = series_of(&group.view().await.1);
-        if bytes.saturating_sub(saved_bytes) >= due_bytes(group.id(), &share, group.snapshot_bytes(), series) {
+        let size = size_of(&group.view().await.1);
+        let due_bytes = due_bytes(group.id(), &share, group.snapshot_bytes(), size.series);
+        if bytes.saturating_sub(saved_bytes) >= due_bytes || size.is_worth_saving() {
             saved_bytes = bytes;
             metrics.snapshots.inc();
             if group.snapshot().await.is_err() {
@@ -109,6 +128,12 @@ mod tests {
                 .map(|series| due_bytes(ShardId(1), &ReplayLimit::new(limit).share(), 0, series) >> 20)
         };
         assert_eq!([None, Some(64 << 20)].map(due), [[128, 150, 1500], [64; 3]]);
+    }
+
+    #[test]
+    fn sealed_segments_are_saved_once_they_outweigh_the_series() {
+        let is_due = |(series, mib): (u64, u64)| StateSize { series, unsaved_bytes: mib << 20 }.is_worth_saving();
+        assert_eq!([(10, 0), (10, 1), (1 << 20, 12), (1 << 20, 16)].map(is_due), [false, true, false, true]);
     }
 
     #[test]

@@ -5,5 +5,6 @@
 //! written into the entry as verdicts. Clients receive the result of the apply, never a guess of the leader.
 
 mod machine;
+mod records;
 
 pub use machine::{Mark, ShardMachine, ShardView};

@@ -7,13 +7,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 use consensus::{SnapshotReader, SnapshotWriter, StateMachine, TooNew};
 use head::{Head, HeadLimits, HeadView, SegmentError, SegmentFile, SlotPiece};
-use model::{SLOT_COUNT, Slot, TenantId};
+use model::Slot;
 use parking_lot::Mutex;
 use prost::Message;
 use proto::entry::entry::Entry as Command;
-use proto::entry::record::Record as Body;
 use proto::{entry, quota, raft};
-use record::{Malformed, Outcome, PushOptions, RecordLimits, RecordResult, Rejected, ScrapeRow};
+use record::{Malformed, Outcome, RecordResult};
+
+use crate::records::{self, answer_to_proto, malformed, tenant_of};
 
 /// The stems and extensions of a snapshot's files.
 const SEGMENT: (&str, &str) = ("segment", "seg");
@@ -70,70 +71,12 @@ impl ShardMachine {
         Self { head: Head::new(limits), marked: Arc::default() }
     }
 
-    fn batch(&mut self, batch: &entry::Batch) -> Vec<entry::RecordAnswer> {
-        let answer = |record| self.record(record, batch).unwrap_or_else(malformed);
-        batch.records.iter().map(answer).collect()
-    }
-
-    fn record(&mut self, record: &entry::Record, batch: &entry::Batch) -> Result<entry::RecordAnswer, Malformed> {
-        // An outcome that was introduced after the sender's level must not be returned to it: it would read "stored".
-        let level_of_sender = if record.feature_level == 0 { u32::MAX } else { record.feature_level };
-        let feature_level = batch.feature_level.min(level_of_sender);
-        let wall_ms = batch.wall_ms;
-        let tenant = tenant_of(&record.tenant)?;
-        let verdict = record.verdict.as_ref();
-        if verdict.is_some_and(|verdict| verdict.too_new) {
-            return Ok(answer_to_proto(RecordResult::of(Outcome::TooNew)));
-        }
-        let refuse_new = verdict.map(|verdict| verdict.refuse_new_series.as_str()).filter(|why| !why.is_empty());
-        let refuse_new_series: Option<Arc<str>> = refuse_new.map(Into::into);
-        let limits = RecordLimits::of(record, wall_ms);
-        let result = match &record.record {
-            Some(Body::Scrape(scrape)) => {
-                let row = record::decode_scrape(scrape, record, refuse_new_series, feature_level)?;
-                // The leader may learn of the level later than the process that has routed the record.
-                let has_site = batch.feature_level >= record::PLACED_SITES || record.placement.is_some();
-                let site = record::site_of(record).filter(|_| has_site);
-                self.head.append_scrape(&tenant, &ScrapeRow { limits, site, ..row })
-            }
-            Some(Body::Samples(samples)) => {
-                let options = PushOptions {
-                    refuse_new_series,
-                    limits,
-                    routing: record::decode_routing(record)?,
-                    out_of_order_ms: samples.out_of_order_window_ms,
-                    start_use: samples.start_use(),
-                    feature_level,
-                    wall_ms,
-                };
-                self.head.append_pushed(&tenant, record::decode_samples(samples)?.iter(), &options)
-            }
-            Some(Body::Claim(claim)) => {
-                let target = record::decode_target(&claim.target_id, &record.ring)?;
-                let routing = record::decode_routing(record)?;
-                match self.head.claim(&tenant, &routing, target, record::site_of(record), claim, feature_level) {
-                    Some(terms) => {
-                        let undecided_ms = self.head.undecided_ms(&tenant, target, claim);
-                        return Ok(entry::RecordAnswer { terms, undecided_ms, ..entry::RecordAnswer::default() });
-                    }
-                    None => RecordResult::of(Outcome::Moved),
-                }
-            }
-            Some(Body::Metadata(metadata)) => {
-                let families: Result<_, _> = metadata.families.iter().cloned().map(record::decode_family).collect();
-                self.head.put_metadata(&tenant, families.map_err(Malformed::new)?, wall_ms)
-            }
-            None => return Err(Malformed::new("this version does not support the kind of record")),
-        };
-        Ok(answer_to_proto(result))
-    }
-
     fn command(&mut self, log_index: u64, command: &Command) -> Vec<entry::RecordAnswer> {
         let only_appends =
             matches!(command, Command::Batch(_) | Command::Digest(_) | Command::Collect(_) | Command::Grant(_));
         self.head.begin_entry(log_index, only_appends);
         let changed = match command {
-            Command::Batch(batch) => return self.batch(batch),
+            Command::Batch(batch) => return records::apply(&mut self.head, batch),
             Command::Fence(fence) => match slot_of(fence.slot) {
                 Ok(slot) => self.head.fence(slot, fence.r#move),
                 Err(why) => return vec![malformed(why)],
@@ -220,17 +163,8 @@ impl ShardMachine {
     }
 }
 
-fn malformed(why: Malformed) -> entry::RecordAnswer {
-    answer_to_proto(RecordResult::malformed(why.to_string()))
-}
-
-fn tenant_of(name: &str) -> Result<TenantId, Malformed> {
-    TenantId::new(name).ok_or_else(|| Malformed::new(format!("{name:?} is not a valid tenant name")))
-}
-
 fn slot_of(number: u32) -> Result<Slot, Malformed> {
-    let slot = u16::try_from(number).ok().filter(|slot| *slot < SLOT_COUNT);
-    slot.map(Slot).ok_or_else(|| Malformed::new(format!("there is no slot {number}")))
+    record::decode_slot(number).ok_or_else(|| Malformed::new(format!("there is no slot {number}")))
 }
 
 impl StateMachine for ShardMachine {
@@ -292,47 +226,5 @@ fn snapshot_file(file: &SegmentFile) -> raft::SnapshotFile {
         name: file.name.clone(),
         size_bytes: file.size_bytes,
         hash: Bytes::copy_from_slice(&file.hash.to_be_bytes()),
-    }
-}
-
-fn rejected_to_proto(rejected: Rejected) -> entry::Rejected {
-    let Rejected { series, reason, floats, histograms, exemplars } = rejected;
-    entry::Rejected { series_hash: series.0, reason: reason.into_owned(), floats, histograms, exemplars }
-}
-
-fn answer_to_proto(answer: RecordResult) -> entry::RecordAnswer {
-    let outcome = match answer.outcome {
-        Outcome::Stored => entry::Outcome::Stored,
-        Outcome::Duplicate => entry::Outcome::Duplicate,
-        Outcome::TooOld => entry::Outcome::TooOld,
-        Outcome::TooNew => entry::Outcome::TooNew,
-        Outcome::UnknownLayout => entry::Outcome::UnknownLayout,
-        Outcome::UnknownReference => entry::Outcome::UnknownReference,
-        Outcome::Malformed => entry::Outcome::Malformed,
-        Outcome::Superseded => entry::Outcome::Superseded,
-        Outcome::Moved => entry::Outcome::Moved,
-        Outcome::Split => entry::Outcome::Split,
-    };
-    entry::RecordAnswer {
-        outcome: outcome.into(),
-        stored: answer.stored,
-        new_series: answer.new_series,
-        out_of_order: answer.out_of_order,
-        duplicate_timestamp: answer.duplicate_timestamp,
-        too_old: answer.too_old,
-        refused_series: answer.refused_series,
-        refused_exemplars: answer.refused_exemplars,
-        reason: answer.reason.map_or_else(String::new, |reason| reason.to_string()),
-        parts: answer.parts,
-        parts_since_ms: answer.parts_since_ms,
-        rejected: answer.rejected.into_iter().map(rejected_to_proto).collect(),
-        terms: Vec::new(),
-        undecided_ms: 0,
-        writer: answer.writer,
-        needs_room: answer.needs_room,
-        limit: answer.limit.unwrap_or_default().to_owned(),
-        lacks_series: answer.lacks_series,
-        delay_ms: 0,
-        delay_reason: String::new(),
     }
 }

@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use transport::RECEIVERS;
 
 use crate::lane::Lane;
+use crate::pushed::Source;
 use crate::repair::Repair;
 use crate::slot_order::{BatchOrder, Queued};
 
@@ -83,14 +84,22 @@ pub(crate) struct Routed {
     pub(crate) queued: Option<Arc<Queued>>,
 }
 
+/// What can be added to a record if its shard lacks it.
+#[derive(Debug)]
+pub(crate) enum Supplement {
+    /// See [`Outgoing::repair`].
+    Scrape(Arc<dyn Repair>),
+    /// The labels of pushed series.
+    Labels(Source),
+}
+
 /// A record that waits for its answer.
 #[derive(Debug)]
 pub(crate) struct Waiting {
     pub(crate) routed: Routed,
     pub(crate) record: Record,
     pub(crate) samples: u32,
-    /// See [`Outgoing::repair`].
-    pub(crate) repair: Option<Arc<dyn Repair>>,
+    pub(crate) supplement: Option<Supplement>,
     /// The encoded size.
     pub(crate) bytes: usize,
     /// The encoded size before repairs, which only add what the producer keeps anyway.
@@ -115,7 +124,18 @@ impl Waiting {
         let bytes = record.encoded_len();
         let trace_parent = telemetry::trace_parent();
         (
-            Self { routed, record, samples, repair: None, bytes, first_bytes: bytes, since, due, trace_parent, answer },
+            Self {
+                routed,
+                record,
+                samples,
+                supplement: None,
+                bytes,
+                first_bytes: bytes,
+                since,
+                due,
+                trace_parent,
+                answer,
+            },
             delivery,
         )
     }
@@ -149,11 +169,18 @@ impl Waiting {
     }
 
     /// Adds to the record what its shard lacks. Returns whether it has to be sent again.
-    pub(crate) fn repair(&mut self, outcome: Outcome) -> bool {
-        let (Some(repair), Some(record::Record::Scrape(scrape))) = (&self.repair, &mut self.record.record) else {
-            return false;
+    pub(crate) fn repair(&mut self, answer: &RecordAnswer) -> bool {
+        let is_repaired = match (&self.supplement, &mut self.record.record) {
+            (Some(Supplement::Scrape(repair)), Some(record::Record::Scrape(scrape))) => {
+                repair.repair(answer.outcome(), scrape)
+            }
+            (Some(Supplement::Labels(source)), Some(record::Record::Samples(samples))) => {
+                answer.outcome() == Outcome::UnknownReference
+                    && source.add_labels(samples, answer.unknown_series.iter().copied())
+            }
+            _ => false,
         };
-        if !repair.repair(outcome, scrape) {
+        if !is_repaired {
             return false;
         }
         let bytes = self.record.encoded_len();
@@ -162,6 +189,16 @@ impl Waiting {
             self.bytes = bytes;
         }
         fits
+    }
+
+    /// Adds the labels of all pushed series, which decide their shards. Those of a push that is over stay missing.
+    pub(crate) fn add_all_labels(&mut self) {
+        if let (Some(Supplement::Labels(source)), Some(record::Record::Samples(samples))) =
+            (&self.supplement, &mut self.record.record)
+        {
+            let count = samples.references.as_ref().map_or(0, |references| references.series_count);
+            source.add_labels(samples, 0..count);
+        }
     }
 
     /// Sends the outcome to the caller, which may have stopped waiting.
@@ -219,7 +256,7 @@ impl Batch {
     pub(crate) fn take_if(
         &mut self,
         answers: &mut Vec<RecordAnswer>,
-        mut is_taken: impl FnMut(&mut Waiting, Outcome) -> bool,
+        mut is_taken: impl FnMut(&mut Waiting, &RecordAnswer) -> bool,
     ) -> Vec<Waiting> {
         let mut taken = Vec::new();
         if answers.iter().all(|answer| answer.outcome() == Outcome::Stored) {
@@ -228,7 +265,7 @@ impl Batch {
         let mut given = std::mem::take(answers).into_iter();
         for mut waiting in std::mem::take(self).records {
             match given.next() {
-                Some(answer) if is_taken(&mut waiting, answer.outcome()) => taken.push(waiting),
+                Some(answer) if is_taken(&mut waiting, &answer) => taken.push(waiting),
                 answer => {
                     answers.extend(answer);
                     self.push(waiting);

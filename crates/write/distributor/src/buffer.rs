@@ -329,7 +329,7 @@ impl Queue {
                     if repairable.could_be_overtaken_by(scrape) {
                         break;
                     }
-                    if next.repair.is_some() {
+                    if next.supplement.is_some() {
                         repairable.add(scrape);
                     }
                 }

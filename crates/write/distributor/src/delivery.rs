@@ -99,11 +99,11 @@ impl Sender {
 
     /// Handles the answers to a batch. Records of moved slots are sent to the new owners, and repaired ones are sent next.
     fn finish(&mut self, mut batch: Batch, mut answers: Vec<RecordAnswer>) {
-        let moved = batch.take_if(&mut answers, |_, outcome| outcome == Outcome::Moved);
-        let repaired = batch.take_if(&mut answers, |waiting, outcome| {
-            let is_repaired = waiting.repair(outcome);
+        let moved = batch.take_if(&mut answers, |_, answer| answer.outcome() == Outcome::Moved);
+        let repaired = batch.take_if(&mut answers, |waiting, answer| {
+            let is_repaired = waiting.repair(answer);
             if is_repaired {
-                self.shared.metrics.count_outcome(outcome);
+                self.shared.metrics.count_outcome(answer.outcome());
             }
             is_repaired
         });

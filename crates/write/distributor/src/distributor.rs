@@ -9,13 +9,13 @@ use std::time::Duration;
 use chunk::EncodeError;
 use model::{RingName, ShardId, TenantId};
 use proto::entry::Record;
-use record::PushedBatch;
+use record::{PushedBatch, REFERENCES};
 use stdx::{Clock, Rng, Tasks};
 use telemetry::Registry;
 use tokio::sync::oneshot;
 use transport::Nodes;
 
-use crate::batch::{Delivery, Dropped, Outgoing, Routed, Waiting};
+use crate::batch::{Delivery, Dropped, Outgoing, Routed, Supplement, Waiting};
 use crate::buffer::Buffer;
 use crate::config::Config;
 use crate::delivery::Shared;
@@ -23,8 +23,7 @@ use crate::lane::Lanes;
 use crate::link::{Acknowledged, Links};
 use crate::metrics::Metrics;
 use crate::moved::start_sender;
-use crate::pushed::{self, Envelope, PushSettings, PushedSeries};
-use crate::repair::Repair;
+use crate::pushed::{self, Encoded, Envelope, Naming, PushSettings, PushedSeries, Source};
 use crate::route::Routes;
 use crate::slot_order::SlotOrder;
 
@@ -134,6 +133,7 @@ impl Distributor {
         let map = self.shared.routes.shard_map();
         let now = self.shared.clock.now();
         let routed = |Outgoing { slot, mut record, samples, repair }| {
+            let repair = repair.map(Supplement::Scrape);
             let Some(map) = &map else { return (None, Routed { by: 0, queued: None }, (record, samples), repair) };
             let (queued, route) = self.shared.order.join(&record, slot, map, now);
             route.to.write_into(&mut record);
@@ -148,10 +148,13 @@ impl Distributor {
     /// # Errors
     /// If a histogram is inconsistent. Nothing is queued then.
     pub fn push(&self, tenant: &TenantId, ring: &RingName, series: &[PushedSeries]) -> Result<Appended, EncodeError> {
-        self.push_batch(tenant, ring, &pushed::batch_of(series), PushSettings::default())
+        let envelope =
+            Envelope { tenant, ring: ring.as_str(), settings: PushSettings::default(), naming: Naming::Labels };
+        self.push_as(envelope, &Arc::new(pushed::batch_of(series)))
     }
 
-    /// Like [`Self::push`], with settings.
+    /// Like [`Self::push`], with settings. The records have labels only for the series that their shards lack, and take them from the
+    /// batch. So the caller keeps the batch while it waits for the outcomes.
     ///
     /// # Errors
     /// If a histogram is inconsistent. Nothing is queued then.
@@ -159,40 +162,46 @@ impl Distributor {
         &self,
         tenant: &TenantId,
         ring: &RingName,
-        series: &PushedBatch,
+        series: &Arc<PushedBatch>,
         settings: PushSettings,
     ) -> Result<Appended, EncodeError> {
-        let envelope = Envelope { tenant, ring: ring.as_str(), settings };
+        let naming = if self.sends_fingerprints() { Naming::Fingerprints } else { Naming::Labels };
+        self.push_as(Envelope { tenant, ring: ring.as_str(), settings, naming }, series)
+    }
+
+    /// Whether shards get pushed series by their fingerprints. On an uplink these would save no bytes, and a gateway needs the labels.
+    pub fn sends_fingerprints(&self) -> bool {
+        self.feature_level() >= REFERENCES && !self.shared.links.is_over_uplink()
+    }
+
+    fn push_as(&self, envelope: Envelope<'_>, series: &Arc<PushedBatch>) -> Result<Appended, EncodeError> {
         let map = self.shared.routes.shard_map();
         let routed = Routed { by: map.as_ref().map_or(0, |map| map.epoch), queued: None };
-        Ok(match map {
-            Some(map) => {
-                let records = pushed::routed(envelope, series, &map)?.into_iter();
-                self.deliver(
-                    records.map(|(shard, counted)| (Some(shard), routed.clone(), counted, None)),
-                    Duration::ZERO,
-                )
-            }
-            None => {
-                let records = pushed::records(envelope, series.iter())?.into_iter();
-                self.deliver(records.map(|counted| (None, routed.clone(), counted, None)), Duration::ZERO)
-            }
-        })
+        let records: Vec<(Option<ShardId>, Encoded)> = match map {
+            Some(map) => pushed::routed(envelope, series, &map)?.into_iter().map(|(to, it)| (Some(to), it)).collect(),
+            None => pushed::records(envelope, (0..).zip(series.iter()))?.into_iter().map(|it| (None, it)).collect(),
+        };
+        let queued = |(shard, Encoded { record, samples, positions })| {
+            let has_fingerprints = envelope.naming == Naming::Fingerprints;
+            let labels = has_fingerprints.then(|| Supplement::Labels(Source::new(series, positions)));
+            (shard, routed.clone(), (record, samples), labels)
+        };
+        Ok(self.deliver(records.into_iter().map(queued), Duration::ZERO))
     }
 
     /// Queues records for their shards. Records without a known shard are dropped.
     fn deliver(
         &self,
-        records: impl ExactSizeIterator<Item = (Option<ShardId>, Routed, (Record, u32), Option<Arc<dyn Repair>>)>,
+        records: impl ExactSizeIterator<Item = (Option<ShardId>, Routed, (Record, u32), Option<Supplement>)>,
         limit: Duration,
     ) -> Appended {
         let now = self.shared.clock.now();
         let due = now + delay(self.shared.clock.wall_ms(), self.linger, limit);
         let mut pending = Vec::with_capacity(records.len());
-        for (shard, routed, (record, samples), repair) in records {
+        for (shard, routed, (record, samples), supplement) in records {
             let since = routed.queued.as_ref().map_or(now, |queued| queued.since);
             let (mut waiting, delivery) = Waiting::new(routed, record, samples, since, due);
-            waiting.repair = repair;
+            waiting.supplement = supplement;
             pending.push(delivery);
             let Some(shard) = shard else {
                 self.shared.buffer.drop_record(waiting, Dropped::NoShardMap);

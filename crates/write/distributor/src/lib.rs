@@ -32,7 +32,7 @@ pub use batch::{Delivery, Dropped, Outgoing, RECORD_OVERHEAD};
 pub use config::Config;
 pub use distributor::{Appended, Distributor};
 pub use link::{Acknowledged, RECEIPTS};
-pub use pushed::{PushSettings, PushedSeries};
+pub use pushed::{PushSettings, PushedSeries, samples_of_claim};
 pub use relay::Relay;
 pub use repair::Repair;
 pub use route::Routes;

@@ -12,7 +12,7 @@ use crate::batch::{Dropped, Waiting};
 use crate::delivery::{Sender, Shared};
 use crate::distributor::Appended;
 use crate::lane::Lane;
-use crate::pushed;
+use crate::pushed::{self, Encoded};
 
 /// The pause between two checks of the shard map.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -74,14 +74,15 @@ pub(crate) fn start_sender(shared: &Arc<Shared>, rng: &Rng, lane: Lane) {
 }
 
 /// Splits a pushed record into records for the current shards of its series.
-fn split_by_shard(shared: &Arc<Shared>, rng: &Rng, map: &ShardMap, waiting: Waiting) {
+fn split_by_shard(shared: &Arc<Shared>, rng: &Rng, map: &ShardMap, mut waiting: Waiting) {
     shared.buffer.replace(&waiting);
+    waiting.add_all_labels();
     let parts = match pushed::split(&waiting.record, map) {
         Ok(parts) => parts,
         Err(reason) => return waiting.finish(Ok(malformed(reason.to_string()))),
     };
     let mut pending = Vec::with_capacity(parts.len());
-    for (shard, (record, samples)) in parts {
+    for (shard, Encoded { record, samples, .. }) in parts {
         let (part, delivery) = Waiting::new(waiting.routed.clone(), record, samples, waiting.since, waiting.due);
         pending.push(delivery);
         let lane = part.lane_in(shard);

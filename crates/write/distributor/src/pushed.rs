@@ -1,16 +1,17 @@
 //! Encodes pushed samples as records.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use chunk::EncodeError;
 use chunk::histograms::MAX_CELLS;
 use chunk::{MAX_ROWS, floats, histograms, times};
-use model::{Exemplar, Histogram, Labels, LabelsRef, Sample, ShardId, TenantId, Timestamp, Value};
+use model::{Exemplar, Histogram, Labels, LabelsRef, Sample, ShardId, Slot, TenantId, Timestamp, Value};
 use proto::entry;
 use proto::entry::record::Record as Body;
 use record::{PushedBatch, PushedRef, Route, SentExemplar, StartUse};
-use ring::{ShardMap, SiteId};
+use ring::{SeriesKeys, ShardMap, SiteId};
 use series::Samples;
 
 /// Pushed samples of one series.
@@ -38,8 +39,23 @@ pub struct PushSettings {
 /// The size of the labels and exemplars from which on further series get a record of their own.
 const TEXT_BYTES: usize = 4 << 20;
 
-/// A record and the number of its samples.
-pub(crate) type Counted = (entry::Record, u32);
+/// A record of a push.
+#[derive(Debug)]
+pub(crate) struct Encoded {
+    pub(crate) record: entry::Record,
+    /// The number of its samples.
+    pub(crate) samples: u32,
+    /// The position of each of its series in the batch.
+    pub(crate) positions: Vec<u32>,
+}
+
+/// How a record names its series.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Naming {
+    Labels,
+    /// Its shard asks for the labels that it lacks.
+    Fingerprints,
+}
 
 /// What all records of a push have in common.
 #[derive(Clone, Copy)]
@@ -47,6 +63,35 @@ pub(crate) struct Envelope<'a> {
     pub(crate) tenant: &'a TenantId,
     pub(crate) ring: &'a str,
     pub(crate) settings: PushSettings,
+    pub(crate) naming: Naming,
+}
+
+/// Where the labels of a record with fingerprints are, for as long as its push is awaited.
+#[derive(Debug)]
+pub(crate) struct Source {
+    batch: Weak<PushedBatch>,
+    positions: Vec<u32>,
+}
+
+impl Source {
+    pub(crate) fn new(batch: &Arc<PushedBatch>, positions: Vec<u32>) -> Self {
+        Self { batch: Arc::downgrade(batch), positions }
+    }
+
+    /// Adds the labels of some series to the record. Returns false if the push is over.
+    pub(crate) fn add_labels(&self, samples: &mut entry::Samples, wanted: impl IntoIterator<Item = u32>) -> bool {
+        let Some(batch) = self.batch.upgrade() else { return false };
+        record::add_labels(samples, wanted, |at| batch.get(self.positions[at as usize] as usize).labels);
+        true
+    }
+}
+
+/// The series of a batch that belong to one shard.
+#[derive(Default)]
+struct OfShard {
+    positions: Vec<u32>,
+    sites: BTreeSet<SiteId>,
+    slots: BTreeSet<Slot>,
 }
 
 /// Encodes series as records for their shards.
@@ -57,56 +102,71 @@ pub(crate) fn routed(
     envelope: Envelope<'_>,
     batch: &PushedBatch,
     map: &ShardMap,
-) -> Result<Vec<(ShardId, Counted)>, EncodeError> {
+) -> Result<Vec<(ShardId, Encoded)>, EncodeError> {
     let tenant = envelope.tenant;
     let routing = map.routing(tenant.as_str());
-    // The positions of each shard's series, and their sites.
-    let mut by_shard = BTreeMap::<ShardId, (Vec<usize>, BTreeSet<SiteId>)>::new();
-    let mut buffer = Vec::new();
-    for (at, series) in batch.iter().enumerate() {
-        let key = routing.sites.key_of_series(tenant, series.labels, &mut buffer);
-        let (positions, sites) = by_shard.entry(map.shard_of(routing.slot(tenant.as_str(), key))).or_default();
-        positions.push(at);
-        sites.extend(key.site);
+    let mut finder = SeriesKeys::new(&routing.sites, tenant);
+    let keys: Vec<_> = (0u32..).zip(batch.iter().map(|series| finder.of(series.labels))).collect();
+    let mut by_shard = BTreeMap::<ShardId, OfShard>::new();
+    for run in keys.chunk_by(|(_, key), (_, other)| key == other) {
+        let (_, key) = run[0];
+        let slot = routing.slot(tenant.as_str(), key);
+        let own = by_shard.entry(map.shard_of(slot)).or_default();
+        own.positions.extend(run.iter().map(|(at, _)| at));
+        own.sites.extend(key.site);
+        own.slots.insert(slot);
     }
     let mut all = Vec::with_capacity(by_shard.len());
-    for (shard, (series, sites)) in by_shard {
-        let has_sites = !sites.is_empty();
-        let route = Route::to(shard, &routing, sites);
-        for (mut record, count) in records(envelope, series.into_iter().map(|at| batch.get(at)))? {
-            route.write_into(&mut record);
-            if let Some(Body::Samples(samples)) = &mut record.record {
-                samples.has_sites = has_sites;
+    for (shard, OfShard { positions, sites, slots }) in by_shard {
+        let route = Route::to(shard, &routing, sites.iter().copied());
+        for mut encoded in records(envelope, positions.into_iter().map(|at| (at, batch.get(at as usize))))? {
+            route.write_into(&mut encoded.record);
+            if let Some(Body::Samples(samples)) = &mut encoded.record.record {
+                samples.has_sites = !sites.is_empty();
+                samples.references.iter_mut().for_each(|references| record::add_owners(references, &sites, &slots));
             }
-            all.push((shard, (record, count)));
+            all.push((shard, encoded));
         }
     }
     Ok(all)
 }
 
-/// Encodes the series of one shard: in one record if they fit, else in several, with the samples of each series in order.
+/// Encodes series by their fingerprints, as the samples of a claim. `None` if they need several records, or can't be encoded.
+pub fn samples_of_claim<'a>(
+    tenant: &TenantId,
+    series: impl ExactSizeIterator<Item = PushedRef<'a>>,
+    settings: PushSettings,
+) -> Option<entry::Samples> {
+    let envelope = Envelope { tenant, ring: "", settings, naming: Naming::Fingerprints };
+    let [only] = <[Encoded; 1]>::try_from(records(envelope, series.map(|series| (0, series))).ok()?).ok()?;
+    if let Some(Body::Samples(samples)) = only.record.record { Some(samples) } else { None }
+}
+
+/// Encodes the series of one shard, each with its position in its batch: in one record if they fit, else in several, with the samples
+/// of each series in order.
 ///
 /// # Errors
 /// If a histogram is inconsistent.
 pub(crate) fn records<'a>(
     envelope: Envelope<'_>,
-    series: impl ExactSizeIterator<Item = PushedRef<'a>>,
-) -> Result<Vec<Counted>, EncodeError> {
+    series: impl Iterator<Item = (u32, PushedRef<'a>)>,
+) -> Result<Vec<Encoded>, EncodeError> {
     let mut records = Vec::new();
-    let mut gathering = Gathering::with_capacity(series.len());
-    for series @ PushedRef { labels, exemplars, .. } in series {
-        if gathering.text_bytes >= TEXT_BYTES {
+    let mut gathering = Gathering::with_capacity(series.size_hint().0);
+    for (at, series @ PushedRef { labels, exemplars, .. }) in series {
+        if gathering.text_bytes >= TEXT_BYTES || gathering.series.len() >= MAX_ROWS {
             records.push(std::mem::take(&mut gathering).record(envelope)?);
         }
-        gathering.begin(labels);
+        gathering.begin(at, labels);
         for (time, value, start_ms) in series.samples_with_starts() {
             let sample = Sample { timestamp: Timestamp(time), value: value.clone() };
-            if !gathering.has_room_for(&sample.value) {
+            // Shards append the floats of an entry before its histograms, so a later float needs another entry.
+            let follows_histogram = matches!(value, Value::Float(_)) && gathering.histogram_counts.last() != Some(&0);
+            if !gathering.has_room_for(&sample.value) || follows_histogram && gathering.series.len() >= MAX_ROWS {
                 records.push(std::mem::take(&mut gathering).record(envelope)?);
-                gathering.begin(labels);
-            } else if matches!(value, Value::Float(_)) && gathering.histogram_counts.last() != Some(&0) {
-                // Shards append the floats of an entry before its histograms, so a later float needs another entry.
-                gathering.begin(labels);
+                gathering.begin(at, labels);
+            } else if follows_histogram {
+                gathering.begin(at, labels);
             }
             gathering.samples.push(&sample, start_ms);
             gathering.note(&sample.value);
@@ -130,17 +190,19 @@ pub(crate) enum SplitError {
     NoSlot,
     #[error("{0:?} is not a valid tenant name")]
     Tenant(String),
+    #[error("the record lacks the labels of some series")]
+    Unlabeled,
     #[error(transparent)]
     Decode(#[from] record::Malformed),
     #[error(transparent)]
     Encode(EncodeError),
 }
 
-/// Splits the series of a record into records for their shards in this map.
+/// Splits the series of a record into records with labels for their shards in this map.
 ///
 /// # Errors
 /// If the record is invalid.
-pub(crate) fn split(record: &entry::Record, map: &ShardMap) -> Result<Vec<(ShardId, Counted)>, SplitError> {
+pub(crate) fn split(record: &entry::Record, map: &ShardMap) -> Result<Vec<(ShardId, Encoded)>, SplitError> {
     let Some(Body::Samples(samples)) = &record.record else { return Err(SplitError::NoSlot) };
     let tenant = TenantId::new(&record.tenant).ok_or_else(|| SplitError::Tenant(record.tenant.clone()))?;
     let settings = PushSettings {
@@ -148,7 +210,10 @@ pub(crate) fn split(record: &entry::Record, map: &ShardMap) -> Result<Vec<(Shard
         postpones_new_series: samples.postpone_new_series,
         start_use: samples.start_use(),
     };
-    let envelope = Envelope { tenant: &tenant, ring: &record.ring, settings };
+    if samples.references.as_ref().is_some_and(|it| it.labeled.len() < it.series_count as usize) {
+        return Err(SplitError::Unlabeled);
+    }
+    let envelope = Envelope { tenant: &tenant, ring: &record.ring, settings, naming: Naming::Labels };
     let batch = record::decode_samples(samples)?;
     routed(envelope, &batch, map).map_err(SplitError::Encode)
 }
@@ -170,6 +235,7 @@ pub(crate) fn batch_of(series: &[PushedSeries]) -> PushedBatch {
 #[derive(Default)]
 struct Gathering<'a> {
     series: Vec<LabelsRef<'a>>,
+    positions: Vec<u32>,
     float_counts: Vec<u32>,
     histogram_counts: Vec<u32>,
     samples: Samples,
@@ -184,6 +250,7 @@ impl<'a> Gathering<'a> {
     fn with_capacity(series: usize) -> Self {
         Self {
             series: Vec::with_capacity(series),
+            positions: Vec::with_capacity(series),
             float_counts: Vec::with_capacity(series),
             histogram_counts: Vec::with_capacity(series),
             samples: Samples {
@@ -195,7 +262,8 @@ impl<'a> Gathering<'a> {
         }
     }
 
-    fn begin(&mut self, labels: LabelsRef<'a>) {
+    fn begin(&mut self, at: u32, labels: LabelsRef<'a>) {
+        self.positions.push(at);
         self.text_bytes += labels.canonical_bytes().len();
         self.series.push(labels);
         self.float_counts.push(0);
@@ -240,11 +308,15 @@ impl<'a> Gathering<'a> {
         *counts.last_mut().expect("a series began before its samples") += 1;
     }
 
-    fn record(self, envelope: Envelope<'_>) -> Result<Counted, EncodeError> {
-        let Self { series, float_counts, mut histogram_counts, samples, exemplars, deltas, .. } = self;
+    fn record(self, envelope: Envelope<'_>) -> Result<Encoded, EncodeError> {
+        let Self { series, positions, mut float_counts, mut histogram_counts, samples, exemplars, deltas, .. } = self;
         if samples.histograms.is_empty() {
             // Missing counts are 0.
             histogram_counts.clear();
+        }
+        let references = (envelope.naming == Naming::Fingerprints).then(|| record::refer_to(&series));
+        if references.is_some() && float_counts.iter().all(|count| *count == 1) {
+            float_counts.clear();
         }
         let mut values = Vec::new();
         floats::encode(&samples.floats, &mut values);
@@ -252,7 +324,8 @@ impl<'a> Gathering<'a> {
         let mut histogram_column = Vec::new();
         histograms::encode(&histogram_values, &mut histogram_column)?;
         let record = entry::Samples {
-            series: Some(record::encode_series(&series)),
+            series: references.is_none().then(|| record::encode_series(&series)),
+            references,
             float_counts,
             float_times: column(&samples.float_times),
             float_values: values.into(),
@@ -272,7 +345,11 @@ impl<'a> Gathering<'a> {
         let record = Some(Body::Samples(record));
         let tenant = envelope.tenant.as_str().to_owned();
         let ring = envelope.ring.to_owned();
-        Ok((entry::Record { tenant, record, ring, ..entry::Record::default() }, count))
+        Ok(Encoded {
+            record: entry::Record { tenant, record, ring, ..entry::Record::default() },
+            samples: count,
+            positions,
+        })
     }
 }
 
@@ -307,9 +384,13 @@ fn starts(samples: &Samples) -> bytes::Bytes {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use super::*;
+
+    fn labeled(batch: &PushedBatch) -> Vec<Encoded> {
+        let tenant = &TenantId::default();
+        let envelope = Envelope { tenant, ring: "", settings: PushSettings::default(), naming: Naming::Labels };
+        records(envelope, (0..).zip(batch.iter())).unwrap()
+    }
 
     #[test]
     fn deltas_stay_marked_when_they_are_sorted_and_encoded() {
@@ -321,8 +402,7 @@ mod tests {
                 batch.set_delta(entry::DeltaRange { stream: 7, start_ns: 0, end_ns: time });
             }
         }
-        let envelope = Envelope { tenant: &TenantId::default(), ring: "", settings: PushSettings::default() };
-        let (record, _) = records(envelope, batch.in_order().iter()).unwrap().remove(0);
+        let Encoded { record, .. } = labeled(&batch.in_order()).remove(0);
         assert_eq!(record::needed_level(&record), record::SUMMED_DELTAS);
         let Some(Body::Samples(samples)) = &record.record else { panic!("{record:?}") };
         let decoded = record::decode_samples(samples).unwrap();
@@ -338,9 +418,10 @@ mod tests {
             let value = if time % 2 == 0 { Value::Histogram(Arc::new(Histogram::stale())) } else { Value::Float(1.0) };
             batch.add_sample(time, value, 0);
         }
-        let envelope = Envelope { tenant: &TenantId::default(), ring: "", settings: PushSettings::default() };
-        let records = records(envelope, batch.iter()).unwrap();
-        let [(entry::Record { record: Some(Body::Samples(samples)), .. }, 5)] = &records[..] else {
+        let records = labeled(&batch);
+        let [Encoded { record: entry::Record { record: Some(Body::Samples(samples)), .. }, samples: 5, .. }] =
+            &records[..]
+        else {
             panic!("{records:?}")
         };
         let decoded = record::decode_samples(samples).unwrap();

@@ -148,6 +148,6 @@ fn is_misrouted(record: &Record, shard: ShardId, map: &ShardMap) -> bool {
 fn parts_of(mut record: Record, map: &ShardMap) -> Result<Vec<(ShardId, Record)>, pushed::SplitError> {
     Ok(match record::key_slot(&record) {
         Some(key) => vec![(record::route(&mut record, key, map), record)],
-        None => pushed::split(&record, map)?.into_iter().map(|(shard, (part, _))| (shard, part)).collect(),
+        None => pushed::split(&record, map)?.into_iter().map(|(shard, part)| (shard, part.record)).collect(),
     })
 }

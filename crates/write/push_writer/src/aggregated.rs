@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cluster_state::wire::range_from_proto;
-use cluster_state::{Client, PROTECTED_HISTORY, how_to_raise};
+use cluster_state::{Client, ClusterState, PROTECTED_HISTORY, how_to_raise};
 use model::{Labels, TenantId, TimeRange, Timestamp, Value};
 use proto::compaction as wire;
 use proto::compaction::compaction_client::CompactionClient;
@@ -31,9 +31,8 @@ pub(crate) async fn reject_covered(
     batch: &mut PushedBatch,
 ) -> Result<Vec<Rejection>, WriteError> {
     let state = client.state();
-    let Some(range) = range_of(batch) else { return Ok(Vec::new()) };
-    let gone: Vec<TimeRange> = state.runs.overlapping(tenant, range).filter_map(|period| period.raw_gone).collect();
-    if !gone.iter().any(|days| days.overlaps(range)) {
+    let gone = days_without_floats(&state, tenant, batch);
+    if gone.is_empty() {
         return Ok(Vec::new());
     }
     let floats = floats_within(batch, &gone);
@@ -45,6 +44,13 @@ pub(crate) async fn reject_covered(
     }
     let conflicts = conflicts(client, tenant, floats).await?;
     Ok(reject(batch, &conflicts, "too old sample: an hourly aggregate of other samples of its series covers its time"))
+}
+
+/// The days within the times of a batch that have only aggregates.
+pub(crate) fn days_without_floats(state: &ClusterState, tenant: &TenantId, batch: &PushedBatch) -> Vec<TimeRange> {
+    let Some(range) = range_of(batch) else { return Vec::new() };
+    let gone = state.runs.overlapping(tenant, range).filter_map(|period| period.raw_gone);
+    gone.filter(|days| days.overlaps(range)).collect()
 }
 
 fn range_of(batch: &PushedBatch) -> Option<TimeRange> {

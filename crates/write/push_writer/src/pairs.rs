@@ -1,16 +1,18 @@
 //! The series of HA pairs: two Prometheus servers that scrape the same targets.
 //!
-//! The series of a target may be spread over the shards of its site, so one of these elects its replica before any of them is sent.
+//! A claim asks the shard of a target's election for which times its replica is elected. Usually that shard also has the target's series,
+//! and stores the samples that come with the claim. Otherwise they are sent after its answer.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster_state::PUSHING_SITES;
-use model::{Labels, Value};
+use distributor::{PushSettings, samples_of_claim};
+use model::{Labels, LabelsList, LabelsRef, METRIC_NAME, TenantId, Value};
 use proto::entry::record::Record as Body;
 use proto::entry::{Claim, RecordAnswer};
-use record::{COVERED_TIMES, FAILED_SCRAPES, PushedBatch, PushedRef};
-use ring::SITE_LABEL;
+use record::{COVERED_TIMES, FAILED_SCRAPES, PushedBatch, PushedRef, WAITS_FOR_ROOM};
+use ring::{Origin, SITE_LABEL, SiteId, Sites};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 use crate::collisions::Sent;
@@ -45,6 +47,24 @@ pub struct PairLabels<'a> {
     pub replica: &'a str,
 }
 
+impl PairLabels<'_> {
+    /// The names of the pair and of the replica of a series, if it has both.
+    #[inline]
+    fn of<'a>(self, labels: LabelsRef<'a>) -> Option<(&'a str, &'a str)> {
+        let replica = labels.get(self.replica)?;
+        Some((labels.get(self.cluster)?, replica))
+    }
+
+    /// The labels of all series without that of the replica; `None` if no series belongs to a pair.
+    pub(crate) fn without_replicas(self, series: &PushedBatch) -> Option<LabelsList> {
+        series.iter().find_map(|one| self.of(one.labels))?;
+        let mut all = LabelsList::default();
+        all.reserve(series.iter().len(), series.iter().map(|one| one.labels.canonical_bytes().len()).sum());
+        series.iter().for_each(|one| all.push_without(one.labels, self.replica));
+        Some(all)
+    }
+}
+
 /// The series of a request that has some of pairs.
 pub(crate) struct Paired<'a> {
     /// By the hashes of their target and their replica.
@@ -66,43 +86,105 @@ pub(crate) struct Kept {
     pub(crate) undecided: PushedBatch,
     /// ... which is known after this long.
     pub(crate) undecided_for: Duration,
+    /// The number of samples that shards have taken with their claims.
+    pub(crate) applied: usize,
+}
+
+impl Kept {
+    /// The number of samples that are not dropped.
+    pub(crate) fn sample_count(&self) -> usize {
+        self.elected.sample_count() + self.ends.sample_count() + self.others.sample_count() + self.applied
+    }
+}
+
+/// How samples come with their claims.
+#[derive(Clone, Copy)]
+pub(crate) struct WithSamples<'a> {
+    pub(crate) sites: &'a Sites,
+    pub(crate) settings: PushSettings,
 }
 
 /// A series of a pair.
 struct Member<'a> {
     /// Its labels without that of the replica.
-    labels: Labels,
+    labels: LabelsRef<'a>,
     sent: PushedRef<'a>,
 }
 
+impl<'a> Member<'a> {
+    fn metric(&self) -> &'a str {
+        self.labels.get(METRIC_NAME).unwrap_or_default()
+    }
+
+    /// The series as it is stored.
+    fn stored(&self) -> PushedRef<'a> {
+        PushedRef { labels: self.labels, ..self.sent }
+    }
+
+    /// Its target, if it shares the election of that. Other series may come from several pairs that divide the targets of a cluster.
+    /// The results of rules show nothing about the scrapes of their target.
+    fn target(&self, feature_level: u32) -> Option<Origin<'a>> {
+        let origin = Origin::of(self.labels);
+        let metric = self.metric();
+        let is_of_rule = metric.contains(':') || metric.starts_with("ALERTS");
+        (origin.is_target() && !is_of_rule || feature_level < COVERED_TIMES).then_some(origin)
+    }
+}
+
 impl<'a> Paired<'a> {
-    /// `None` if no series belongs to a pair.
-    pub(crate) fn find(series: &'a PushedBatch, names: PairLabels<'_>, feature_level: u32) -> Option<Self> {
-        let replica_of =
-            |one: PushedRef<'a>| one.labels.get(names.replica).filter(|_| one.labels.get(names.cluster).is_some());
-        series.iter().find_map(replica_of)?;
+    /// `stored` is the result of [`PairLabels::without_replicas`].
+    pub(crate) fn new(
+        series: &'a PushedBatch,
+        stored: &'a LabelsList,
+        names: PairLabels<'_>,
+        feature_level: u32,
+    ) -> Self {
         let mut paired = BTreeMap::<_, Vec<_>>::new();
         let mut others = Vec::new();
-        for sent in series.iter() {
-            let Some(replica) = replica_of(sent) else {
+        let mut last = None;
+        for (at, sent) in series.iter().enumerate() {
+            let Some(sender @ (_, replica)) = names.of(sent.labels) else {
                 others.push(sent);
                 continue;
             };
-            let labels = Labels::from_sorted(sent.labels.iter().filter(|(name, _)| *name != names.replica));
-            let target = target_of(&labels, names.cluster, feature_level);
-            paired.entry((target, xxh3_64(replica.as_bytes()))).or_default().push(Member { labels, sent });
+            let member = Member { labels: stored.get(at), sent };
+            let target = member.target(feature_level);
+            // Senders have the series of a scrape one after the other.
+            let known = last.filter(|(of, _)| target.is_some() && *of == (sender, target)).map(|(_, key)| key);
+            let new = || (election_of(member.labels, target.is_some(), names.cluster), xxh3_64(replica.as_bytes()));
+            let key = known.unwrap_or_else(new);
+            last = Some(((sender, target), key));
+            paired.entry(key).or_default().push(member);
         }
-        Some(Self { paired, others, feature_level })
+        Self { paired, others, feature_level }
     }
 
     /// A claim for each target and replica, with the name of its site.
-    pub(crate) fn claims(&self, is_final: bool) -> Vec<(&str, Body)> {
+    pub(crate) fn claims(&self, tenant: &TenantId, is_final: bool, with: Option<WithSamples<'_>>) -> Vec<(&str, Body)> {
         let claims = self.paired.iter().map(|((target, replica), series)| {
-            let site = series[0].labels.get(SITE_LABEL).filter(|_| self.feature_level >= PUSHING_SITES);
-            let claim = Claim { is_final, ..claim(*target, *replica, series, self.feature_level) };
-            (site.unwrap_or_default(), Body::Claim(claim))
+            let first = Some(&series[0]).filter(|_| self.feature_level >= PUSHING_SITES);
+            let site = first.and_then(|first| first.labels.get(SITE_LABEL)).unwrap_or_default();
+            let key = first.map(|first| ring::key_of_target(tenant, first.labels).0.into());
+            let mut claim = Claim { is_final, key, ..claim(*target, *replica, series, self.feature_level) };
+            let with = with.filter(|with| {
+                with.sites.has_elections_with_series(SiteId::of(tenant.as_str(), site))
+                    && series[0].target(self.feature_level).is_some()
+                    && has_no_ends(series, &claim)
+            });
+            claim.samples =
+                with.and_then(|it| samples_of_claim(tenant, series.iter().map(Member::stored), it.settings));
+            (site, Body::Claim(claim))
         });
         claims.collect()
+    }
+
+    /// The labels of the series that have come with their claims and need not be sent again, and the answers to these.
+    pub(crate) fn applied<'b>(
+        &self,
+        answers: &'b [RecordAnswer],
+    ) -> impl Iterator<Item = (&'b RecordAnswer, impl Iterator<Item = LabelsRef<'a>>)> {
+        let applied = answers.iter().zip(self.paired.values()).filter(|(answer, _)| is_applied(answer));
+        applied.map(|(answer, series)| (answer, series.iter().map(|one| one.labels)))
     }
 
     /// The values of the label `cluster` under which samples are dropped for those of another site, each with a number of samples.
@@ -135,7 +217,12 @@ impl<'a> Paired<'a> {
         let mut elected = PushedBatch::default();
         let mut ends = PushedBatch::default();
         let mut undecided = PushedBatch::default();
+        let mut applied = 0;
         for (series, answer) in self.paired.into_values().zip(answers) {
+            if is_applied(answer) {
+                applied += series.iter().map(|one| one.sent.samples.len()).sum::<usize>();
+                continue;
+            }
             let is_elected = |time| answer.terms.iter().any(|term| (term.first_ms..=term.last_ms).contains(&time));
             // Exemplars are older than their scrape, which may be the first one of a term.
             let has_elected_samples = series.iter().flat_map(times).any(is_elected);
@@ -145,15 +232,27 @@ impl<'a> Paired<'a> {
                 if answer.undecided_ms > 0 {
                     undecided.add_series(PushedRef { exemplars: &[], ..sent }, |time| !is_elected(time));
                 }
-                let sent = PushedRef { labels: labels.borrowed(), ..sent };
+                let sent = PushedRef { labels, ..sent };
                 ends.add_series(PushedRef { exemplars: &[], ..sent }, is_end);
                 elected.add_series(PushedRef { exemplars: &[], ..sent }, |time| is_elected(time) && !is_end(time));
                 elected.add_series(PushedRef { samples: &[], ..sent }, |time| has_elected_samples || is_elected(time));
             }
         }
         let undecided_ms = answers.iter().map(|answer| answer.undecided_ms).max().unwrap_or(0);
-        Kept { elected, ends, others, undecided, undecided_for: Duration::from_millis(undecided_ms) }
+        Kept { elected, ends, others, undecided, undecided_for: Duration::from_millis(undecided_ms), applied }
     }
+}
+
+/// Whether the samples of a claim are dealt with. Those of series that wait for room have to be sent again.
+fn is_applied(answer: &RecordAnswer) -> bool {
+    answer.has_applied_samples && answer.rejected.iter().all(|rejected| rejected.reason != WAITS_FOR_ROOM)
+}
+
+/// Whether a target has samples, and [`end_times`] is empty whatever the terms are.
+fn has_no_ends(series: &[Member<'_>], claim: &Claim) -> bool {
+    let mut markers = series.iter().flat_map(|one| one.sent.samples).filter(|(_, value)| value.is_stale());
+    series.iter().flat_map(times).next().is_some()
+        && markers.all(|(time, _)| claim.times_ms.binary_search(time).is_ok())
 }
 
 /// The times of a target that have only staleness markers, although its replica has scraped it without a break before and after.
@@ -172,22 +271,18 @@ fn end_times(series: &[Member<'_>], answer: &RecordAnswer) -> BTreeSet<i64> {
 }
 
 /// The hash of the series that share an election with this one.
-fn target_of(labels: &Labels, cluster: &str, feature_level: u32) -> u128 {
-    // Other series may come from several pairs that divide the targets of a cluster. The results of rules show nothing about the
-    // scrapes of their target.
-    let is_of_rule = labels.metric().contains(':') || labels.metric().starts_with("ALERTS");
-    let is_of_target = labels.get("job").is_some() && labels.get("instance").is_some() && !is_of_rule;
-    if is_of_target || feature_level < COVERED_TIMES {
-        // Pairs of different sites may have one name, and their targets one address.
-        xxh3_128(labels.only(&[cluster, SITE_LABEL, "job", "instance"]).canonical_bytes())
-    } else {
-        xxh3_128(labels.canonical_bytes())
+fn election_of(labels: LabelsRef<'_>, is_of_target: bool, cluster: &str) -> u128 {
+    if !is_of_target {
+        return xxh3_128(labels.canonical_bytes());
     }
+    // Pairs of different sites may have one name, and their targets one address.
+    let names = [cluster, SITE_LABEL, "job", "instance"];
+    xxh3_128(Labels::from_sorted(labels.iter().filter(|(name, _)| names.contains(name))).canonical_bytes())
 }
 
 fn claim(target: u128, replica: u64, series: &[Member<'_>], feature_level: u32) -> Claim {
     // `up` has the times of the scrapes. Other series may be results of rules, or have timestamps of their own.
-    let rank = |one: &Member<'_>| u64::from(one.labels.metric() != "up") << 63 | one.labels.series_hash().0 >> 1;
+    let rank = |one: &Member<'_>| u64::from(one.metric() != "up") << 63 | one.labels.series_hash().0 >> 1;
     let probe = series.iter().min_by_key(|one| rank(one)).expect("a target has a series");
     let mut probe_times_ms: Vec<i64> = series.iter().filter(|one| one.labels == probe.labels).flat_map(times).collect();
     probe_times_ms.sort_unstable();
@@ -196,7 +291,7 @@ fn claim(target: u128, replica: u64, series: &[Member<'_>], feature_level: u32) 
         || series.iter().flat_map(|one| one.sent.exemplars).map(|sent| sent.exemplar.timestamp.as_ms());
     let mut scrapes: BTreeMap<i64, Scrape> = BTreeMap::new();
     for one in series {
-        let metric = one.labels.metric();
+        let metric = one.metric();
         for (time_ms, value) in one.sent.samples {
             let shown = if feature_level >= FAILED_SCRAPES { scrape_of(metric, value) } else { Scrape::Succeeded };
             let known = scrapes.entry(*time_ms).or_insert(shown);
@@ -213,7 +308,7 @@ fn claim(target: u128, replica: u64, series: &[Member<'_>], feature_level: u32) 
         times_ms: times_of(Scrape::Succeeded),
         failed_times_ms: times_of(Scrape::Failed),
         unknown_times_ms: times_of(Scrape::Unknown),
-        is_final: false,
+        ..Claim::default()
     }
 }
 

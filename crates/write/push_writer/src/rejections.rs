@@ -5,13 +5,12 @@ use std::collections::HashMap;
 use model::LabelsRef;
 use proto::entry::RecordAnswer;
 use receiver::Rejection;
-use record::PushedBatch;
 
-/// The rejections in the answers to the records of `pushed`.
-pub(crate) fn rejections(answers: &[RecordAnswer], pushed: &PushedBatch) -> Vec<Rejection> {
+/// The rejections in the answers to the records of some series.
+pub(crate) fn rejections<'a>(answers: &[RecordAnswer], series: impl Iterator<Item = LabelsRef<'a>>) -> Vec<Rejection> {
     let mut rejections = Vec::new();
     if answers.iter().any(has_rejected) {
-        let by_hash = pushed.iter().map(|series| (series.labels.series_hash().0, series.labels)).collect();
+        let by_hash = series.map(|labels| (labels.series_hash().0, labels)).collect();
         answers.iter().for_each(|answer| add_rejections(answer, &by_hash, &mut rejections));
     }
     rejections

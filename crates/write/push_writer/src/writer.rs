@@ -1,5 +1,6 @@
 //! The writer.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_state::{Client, how_to_raise};
@@ -19,10 +20,10 @@ use stdx::Clock;
 use telemetry::{Counter, Family, Registry};
 use transport::RECEIVERS;
 
-use crate::aggregated::reject_covered;
+use crate::aggregated::{days_without_floats, reject_covered};
 use crate::collisions::Collisions;
 use crate::metadata::StoredMetadata;
-use crate::pairs::{Kept, PairLabels, Paired};
+use crate::pairs::{Kept, PairLabels, Paired, WithSamples};
 use crate::rejections::rejections;
 use crate::undecided::{Scrapes, Undecided};
 
@@ -115,10 +116,9 @@ impl Writer {
     }
 
     async fn store_undecided(&self, scrapes: &Scrapes) -> Result<(), WriteError> {
-        let Some(paired) = Paired::find(&scrapes.series, scrapes.pairs(), self.client.state().feature_level) else {
-            return Ok(());
-        };
-        let answers = self.append(&scrapes.tenant, paired.claims(true)).await?;
+        let Some(stored) = scrapes.pairs().without_replicas(&scrapes.series) else { return Ok(()) };
+        let paired = Paired::new(&scrapes.series, &stored, scrapes.pairs(), self.client.state().feature_level);
+        let answers = self.append(&scrapes.tenant, paired.claims(&scrapes.tenant, true, None)).await?;
         let settings = PushSettings {
             out_of_order_window: Duration::from_millis(BACKLOG_MS.unsigned_abs()),
             ..PushSettings::default()
@@ -177,51 +177,66 @@ impl Writer {
             return Ok(rejections);
         }
         let sent = series.sample_count();
-        // Queries read the metadata of all shards, so these go to one that the request needs anyway.
-        let site = series.iter().next().and_then(|first| first.labels.get(SITE_LABEL));
-        let site = site.filter(|_| state.feature_level >= PLACED_SITES).unwrap_or_default().to_owned();
-        let Kept { elected, ends, others, undecided, undecided_for } =
-            self.admit(tenant, series, options, state.feature_level).await?;
-        self.undecided.add(tenant, undecided, options.pairs, undecided_for);
-        let kept = elected.sample_count() + ends.sample_count() + others.sample_count();
-        // The later samples of this request would make the markers out of order.
-        let of_ends = self.store_series(tenant, ends, settings(options.out_of_order_window)).await?;
+        let site = series.iter().next().map(|first| first.labels.get(SITE_LABEL).unwrap_or_default().to_owned());
         // A replica fills the gaps of the other one, whose later samples may be stored already.
         let gaps_ms = if state.feature_level >= COVERED_TIMES { BACKLOG_MS.unsigned_abs() } else { 0 };
-        let window_of_pairs = options.out_of_order_window.max(Duration::from_millis(gaps_ms));
-        let (mut rejections, of_pairs, ()) = try_join3(
+        let of_pairs = settings(options.out_of_order_window.max(Duration::from_millis(gaps_ms)));
+        let (kept, of_claims) = self.admit(tenant, series, options, of_pairs).await?;
+        let dropped = sent - kept.sample_count();
+        let Kept { elected, ends, others, undecided, undecided_for, .. } = kept;
+        self.undecided.add(tenant, undecided, options.pairs, undecided_for);
+        // The later samples of this request would make the markers out of order.
+        let of_ends = self.store_series(tenant, ends, settings(options.out_of_order_window)).await?;
+        // Queries read the metadata of all shards, so these go to one that the request needs anyway, or that has just worked.
+        let of_metadata = site.clone().unwrap_or_else(|| self.stored_metadata.last_site(tenant));
+        let of_metadata = if state.feature_level >= PLACED_SITES { &of_metadata } else { "" };
+        let (mut rejections, of_elected, ()) = try_join3(
             self.store_series(tenant, others, settings(options.out_of_order_window)),
-            self.store_series(tenant, elected, settings(window_of_pairs)),
-            self.store_metadata(tenant, &site, metadata),
+            self.store_series(tenant, elected, of_pairs),
+            self.store_metadata(tenant, of_metadata, metadata),
         )
         .await?;
-        rejections.extend(of_pairs.into_iter().chain(of_ends));
-        self.deduplicated_samples.inc_by((sent - kept) as u64);
+        if let Some(site) = site {
+            self.stored_metadata.note_site(tenant, site);
+        }
+        rejections.extend(of_claims.into_iter().chain(of_elected).chain(of_ends));
+        self.deduplicated_samples.inc_by(dropped as u64);
         Ok(rejections)
     }
 
-    /// Applies the rate limit, and leaves out the samples of HA pairs whose replica is not elected for their time.
+    /// Applies the rate limit, and leaves out the samples of HA pairs whose replica is not elected for their time. Also returns the
+    /// rejections of those that have come with their claims, which are stored by the settings `of_pairs`.
     async fn admit(
         &self,
         tenant: &TenantId,
         series: PushedBatch,
         options: WriteOptions<'_>,
-        feature_level: u32,
-    ) -> Result<Kept, WriteError> {
-        if let Some(paired) = Paired::find(&series, options.pairs, feature_level) {
-            // A claim covers its times for the other replica, so the request must not be refused after it.
-            self.check_rate(tenant, Counted::Refusable(0), options.rate).await?;
-            let answers = self.append(tenant, paired.claims(false)).await?;
-            self.count_unmatched(tenant, &paired, &answers, options.pairs.cluster);
-            let kept = paired.keep_elected(&answers);
-            let count = kept.elected.sample_count() + kept.ends.sample_count() + kept.others.sample_count();
-            self.check_rate(tenant, Counted::Admitted(count), options.rate).await?;
-            return Ok(kept);
-        }
-        if series.sample_count() > 0 {
-            self.check_rate(tenant, Counted::Refusable(series.sample_count()), options.rate).await?;
-        }
-        Ok(Kept { others: series, ..Kept::default() })
+        of_pairs: PushSettings,
+    ) -> Result<(Kept, Vec<Rejection>), WriteError> {
+        let Some(stored) = options.pairs.without_replicas(&series) else {
+            if series.sample_count() > 0 {
+                self.check_rate(tenant, Counted::Refusable(series.sample_count()), options.rate).await?;
+            }
+            return Ok((Kept { others: series, ..Kept::default() }, Vec::new()));
+        };
+        // A claim covers its times for the other replica, so the request must not be refused after it.
+        self.check_rate(tenant, Counted::Refusable(0), options.rate).await?;
+        let state = self.client.state();
+        let paired = Paired::new(&series, &stored, options.pairs, state.feature_level);
+        let is_usual = |_: &_| {
+            self.distributor.sends_fingerprints()
+                && series.is_in_order()
+                && days_without_floats(&state, tenant, &series).is_empty()
+        };
+        let with =
+            state.shard_map.as_ref().filter(is_usual).map(|map| WithSamples { sites: &map.sites, settings: of_pairs });
+        let answers = self.append(tenant, paired.claims(tenant, false, with)).await?;
+        self.count_unmatched(tenant, &paired, &answers, options.pairs.cluster);
+        let applied = paired.applied(&answers);
+        let rejected = applied.flat_map(|(answer, series)| rejections(std::slice::from_ref(answer), series)).collect();
+        let kept = paired.keep_elected(&answers);
+        self.check_rate(tenant, Counted::Admitted(kept.sample_count()), options.rate).await?;
+        Ok((kept, rejected))
     }
 
     fn count_unmatched(&self, tenant: &TenantId, paired: &Paired<'_>, answers: &[RecordAnswer], cluster: &str) {
@@ -271,6 +286,7 @@ impl Writer {
         let ring = RingName::new(RECEIVERS).expect("the name is valid");
         let mut pushed = pushed.in_order();
         let covered = reject_covered(&self.client, tenant, &mut pushed).await?;
+        let pushed = Arc::new(pushed);
         let mut pause = ROOM_PAUSES.0;
         let until = self.clock.now() + LIMIT / 2;
         loop {
@@ -278,7 +294,10 @@ impl Writer {
             let answers = answers(sent.map_err(|error| WriteError::Invalid(error.to_string()))?).await?;
             let has = |reason: &&str| answers.iter().flat_map(|answer| &answer.rejected).any(|it| it.reason == *reason);
             match [POSTPONED, WAITS_FOR_ROOM].into_iter().find(has) {
-                None => return Ok(rejections(&answers, &pushed).into_iter().chain(covered).collect()),
+                None => {
+                    let rejected = rejections(&answers, pushed.iter().map(|series| series.labels));
+                    return Ok(rejected.into_iter().chain(covered).collect());
+                }
                 Some(WAITS_FOR_ROOM) if self.clock.now() < until => self.clock.sleep(pause).await,
                 Some(why) => {
                     return Err(WriteError::Unavailable(format!("{why}; the samples of known series are stored")));

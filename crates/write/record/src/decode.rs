@@ -9,6 +9,7 @@ use proto::entry;
 use crate::definition::{decode_borrowed, decode_definition};
 use crate::limits::RecordLimits;
 use crate::pushed::PushedBatch;
+use crate::references::{REFERENCES, with_unlabeled};
 use crate::routing::decode_routing;
 use crate::row::{LayoutChange, OUTAGES, RESERVATIONS, SUMMED_DELTAS, ScrapeKind, ScrapeRow, SentExemplar};
 
@@ -25,9 +26,10 @@ impl Malformed {
 }
 
 /// The feature level below which a shard would take a record for something else: a delta for a total, a reservation for a row, or
-/// runs of timestamps for a malformed list. 0 for other records.
+/// runs of timestamps or references for a malformed list. 0 for other records.
 pub fn needed_level(record: &entry::Record) -> u32 {
     match &record.record {
+        Some(entry::record::Record::Samples(samples)) if samples.references.is_some() => REFERENCES,
         Some(entry::record::Record::Samples(samples)) if !samples.deltas.is_empty() => SUMMED_DELTAS,
         Some(entry::record::Record::Scrape(scrape)) if scrape.kind() == entry::ScrapeKind::Reservation => RESERVATIONS,
         Some(entry::record::Record::Scrape(scrape)) if crate::times::are_packed(scrape) => crate::TIME_GROUPS,
@@ -153,15 +155,25 @@ pub(crate) fn by_slot<T>(
     Ok(slots.iter().copied().zip(values).collect())
 }
 
-/// Decodes pushed samples.
+/// Decodes pushed samples. The series that references name have empty labels.
 ///
 /// # Errors
 /// If the record is malformed.
 pub fn decode_samples(samples: &entry::Samples) -> Result<PushedBatch, Malformed> {
-    let definition = samples.series.as_ref().ok_or_else(|| Malformed::new("the samples have no series"))?;
     let mut bytes = Vec::new();
-    let (series, definition) = decode_borrowed(definition, &mut bytes).map_err(Malformed::new)?;
-    let float_count = total(&samples.float_counts, series.len(), "floats")?;
+    let (series, definition) = match &samples.series {
+        Some(definition) => decode_borrowed(definition, &mut bytes).map_err(Malformed::new)?,
+        None if samples.references.is_some() => Default::default(),
+        None => return Err(Malformed::new("the samples have no series")),
+    };
+    let series = match &samples.references {
+        Some(_) if !definition.common.is_empty() => return Err(Malformed::new("references have no common labels")),
+        Some(references) => with_unlabeled(references, series)?,
+        None => series,
+    };
+    let has_one_each = samples.references.is_some() && samples.float_counts.is_empty();
+    let float_counts = if has_one_each { &vec![1; series.len()] } else { &samples.float_counts };
+    let float_count = total(float_counts, series.len(), "floats")?;
     let histogram_count = total(&samples.histogram_counts, series.len(), "histograms")?;
     let float_times = times(&samples.float_times, float_count)?;
     let histogram_times = times(&samples.histogram_times, histogram_count)?;
@@ -179,7 +191,7 @@ pub fn decode_samples(samples: &entry::Samples) -> Result<PushedBatch, Malformed
     let (float_starts, histogram_starts) = starts.split_at(float_count.min(starts.len()));
     let mut float_starts = float_starts.iter().copied();
     let mut histogram_starts = histogram_starts.iter().copied();
-    let counts = counts(&samples.float_counts).zip(counts(&samples.histogram_counts));
+    let counts = counts(float_counts).zip(counts(&samples.histogram_counts));
     let mut exemplars = exemplars(&samples.exemplars)?;
     exemplars.sort_by_key(|(of, _)| *of);
     let mut exemplars = exemplars.into_iter().peekable();
@@ -223,7 +235,7 @@ fn total(counts: &[u32], series: usize, what: &str) -> Result<usize, Malformed> 
     Ok(total as usize)
 }
 
-fn times(bytes: &[u8], count: usize) -> Result<Vec<i64>, Malformed> {
+pub(crate) fn times(bytes: &[u8], count: usize) -> Result<Vec<i64>, Malformed> {
     if count == 0 && bytes.is_empty() {
         return Ok(Vec::new());
     }

@@ -4,16 +4,19 @@
 //! ([`LayoutDefinition`]) and then referred to by its hash; one that is similar to another is sent as a delta. Pushed samples
 //! are sent as [`PushedSeries`]. The messages are defined in `entry.proto`: see docs/formats/entry.md.
 
+mod claims;
 mod compression;
 mod decode;
 mod definition;
 mod limits;
 mod pushed;
+mod references;
 mod routing;
 mod row;
 mod site_names;
 mod times;
 
+pub use claims::is_elected_throughout;
 pub use compression::{compress, decompress};
 pub use decode::{Malformed, decode_samples, decode_scrape, decode_target, needed_level};
 pub use definition::{
@@ -22,13 +25,17 @@ pub use definition::{
 pub use limits::{REPORT_SERIES, RecordLimits, SeriesLimits, WAITS_FOR_ROOM};
 pub use proto::entry::{DeltaRange, StartUse};
 pub use pushed::{PushedBatch, PushedRef, PushedSeries};
-pub use routing::{METADATA_SLOT, Route, decode_routing, key_of, key_slot, route, site_of};
+pub use references::{
+    Fingerprint, REFERENCES, References, Unresolved, add_labels, add_owners, decode_references, refer_to,
+    referenced_slots, resolve,
+};
+pub use routing::{METADATA_SLOT, Route, decode_routing, decode_slot, key_of, key_of_claim, key_slot, route, site_of};
 pub use row::{
     BACKLOG_MS, BACKLOGS, CARRIED_REFERENCES, CONTINUED_SERIES, COVERED_TIMES, EXEMPLAR_OUT_OF_ORDER, FAILED_SCRAPES,
     LATE_EXEMPLARS, LATE_SCRAPED_SAMPLES, LONG_INTERVALS, LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT,
     PLACED_SITES, POSTPONED, PROMPT_RETRIES, PUSH_OPTIONS, PushOptions, REFUSED_ARE_ASKED_FOR, RESERVATIONS, REWINDS,
-    RecordResult, Rejected, START_ZEROS, SUMMED_DELTAS, ScrapeKind, ScrapeRow, SentExemplar, TIME_GROUPS,
-    carried_reference, reference_hash, without_slots,
+    RecordResult, Rejected, SHARED_GRANULES, START_ZEROS, SUMMED_DELTAS, ScrapeKind, ScrapeRow, SentExemplar,
+    TIME_GROUPS, carried_reference, reference_hash, without_slots,
 };
 pub use site_names::site_names;
 pub use times::{decode_times, pack_times};

@@ -164,7 +164,8 @@ impl PushedBatch {
         sorted
     }
 
-    fn is_in_order(&self) -> bool {
+    /// Whether [`Self::in_order`] would change nothing.
+    pub fn is_in_order(&self) -> bool {
         if self.samples.is_sorted_by_key(|(time, _)| *time) && self.exemplars.len() <= 1 {
             return true;
         }

@@ -1,6 +1,6 @@
 //! How a record finds its shard.
 
-use model::{ShardId, Slot};
+use model::{SLOT_COUNT, ShardId, Slot};
 use proto::entry::record::Record as Body;
 use proto::{entry, site};
 use ring::{Key, Routing, ShardMap, SiteId, SiteSlots, Sites, TenantSlots};
@@ -30,7 +30,21 @@ pub fn site_of(record: &entry::Record) -> Option<SiteId> {
 
 /// The key of a record with this [`key_slot`].
 pub fn key_of(record: &entry::Record, slot: Slot) -> Key {
-    Key { site: site_of(record), slot, is_election: matches!(record.record, Some(Body::Claim(_))) }
+    let election = match &record.record {
+        Some(Body::Claim(claim)) => Some(key_of_claim(claim).unwrap_or(slot)),
+        _ => None,
+    };
+    Key { site: site_of(record), slot, election }
+}
+
+/// The key of the series of a claim, if it names a valid one.
+pub fn key_of_claim(claim: &entry::Claim) -> Option<Slot> {
+    decode_slot(claim.key?)
+}
+
+/// The slot with a number; `None` if there is none.
+pub fn decode_slot(number: u32) -> Option<Slot> {
+    u16::try_from(number).ok().filter(|slot| *slot < SLOT_COUNT).map(Slot)
 }
 
 /// Returns the shard for a record with this [`key_slot`], and writes into the record how it was routed.
@@ -79,7 +93,8 @@ impl Route {
 }
 
 fn encode_placed(site: SiteId, slots: SiteSlots) -> site::Placed {
-    site::Placed { site: site.0, first: slots.first().0.into(), count: slots.count().into() }
+    let keeps_targets_whole = slots.spreads_whole_targets();
+    site::Placed { site: site.0, first: slots.first().0.into(), count: slots.count().into(), keeps_targets_whole }
 }
 
 /// How a record was routed. It has the slots of the record's own sites.
@@ -95,9 +110,10 @@ pub fn decode_routing(record: &entry::Record) -> Result<Routing, Malformed> {
     let Some(placement) = &record.placement else { return Ok(routing) };
     routing.sites.version = Some(placement.version);
     routing.sites.places_elections = placement.places_elections;
-    for site::Placed { site, first, count } in placement.sites.iter().copied() {
+    for site::Placed { site, first, count, keeps_targets_whole } in placement.sites.iter().copied() {
         let invalid = || Malformed::new(format!("a site can't have {count} slots from {first} on"));
-        routing.sites.placed.insert(SiteId(site), SiteSlots::around(first, count).ok_or_else(invalid)?);
+        let slots = SiteSlots::around(first, count).ok_or_else(invalid)?;
+        routing.sites.placed.insert(SiteId(site), slots.with_whole_targets(keeps_targets_whole));
     }
     Ok(routing)
 }

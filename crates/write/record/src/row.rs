@@ -33,6 +33,8 @@ pub const LATE_SCRAPED_SAMPLES: u32 = 7;
 pub const START_ZEROS: u32 = 8;
 /// From this feature level on, the out-of-order window of a record also applies to its exemplars.
 pub const LATE_EXEMPLARS: u32 = 8;
+/// From this feature level on, pushed series with the same times share the granules that one record closes.
+pub const SHARED_GRANULES: u32 = 8;
 /// The feature level from which shards keep the site of each target.
 pub const PLACED_SITES: u32 = 7;
 /// From this feature level on, shards add up deltas.
@@ -199,6 +201,8 @@ pub struct PushOptions {
     pub limits: RecordLimits,
     /// How the record was routed.
     pub routing: Routing,
+    /// With these, the series without labels are found by their places.
+    pub references: Option<crate::References>,
     /// How much older than the tenant's newest sample the samples may be, in ms; 0: the limit of the shard applies.
     pub out_of_order_ms: i64,
     /// What the shard does with start timestamps.
@@ -233,7 +237,7 @@ pub enum Outcome {
     TooNew,
     /// The shard does not have the layout. The tick is not claimed.
     UnknownLayout,
-    /// The shard does not have the reference row. The tick is not claimed.
+    /// The shard does not have the reference row, or the referenced series. Nothing is stored.
     UnknownReference,
     /// The record is invalid.
     Malformed,

@@ -177,3 +177,21 @@ fn the_additions_of_level_8_keep_their_bytes() {
     let samples = entry::Samples { start_use: entry::StartUse::KeepAndZero.into(), ..Default::default() };
     assert_eq!(samples.encode_to_vec(), b"\x68\x02");
 }
+
+#[test]
+fn references_and_the_samples_of_claims_have_their_bytes() {
+    let references = entry::References {
+        series_count: 2,
+        labeled: vec![1],
+        places: Bytes::from_static(b"\x00\x01\x0e"),
+        checksum: 9,
+        sites: vec![3],
+        slots: vec![5, 1],
+        ..Default::default()
+    };
+    let decoded = record::decode_references(&references).unwrap();
+    assert_eq!((decoded.places, decoded.slots), (vec![7], vec![model::Slot(5), model::Slot(6)]));
+    let samples = Some(entry::Samples { references: Some(references), ..Default::default() });
+    let bytes: &[u8] = b"\xa0\x05\x04\xaa\x05\x23\x72\x21\x08\x02\x12\x01\x01\x22\x03\x00\x01\x0e\x29\x09\0\0\0\0\0\0\0\x32\x08\x03\0\0\0\0\0\0\0\x3a\x02\x05\x01";
+    assert_eq!(entry::Claim { key: Some(4), samples, ..Default::default() }.encode_to_vec(), bytes);
+}

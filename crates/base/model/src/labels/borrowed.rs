@@ -19,6 +19,9 @@ impl Labels {
 }
 
 impl<'a> LabelsRef<'a> {
+    /// The set without labels.
+    pub const EMPTY: Self = Self("");
+
     /// The set whose canonical bytes these are; `None` if they are invalid.
     pub fn from_canonical_bytes(bytes: &'a [u8]) -> Option<Self> {
         let text = simdutf8::basic::from_utf8(bytes).ok()?;
@@ -66,6 +69,12 @@ impl<'a> LabelsRef<'a> {
                 _ => at = pair.end,
             }
         }
+    }
+
+    /// Whether there are no labels.
+    #[inline]
+    pub fn is_empty(self) -> bool {
+        self.0.is_empty()
     }
 
     /// See [`Labels::series_hash`].
@@ -136,6 +145,20 @@ impl LabelsList {
         self.ends.push(self.text.len());
     }
 
+    /// Adds a set without its label of this name.
+    #[inline]
+    pub fn push_without(&mut self, labels: LabelsRef<'_>, name: &str) {
+        let mut at = 0;
+        while let Some(pair) = PairBounds::at(labels.0, at) {
+            if labels.0.as_bytes()[pair.name..pair.value] == *name.as_bytes() {
+                self.text.push_str(&labels.0[..at]);
+                return self.push(LabelsRef(&labels.0[pair.end..]));
+            }
+            at = pair.end;
+        }
+        self.push(labels);
+    }
+
     /// The set at a position.
     ///
     /// # Panics
@@ -150,6 +173,16 @@ impl LabelsList {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_label_is_left_out_at_any_position() {
+        let labels = Labels::from_pairs([("a", "1"), ("b", &*"é".repeat(200)), ("c", "3")]);
+        let mut list = LabelsList::default();
+        for (at, name) in ["a", "b", "c", "d"].into_iter().enumerate() {
+            list.push_without(labels.borrowed(), name);
+            assert_eq!(list.get(at).to_labels(), labels.without(&[name]));
+        }
+    }
 
     #[test]
     fn unusual_pairs_are_left_to_the_caller() {

@@ -31,11 +31,12 @@ pub fn site_change_from_proto(message: &site::Change) -> Result<SiteChange, Wire
 }
 
 fn placed_to_proto(site: SiteId, slots: SiteSlots) -> site::Placed {
-    site::Placed { site: site.0, first: slots.first().0.into(), count: slots.count().into() }
+    let keeps_targets_whole = slots.spreads_whole_targets();
+    site::Placed { site: site.0, first: slots.first().0.into(), count: slots.count().into(), keeps_targets_whole }
 }
 
 fn placed_from_proto(message: &site::Placed) -> Result<(SiteId, SiteSlots), WireError> {
-    let site::Placed { site, first, count } = *message;
+    let site::Placed { site, first, count, keeps_targets_whole } = *message;
     let invalid = || WireError::Invalid(format!("a site can't have {count} slots from {first} on"));
-    Ok((SiteId(site), SiteSlots::around(first, count).ok_or_else(invalid)?))
+    Ok((SiteId(site), SiteSlots::around(first, count).ok_or_else(invalid)?.with_whole_targets(keeps_targets_whole)))
 }

@@ -125,10 +125,24 @@ impl Leader {
                 let site = SiteId(size.site);
                 let tenant = TenantId::new(&size.tenant)?;
                 // A shard keeps the series of a site that has left it.
-                let is_here = fleet.shards_of(&tenant, map.sites.slots_of(site)).contains_key(&shard);
-                let series = if is_here { size.series_count } else { 0 };
-                fleet.sites.entry(site).or_insert(SiteSize { tenant, series: 0, is_late: false }).series += series;
-                fleet.series += series;
+                let slots = map.sites.slots_of(site);
+                let is_here = fleet.shards_of(&tenant, slots).contains_key(&shard);
+                let sum = fleet.sites.entry(site).or_insert(SiteSize {
+                    tenant,
+                    series: 0,
+                    is_late: false,
+                    largest_target: 0,
+                });
+                if !is_here {
+                    continue;
+                }
+                sum.series += size.series_count;
+                sum.largest_target = match size.largest_target_series {
+                    _ if state.feature_level < PUSHING_SITES => 0,
+                    series if slots.has_whole_targets() => sum.largest_target.max(series),
+                    series => sum.largest_target + series,
+                };
+                fleet.series += size.series_count;
             }
         }
         Some(fleet)

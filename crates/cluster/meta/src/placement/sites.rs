@@ -35,6 +35,8 @@ pub(crate) struct SiteSize {
     pub(crate) series: u64,
     /// Whether its ring is late. After a move, each of its queued scrapes would be sent again with all labels.
     pub(crate) is_late: bool,
+    /// The most series of one of its pushed targets; 0 unless most of its series are pushed, or if targets can't be kept whole yet.
+    pub(crate) largest_target: u64,
 }
 
 /// What the slots of sites are decided by.
@@ -56,18 +58,24 @@ pub(crate) struct Fleet<'a> {
 type Loads = BTreeMap<ShardId, f64>;
 
 impl Fleet<'_> {
-    /// The next sites that need more slots: by their size, and if `by_share` also by their share of all series. Their old and new shards
-    /// have leaders.
+    /// The next sites that need more slots: by their size, by that of a target, and if `by_share` also by their share of all series. Their
+    /// old and new shards have leaders.
     pub(crate) fn growth(&self, by_share: bool) -> Vec<(SiteId, SiteSlots)> {
         let piece = self.piece();
         let grown = self.sites.iter().filter_map(|(site, size)| {
-            let per_slot = if by_share && !size.is_late { piece } else { self.series_per_slot };
+            // Each further shard costs a pushing site an entry for many requests, and relieves no ingester that has all shards.
+            let gains_by_share = !size.is_late && (size.largest_target == 0 || self.nodes.len() > self.replication);
+            let per_slot = if by_share && gains_by_share { piece } else { self.series_per_slot };
             let slots = self.map.sites.slots_of(*site);
             let count = slot_count(size.series, slots.count(), per_slot, self.shard_count());
             // More slots than its tenant has would change nothing.
             let most = self.map.slots_of(size.tenant.as_str()).count();
             let has_effect = count.min(most) > slots.count() && self.shard_count() > 1;
-            Some((*site, SiteSlots::around(slots.first().0.into(), count.into()).filter(|_| has_effect)?))
+            let first = u32::from(slots.first().0);
+            let to = if has_effect { SiteSlots::around(first, count.into())? } else { slots };
+            let to = self.with_spread(*site, to);
+            let is_divided = slots.spreads_whole_targets() && !to.spreads_whole_targets();
+            (has_effect || is_divided).then_some((*site, to))
         });
         let is_led = |(site, to): &(SiteId, SiteSlots)| {
             self.map.shards_of_change(self.sites[site].tenant.as_str(), *site, *to).is_disjoint(&self.leaderless)
@@ -76,7 +84,7 @@ impl Fleet<'_> {
         grown.filter(is_led).filter(|(site, to)| self.try_fence(&mut fenced, *site, *to)).collect()
     }
 
-    /// The changes that can wait: sites with too many slots shrink, the load is evened out, and then sites without series are forgotten.
+    /// The changes that can wait: sites with too many slots shrink, pushed targets become whole, the load is evened out, and then sites without series are forgotten.
     pub(crate) fn improvement(&self) -> Vec<(SiteId, SiteSlots)> {
         let mut changed = BTreeMap::new();
         let mut fenced = Loads::new();
@@ -86,8 +94,9 @@ impl Fleet<'_> {
         for (site, size) in self.sites.iter().filter(|(_, size)| !size.is_late) {
             let slots = self.map.sites.slots_of(*site);
             let count = slot_count(size.series, slots.count(), piece, self.shard_count());
-            if count < slots.count() && room > 0 {
-                let (_, to, after) = self.best_place(*site, count, &loads);
+            let may_be_whole = self.with_spread(*site, slots) != slots;
+            if (count < slots.count() || may_be_whole) && room > 0 {
+                let (_, to, after) = self.best_place(*site, count.min(slots.count()), &loads);
                 if !self.try_fence(&mut fenced, *site, to) {
                     return changed.into_iter().collect();
                 }
@@ -110,6 +119,19 @@ impl Fleet<'_> {
             changed.extend(gone.map(|site| (*site, SiteSlots::initial(*site))));
         }
         changed.into_iter().collect()
+    }
+
+    /// These slots for a site, which keep its pushed targets whole unless one is too large for a slot.
+    fn with_spread(&self, site: SiteId, to: SiteSlots) -> SiteSlots {
+        let slots = self.map.sites.slots_of(site);
+        let limit = self.series_per_slot.map_or(0, NonZeroU64::get);
+        let is_whole = match self.sites[&site].largest_target {
+            0 => slots.spreads_whole_targets(),
+            largest if slots.has_whole_targets() => largest <= limit,
+            // A target near the limit must not move back and forth.
+            largest => 2 * largest <= limit,
+        };
+        to.with_whole_targets(is_whole)
     }
 
     /// Adds a site to the series that a change fences in each shard. Returns false if it has to wait for a later change.
@@ -205,7 +227,7 @@ impl Fleet<'_> {
         let places = firsts.filter_map(|first| SiteSlots::around(first, count.into())).map(|slots| {
             let mut after = without.clone();
             self.add(&mut after, site, slots, 1.0);
-            (self.cost(&after), slots, after)
+            (self.cost(&after), self.with_spread(site, slots), after)
         });
         places.min_by(|a, b| a.0.total_cmp(&b.0)).expect("there is a shard, and the count is a power of two")
     }
@@ -265,7 +287,7 @@ mod tests {
     fn fleet<'a>(map: &'a ShardMap, nodes: u64, name: &str, sizes: &[u64]) -> Fleet<'a> {
         let site = |(at, series): (usize, &u64)| {
             let id = SiteId::of(TenantId::DEFAULT, &format!("{name}{at}")).unwrap();
-            (id, SiteSize { tenant: TenantId::default(), series: *series, is_late: false })
+            (id, SiteSize { tenant: TenantId::default(), series: *series, is_late: false, largest_target: 0 })
         };
         Fleet {
             map,
@@ -319,6 +341,34 @@ mod tests {
         );
         settle(&mut map, 3, "a", &[50_000]);
         assert_eq!(counts(&fleet(&map, 3, "a", &[50_000])), [(50_000, SLOT_COUNT)].into());
+    }
+
+    #[test]
+    fn pushed_targets_are_whole_unless_one_is_too_large_for_a_slot() {
+        let next = |slots: SiteSlots, largest_target| {
+            let map = map_with(slots, &[900_000]);
+            let mut fleet = fleet(&map, 3, "a", &[900_000]);
+            fleet.sites.values_mut().for_each(|size| size.largest_target = largest_target);
+            let changes = [fleet.growth(false), fleet.improvement()].concat();
+            changes.first().map(|(_, to)| to.spreads_whole_targets())
+        };
+        let sizes = [0, 50_000, 100_000, 100_001];
+        let one = SiteSlots::around(5, 1).unwrap();
+        assert_eq!(sizes.map(|size| next(one, size)), [false, true, true, false].map(Some));
+        assert_eq!(sizes.map(|size| next(SiteSlots::ALL, size)), [None, Some(true), None, None]);
+        let whole = SiteSlots::ALL.with_whole_targets(true);
+        assert_eq!(sizes.map(|size| next(whole, size)), [None, None, None, Some(false)]);
+    }
+
+    #[test]
+    fn a_pushing_site_grows_by_its_share_only_if_that_relieves_ingesters() {
+        let grows = |nodes| {
+            let map = map(nodes, 8);
+            let mut fleet = fleet(&map, nodes, "a", &[50_000]);
+            fleet.sites.values_mut().for_each(|size| size.largest_target = 1);
+            !fleet.growth(true).is_empty()
+        };
+        assert_eq!([3, 6].map(grows), [false, true]);
     }
 
     #[test]

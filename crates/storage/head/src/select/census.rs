@@ -45,6 +45,19 @@ pub struct Census {
     ended: RoaringBitmap,
 }
 
+/// Tells which series of a tenant have left a shard.
+#[derive(Clone, Copy)]
+pub struct Moves<'a> {
+    /// For targets.
+    pub is_own: IsOwn<'a>,
+    /// For pushed series.
+    pub departed: &'a Departed,
+}
+
+/// The pushed series that have left a shard. They stay the same until the next move, or until the shard drops series.
+#[derive(Clone, Debug, Default)]
+pub struct Departed(RoaringBitmap);
+
 /// The series of an earlier census, without their head.
 #[derive(Clone, Debug, Default)]
 pub struct EarlierSeries(RoaringBitmap);
@@ -56,7 +69,15 @@ impl HeadView {
         Census { series: head.matching(&[]) - &*head.quota.released, head, ended: RoaringBitmap::new() }
     }
 
-    /// Those of them with a sample since a time, in ms, that have not moved away and are no report series. Without `is_own`, none has. Walks over all series.
+    /// The pushed series of a tenant that belong to other shards. Builds the labels of all pushed series.
+    pub fn departed_series(&self, tenant: &TenantId, is_own: IsOwn<'_>) -> Departed {
+        let Some(head) = self.0.tenants.get(tenant) else { return Departed::default() };
+        let pushed = head.standalone.iter().filter(|series| series.is_pushed());
+        let departed = pushed.filter(|series| !is_own(Item::Series(labels_of(&head.index, series.pairs()).borrowed())));
+        Departed(departed.map(StandaloneSeries::id).collect())
+    }
+
+    /// The counted series with a sample since a time, in ms, that have not moved away and are no report series. Without `moves`, none has. Walks over all series.
     ///
     /// # Errors
     /// If data are damaged.
@@ -64,7 +85,7 @@ impl HeadView {
         &self,
         tenant: &TenantId,
         since_ms: i64,
-        is_own: Option<IsOwn<'_>>,
+        moves: Option<Moves<'_>>,
     ) -> Result<Census, SegmentError> {
         let Census { head, mut series, mut ended } = self.counted_series(tenant);
         let reports = head.report_series();
@@ -76,7 +97,7 @@ impl HeadView {
         let mut read = Series { labels: Labels::empty(), chunks: Vec::new() };
         let mut samples = Samples::new();
         for target in head.targets.iter().flatten() {
-            let is_here = is_own.is_none_or(|is_own| is_own(Item::Keyed(target.key())));
+            let is_here = moves.is_none_or(|moves| (moves.is_own)(Item::Keyed(target.key())));
             let is_scraped = target.last_time.is_some_and(|last| last >= since_ms);
             let members = (0u32..).zip(target.members.series.iter().copied()).filter(|(_, id)| *id != NONE);
             // The series of a target that is down keep their places, since they are likely to return.
@@ -121,8 +142,8 @@ impl HeadView {
             }
         }
         for pushed in head.standalone.iter().filter(|series| series.is_pushed()) {
-            let is_here = |is_own: IsOwn<'_>| is_own(Item::Series(labels_of(&head.index, pushed.pairs()).borrowed()));
-            if !((is_recent(&pushed) || is_late(pushed.id())) && is_own.is_none_or(is_here)) {
+            let has_left = moves.is_some_and(|moves| moves.departed.0.contains(pushed.id()));
+            if has_left || !(is_recent(&pushed) || is_late(pushed.id())) {
                 series.remove(pushed.id());
             } else if series.contains(pushed.id()) && pushed.last().is_some_and(|last| is_marker(&last.value)) {
                 ended.insert(pushed.id());

@@ -5,8 +5,8 @@ use model::Value;
 use super::packed::Packed;
 use super::table::Open;
 use super::{Appended, Bounds, Extra, Order, Plain, StandaloneMut, StandaloneSeries, Timed, encode};
-use crate::granule::Granule;
-use crate::target::{FRAME_ROWS, Frame, GRANULE_ROWS, merged};
+use crate::granule::Store;
+use crate::target::{FRAME_ROWS, GRANULE_ROWS, merged};
 
 impl StandaloneMut<'_> {
     #[inline]
@@ -18,13 +18,8 @@ impl StandaloneMut<'_> {
         self.page.extra_mut(self.slot)
     }
 
-    /// Appends a sample by the rules of Prometheus. `store` makes a granule of a piece.
-    pub(crate) fn append(
-        &mut self,
-        sample: Timed,
-        bounds: &Bounds,
-        store: &mut impl FnMut(Frame) -> Granule,
-    ) -> Appended {
+    /// Appends a sample by the rules of Prometheus.
+    pub(crate) fn append(&mut self, sample: Timed, bounds: &Bounds, store: &mut impl Store) -> Appended {
         match sample.order(self.get().last(), bounds) {
             Order::NotStored(why) => return why,
             Order::Newest => self.push(sample, bounds.window_ms, store),
@@ -39,7 +34,7 @@ impl StandaloneMut<'_> {
         Appended::Stored
     }
 
-    fn push(&mut self, sample: Timed, window_ms: i64, store: &mut impl FnMut(Frame) -> Granule) {
+    fn push(&mut self, sample: Timed, window_ms: i64, store: &mut impl Store) {
         let window = |time: i64| time.div_euclid(window_ms);
         let open_time = self.get().open_bounds().map(|(first, _)| first).or_else(|| self.get().open_start());
         if open_time.is_some_and(|time| window(time) != window(sample.time)) {
@@ -54,7 +49,7 @@ impl StandaloneMut<'_> {
         }
     }
 
-    fn push_late(&mut self, sample: Timed, window_ms: i64, store: &mut impl FnMut(Frame) -> Granule) {
+    fn push_late(&mut self, sample: Timed, window_ms: i64, store: &mut impl Store) {
         self.extra_mut().late.push(sample);
         if self.get().late().len() < GRANULE_ROWS as usize {
             return;
@@ -67,20 +62,20 @@ impl StandaloneMut<'_> {
     }
 
     /// Makes a granule of all open samples, if there are any.
-    pub(crate) fn close_granule(&mut self, store: &mut impl FnMut(Frame) -> Granule) {
+    pub(crate) fn close_granule(&mut self, store: &mut impl Store) {
         self.close_frame();
-        if let Some(piece) = merged(&self.take_frames()) {
-            self.push_granule(store(piece));
+        if let Some(granule) = merged(&self.take_frames()).and_then(store) {
+            self.push_granule(granule);
         }
     }
 
     /// Makes a granule of the late samples before `end`, if there are any.
-    pub(crate) fn close_late(&mut self, end: i64, store: &mut impl FnMut(Frame) -> Granule) {
+    pub(crate) fn close_late(&mut self, end: i64, store: &mut impl Store) {
         let mut late = self.get().late().to_vec();
         late.sort_by_key(|sample| sample.time);
         self.set_late(late.split_off(late.partition_point(|sample| sample.time < end)));
-        if let Some(piece) = encode(self.get().id(), &late) {
-            self.push_granule(store(piece));
+        if let Some(granule) = encode(self.get().id(), &late).and_then(store) {
+            self.push_granule(granule);
         }
     }
 
@@ -126,7 +121,7 @@ impl StandaloneMut<'_> {
     }
 
     /// Closes the open samples and forgets the newest one, so that a sample of any time is in order.
-    pub(crate) fn restart(&mut self, store: &mut impl FnMut(Frame) -> Granule) {
+    pub(crate) fn restart(&mut self, store: &mut impl Store) {
         self.close_granule(store);
         if self.get().plain().is_some() {
             self.extra_mut().plain = None;

@@ -117,7 +117,7 @@ impl StandaloneMut<'_> {
         }
     }
 
-    pub(super) fn push_granule(&mut self, granule: Granule) {
+    pub(crate) fn push_granule(&mut self, granule: Granule) {
         self.set_granules(&self.get().granules().chain([granule]).collect::<Vec<_>>());
     }
 }

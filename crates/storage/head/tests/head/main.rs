@@ -6,4 +6,6 @@ mod golden;
 mod model;
 mod moves;
 mod pushed;
+mod references;
 mod scrapes;
+mod sharing;

@@ -1,10 +1,10 @@
 //! Counts the active series of each tenant in the shards that this node leads, for metrics and for messages.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use head::{Census, EarlierSeries, HeadView, SegmentError};
+use head::{Census, Departed, EarlierSeries, HeadView, Moves, SegmentError};
 use meta::MetaService;
 use model::{METRIC_NAME, ShardId, TenantId};
 use parking_lot::Mutex;
@@ -54,6 +54,17 @@ struct History {
     /// The last move and resize that the shard took part in, and when they were first seen.
     moves: Option<((u64, u64), Instant)>,
     earlier: VecDeque<(Instant, EarlierSeries)>,
+    /// The pushed series that have left, once they are found, and what they depend on.
+    departed: (DepartedAs, Arc<OnceLock<Departed>>),
+}
+
+/// As long as this stays the same, so do the pushed series that have left a shard: it takes no sample of them, and drops none.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+struct DepartedAs {
+    map_epoch: u64,
+    moves: (u64, u64),
+    removed_series: u64,
+    last_shipped: u64,
 }
 
 /// Which series of a tenant are active in a shard.
@@ -70,11 +81,14 @@ pub(super) struct OwnSlots {
     /// Before and after the change of sites that is under way. Meanwhile, a series counts in both of its shards.
     routings: [Routing; 2],
     slots: BTreeSet<u32>,
+    /// The pushed series of other slots. Finding them takes the labels of all, so later counts use them again.
+    departed: Arc<OnceLock<Departed>>,
 }
 
 impl OwnSlots {
     pub(super) fn new(map: &ShardMap, tenant: TenantSlots, slots: BTreeSet<u32>) -> Self {
-        Self { routings: [map.sites.clone(), map.next_sites()].map(|sites| Routing { tenant, sites }), slots }
+        let routings = [map.sites.clone(), map.next_sites()].map(|sites| Routing { tenant, sites });
+        Self { routings, slots, departed: Arc::default() }
     }
 
     fn have(&self, tenant: &TenantId, item: Item<'_>) -> bool {
@@ -84,8 +98,10 @@ impl OwnSlots {
 
 impl Activity {
     pub(super) fn census(&self, view: &HeadView) -> Result<Census, SegmentError> {
-        let is_own = |item: Item<'_>| self.own.as_ref().is_none_or(|own| own.have(&self.tenant, item));
-        view.active_series(&self.tenant, self.since_ms, if self.own.is_some() { Some(&is_own) } else { None })
+        let Some(own) = &self.own else { return view.active_series(&self.tenant, self.since_ms, None) };
+        let is_own = &|item: Item<'_>| own.have(&self.tenant, item);
+        let departed = own.departed.get_or_init(|| view.departed_series(&self.tenant, is_own));
+        view.active_series(&self.tenant, self.since_ms, Some(Moves { is_own, departed }))
     }
 }
 
@@ -139,6 +155,22 @@ impl Usage {
             *history.moves.insert(history.moves.filter(|(known, _)| *known == moves).unwrap_or((moves, now)));
         let earlier = history.earlier.front().map(|(_, series)| series.clone());
         (moves != (0, 0) && now.duration_since(since) <= idle + INTERVAL, earlier.unwrap_or_default())
+    }
+
+    /// The place for the pushed series of a tenant that have left a shard, by a view and a version of the shard map.
+    fn departed(&self, key: (ShardId, TenantId), view: &HeadView, map_epoch: u64) -> Arc<OnceLock<Departed>> {
+        let now = DepartedAs {
+            map_epoch,
+            moves: (view.last_move_of_all(), view.last_resize(&key.1)),
+            removed_series: view.removed_series(),
+            last_shipped: view.last_cuts().1,
+        };
+        let mut histories = self.histories.lock();
+        let known = &mut histories.entry(key).or_default().departed;
+        if known.0 != now {
+            *known = (now, Arc::default());
+        }
+        known.1.clone()
     }
 
     fn remember(&self, key: (ShardId, TenantId), active: &Census, now: Instant) {
@@ -195,11 +227,9 @@ async fn measure(
     let limits_metrics = settings.max_global_series_per_metric > 0;
     let shards = map.as_ref().filter(|_| limits_metrics).map_or(1, |map| slots_by_shard(map, tenant).len());
     let own = map.filter(|_| has_moved).map(|map| {
-        OwnSlots::new(
-            &map,
-            map.slots_of(tenant.as_str()),
-            slots_by_shard(&map, tenant).remove(&shard).unwrap_or_default(),
-        )
+        let slots = slots_by_shard(&map, tenant).remove(&shard).unwrap_or_default();
+        let departed = quotas.0.usage.departed((shard, tenant.clone()), &view, map.epoch);
+        OwnSlots { departed, ..OwnSlots::new(&map, map.slots_of(tenant.as_str()), slots) }
     });
     let since_ms = replicas.clock().wall_ms().saturating_sub(idle_ms(&settings));
     let activity = Activity { tenant: tenant.clone(), since_ms, own };

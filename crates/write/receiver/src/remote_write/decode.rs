@@ -120,10 +120,22 @@ pub(super) fn v2(message: Bytes, adds_types: bool, received: &mut Received) -> R
         received.text_bytes += label_bytes;
     }
     let mut pairs = Vec::new();
+    let (mut texts, mut scratch) = (Vec::new(), Vec::new());
     let mut described = HashSet::default();
+    let mut last_described = None;
+    let mut describe_once = |metric, series: &SymbolSeries, received: &mut Received| {
+        let Some(both @ (_, metadata)) = series.metadata.map(|metadata| (metric, metadata)) else { return };
+        if last_described.replace(both) != Some(both) && described.insert(both) {
+            describe(&symbols, metric, metadata, received);
+        }
+    };
     for series in &request.series {
         if received.is_too_large() {
             break;
+        }
+        if !adds_types && let Some(metric) = add_usual(&symbols, series, &mut texts, &mut scratch, received) {
+            describe_once(metric, series, received);
+            continue;
         }
         let count = series.samples.len() + series.histograms.len();
         match symbol_labels(&symbols, series, adds_types, &mut pairs) {
@@ -131,9 +143,8 @@ pub(super) fn v2(message: Bytes, adds_types: bool, received: &mut Received) -> R
             Ok(labels) if count == 0 && series.exemplars.is_empty() => received
                 .reject(0, format!("TimeSeries must contain at least one sample or histogram for series {labels}")),
             Ok(labels) => {
-                let metric = pairs.iter().find(|(name, _)| *name == METRIC_NAME).map(|(_, metric)| *metric);
-                if let Some((metric, metadata)) = metric.zip(series.metadata).filter(|both| described.insert(*both)) {
-                    describe(&symbols, metric, metadata, received);
+                if let Some((_, metric)) = pairs.iter().find(|(name, _)| *name == METRIC_NAME) {
+                    describe_once(metric, series, received);
                 }
                 let exemplars = symbol_exemplars(&symbols, series, &labels, received);
                 add(received, labels, &series.samples, &series.histograms, exemplars);
@@ -143,6 +154,31 @@ pub(super) fn v2(message: Bytes, adds_types: bool, received: &mut Received) -> R
         pairs.clear();
     }
     Ok(())
+}
+
+/// Adds a series of version 2 with one float and usual labels, without allocations, and returns its metric name. `None`: it is another one.
+fn add_usual<'a>(
+    symbols: &[Option<&'a str>],
+    series: &SymbolSeries,
+    texts: &mut Vec<[&'a [u8]; 2]>,
+    scratch: &mut Vec<u8>,
+    received: &mut Received,
+) -> Option<&'a str> {
+    let ([float], [], [], (pairs, [])) =
+        (&*series.samples, &*series.histograms, &*series.exemplars, series.labels.as_chunks())
+    else {
+        return None;
+    };
+    let text = |at: u32| *symbols.get(at as usize)?;
+    let mut metric = None;
+    texts.clear();
+    for &[name, value] in pairs {
+        let (name, value) = (text(name)?, text(value)?);
+        metric = metric.or((name == METRIC_NAME).then_some(value));
+        texts.push([name.as_bytes(), value.as_bytes()]);
+    }
+    metric
+        .filter(|_| LabelsRef::from_usual_pairs(texts, scratch).is_some_and(|labels| received.add_float(labels, float)))
 }
 
 fn symbol_labels<'a>(
