@@ -304,7 +304,7 @@ bench-memory: bench-programs ## Measure the memory per series in the steady stat
 bench-storage: bench-programs tools ## Compare the bytes per sample in the log and at rest with Prometheus, and measure the cost of TLS between processes.
 	$(BENCH) storage $(WITH)
 
-bench-push: bench-programs tools ## Compare the cost of receiving remote write with Prometheus: make bench-push WITH='--series=500000 --victoria=PATH'.
+bench-push: bench-programs tools ## Compare the cost of remote write from Prometheus agents: make bench-push WITH='--sender-shards=8 --victoria=PATH'.
 	$(BENCH) push $(WITH)
 
 bench-query: bench-programs tools ## Compare the CPU time of dashboard queries with Prometheus: make bench-query WITH='--recent-series=100000 --old-series=10000'.

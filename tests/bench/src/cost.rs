@@ -7,6 +7,7 @@ mod checks;
 mod corpus;
 mod dashboards;
 mod page;
+pub(crate) mod push;
 mod report;
 pub(crate) mod sites;
 mod systems;

@@ -13,7 +13,6 @@ mod harness;
 mod history;
 mod kubernetes;
 mod memory;
-mod push;
 mod query;
 mod recovery;
 mod rules;
@@ -46,7 +45,7 @@ enum Benchmark {
     Fleet(fleet::Flags),
     Memory(memory::Flags),
     Storage(storage::Flags),
-    Push(push::Flags),
+    Push(cost::push::Flags),
     Query(query::Flags),
     History(history::Flags),
     Rules(rules::Flags),
@@ -69,7 +68,7 @@ fn main() -> ExitCode {
         Benchmark::Fleet(flags) => one_thread(Box::pin(fleet::run(programs, flags))),
         Benchmark::Memory(flags) => one_thread(Box::pin(memory::run(programs, flags))),
         Benchmark::Storage(flags) => one_thread(Box::pin(storage::run(programs, flags))),
-        Benchmark::Push(flags) => one_thread(Box::pin(push::run(programs, flags))),
+        Benchmark::Push(flags) => one_thread(Box::pin(cost::push::run(programs, flags))),
         Benchmark::Query(flags) => all_cores(Box::pin(query::run(programs, flags))),
         Benchmark::History(flags) => all_cores(Box::pin(history::run(programs, flags))),
         Benchmark::Rules(flags) => one_thread(Box::pin(rules::run(programs, flags))),
