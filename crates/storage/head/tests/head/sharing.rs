@@ -82,12 +82,14 @@ proptest! {
             }
             let whole = contents(&head);
             assert!(head.cut(1, 3 * WINDOW_MS));
+            // A cut merges frames, whose first histograms had no hint of a counter reset.
+            let after_cut = contents(&head);
             let mut head = restarted(&head);
-            assert_eq!(contents(&head), whole);
+            assert_eq!(contents(&head), after_cut);
             let view = head.view();
             let in_cut: usize = view.cut_contents(1).unwrap().iter().map(|it| it.series().unwrap().map(|it| it.chunks.len()).sum::<usize>()).sum();
             assert!(head.shipped(&Shipped { cut: 1, drop_before_ms: 2 * WINDOW_MS, keep_uncut: true, ..Shipped::default() }));
-            (whole, in_cut, contents(&head))
+            (whole, after_cut, in_cut, contents(&head))
         });
         prop_assert_eq!(&heads[0], &heads[1]);
     }
