@@ -11,8 +11,26 @@ pub(super) fn limited_selectors(settings: &Settings) -> impl Iterator<Item = (&S
     all.map(|(selector, limit)| (selector, *limit)).filter(|(_, limit)| *limit > 0)
 }
 
-/// The rooms of each shard, given what it has counted. `common` has the fields that are the same for all.
-pub(super) fn rooms(settings: &Settings, counted: &[CollectReply], common: &Rooms) -> Vec<Rooms> {
+/// The rooms of each shard that has answered, given what it has counted. The tenant has `shard_count` shards. `common` has the fields
+/// that are the same for all. Empty if nothing can be granted.
+pub(super) fn rooms(settings: &Settings, counted: &[CollectReply], shard_count: usize, common: &Rooms) -> Vec<Rooms> {
+    // Rooms that were given up have no hash. The missing shards may have got them.
+    let has_others = |rooms: &Rooms| *rooms == Rooms::default() || ![0, common.limits].contains(&rooms.limits);
+    let are_limits_new = counted.iter().all(|reply| reply.rooms.as_ref().is_some_and(has_others));
+    if counted.len() == shard_count || are_limits_new && !counted.is_empty() {
+        rooms_of_limits(settings, counted, shard_count, common)
+    } else {
+        rooms_among(counted, common)
+    }
+}
+
+/// Divides the even share of each limit that the counted shards have together.
+fn rooms_of_limits(settings: &Settings, counted: &[CollectReply], shard_count: usize, common: &Rooms) -> Vec<Rooms> {
+    let share_of = |limit: u64| (u128::from(limit) * counted.len() as u128 / shard_count as u128) as u64;
+    let divide = |limit: u64, counts: &[Option<&Count>], name: &str| match counted.len() == shard_count {
+        true => divide(limit, counts, name),
+        false => share(share_of(limit).saturating_sub(active(counts)), counts),
+    };
     let mut all = vec![common.clone(); counted.len()];
     if let limit @ 1.. = settings.max_global_series_per_user {
         let counts: Vec<_> = counted.iter().map(|reply| reply.total.as_ref()).collect();
@@ -35,10 +53,9 @@ pub(super) fn rooms(settings: &Settings, counted: &[CollectReply], common: &Room
             }
         }
         // Metrics that have used at most half of the limit share the other half equally, and need not be listed.
-        all.iter_mut().for_each(|all| all.per_metric = Some(limit / 2 / counted.len() as u64));
+        all.iter_mut().for_each(|all| all.per_metric = Some(limit / 2 / shard_count as u64));
         for (metric, counts) in metrics {
-            let each = || counts.iter().flatten();
-            if each().map(|count| count.active).sum::<u64>() > limit / 2 || each().any(|count| asked(count) > 0) {
+            if active(&counts) > share_of(limit) / 2 || counts.iter().flatten().any(|count| asked(count) > 0) {
                 let rooms = divide(limit, &counts, &format!("max_global_series_per_metric for {metric}"));
                 all.iter_mut()
                     .zip(rooms)
@@ -49,11 +66,11 @@ pub(super) fn rooms(settings: &Settings, counted: &[CollectReply], common: &Room
     all
 }
 
-/// The rooms of some of a tenant's shards, which divide what is left of their own rooms for the `limits` with this hash. The series of
-/// the other shards are unknown, so no room is added and no limit is found reached. Empty if none has such rooms.
-pub(super) fn rooms_among(counted: &[CollectReply], limits: u64) -> Vec<Rooms> {
+/// Divides what is left of the rooms that some of a tenant's shards have for the current limits. The series of the other shards are
+/// unknown, so no room is added, and a limit that was reached stays so. Empty if none has such rooms.
+fn rooms_among(counted: &[CollectReply], common: &Rooms) -> Vec<Rooms> {
     let held: Vec<Option<&Rooms>> =
-        counted.iter().map(|it| it.rooms.as_ref().filter(|it| it.limits == limits)).collect();
+        counted.iter().map(|it| it.rooms.as_ref().filter(|it| it.limits == common.limits)).collect();
     let Some(first) = held.iter().flatten().next() else { return Vec::new() };
     // All shards have the same limits in the same order.
     let pool = |room_in: &dyn Fn(&Rooms) -> Option<Room>, count_in: &dyn Fn(&CollectReply) -> Option<&Count>| {
@@ -69,11 +86,9 @@ pub(super) fn rooms_among(counted: &[CollectReply], limits: u64) -> Vec<Rooms> {
         })
     };
     let empty = |own: &Option<&Rooms>| Rooms {
-        limits,
         slots: first.slots,
-        final_until_ms: first.final_until_ms,
         per_metric: first.per_metric.map(|_| own.and_then(|own| own.per_metric).unwrap_or(0)),
-        ..Rooms::default()
+        ..common.clone()
     };
     let mut all: Vec<Rooms> = held.iter().map(empty).collect();
     if first.total.is_some() {
@@ -96,13 +111,17 @@ pub(super) fn rooms_among(counted: &[CollectReply], limits: u64) -> Vec<Rooms> {
     all
 }
 
+fn active(counts: &[Option<&Count>]) -> u64 {
+    counts.iter().flatten().map(|count| count.active).sum()
+}
+
 fn asked(count: &Count) -> u64 {
     count.wanted.saturating_add(count.reserved)
 }
 
 /// Divides what is left of one limit.
 fn divide(limit: u64, counts: &[Option<&Count>], name: &str) -> Vec<Room> {
-    let active: u64 = counts.iter().flatten().map(|count| count.active).sum();
+    let active = active(counts);
     let free = limit.saturating_sub(active);
     if free == 0 {
         let growth = largest_growth(counts.iter().flatten().filter_map(|count| count.growth.as_ref()));
@@ -156,6 +175,10 @@ mod tests {
 
     use super::*;
 
+    fn common(limits: u64) -> Rooms {
+        Rooms { limits, final_until_ms: 99, ..Rooms::default() }
+    }
+
     #[test]
     fn some_shards_give_their_own_room_to_one_that_asks_and_add_none() {
         let room = |metric: &str, left| Room { metric: metric.to_owned(), left, ..Room::default() };
@@ -173,9 +196,30 @@ mod tests {
         };
         let counted = [reply(7, 0, vec![room("a", 0)], 70), reply(7, 100, Vec::new(), 0), reply(0, 500, Vec::new(), 0)];
         let left = |rooms: &Rooms| (rooms.total.as_ref().unwrap().left, rooms.metrics[0].left, rooms.per_metric);
-        let divided: Vec<_> = rooms_among(&counted, 7).iter().map(left).collect();
+        let divided: Vec<_> = rooms(&Settings::default(), &counted, 4, &common(7)).iter().map(left).collect();
         assert_eq!(divided, [(80, 9, Some(9)), (10, 0, Some(9)), (10, 0, Some(0))]);
-        assert_eq!(rooms_among(&counted, 8), []);
+        assert_eq!(rooms(&Settings::default(), &counted, 4, &common(8)), [], "one shard has given its room up");
+    }
+
+    #[test]
+    fn a_limit_that_was_reached_stays_final_without_some_shards() {
+        let total = Some(Room { refusal: "it is reached".to_owned(), ..Room::default() });
+        let held = Rooms { limits: 7, total: total.clone(), final_until_ms: 1, ..Rooms::default() };
+        let counted = [CollectReply { rooms: Some(held), ..CollectReply::default() }];
+        assert_eq!(rooms(&Settings::default(), &counted, 2, &common(7)), [Rooms { total, ..common(7) }]);
+    }
+
+    #[test]
+    fn some_shards_get_their_even_share_of_a_new_limit() {
+        let settings = Settings { max_global_series_per_user: 300, ..Settings::default() };
+        let total = |active, held| {
+            let total = Some(Count { active, ..Count::default() });
+            let counted = [CollectReply { total, rooms: Some(held), ..CollectReply::default() }];
+            let Room { left, refusal, .. } = rooms(&settings, &counted, 3, &common(7)).remove(0).total.unwrap();
+            (left, refusal.is_empty())
+        };
+        assert_eq!([total(0, Rooms::default()), total(40, common(6))], [(100, true), (60, true)]);
+        assert_eq!(total(150, common(6)), (0, true), "the tenant may be below its limit");
     }
 
     proptest! {

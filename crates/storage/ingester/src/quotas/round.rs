@@ -20,7 +20,7 @@ use tenant_settings::Settings;
 use tokio::time::Instant;
 use transport::RpcError;
 
-use super::divide::{limited_selectors, rooms, rooms_among};
+use super::divide::{limited_selectors, rooms};
 use super::{Inner, Quotas, idle_ms, series_limits};
 use crate::slots::unavailable;
 
@@ -83,6 +83,7 @@ async fn coordinate(inner: &Inner, tenant: &TenantId, last: &mut Last) -> Result
     let mut shards = slots_by_shard(&map, tenant);
     // While a round waits for a shard without a leader, the others can't use the room that they have.
     let probes = join_all(shards.keys().map(|shard| probe(client, *shard))).await;
+    let shard_count = shards.len();
     let mut answers = probes.iter();
     shards.retain(|_, _| answers.next().is_some_and(Result::is_ok));
     let are_all: Result<(), RpcError> = probes.into_iter().collect();
@@ -110,10 +111,7 @@ async fn coordinate(inner: &Inner, tenant: &TenantId, last: &mut Last) -> Result
         });
     let common =
         quota::Rooms { limits, slots: request.slots, final_until_ms: clock.wall_ms() + FINAL_MS, ..Default::default() };
-    let divide = |counted: &Vec<_>| match are_all {
-        Ok(()) => rooms(&settings, counted, &common),
-        Err(_) => rooms_among(counted, limits),
-    };
+    let divide = |counted: &Vec<_>| rooms(&settings, counted, shard_count, &common);
     let mut granted = counted.as_ref().map(divide).unwrap_or_default().into_iter();
     let grant = async |shard: ShardId, rooms: Option<quota::Rooms>| {
         let request = &quota::GrantRequest {
