@@ -252,8 +252,12 @@ async fn a_shard_gets_the_room_of_the_others_while_any_one_has_no_leader() {
         node.kill().await;
         let of_healthy =
             (3..).filter(|number| map.shard_of(ring::slot_of_series(&bench.tenant, &labels(*number))) == healthy);
-        let more: Vec<u32> = of_healthy.take(180).collect();
-        assert_eq!((known.len(), bench.push(more, 0).await.0.len()), (3, 180), "each shard had room for a hundred");
+        let more: Vec<u32> = of_healthy.take(140).collect();
+        assert_eq!(
+            (known.len(), bench.push(more, 0).await.0.len()),
+            (3, 140),
+            "each shard had room for a hundred, and keeps half"
+        );
         bench.end().await;
     }
 }

@@ -74,16 +74,9 @@ fn rooms_among(counted: &[CollectReply], common: &Rooms) -> Vec<Rooms> {
     let Some(first) = held.iter().flatten().next() else { return Vec::new() };
     // All shards have the same limits in the same order.
     let pool = |room_in: &dyn Fn(&Rooms) -> Option<Room>, count_in: &dyn Fn(&CollectReply) -> Option<&Count>| {
-        let rooms: Vec<Room> = held.iter().flatten().filter_map(|rooms| room_in(rooms)).collect();
+        let rooms: Vec<Option<Room>> = held.iter().map(|rooms| room_in((*rooms)?)).collect();
         let counts: Vec<_> = counted.iter().map(count_in).collect();
-        let shares = share(rooms.iter().map(|room| room.left).sum(), &counts).into_iter();
-        let Room { metric, matchers, refusal, .. } = rooms.into_iter().next().unwrap_or_default();
-        shares.map(move |room| Room {
-            metric: metric.clone(),
-            matchers: matchers.clone(),
-            refusal: refusal.clone(),
-            ..room
-        })
+        pooled(&rooms, &counts)
     };
     let empty = |own: &Option<&Rooms>| Rooms {
         slots: first.slots,
@@ -103,12 +96,25 @@ fn rooms_among(counted: &[CollectReply], common: &Rooms) -> Vec<Rooms> {
     for metric in listed.collect::<BTreeSet<_>>() {
         let room_in = |rooms: &Rooms| match rooms.metrics.binary_search_by(|room| room.metric.cmp(metric)) {
             Ok(at) => Some(rooms.metrics[at].clone()),
-            Err(_) => Some(Room { metric: metric.clone(), left: rooms.per_metric?, ..Room::default() }),
+            Err(_) => {
+                rooms.per_metric.map(|left| Room { metric: metric.clone(), left, low: left / 2, ..Room::default() })
+            }
         };
         let rooms = pool(&room_in, &|reply| reply.metrics.iter().find(|count| count.metric == *metric));
         all.iter_mut().zip(rooms).for_each(|(all, room)| all.metrics.push(room));
     }
     all
+}
+
+/// Divides the rooms of some shards for one limit. Each keeps what it has up to its low mark, so that one site can't take all.
+fn pooled(held: &[Option<Room>], counts: &[Option<&Count>]) -> Vec<Room> {
+    let first = held.iter().flatten().next().cloned().unwrap_or_default();
+    let spare = held.iter().flatten().map(|room| room.left.saturating_sub(room.low)).sum();
+    let with_own = |(shared, own): (Room, &Option<Room>)| {
+        let (kept, low) = own.as_ref().map_or((0, 0), |own| (own.left.min(own.low), own.low));
+        Room { left: kept + shared.left, low, wanted: 0, reserved: shared.reserved, ..first.clone() }
+    };
+    share(spare, counts).into_iter().zip(held).map(with_own).collect()
 }
 
 fn active(counts: &[Option<&Count>]) -> u64 {
@@ -180,8 +186,8 @@ mod tests {
     }
 
     #[test]
-    fn some_shards_give_their_own_room_to_one_that_asks_and_add_none() {
-        let room = |metric: &str, left| Room { metric: metric.to_owned(), left, ..Room::default() };
+    fn some_shards_give_their_spare_room_to_one_that_asks_and_add_none() {
+        let room = |metric: &str, left| Room { metric: metric.to_owned(), left, low: 20, ..Room::default() };
         let reply = |limits, left, metrics, wanted| CollectReply {
             total: Some(Count { wanted, ..Count::default() }),
             metrics: vec![Count { metric: "a".to_owned(), wanted, ..Count::default() }],
@@ -197,7 +203,7 @@ mod tests {
         let counted = [reply(7, 0, vec![room("a", 0)], 70), reply(7, 100, Vec::new(), 0), reply(0, 500, Vec::new(), 0)];
         let left = |rooms: &Rooms| (rooms.total.as_ref().unwrap().left, rooms.metrics[0].left, rooms.per_metric);
         let divided: Vec<_> = rooms(&Settings::default(), &counted, 4, &common(7)).iter().map(left).collect();
-        assert_eq!(divided, [(80, 9, Some(9)), (10, 0, Some(9)), (10, 0, Some(0))]);
+        assert_eq!(divided, [(73, 5, Some(9)), (23, 4, Some(9)), (4, 0, Some(0))]);
         assert_eq!(rooms(&Settings::default(), &counted, 4, &common(8)), [], "one shard has given its room up");
     }
 
