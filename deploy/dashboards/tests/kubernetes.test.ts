@@ -274,6 +274,21 @@ describe("dashboards about Kubernetes", () => {
     }
   });
 
+  test("Pod opens on a running pod, and also offers finished and deleted ones", async () => {
+    const source = new Source();
+    const state = source.with({ job: "kube-state-metrics" });
+    for (const [pod, running] of [["a-finished", 0], ["z-running", 1]] as const) {
+      state.gauge("kube_pod_info", 1, { namespace: "jobs", pod });
+      state.gauge("kube_pod_status_phase", running, { namespace: "jobs", pod, phase: "Running" });
+    }
+    const labels = { __name__: "kube_pod_info", job: "kube-state-metrics", namespace: "jobs", pod: "b-deleted" };
+    const tenant = ringwood.tenant("jobs");
+    await tenant.write([...source.series, { labels, samples: [[RANGE.from + 60, 1]] }]);
+    const view = await View.open("ringwood-kubernetes-pod", tenant, RANGE);
+    assert.equal(view.values.pod, "z-running");
+    assert.deepEqual(view.options.pod?.toSorted(), ["a-finished", "b-deleted", "z-running"]);
+  });
+
   test("a healthy dashboard begins with a panel that has data, and its empty panels say what is absent", async () => {
     for (const name of NAMES) {
       const view = await open(name, { cluster: "east" });

@@ -23,6 +23,12 @@ export function oneOf(label: string, title: string, series: string) {
   return variable(label, title, `label_values(${series}, ${label})`);
 }
 
+/** Offers the values of several expressions in their order. Grafana selects the first option, so they are not sorted again. */
+export function firstOf(label: string, title: string, expressions: string[]) {
+  const values = expressions.map((expr) => group(expr, label)).join(" or ");
+  return variable(label, title, `query_result(${values})`).regex(`/${label}="([^"]+)"/`).sort(VariableSort.Disabled);
+}
+
 /** The name is plural, so that a link does not pass "All" to a variable that takes one value. */
 export function anyOf(label: string, title: string, series: string) {
   return oneOf(label, title, series).name(`${label}s`).multi(true).includeAll(true).allValue(".*");
@@ -35,15 +41,12 @@ export const clusterVariable = clustersOf(
 
 const usage = `namespace_memory:container_usage:sum{${IN_CLUSTER}}`;
 const objects = `{__name__=~"kube_pod_info|kube_persistentvolumeclaim_status_phase|kube_resourcequota|ALERTS", ${IN_CLUSTER}}`;
-const namespaces = [usage, objects, `last_over_time(${usage}[$__range])`].map((expr) => group(expr, "namespace"));
 
 /**
- * Grafana selects the first option, so namespaces with running containers come first, and the options are not sorted again.
+ * Namespaces with running containers come first.
  * The others are those that a table can link to, and those that had containers earlier in the time range.
  */
-export const namespaceVariable = variable("namespace", "Namespace", `query_result(${namespaces.join(" or ")})`)
-  .regex('/namespace="([^"]+)"/')
-  .sort(VariableSort.Disabled);
+export const namespaceVariable = firstOf("namespace", "Namespace", [usage, objects, `last_over_time(${usage}[$__range])`]);
 export const namespacesVariable = anyOf("namespace", "Namespace", `kube_namespace_status_phase{${IN_CLUSTER}}`);
 
 /** A URL that keeps the time, the data source and the variables `kept`, and sets other variables to labels of a table's row. */

@@ -4,7 +4,7 @@ import type { Definition } from "../dashboard.ts";
 import { CORES, graph, type Lines, NEARLY_FULL, stat, table, topGraph, WARNING } from "../panels.ts";
 import { group, max, ratio } from "../promql.ts";
 import { cluster, clusters } from "./clusters.ts";
-import { clusterVariable, IN_NAMESPACE, namespaceVariable, oneOf, TO_NODE, TO_POD, TO_WORKLOAD } from "./navigation.ts";
+import { clusterVariable, firstOf, IN_NAMESPACE, namespaceVariable, oneOf, TO_NODE, TO_POD, TO_WORKLOAD } from "./navigation.ts";
 import { alertCount, alertTable, failingTable, healthColumns, limitProblems, podProblems, trafficGraph, usageColumns } from "./parts.ts";
 import { OWNERS, POD, Pods, type Resource, WORKLOAD } from "./pods.ts";
 
@@ -128,11 +128,17 @@ const phase = group(`${ofPod.state("kube_pod_status_phase")} == 1`, "phase");
 const placement = `topk(1, ${group(ofPod.state("kube_pod_info"), "node")})`;
 const containerTable = table("Containers", { labels: ["container"], columns: usageColumns(ofPod, "container") }).height(6);
 
+/** Running pods come first, so that the dashboard does not open on a finished Job. */
+const podVariable = firstOf("pod", "Pod", [
+  `${ofNamespace.state("kube_pod_status_phase", 'phase="Running"')} == 1`,
+  `last_over_time(${ofNamespace.state("kube_pod_info")}[$__range])`,
+]);
+
 export const pod: Definition = {
   name: "kubernetes-pod",
   title: "Kubernetes / Pod",
   description: "The containers of one pod.",
-  variables: [clusterVariable, namespaceVariable, oneOf("pod", "Pod", ofNamespace.state("kube_pod_info"))],
+  variables: [clusterVariable, namespaceVariable, podVariable],
   parents: [clusters, cluster, namespace],
   problems: [alertCount(IN_POD), ...podProblems(ofPod), ...limitProblems(ofPod)],
   first: containerTable,
