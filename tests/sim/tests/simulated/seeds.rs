@@ -134,6 +134,7 @@ fn generated_rules_that_have_failed_before_pass() {
         (90246, "a new ruler kept an alert that the former one resolved at the same tick"),
         (110114, "a new ruler sent an alert as of the tick at which it was saved, so that it had expired"),
         (120077, "a replay gave an alert that had fired late an earlier start"),
+        (130356, "the oracle took a tick for read that a recording with a query offset had not evaluated"),
     ] {
         assert_eq!(simulate_rules(seed, RuleFaults::All).violations, [""; 0], "{fault}");
     }

@@ -197,7 +197,8 @@ impl OnTime<'_> {
         let time_ms = tick_ms - self.rule.schedule.offset_ms;
         let mut inputs = self.rules.rules.iter().filter(|it| self.rule.expression.inputs.contains(&it.source()));
         inputs.any(|input| {
-            let newest_ms = input.schedule.ticks(time_ms + input.schedule.offset_ms + 1).last();
+            // A recording with a longer query offset has not evaluated the time that this rule reads.
+            let newest_ms = input.schedule.ticks(tick_ms.min(time_ms + input.schedule.offset_ms) + 1).last();
             newest_ms.is_some_and(|it| it - input.schedule.offset_ms < self.timeline.delivered_at(tick_ms))
         })
     }
