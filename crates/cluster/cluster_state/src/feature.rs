@@ -56,6 +56,8 @@ pub const UNORDERED_GROUPS: u32 = 7;
 /// The level from which the elections of HA pairs, and the groups of batch jobs, are in the slots of their sites, and sites keep
 /// their pushed targets whole.
 pub const PUSHING_SITES: u32 = 8;
+/// The level from which a round of series limits lowers rooms before it raises any.
+pub const LOWERED_ROOMS: u32 = 8;
 /// Since this level a new cluster begins with the highest level that its founders support. Older founders can't read that.
 const LEVEL_AT_BIRTH: u32 = 3;
 /// The level of binaries and states that have no levels and report 0.

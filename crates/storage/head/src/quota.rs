@@ -123,7 +123,7 @@ impl Head {
         }
         let has_same_ids = self.last_shipped == collect.last_shipped;
         let quota = &mut Arc::make_mut(self.tenants.entry(tenant.clone()).or_default()).quota;
-        if quota.is_collected {
+        if quota.is_collected && !collect.keeps_rooms {
             // The round before may have been completed in the other shards.
             quota.give_up();
         }
@@ -135,7 +135,7 @@ impl Head {
         true
     }
 
-    /// Ends a round. Returns false, and changes nothing, unless the head waits for this one.
+    /// Ends a round, unless the grant is preliminary. Returns false, and changes nothing, unless the head waits for this one.
     ///
     /// # Errors
     /// If the rooms are invalid.
@@ -146,10 +146,10 @@ impl Head {
             return Ok(false);
         };
         let quota = &mut Arc::make_mut(head).quota;
-        quota.is_collected = false;
+        quota.is_collected = grant.is_preliminary;
         if let Some(rooms) = rooms {
             quota.rooms = Some(Arc::new(rooms));
-            quota.waiting = 0;
+            quota.waiting = if grant.is_preliminary { quota.waiting } else { 0 };
         }
         Ok(true)
     }

@@ -5,6 +5,7 @@
 
 mod counters;
 mod divide;
+mod lower;
 mod rate;
 mod round;
 mod scrapes;

@@ -246,8 +246,6 @@ async fn a_shard_gets_the_room_of_the_others_while_any_one_has_no_leader() {
         let mut bench = Bench::start(TenantId::DEFAULT, &THREE, 3, 1, 5).await;
         bench.set("max_global_series_per_user: 303");
         let (known, _) = bench.push(0..3, 0).await;
-        // A coordinator that fails during a round leaves the other shards no room.
-        bench.clock.sleep(Duration::from_secs(5)).await;
         let map = bench.outsider.client.state().shard_map.clone().unwrap();
         let node = bench.nodes.remove(absent);
         let healthy = map.data_shards().find(|shard| map.replicas(*shard) != [node.ingester.identity().node]).unwrap();

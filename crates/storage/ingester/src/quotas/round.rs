@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::Client;
+use cluster_state::{Client, LOWERED_ROOMS};
 use futures::future::BoxFuture;
 use futures::future::join_all;
 use model::{SLOT_COUNT, ShardId, TenantId};
@@ -21,6 +21,7 @@ use tokio::time::Instant;
 use transport::RpcError;
 
 use super::divide::{limited_selectors, rooms};
+use super::lower::lowered;
 use super::{Inner, Quotas, idle_ms, series_limits};
 use crate::slots::unavailable;
 
@@ -89,7 +90,8 @@ async fn coordinate(inner: &Inner, tenant: &TenantId, last: &mut Last) -> Result
     let are_all: Result<(), RpcError> = probes.into_iter().collect();
     last.number = (last.number + 1).max(clock.wall_ms().unsigned_abs());
     let round = last.number;
-    let request = collect_request(&map, tenant, &settings, last.number);
+    let lowers_first = client.state().feature_level >= LOWERED_ROOMS;
+    let request = collect_request(&map, tenant, &settings, round, lowers_first);
     let collect = async |(shard, slots): (&ShardId, &BTreeSet<u32>)| {
         let request =
             &quota::CollectRequest { shard: shard.0, own_slots: slots.iter().copied().collect(), ..request.clone() };
@@ -111,21 +113,58 @@ async fn coordinate(inner: &Inner, tenant: &TenantId, last: &mut Last) -> Result
         });
     let common =
         quota::Rooms { limits, slots: request.slots, final_until_ms: clock.wall_ms() + FINAL_MS, ..Default::default() };
-    let divide = |counted: &Vec<_>| rooms(&settings, counted, shard_count, &common);
-    let mut granted = counted.as_ref().map(divide).unwrap_or_default().into_iter();
-    let grant = async |shard: ShardId, rooms: Option<quota::Rooms>| {
-        let request = &quota::GrantRequest {
-            shard: shard.0,
-            grant: Some(quota::Grant { tenant: tenant.to_string(), round, rooms }),
-        };
-        client
-            .ask_quotas(shard, STEP_LIMIT, |mut leader| async move { leader.grant_quota(request.clone()).await })
-            .await
+    let grants = Grants { client, tenant, round, shards: &collected };
+    let granted = async {
+        let counted = counted?;
+        let granted = rooms(&settings, &counted, shard_count, &common);
+        if lowers_first {
+            grants.lower(&counted, &granted).await?;
+        }
+        Ok(granted)
     };
-    let granting: Vec<_> = collected.into_iter().map(|shard| grant(shard, granted.next())).collect();
-    let grants = join_all(granting).await;
-    counted?;
-    grants.into_iter().try_for_each(|granted| granted.map(drop)).and(are_all)
+    let granted: Result<Vec<quota::Rooms>, RpcError> = granted.await;
+    let ended = grants.end(granted.as_deref().unwrap_or_default()).await;
+    granted.and(ended).and(are_all)
+}
+
+/// The last steps of a round, in the shards that have taken part in it.
+struct Grants<'a> {
+    client: &'a Client,
+    tenant: &'a TenantId,
+    round: u64,
+    shards: &'a [ShardId],
+}
+
+impl Grants<'_> {
+    /// Takes from each shard what others are about to get. If this node fails afterwards, every shard may keep what it has.
+    async fn lower(&self, counted: &[quota::CollectReply], granted: &[quota::Rooms]) -> Result<(), RpcError> {
+        let mut sending = Vec::new();
+        for ((shard, reply), granted) in self.shards.iter().zip(counted).zip(granted) {
+            if let Some(rooms) = reply.rooms.as_ref().and_then(|held| lowered(held, granted)) {
+                sending.push(self.send(*shard, quota::Grant { is_preliminary: true, ..self.grant(Some(rooms)) }));
+            }
+        }
+        join_all(sending).await.into_iter().collect()
+    }
+
+    /// Ends the round. Without rooms, the shards keep theirs.
+    async fn end(&self, granted: &[quota::Rooms]) -> Result<(), RpcError> {
+        let mut granted = granted.iter().cloned();
+        let sending: Vec<_> = self.shards.iter().map(|shard| self.send(*shard, self.grant(granted.next()))).collect();
+        join_all(sending).await.into_iter().collect()
+    }
+
+    fn grant(&self, rooms: Option<quota::Rooms>) -> quota::Grant {
+        quota::Grant { tenant: self.tenant.to_string(), round: self.round, rooms, is_preliminary: false }
+    }
+
+    async fn send(&self, shard: ShardId, grant: quota::Grant) -> Result<(), RpcError> {
+        let request = &quota::GrantRequest { shard: shard.0, grant: Some(grant) };
+        let sent = self
+            .client
+            .ask_quotas(shard, STEP_LIMIT, |mut leader| async move { leader.grant_quota(request.clone()).await });
+        sent.await.map(drop)
+    }
 }
 
 /// Returns once a shard has shown that it has a leader.
@@ -166,7 +205,13 @@ pub(super) fn slots_by_shard(map: &ShardMap, tenant: &TenantId) -> BTreeMap<Shar
 }
 
 /// The fields of a request that are the same for all shards.
-fn collect_request(map: &ShardMap, tenant: &TenantId, settings: &Settings, round: u64) -> quota::CollectRequest {
+fn collect_request(
+    map: &ShardMap,
+    tenant: &TenantId,
+    settings: &Settings,
+    round: u64,
+    keeps_rooms: bool,
+) -> quota::CollectRequest {
     let selector = |(selector, _): (&tenant_settings::SelectorKey, u64)| quota::Selector {
         matchers: selector.parsed.0.iter().map(head::matcher_to_proto).collect(),
     };
@@ -179,6 +224,7 @@ fn collect_request(map: &ShardMap, tenant: &TenantId, settings: &Settings, round
             tenant: tenant.to_string(),
             round,
             last_move: map.last_move,
+            keeps_rooms,
             ..Default::default()
         }),
         slots: map.slots_of(tenant.as_str()).count().into(),
