@@ -35,7 +35,7 @@ pub use row::{
     LATE_EXEMPLARS, LATE_SCRAPED_SAMPLES, LONG_INTERVALS, LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT,
     PLACED_SITES, POSTPONED, PROMPT_RETRIES, PUSH_OPTIONS, PushOptions, REFUSED_ARE_ASKED_FOR, RESERVATIONS, REWINDS,
     RecordResult, Rejected, SHARED_GRANULES, START_ZEROS, SUMMED_DELTAS, ScrapeKind, ScrapeRow, SentExemplar,
-    TIME_GROUPS, carried_reference, reference_hash, without_slots,
+    TIME_GROUPS, WHOLE_SCRAPES, carried_reference, reference_hash, without_slots,
 };
 pub use site_names::site_names;
 pub use times::{decode_times, pack_times};

@@ -35,6 +35,8 @@ pub const START_ZEROS: u32 = 8;
 pub const LATE_EXEMPLARS: u32 = 8;
 /// From this feature level on, pushed series with the same times share the granules that one record closes.
 pub const SHARED_GRANULES: u32 = 8;
+/// From this feature level on, a replica of an HA pair is not elected for a scrape of which a part was dropped.
+pub const WHOLE_SCRAPES: u32 = 8;
 /// The feature level from which shards keep the site of each target.
 pub const PLACED_SITES: u32 = 7;
 /// From this feature level on, shards add up deltas.

@@ -8,7 +8,7 @@ use imbl::OrdMap;
 use model::TargetId;
 use proto::entry::{Claim, Term};
 use proto::head::Probe;
-use record::FAILED_SCRAPES;
+use record::{FAILED_SCRAPES, WHOLE_SCRAPES};
 
 use super::{Election, PROBE_TIMES, keep_last};
 
@@ -44,9 +44,11 @@ impl Election {
         let mut terms = std::mem::take(&mut self.past);
         terms.push(self.current);
         let interval_ms = self.interval_ms.unsigned_abs();
-        let last_failed_ms =
-            self.last_scrapes.iter().find(|it| it.replica == claim.replica).and_then(|it| it.failed_ms);
-        for time_ms in &claim.times_ms {
+        let last = self.last_scrapes.iter().find(|it| it.replica == claim.replica);
+        let last_failed_ms = last.and_then(|it| it.failed_ms);
+        // A scrape spans several requests. The first one decides for all, also if a later one shows that the interval is shorter.
+        let decided_ms = last.and_then(|it| it.succeeded_ms).filter(|_| feature_level >= WHOLE_SCRAPES);
+        for time_ms in claim.times_ms.iter().filter(|time_ms| Some(**time_ms) != decided_ms) {
             let earlier = &claim.failed_times_ms[..claim.failed_times_ms.partition_point(|failed| failed < time_ms)];
             let failed_ms = earlier.last().copied().max(last_failed_ms.filter(|failed| failed < time_ms));
             let is_last_scrape = |failed: i64| failed.abs_diff(*time_ms) < interval_ms.saturating_add(interval_ms / 2);
@@ -180,6 +182,25 @@ mod tests {
                 assert!((19..=23).contains(&stored.len()), "{before} s, then {after} s: {stored:?}");
             }
         }
+    }
+
+    #[test]
+    fn a_scrape_of_which_a_part_was_dropped_does_not_hide_that_of_the_other_replica() {
+        let mut elections = OrdMap::new();
+        let mut is_stored = |(replica, time, has_up): (u64, i64, bool)| {
+            let probe = u64::from(!has_up);
+            let sent = Claim { replica, probe, times_ms: vec![time], probe_times_ms: vec![time], ..Claim::default() };
+            claim(&mut elections, TargetId(1), &sent, WHOLE_SCRAPES).iter().any(|term| distance(term, time) == 0)
+        };
+        let parts = [
+            (1, 0, true),
+            (2, 100, true),
+            (2, 15_100, false),
+            (2, 15_100, true),
+            (1, 15_000, false),
+            (1, 15_000, true),
+        ];
+        assert_eq!(parts.map(&mut is_stored), [true, false, false, false, true, true]);
     }
 
     proptest! {
