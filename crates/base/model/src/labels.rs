@@ -263,7 +263,7 @@ pub struct Iter<'a> {
 impl<'a> Iterator for Iter<'a> {
     type Item = (&'a str, &'a str);
 
-    #[inline]
+    #[inline(always)]
     fn next(&mut self) -> Option<Self::Item> {
         take_pair(&mut self.rest)
     }
@@ -449,7 +449,7 @@ fn take_length(rest: &mut &str) -> Option<usize> {
     }
 }
 
-#[inline]
+#[inline(always)]
 fn take_pair<'a>(rest: &mut &'a str) -> Option<(&'a str, &'a str)> {
     let PairBounds { name, value, end } = PairBounds::at(rest, 0)?;
     let pair = (rest.get(name..value)?, rest.get(value..end)?);

@@ -54,7 +54,7 @@ pub(crate) fn days_without_floats(state: &ClusterState, tenant: &TenantId, batch
 }
 
 fn range_of(batch: &PushedBatch) -> Option<TimeRange> {
-    let times = batch.iter().flat_map(|series| series.samples).map(|(time_ms, _)| Timestamp(*time_ms));
+    let times = batch.times().map(Timestamp);
     times.map(|time| TimeRange::inclusive(time, time)).reduce(TimeRange::union)
 }
 

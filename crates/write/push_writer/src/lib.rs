@@ -7,11 +7,12 @@
 
 mod aggregated;
 mod collisions;
+mod members;
 mod metadata;
 mod pairs;
 mod rejections;
 mod undecided;
 mod writer;
 
-pub use pairs::PairLabels;
+pub use members::PairLabels;
 pub use writer::{WriteOptions, Writer};

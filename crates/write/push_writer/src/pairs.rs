@@ -8,27 +8,18 @@ use std::time::Duration;
 
 use cluster_state::PUSHING_SITES;
 use distributor::{PushSettings, samples_of_claim};
-use model::{Labels, LabelsList, LabelsRef, METRIC_NAME, TenantId, Value};
+use model::{Labels, LabelsList, LabelsRef, TenantId, Value};
 use proto::entry::record::Record as Body;
 use proto::entry::{Claim, RecordAnswer};
-use record::{COVERED_TIMES, FAILED_SCRAPES, PushedBatch, PushedRef, WAITS_FOR_ROOM};
-use ring::{Origin, SITE_LABEL, SiteId, Sites};
+use record::{FAILED_SCRAPES, PushedBatch, PushedRef, WAITS_FOR_ROOM};
+use ring::{SITE_LABEL, SiteId, Sites};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 use crate::collisions::Sent;
+use crate::members::{Kind, Member, PairLabels};
 
 /// How many timestamps a claim has for measuring the scrape interval.
 const PROBE_TIMES: usize = 3;
-/// The series besides `up` that Prometheus stores for each scrape, even a failed one.
-const REPORT_METRICS: [&str; 7] = [
-    "scrape_body_size_bytes",
-    "scrape_duration_seconds",
-    "scrape_sample_limit",
-    "scrape_samples_post_metric_relabeling",
-    "scrape_samples_scraped",
-    "scrape_series_added",
-    "scrape_timeout_seconds",
-];
 
 /// What the samples of a time show about their scrape. A later variant is stronger evidence.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -36,33 +27,6 @@ enum Scrape {
     Unknown,
     Failed,
     Succeeded,
-}
-
-/// The names of the labels by which series belong to an HA pair. A series needs both.
-#[derive(Clone, Copy, Debug)]
-pub struct PairLabels<'a> {
-    /// Names the pair.
-    pub cluster: &'a str,
-    /// Names the replica.
-    pub replica: &'a str,
-}
-
-impl PairLabels<'_> {
-    /// The names of the pair and of the replica of a series, if it has both.
-    #[inline]
-    fn of<'a>(self, labels: LabelsRef<'a>) -> Option<(&'a str, &'a str)> {
-        let replica = labels.get(self.replica)?;
-        Some((labels.get(self.cluster)?, replica))
-    }
-
-    /// The labels of all series without that of the replica; `None` if no series belongs to a pair.
-    pub(crate) fn without_replicas(self, series: &PushedBatch) -> Option<LabelsList> {
-        series.iter().find_map(|one| self.of(one.labels))?;
-        let mut all = LabelsList::default();
-        all.reserve(series.iter().len(), series.iter().map(|one| one.labels.canonical_bytes().len()).sum());
-        series.iter().for_each(|one| all.push_without(one.labels, self.replica));
-        Some(all)
-    }
 }
 
 /// The series of a request that has some of pairs.
@@ -104,33 +68,6 @@ pub(crate) struct WithSamples<'a> {
     pub(crate) settings: PushSettings,
 }
 
-/// A series of a pair.
-struct Member<'a> {
-    /// Its labels without that of the replica.
-    labels: LabelsRef<'a>,
-    sent: PushedRef<'a>,
-}
-
-impl<'a> Member<'a> {
-    fn metric(&self) -> &'a str {
-        self.labels.get(METRIC_NAME).unwrap_or_default()
-    }
-
-    /// The series as it is stored.
-    fn stored(&self) -> PushedRef<'a> {
-        PushedRef { labels: self.labels, ..self.sent }
-    }
-
-    /// Its target, if it shares the election of that. Other series may come from several pairs that divide the targets of a cluster.
-    /// The results of rules show nothing about the scrapes of their target.
-    fn target(&self, feature_level: u32) -> Option<Origin<'a>> {
-        let origin = Origin::of(self.labels);
-        let metric = self.metric();
-        let is_of_rule = metric.contains(':') || metric.starts_with("ALERTS");
-        (origin.is_target() && !is_of_rule || feature_level < COVERED_TIMES).then_some(origin)
-    }
-}
-
 impl<'a> Paired<'a> {
     /// `stored` is the result of [`PairLabels::without_replicas`].
     pub(crate) fn new(
@@ -143,17 +80,15 @@ impl<'a> Paired<'a> {
         let mut others = Vec::new();
         let mut last = None;
         for (at, sent) in series.iter().enumerate() {
-            let Some(sender @ (_, replica)) = names.of(sent.labels) else {
+            let Some((member, source)) = Member::new(sent, stored.get(at), names, feature_level) else {
                 others.push(sent);
                 continue;
             };
-            let member = Member { labels: stored.get(at), sent };
-            let target = member.target(feature_level);
             // Senders have the series of a scrape one after the other.
-            let known = last.filter(|(of, _)| target.is_some() && *of == (sender, target)).map(|(_, key)| key);
-            let new = || (election_of(member.labels, target.is_some(), names.cluster), xxh3_64(replica.as_bytes()));
+            let known = last.filter(|(of, _)| member.is_of_target && *of == source).map(|(_, key)| key);
+            let new = || (election_of(&member, names.cluster), xxh3_64(source.replica.as_bytes()));
             let key = known.unwrap_or_else(new);
-            last = Some(((sender, target), key));
+            last = member.is_of_target.then_some((source, key));
             paired.entry(key).or_default().push(member);
         }
         Self { paired, others, feature_level }
@@ -168,7 +103,7 @@ impl<'a> Paired<'a> {
             let mut claim = Claim { is_final, key, ..claim(*target, *replica, series, self.feature_level) };
             let with = with.filter(|with| {
                 with.sites.has_elections_with_series(SiteId::of(tenant.as_str(), site))
-                    && series[0].target(self.feature_level).is_some()
+                    && series[0].is_of_target
                     && has_no_ends(series, &claim)
             });
             claim.samples =
@@ -202,7 +137,7 @@ impl<'a> Paired<'a> {
                 continue;
             };
             let is_dropped = !answer.terms.iter().any(|term| (term.first_ms..=term.last_ms).contains(&time_ms));
-            let series_hashes = &mut series.iter().map(|one| one.labels.series_hash().0);
+            let series_hashes = &mut series.iter().map(|one| one.hash);
             if collides(Sent { target, replica, is_dropped, series_hashes }) {
                 found.push((series[0].labels.get(cluster).unwrap_or_default(), series.iter().flat_map(times).count()));
             }
@@ -226,9 +161,13 @@ impl<'a> Paired<'a> {
             let is_elected = |time| answer.terms.iter().any(|term| (term.first_ms..=term.last_ms).contains(&time));
             // Exemplars are older than their scrape, which may be the first one of a term.
             let has_elected_samples = series.iter().flat_map(times).any(is_elected);
+            let has_exemplars = series.iter().any(|one| !one.sent.exemplars.is_empty());
+            if !has_elected_samples && !has_exemplars && answer.undecided_ms == 0 {
+                continue;
+            }
             let end_times = end_times(&series, answer);
             let is_end = |time| end_times.contains(&time);
-            for Member { labels, sent } in series {
+            for Member { labels, sent, .. } in series {
                 if answer.undecided_ms > 0 {
                     undecided.add_series(PushedRef { exemplars: &[], ..sent }, |time| !is_elected(time));
                 }
@@ -271,8 +210,9 @@ fn end_times(series: &[Member<'_>], answer: &RecordAnswer) -> BTreeSet<i64> {
 }
 
 /// The hash of the series that share an election with this one.
-fn election_of(labels: LabelsRef<'_>, is_of_target: bool, cluster: &str) -> u128 {
-    if !is_of_target {
+fn election_of(member: &Member<'_>, cluster: &str) -> u128 {
+    let labels = member.labels;
+    if !member.is_of_target {
         return xxh3_128(labels.canonical_bytes());
     }
     // Pairs of different sites may have one name, and their targets one address.
@@ -282,18 +222,18 @@ fn election_of(labels: LabelsRef<'_>, is_of_target: bool, cluster: &str) -> u128
 
 fn claim(target: u128, replica: u64, series: &[Member<'_>], feature_level: u32) -> Claim {
     // `up` has the times of the scrapes. Other series may be results of rules, or have timestamps of their own.
-    let rank = |one: &Member<'_>| u64::from(one.metric() != "up") << 63 | one.labels.series_hash().0 >> 1;
+    let rank = |one: &Member<'_>| u64::from(one.kind != Kind::Up) << 63 | one.hash >> 1;
     let probe = series.iter().min_by_key(|one| rank(one)).expect("a target has a series");
-    let mut probe_times_ms: Vec<i64> = series.iter().filter(|one| one.labels == probe.labels).flat_map(times).collect();
+    let is_probe = |one: &&Member<'_>| one.hash == probe.hash && one.labels == probe.labels;
+    let mut probe_times_ms: Vec<i64> = series.iter().filter(is_probe).flat_map(times).collect();
     probe_times_ms.sort_unstable();
     probe_times_ms.drain(..probe_times_ms.len().saturating_sub(PROBE_TIMES));
     let exemplar_times =
         || series.iter().flat_map(|one| one.sent.exemplars).map(|sent| sent.exemplar.timestamp.as_ms());
     let mut scrapes: BTreeMap<i64, Scrape> = BTreeMap::new();
     for one in series {
-        let metric = one.metric();
         for (time_ms, value) in one.sent.samples {
-            let shown = if feature_level >= FAILED_SCRAPES { scrape_of(metric, value) } else { Scrape::Succeeded };
+            let shown = if feature_level >= FAILED_SCRAPES { scrape_of(one.kind, value) } else { Scrape::Succeeded };
             let known = scrapes.entry(*time_ms).or_insert(shown);
             *known = shown.max(*known);
         }
@@ -312,10 +252,10 @@ fn claim(target: u128, replica: u64, series: &[Member<'_>], feature_level: u32) 
     }
 }
 
-fn scrape_of(metric: &str, value: &Value) -> Scrape {
+fn scrape_of(kind: Kind, value: &Value) -> Scrape {
     match value {
-        _ if value.is_stale() || REPORT_METRICS.contains(&metric) => Scrape::Unknown,
-        Value::Float(up) if metric == "up" && *up == 0.0 => Scrape::Failed,
+        _ if value.is_stale() || kind == Kind::Report => Scrape::Unknown,
+        Value::Float(up) if kind == Kind::Up && *up == 0.0 => Scrape::Failed,
         _ => Scrape::Succeeded,
     }
 }

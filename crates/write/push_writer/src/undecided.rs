@@ -12,7 +12,7 @@ use record::PushedBatch;
 use stdx::Clock;
 use tokio::sync::watch;
 
-use crate::pairs::PairLabels;
+use crate::members::PairLabels;
 
 /// About 50 MiB. Further samples are dropped, as they would be if the other replica works.
 const MOST_SAMPLES: usize = 250_000;

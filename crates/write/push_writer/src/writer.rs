@@ -22,8 +22,9 @@ use transport::RECEIVERS;
 
 use crate::aggregated::{days_without_floats, reject_covered};
 use crate::collisions::Collisions;
+use crate::members::PairLabels;
 use crate::metadata::StoredMetadata;
-use crate::pairs::{Kept, PairLabels, Paired, WithSamples};
+use crate::pairs::{Kept, Paired, WithSamples};
 use crate::rejections::rejections;
 use crate::undecided::{Scrapes, Undecided};
 

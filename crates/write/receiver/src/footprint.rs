@@ -23,7 +23,7 @@ const TEXT_BYTES: usize = 32;
 /// The size of a number.
 const NUMBER_BYTES: usize = 8;
 /// A growing vector holds up to twice its elements.
-const GROWTH: u64 = 2;
+pub(crate) const GROWTH: u64 = 2;
 /// As deep as messages may be nested.
 const DEPTH: usize = 100;
 

@@ -6,6 +6,7 @@ mod messages;
 use bytes::Bytes;
 use series::Charge;
 
+use crate::footprint::footprint;
 use crate::refusal::{charge_memory, charge_message};
 use crate::{MAX_REQUEST_BYTES, Protocol, Received, Refusal};
 
@@ -22,8 +23,10 @@ pub fn read_remote_write(
 ) -> Result<(), Refusal> {
     let message = decompress(body)?;
     let decoded = if received.protocol == Protocol::RemoteWrite1 {
-        charge_message(charge, &message, &messages::PLAIN)?;
-        decode::v1(message, received)
+        let mut rest = &message[..];
+        let of_usual = decode::take_usual_v1(&mut rest, received);
+        charge_memory(charge, message.len() as u64 + of_usual + footprint(rest, &messages::PLAIN))?;
+        decode::v1(rest, received)
     } else {
         charge_message(charge, &message, &messages::SYMBOLS)?;
         decode::v2(message, adds_types, received)
@@ -61,13 +64,42 @@ mod tests {
         assert!(matches!(read, Err(Refusal::TooLarge(_))) && received.series.is_empty(), "{read:?}");
     }
 
+    #[test]
+    fn usual_series_give_the_same_samples_and_footprint_in_one_pass() {
+        use prost::encoding::{bytes, message};
+        let mut message = Vec::new();
+        for (value, samples) in [("1", 1), (&*"é".repeat(100), 1), ("2", 2), ("3", 1)] {
+            let mut series = Vec::new();
+            for (name, value) in [("__name__", "a"), ("id", value)] {
+                message::encode(
+                    1,
+                    &prompb::PlainLabel { name: name.into(), value: value.to_owned().into() },
+                    &mut series,
+                );
+            }
+            for timestamp in 0..samples {
+                message::encode(2, &prompb::FloatSample { timestamp, value: 1.5, ..Default::default() }, &mut series);
+            }
+            bytes::encode(1, &series, &mut message);
+        }
+        let [mut plain, mut mixed] = [(); 2].map(|()| Received::new(Protocol::RemoteWrite1, Timestamp(0), false));
+        decode::v1(&message, &mut plain).unwrap();
+        let mut rest = &message[..];
+        let of_usual = decode::take_usual_v1(&mut rest, &mut mixed);
+        assert_eq!(mixed.series.sample_count(), 2);
+        assert_eq!(of_usual + footprint(rest, &messages::PLAIN), footprint(&message, &messages::PLAIN));
+        decode::v1(rest, &mut mixed).unwrap();
+        assert_eq!(format!("{mixed:?}"), format!("{plain:?}"));
+    }
+
     proptest! {
         #[test]
         fn arbitrary_bytes_do_not_panic(bytes: Vec<u8>, is_compressed: bool) {
             let body = if is_compressed { snap::raw::Encoder::new().compress_vec(&bytes).unwrap() } else { bytes };
             if let Ok(bytes) = decompress(&body) {
                 let mut received = Received::new(Protocol::RemoteWrite2, Timestamp(0), true);
-                let _ = decode::v1(bytes.clone(), &mut received);
+                decode::take_usual_v1(&mut &bytes[..], &mut received);
+                let _ = decode::v1(&bytes, &mut received);
                 let _ = decode::v2(bytes, true, &mut received);
             }
         }

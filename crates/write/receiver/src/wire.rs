@@ -26,8 +26,22 @@ pub(crate) fn read_fields<'a>(
     Ok(())
 }
 
+/// Removes the next field if it has this number, below 16, and a content of less than 16 KiB. Returns the content.
+#[inline(always)]
+pub(crate) fn take_short_field<'a>(rest: &mut &'a [u8], number: u32) -> Option<&'a [u8]> {
+    let (length, after) = match *rest {
+        [key, ..] if u32::from(*key) != number << 3 | 2 => return None,
+        [_, length @ ..0x80, after @ ..] => (usize::from(*length), after),
+        [_, low, high @ ..0x80, after @ ..] => (usize::from(low & 0x7f) | usize::from(*high) << 7, after),
+        _ => return None,
+    };
+    let (content, after) = after.split_at_checked(length)?;
+    *rest = after;
+    Some(content)
+}
+
 /// Removes the next field. Returns its number, and its content if that has a length.
-#[inline]
+#[inline(always)]
 pub(crate) fn take_field<'a>(rest: &mut &'a [u8]) -> Option<(u32, Option<&'a [u8]>)> {
     let key = take_varint(rest)?;
     let field = u32::try_from(key >> 3).ok()?;

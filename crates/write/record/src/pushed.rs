@@ -191,11 +191,21 @@ impl PushedBatch {
         self.samples.len()
     }
 
+    /// The size of the labels of all series, in bytes.
+    pub fn label_bytes(&self) -> usize {
+        self.labels.text_bytes()
+    }
+
+    /// The times of the samples of all series, in ms.
+    pub fn times(&self) -> impl Iterator<Item = i64> {
+        self.samples.iter().map(|(time_ms, _)| *time_ms)
+    }
+
     /// The series at a position.
     ///
     /// # Panics
     /// If there are fewer series.
-    #[inline]
+    #[inline(always)]
     pub fn get(&self, at: usize) -> PushedRef<'_> {
         let (sample, exemplar) = self.firsts[at];
         let (sample_end, exemplar_end) =

@@ -38,16 +38,29 @@ impl<'a> LabelsRef<'a> {
     }
 
     /// Builds a set of names and values in `scratch`. `None` unless they are as senders usually have them: valid UTF-8, sorted by
-    /// name, and each of 1 to 127 bytes.
+    /// name, with names of 1 to 127 bytes and values of 1 to 2,047.
     pub fn from_usual_pairs(pairs: &[[&[u8]; 2]], scratch: &'a mut Vec<u8>) -> Option<Self> {
-        let length = |text: &[u8]| (1..128).contains(&text.len()).then_some(text.len() as u8);
         scratch.clear();
-        for [name, value] in pairs {
-            scratch.extend_from_slice(&[length(name)?, length(value)?]);
+        let mut last: &[u8] = &[];
+        for &[name, value] in pairs {
+            let is_sorted = last.first() < name.first() || last < name;
+            // All other texts begin behind a length, which is a whole character.
+            let begins_character = !(0x80..0xc0).contains(value.first()?);
+            if !is_sorted || !begins_character {
+                return None;
+            }
+            match (name.len(), value.len()) {
+                (name @ ..0x80, value @ ..0x80) => scratch.extend_from_slice(&[name as u8, value as u8]),
+                (name @ ..0x80, value @ ..0x800) => {
+                    scratch.extend_from_slice(&[name as u8, 0xc0 | (value >> 6) as u8, 0x80 | (value & 0x3f) as u8]);
+                }
+                _ => return None,
+            }
             scratch.extend_from_slice(name);
             scratch.extend_from_slice(value);
+            last = name;
         }
-        Self::from_canonical_bytes(scratch)
+        simdutf8::basic::from_utf8(scratch).ok().map(Self)
     }
 
     /// The pairs, in order of their names.
@@ -138,6 +151,11 @@ impl LabelsList {
         self.text.reserve(bytes);
     }
 
+    /// The size of all sets, in bytes.
+    pub fn text_bytes(&self) -> usize {
+        self.text.len()
+    }
+
     /// Adds a set.
     #[inline]
     pub fn push(&mut self, labels: LabelsRef<'_>) {
@@ -193,7 +211,13 @@ mod tests {
         assert_eq!(read(&[[b"a", b"1"], [b"a", b"2"]]), None);
         assert_eq!(read(&[[b"", b"1"]]), None);
         assert_eq!(read(&[[b"a", b""]]), None);
-        assert_eq!(read(&[[b"a", &[b'x'; 128]]]), None);
+        for length in [127, 128, 191, 2047] {
+            let value = "x".repeat(length);
+            assert_eq!(read(&[[b"a", value.as_bytes()]]), Some(Labels::from_pairs([("a", &*value)])));
+        }
+        assert_eq!(read(&[[b"a", &[b'x'; 2048]]]), None);
+        assert_eq!(read(&[[&[b'x'; 128], b"1"]]), None);
+        assert_eq!(read(&[[b"a", b"\xc3"], [b"\xa9", b"1"]]), None);
         assert_eq!(read(&[[b"a\xc3", b"\xa9"]]), None, "a character must not span name and value");
     }
 }

@@ -8,11 +8,11 @@ use prompb::{
 };
 use prost::Message;
 
-use super::messages::{METADATA_FIELD, PlainSeries, SERIES_FIELD, decode};
+use super::messages::{METADATA_FIELD, PlainSeries, SERIES_FIELD, decode, read_usual, usual_footprint};
 use crate::Received;
 use crate::received::{InvalidLabels, Timed, UnusableHistogram, normal, series_labels};
 use crate::refusal::MAX_MEMORY_BYTES;
-use crate::wire::{InvalidMessage, read_fields};
+use crate::wire::{InvalidMessage, read_fields, take_short_field};
 
 /// The names of the labels for type and unit.
 const TYPE_LABEL: &str = "__type__";
@@ -20,6 +20,8 @@ const UNIT_LABEL: &str = "__unit__";
 
 /// The size of a small series in a request of version 1.
 const USUAL_SERIES_BYTES: usize = 128;
+/// Usual series are read up to this footprint before their memory is charged. That is a request of 20,000 samples.
+const UNCHARGED_BYTES: u64 = 32 << 20;
 
 /// Pairs of names and values.
 type Pairs<'a> = Vec<(&'a str, &'a str)>;
@@ -46,16 +48,35 @@ enum InvalidRefs {
     OutOfRange { at: u32, count: usize },
 }
 
+/// Reads the usual series at the start of a request of version 1, which are all in most requests, and removes them from it. Returns
+/// their footprint, for which they then need no pass of their own.
+pub(super) fn take_usual_v1(message: &mut &[u8], received: &mut Received) -> u64 {
+    let mut labels = Vec::new();
+    let mut scratch = Vec::new();
+    let mut footprint = 0;
+    let mut rest = *message;
+    received.series.reserve(message.len() / USUAL_SERIES_BYTES, message.len());
+    while footprint < UNCHARGED_BYTES
+        && let Some(series) = take_short_field(&mut rest, SERIES_FIELD)
+        && let Some(float) = read_usual(series, &mut labels)
+        && let Some(set) = LabelsRef::from_usual_pairs(&labels, &mut scratch)
+        && received.add_float(set, &float)
+    {
+        footprint += usual_footprint(labels.len());
+        *message = rest;
+    }
+    footprint
+}
+
 /// Reads a request of version 1. As in Prometheus, series with invalid labels are left out without an error for the sender.
 ///
 /// # Errors
 /// If it is no such message.
-pub(super) fn v1(message: Bytes, received: &mut Received) -> Result<(), InvalidMessage> {
+pub(super) fn v1(message: &[u8], received: &mut Received) -> Result<(), InvalidMessage> {
     let mut series = PlainSeries::default();
     let mut pairs = Vec::new();
     let mut scratch = Vec::new();
-    received.series.reserve(message.len() / USUAL_SERIES_BYTES, message.len());
-    read_fields(&message, |number, content| match number {
+    read_fields(message, |number, content| match number {
         SERIES_FIELD => series.read(content).map(|()| add_plain(&series, &mut pairs, &mut scratch, received)),
         METADATA_FIELD => decode(content).map(|metadata| describe_plain(&metadata, received)),
         _ => Ok(()),

@@ -7,8 +7,8 @@ use prompb::{
 };
 use prost::Message;
 
-use crate::footprint::{Part, Shape};
-use crate::wire::{InvalidMessage, read_fields};
+use crate::footprint::{GROWTH, Part, Shape};
+use crate::wire::{InvalidMessage, read_fields, take_short_field};
 
 /// The fields of a request of version 1. It is read series by series, because most of it are the texts of labels.
 pub(super) const SERIES_FIELD: u32 = 1;
@@ -43,14 +43,33 @@ impl<'a> PlainSeries<'a> {
     }
 }
 
+/// Reads a series that has labels and then one float, as nearly all have. `None`: it is another one, or invalid.
+#[inline]
+pub(super) fn read_usual<'a>(mut message: &'a [u8], labels: &mut Vec<[&'a [u8]; 2]>) -> Option<FloatSample> {
+    labels.clear();
+    while let Some(label) = take_short_field(&mut message, 1) {
+        labels.push(read_usual_label(label)?);
+    }
+    let sample = take_short_field(&mut message, 2).filter(|_| message.is_empty())?;
+    FloatSample::decode(sample).ok()
+}
+
+/// What [`PLAIN`] counts for such a series.
+pub(super) fn usual_footprint(labels: usize) -> u64 {
+    GROWTH * (size_of::<PlainSeries<'_>>() + labels * size_of::<PlainLabel>() + size_of::<FloatSample>()) as u64
+}
+
+#[inline(always)]
+fn read_usual_label(mut message: &[u8]) -> Option<[&[u8]; 2]> {
+    let name = take_short_field(&mut message, 1)?;
+    let value = take_short_field(&mut message, 2)?;
+    message.is_empty().then_some([name, value])
+}
+
 #[inline]
 fn read_label(message: &[u8]) -> Result<[&[u8]; 2], InvalidMessage> {
-    // Nearly all labels have the name and then the value, each with a length of one byte.
-    if let [0x0a, length @ ..0x80, rest @ ..] = message
-        && let Some((name, [0x12, length @ ..0x80, value @ ..])) = rest.split_at_checked(usize::from(*length))
-        && value.len() == usize::from(*length)
-    {
-        return Ok([name, value]);
+    if let Some(label) = read_usual_label(message) {
+        return Ok(label);
     }
     let mut label: [&[u8]; 2] = Default::default();
     read_fields(message, |number, content| {

@@ -1,0 +1,119 @@
+//! What the labels of a series say about its HA pair. Requests have thousands of series, so each label set is read once.
+
+use model::{LabelsList, LabelsRef, METRIC_NAME};
+use record::{COVERED_TIMES, PushedBatch, PushedRef};
+use ring::{Origin, SITE_LABEL};
+
+/// The series besides `up` that Prometheus stores for each scrape, even a failed one.
+const REPORT_METRICS: [&str; 7] = [
+    "scrape_body_size_bytes",
+    "scrape_duration_seconds",
+    "scrape_sample_limit",
+    "scrape_samples_post_metric_relabeling",
+    "scrape_samples_scraped",
+    "scrape_series_added",
+    "scrape_timeout_seconds",
+];
+
+/// The names of the labels by which series belong to an HA pair. A series needs both.
+#[derive(Clone, Copy, Debug)]
+pub struct PairLabels<'a> {
+    /// Names the pair.
+    pub cluster: &'a str,
+    /// Names the replica.
+    pub replica: &'a str,
+}
+
+impl PairLabels<'_> {
+    /// The labels of all series without that of the replica; `None` if no series belongs to a pair.
+    pub(crate) fn without_replicas(self, series: &PushedBatch) -> Option<LabelsList> {
+        series.iter().find(|one| one.labels.get(self.replica).is_some() && one.labels.get(self.cluster).is_some())?;
+        let mut all = LabelsList::default();
+        all.reserve(series.iter().len(), series.label_bytes());
+        series.iter().for_each(|one| all.push_without(one.labels, self.replica));
+        Some(all)
+    }
+}
+
+/// What a metric shows about the scrapes of its target.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Up,
+    Report,
+    /// The result of a rule shows nothing.
+    Rule,
+    Scraped,
+}
+
+impl Kind {
+    fn of(metric: &str) -> Self {
+        match metric {
+            "up" => Self::Up,
+            _ if metric.starts_with("scrape_") && REPORT_METRICS.contains(&metric) => Self::Report,
+            _ if metric.starts_with("ALERTS") || metric.bytes().fold(false, |has, byte| has | (byte == b':')) => {
+                Self::Rule
+            }
+            _ => Self::Scraped,
+        }
+    }
+}
+
+/// The sender and the target of a series. Missing labels are empty.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Source<'a> {
+    pair: &'a str,
+    pub(crate) replica: &'a str,
+    origin: Origin<'a>,
+}
+
+/// A series of a pair.
+pub(crate) struct Member<'a> {
+    /// Its labels without that of the replica, and their hash.
+    pub(crate) labels: LabelsRef<'a>,
+    pub(crate) hash: u64,
+    pub(crate) sent: PushedRef<'a>,
+    pub(crate) kind: Kind,
+    /// Whether it shares the election of its target. Other series may come from several pairs that divide the targets of a cluster.
+    pub(crate) is_of_target: bool,
+}
+
+impl<'a> Member<'a> {
+    /// `None` if the series belongs to no pair. `labels` are those without the replica.
+    #[inline]
+    pub(crate) fn new(
+        sent: PushedRef<'a>,
+        labels: LabelsRef<'a>,
+        names: PairLabels<'_>,
+        feature_level: u32,
+    ) -> Option<(Self, Source<'a>)> {
+        let initial = |name: &str| name.as_bytes().first().copied();
+        let last_initial = initial(names.cluster).max(initial(names.replica)).max(initial("job"));
+        let mut source = Source::default();
+        let mut metric = "";
+        for (name, value) in sent.labels.iter().take_while(|(name, _)| initial(name) <= last_initial) {
+            let is = |other: &str| initial(name) == initial(other) && name == other;
+            if is(names.cluster) {
+                source.pair = value;
+            }
+            match name {
+                _ if is(names.replica) => source.replica = value,
+                METRIC_NAME => metric = value,
+                SITE_LABEL => source.origin.site = value,
+                "instance" => source.origin.instance = value,
+                "job" => source.origin.job = value,
+                _ => {}
+            }
+        }
+        if source.pair.is_empty() || source.replica.is_empty() {
+            return None;
+        }
+        let kind = Kind::of(metric);
+        let is_of_target = source.origin.is_target() && kind != Kind::Rule || feature_level < COVERED_TIMES;
+        Some((Self { labels, hash: labels.series_hash().0, sent, kind, is_of_target }, source))
+    }
+
+    /// The series as it is stored.
+    pub(crate) fn stored(&self) -> PushedRef<'a> {
+        PushedRef { labels: self.labels, ..self.sent }
+    }
+}
