@@ -129,15 +129,16 @@ fn a_pushed_scrape_takes_one_entry_and_few_bytes_also_from_a_pair() {
         Some(scrapes("", second)).filter(|[entries, _]| *entries == TARGETS)
     });
     assert!(bytes < 4 * TARGETS * SERIES, "{bytes} bytes");
-    for second in [200, 215] {
+    for second in [200, 215, 230, 245] {
         let [[elected_entries, elected_bytes], [standby_entries, standby_bytes]] =
             [scrapes("a", second), scrapes("b", second + 5)];
-        assert_eq!([elected_entries, standby_entries], [TARGETS; 2]);
+        // After three scrapes the interval of the standby is known.
+        assert_eq!([elected_entries, standby_entries], [TARGETS, if second < 245 { TARGETS } else { 0 }]);
         assert!(
             elected_bytes < 4 * TARGETS * SERIES && standby_bytes < TARGETS * SERIES,
             "{elected_bytes} and {standby_bytes} bytes"
         );
     }
     let stored = query(port, &format!("sum(count_over_time(usage[100s] @ {}))", start_ms / 1000 + 290));
-    assert_eq!(stored["data"]["result"][0]["value"][1], (2 * TARGETS * SERIES).to_string());
+    assert_eq!(stored["data"]["result"][0]["value"][1], (4 * TARGETS * SERIES).to_string());
 }

@@ -6,7 +6,6 @@
 mod coverage;
 mod failures;
 
-use imbl::OrdMap;
 use model::{Slot, TargetId, TenantId};
 use proto::entry::{Claim, Term};
 use proto::head;
@@ -87,12 +86,22 @@ impl Head {
     }
 }
 
+/// The outcome of a claim if it were the next record.
+#[derive(Debug, PartialEq)]
+pub enum Forecast {
+    /// Its replica is elected for all its times.
+    Elected,
+    /// Other replicas have covered all its times, which no later record changes. These are the terms of its replica.
+    Covered(Vec<Term>),
+    /// The log has to decide.
+    Open,
+}
+
 impl HeadView {
-    /// Whether a claim would elect its replica for all its times if it were the next record.
-    pub fn would_elect(&self, tenant: &TenantId, target: TargetId, claim: &Claim, feature_level: u32) -> bool {
+    /// Tries a claim on a copy of its election.
+    pub fn forecast(&self, tenant: &TenantId, target: TargetId, claim: &Claim, feature_level: u32) -> Forecast {
         let election = self.0.tenants.get(tenant).and_then(|head| head.elections.get(&target));
-        let mut copy: OrdMap<TargetId, Election> = election.map(|it| (target, it.clone())).into_iter().collect();
-        record::is_elected_throughout(claim, &coverage::claim(&mut copy, target, claim, feature_level))
+        coverage::forecast(election, target, claim, feature_level)
     }
 }
 

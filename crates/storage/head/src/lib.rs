@@ -43,6 +43,7 @@ mod values;
 mod view;
 mod writes;
 
+pub use election::Forecast;
 pub use head::{Head, HeadLimits, HeadStats};
 pub use memory::MemoryUse;
 pub use quota::{Demand, InvalidMatcher, matcher_to_proto, matchers_from_proto};

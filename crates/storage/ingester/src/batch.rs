@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use consensus::{Group, ProposeError, RaftRole};
 use model::{NodeId, Slot};
+use parking_lot::Mutex;
 use prost::Message;
 use proto::entry::entry::Entry as Command;
 use proto::entry::record::Record as Body;
@@ -30,6 +31,8 @@ const PERIOD_MS: i64 = 20;
 const ENTRY_BYTES: usize = 256 << 10;
 /// The most bytes of records that may be pending in one shard.
 const QUEUE_BYTES: usize = 64 << 20;
+/// The most records that wait for an entry which others cause.
+const UNAWAITED_RECORDS: usize = 1024;
 /// How far a scrape may be ahead of the leader's clock, in ms.
 const AHEAD_MS: i64 = 30_000;
 
@@ -53,11 +56,15 @@ struct Request {
     reply: oneshot::Sender<Outcome>,
 }
 
+/// Records that go first into the next entry, and whose outcome nobody needs.
+type Unawaited = Arc<Mutex<Vec<entry::Record>>>;
+
 /// Gathers records into entries and proposes them. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Batcher {
     requests: mpsc::UnboundedSender<Request>,
     queued: Arc<AtomicUsize>,
+    unawaited: Unawaited,
     /// The ingestion rates while this node leads.
     pub(crate) loads: Arc<Loads>,
     /// The new series that this node admitted.
@@ -78,6 +85,7 @@ impl Batcher {
         let queued = Arc::new(AtomicUsize::new(0));
         let loads = Arc::<Loads>::default();
         let admitted = Admitted::default();
+        let unawaited = Unawaited::default();
         let clock = time.clock();
         let tasks = tasks.clone();
         let batching = Batching {
@@ -92,9 +100,20 @@ impl Batcher {
             tasks: tasks.clone(),
             loads: loads.clone(),
             admitted: admitted.clone(),
+            unawaited: unawaited.clone(),
         };
         tasks.spawn_until_stopped("shard-batches", batching.run(requests));
-        Self { requests: sender, queued, loads, admitted }
+        Self { requests: sender, queued, unawaited, loads, admitted }
+    }
+
+    /// Logs a record without causing an entry. It is lost if this node stops leading before. Returns false if too many wait.
+    pub(crate) fn add_to_next_entry(&self, record: entry::Record) -> bool {
+        let mut unawaited = self.unawaited.lock();
+        let has_room = unawaited.len() < UNAWAITED_RECORDS;
+        if has_room {
+            unawaited.push(record);
+        }
+        has_room
     }
 
     /// Proposes records, and returns their outcome once it is known.
@@ -134,6 +153,7 @@ struct Batching {
     tasks: Tasks,
     loads: Arc<Loads>,
     admitted: Admitted,
+    unawaited: Unawaited,
 }
 
 impl Batching {
@@ -185,6 +205,8 @@ impl Batching {
         if batch.is_empty() {
             return;
         }
+        let records = std::mem::take(&mut *self.unawaited.lock());
+        batch.insert(0, Request { records, map_epoch: 0, bytes: 0, reply: oneshot::channel().0 });
         let slots: Vec<Option<Slot>> = batch.iter().flat_map(|request| &request.records).map(slot_of).collect();
         let tenants = runs_of_tenants(batch.iter().flat_map(|request| &request.records));
         let (mut counted, command, mut room) = self.entry(batch);

@@ -243,7 +243,13 @@ async fn append_except(
             return Outcome::NotLeader(replica.group.status().leader);
         }
         let (_, view) = replica.group.view().await;
-        references::resolve(&view, &mut records, replicas.client().state().feature_level, &mut unproposed);
+        references::resolve(
+            &view,
+            &replica.batcher,
+            &mut records,
+            replicas.client().state().feature_level,
+            &mut unproposed,
+        );
     }
     unproposed.keys().rev().for_each(|at| drop(records.remove(*at)));
     let bytes = records.iter().map(Message::encoded_len).sum();

@@ -2,11 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use head::Forecast;
 use model::{Slot, TenantId};
 use proto::entry::record::Record as Body;
 use proto::entry::{self, Outcome, Record, RecordAnswer};
 use record::Unresolved;
 use shard::ShardView;
+
+use crate::batch::Batcher;
 
 /// Whether [`resolve`] has to see a record.
 pub(crate) fn has_fingerprints(record: &Record) -> bool {
@@ -20,6 +23,7 @@ pub(crate) fn has_fingerprints(record: &Record) -> bool {
 /// Prepares records for the log. Adds answers, by position, for those that must not be proposed.
 pub(crate) fn resolve(
     view: &ShardView,
+    batcher: &Batcher,
     records: &mut [Record],
     feature_level: u32,
     answers: &mut BTreeMap<usize, RecordAnswer>,
@@ -38,14 +42,32 @@ pub(crate) fn resolve(
             }
             Some(Body::Claim(claim)) => {
                 let target = record::decode_target(&claim.target_id, &record.ring).ok().filter(|_| may_have_samples);
-                let is_elected = target.is_some_and(|target| view.would_elect(&tenant, target, claim, feature_level));
+                let forecast =
+                    target.map_or(Forecast::Open, |target| view.forecast(&tenant, target, claim, feature_level));
+                let is_elected = forecast == Forecast::Elected;
                 // The receiver sends the samples by themselves if their replica is elected nevertheless.
                 claim.samples =
                     claim.samples.take().filter(|_| is_elected).and_then(|it| of_known_series(view, &tenant, it));
+                if let Forecast::Covered(terms) = forecast
+                    && feature_level >= record::REFERENCES
+                    && batcher.add_to_next_entry(answered(record))
+                {
+                    answers
+                        .insert(at, RecordAnswer { outcome: Outcome::Stored.into(), terms, ..RecordAnswer::default() });
+                }
             }
             _ => {}
         }
     }
+}
+
+/// A copy of a claim that can elect nobody.
+fn answered(record: &Record) -> Record {
+    let mut copy = Record { verdict: None, ..record.clone() };
+    if let Some(Body::Claim(claim)) = &mut copy.record {
+        claim.is_answered = true;
+    }
+    copy
 }
 
 /// Returns the answer to a record that is not proposed.

@@ -10,7 +10,7 @@ use proto::entry::{Claim, Term};
 use proto::head::Probe;
 use record::{FAILED_SCRAPES, WHOLE_SCRAPES};
 
-use super::{Election, PROBE_TIMES, keep_last};
+use super::{Election, Forecast, PROBE_TIMES, keep_last};
 
 /// How many terms are kept. The time of an older one is not covered, so that a backlog for it is stored, if need be twice.
 pub(super) const TERMS: usize = 32;
@@ -24,6 +24,13 @@ pub(super) fn claim(
     claim: &Claim,
     feature_level: u32,
 ) -> Vec<Term> {
+    if claim.is_answered {
+        if let Some(election) = elections.get_mut(&target) {
+            election.measure_replica(claim);
+            election.note_scrapes(claim);
+        }
+        return Vec::new();
+    }
     let has_others = !claim.failed_times_ms.is_empty() || !claim.unknown_times_ms.is_empty();
     // An election needs a term. The earliest time covers nothing.
     let first_ms = claim.times_ms.first().copied().or(has_others.then_some(i64::MIN));
@@ -36,6 +43,22 @@ pub(super) fn claim(
         terms.extend(election.judge_failures(claim));
     }
     terms
+}
+
+/// The outcome of a claim for an election, which is not changed.
+pub(super) fn forecast(election: Option<&Election>, target: TargetId, sent: &Claim, feature_level: u32) -> Forecast {
+    let mut copy: OrdMap<TargetId, Election> = election.map(|it| (target, it.clone())).into_iter().collect();
+    let terms = claim(&mut copy, target, sent, feature_level);
+    if record::is_elected_throughout(sent, &terms) {
+        return Forecast::Elected;
+    }
+    // An assumed interval may turn out to cover too much.
+    let is_measured = |probe: &Probe| probe.replica == sent.replica && probe.times_ms.len() == PROBE_TIMES;
+    let is_standby = election.is_some_and(|it| it.probes.iter().any(is_measured));
+    let is_stored = |time_ms: &i64| terms.iter().any(|term| distance(term, *time_ms) == 0);
+    let has_failed = !sent.failed_times_ms.is_empty() || copy.get(&target).is_some_and(|it| it.undecided_ms(sent) > 0);
+    let is_covered = is_standby && !has_failed && !sent.times_ms.iter().chain(&sent.unknown_times_ms).any(is_stored);
+    if is_covered { Forecast::Covered(terms) } else { Forecast::Open }
 }
 
 impl Election {
@@ -201,6 +224,36 @@ mod tests {
             (1, 15_000, true),
         ];
         assert_eq!(parts.map(&mut is_stored), [true, false, false, false, true, true]);
+    }
+
+    #[test]
+    fn a_standby_is_answered_without_the_log_until_the_elected_replica_misses_a_scrape() {
+        let mut elections = OrdMap::new();
+        let mut send = |(replica, second): (u64, i64)| {
+            let times_ms = vec![second * 1000];
+            let mut sent = Claim { replica, probe_times_ms: times_ms.clone(), times_ms, ..Claim::default() };
+            let forecast = forecast(elections.get(&TargetId(1)), TargetId(1), &sent, WHOLE_SCRAPES);
+            sent.is_answered = matches!(forecast, Forecast::Covered(_));
+            claim(&mut elections, TargetId(1), &sent, WHOLE_SCRAPES);
+            forecast
+        };
+        for second in [0, 10, 20] {
+            assert_eq!([(1, second), (2, second + 3)].map(&mut send), [Forecast::Elected, Forecast::Open]);
+        }
+        let later = [(1, 30), (2, 33), (2, 43)].map(&mut send);
+        assert_eq!(later, [Forecast::Elected, Forecast::Covered(Vec::new()), Forecast::Elected]);
+    }
+
+    #[test]
+    fn an_answered_claim_elects_nobody() {
+        let mut elections = OrdMap::new();
+        for (replica, time, is_answered) in [(2, 0, true), (1, 5, false), (2, 900_000, true)] {
+            let sent = Claim { replica, times_ms: vec![time], is_answered, ..Claim::default() };
+            claim(&mut elections, TargetId(1), &sent, WHOLE_SCRAPES);
+        }
+        let election = &elections[&TargetId(1)];
+        assert_eq!(election.terms().collect::<Vec<_>>(), [Term { replica: 1, first_ms: 5, last_ms: 5 }]);
+        assert_eq!(election.last_scrapes.last().unwrap().succeeded_ms, Some(900_000));
     }
 
     proptest! {

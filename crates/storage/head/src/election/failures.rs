@@ -44,7 +44,7 @@ impl Election {
         if waits { self.interval_ms.saturating_add(SENDING_MS).saturating_mul(2).unsigned_abs() } else { 0 }
     }
 
-    fn note_scrapes(&mut self, claim: &Claim) -> LastScrapes {
+    pub(super) fn note_scrapes(&mut self, claim: &Claim) -> LastScrapes {
         let known = self.last_scrapes.iter().position(|last| last.replica == claim.replica);
         let before = known.map(|at| self.last_scrapes.remove(at)).unwrap_or_default();
         let last = LastScrapes {
