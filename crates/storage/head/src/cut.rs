@@ -1,15 +1,19 @@
 //! Cuts windows, and drops shipped data.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 
-use proto::entry::Shipped;
+use proto::entry::{Cut, Shipped};
 
 use crate::granule::{Closed, Granule, range_of};
 use crate::head::{CutGranules, Head, HeadLimits};
 use crate::members::NONE;
 use crate::segment::Segment;
 use crate::tenant::{Owner, Place, TenantHead};
+
+/// How many places of standalone series a cut closes before it combines their granules.
+const SHARING_PLACES: u32 = 1024;
 
 /// Decides which data are dropped.
 struct Dropping {
@@ -56,13 +60,27 @@ impl Head {
     ///
     /// Late samples are included regardless of their time: blocks may overlap.
     pub fn cut(&mut self, cut: u64, end_ms: i64) -> bool {
+        self.apply_cut(&Cut { cut, end_ms, shares_granules: true })
+    }
+
+    /// The same for an entry, which may be of an earlier feature level.
+    pub fn apply_cut(&mut self, &Cut { cut, end_ms, shares_granules }: &Cut) -> bool {
         if cut != self.last_cut + 1 || self.cut_end_ms.is_some_and(|last| end_ms < last) {
             return false;
         }
         let mut tenants = Vec::new();
         for tenant in self.tenants.keys().cloned().collect::<Vec<_>>() {
             let limits = self.limits;
-            self.with_tenant(&tenant, |head, closed| head.close_before(end_ms, &limits, closed));
+            self.with_tenant(&tenant, |head, closed| {
+                head.close_targets_before(end_ms, &limits, closed);
+                for first in (0..head.standalone.len()).step_by(SHARING_PLACES as usize) {
+                    if shares_granules {
+                        closed.begin_sharing();
+                    }
+                    head.close_standalone_before(first..first.saturating_add(SHARING_PLACES), end_ms, closed);
+                    closed.end_sharing(&mut head.standalone);
+                }
+            });
             let head = Arc::make_mut(self.tenants.get_mut(&tenant).expect("it is one of the keys"));
             head.pushed_families.expire(end_ms);
             let (granules, later) = std::mem::take(&mut head.uncut)
@@ -143,8 +161,8 @@ impl Head {
 }
 
 impl TenantHead {
-    /// Closes the open samples before `end_ms`.
-    fn close_before(&mut self, end_ms: i64, limits: &HeadLimits, closed: &mut Closed<'_>) {
+    /// Closes the open samples of targets before `end_ms`.
+    fn close_targets_before(&mut self, end_ms: i64, limits: &HeadLimits, closed: &mut Closed<'_>) {
         for at in 0..self.targets.len() {
             let Some(place) = self.targets.get(at).and_then(Option::as_ref) else { continue };
             let is_due = place.open_start().is_some_and(|start| start < end_ms);
@@ -165,7 +183,11 @@ impl TenantHead {
                 target.make_dormant();
             }
         }
-        for at in 0..self.standalone.len() {
+    }
+
+    /// The same for the standalone series at some places.
+    fn close_standalone_before(&mut self, places: Range<u32>, end_ms: i64, closed: &mut Closed<'_>) {
+        for at in places {
             let Some(place) = self.standalone.get(at) else { continue };
             let is_due = place.open_start().is_some_and(|start| start < end_ms);
             if !is_due && !place.late().iter().any(|sample| sample.time < end_ms) {

@@ -129,7 +129,8 @@ impl Shipper {
         if let Some(cut) =
             schedule.due(&view, wall_ms, now).filter(|cut| !schedule.awaits_backlogs(cut, &view, wall_ms, now))
         {
-            propose(replica, Command::Cut(cut)).await?;
+            let shares_granules = self.client.state().feature_level >= record::SHARED_GRANULES;
+            propose(replica, Command::Cut(entry::Cut { shares_granules, ..cut })).await?;
             schedule.note_cut(self.clock.now());
             self.metrics.cuts.inc();
         }

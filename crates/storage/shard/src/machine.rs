@@ -109,7 +109,7 @@ impl ShardMachine {
                 Ok(changed) => changed,
                 Err(why) => return vec![malformed(why)],
             },
-            Command::Cut(cut) => self.head.cut(cut.cut, cut.end_ms),
+            Command::Cut(cut) => self.head.apply_cut(cut),
             Command::Shipped(shipped) => self.head.shipped(shipped),
             Command::Rewind(rewind) => {
                 self.head.rewind(rewind);

@@ -33,7 +33,7 @@ pub const LATE_SCRAPED_SAMPLES: u32 = 7;
 pub const START_ZEROS: u32 = 8;
 /// From this feature level on, the out-of-order window of a record also applies to its exemplars.
 pub const LATE_EXEMPLARS: u32 = 8;
-/// From this feature level on, pushed series with the same times share the granules that one record closes.
+/// From this feature level on, pushed series with the same times share the granules that one record or cut closes.
 pub const SHARED_GRANULES: u32 = 8;
 /// From this feature level on, a replica of an HA pair is not elected for a scrape of which a part was dropped.
 pub const WHOLE_SCRAPES: u32 = 8;

@@ -45,7 +45,7 @@ impl PastShard {
 
     /// The contents of the block, whose samples are before `end_ms`; `None` if there are none.
     pub(super) fn finish(&self, end_ms: i64) -> Result<Option<CutContents>> {
-        self.apply(Command::Cut(entry::Cut { cut: 1, end_ms }))?;
+        self.apply(Command::Cut(entry::Cut { cut: 1, end_ms, ..entry::Cut::default() }))?;
         let contents = self.shard.lock().view().cut_contents(1);
         Ok(contents?.pop())
     }

@@ -54,12 +54,12 @@ impl CutSchedule {
         let cut = view.last_cuts().0 + 1;
         if view.has_open_before(last_end) {
             // A backlog is arriving. A cut for each further window would have only the samples of a second.
-            return Some(Cut { cut, end_ms: latest });
+            return Some(Cut { cut, end_ms: latest, ..Cut::default() });
         }
         let after = last_end.max(latest - SEPARATE_WINDOWS * window_ms);
         let first = (after.div_euclid(window_ms) + 1) * window_ms;
         let mut ends = (0..).map(|number| first + number * window_ms).take_while(|end| *end < latest);
-        Some(Cut { cut, end_ms: ends.find(|end| view.has_open_before(*end)).unwrap_or(latest) })
+        Some(Cut { cut, end_ms: ends.find(|end| view.has_open_before(*end)).unwrap_or(latest), ..Cut::default() })
     }
 
     /// Whether a cut that an outage has delayed waits a moment longer. It drops the targets without newer samples, and a buffered

@@ -65,8 +65,11 @@ fn final_cut(view: &HeadView, now_ms: i64) -> Option<Cut> {
     let window_ms = view.limits().window_ms;
     let newest_ms = view.time_range().end().as_ms().max(view.cut_end_ms().unwrap_or(i64::MIN));
     let end_ms = newest_ms.saturating_add(window_ms - newest_ms.rem_euclid(window_ms));
-    (is_far_ahead(newest_ms, now_ms) && view.has_open_before(end_ms))
-        .then(|| Cut { cut: view.last_cuts().0 + 1, end_ms })
+    (is_far_ahead(newest_ms, now_ms) && view.has_open_before(end_ms)).then(|| Cut {
+        cut: view.last_cuts().0 + 1,
+        end_ms,
+        ..Cut::default()
+    })
 }
 
 #[cfg(test)]
