@@ -233,6 +233,7 @@ fn engine(process: &Process) -> Result<Engine> {
         features: features_of(&flags.enable_feature),
         memory: process.query_memory.clone(),
         push_down: flags.query.push_down,
+        site_label: defaults.site_label,
     };
     Ok(Engine::new(options, process.clock.clone(), process.pools.evaluating.clone()))
 }

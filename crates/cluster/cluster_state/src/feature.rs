@@ -58,6 +58,10 @@ pub const UNORDERED_GROUPS: u32 = 7;
 pub const PUSHING_SITES: u32 = 8;
 /// The level from which a round of series limits lowers rooms before it raises any.
 pub const LOWERED_ROOMS: u32 = 8;
+/// The level from which shards evaluate whole queries for their sites.
+pub const SITE_QUERIES: u32 = 8;
+/// The level from which a ruler owns a group for many sites together.
+pub const WHOLE_GROUPS: u32 = 8;
 /// Since this level a new cluster begins with the highest level that its founders support. Older founders can't read that.
 const LEVEL_AT_BIRTH: u32 = 3;
 /// The level of binaries and states that have no levels and report 0.

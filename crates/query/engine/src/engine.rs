@@ -12,7 +12,7 @@ use crate::cost::Meter;
 use crate::identity::Naming;
 use crate::plan::{Plan, Settings, plan};
 use crate::push_down::question;
-use crate::query::fold_bounds;
+use crate::query::{Extent, fold_bounds};
 use crate::run::{Pushing, QueryOutput, Run, Workload, into_output};
 use crate::watch::Watch;
 use crate::{
@@ -81,7 +81,7 @@ impl Engine {
         let (start, end) = request.times.bounds();
         expr.resolve_durations(request.times.step_ms(), end.saturating_sub(start))?;
         fold_bounds(&mut expr, request.times);
-        Ok(Query { request, expr, reads: Resolution::Raw, raw_after_ms: None })
+        Ok(Query { request, expr, reads: Resolution::Raw, raw_after_ms: None, extent: Extent::All })
     }
 
     /// Evaluates a query.
@@ -111,15 +111,21 @@ impl Engine {
             let started = self.clock.now();
             let (plan, _charge) = self.plan_within_budget(&query).await?;
             let prepared = self.clock.now();
-            let request = Arc::new(query.request);
+            let request = &query.request;
             let allowed = if self.options.push_down { request.push_down } else { PushDown::Never };
             let pushing = Some(Pushing {
-                query: question(&self.options, &request, &plan),
+                query: question(&self.options, request, &plan),
                 allowed,
                 reads_order: request.reads_order,
             });
-            let (run, watch) = self.start(&request, plan, storage, pushing.filter(|_| allowed != PushDown::Never));
-            let (mut answer, evaluated) = watch.until_deadline(self.evaluate(run, request)).await?;
+            let (run, watch) = self.start(request, plan, storage, pushing.filter(|_| allowed != PushDown::Never));
+            let evaluating = async {
+                match self.evaluate_by_site(&query, &run).await? {
+                    Some(answer) => Ok((answer, self.clock.now())),
+                    None => self.evaluate(run, Arc::new(query.request)).await,
+                }
+            };
+            let (mut answer, evaluated) = watch.until_deadline(evaluating).await?;
             let statistics = &mut answer.statistics;
             let total = self.clock.now().saturating_duration_since(started);
             statistics.timings.query_preparation = prepared.saturating_duration_since(started);
@@ -138,9 +144,7 @@ impl Engine {
                 Err(error) => error,
             };
             // Whether and how a query fails depends on all series, so partial aggregates can't decide it.
-            let is_its_own =
-                matches!(error, QueryError::Execution(_) | QueryError::TooManySamples | QueryError::OverBudget { .. });
-            if !is_its_own || !run.pushed.swap(false, Ordering::Relaxed) {
+            if !depends_on_series(&error) || !run.pushed.swap(false, Ordering::Relaxed) {
                 return Err(error);
             }
             run.pushing = None;
@@ -168,7 +172,7 @@ impl Engine {
     pub(crate) fn plan(&self, query: &Query) -> Result<Arc<Plan>, QueryError> {
         let recent = query.raw_after_ms.map(|after_ms| (after_ms, query.request.resolution));
         let settings = Settings { resolution: query.reads, recent, ..self.settings(&query.request) };
-        Ok(Arc::new(plan(&query.expr, &query.request.text, settings)?))
+        Ok(Arc::new(Plan { extent: query.extent, ..plan(&query.expr, &query.request.text, settings)? }))
     }
 
     /// The plan, and the charge for the regular expressions of its functions.
@@ -223,6 +227,11 @@ impl Engine {
             recent: None,
         }
     }
+}
+
+/// Whether the series of a query have caused an error, and not its storage or its caller.
+pub(crate) fn depends_on_series(error: &QueryError) -> bool {
+    matches!(error, QueryError::Execution(_) | QueryError::TooManySamples | QueryError::OverBudget { .. })
 }
 
 fn milliseconds(duration: Duration) -> i64 {

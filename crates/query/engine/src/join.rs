@@ -35,6 +35,8 @@ pub(crate) struct JoinContext<'a> {
     pub(crate) is_approximate: bool,
     /// Whether an operand with two equal label sets at a step has failed the query before.
     pub(crate) has_no_duplicates: bool,
+    /// Whether the query has other series elsewhere. Duplicates then fail it also where the other operand is empty here.
+    pub(crate) is_partial: bool,
     pub(crate) watch: &'a Watch,
 }
 

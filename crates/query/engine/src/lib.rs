@@ -19,6 +19,7 @@ mod aggregate;
 mod annotation;
 mod arithmetic;
 mod buckets;
+mod by_site;
 mod cost;
 mod date;
 mod engine;
@@ -54,6 +55,7 @@ mod watch;
 mod within_hour;
 
 pub use annotation::{Annotation, Decreases, Repeats, Severity, SliceAnnotation};
+pub use by_site::evaluate_sites;
 pub use cost::CostLimits;
 pub use engine::Engine;
 pub use estimate::CostEstimate;

@@ -24,6 +24,8 @@ pub struct EngineOptions {
     pub features: Features,
     /// Whether storage may run aggregations itself, for queries that [allow it](crate::PushDown).
     pub push_down: bool,
+    /// Storage may also run whole queries that preserve this label.
+    pub site_label: String,
 }
 
 /// The default step of subqueries, which a reload may change. Clones share it.
@@ -90,6 +92,7 @@ impl Default for EngineOptions {
             subquery_step: Duration::from_secs(60).into(),
             features: Features::default(),
             push_down: true,
+            site_label: "cluster".to_owned(),
             memory: MemoryPool::default(),
         }
     }

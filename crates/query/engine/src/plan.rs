@@ -7,6 +7,7 @@
 mod aggregation;
 mod binary;
 mod builder;
+mod by_site;
 mod call;
 mod histogram;
 mod info;
@@ -29,6 +30,7 @@ use crate::identity::{Identity, Naming};
 use crate::info::Info;
 use crate::join::Join;
 use crate::ledger::{Node, NodeId, Scope};
+use crate::query::Extent;
 use crate::range::RangeCall;
 use crate::read::Reader;
 use crate::scalar::{ScalarExpr, StageId};
@@ -45,6 +47,7 @@ pub(crate) struct Plan {
     pub(crate) lookback_ms: i64,
     /// Whether a selector estimates samples within hourly aggregates.
     pub(crate) is_approximate: bool,
+    pub(crate) extent: Extent,
     /// The regular expressions of functions.
     pub(crate) regexes: re2::Allowance,
     /// The distinct selections from storage.

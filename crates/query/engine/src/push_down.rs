@@ -36,7 +36,7 @@ pub fn evaluate_push_down<'a>(
         if !run.plan.is_push_down(stage, select) {
             return Ok(None);
         }
-        watch.until_deadline(run.aggregate_here(stage, asked.order)).await
+        watch.until_deadline(run.aggregate_here(stage, asked.order, &*run.storage)).await
     })
 }
 
@@ -67,7 +67,7 @@ impl Engine {
         if run.plan.pushed_selection(stage as usize).is_none() {
             return Ok(None);
         }
-        watch.until_deadline(run.aggregate_here(stage as usize, GroupOrder::FirstSeries)).await
+        watch.until_deadline(run.aggregate_here(stage as usize, GroupOrder::FirstSeries, &*run.storage)).await
     }
 }
 
@@ -95,7 +95,7 @@ pub(crate) fn question(options: &EngineOptions, request: &QueryRequest, plan: &P
     }
 }
 
-fn options(query: &PushDownQuery, features: Features) -> EngineOptions {
+pub(crate) fn options(query: &PushDownQuery, features: Features) -> EngineOptions {
     EngineOptions {
         lookback: milliseconds(query.lookback_ms),
         max_samples: query.max_samples,
@@ -108,7 +108,7 @@ fn options(query: &PushDownQuery, features: Features) -> EngineOptions {
     }
 }
 
-fn request(query: &PushDownQuery, budget: Budget) -> QueryRequest {
+pub(crate) fn request(query: &PushDownQuery, budget: Budget) -> QueryRequest {
     let start = query.start_ms;
     let end = query.end_ms;
     let times = match query.step_ms {

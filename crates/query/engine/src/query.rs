@@ -33,6 +33,8 @@ pub struct QueryRequest {
     pub push_down: PushDown,
     /// Whether the caller selects series of the result by their order. Push-down then keeps that of their first series.
     pub reads_order: bool,
+    /// Whether the caller reads the annotations. Otherwise push-down may drop them.
+    pub reads_annotations: bool,
     /// When it reads hourly aggregates.
     pub resolution: Resolution,
     /// The operands that it has in common with other queries.
@@ -82,6 +84,17 @@ pub struct Query {
     pub(crate) reads: Resolution,
     /// In an instant query that reaches into days without raw samples, the time in ms after which the other selections begin.
     pub(crate) raw_after_ms: Option<i64>,
+    pub(crate) extent: Extent,
+}
+
+/// The series over which a query is evaluated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Extent {
+    All,
+    /// Those of some sites. The result is combined with those of others.
+    Sites,
+    /// The same in a shard, whose series are in this process.
+    Shard,
 }
 
 /// Why a query is invalid. Retrying can't help.
@@ -123,6 +136,7 @@ impl QueryRequest {
             cancel: Cancel::new(),
             push_down: PushDown::default(),
             reads_order: false,
+            reads_annotations: true,
             resolution: Resolution::default(),
         }
     }

@@ -24,6 +24,7 @@ use crate::cost::Meter;
 use crate::ledger::Ledger;
 use crate::plan::{Plan, RawSamples, Root, Selection, Source};
 use crate::purpose::Purpose;
+use crate::query::Extent;
 use crate::result::MatrixSeries;
 use crate::scalar::StageId;
 use crate::tally::Reads;
@@ -31,8 +32,8 @@ use crate::watch::Watch;
 use outputs::{Charged, Outputs};
 use stage::{Done, ReadyStage};
 
-pub(crate) use finish::{QueryOutput, into_output};
-pub(crate) use push_down::Pushing;
+pub(crate) use finish::{QueryOutput, into_output, size_bytes};
+pub(crate) use push_down::{Pushing, is_sound};
 pub use shared::{Repeated, SharedOperands};
 pub(crate) use workload::Workload;
 
@@ -270,7 +271,11 @@ impl Run {
         let storage = match self.narrowing(selection) {
             [] => self.storage.clone(),
             // Only the cluster's own storage has a history. With remote read, a further matcher can select more series.
-            _ if self.storage.history(Some(HistoryEnd::EMPTY)).await?.is_none() => self.storage.clone(),
+            _ if self.plan.extent != Extent::Shard
+                && self.storage.history(Some(HistoryEnd::EMPTY)).await?.is_none() =>
+            {
+                self.storage.clone()
+            }
             matchers => Arc::new(Restricted::new(self.storage.clone(), matchers.into())),
         };
         Ok(match self.push_down(selection, &*storage).await? {

@@ -173,6 +173,7 @@ impl SlicedQuery {
             expr: self.query.expr.clone(),
             reads: self.query.reads,
             raw_after_ms: None,
+            extent: self.query.extent,
         }
     }
 }

@@ -64,7 +64,7 @@ impl Heads {
         Self { locations: MetricLocations::new(metrics), local, ..self }
     }
 
-    fn selected<'a>(&'a self, matchers: &'a [Matcher]) -> Selected<'a> {
+    pub(crate) fn selected<'a>(&'a self, matchers: &'a [Matcher]) -> Selected<'a> {
         Selected { tenant: &self.tenant, matchers }
     }
 
@@ -73,7 +73,7 @@ impl Heads {
     }
 
     /// The request to each shard that may have series, and the other shards.
-    async fn selections(
+    pub(crate) async fn selections(
         &self,
         Asked { mut shards, others }: Asked,
         select: &Select,
@@ -185,6 +185,9 @@ impl Heads {
         mut work: ShardWork,
         budget: Budget,
     ) -> Result<Option<ShardResult>, QueryError> {
+        if let ShardWork::BySite(query) = work {
+            return self.evaluate_by_site(select, query, budget).boxed().await;
+        }
         // The parts of older and newer ingesters could not be merged.
         if let ShardWork::Aggregate(query) = &mut work
             && self.querier.shards.client.state().feature_level < cluster_state::UNORDERED_GROUPS
@@ -215,9 +218,9 @@ impl Heads {
             if self.local.is_some() && !matches!(work, ShardWork::Count { .. }) {
                 return Err(Stop::Declined);
             }
-            let done = self.work_locally(&replicas, &asked.others, select, work, budget).await;
+            let mut done = self.work_locally(&replicas, &asked.others, select, work, budget).await;
             if is_aggregate {
-                work::count_outcome(&self.querier.shards, &done, work);
+                work::count_outcome(&self.querier.shards, done.as_mut().map(|done| &mut done.result), work);
             }
             return done;
         }

@@ -16,6 +16,7 @@
 
 mod batches;
 mod blocks;
+mod by_site;
 mod changes;
 mod content;
 mod days;

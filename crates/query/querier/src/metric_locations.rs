@@ -35,9 +35,8 @@ impl MetricLocations {
         shards: &[ShardId],
         source: LabelSource<'_>,
     ) -> Result<Vec<(ShardId, Held)>, QueryError> {
-        let is_known =
-            |it: &&Matcher| it.name() == METRIC_NAME && it.op() == MatchOp::Equal && self.metrics.contains(it.value());
-        let Some(metric) = matchers.iter().find(is_known) else {
+        let are_known = |metrics: &Vec<&str>| metrics.iter().all(|metric| self.metrics.contains(*metric));
+        let Some(metrics) = matchers.iter().filter_map(listed_metrics).find(are_known) else {
             return Ok(Vec::new());
         };
         let mut answers = self.answers.lock().await;
@@ -51,7 +50,7 @@ impl MetricLocations {
             answers.extend(missing.into_iter().map(|shard| (shard, None)));
             answers.extend(asked.into_iter().map(|answer| (answer.1.0, Some(answer))));
         }
-        let lacks_it = |(names, _): &&Answer| names.iter().all(|name| name != metric.value());
+        let lacks_it = |(names, _): &&Answer| names.iter().all(|name| !metrics.contains(&name));
         let known = shards.iter().filter_map(|shard| answers.get(shard)?.as_ref());
         Ok(known.filter(lacks_it).map(|(_, held)| *held).collect())
     }
@@ -78,5 +77,15 @@ impl MetricLocations {
             Err(_) if shards.iter().any(|shard| source.shards.is_removed(*shard)) => Ok(Vec::new()),
             answers => answers,
         }
+    }
+}
+
+/// The metrics of a matcher that names them.
+fn listed_metrics(matcher: &Matcher) -> Option<Vec<&str>> {
+    match matcher.op() {
+        _ if matcher.name() != METRIC_NAME => None,
+        MatchOp::Equal => Some(vec![matcher.value()]),
+        MatchOp::Regex => Some(matcher.regex()?.set_matches()?.iter().map(String::as_str).collect()),
+        MatchOp::NotEqual | MatchOp::NotRegex => None,
     }
 }

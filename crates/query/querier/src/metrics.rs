@@ -22,11 +22,15 @@ impl Metrics {
             failovers: counter("querier_failovers", "Requests sent to another replica because one failed."),
             failures: counter("querier_shard_failures", "Requests that every replica of a shard failed."),
             blocks: counter("querier_blocks", "Blocks and files of runs read by queries."),
-            pushdowns: renamed("querier_pushdowns", "querier_folds", "Aggregations evaluated by the shards."),
+            pushdowns: renamed(
+                "querier_pushdowns",
+                "querier_folds",
+                "Aggregations and queries evaluated by the shards.",
+            ),
             pushdowns_declined: renamed(
                 "querier_pushdowns_declined",
                 "querier_declined_folds",
-                "Aggregations that a shard declined, so that the querier read its series instead.",
+                "Aggregations and queries that shards declined or evaluated in vain, so that the querier read series instead.",
             ),
             streams_opened: counter("querier_streams_opened", "Streams to ingesters opened for selections."),
             header_seconds: registry.register(

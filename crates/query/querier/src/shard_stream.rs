@@ -217,6 +217,7 @@ impl ShardSelection {
             merges: false,
             count: None,
             pairs: None,
+            by_site: None,
             keys: (!self.keys.is_all()).then(|| keys_to_wire(&self.keys)),
         }
     }

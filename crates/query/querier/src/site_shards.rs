@@ -3,7 +3,7 @@
 //! Meta leases the sites of all shards to the querier, and no shard stores another site before that lease has ended. So the lease holds
 //! for strong reads too, and while a shard has no leader. Without a lease, a query asks all shards.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use cluster_state::ClusterState;
 use model::{Matcher, ShardId, TenantId};
 use parking_lot::Mutex;
 use proto::site::{LeaseRequest, ShardSites, Table};
-use ring::SITE_LABEL;
+use ring::{SITE_LABEL, SiteId};
 use series::QueryError;
 use stdx::Instant;
 
@@ -25,6 +25,8 @@ const LEASE_LIMIT: Duration = Duration::from_millis(500);
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 /// For this long, an expired lease tells whether a new one would let a query skip any shard.
 const PREDICTS_FOR: Duration = Duration::from_secs(10);
+/// A site with one slot may have series in its own shard, in a former one, and among the results of rules that are not divided.
+const SHARDS_OF_SMALL_SITE: usize = 3;
 /// How many sites an error names.
 const NAMED_SITES: usize = 20;
 
@@ -100,6 +102,28 @@ impl Shards {
         asked.shards.retain(|shard| skipped.binary_search_by_key(shard, |(shard, _)| *shard).is_err());
         asked.others.extend(skipped);
         asked
+    }
+
+    /// The selected sites that are known to be spread over shards. `None` unless there are others. The answer may be outdated.
+    pub(crate) async fn spread_sites(&self, selected: Selected<'_>) -> Option<BTreeSet<String>> {
+        if self.client.is_current() {
+            self.lease(|_| false).await;
+        }
+        let state = self.client.state();
+        let lease = self.last_lease(&state)?;
+        let placement = &state.shard_map.as_ref()?.sites;
+        let mut shard_counts = BTreeMap::<&String, usize>::new();
+        for name in lease.table.shards.values().flat_map(|sites| selected.among(sites)) {
+            *shard_counts.entry(name).or_default() += 1;
+        }
+        let is_spread = |name: &str, shard_count| {
+            let has_slots = |site| placement.slots_of(site).count() > 1;
+            SiteId::of(selected.tenant.as_str(), name)
+                .is_some_and(|site| shard_count > SHARDS_OF_SMALL_SITE || has_slots(site))
+        };
+        let count = shard_counts.len();
+        shard_counts.retain(|name, shard_count| is_spread(name, *shard_count));
+        (shard_counts.len() < count).then(|| shard_counts.into_keys().cloned().collect())
     }
 
     /// Whether meta has just said that a shard has had no leader for longer than an election takes.

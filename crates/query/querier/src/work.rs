@@ -13,7 +13,7 @@ use futures::future::try_join_all;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::ShardId;
 use select_wire::with_work;
-use series::{Budget, PairCounts, QueryError, ShardResult, ShardWork, Source};
+use series::{Budget, Feedback, PairCounts, QueryError, ShardResult, ShardWork, Source};
 use tokio::sync::Mutex;
 
 pub(crate) use self::collector::Collector;
@@ -76,18 +76,23 @@ pub(crate) async fn run(
     exact: &Exact<'_>,
 ) -> Result<ShardResult, Stop> {
     let budget = &selections.first().ok_or(Stop::Declined)?.budget;
-    let result = Reader { shards, work, exact, budget }.result(selections).await;
-    count_outcome(shards, &result, work);
+    let mut result = Reader { shards, work, exact, budget }.result(selections).await;
+    count_outcome(shards, result.as_mut(), work);
     result
 }
 
 /// Updates the metrics of push-downs.
-pub(crate) fn count_outcome<T>(shards: &Shards, result: &Result<T, Stop>, work: &ShardWork) {
-    match (result, work) {
-        (Ok(_), _) => _ = shards.metrics.pushdowns.inc(),
+pub(crate) fn count_outcome(shards: &Shards, result: Result<&mut ShardResult, &mut Stop>, work: &ShardWork) {
+    let (used, declined) = (shards.metrics.pushdowns.clone(), shards.metrics.pushdowns_declined.clone());
+    let count = move |is_used| _ = if is_used { used.inc() } else { declined.inc() };
+    match result {
+        // Only the engine can tell whether the parts can be merged.
+        Ok(ShardResult::Aggregate(partials)) => partials.feedback = Feedback::new(count),
+        Ok(ShardResult::BySite(results)) => count(results.shared.is_empty()),
+        Ok(_) => count(true),
         // A count that is declined is tried again as an aggregation.
-        (Err(Stop::Declined), ShardWork::Aggregate(_)) => _ = shards.metrics.pushdowns_declined.inc(),
-        (Err(_), _) => {}
+        Err(Stop::Declined) if work.is_query() => count(false),
+        Err(_) => {}
     }
 }
 

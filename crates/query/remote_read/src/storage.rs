@@ -116,7 +116,9 @@ impl Queryable for Combined {
     }
 
     fn shard_work(&self, select: Select, work: ShardWork, budget: &Budget) -> QueryFuture<'_, Option<ShardResult>> {
-        if self.parts(&select).is_empty() { self.local.shard_work(select, work, budget) } else { unsupported() }
+        // An endpoint may apply to a selector of a whole query, and not to the selection that covers them.
+        let is_local = !matches!(work, ShardWork::BySite(_)) && self.parts(&select).is_empty();
+        if is_local { self.local.shard_work(select, work, budget) } else { unsupported() }
     }
 
     fn divide(&self, request: DivideRequest, budget: &Budget) -> QueryFuture<'_, Option<Division>> {

@@ -55,7 +55,7 @@ fn without_labels(group: &PartialGroup) -> wire::Group {
 
 /// The message for everything of a partial aggregate but its groups.
 pub fn partial_to_wire(partial: PartialAggregate) -> wire::PartialAggregate {
-    let PartialAggregate { groups: _, series, is_projected, metadata, counts, remark } = partial;
+    let PartialAggregate { groups: _, series, is_projected, metadata, counts, remark, sites } = partial;
     let counts = counts.into_iter().map(|counts| {
         let PartialCounts { changes, size, peak, rest, alike, queryable, new } = counts;
         wire::Counts { changes, size, peak, rest, alike, queryable, new }
@@ -66,6 +66,7 @@ pub fn partial_to_wire(partial: PartialAggregate) -> wire::PartialAggregate {
         metadata: metadata.map_or_else(Vec::new, Vec::from),
         counts: counts.collect(),
         remark: remark.map(|NoCounter { metric, metric_type }| wire::NoCounter { metric, metric_type }),
+        sites,
     }
 }
 
@@ -106,6 +107,7 @@ pub fn partial_of_wire(partial: wire::PartialAggregate, groups: Vec<PartialGroup
         metadata,
         counts: counts.collect(),
         remark,
+        sites: partial.sites,
     })
 }
 

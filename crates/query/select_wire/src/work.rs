@@ -2,7 +2,9 @@
 
 use proto::select as wire;
 use proto::select::select_frame::Frame;
-use series::{CountPart, GroupOrder, PairsPart, PartialAggregate, PartialGroup, PushDownQuery, ShardPart, ShardWork};
+use series::{
+    CountPart, GroupOrder, PairsPart, PartialAggregate, PartialGroup, PushDownQuery, ShardPart, ShardWork, SiteQuery,
+};
 
 use crate::batches::batches;
 use crate::counted::{add_counted, counted_to_wire};
@@ -21,6 +23,10 @@ pub struct MalformedWork;
 pub fn with_work(mut request: wire::SelectRequest, work: &ShardWork) -> wire::SelectRequest {
     match work {
         ShardWork::Aggregate(query) => request.push_down = Some(query_to_wire(query)),
+        ShardWork::BySite(SiteQuery { query, label, reads_annotations }) => {
+            request.push_down = Some(query_to_wire(query));
+            request.by_site = Some(wire::BySite { label: label.clone(), reads_annotations: *reads_annotations });
+        }
         ShardWork::Count { by } => request.count = Some(wire::CountQuery { by: by.to_vec() }),
         ShardWork::Pairs { only } => request.pairs = Some(wire::PairsQuery { only: identities_to_wire(only) }),
     }
@@ -33,7 +39,12 @@ pub fn with_work(mut request: wire::SelectRequest, work: &ShardWork) -> wire::Se
 /// If the work is malformed.
 pub fn work_of_wire(request: &wire::SelectRequest) -> Result<Option<ShardWork>, MalformedWork> {
     Ok(match (&request.push_down, &request.count, &request.pairs) {
-        (Some(query), ..) => Some(ShardWork::Aggregate(query_of_wire(query))),
+        (Some(query), ..) => Some(match request.by_site.clone() {
+            Some(wire::BySite { label, reads_annotations }) => {
+                ShardWork::BySite(SiteQuery { query: query_of_wire(query), label, reads_annotations })
+            }
+            None => ShardWork::Aggregate(query_of_wire(query)),
+        }),
         (None, Some(query), _) => Some(ShardWork::Count { by: query.by.as_slice().into() }),
         (None, None, Some(query)) => {
             Some(ShardWork::Pairs { only: identities_of_wire(&query.only).ok_or(MalformedWork)?.into() })
@@ -63,7 +74,7 @@ pub fn part_to_wire<'a>(
 /// The part of a shard before its first frame.
 pub fn empty_part(work: &ShardWork) -> ShardPart {
     match work {
-        ShardWork::Aggregate(_) => ShardPart::Aggregate(PartialAggregate::default()),
+        ShardWork::Aggregate(_) | ShardWork::BySite(_) => ShardPart::Aggregate(PartialAggregate::default()),
         ShardWork::Count { .. } => ShardPart::Count(CountPart::default()),
         ShardWork::Pairs { .. } => ShardPart::Pairs(PairsPart::default()),
     }

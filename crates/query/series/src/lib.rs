@@ -41,7 +41,8 @@ pub use memory_pool::MemoryPool;
 pub use merge::merge;
 pub use pairs::{PairCount, PairCounts, PairsPart};
 pub use push_down::{
-    GroupOrder, NoCounter, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup, PartialName, PushDownQuery,
+    Feedback, GroupOrder, NoCounter, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup, PartialName,
+    PushDownQuery, SiteQuery, SiteResults, matcher_of_values,
 };
 pub use queryable::{
     ExemplarQuery, Hints, IDENTITY_LABEL, LabelQuery, QueryFuture, Queryable, Select, SeriesExemplars, SeriesStream,

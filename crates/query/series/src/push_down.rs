@@ -1,6 +1,9 @@
-//! Aggregations that storage runs itself.
+//! Aggregations and queries that storage runs itself.
 
-use model::Labels;
+use std::collections::BTreeSet;
+use std::fmt;
+
+use model::{Labels, MatchOp, Matcher};
 
 use crate::Charge;
 
@@ -37,6 +40,74 @@ pub struct PushDownQuery {
     pub order: GroupOrder,
 }
 
+/// A whole query in which each result depends only on the series with its own value of a label, its *site*.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SiteQuery {
+    /// The query. Its stage and its order are not used.
+    pub query: PushDownQuery,
+    /// The label.
+    pub label: String,
+    /// See `QueryRequest::reads_annotations` of the engine.
+    pub reads_annotations: bool,
+}
+
+/// The results of a [`SiteQuery`] in several parts of storage.
+#[derive(Debug)]
+pub struct SiteResults {
+    /// The groups of each are the series of its result.
+    pub parts: Vec<PartialAggregate>,
+    /// The sites whose series are not in one part. Their results are wrong or missing, so the caller has to evaluate them.
+    pub shared: BTreeSet<String>,
+    /// The budget charge of the parts.
+    pub charge: Charge,
+}
+
+impl SiteResults {
+    /// The results of parts that have read all sites.
+    pub fn new(parts: Vec<PartialAggregate>, charge: Charge) -> Self {
+        let mut seen = BTreeSet::new();
+        let shared = parts.iter().flat_map(|part| &part.sites).filter(|site| !seen.insert(*site)).cloned().collect();
+        Self { parts, shared, charge }
+    }
+}
+
+/// A matcher with a regular expression for some values of a label. `None` if they are too many.
+pub fn matcher_of_values<'a>(op: MatchOp, label: &str, values: impl IntoIterator<Item = &'a str>) -> Option<Matcher> {
+    let mut pattern = String::new();
+    for (at, value) in values.into_iter().enumerate() {
+        pattern.extend((at > 0).then_some('|'));
+        for character in value.chars() {
+            pattern.extend(r"\.+*?()|[]{}^$".contains(character).then_some('\\'));
+            pattern.push(character);
+        }
+    }
+    Matcher::new(op, label, &pattern).ok()
+}
+
+/// Tells storage whether its partial aggregates were used, for its metrics.
+#[derive(Default)]
+pub struct Feedback(Option<Box<dyn FnOnce(bool) + Send + Sync>>);
+
+impl Feedback {
+    /// `report` gets whether they were used.
+    pub fn new(report: impl FnOnce(bool) + Send + Sync + 'static) -> Self {
+        Self(Some(Box::new(report)))
+    }
+
+    /// Only the first call has an effect.
+    pub fn report(&mut self, are_used: bool) {
+        if let Some(report) = self.0.take() {
+            report(are_used);
+        }
+    }
+}
+
+impl fmt::Debug for Feedback {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Feedback")
+    }
+}
+
 /// The order of the groups of a merged aggregation, which decides the labels that each part must send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GroupOrder {
@@ -55,6 +126,8 @@ pub struct PartialAggregates {
     pub are_in_order: bool,
     /// Their budget charge.
     pub charge: Charge,
+    /// For whether they can be merged.
+    pub feedback: Feedback,
 }
 
 /// The aggregate of one part of storage, to be merged with those of other parts.
@@ -72,6 +145,8 @@ pub struct PartialAggregate {
     pub counts: Vec<PartialCounts>,
     /// The annotation that a metric might not be a counter, if there is one.
     pub remark: Option<NoCounter>,
+    /// For a [`SiteQuery`]: the sites of the series that were read, ascending.
+    pub sites: Vec<String>,
 }
 
 /// A group of aggregated series.
@@ -133,7 +208,8 @@ impl PartialAggregate {
     pub fn size_bytes(&self) -> usize {
         let groups = self.groups.iter().map(PartialGroup::size_bytes);
         let counts = self.counts.iter().map(|counts| 8 * (counts.changes.len() + 2 * counts.new.len()));
-        groups.sum::<usize>() + counts.sum::<usize>() + 8 * self.series.len() + size_of::<Self>()
+        let sites = self.sites.iter().map(|site| site.len() + size_of::<String>());
+        groups.chain(counts).chain(sites).sum::<usize>() + 8 * self.series.len() + size_of::<Self>()
     }
 }
 

@@ -6,7 +6,7 @@ use model::{METRIC_NAME, MatchOp, Matcher, TenantId, TimeRange};
 
 use crate::{
     Aggregated, Budget, Changes, DataVersion, DivideRequest, Division, ExemplarQuery, History, HistoryEnd, LabelQuery,
-    QueryFuture, Queryable, Select, SeriesExemplars, SeriesStream, ShardResult, ShardWork, Texts,
+    QueryFuture, Queryable, Select, SeriesExemplars, SeriesStream, ShardResult, ShardWork, SiteQuery, Texts,
 };
 
 /// The series of a storage that pass some matchers. Unlike those of [`Scoped`](crate::Scoped), they keep all their labels.
@@ -46,7 +46,7 @@ impl Queryable for Restricted {
     }
 
     fn shard_work(&self, select: Select, mut work: ShardWork, budget: &Budget) -> QueryFuture<'_, Option<ShardResult>> {
-        if let ShardWork::Aggregate(query) = &mut work {
+        if let ShardWork::Aggregate(query) | ShardWork::BySite(SiteQuery { query, .. }) = &mut work {
             query.restricting_matchers += self.matchers.len() as u32;
         }
         self.inner.shard_work(self.selection(select), work, budget)

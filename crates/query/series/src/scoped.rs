@@ -88,8 +88,8 @@ impl Queryable for Scoped {
         match &mut work {
             ShardWork::Aggregate(query) => query.scope_matchers += self.scope.iter().count() as u32,
             ShardWork::Count { by } => *by = by.iter().filter(|name| self.scope.get(name).is_none()).cloned().collect(),
-            // The counts would have the labels of the scope.
-            ShardWork::Pairs { .. } => return unsupported(),
+            // The counts would have the labels of the scope, and the results would lack that of the site.
+            ShardWork::Pairs { .. } | ShardWork::BySite(_) => return unsupported(),
         }
         self.all.shard_work(Select { matchers: narrow(&select.matchers, &self.scope), ..select }, work, budget)
     }

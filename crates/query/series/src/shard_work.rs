@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use crate::{CountPart, CountParts, PairCounts, PairsPart, PartialAggregate, PartialAggregates, PushDownQuery};
+use crate::{
+    CountPart, CountParts, PairCounts, PairsPart, PartialAggregate, PartialAggregates, PushDownQuery, SiteQuery,
+    SiteResults,
+};
 
 /// What each shard does with the series of a selection.
 ///
@@ -12,6 +15,8 @@ use crate::{CountPart, CountParts, PairCounts, PairsPart, PartialAggregate, Part
 pub enum ShardWork {
     /// Evaluates an aggregation that is part of a query.
     Aggregate(PushDownQuery),
+    /// Evaluates a whole query. The selection covers all of its selectors, and may have more series than these.
+    BySite(SiteQuery),
     /// Finds the series that `count by` counts at the end of the range.
     Count {
         /// The names of the labels that form groups.
@@ -27,7 +32,7 @@ pub enum ShardWork {
 /// The result of one shard.
 #[derive(Debug)]
 pub enum ShardPart {
-    /// For [`ShardWork::Aggregate`].
+    /// For [`ShardWork::Aggregate`] and [`ShardWork::BySite`].
     Aggregate(PartialAggregate),
     /// For [`ShardWork::Count`].
     Count(CountPart),
@@ -40,10 +45,19 @@ pub enum ShardPart {
 pub enum ShardResult {
     /// For [`ShardWork::Aggregate`].
     Aggregate(PartialAggregates),
+    /// For [`ShardWork::BySite`].
+    BySite(SiteResults),
     /// For [`ShardWork::Count`].
     Count(CountParts),
     /// For [`ShardWork::Pairs`].
     Pairs(PairCounts),
+}
+
+impl ShardWork {
+    /// Whether shards run the engine for it.
+    pub fn is_query(&self) -> bool {
+        matches!(self, Self::Aggregate(_) | Self::BySite(_))
+    }
 }
 
 impl ShardPart {

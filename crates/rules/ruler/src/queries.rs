@@ -110,6 +110,7 @@ impl EngineQueries {
         let series = self.settings.max_fetched_series_per_query;
         request.cost_limits = (series > 0).then_some(CostLimits { series, samples: 0 });
         request.push_down = if self.log.is_some() { PushDown::Counted } else { PushDown::Uncounted };
+        request.reads_annotations = false;
         let logged = self.log.as_ref().map(|log| (log, request.clone()));
         let query = match parsed {
             Some(expr) => Engine::prepare_parsed(request, expr.clone()),

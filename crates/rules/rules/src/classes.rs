@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::{Labels, METRIC_NAME, Matcher, Selector};
+use promql::preserves;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::alerts::{ALERTS, ALERTS_FOR_STATE, KEEP_FIRING_SINCE};
-use crate::division::preserves;
 use crate::graph::{Graph, RuleId, only_metric, reached};
 use crate::group::Group;
 use crate::silence::{Effect, Silence};

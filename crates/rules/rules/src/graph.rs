@@ -6,11 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::{Labels, METRIC_NAME, MatchOp, Matcher};
-use promql::{Descend, Expr};
+use promql::{Descend, Expr, preserves};
 
 use crate::alerts::{ALERTS, ALERTS_FOR_STATE};
 use crate::dependencies::needs;
-use crate::division::preserves;
 use crate::group::{Group, Rule};
 use crate::silence::duration_ms;
 

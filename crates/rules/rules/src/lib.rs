@@ -40,12 +40,13 @@ pub use alerts::{
 };
 pub use classes::{Class, InputGroup, Senders, SiteRules, Source};
 pub use dependencies::{needs, selected_metrics};
-pub use division::{Undivided, mixing_part};
+pub use division::Undivided;
 pub use evaluate::{At, Context, Queries, QueryFailure, RuleError};
 pub use exported::Exported;
 pub use file::{FileOptions, GroupSpec, MetadataSpec, RuleFile, RuleSpec, read_file};
 pub use group::{AlertingRule, Defaults, Group, Rule, RuleKind};
 pub use mistake::Mistake;
+pub use promql::mixing_part;
 pub use restriction::Restriction;
 pub use single::SingleGroup;
 pub use site_changes::{AlertChange, Unchangeable};

@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use model::Matcher;
 use promql::ast::{Binary, Call, DurationArg, TimeShift, VectorSelector};
-use promql::{AggregateOp, BinaryOp, Expr, Sign, ValueType};
+use promql::{AggregateOp, BinaryOp, Expr, Sign, ValueType, has_selector};
 
 use crate::alerts::milliseconds;
-use crate::division::has_selector;
 
 const NEVER: i64 = i64::MAX;
 /// The functions whose results fall while the samples of their range run out.

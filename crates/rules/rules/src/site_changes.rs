@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::Labels;
+use promql::preserves;
 
-use crate::division::preserves;
 use crate::group::{AlertingRule, Rule, RuleKind};
 
 /// The label that [`AlertChange::severity`] sets.

@@ -313,6 +313,7 @@ async fn found_by_work(storage: &dyn Queryable, time_ms: i64, budget: &Budget) -
                 ShardResult::Aggregate(all) => all.parts.iter().map(|part| part.series.len() as u64).sum(),
                 ShardResult::Count(all) => count_series(all.parts).iter().map(|(_, count)| count).sum(),
                 ShardResult::Pairs(all) => all.series,
+                ShardResult::BySite(all) => all.parts.iter().map(|part| part.groups.len() as u64).sum(),
             }
         }));
         assert_eq!(budget.used(), 0);

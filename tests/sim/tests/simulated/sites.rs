@@ -1,6 +1,7 @@
 //! A shard without a leader affects only its own sites.
 
 mod handovers;
+mod queries;
 
 use std::sync::Arc;
 use std::time::Duration;

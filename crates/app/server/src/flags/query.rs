@@ -31,7 +31,7 @@ pub(crate) struct QueryFlags {
         value_parser = count
     )]
     pub(crate) max_samples: u64,
-    /// Evaluate aggregations on the ingesters where the result is the same.
+    /// Evaluate aggregations and queries by site on the ingesters where the result is the same.
     #[arg(
         long = "query.push-down",
         env = "RINGWOOD_QUERY_PUSH_DOWN",

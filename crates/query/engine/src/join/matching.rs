@@ -31,7 +31,8 @@ pub(super) fn combine(
     annotations: &mut LastAnnotations,
 ) -> Result<Table, QueryError> {
     let fill = join.matching.fill;
-    if (left.is_empty() && right.is_empty()) || (!fill.is_some() && (left.is_empty() || right.is_empty())) {
+    let checks_all_steps = fill.is_some() || context.is_partial;
+    if (left.is_empty() && right.is_empty()) || (!checks_all_steps && (left.is_empty() || right.is_empty())) {
         return Ok(Table::new());
     }
     // From here on the second vector is the "one" side.
@@ -58,7 +59,7 @@ pub(super) fn combine(
     };
     // Prometheus evaluates step by step and checks for duplicates first, so only the steps before the first duplicate
     // matter.
-    let duplicate = matcher.duplicate();
+    let duplicate = matcher.duplicate(checks_all_steps);
     if let Some((step, _)) = &duplicate {
         matcher.end = *step;
     }
@@ -167,8 +168,7 @@ impl Groups {
 
 impl Matcher<'_> {
     /// The first step at which the "one" side has several series of a group, with the error.
-    fn duplicate(&self) -> Option<(usize, QueryError)> {
-        let is_filled = self.join.matching.fill.is_some();
+    fn duplicate(&self, checks_all_steps: bool) -> Option<(usize, QueryError)> {
         let mut many_steps: Option<Vec<bool>> = None;
         // The step, the series, and the previous one. Prometheus reports the first of the first such step.
         let mut first: Option<(usize, usize, usize)> = None;
@@ -179,7 +179,7 @@ impl Matcher<'_> {
             for at in &members.one {
                 for step in self.one.row(*at).present_steps() {
                     match seen[step] {
-                        Some(other) if is_filled || many_steps[step] => {
+                        Some(other) if checks_all_steps || many_steps[step] => {
                             let found = (step, *at, other);
                             first = Some(first.map_or(found, |first| first.min(found)));
                         }

@@ -87,7 +87,7 @@ impl Stage {
         (!reads_others && !names.contains(IDENTITY_LABEL)).then(|| names.into_iter().map(str::to_owned).collect())
     }
 
-    fn reads_order(&self) -> bool {
+    pub(super) fn reads_order(&self) -> bool {
         match &self.sink {
             SinkPlan::Sort(_) => true,
             SinkPlan::Aggregate(aggregate, _) => aggregate.selects_by_order(),

@@ -115,7 +115,7 @@ fn into_vector(table: &Table) -> Result<Vec<VectorSample>, QueryError> {
 }
 
 /// The approximate size of a result in memory.
-fn size_bytes(value: &Value) -> u64 {
+pub(crate) fn size_bytes(value: &Value) -> u64 {
     let bytes = match value {
         Value::Scalar(_) => 8,
         Value::String(text) => text.len(),

@@ -5,8 +5,8 @@ use std::sync::atomic::Ordering;
 
 use model::Labels;
 use series::{
-    CountParts, GroupOrder, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup, PartialName,
-    PushDownQuery, QueryError, Queryable, ShardResult, ShardWork, count_series,
+    Charge, CountParts, Feedback, GroupOrder, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup,
+    PartialName, PushDownQuery, QueryError, Queryable, ShardResult, ShardWork, count_series,
 };
 
 use super::Run;
@@ -15,6 +15,7 @@ use super::stage::{Done, ReadyStage};
 use crate::PushDown;
 use crate::plan::Plan;
 use crate::purpose::Purpose;
+use crate::query::Extent;
 use crate::scalar::StageId;
 use crate::tally::Uniformity;
 
@@ -36,6 +37,9 @@ impl Run {
     ) -> Result<Option<PartialAggregates>, QueryError> {
         let Some(Pushing { query, allowed, .. }) = &self.pushing else { return Ok(None) };
         let Some(stage) = self.plan.pushable_stage(selection) else { return Ok(None) };
+        if self.plan.extent == Extent::Shard {
+            return self.aggregate_projected(stage, storage).await;
+        }
         let select = self.plan.selections[selection].question();
         if *allowed == PushDown::Uncounted
             && self.meter.is_none()
@@ -46,7 +50,7 @@ impl Run {
             self.workload.add_inputs(parts.iter().map(|part| part.groups.len() + part.series.len() / 32).sum());
             let counted = self.workload.run(move || partial_of_counts(count_series(parts))).await;
             self.pushed.store(true, Ordering::Relaxed);
-            return Ok(Some(PartialAggregates { parts: vec![counted], are_in_order: false, charge }));
+            return Ok(Some(only_part(counted, charge)));
         }
         let order = self.group_order(stage);
         let work = ShardWork::Aggregate(PushDownQuery { stage: stage as u32, order, ..query.clone() });
@@ -57,11 +61,26 @@ impl Run {
         self.workload.add_inputs(partials.parts.iter().map(|part| part.groups.len() + part.series.len() / 32).sum());
         let plan = self.plan.clone();
         let allowed = *allowed;
-        let (fits, partials) = self.workload.run(move || (fits(&plan, stage, &partials, allowed), partials)).await;
+        let (fits, mut partials) = self.workload.run(move || (fits(&plan, stage, &partials, allowed), partials)).await;
+        partials.feedback.report(fits);
         if fits {
             self.pushed.store(true, Ordering::Relaxed);
         }
         Ok(fits.then_some(partials))
+    }
+
+    /// Runs a stage over the series of a shard with only the labels that it needs, if the order of its groups is not read.
+    async fn aggregate_projected(
+        &self,
+        stage: StageId,
+        storage: &dyn Queryable,
+    ) -> Result<Option<PartialAggregates>, QueryError> {
+        if self.group_order(stage) != GroupOrder::Any || self.plan.stages[stage].needed_labels().is_none() {
+            return Ok(None);
+        }
+        let Some(part) = self.aggregate_here(stage, GroupOrder::Any, storage).await? else { return Ok(None) };
+        let charge = self.budget.charge(part.size_bytes() as u64, String::new)?;
+        Ok(Some(only_part(part, charge)))
     }
 
     /// The order that the groups of a stage must have if storage runs it. PromQL defines none for a result that is not sorted.
@@ -80,7 +99,7 @@ impl Run {
         let kind = stage.source_kind();
         let meter = self.meter.clone();
         let done = self.workload.run(move || {
-            let PartialAggregates { parts, are_in_order, charge } = partials;
+            let PartialAggregates { parts, are_in_order, charge, .. } = partials;
             accumulator.merge_parts(parts, are_in_order)?;
             if let Some(meter) = meter {
                 meter.read_by(kind, accumulator.source_record())?;
@@ -99,6 +118,7 @@ impl Run {
         &self,
         id: StageId,
         order: GroupOrder,
+        storage: &dyn Queryable,
     ) -> Result<Option<PartialAggregate>, QueryError> {
         self.check_steps()?;
         let Some(selection) = self.plan.stages[id].selection() else { return Ok(None) };
@@ -108,12 +128,16 @@ impl Run {
             select.hints.projection = self.plan.stages[id].needed_labels();
         }
         let is_projected = select.hints.projection.is_some();
-        let series = self.storage.select(select, &self.budget).await?;
+        let series = storage.select(select, &self.budget).await?;
         let Some(gathered) = self.gather(selection, vec![stage], series, Purpose::Part(order)).await? else {
             return Ok(None);
         };
         self.workload.run(move || gathered.into_partial(is_projected)).await
     }
+}
+
+fn only_part(part: PartialAggregate, charge: Charge) -> PartialAggregates {
+    PartialAggregates { parts: vec![part], are_in_order: false, charge, feedback: Feedback::default() }
 }
 
 /// The numbers of series of groups, as the partial aggregate of a count at one step.
@@ -132,6 +156,7 @@ fn partial_of_counts(counts: Vec<(Labels, u64)>) -> PartialAggregate {
         metadata: None,
         counts: vec![PartialCounts { changes: vec![size as i64, -(size as i64)], size, ..PartialCounts::default() }],
         remark: None,
+        sites: Vec::new(),
     }
 }
 
@@ -153,7 +178,7 @@ fn fits(plan: &Arc<Plan>, id: StageId, partials: &PartialAggregates, allowed: Pu
 const MOST_SAMPLES: u64 = 1 << 48;
 
 /// Whether a part has the expected number of steps and valid counts: it comes from another node.
-fn is_sound(part: &PartialAggregate, sink_steps: usize, steps: usize) -> bool {
+pub(crate) fn is_sound(part: &PartialAggregate, sink_steps: usize, steps: usize) -> bool {
     let groups = part.groups.iter().all(|group| {
         let len = group.columns.first().map_or(0, Vec::len);
         let end = (group.first_step as usize).saturating_add(len);

@@ -16,6 +16,7 @@ use crate::info::Info;
 use crate::ledger::{NodeId, NodeKind, Record};
 use crate::plan::Selection;
 use crate::purpose::Purpose;
+use crate::query::Extent;
 use crate::range::Frames;
 use crate::read::{ReadContext, add_last_values, remove_stale};
 use crate::table::Table;
@@ -135,7 +136,9 @@ impl Run {
             hashes.append(&mut evaluated.hashes);
             charge.resize(hashes.capacity() as u64 * size_of::<u64>() as u64, || text.clone())?;
             accumulators = self.workload.run_costing(cost, move || accumulate(accumulators, evaluated)).await?;
-            let is_told = purpose != Purpose::Result && hashes.len() >= trial_series;
+            // A shard that evaluates a whole query sends no groups.
+            let is_told =
+                purpose != Purpose::Result && self.plan.extent != Extent::Shard && hashes.len() >= trial_series;
             if is_told && !accumulators.iter().all(|accumulator| accumulator.pays(hashes.len())) {
                 return Ok(None);
             }

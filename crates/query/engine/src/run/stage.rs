@@ -18,6 +18,7 @@ use crate::join::JoinContext;
 use crate::ledger::{NodeId, NodeKind, Record};
 use crate::plan::{Plan, SinkPlan, Source, Stage};
 use crate::purpose::Purpose;
+use crate::query::Extent;
 use crate::range::{Frames, RangeCall, RangeFunction};
 use crate::read::{ReadContext, Reader, Reading, statistics_of};
 use crate::scalar::{Scalar, StageId};
@@ -225,6 +226,7 @@ impl ReadyStage {
                     naming: self.plan.naming,
                     is_approximate: self.plan.is_approximate,
                     has_no_duplicates: self.plan.naming == Naming::Eager && !self.plan.is_approximate,
+                    is_partial: self.plan.extent != Extent::All,
                     watch,
                 };
                 piece.table = join.apply(first, second, context, record)?;

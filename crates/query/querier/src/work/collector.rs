@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use model::ShardId;
 use series::{
-    Budget, Charge, CountPart, CountParts, PairCounts, PartialAggregate, PartialAggregates, QueryError, ShardPart,
-    ShardResult, ShardWork,
+    Budget, Charge, CountPart, CountParts, Feedback, PairCounts, PartialAggregate, PartialAggregates, QueryError,
+    ShardPart, ShardResult, ShardWork, SiteResults,
 };
 
 use super::Stop;
@@ -88,7 +88,9 @@ impl Collector {
                 parts: aggregates.into_values().collect(),
                 are_in_order: false,
                 charge,
+                feedback: Feedback::default(),
             }),
+            ShardWork::BySite(_) => ShardResult::BySite(SiteResults::new(aggregates.into_values().collect(), charge)),
             ShardWork::Count { .. } => ShardResult::Count(CountParts { parts: counts.into_values().collect(), charge }),
             ShardWork::Pairs { .. } => ShardResult::Pairs(pairs),
         }

@@ -35,7 +35,7 @@ impl<'a> Parts<'a> {
 
     /// Takes the next frame. Returns the part that it makes whole, whose charge ends.
     pub(super) fn add(&mut self, shard: ShardId, frame: Frame) -> Result<Option<(ShardId, ShardPart)>, ReadError> {
-        let is_aggregate = matches!(self.work, ShardWork::Aggregate(_));
+        let is_aggregate = self.work.is_query();
         let whole = match frame {
             Frame::Working(_) => None,
             // An older ingester that does not support the work returns its series, of which there may be none.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::{Labels, MatchOp, Matcher, TenantId};
 use series::{
-    Budget, MemoryPool, PartialAggregate, PushDownQuery, QueryError, QueryFuture, Queryable, Restricted, Scoped,
-    Select, Series, SeriesSource, SeriesStream, ShardPart, ShardWork,
+    Budget, MemoryPool, PushDownQuery, QueryError, QueryFuture, Queryable, Restricted, Scoped, Select, Series,
+    SeriesSource, SeriesStream, ShardPart, ShardWork,
 };
 use shard::ShardView;
 use stdx::{Clock, CpuPool};
@@ -59,7 +59,18 @@ impl Job<'_> {
         let guard = CancelGuard::default();
         let is_wanted = guard.is_wanted();
         Ok(match self.work.clone() {
-            ShardWork::Aggregate(query) => self.aggregate(view, &query).await?.map(ShardPart::Aggregate),
+            ShardWork::Aggregate(query) => {
+                let Some((select, storage)) = self.storage(view, &query) else { return Ok(None) };
+                let (clock, pool) = (self.clock.clone(), self.reading.clone());
+                engine::evaluate_push_down(&select, &query, storage, self.budget(), clock, pool)
+                    .await?
+                    .map(ShardPart::Aggregate)
+            }
+            ShardWork::BySite(asked) => {
+                let Some((_, storage)) = self.storage(view, &asked.query) else { return Ok(None) };
+                let (clock, pool) = (self.clock.clone(), self.reading.clone());
+                engine::evaluate_sites(&asked, storage, self.budget(), clock, pool).await?.map(ShardPart::Aggregate)
+            }
             ShardWork::Count { by } => {
                 let is_short = view.is_small_selection(&tenant, &select.matchers, select.range);
                 let counting = move || view.count(&tenant, &select, &by, &is_wanted);
@@ -75,13 +86,15 @@ impl Job<'_> {
         })
     }
 
-    /// The engine selects by the text of the query, so its storage adds the other matchers, as that of the querier has.
-    async fn aggregate(&self, view: ShardView, query: &PushDownQuery) -> Result<Option<PartialAggregate>, QueryError> {
-        let Some((restriction, matchers)) = self.select.matchers.split_at_checked(query.restricting_matchers as usize)
-        else {
-            return Ok(None);
-        };
-        let Some((matchers, scope)) = without_scope(matchers, query.scope_matchers) else { return Ok(None) };
+    fn budget(&self) -> Budget {
+        self.memory.of_tenant(self.tenant).limited_part(self.limit_bytes)
+    }
+
+    /// The engine selects by the text of the query, so its storage adds the other matchers, as that of the querier has. Also returns
+    /// the selection without these.
+    fn storage(&self, view: ShardView, query: &PushDownQuery) -> Option<(Select, Arc<dyn Queryable>)> {
+        let (restriction, matchers) = self.select.matchers.split_at_checked(query.restricting_matchers as usize)?;
+        let (matchers, scope) = without_scope(matchers, query.scope_matchers)?;
         let mut storage: Arc<dyn Queryable> =
             Arc::new(ShardStorage { view, tenant: self.tenant.clone(), reading: self.reading.clone() });
         if !restriction.is_empty() {
@@ -90,9 +103,7 @@ impl Job<'_> {
         if !scope.is_empty() {
             storage = Arc::new(Scoped { all: storage, scope, partly_labeled: Arc::default() });
         }
-        let select = Select { matchers: matchers.into(), ..self.select.clone() };
-        let budget = self.memory.of_tenant(self.tenant).limited_part(self.limit_bytes);
-        engine::evaluate_push_down(&select, query, storage, budget, self.clock.clone(), self.reading.clone()).await
+        Some((Select { matchers: matchers.into(), ..self.select.clone() }, storage))
     }
 }
 

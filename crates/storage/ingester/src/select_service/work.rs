@@ -41,7 +41,7 @@ pub(super) async fn send_parts(
         clock: replicas.clock(),
         reading: replicas.reading(),
     };
-    let counts = !matches!(work, ShardWork::Aggregate(_));
+    let counts = !work.is_query();
     // Counts end where those of the next shard begin, so the frames of two parts must not interleave.
     let sending = &Mutex::new(());
     let answer = |Viewed { replica, view, .. }| async move {

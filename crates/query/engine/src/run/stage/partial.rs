@@ -52,7 +52,7 @@ impl Accumulator {
         let counts: Option<Vec<PartialCounts>> =
             self.records.into_iter().map(|record| counts(record, is_projected)).collect();
         let (Some(groups), Some(counts)) = (self.sink.into_groups(), counts) else { return Ok(None) };
-        Ok(Some(PartialAggregate { groups, series, is_projected, metadata, counts, remark }))
+        Ok(Some(PartialAggregate { groups, series, is_projected, metadata, counts, remark, sites: Vec::new() }))
     }
 
     /// Adds the partial aggregates of all parts. If these `are_in_order` of their series, the peak of samples in memory is exact.

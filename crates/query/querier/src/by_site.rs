@@ -1,0 +1,154 @@
+//! Lets shards evaluate whole queries for their sites: docs/adr/0004-push-down.md.
+//!
+//! The result is exact by the sites that the shards report. What is known before only keeps them from evaluating in vain.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster_state::SITE_QUERIES;
+use futures::FutureExt;
+use model::MatchOp;
+use parking_lot::Mutex;
+use ring::SITE_LABEL;
+use series::{Budget, QueryError, Select, ShardResult, ShardWork, SiteQuery, matcher_of_values};
+use stdx::Instant;
+
+use crate::heads::Heads;
+use crate::querier::data_shards;
+use crate::tenant_shards::Asked;
+use crate::work::{self, Done, Exact, Stop};
+
+/// For how long a query avoids what shards have evaluated in vain.
+const REMEMBERED: Duration = Duration::from_secs(600);
+/// For how many queries that is kept.
+const QUERIES: usize = 4096;
+
+/// What shards have evaluated in vain, by the hash of the query. Clones share it.
+#[derive(Clone, Default)]
+pub(crate) struct Setbacks(Arc<Mutex<BTreeMap<u64, (Instant, Setback)>>>);
+
+#[derive(Clone)]
+enum Setback {
+    Declined,
+    /// Several shards had series of these sites.
+    Shared(BTreeSet<String>),
+}
+
+impl Setbacks {
+    fn get(&self, query: u64, now: Instant) -> Option<Setback> {
+        self.0.lock().get(&query).filter(|(at, _)| now < *at + REMEMBERED).map(|(_, setback)| setback.clone())
+    }
+
+    fn note(&self, query: u64, setback: Setback, now: Instant) {
+        let mut all = self.0.lock();
+        if all.len() >= QUERIES {
+            all.retain(|_, (at, _)| now < *at + REMEMBERED / 2);
+        }
+        if all.len() >= QUERIES {
+            all.clear();
+        }
+        all.insert(query, (now, setback));
+    }
+}
+
+enum Outcome {
+    Done(Done),
+    Declined,
+    /// No shard has one of the metrics.
+    NotAsked,
+}
+
+impl Heads {
+    /// See [`ShardWork::BySite`].
+    pub(crate) async fn evaluate_by_site(
+        &self,
+        mut select: Select,
+        mut asked: SiteQuery,
+        budget: Budget,
+    ) -> Result<Option<ShardResult>, QueryError> {
+        let (shards, setbacks) = (&self.querier.shards, &self.querier.setbacks);
+        let key = self.key_of(&select, &asked);
+        let Some(mut shared) = self.shared_sites(key, &select, &asked.label).await else { return Ok(None) };
+        if !shared.is_empty() {
+            let others = matcher_of_values(MatchOp::NotRegex, &asked.label, shared.iter().map(String::as_str));
+            let Some(others) = others else { return Ok(None) };
+            select.matchers = [others].into_iter().chain(select.matchers.iter().cloned()).collect();
+            asked.query.restricting_matchers += 1;
+        }
+        let work = ShardWork::BySite(asked);
+        let ask = |asked| self.evaluate_in(asked, &select, &work, &budget).boxed();
+        let last_move = |outcome: &Outcome| if let Outcome::Done(done) = outcome { done.last_move } else { 0 };
+        match self.querier.read_selected(self.selected(&select.matchers), self.consistency, ask, last_move).await? {
+            Outcome::Done(Done { result: ShardResult::BySite(mut results), .. }) => {
+                let has_new = !results.shared.is_empty();
+                results.shared.append(&mut shared);
+                let is_in_vain =
+                    results.parts.iter().flat_map(|part| &part.sites).all(|it| results.shared.contains(it));
+                if has_new {
+                    let setback = if is_in_vain { Setback::Declined } else { Setback::Shared(results.shared.clone()) };
+                    setbacks.note(key, setback, shards.clock.now());
+                }
+                Ok(Some(ShardResult::BySite(results)))
+            }
+            Outcome::Declined => {
+                setbacks.note(key, Setback::Declined, shards.clock.now());
+                Ok(None)
+            }
+            Outcome::Done(_) | Outcome::NotAsked => Ok(None),
+        }
+    }
+
+    /// The sites that the shards leave out. `None` if they are not asked at all.
+    async fn shared_sites(&self, key: u64, select: &Select, label: &str) -> Option<BTreeSet<String>> {
+        let shards = &self.querier.shards;
+        let state = shards.client.state();
+        // Replicas in this process are read without a request.
+        let is_local =
+            self.querier.local.as_ref().is_some_and(|it| data_shards(&state).into_iter().all(|id| it.has(id)));
+        if state.feature_level < SITE_QUERIES || label != SITE_LABEL || is_local {
+            return None;
+        }
+        let mut shared = match self.querier.setbacks.get(key, shards.clock.now()) {
+            Some(Setback::Declined) => return None,
+            Some(Setback::Shared(sites)) => sites,
+            None => BTreeSet::new(),
+        };
+        shared.append(&mut shards.spread_sites(self.selected(&select.matchers)).await?);
+        Some(shared)
+    }
+
+    async fn evaluate_in(
+        &self,
+        asked: Asked,
+        select: &Select,
+        work: &ShardWork,
+        budget: &Budget,
+    ) -> Result<Outcome, QueryError> {
+        let (selections, skipped) = self.selections(asked, select, budget).await?;
+        if selections.is_empty() {
+            return Ok(Outcome::NotAsked);
+        }
+        let running = async {
+            let exact = Exact::new(&self.querier, &self.tenant, select, &skipped, &self.dropped)?;
+            let result = work::run(&self.querier.shards, &selections, work, &exact).await?;
+            Ok(exact.done(result))
+        };
+        match running.await {
+            Ok(done) => Ok(Outcome::Done(done)),
+            Err(Stop::Declined) => Ok(Outcome::Declined),
+            Err(Stop::Failed(error)) => Err(error),
+        }
+    }
+
+    /// The same for each evaluation of a rule, and each refresh of a panel.
+    fn key_of(&self, select: &Select, asked: &SiteQuery) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        (self.tenant.as_str(), &asked.query.text, asked.query.step_ms, asked.reads_annotations).hash(&mut hasher);
+        for matcher in select.matchers.iter() {
+            (matcher.name(), matcher.op().as_str(), matcher.value()).hash(&mut hasher);
+        }
+        hasher.finish()
+    }
+}
