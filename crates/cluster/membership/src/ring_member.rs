@@ -1,7 +1,7 @@
 //! A worker that has all its items in one list.
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use model::TargetId;
@@ -63,7 +63,7 @@ impl RingMember {
         clock: Clock,
         tasks: &Tasks,
     ) -> Self {
-        let worker = Arc::new(ListWorker { begun: Mutex::default(), backlogs });
+        let worker = Arc::new(ListWorker { begun: Mutex::default(), costs: OnceLock::new(), backlogs });
         let (mut keeper, ownership) = LeaseKeeper::new(identity, worker.clone(), cluster, clock.clone());
         if let Backlogs::Watch(deliveries) = &worker.backlogs {
             keeper.watch_backlogs(deliveries.clone());
@@ -73,6 +73,13 @@ impl RingMember {
         let stop = membership.clone();
         membership.spawn("ring-membership", keeper.run(async move { stop.stopped().await }, work.clone()));
         Self { ownership, worker, lost: HashMap::new(), leaving: Leaving { membership, work, clock } }
+    }
+
+    /// Spreads the items by the [`Worker::costs`] that a function returns, instead of by their number.
+    #[must_use]
+    pub fn with_costs(self, costs: impl Fn() -> Vec<(TargetId, u64)> + Send + Sync + 'static) -> Self {
+        self.worker.costs.get_or_init(|| Box::new(costs));
+        self
     }
 
     /// The tasks that work on items. The member keeps its lease until they have ended.
@@ -130,8 +137,11 @@ impl Leaving {
 /// What a member reports with its lease.
 struct ListWorker {
     begun: Mutex<Begun>,
+    costs: OnceLock<Costs>,
     backlogs: Backlogs,
 }
+
+type Costs = Box<dyn Fn() -> Vec<(TargetId, u64)> + Send + Sync>;
 
 /// The last assignment on which a member has begun to work.
 #[derive(Default)]
@@ -151,6 +161,10 @@ impl Worker for ListWorker {
 
     fn known_items(&self) -> Vec<TargetId> {
         self.begun.lock().items.clone()
+    }
+
+    fn costs(&self) -> Vec<(TargetId, u64)> {
+        self.costs.get().map(|costs| costs()).unwrap_or_default()
     }
 }
 

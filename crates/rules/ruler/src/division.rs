@@ -4,12 +4,18 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
+use cluster_state::WHOLE_GROUPS;
 use model::{Labels, MatchOp, Matcher, TargetId};
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::failure::Failure;
 use crate::ids::derived_id;
 
-/// The unit of ownership, stored rows, saved alerts and catching up.
+/// A ruler owns a group for between this many sites and twice as many, or for all if there are fewer. Its queries then cost the same
+/// with any number of rulers.
+const SLICE_SITES: usize = 32;
+
+/// The unit of stored rows, saved alerts and catching up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Part {
     /// The series of no known site. If a group is not divided, these are all series.
@@ -57,6 +63,19 @@ impl Division {
         [Part::Rest].into_iter().chain(self.sites.iter().cloned().map(Part::Site))
     }
 
+    /// The item in the ring of rulers whose owner evaluates a part of a group.
+    pub(crate) fn item_of(&self, part: &Part, group: TargetId, feature_level: u32) -> TargetId {
+        if feature_level < WHOLE_GROUPS {
+            return part.id(group);
+        }
+        // With a power of two, a site keeps its slice or gets a new one.
+        let slices = 1 << (self.sites.len() / SLICE_SITES).max(1).ilog2();
+        match part.site().map_or(0, |site| xxh3_64(site.as_bytes()) % slices) {
+            0 => group,
+            slice => derived_id(group, &format!("slice {slice}")),
+        }
+    }
+
     pub(crate) fn has(&self, part: &Part) -> bool {
         part.site().is_none_or(|site| self.sites.contains(site))
     }
@@ -85,5 +104,22 @@ impl Division {
         let pattern = named.into_iter().map(regex_syntax::escape).collect::<Vec<_>>().join("|");
         let matcher = Matcher::new(op, &self.label, &pattern);
         matcher.map(Some).map_err(|error| Failure::permanent(format!("select the series of the sites: {error}")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_group_has_an_item_for_every_few_dozen_sites() {
+        let items = |sites: u32, feature_level| {
+            let division =
+                Division { label: String::new(), sites: (0..sites).map(|it| it.to_string().into()).collect() };
+            let items = division.parts().map(|part| division.item_of(&part, TargetId(1), feature_level));
+            items.collect::<BTreeSet<_>>().len()
+        };
+        assert_eq!([0, 63, 64, 127, 1000].map(|sites| items(sites, WHOLE_GROUPS)), [1, 1, 2, 2, 16]);
+        assert_eq!(items(10, WHOLE_GROUPS - 1), 11);
     }
 }

@@ -20,6 +20,11 @@ use crate::sites::Sites;
 use crate::sizing::Sizing;
 use crate::status::{GroupStatus, Health, RuleStatus, SitesStatus};
 
+/// What a ruler spends on the query of a rule, on each of its parts, and on each series of its result, in scraped samples.
+const QUERY_COST: usize = 2000;
+const PART_COST: usize = 100;
+const RESULT_COST: usize = 20;
+
 /// The state of a group in this ruler.
 pub(crate) struct Parts {
     pub(crate) plan: Plan,
@@ -108,8 +113,15 @@ impl Parts {
             last_evaluation_ms: Some(started_ms),
             rules: self.rule_statuses(),
             sites,
+            cost: self.cost(),
             ..GroupStatus::new(plan.group.clone())
         }
+    }
+
+    fn cost(&self) -> u64 {
+        let rules = || self.states.values().flat_map(|part| part.rules.values());
+        let results: usize = rules().map(RuleState::result_count).sum();
+        (self.plan.ids.len() * QUERY_COST + rules().count() * PART_COST + results * RESULT_COST) as u64
     }
 
     /// The status of each rule in all parts together.

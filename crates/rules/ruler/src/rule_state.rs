@@ -54,6 +54,7 @@ pub(crate) struct RuleState {
     skipped_ms: Option<i64>,
     /// The time of the samples of the last result, unless that was empty.
     last_result_ms: Option<i64>,
+    result_count: usize,
     notified: Notified,
     /// When the last evaluation ended, without the wait for the entries of scrapes.
     pub(crate) ended: Option<Instant>,
@@ -114,6 +115,7 @@ impl RuleState {
             alerts_tick_ms: i64::MIN,
             skipped_ms: None,
             last_result_ms: None,
+            result_count: 0,
             notified: Notified::Never,
             ended: None,
             status: RuleStatus::default(),
@@ -226,6 +228,11 @@ impl RuleState {
         &self.saved
     }
 
+    /// The number of series in the last result.
+    pub(crate) fn result_count(&self) -> usize {
+        self.result_count
+    }
+
     pub(crate) fn last_result_ms(&self) -> Option<i64> {
         self.last_result_ms
     }
@@ -301,6 +308,7 @@ impl RuleState {
         let outcome = match evaluated {
             Ok(series) => {
                 self.last_result_ms = (!series.is_empty()).then_some(tick.at.time_ms);
+                self.result_count = series.len();
                 match rule.alerting() {
                     Some(_) => {
                         let stored = self.store_and_notify(series, rule, group, tick, services).await;

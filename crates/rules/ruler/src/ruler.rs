@@ -3,7 +3,7 @@
 mod assigning;
 mod tenant;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -109,6 +109,7 @@ impl Ruler {
                 is_configured: true,
                 status: status(),
                 orders: None,
+                owned_items: BTreeSet::new(),
             });
             entry.undivided = group.check_divisible(site_label).err().filter(|_| group.scope.is_empty());
             entry.group = group;

@@ -66,6 +66,8 @@ pub struct GroupStatus {
     /// Why the group is not divided although there are sites.
     pub undivided: Option<Undivided>,
     pub(crate) findings: Arc<Findings>,
+    /// The cost of its last evaluation here, in scraped samples.
+    pub(crate) cost: u64,
 }
 
 /// The sites for which one ruler evaluates a group.
@@ -115,6 +117,7 @@ impl GroupStatus {
             sites: None,
             undivided: None,
             findings: Arc::default(),
+            cost: 0,
         }
     }
 

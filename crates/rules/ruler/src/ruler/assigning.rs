@@ -1,10 +1,10 @@
-//! Shares the parts of all groups with the other rulers.
+//! Shares all groups with the other rulers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::ClusterState;
+use cluster_state::{ClusterState, WHOLE_GROUPS};
 use membership::{Backlogs, Cluster, Deliveries, Identity, ItemWork, RingMember, WorkerRing};
 use model::{TargetId, TenantId};
 use parking_lot::Mutex;
@@ -57,8 +57,11 @@ impl Assigning {
             let identity = Identity { ring: ring.clone(), ..identity.clone() };
             let cluster = self.cluster.clone();
             let clock = self.services.clock.clone();
-            let mut member =
-                RingMember::join(identity, Backlogs::Watch(self.deliveries.clone()), cluster, clock, &self.tasks);
+            let tenants = self.tenants.clone();
+            let costs =
+                move || tenants.lock().values().flat_map(|it| it.entries.values()).flat_map(Entry::costs).collect();
+            let backlogs = Backlogs::Watch(self.deliveries.clone());
+            let mut member = RingMember::join(identity, backlogs, cluster, clock, &self.tasks).with_costs(costs);
             let handle = member.leaving();
             let leave = async {
                 let limit = tokio::select! {
@@ -77,16 +80,20 @@ impl Assigning {
 
     /// Never returns.
     async fn follow(&self, member: &mut RingMember) {
+        let mut states = self.cluster.watch();
         loop {
-            self.assign(member);
+            let feature_level = states.borrow().feature_level;
+            self.assign(member, feature_level);
+            let is_raised = async { states.wait_for(|state| state.feature_level != feature_level).await.is_ok() };
             tokio::select! {
+                true = is_raised => {}
                 () = member.changed() => {}
                 () = self.changed.notified() => {}
             }
         }
     }
 
-    fn assign(&self, member: &mut RingMember) {
+    fn assign(&self, member: &mut RingMember, feature_level: u32) {
         let mut tenants = self.tenants.lock();
         let known: Vec<Option<Arc<Sites>>> = tenants.values().map(|tenant| tenant.services.sites.get()).collect();
         let division_of = |entry: &Entry, sites: &Option<Arc<Sites>>| match sites {
@@ -98,13 +105,15 @@ impl Assigning {
         let mut configured_items = Vec::new();
         for (tenant, sites) in tenants.values().zip(&known) {
             for (id, entry) in &tenant.entries {
-                let of_group: Vec<TargetId> = division_of(entry, sites).parts().map(|part| part.id(*id)).collect();
-                configured_items.extend(of_group.iter().filter(|_| entry.is_configured));
+                let division = division_of(entry, sites);
+                let of_group: Vec<TargetId> =
+                    division.parts().map(|part| division.item_of(&part, *id, feature_level)).collect();
+                configured_items.extend(BTreeSet::from_iter(&of_group).into_iter().filter(|_| entry.is_configured));
                 items.extend(of_group);
             }
         }
         let assignment = member.assign(&items);
-        let mut works = assignment.work.iter();
+        let mut works = items.iter().zip(&assignment.work);
         let takes_over = self.services.clock.now().duration_since(self.started) > FIRST_MOMENTS;
         for (Tenant { services, entries, configured, .. }, sites) in tenants.values_mut().zip(&known) {
             for entry in entries.values_mut() {
@@ -116,7 +125,12 @@ impl Assigning {
                     ItemWork::HandOver => running.contains(part),
                     ItemWork::Stop => false,
                 };
-                let kept: Vec<(Part, &ItemWork)> = division.parts().zip(&mut works).filter(is_kept).collect();
+                let of_parts: Vec<(Part, (&TargetId, &ItemWork))> = division.parts().zip(&mut works).collect();
+                let owned =
+                    of_parts.iter().filter(|(_, (_, work))| **work == ItemWork::Own && feature_level >= WHOLE_GROUPS);
+                entry.owned_items = owned.map(|(_, (item, _))| **item).collect();
+                let kept: Vec<(Part, &ItemWork)> =
+                    of_parts.into_iter().map(|(part, (_, work))| (part, work)).filter(is_kept).collect();
                 let handed_over = kept.iter().filter(|(_, work)| **work == ItemWork::HandOver);
                 let handed_over = handed_over.map(|(part, _)| part.clone()).collect();
                 let parts: BTreeSet<Part> = kept.into_iter().map(|(part, _)| part).collect();

@@ -1,6 +1,6 @@
 //! The groups of one tenant in a ruler.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::TargetId;
@@ -51,11 +51,20 @@ pub(super) struct Entry {
     pub(super) is_configured: bool,
     pub(super) status: Arc<Mutex<GroupStatus>>,
     pub(super) orders: Option<watch::Sender<Order>>,
+    /// Its items that this ruler owns.
+    pub(super) owned_items: BTreeSet<TargetId>,
 }
 
 impl Entry {
     /// The rules of a ring see only one site.
     pub(super) fn is_divisible(&self) -> bool {
         self.group.scope.is_empty() && self.undivided.is_none()
+    }
+
+    /// The cost of each of its owned items, in samples per minute.
+    pub(super) fn costs(&self) -> impl Iterator<Item = (TargetId, u64)> {
+        let per_minute = self.status.lock().cost as f64 * 60.0 / self.group.interval.as_secs_f64();
+        let each = (per_minute / self.owned_items.len().max(1) as f64).min(u32::MAX.into()) as u64;
+        self.owned_items.iter().map(move |item| (*item, each))
     }
 }

@@ -195,8 +195,9 @@ async fn a_rule_fails_only_for_the_site_that_causes_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn rulers_share_the_sites_and_hand_alerts_over() {
+async fn rulers_share_the_sites_until_one_owns_the_group_and_hand_alerts_over() {
     let world = World::new();
+    world.cluster.set_feature_level(cluster_state::WHOLE_GROUPS - 1);
     let names = ["a", "b", "c", "d", "e", "f", "g", "h"];
     start_sites(&world, names);
     let first = world.start(RULES, HOUR);
@@ -211,11 +212,15 @@ async fn rulers_share_the_sites_and_hand_alerts_over() {
     assert_eq!(before.len(), names.len());
     let second = world.start_named("second", RULES, HOUR);
     world.sleep(3).await;
-    let owned = [&first, &second].map(|ruler| ruler.groups().remove(0).sites.unwrap().owned.len());
-    assert!(owned[0] + owned[1] == names.len() && !owned.contains(&0), "{owned:?}");
+    let owned = || [&first, &second].map(|ruler| ruler.groups().remove(0).sites.map_or(0, |sites| sites.owned.len()));
+    assert!(owned()[0] + owned()[1] == names.len() && !owned().contains(&0), "{:?}", owned());
+    assert_eq!(active(&[&first, &second]), before);
+    world.cluster.set_feature_level(cluster_state::WHOLE_GROUPS);
+    world.sleep(3).await;
+    assert!(owned().contains(&names.len()) && owned().contains(&0), "{:?}", owned());
     assert_eq!(active(&[&first, &second]), before);
     for site in names {
-        assert_is_whole(&world, &first, site, 5).await;
+        assert_is_whole(&world, &first, site, 8).await;
     }
 }
 
