@@ -59,7 +59,12 @@ impl Printer {
                 self.add(expr);
             }
             Expr::Binary(binary) => {
-                self.expr(&binary.left, level + 1, indent);
+                if binary.has_signed_base() {
+                    self.indent(level + 1, indent);
+                    self.add(format_args!("({})", binary.left));
+                } else {
+                    self.expr(&binary.left, level + 1, indent);
+                }
                 self.new_line(level);
                 binary.fmt_operator(&mut self.out).expect(IN_MEMORY);
                 self.out.push('\n');
@@ -134,6 +139,12 @@ mod tests {
     fn check(text: &str, lines: &[&str]) {
         let expr = parse(text, &ParseOptions::ALL).unwrap();
         assert_eq!(prettify_within(&expr, 20).lines().collect::<Vec<_>>(), lines);
+    }
+
+    #[test]
+    fn a_base_with_a_sign_is_in_parentheses() {
+        check("inf ^ 2", &["(+Inf) ^ 2"]);
+        check("inf ^ a_very_long_exponent", &["  (+Inf)", "^", "  a_very_long_exponent"]);
     }
 
     #[test]

@@ -9,7 +9,7 @@ use crate::ast::{
     Aggregation, At, Binary, Call, DurationArg, DurationExpr, DurationKind, DurationOp, Extension, MatrixSelector,
     NumberLiteral, Paren, StringLiteral, Subquery, TimeShift, Unary, VectorMatching, VectorSelector,
 };
-use crate::{Expr, NameSyntax, Sign};
+use crate::{BinaryOp, Expr, NameSyntax, Sign};
 
 impl Display for Expr {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
@@ -202,13 +202,28 @@ impl Aggregation {
 
 impl Display for Binary {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ", self.left)?;
+        if self.has_signed_base() {
+            write!(f, "({}) ", self.left)?;
+        } else {
+            write!(f, "{} ", self.left)?;
+        }
         self.fmt_operator(f)?;
         write!(f, " {}", self.right)
     }
 }
 
 impl Binary {
+    /// Whether this is a power whose base is printed with a sign, as `Inf` is. Without parentheses, that would be read as
+    /// the sign of the power.
+    pub(crate) fn has_signed_base(&self) -> bool {
+        self.op == BinaryOp::Pow
+            && match &*self.left {
+                Expr::Number(number) => number.value.is_sign_negative() || number.value.is_infinite(),
+                Expr::Unary(_) => true,
+                _ => false,
+            }
+    }
+
     /// The operator with its modifiers.
     pub(crate) fn fmt_operator(&self, f: &mut dyn fmt::Write) -> fmt::Result {
         write!(f, "{}", self.op)?;
