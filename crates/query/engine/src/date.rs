@@ -33,11 +33,11 @@ impl DatePart {
         })
     }
 
-    /// The part of the date that is this many seconds after the epoch. Fractions of a second are ignored.
+    /// The part of the date that is this many seconds after the epoch. Seconds are rounded down, also before the epoch.
     pub(crate) fn of_seconds(self, seconds: f64) -> f64 {
         // Out-of-range values convert as in Go on amd64.
         let is_in_range = (i64::MIN as f64..i64::MAX as f64).contains(&seconds);
-        self.of(if is_in_range { seconds as i64 } else { i64::MIN }) as f64
+        self.of(if is_in_range { seconds.floor() as i64 } else { i64::MIN }) as f64
     }
 
     fn of(self, seconds: i64) -> i64 {

@@ -32,6 +32,10 @@ pub(crate) fn quantile_of(q: f64, values: &mut [f64]) -> f64 {
         return lower_value;
     }
     let upper_value = values[lower + 1..].iter().copied().min_by(ascending).unwrap_or(lower_value);
+    if lower_value.to_bits() == upper_value.to_bits() {
+        // The weighted parts of a value need not add up to it.
+        return lower_value;
+    }
     lower_value * (1.0 - weight) + upper_value * weight
 }
 
@@ -58,5 +62,15 @@ mod tests {
         assert_eq!([[0.0, -0.0], [-0.0, 0.0]].map(|zeros| of(1.0, &zeros).is_sign_negative()), [true, false]);
         let many: Vec<f64> = (0..101).map(|number| f64::from(number * 37 % 101)).collect();
         assert_eq!([0.0, 0.255, 1.0].map(|q| of(q, &many)), [0.0, 25.5, 100.0]);
+    }
+
+    #[test]
+    fn quantiles_between_equal_values_are_exact() {
+        for value in [f64::from_bits(1), 0.1, 7.0, -0.0] {
+            for percent in 1..100 {
+                let quantile = quantile_of(f64::from(percent) / 100.0, &mut [value, value]);
+                assert_eq!(quantile.to_bits(), value.to_bits(), "{percent} % of {value}");
+            }
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use promql::BinaryOp;
 
-use crate::arithmetic::{max, min, scalar_operation};
+use crate::arithmetic::scalar_operation;
 use crate::grid::Grid;
 
 /// The position of a stage in the plan.
@@ -92,8 +92,10 @@ impl ScalarOperation {
     fn apply(self, left: f64, right: f64) -> f64 {
         match self {
             Self::Binary(op) => scalar_operation(op, left, right),
-            Self::MinOf => min(left, right),
-            Self::MaxOf => max(left, right),
+            // As in the aggregations `min` and `max`, a number beats NaN, and the first of 0 and −0 stays.
+            Self::MinOf if right < left || left.is_nan() => right,
+            Self::MaxOf if right > left || left.is_nan() => right,
+            Self::MinOf | Self::MaxOf => left,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Known differences that are accepted.
+//! Known differences that are accepted. [`corrected`](crate::corrected) has those that come from Prometheus 3.17.
 
 use engine::QueryTimes;
 use promql::{AggregateOp, Descend, Expr, ParseOptions, Sign, ValueType};

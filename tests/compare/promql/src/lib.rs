@@ -9,6 +9,7 @@ mod campaign;
 mod case;
 mod compare;
 mod corpus;
+mod corrected;
 mod data;
 mod dice;
 mod known;

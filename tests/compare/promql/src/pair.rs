@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use engine::QueryTimes;
 
+use crate::corrected::{exact_floats, inner_quantiles, restated, without_positions};
 use crate::known::may_differ;
 use crate::{Case, Data, Difference, Mode, Oracle, OracleError, Ours, Outcome, compare};
 
@@ -90,18 +91,38 @@ impl Pair {
         Ok(if difference.is_some() && self.is_undecided(case, &expected)? { None } else { difference })
     }
 
-    /// Whether a difference is not significant: the oracle returns different results when the query is repeated, or it
-    /// is a known difference.
+    /// Whether a difference is not significant: the oracle returns different results when the query is repeated, it
+    /// is a known difference, or Prometheus 3.17 has corrected the oracle's result.
     ///
     /// # Errors
     /// As [`Self::load`].
     pub fn is_undecided(&mut self, case: &Case, answered: &Outcome) -> Result<bool, OracleError> {
-        if may_differ(case) {
+        if may_differ(case) || self.has_rounded_quantile(case)? {
             return Ok(true);
         }
+        let Some(query) = restated(&case.query) else { return self.varies(&case.query, case, answered) };
+        let expected = self.oracle.ask(&query, case.times, case.mode)?;
+        let got = without_positions(self.ours.ask(&case.query, case.times, case.mode));
+        let is_corrected = compare(&case.query, &without_positions(expected.clone()), &got).is_none();
+        Ok(is_corrected || self.varies(&query, case, &expected)?)
+    }
+
+    /// Whether the oracle gives another result when a form of the case's query is repeated.
+    fn varies(&mut self, query: &str, case: &Case, answered: &Outcome) -> Result<bool, OracleError> {
         for _ in 0..ASK_AGAIN {
-            let again = self.oracle.ask(&case.query, case.times, case.mode)?;
+            let again = self.oracle.ask(query, case.times, case.mode)?;
             if compare(&case.query, answered, &again).is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Whether a quantile within the query differs, and only by rounding errors.
+    fn has_rounded_quantile(&mut self, case: &Case) -> Result<bool, OracleError> {
+        for (query, times) in inner_quantiles(&case.query, case.times) {
+            let (expected, got) = self.ask_loaded(&query, times, case.mode)?;
+            if compare(&query, &expected, &got).is_none() && exact_floats(&expected) != exact_floats(&got) {
                 return Ok(true);
             }
         }

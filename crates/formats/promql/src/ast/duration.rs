@@ -151,8 +151,9 @@ impl DurationExpr {
             DurationOp::Mod if right == 0.0 => return Err(self.error("modulo by zero")),
             DurationOp::Mod => left % right,
             DurationOp::Pow => left.powf(right),
-            DurationOp::MinOf => smaller(left, right),
-            DurationOp::MaxOf => -smaller(-left, -right),
+            // A number beats NaN.
+            DurationOp::MinOf => left.min(right),
+            DurationOp::MaxOf => left.max(right),
         })
     }
 
@@ -243,17 +244,6 @@ pub(crate) fn is_out_of_range(seconds: f64) -> bool {
 /// Converts milliseconds to seconds with the same rounding as in Prometheus.
 pub(crate) fn to_seconds(ms: i64) -> f64 {
     (ms / 1000) as f64 + (ms % 1000 * 1_000_000) as f64 / 1e9
-}
-
-/// The smaller number, where −Inf is smaller than NaN, and NaN smaller than everything else.
-fn smaller(a: f64, b: f64) -> f64 {
-    if a == f64::NEG_INFINITY || b == f64::NEG_INFINITY {
-        f64::NEG_INFINITY
-    } else if a.is_nan() || b.is_nan() {
-        f64::NAN
-    } else {
-        a.min(b)
-    }
 }
 
 #[cfg(test)]

@@ -15,6 +15,8 @@ impl Builder {
         let context = self.context;
         let looks_at_buckets = [BinaryOp::TrimUpper, BinaryOp::TrimLower, BinaryOp::Equal, BinaryOp::NotEqual];
         self.context.wants_buckets |= looks_at_buckets.contains(&binary.op);
+        // Histograms without buckets get explicit reset hints, which may conflict in a sum or a difference.
+        self.context.wants_statistics &= !matches!(binary.op, BinaryOp::Add | BinaryOp::Sub);
         let pipe = self.binary_of(binary, scope);
         self.context = context;
         pipe

@@ -70,7 +70,7 @@ pub(super) struct Builder {
 pub(super) struct PlanContext {
     /// The innermost enclosing function or aggregation.
     pub(super) function: &'static str,
-    /// Whether an enclosing function needs only the counts and sums of histograms.
+    /// Whether an enclosing function needs only the counts and sums of histograms, and nothing within it needs more.
     pub(super) wants_statistics: bool,
     /// Whether an enclosing function or operator needs the buckets of histograms.
     pub(super) wants_buckets: bool,

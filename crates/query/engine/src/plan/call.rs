@@ -26,6 +26,8 @@ impl Builder {
             "histogram_count" | "histogram_sum" | "histogram_avg" | "timestamp" | "start_timestamp" | "absent" => {
                 self.context.wants_statistics = true;
             }
+            // A reset may show only in the buckets, and gauge histograms have no hint that records it.
+            "resets" => self.context.wants_statistics = false,
             "changes"
             | "histogram_quantile"
             | "histogram_quantiles"

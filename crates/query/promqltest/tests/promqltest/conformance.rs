@@ -3,6 +3,10 @@
 use engine::EngineOptions;
 use promqltest::{MemoryBackend, Script, settings};
 
+/// The scripts are those of Prometheus 3.16, and expect NaN from these queries. Since 3.17 their result is the number.
+/// `make promqltest-cluster` has the same list.
+const CORRECTED: [&str; 3] = ["min_of(NaN, 3)", "min_of(3, NaN)", "max_of(3, NaN)"];
+
 #[tokio::test]
 async fn scripts_pass() {
     let outcome = run_all(settings).await;
@@ -41,10 +45,16 @@ async fn run_all(options: impl Fn() -> EngineOptions) -> Outcome {
     for path in testkit::shared_files("conformance/promqltest", ".test") {
         let name = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
         let text = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("read {name}: {error}"));
-        let script = Script::parse(&text).unwrap_or_else(|error| panic!("{name}: {error}"));
+        let script = Script::parse(&corrected(text)).unwrap_or_else(|error| panic!("{name}: {error}"));
         let report = script.run(&mut MemoryBackend::new(options())).await;
         outcome.passed += report.passed;
         outcome.failures.extend(report.failures.iter().map(|failure| format!("{name}: {failure}")));
     }
     outcome
+}
+
+fn corrected(script: String) -> String {
+    CORRECTED
+        .iter()
+        .fold(script, |script, query| script.replace(&format!(" 0s {query}\n  NaN\n"), &format!(" 0s {query}\n  3\n")))
 }
