@@ -110,6 +110,10 @@ pub(super) fn elasticache(entry: &mut Entry, at: &mut At<'_>) {
     check_concurrency(entry, at, "elasticache_sd");
 }
 
+pub(super) fn mq(entry: &mut Entry, at: &mut At<'_>) {
+    check_concurrency(entry, at, "mq_sd");
+}
+
 pub(super) fn msk(entry: &mut Entry, at: &mut At<'_>) {
     check_concurrency(entry, at, "msk_sd");
 }

@@ -58,12 +58,12 @@ impl Setting {
     }
 }
 
-pub(super) static MECHANISMS: [Mechanism; 33] = [
+pub(super) static MECHANISMS: [Mechanism; 34] = [
     Mechanism {
         key: "aws_sd_configs",
         go_type: "*aws.SDConfig",
         settings: &[
-            role("", &["ec2", "ecs", "elasticache", "lightsail", "msk", "rds"], "unknown AWS SD role"),
+            role("", &["ec2", "ecs", "elasticache", "lightsail", "mq", "msk", "rds"], "unknown AWS SD role"),
             text("region", ""),
             text("endpoint", ""),
             text("access_key", ""),
@@ -278,6 +278,23 @@ pub(super) static MECHANISMS: [Mechanism; 33] = [
             HTTP,
         ],
         check: checks::marathon,
+    },
+    Mechanism {
+        key: "mq_sd_configs",
+        go_type: "*aws.MQSDConfig",
+        settings: &[
+            text("region", "").always(),
+            text("endpoint", "").always(),
+            text("access_key", ""),
+            secret("secret_key"),
+            text("profile", ""),
+            text("role_arn", ""),
+            text("external_id", ""),
+            EVERY_MINUTE,
+            number("request_concurrency", 10),
+            HTTP,
+        ],
+        check: checks::mq,
     },
     Mechanism { key: "msk_sd_configs", go_type: "*aws.MSKSDConfig", settings: &ecs(10), check: checks::msk },
     Mechanism {

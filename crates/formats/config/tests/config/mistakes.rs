@@ -131,6 +131,16 @@ fn a_mode_of_remote_write_is_checked_and_has_a_notice() {
 }
 
 #[test]
+fn amazon_mq_is_checked_and_has_a_notice() {
+    let with = |settings: &str| parse(&format!("scrape_configs: [{{job_name: a, {settings}}}]"));
+    for settings in ["mq_sd_configs: [{region: north, request_concurrency: 2}]", "aws_sd_configs: [{role: mq}]"] {
+        assert_eq!(with(settings).unwrap().notices.len(), 1, "{settings}");
+    }
+    let mistake = with("mq_sd_configs: [{request_concurrency: 0}]").err().unwrap().to_string();
+    assert!(mistake.contains("mq_sd: request_concurrency must be positive"), "{mistake}");
+}
+
+#[test]
 fn notices_name_unsupported_settings_once() {
     let text = "
 global: {scrape_failure_log_file: f, external_labels: {a: $NOTHING}}
