@@ -8,7 +8,7 @@ use stdx::Clock;
 
 use crate::cloud::{Call, Cloud, Reply, ok, reply};
 use crate::log::{self, assert_has};
-use crate::{complete, configuration};
+use crate::{complete, configuration, values_of};
 
 const OAUTH: &str = "tenant_id: tenant, client_id: app, client_secret: 's&'";
 /// The hosts of each cloud for tokens and for resources, and the audience of its tokens.
@@ -49,6 +49,12 @@ fn member(number: usize) -> Value {
     })
 }
 
+fn with_state(mut machine: Value, state: &str) -> Value {
+    let statuses = json!([{"code": "ProvisioningState/succeeded"}, {"code": format!("PowerState/{state}")}]);
+    machine["properties"]["instanceView"] = json!({"statuses": statuses});
+    machine
+}
+
 fn interface(is_primary: Value, addresses: Value) -> Reply {
     let second = json!({"properties": {"privateIPAddress": "10.9.9.9"}});
     ok(json!({"properties": {"primary": is_primary, "ipConfigurations": [{"properties": addresses}, second]}}))
@@ -63,6 +69,9 @@ fn resource(call: &Call) -> Reply {
     let next = format!("https://{}{}?api-version={version}&skip=1", call.host, call.path);
     let is_expanded = call.field("$expand") == "IPConfigurations/PublicIPAddress";
     match (scope, version, path.split('/').collect::<Vec<_>>().as_slice()) {
+        ("", "2026-04-01", ["compute", "virtualmachines"]) if call.field("statusOnly") == "true" => {
+            ok(json!({"value": [with_state(json!({"id": id("virtualMachines/web").to_uppercase()}), "running")]}))
+        }
         ("", "2026-04-01", ["compute", "virtualmachines"]) if is_first => {
             ok(json!({"value": [web()], "nextLink": next}))
         }
@@ -80,7 +89,10 @@ fn resource(call: &Call) -> Reply {
         }
         ("shop", "2026-04-01", ["compute", "virtualmachinescalesets", "pool", "virtualmachines"]) => {
             let (numbers, next) = if is_first { (0..1, next) } else { (1..MEMBER_COUNT, String::new()) };
-            ok(json!({"value": numbers.map(member).collect::<Vec<_>>(), "nextLink": next}))
+            let has_states = call.field("$expand") == "instanceView";
+            let members =
+                numbers.map(member).map(|member| if has_states { with_state(member, "starting") } else { member });
+            ok(json!({"value": members.collect::<Vec<_>>(), "nextLink": next}))
         }
         ("small", "2026-04-01", ["compute", "virtualmachines"]) => ok(json!({"value": [web()]})),
         ("small", "2026-04-01", ["compute", "virtualmachinescalesets"]) => ok(json!({"value": []})),
@@ -201,6 +213,30 @@ async fn interfaces_are_requested_within_a_limit_and_cached() {
         Clock::system().sleep(Duration::from_secs(minutes * 60)).await;
         assert_eq!(cloud.count("networkInterfaces/nic"), count);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn power_states_stay_while_their_list_fails() {
+    let cloud = cloud().await;
+    let (pools, metrics) = cloud.pools(&one_pool(&format!("{OAUTH}, refresh_interval: 1m")), &[]);
+    let first = complete(&pools).await;
+    // The link to the second page of the scale set does not ask for states.
+    assert_eq!(values_of(&first["pool"], "__meta_azure_machine_state"), ["running", "starting"]);
+    cloud.fail("statusOnly", reply(403, "denied"), 1);
+    Clock::system().sleep(Duration::from_secs(90)).await;
+    assert_has(&log::take(), "power states");
+    assert_has(&metrics.encode().unwrap(), "sd_azure_failures_total 1\n");
+    assert_eq!(pools[0].targets(), first["pool"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_flexible_scale_set_is_not_asked_for_power_states() {
+    let cloud = cloud().await;
+    let set = json!({"id": id("virtualMachineScaleSets/pool"), "name": "pool", "properties": {"orchestrationMode": "Flexible"}});
+    cloud.fail("sub/providers/Microsoft.Compute/virtualMachineScaleSets", ok(json!({"value": [set]})), 1);
+    let (pools, _) = cloud.pools(&one_pool(OAUTH), &[]);
+    assert_eq!(complete(&pools).await["pool"].len(), 2 + MEMBER_COUNT);
+    assert_eq!(cloud.count("instanceView"), 0);
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,7 +3,7 @@
 use fake_kubernetes::FakeKubernetes;
 
 use crate::prometheus::Prometheus;
-use crate::{compare, complete, configuration, objects, start};
+use crate::{compare, complete, configuration, objects, start, values_of};
 
 /// The settings that are compared, except for the API server. Each has a scrape pool with its name.
 const SETTINGS: &[(&str, &str)] = &[
@@ -60,6 +60,9 @@ async fn targets_are_those_of_prometheus() {
     let expected = complete(&pools).await;
     let count: usize = expected.values().map(Vec::len).sum();
     assert!(count > 300, "{count} targets");
+    let mut addresses = values_of(&expected["service"], "__meta_kubernetes_service_loadbalancer_ips");
+    addresses.dedup();
+    assert_eq!(addresses, [",198.51.100.1,198.51.100.2,"]);
     // Prometheus builds the targets of endpoints again only when they change, and does not wait for replica sets and jobs before. So
     // the endpoints change until it has seen everything.
     compare(&expected, &pools, &prometheus, || objects::touch(&server)).await;

@@ -39,6 +39,9 @@ type Targets = Vec<BTreeMap<String, String>>;
 /// How long to wait for both to have the same targets.
 const PATIENCE: Duration = Duration::from_secs(60);
 
+/// Labels of Prometheus 3.17, which the compared 3.16 lacks.
+const NEWER_LABELS: [&str; 2] = ["__meta_azure_machine_state", "__meta_kubernetes_service_loadbalancer_ips"];
+
 /// A configuration with these settings of a mechanism, each in a scrape pool with its name. It drops all targets, because nothing may
 /// be scraped.
 fn configuration(mechanism: &str, common: &str, settings: &[(&str, &str)]) -> String {
@@ -105,13 +108,14 @@ async fn complete(pools: &[Pool]) -> BTreeMap<String, Targets> {
 async fn compare(expected: &BTreeMap<String, Targets>, pools: &[Pool], prometheus: &Prometheus, again: impl Fn()) {
     let clock = Clock::system();
     let end = clock.now() + PATIENCE;
+    let older = without_newer_labels(expected.clone());
     loop {
         let mut theirs = prometheus.targets().await;
         for pool in expected.keys() {
             theirs.entry(pool.clone()).or_default();
         }
         let ours: BTreeMap<_, _> = pools.iter().map(|pool| (pool.name.clone(), pool.targets())).collect();
-        if ours == *expected && theirs == *expected {
+        if ours == *expected && theirs == older {
             return;
         }
         assert!(
@@ -120,9 +124,8 @@ async fn compare(expected: &BTreeMap<String, Targets>, pools: &[Pool], prometheu
             expected
                 .keys()
                 .map(|pool| {
-                    let expected = &expected[pool];
-                    difference(pool, "the running pool", expected, &ours[pool])
-                        + &difference(pool, "Prometheus", expected, &theirs[pool])
+                    difference(pool, "the running pool", &expected[pool], &ours[pool])
+                        + &difference(pool, "Prometheus", &older[pool], &theirs[pool])
                 })
                 .collect::<String>(),
             prometheus.log()
@@ -130,6 +133,21 @@ async fn compare(expected: &BTreeMap<String, Targets>, pools: &[Pool], prometheu
         again();
         clock.sleep(Duration::from_secs(1)).await;
     }
+}
+
+fn without_newer_labels(mut pools: BTreeMap<String, Targets>) -> BTreeMap<String, Targets> {
+    for targets in pools.values_mut() {
+        for target in targets.iter_mut() {
+            target.retain(|name, _| !NEWER_LABELS.contains(&name.as_str()));
+        }
+        targets.sort();
+    }
+    pools
+}
+
+/// The values of a label in the targets that have it.
+fn values_of<'a>(targets: &'a Targets, label: &str) -> Vec<&'a str> {
+    targets.iter().filter_map(|target| target.get(label)).map(String::as_str).collect()
 }
 
 impl Pool {

@@ -39,7 +39,7 @@ impl Role for Services {
                 target.set("service_cluster_ip", &spec.cluster_ip);
             }
             if spec.r#type == "LoadBalancer" {
-                target.set("service_loadbalancer_ip", load_balancer_ips(service));
+                set_load_balancer(service, &mut target);
             }
             target.build()
         });
@@ -55,9 +55,15 @@ pub(super) fn service_labels(service: &Service) -> LabelList {
     labels
 }
 
-/// The addresses of the load balancer, separated by commas, or else the requested one.
-fn load_balancer_ips(service: &Service) -> String {
+/// Adds the addresses of the load balancer.
+fn set_load_balancer(service: &Service, target: &mut LabelList) {
     let addresses = service.status.load_balancer.ingress.iter().map(|address| address.ip.as_str());
-    let addresses: Vec<_> = addresses.filter(|ip| !ip.is_empty()).collect();
-    if addresses.is_empty() { service.spec.load_balancer_ip.clone() } else { addresses.join(",") }
+    let addresses = addresses.filter(|ip| !ip.is_empty()).collect::<Vec<_>>().join(",");
+    if addresses.is_empty() {
+        target.set("service_loadbalancer_ip", &service.spec.load_balancer_ip);
+    } else {
+        // Prometheus 3.17 has only the requested address in this label, but rules for 3.16 expect the assigned ones.
+        target.set("service_loadbalancer_ip", &addresses);
+        target.set("service_loadbalancer_ips", format!(",{addresses},"));
+    }
 }

@@ -4,11 +4,12 @@ mod api;
 mod interfaces;
 mod machine;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cloud_auth::azure::{Identity, Proof};
 use cloud_auth::{AuthError, Tokens, Variables};
-use futures::future::try_join_all;
+use futures::future::{join, try_join_all};
 use http::HeaderMap;
 use http_client::HttpClientConfig;
 use http_client::rest::{Json, encoded};
@@ -17,7 +18,7 @@ use serde_json::Value;
 
 use self::api::{Api, Cloud};
 use self::interfaces::{Interface, Interfaces};
-use self::machine::{Machine, resource_group};
+use self::machine::{Machine, power_state, resource_group};
 use super::{Provider, Settings};
 use crate::discoverer::{Context, Mechanism};
 use crate::error::{BuildError, RefreshError};
@@ -80,6 +81,7 @@ impl Provider for AzureConfig {
             tokens: identity.tokens(cloud.authority, &format!("{}/.default", cloud.audience), &context.environment()),
             api: Api::new(context.cloud_client(&self.client)?, cloud, &self.subscription_id),
             interfaces: Interfaces::new(self.refresh_interval, context),
+            states: BTreeMap::new(),
             metrics: context.metrics.clone(),
         };
         Ok(Box::new(Poller::new(machines, self.refresh_interval, context)))
@@ -106,13 +108,32 @@ struct Machines {
     tokens: Tokens,
     api: Api,
     interfaces: Interfaces,
+    /// The power states that were listed last, by [`Machine::id`].
+    states: BTreeMap<String, String>,
     metrics: Metrics,
+}
+
+/// A group of equal machines.
+struct ScaleSet {
+    group: String,
+    name: String,
+    /// Whether its members are ordinary machines, which the list of power states includes.
+    is_flexible: bool,
 }
 
 impl Machines {
     async fn targets(&mut self) -> Result<Vec<Labels>, RefreshError> {
         let headers = self.tokens.headers().await?;
-        let machines = self.machines(&headers).await?;
+        let (machines, states) = join(self.machines(&headers), self.power_states(&headers)).await;
+        let machines = machines?;
+        match states {
+            Ok(states) => self.states = states,
+            // Credentials for one resource group may lack the right to this list.
+            Err(error) => {
+                tracing::warn!(%error, "the power states of machines in Azure are not refreshed");
+                self.metrics.azure_failures.inc();
+            }
+        }
         self.interfaces.remove_expired();
         let targets = machines.iter().map(|machine| self.target(machine, &headers));
         Ok(try_join_all(targets).await?.into_iter().flatten().collect())
@@ -124,24 +145,41 @@ impl Machines {
         let mut scale_sets = Vec::new();
         let group = &config.resource_group;
         let mut add = |machine: &_| Machine::read(machine, "", config).map(|machine| machines.push(machine));
-        self.api.list(group, "virtualMachines", headers, &mut add).await?;
+        self.api.list(group, "virtualMachines", None, headers, &mut add).await?;
         let mut add = |set: &Value| {
-            scale_sets.push((resource_group(set.text("id"))?.to_owned(), set.text("name").to_owned()));
+            scale_sets.push(ScaleSet {
+                group: resource_group(set.text("id"))?.to_owned(),
+                name: set.text("name").to_owned(),
+                is_flexible: set.text("properties.orchestrationMode") == "Flexible",
+            });
             Ok(())
         };
-        self.api.list(group, "virtualMachineScaleSets", headers, &mut add).await?;
-        let members = scale_sets.iter().map(|(group, name)| self.members(group, name, headers));
+        self.api.list(group, "virtualMachineScaleSets", None, headers, &mut add).await?;
+        let members = scale_sets.iter().map(|set| self.members(set, headers));
         machines.extend(try_join_all(members).await?.into_iter().flatten());
         Ok(machines)
     }
 
-    async fn members(&self, group: &str, scale_set: &str, headers: &HeaderMap) -> Result<Vec<Machine>, RefreshError> {
-        let path = format!("virtualMachineScaleSets/{}/virtualMachines", encoded(scale_set));
+    async fn members(&self, set: &ScaleSet, headers: &HeaderMap) -> Result<Vec<Machine>, RefreshError> {
+        let path = format!("virtualMachineScaleSets/{}/virtualMachines", encoded(&set.name));
         let mut machines = Vec::new();
         let mut add =
-            |machine: &_| Machine::read(machine, scale_set, &self.config).map(|machine| machines.push(machine));
-        self.api.list(group, &path, headers, &mut add).await?;
+            |machine: &_| Machine::read(machine, &set.name, &self.config).map(|machine| machines.push(machine));
+        // Azure refuses this option for a flexible set.
+        let with_states = (!set.is_flexible).then_some("$expand=instanceView");
+        self.api.list(&set.group, &path, with_states, headers, &mut add).await?;
         Ok(machines)
+    }
+
+    /// The power states of ordinary machines. Azure lists them only for a whole subscription.
+    async fn power_states(&self, headers: &HeaderMap) -> Result<BTreeMap<String, String>, RefreshError> {
+        let mut states = BTreeMap::new();
+        let mut add = |machine: &Value| {
+            states.extend(power_state(machine).map(|state| (machine.text("id").to_lowercase(), state)));
+            Ok(())
+        };
+        self.api.list("", "virtualMachines", Some("statusOnly=true"), headers, &mut add).await?;
+        Ok(states)
     }
 
     /// The target at the primary interface of a machine; `None` if the machine is deallocated or lacks an interface.
@@ -160,6 +198,8 @@ impl Machines {
                     }
                     let mut target = machine.target.clone();
                     target.set("machine_private_ip", &private_ip).set("machine_public_ip", &public_ip);
+                    let state = machine.state.as_ref().or_else(|| self.states.get(&machine.id));
+                    target.set("machine_state", state.map_or("", String::as_str));
                     return Ok(Some(target.build(&private_ip, self.config.port)));
                 }
             }

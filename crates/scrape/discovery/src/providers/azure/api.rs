@@ -61,17 +61,21 @@ impl Api {
         Self { client, url, permits: Semaphore::new(CONCURRENCY) }
     }
 
-    /// Visits the compute resources at `path` in a resource group, or in all if `group` is empty.
+    /// Visits the compute resources at `path` in a resource group, or in all if `group` is empty. `option` is a
+    /// further parameter of the query, such as `statusOnly=true`.
     pub(super) async fn list(
         &self,
         group: &str,
         path: &str,
+        option: Option<&str>,
         headers: &HeaderMap,
         visit: &mut (dyn FnMut(&Value) -> Result<(), RefreshError> + Send),
     ) -> Result<(), RefreshError> {
         let _permit = self.permits.acquire().await.expect("the semaphore is never closed");
         let scope = if group.is_empty() { String::new() } else { format!("/resourceGroups/{}", encoded(group)) };
-        let first = format!("{}{scope}/providers/Microsoft.Compute/{path}?api-version={COMPUTE_VERSION}", self.url);
+        let option = option.map(|option| format!("&{option}")).unwrap_or_default();
+        let first =
+            format!("{}{scope}/providers/Microsoft.Compute/{path}?api-version={COMPUTE_VERSION}{option}", self.url);
         let mut pages = Pages::new(&first);
         while let Some(url) = pages.next() {
             let page = self.client.get(&url, headers).await?;

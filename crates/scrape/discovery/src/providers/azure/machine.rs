@@ -24,6 +24,10 @@ const FIELDS: &[(&str, &str)] = &[
 /// A virtual machine whose addresses are not known yet.
 pub(super) struct Machine {
     pub(super) name: String,
+    /// The ID in lower case, because lists differ in its spelling.
+    pub(super) id: String,
+    /// The power state, if the list of the machine has it.
+    pub(super) state: Option<String>,
     pub(super) target: Target,
     /// The path and query of each network interface, below the subscription.
     pub(super) interfaces: Vec<String>,
@@ -54,8 +58,15 @@ impl Machine {
                  ?api-version={version}&$expand=IPConfigurations/PublicIPAddress"
             ));
         }
-        Ok(Self { name: machine.text("name").to_owned(), target, interfaces })
+        let id = machine.text("id").to_lowercase();
+        Ok(Self { name: machine.text("name").to_owned(), id, state: power_state(machine), target, interfaces })
     }
+}
+
+/// The power state in the instance view of a machine, such as `running`.
+pub(super) fn power_state(machine: &Value) -> Option<String> {
+    let mut statuses = machine.items("properties.instanceView.statuses").iter();
+    statuses.find_map(|status| status.text("code").strip_prefix("PowerState/")).map(str::to_owned)
 }
 
 /// The resource group in an ID of the form `/subscriptions/<id>/resourceGroups/<name>/…`.
