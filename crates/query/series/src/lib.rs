@@ -45,8 +45,8 @@ pub use push_down::{
     PushDownQuery, SiteQuery, SiteResults, matcher_of_values,
 };
 pub use queryable::{
-    ExemplarQuery, Hints, IDENTITY_LABEL, LabelQuery, QueryFuture, Queryable, Select, SeriesExemplars, SeriesStream,
-    unsupported,
+    ExemplarQuery, Hints, IDENTITY_LABEL, LabelQuery, NeededLabels, QueryFuture, Queryable, Select, SeriesExemplars,
+    SeriesStream, unsupported,
 };
 pub use restricted::Restricted;
 pub use samples::Samples;

@@ -45,9 +45,27 @@ pub struct Hints {
     pub limit: usize,
     /// The series that are needed. Storage may return others as well.
     pub keys: KeyRange,
-    /// The names of the labels that are needed; `None`: all. Storage may then return the series in any order, with only
-    /// these labels and [`IDENTITY_LABEL`].
-    pub projection: Option<Arc<[String]>>,
+    /// The labels that are needed; `None`: all. Storage may then return the series in any order, with only these labels.
+    pub projection: Option<NeededLabels>,
+}
+
+/// The labels of a [projection](Hints::projection).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum NeededLabels {
+    /// Those with these names, and [`IDENTITY_LABEL`].
+    WithIdentity(Arc<[String]>),
+    /// Those with these names. Different series may then have the same labels.
+    Only(Arc<[String]>),
+    /// The same for all others.
+    Without(Arc<[String]>),
+}
+
+impl NeededLabels {
+    /// Whether a stored label is needed.
+    pub fn has(&self, label: &str) -> bool {
+        let (Self::WithIdentity(names) | Self::Only(names) | Self::Without(names)) = self;
+        names.iter().any(|name| name == label) != matches!(self, Self::Without(_))
+    }
 }
 
 /// The label that tells apart the series of a [projection](Hints::projection): a hash of all labels, which is the same in all shards.

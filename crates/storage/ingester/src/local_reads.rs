@@ -155,8 +155,8 @@ impl Found {
         if hints.labels_only {
             return Some(Self::Labels(view.select_labels(tenant, matchers, *range, is_wanted)?.into_iter()));
         }
-        if let Some(names) = &hints.projection {
-            return Some(Self::Projected(Box::new(view.project(tenant, select, names, is_wanted)?)));
+        if let Some(needed) = &hints.projection {
+            return Some(Self::Projected(Box::new(view.project(tenant, select, needed, is_wanted)?)));
         }
         let selection = view.select_while(tenant, matchers, *range, is_wanted)?;
         Some(Self::Series(Box::new(if hints.newest_only { selection.newest_only() } else { selection })))

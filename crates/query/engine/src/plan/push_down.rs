@@ -1,13 +1,13 @@
 //! Selects the stages that storage can aggregate.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use promql::AggregateOp;
-use series::{IDENTITY_LABEL, Select, ShardWork};
+use series::{IDENTITY_LABEL, NeededLabels, Select, ShardWork};
 
 use super::{Plan, Selection, SinkPlan, Source, Stage};
 use crate::identity::METADATA_LABELS;
+use crate::query::Extent;
 use crate::read::{Reader, Reading};
 use crate::scalar::StageId;
 
@@ -78,13 +78,22 @@ impl Stage {
         }
     }
 
-    /// The names of the labels that an aggregation reads of its series; `None` if it may read any.
-    pub(crate) fn needed_labels(&self) -> Option<Arc<[String]>> {
+    /// The labels that an aggregation reads of its series; `None` if it may read any. A shard that evaluates a whole query need not
+    /// tell its series from those of others.
+    pub(crate) fn needed_labels(&self, extent: Extent) -> Option<NeededLabels> {
         let SinkPlan::Aggregate(aggregate, _) = &self.sink else { return None };
-        let grouping = aggregate.grouping.labels.iter().map(String::as_str);
-        let names: BTreeSet<&str> = grouping.chain(METADATA_LABELS).collect();
-        let reads_others = aggregate.grouping.without || self.operations.iter().any(|it| it.op.sets_label());
-        (!reads_others && !names.contains(IDENTITY_LABEL)).then(|| names.into_iter().map(str::to_owned).collect())
+        if self.operations.iter().any(|it| it.op.sets_label()) {
+            return None;
+        }
+        let grouping = || aggregate.grouping.labels.iter().map(String::as_str);
+        let kept = || BTreeSet::from_iter(grouping().chain(METADATA_LABELS)).into_iter().map(str::to_owned).collect();
+        let left_out = || grouping().filter(|name| !METADATA_LABELS.contains(name)).map(str::to_owned).collect();
+        match (extent == Extent::Shard, aggregate.grouping.without) {
+            (true, true) => Some(NeededLabels::Without(left_out())),
+            (true, false) => Some(NeededLabels::Only(kept())),
+            (false, true) => None,
+            (false, false) => grouping().all(|name| name != IDENTITY_LABEL).then(|| NeededLabels::WithIdentity(kept())),
+        }
     }
 
     pub(super) fn reads_order(&self) -> bool {

@@ -75,7 +75,9 @@ impl Run {
         stage: StageId,
         storage: &dyn Queryable,
     ) -> Result<Option<PartialAggregates>, QueryError> {
-        if self.group_order(stage) != GroupOrder::Any || self.plan.stages[stage].needed_labels().is_none() {
+        if self.group_order(stage) != GroupOrder::Any
+            || self.plan.stages[stage].needed_labels(self.plan.extent).is_none()
+        {
             return Ok(None);
         }
         let Some(part) = self.aggregate_here(stage, GroupOrder::Any, storage).await? else { return Ok(None) };
@@ -125,7 +127,7 @@ impl Run {
         let stage = ReadyStage::new(&self.plan, id, &Outputs::new(self.plan.stages.len()), &self.budget)?;
         let mut select = self.plan.selections[selection].question();
         if order == GroupOrder::Any {
-            select.hints.projection = self.plan.stages[id].needed_labels();
+            select.hints.projection = self.plan.stages[id].needed_labels(self.plan.extent);
         }
         let is_projected = select.hints.projection.is_some();
         let series = storage.select(select, &self.budget).await?;

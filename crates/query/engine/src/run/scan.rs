@@ -41,6 +41,8 @@ struct Scan {
     watch: Watch,
     budget: Budget,
     purpose: Purpose,
+    /// Whether a partial result is merged with no other one, so that its series are only counted.
+    is_alone: bool,
 }
 
 /// The results of all stages for some series, with their budget charge.
@@ -106,7 +108,9 @@ impl Run {
         let text = selection.text.clone();
         let piece_series = if selection.hints.newest_only { PIECE_NEWEST } else { PIECE_SERIES };
         let trial_series = if selection.hints.step_ms == 0 { TRIAL_SERIES_AT_ONE_STEP } else { PIECE_SERIES };
-        let scan = Scan { stages, selection, watch: self.watch.clone(), budget: self.budget.clone(), purpose };
+        let is_alone = self.plan.extent == Extent::Shard;
+        let scan =
+            Scan { stages, selection, watch: self.watch.clone(), budget: self.budget.clone(), purpose, is_alone };
         let scan = Arc::new(scan);
         let mut hashes = Vec::new();
         let mut charge = self.budget.charge(0, String::new)?;
@@ -136,9 +140,7 @@ impl Run {
             hashes.append(&mut evaluated.hashes);
             charge.resize(hashes.capacity() as u64 * size_of::<u64>() as u64, || text.clone())?;
             accumulators = self.workload.run_costing(cost, move || accumulate(accumulators, evaluated)).await?;
-            // A shard that evaluates a whole query sends no groups.
-            let is_told =
-                purpose != Purpose::Result && self.plan.extent != Extent::Shard && hashes.len() >= trial_series;
+            let is_told = purpose != Purpose::Result && !is_alone && hashes.len() >= trial_series;
             if is_told && !accumulators.iter().all(|accumulator| accumulator.pays(hashes.len())) {
                 return Ok(None);
             }
@@ -246,7 +248,7 @@ impl Scan {
                 continue;
             }
             if self.purpose != Purpose::Result {
-                hashes.push(series.labels.series_hash().0);
+                hashes.push(if self.is_alone { 0 } else { series.labels.series_hash().0 });
             }
             for sees_staleness in [true, false] {
                 if !sees_staleness {

@@ -24,14 +24,16 @@ struct Projecting(Arc<MemoryStorage>);
 
 impl SeriesSource for Projecting {
     fn series(&self, select: Select, budget: &Budget) -> QueryFuture<'_, SeriesStream> {
-        let Some(names) = select.hints.projection.clone() else { return self.0.select(select, budget) };
+        let Some(needed) = select.hints.projection.clone() else { return self.0.select(select, budget) };
         let selecting = self.0.select(select, budget);
         Box::pin(async move {
             let mut all = selecting.await?.try_concat().await?;
             for series in &mut all {
                 let identity = series.labels.to_string();
-                let needed = series.labels.iter().filter(|(name, _)| names.iter().any(|it| it == name));
-                series.labels = Labels::from_pairs(needed.chain([(IDENTITY_LABEL, &*identity)]));
+                let identity =
+                    matches!(needed, series::NeededLabels::WithIdentity(_)).then_some((IDENTITY_LABEL, &*identity));
+                series.labels =
+                    Labels::from_pairs(series.labels.iter().filter(|(name, _)| needed.has(name)).chain(identity));
             }
             all.reverse();
             Ok(futures::stream::iter([Ok(all)]).boxed())

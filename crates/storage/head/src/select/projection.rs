@@ -7,13 +7,13 @@ use std::sync::Arc;
 use foldhash::fast::RandomState;
 use index::PairId;
 use model::{Labels, TenantId};
-use series::{IDENTITY_LABEL, Select, Series};
+use series::{IDENTITY_LABEL, NeededLabels, Select, Series};
 
 use super::count::hash_of_pair;
 use super::reading::Reading;
 use super::{ITEMS_PER_CHECK, IsWanted};
 use crate::segment::SegmentError;
-use crate::tenant::TenantHead;
+use crate::tenant::{TenantHead, labels_of};
 use crate::view::HeadView;
 
 /// The series of a [projection](series::Hints::projection), in the order of their ids. Like those of a
@@ -29,12 +29,15 @@ struct Remaining {
     pairs: std::vec::IntoIter<PairId>,
     /// For the first of several series with the same labels, the others. Two targets may have such series.
     repeated: BTreeMap<u32, Vec<u32>>,
+    /// The labels that series share, by their hash; `None` if each has its identity.
+    shared: Option<HashMap<u128, Labels, RandomState>>,
 }
 
 struct Found {
     series: u32,
     pair_count: u32,
-    identity: u64,
+    /// Of all its pairs, or else of the needed ones if it shares its labels.
+    hash: u128,
 }
 
 /// What is known of a pair of the previous series.
@@ -46,13 +49,12 @@ struct KnownPair {
 }
 
 impl HeadView {
-    /// The series of a selection with only the labels of these `names` and [`IDENTITY_LABEL`]. `None` if
-    /// `is_wanted`, which is called every few milliseconds, returns false.
+    /// The series of a selection with only the `needed` labels. `None` if `is_wanted`, which is called every few milliseconds, returns false.
     pub fn project(
         &self,
         tenant: &TenantId,
         select: &Select,
-        names: &[String],
+        needed: &NeededLabels,
         is_wanted: IsWanted<'_>,
     ) -> Option<Projection> {
         let Some(head) = self.0.tenants.get(tenant) else { return Some(Projection(None)) };
@@ -61,36 +63,50 @@ impl HeadView {
         let mut firsts: HashMap<u128, u32, RandomState> =
             HashMap::with_capacity_and_hasher(found.capacity(), RandomState::default());
         let mut repeated: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
-        let mut needed = Vec::new();
-        let mut own = OwnPairs { head, names, ids: Vec::new(), known: Vec::new() };
+        let has_identity = matches!(needed, NeededLabels::WithIdentity(_));
+        let mut kept = Vec::new();
+        let mut own = OwnPairs { head, needed, ids: Vec::new(), known: Vec::new() };
         for (position, series) in matching.iter().enumerate() {
             if position % ITEMS_PER_CHECK == 0 && !is_wanted() {
                 return None;
             }
             let pairs = own.of(series);
-            let identity = pairs.iter().fold(0, |sum: u128, pair| sum.wrapping_add(pair.hash));
+            let identity = sum_of(pairs.iter());
             match firsts.entry(identity) {
                 Entry::Occupied(first) => repeated.entry(*first.get()).or_default().push(series),
                 Entry::Vacant(first) => {
                     first.insert(series);
-                    let before = needed.len();
-                    needed.extend(pairs.iter().filter(|pair| pair.is_needed).map(|pair| pair.id));
-                    found.push(Found { series, pair_count: (needed.len() - before) as u32, identity: identity as u64 });
+                    let before = kept.len();
+                    let own = || pairs.iter().filter(|pair| pair.is_needed);
+                    kept.extend(own().map(|pair| pair.id));
+                    let hash = if has_identity { identity } else { sum_of(own()) };
+                    found.push(Found { series, pair_count: (kept.len() - before) as u32, hash });
                 }
             }
         }
         let reading = Reading::new(head.clone(), self.0.granules.clone(), select.range);
         let reading = if select.hints.newest_only { reading.newest_only() } else { reading };
-        let remaining =
-            Remaining { head: head.clone(), reading, series: found.into_iter(), pairs: needed.into_iter(), repeated };
+        let shared = (!has_identity).then(HashMap::default);
+        let remaining = Remaining {
+            head: head.clone(),
+            reading,
+            series: found.into_iter(),
+            pairs: kept.into_iter(),
+            repeated,
+            shared,
+        };
         Some(Projection(Some(remaining)))
     }
+}
+
+fn sum_of<'a>(pairs: impl Iterator<Item = &'a KnownPair>) -> u128 {
+    pairs.fold(0, |sum, pair| sum.wrapping_add(pair.hash))
 }
 
 /// Finds the pairs of one series after another.
 struct OwnPairs<'a> {
     head: &'a TenantHead,
-    names: &'a [String],
+    needed: &'a NeededLabels,
     ids: Vec<PairId>,
     /// Neighbors have most of their pairs in common, at the same positions.
     known: Vec<KnownPair>,
@@ -105,7 +121,7 @@ impl OwnPairs<'_> {
                 continue;
             }
             let pair = self.head.index.pair(id);
-            let is_needed = self.names.iter().any(|name| **name == *pair.name);
+            let is_needed = self.needed.has(&pair.name);
             let known = KnownPair { id, hash: hash_of_pair(&pair.name, &pair.value), is_needed };
             self.known.resize(self.known.len().max(at + 1), known);
             self.known[at] = known;
@@ -115,7 +131,7 @@ impl OwnPairs<'_> {
 }
 
 impl Projection {
-    /// Up to `count` more series that have samples in the range; each identity occurs once.
+    /// Up to `count` more series that have samples in the range; each occurs once.
     ///
     /// # Errors
     /// If data are damaged.
@@ -132,20 +148,30 @@ impl Projection {
 impl Remaining {
     fn next_batch(&mut self, count: usize) -> Result<Vec<Series>, SegmentError> {
         let mut batch = Vec::with_capacity(count.min(self.series.len()));
+        let mut ids = Vec::new();
         let mut pairs = Vec::new();
         while batch.len() < count
-            && let Some(Found { series, pair_count, identity }) = self.series.next()
+            && let Some(Found { series, pair_count, hash }) = self.series.next()
         {
-            let own = self.pairs.by_ref().take(pair_count as usize).map(|id| self.head.index.pair(id));
-            pairs.clear();
-            pairs.extend(own.map(|pair| (&*pair.name, &*pair.value)));
+            ids.clear();
+            ids.extend(self.pairs.by_ref().take(pair_count as usize));
             let mut chunks = Vec::new();
             for same in [series].into_iter().chain(self.repeated.remove(&series).unwrap_or_default()) {
                 self.reading.read(same, &mut chunks)?;
             }
-            if !chunks.is_empty() {
-                batch.push(Series { labels: with_identity(&mut pairs, identity), chunks });
+            if chunks.is_empty() {
+                continue;
             }
+            let index = &self.head.index;
+            let labels = match &mut self.shared {
+                Some(shared) => shared.entry(hash).or_insert_with(|| labels_of(index, ids.iter().copied())).clone(),
+                None => {
+                    pairs.clear();
+                    pairs.extend(ids.iter().map(|id| index.pair(*id)).map(|pair| (&*pair.name, &*pair.value)));
+                    with_identity(&mut pairs, hash as u64)
+                }
+            };
+            batch.push(Series { labels, chunks });
         }
         Ok(batch)
     }

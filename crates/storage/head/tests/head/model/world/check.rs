@@ -28,8 +28,16 @@ impl World {
     fn check_projection(&self, selected: &[head::Selected]) {
         let select = Select { matchers: [].into(), range: TimeRange::ALL, hints: Hints::default() };
         let names = ["__name__", "instance"];
-        let mut projection =
-            self.head.view().project(&self.tenant, &select, &names.map(str::to_owned), &|| true).unwrap();
+        let mut projection = self
+            .head
+            .view()
+            .project(
+                &self.tenant,
+                &select,
+                &series::NeededLabels::WithIdentity(names.map(str::to_owned).into()),
+                &|| true,
+            )
+            .unwrap();
         let mut expected: Vec<_> = selected.iter().map(|it| (it.labels.only(&names), read_chunks(it))).collect();
         let mut identities = BTreeSet::new();
         while !projection.is_over() {
@@ -38,6 +46,15 @@ impl World {
                 let found = (series.labels.without(&[IDENTITY_LABEL]), read_here(&series));
                 expected.swap_remove(expected.iter().position(|it| *it == found).expect("a selected series"));
             }
+        }
+        assert!(expected.is_empty(), "{expected:?} are missing");
+
+        let without = series::NeededLabels::Without(["instance".to_owned()].into());
+        let mut projection = self.head.view().project(&self.tenant, &select, &without, &|| true).unwrap();
+        expected.extend(selected.iter().map(|it| (it.labels.without(&["instance"]), read_chunks(it))));
+        for series in projection.next_batch(usize::MAX).unwrap() {
+            let found = (series.labels.clone(), read_here(&series));
+            expected.swap_remove(expected.iter().position(|it| *it == found).expect("a selected series"));
         }
         assert!(expected.is_empty(), "{expected:?} are missing");
     }
