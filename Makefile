@@ -8,7 +8,7 @@ include tests/support/tools/parts.mk
 
 .PHONY: help build binary-to-run run dist kubernetes containers cluster cluster-down test test-crate test-slow build-packages test-packages packages web-packages deny lint lint-scripts \
 	test-binaries kubernetes-short tools test-neon dashboards dashboard-packages dashboard-picture test-dashboards screenshots release \
-	bench bench-fleet bench-memory bench-storage bench-history bench-tenants bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-rules sim-lasting sim-scale sim-bugs sim-mistakes chaos careless overload many-clusters site-rules upgrade figures soak
+	bench bench-fleet bench-memory bench-storage bench-history bench-tenants bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-rules sim-lasting sim-scale sim-bugs sim-mistakes chaos careless overload many-clusters site-rules two-centres upgrade figures soak
 
 # A line `##@ Title` begins a section, and a target with a comment `## Text` is listed in it.
 help:
@@ -244,6 +244,10 @@ many-clusters: $(if $(BINARY),,release) ## Join small rings by token, with certi
 site-rules: $(if $(BINARY),,release) tools ## Compare the chart's rules with a Prometheus for each site, while links and rulers fail, for half an hour: make site-rules SPEED=1.
 	RULES_SPEED=$${SPEED:-1} RINGWOOD_BINARY=$(RELEASE) \
 		cargo test --workspace --test cluster joining::own_prometheus:: -- --nocapture
+
+two-centres: $(if $(BINARY),,release) alertmanager ## Lose one of a site's two centres, and check notifications and samples: make two-centres OUTAGE=300.
+	OUTAGE_SECONDS=$${OUTAGE:-300} RINGWOOD_BINARY=$(RELEASE) \
+		cargo test --workspace --test cluster joining::two_centres:: -- --nocapture
 
 fuzz: ## Fuzz one parser for a minute: make fuzz TARGET=chunk (needs nightly Rust and cargo-fuzz; `ls fuzz/targets`).
 	cargo +nightly fuzz run --fuzz-dir fuzz --features libfuzzer $(TARGET) -- -max_total_time=$${SECONDS_PER_TARGET:-60}

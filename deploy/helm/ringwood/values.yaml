@@ -71,6 +71,9 @@ edge:
   # Whether the site's external labels replace those of series, such as Ceph's `cluster`, which is then stored as `exported_cluster`.
   # Default: true for a release that 0.5 or later installed.
   enforceExternalLabels: null
+  # For a second centre: the edge release in this namespace whose node-exporter and kube-state-metrics are scraped. This one then
+  # brings only scrapers.
+  exportersOf: ""
   # The join token that `ringwood ctl clusters invite` prints. With it, this cluster gets and renews its certificate by itself.
   joinToken: ""
   # Instead of joinToken: a Secret that has it in the key `token`.

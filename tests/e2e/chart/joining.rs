@@ -68,3 +68,18 @@ fn the_scrapers_and_the_pod_that_joins_get_the_proxy() {
         assert_eq!(variable["valueFrom"], json!({"secretKeyRef": {"name": "proxy", "key": "url"}}));
     }
 }
+
+#[test]
+fn a_release_for_a_second_centre_scrapes_the_exporters_of_the_first() {
+    let Some(first) = Release::new(&edge("joinTokenSecret: a")) else { return };
+    let second = Release::new(&edge("joinTokenSecret: a, exportersOf: first")).unwrap();
+    for (kind, component) in [("DaemonSet", "node-exporter"), ("Deployment", "kube-state-metrics")] {
+        let selector = |release| format!("instance={release},app.kubernetes.io/component in ({component})");
+        assert!(first.find(kind, component).is_some() && first.manifest.contains(&selector("r")), "{component}");
+        assert!(second.find(kind, component).is_none() && second.manifest.contains(&selector("first")), "{component}");
+    }
+    for values in [edge("joinTokenSecret: a, exportersOf: r"), "{edge: {exportersOf: first}}".to_owned()] {
+        let refusal = Release::render(&values, &[], "0.1.0").unwrap().err().unwrap();
+        assert!(refusal.contains("edge.exportersOf needs"), "{refusal}");
+    }
+}

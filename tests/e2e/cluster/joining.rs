@@ -10,6 +10,7 @@ mod routes;
 mod site_labels;
 mod site_rules;
 mod trial;
+mod two_centres;
 
 use std::fs;
 use std::process::Command;

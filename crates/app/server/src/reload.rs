@@ -288,6 +288,10 @@ impl Settings {
         for notice in &loaded.notices {
             tracing::warn!("{notice}");
         }
+        let is_edge = self.roles.scraper.as_ref().is_some_and(|scraper| scraper.is_behind_gateway);
+        if is_edge && !loaded.config.remote_write.is_empty() {
+            tracing::warn!("remote_write has no effect in an edge scraper: give it to the queriers of the centre");
+        }
         let query_log = self.open_query_log(loaded.config.global.query_log_file.as_str())?;
         // A mistake in a rule file keeps the active configuration as a whole.
         let rule_files = self.roles.ruler.as_ref().map(|ruler| ruler.load(&loaded)).transpose()?;

@@ -56,9 +56,9 @@ relabel_configs:
   {{- end }}
 {{- end -}}
 
-{{/* The targets of pods of this release. Arguments: root, components, portName; optional: namespace, isBare. */}}
+{{/* The targets of pods of this release. Arguments: root, components, portName; optional: namespace, isBare, and another release. */}}
 {{- define "ringwood.ownTargets" -}}
-{{- $selector := printf "app.kubernetes.io/name=%s,app.kubernetes.io/instance=%s,app.kubernetes.io/component in (%s)" (include "ringwood.name" .root) .root.Release.Name .components -}}
+{{- $selector := printf "app.kubernetes.io/name=%s,app.kubernetes.io/instance=%s,app.kubernetes.io/component in (%s)" (include "ringwood.name" .root) (.release | default .root.Release.Name) .components -}}
 {{- include "ringwood.podTargets" (merge (omit . "root") (dict "selector" $selector "namespace" (include "ringwood.namespace" .root))) -}}
 {{- end -}}
 
@@ -106,7 +106,7 @@ relabel_configs:
   {{- if ($theirs.kubeRBACProxy).enabled }}
   {{- include "ringwood.withToken" dict | nindent 2 }}
   {{- end }}
-  {{- include "ringwood.ownTargets" (dict "root" . "components" "node-exporter" "portName" "http-metrics" "namespace" $theirs.namespaceOverride) | nindent 2 }}
+  {{- include "ringwood.ownTargets" (dict "root" . "components" "node-exporter" "portName" "http-metrics" "namespace" $theirs.namespaceOverride "release" .Values.edge.exportersOf) | nindent 2 }}
 {{- end }}
 {{- if .Values.kubeStateMetrics.enabled }}
 {{- $monitor := ((get .Values "kube-state-metrics" | default dict).prometheus).monitor | default .Values.kubeStateMetrics.serviceMonitor | default dict }}
@@ -114,7 +114,7 @@ relabel_configs:
   monitor: {{ omit (merge (deepCopy ($monitor.http | default dict)) $monitor) "enabled" | toJson }}
   honor_labels: true
   {{- $ports := ((get .Values "kube-state-metrics" | default dict).selfMonitor).enabled | empty | ternary "http" "http|telemetry" }}
-  {{- include "ringwood.ownTargets" (dict "root" . "components" "kube-state-metrics" "portName" $ports "isBare" true) | nindent 2 }}
+  {{- include "ringwood.ownTargets" (dict "root" . "components" "kube-state-metrics" "portName" $ports "isBare" true "release" .Values.edge.exportersOf) | nindent 2 }}
 {{- end }}
 {{- end -}}
 

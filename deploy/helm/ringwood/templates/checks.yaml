@@ -25,6 +25,9 @@
 {{- if and (ne .Values.mode "edge") (or .Values.edge.joinToken .Values.edge.joinTokenSecret) }}
 {{- fail "edge: a join token needs mode: edge" }}
 {{- end }}
+{{- if and .Values.edge.exportersOf (or (ne .Values.mode "edge") (eq .Values.edge.exportersOf .Release.Name)) }}
+{{- fail "edge.exportersOf needs mode: edge, and the name of another release" }}
+{{- end }}
 {{- if and (eq .Values.mode "edge") (not .Values.edge.tlsSecret) (not (include "ringwood.joins" .)) .Release.IsUpgrade }}
 {{- if lookup "v1" "Secret" (include "ringwood.namespace" .) (printf "%s-ring-key" (include "ringwood.fullname" .)) }}
 {{- fail "edge: this cluster has joined with a token, and would lose its certificate. Keep edge.joinToken or edge.joinTokenSecret, even if the token has expired" }}

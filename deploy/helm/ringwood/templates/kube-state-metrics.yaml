@@ -1,4 +1,4 @@
-{{- if .Values.kubeStateMetrics.enabled }}
+{{- if and .Values.kubeStateMetrics.enabled (not .Values.edge.exportersOf) }}
 {{- $own := .Values.kubeStateMetrics }}
 {{- $name := printf "%s-kube-state-metrics" (include "ringwood.fullname" .) }}
 {{- $clusterName := printf "%s-%s" (include "ringwood.namespace" .) $name }}

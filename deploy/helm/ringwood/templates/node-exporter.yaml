@@ -1,4 +1,4 @@
-{{- if .Values.nodeExporter.enabled }}
+{{- if and .Values.nodeExporter.enabled (not .Values.edge.exportersOf) }}
 {{- $theirs := get .Values "prometheus-node-exporter" | default dict }}
 {{- $own := deepCopy .Values.nodeExporter }}
 {{- if not (or $own.tolerations $theirs.tolerations) }}{{ $_ := set $own "tolerations" (list (dict "operator" "Exists" "effect" "NoSchedule")) }}{{ end }}

@@ -28,6 +28,7 @@ use crate::services::Services;
 pub(crate) struct ScraperRole {
     features: ScrapeFeatures,
     pub(crate) ring: RingName,
+    pub(crate) is_behind_gateway: bool,
     enforces_external_labels: bool,
     pub(crate) scraper: Arc<Scraper>,
     pub(crate) context: Context,
@@ -94,6 +95,7 @@ impl ScraperRole {
                 zstd: flags.enables("zstd-scrape"),
             },
             ring: flags.scrape.ring.clone(),
+            is_behind_gateway: flags.cluster.gateway.is_some(),
             enforces_external_labels: flags.scrape.enforces_external_labels,
             scraper: Arc::new(scraper),
             context: polls::shared_in_ring(process, services),

@@ -1,0 +1,123 @@
+//! A site sends to two centres, which share an Alertmanager. One of them is lost for a while.
+
+use std::fs;
+
+use processes::free_ports;
+use serde_json::json;
+use stdx::Clock;
+
+use super::HOUR_S;
+use super::centre::{Centre, succeeded};
+use crate::cluster::{TIMEOUT, wait_until};
+use crate::pages::Pages;
+use crate::receiver::Receiver;
+use crate::running::{Running, alertmanager_flags};
+
+/// The interval of scrapes and of rules, in seconds.
+const INTERVAL_S: i64 = 2;
+/// The targets, by when their alerts fire: into the outage, within it, and beyond it.
+const TARGETS: [&str; 3] = ["before", "within", "beyond"];
+const FINE: usize = 1;
+const FIRING: usize = 9;
+
+fn now_s() -> i64 {
+    Clock::system().wall_ms() / 1000
+}
+
+/// The notifications about a target: their times in ms, and their states.
+fn notifications(pager: &Receiver, target: &str) -> Vec<(i64, String)> {
+    let all = pager.timed_documents().into_iter().filter(|(_, it)| it["groupLabels"]["target"] == target);
+    all.map(|(time_ms, it)| (time_ms, it["status"].as_str().unwrap().to_owned())).collect()
+}
+
+fn start_centre(pages: &Pages, alerting: u16) -> (Centre, Running) {
+    let mut centre = Centre::start(HOUR_S);
+    let target = |(at, name): (usize, &str)| {
+        let labels = json!({"__metrics_path__": format!("/{at}"), "target": name});
+        json!({"targets": [format!("127.0.0.1:{}", pages.port)], "labels": labels})
+    };
+    let interval = format!("{INTERVAL_S}s");
+    let targets: Vec<_> = TARGETS.into_iter().enumerate().map(target).collect();
+    let job = json!({"job_name": "app", "scrape_interval": interval, "static_configs": targets});
+    let unused = json!([{"url": "http://127.0.0.1:1/write"}]);
+    centre.write("scrape.yml", &json!({"scrape_configs": [job], "remote_write": unused}).to_string());
+    let rules = json!([
+        {"record": "size", "expr": "max_over_time(scrape_samples_scraped[5s])"},
+        {"alert": "Large", "expr": format!("size > {FINE}")},
+    ]);
+    centre.write("rules.yml", &json!({"groups": [{"name": "all", "interval": interval, "rules": rules}]}).to_string());
+    let alertmanagers = json!([{"static_configs": [{"targets": [format!("127.0.0.1:{alerting}")]}]}]);
+    let config = json!({"rule_files": ["rules.yml"], "alerting": {"alertmanagers": alertmanagers}});
+    centre.restart_store(|centre| centre.write("store.yml", &config.to_string()));
+    succeeded(centre.join("shop", &centre.invite("shop"), "--ring=shop"));
+    let (scraper, _) = centre.scraper("shop", "a", "");
+    (centre, scraper)
+}
+
+#[test]
+fn no_notification_and_no_sample_is_lost_with_one_of_two_centres() {
+    let Some(alertmanager) = testkit::tool("alertmanager") else {
+        return testkit::skip("two centres", "there is no Alertmanager: `make real-parts` builds it");
+    };
+    let outage_s: i64 = std::env::var("OUTAGE_SECONDS").map_or(30, |text| text.parse().unwrap());
+    let pager = Receiver::start();
+    let folder = tempfile::tempdir().unwrap();
+    let route = json!({"receiver": "pager", "group_by": ["target"], "group_wait": "1s", "group_interval": "3s"});
+    let hook = json!({"url": format!("http://127.0.0.1:{}/hook", pager.port)});
+    let config = json!({"route": route, "receivers": [{"name": "pager", "webhook_configs": [hook]}]});
+    fs::write(folder.path().join("alertmanager.yml"), config.to_string()).unwrap();
+    let alerting = free_ports(1)[0];
+    let _alertmanager = Running::start(&alertmanager, folder.path(), &alertmanager_flags(alerting));
+    let pages = Pages::start(TARGETS.len(), FINE);
+    let [(kept, _first_scraper), (mut lost, _second_scraper)] = [(); 2].map(|()| start_centre(&pages, alerting));
+    let states = |target| notifications(&pager, target).into_iter().map(|(_, state)| state).collect::<Vec<_>>();
+    let change = |target: &'static str, series| {
+        let count = states(target).len();
+        pages.set(TARGETS.iter().position(|name| *name == target).unwrap(), series);
+        wait_until("a notification", TIMEOUT, || (states(target).len() > count).then_some(()));
+    };
+    let wait_for_firing = |centre: &Centre, count: f64| {
+        wait_until("the centre has the alerts", TIMEOUT, || {
+            centre.value("count(ALERTS) or vector(0)").filter(|it| *it == count)
+        });
+    };
+
+    for centre in [&kept, &lost] {
+        wait_until("the centre has results", TIMEOUT, || centre.value("min(count_over_time(size[1m])) > 4"));
+    }
+    let log = fs::read_to_string(kept.path("shop/a/log")).unwrap();
+    assert!(log.contains("remote_write has no effect in an edge scraper"));
+    change("before", FIRING);
+    wait_for_firing(&lost, 1.0);
+    lost.kill();
+    let lost_s = now_s();
+    for (target, series) in [("within", FIRING), ("before", FINE), ("within", FINE), ("beyond", FIRING)] {
+        change(target, series);
+    }
+    wait_until("the outage is over", TIMEOUT * 10, || (now_s() >= lost_s + outage_s).then_some(()));
+    lost.resume();
+
+    let range_s = (now_s() - lost_s + 4) / INTERVAL_S * INTERVAL_S;
+    let end_s = lost_s - 2 + range_s;
+    for (centre, metric) in [(&kept, "up"), (&kept, "size"), (&lost, "up"), (&lost, "size")] {
+        let whole = format!("count(count_over_time({metric}[{range_s}s] @ {end_s}) == {})", range_s / INTERVAL_S);
+        wait_until(&format!("{metric} has no gap"), TIMEOUT, || centre.value(&whole).filter(|count| *count == 3.0));
+    }
+    wait_for_firing(&lost, 1.0);
+    change("beyond", FINE);
+    wait_for_firing(&lost, 0.0);
+    let quiet_s = now_s() + 4 * INTERVAL_S;
+    wait_until("late notifications have had their time", TIMEOUT, || (now_s() >= quiet_s).then_some(()));
+    for target in ["within", "beyond"] {
+        assert_eq!(states(target), ["firing", "resolved"], "{target}");
+    }
+    // The centre returns with the alert that it had, and resolves it when its replay is done.
+    let before = notifications(&pager, "before");
+    assert_eq!(
+        states("before"),
+        ["firing", "resolved", "firing", "resolved"][..before.len().max(2).next_multiple_of(2)]
+    );
+    if let [_, _, (fired_ms, _), (resolved_ms, _)] = before[..] {
+        eprintln!("after {outage_s} s, an ended alert was repeated for {} ms", resolved_ms - fired_ms);
+    }
+}
