@@ -10,7 +10,7 @@ use proto::entry::{Claim, Term};
 use proto::head::Probe;
 use record::{FAILED_SCRAPES, WHOLE_SCRAPES};
 
-use super::{Election, Forecast, PROBE_TIMES, keep_last};
+use super::{DEFAULT_INTERVAL_MS, Election, Forecast, PROBE_TIMES, keep_last};
 
 /// How many terms are kept. The time of an older one is not covered, so that a backlog for it is stored, if need be twice.
 pub(super) const TERMS: usize = 32;
@@ -69,9 +69,11 @@ impl Election {
         let interval_ms = self.interval_ms.unsigned_abs();
         let last = self.last_scrapes.iter().find(|it| it.replica == claim.replica);
         let last_failed_ms = last.and_then(|it| it.failed_ms);
-        // A scrape spans several requests. The first one decides for all, also if a later one shows that the interval is shorter.
-        let decided_ms = last.and_then(|it| it.succeeded_ms).filter(|_| feature_level >= WHOLE_SCRAPES);
-        for time_ms in claim.times_ms.iter().filter(|time_ms| Some(**time_ms) != decided_ms) {
+        let claimed_ms = last.and_then(|it| it.succeeded_ms).filter(|_| feature_level >= WHOLE_SCRAPES);
+        for time_ms in &claim.times_ms {
+            if claimed_ms.is_some_and(|claimed_ms| is_decided(&terms, claim.replica, *time_ms, claimed_ms)) {
+                continue;
+            }
             let earlier = &claim.failed_times_ms[..claim.failed_times_ms.partition_point(|failed| failed < time_ms)];
             let failed_ms = earlier.last().copied().max(last_failed_ms.filter(|failed| failed < time_ms));
             let is_last_scrape = |failed: i64| failed.abs_diff(*time_ms) < interval_ms.saturating_add(interval_ms / 2);
@@ -117,6 +119,17 @@ impl Election {
 /// How far a time is outside of a term, in ms.
 pub(super) fn distance(term: &Term, time_ms: i64) -> u64 {
     time_ms.abs_diff(time_ms.max(term.first_ms).min(term.last_ms))
+}
+
+/// Whether an earlier request has decided about a scrape of a replica, whose newest one was at `claimed_ms`.
+///
+/// A scrape spans several requests. The first one decides for all, also if a later one shows that the interval is shorter.
+fn is_decided(terms: &[Term], replica: u64, time_ms: i64, claimed_ms: i64) -> bool {
+    let first = &terms[0];
+    let is_forgotten = terms.len() >= TERMS && time_ms < first.first_ms;
+    // The assumed interval may have covered several scrapes of one request.
+    let is_early = first.replica != replica && time_ms.abs_diff(first.first_ms) < DEFAULT_INTERVAL_MS.unsigned_abs();
+    !is_forgotten && (time_ms == claimed_ms || time_ms < claimed_ms && is_early)
 }
 
 /// Whether a term is a single scrape, and its replica has another single one two intervals away.
@@ -224,6 +237,35 @@ mod tests {
             (1, 15_000, true),
         ];
         assert_eq!(parts.map(&mut is_stored), [true, false, false, false, true, true]);
+    }
+
+    /// How many of these scrapes are stored, which a request has for the series `up` or for another one.
+    fn count_stored(elections: &mut OrdMap<TargetId, Election>, replica: u64, seconds: &[i64], is_up: bool) -> usize {
+        let times_ms: Vec<i64> = seconds.iter().map(|second| second * 1000).collect();
+        let probe = u64::from(!is_up);
+        let sent = Claim { replica, probe, probe_times_ms: times_ms.clone(), times_ms, ..Claim::default() };
+        let terms = claim(elections, TargetId(1), &sent, WHOLE_SCRAPES);
+        sent.times_ms.iter().filter(|time| terms.iter().any(|term| distance(term, **time) == 0)).count()
+    }
+
+    #[test]
+    fn a_request_decides_for_all_its_early_scrapes() {
+        let mut elections = OrdMap::new();
+        let requests: [(u64, &[i64], bool); 5] =
+            [(1, &[0], true), (2, &[1], true), (2, &[16, 31], false), (2, &[16, 31], true), (1, &[15, 30], true)];
+        let counts = requests.map(|(replica, seconds, is_up)| count_stored(&mut elections, replica, seconds, is_up));
+        assert_eq!(counts, [1, 0, 0, 0, 2]);
+    }
+
+    #[test]
+    fn all_requests_of_a_backlog_before_the_kept_terms_are_stored() {
+        let mut elections = OrdMap::new();
+        for gap in 0..=TERMS as i64 {
+            assert_eq!(count_stored(&mut elections, 1, &[300, 315, 330].map(|second| second + gap * 75), true), 3);
+        }
+        for second in [48, 63] {
+            assert_eq!([false, true].map(|is_up| count_stored(&mut elections, 2, &[second], is_up)), [1, 1]);
+        }
     }
 
     #[test]
