@@ -141,4 +141,8 @@ fn a_pushed_scrape_takes_one_entry_and_few_bytes_also_from_a_pair() {
     }
     let stored = query(port, &format!("sum(count_over_time(usage[100s] @ {}))", start_ms / 1000 + 290));
     assert_eq!(stored["data"]["result"][0]["value"][1], (4 * TARGETS * SERIES).to_string());
+    // The standby takes over with a shorter interval, which only two of its scrapes together show.
+    scrapes("b", 255);
+    let stored = query(port, &format!("sum(count_over_time(usage[4s] @ {}))", start_ms / 1000 + 257));
+    assert_eq!(stored["data"]["result"][0]["value"][1], (TARGETS * SERIES).to_string());
 }

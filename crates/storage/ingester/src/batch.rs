@@ -106,14 +106,15 @@ impl Batcher {
         Self { requests: sender, queued, unawaited, loads, admitted }
     }
 
-    /// Logs a record without causing an entry. It is lost if this node stops leading before. Returns false if too many wait.
-    pub(crate) fn add_to_next_entry(&self, record: entry::Record) -> bool {
+    /// Logs a record without causing an entry. It is lost if this node stops leading before.
+    /// Returns false if too many wait, or one that it `depends_on`.
+    pub(crate) fn add_to_next_entry(&self, record: entry::Record, depends_on: impl Fn(&entry::Record) -> bool) -> bool {
         let mut unawaited = self.unawaited.lock();
-        let has_room = unawaited.len() < UNAWAITED_RECORDS;
-        if has_room {
+        let may_wait = unawaited.len() < UNAWAITED_RECORDS && !unawaited.iter().any(depends_on);
+        if may_wait {
             unawaited.push(record);
         }
-        has_room
+        may_wait
     }
 
     /// Proposes records, and returns their outcome once it is known.

@@ -50,7 +50,7 @@ pub(crate) fn resolve(
                     claim.samples.take().filter(|_| is_elected).and_then(|it| of_known_series(view, &tenant, it));
                 if let Forecast::Covered(terms) = forecast
                     && feature_level >= record::REFERENCES
-                    && batcher.add_to_next_entry(answered(record))
+                    && batcher.add_to_next_entry(answered(record), |waiting| is_other_scrape(waiting, record))
                 {
                     answers
                         .insert(at, RecordAnswer { outcome: Outcome::Stored.into(), terms, ..RecordAnswer::default() });
@@ -59,6 +59,13 @@ pub(crate) fn resolve(
             _ => {}
         }
     }
+}
+
+/// Whether two claims are for different scrapes of one target by one replica. Together they may show a shorter interval.
+fn is_other_scrape(one: &Record, other: &Record) -> bool {
+    let (Some(Body::Claim(one)), Some(Body::Claim(other))) = (&one.record, &other.record) else { return false };
+    let is_other_time = one.probe_times_ms.last() != other.probe_times_ms.last();
+    one.replica == other.replica && one.target_id == other.target_id && one.probe == other.probe && is_other_time
 }
 
 /// A copy of a claim that can elect nobody.
