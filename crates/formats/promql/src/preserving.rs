@@ -58,12 +58,24 @@ fn is_other_label(argument: Option<&Expr>, label: &str) -> bool {
     matches!(argument.map(Expr::without_parens), Some(Expr::String(name)) if name.value != label)
 }
 
-/// Whether an expression reads any series.
+/// Whether an expression reads any series. `info` has a selector of its own.
 pub fn has_selector(expr: &Expr) -> bool {
     let mut has_one = false;
     expr.walk(&mut |part, _| {
-        has_one |= part.selector().is_some();
+        has_one |= part.selector().is_some() || matches!(part, Expr::Call(call) if call.function.name == "info");
         if has_one { Descend::Stop } else { Descend::Into }
     });
     has_one
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_operand_with_info_is_not_the_same_for_all_sites() {
+        let is_preserving = |text| preserves(&crate::parse(text, &crate::ParseOptions::ALL).unwrap(), "cluster");
+        assert!(is_preserving("up and on () vector(1)"));
+        assert!(!is_preserving("up and on () info(vector(1))"));
+    }
 }
