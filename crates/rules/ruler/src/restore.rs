@@ -128,6 +128,11 @@ impl<'a> Continuity<'a> {
             }
             let tick_ms = state.alerts_tick_ms().max(self.tick.at.tick_ms - self.tick.interval_ms);
             saving.extend(by_site.into_iter().map(|(site, alerts)| async move {
+                // The site's own alerts win, as when it is restored: a hand-over can leave older ones in the saved rest.
+                let found = saved::read([(rule, &site)].into_iter(), &self.meta(), &services.storage.tenant).await?;
+                if self.load(&found, rule, &site).is_some() {
+                    return Ok(());
+                }
                 Saved::of(&site).save(rule, &Alerts::from_iter(alerts), tick_ms, order, &services.alert_store).await
             }));
         }

@@ -6,6 +6,7 @@ mod alertmanager;
 mod catch_up;
 mod cluster;
 mod divided;
+mod hand_over;
 mod on_call;
 mod order;
 mod outage;
