@@ -74,9 +74,14 @@ fn a_release_for_a_second_centre_scrapes_the_exporters_of_the_first() {
     let Some(first) = Release::new(&edge("joinTokenSecret: a")) else { return };
     let second = Release::new(&edge("joinTokenSecret: a, exportersOf: first")).unwrap();
     for (kind, component) in [("DaemonSet", "node-exporter"), ("Deployment", "kube-state-metrics")] {
-        let selector = |release| format!("instance={release},app.kubernetes.io/component in ({component})");
-        assert!(first.find(kind, component).is_some() && first.manifest.contains(&selector("r")), "{component}");
-        assert!(second.find(kind, component).is_none() && second.manifest.contains(&selector("first")), "{component}");
+        let selects = |release: &Release, name: &str| {
+            // YAML folds long lines.
+            let words = release.manifest.split_whitespace().collect::<Vec<_>>().join(" ");
+            words.contains(&format!("instance={name},app.kubernetes.io/component in ({component})"))
+        };
+        assert!(first.find(kind, component).is_some() && selects(&first, "r"), "{component}");
+        assert!(second.find(kind, component).is_none() && selects(&second, "first"), "{component}");
+        assert!(!selects(&second, "r"), "{component}");
     }
     for values in [edge("joinTokenSecret: a, exportersOf: r"), "{edge: {exportersOf: first}}".to_owned()] {
         let refusal = Release::render(&values, &[], "0.1.0").unwrap().err().unwrap();
