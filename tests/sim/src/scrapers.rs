@@ -210,6 +210,10 @@ impl World {
         let connect = |machine| self.connect_scraper(machine, place, &clock, &tasks);
         let (nodes, client) = connect(name);
         let (nodes, routes) = samples_from.map_or_else(|| (nodes, client.clone()), connect);
+        if let Some(uplink) = nodes.net().uplink() {
+            // A machine that only sends samples has no lease, which would set this.
+            uplink.set_extension(Duration::ZERO);
+        }
         let rng = self.rng.fork();
         let distributor =
             Distributor::new(delivery, nodes.clone(), Arc::new(routes), clock.clone(), rng.clone(), &registry, &tasks);
@@ -217,6 +221,7 @@ impl World {
             let choice = gateway::Choice {
                 address,
                 nodes,
+                client: client.clone(),
                 distributor: distributor.clone(),
                 clock: clock.clone(),
                 rng: rng.fork(),

@@ -48,6 +48,8 @@ pub(crate) struct Process {
     pub(crate) standing: watch::Sender<ownership::Standing>,
     /// The settings of tenants, which [`Services`](crate::services::Services) keeps current.
     pub(crate) tenants: Tenants,
+    /// The rules that a scraper offers to rulers.
+    pub(crate) offering: Arc<ruler::Offering>,
 }
 
 impl Process {
@@ -97,6 +99,7 @@ impl Process {
             retention_policies: watch::Sender::new(Some(cluster_state::Policies::default())),
             agreed_settings: watch::Sender::default(),
             standing: watch::Sender::default(),
+            offering: Arc::default(),
             tenants: Tenants::default(),
         })
     }

@@ -146,7 +146,7 @@ impl Settings {
             state,
             activating: Mutex::default(),
             roles,
-            offering: Arc::default(),
+            offering: process.offering.clone(),
             diagnosing: Diagnosing::new(process),
             exemplars: ExemplarStorage {
                 is_on: flags.enables("exemplar-storage"),
@@ -224,7 +224,7 @@ impl Settings {
             scraper.awaits_monitors.store(false, Ordering::SeqCst);
         }
         self.activate(from_file)?;
-        *self.offering.has_final_labels.lock() = true;
+        self.offering.confirm_labels();
         Ok(())
     }
 
@@ -319,7 +319,7 @@ impl Settings {
             let configured = loaded.config.global.external_labels();
             let labels = monitor_config::external_labels(&monitored, configured, &scraper.ring);
             scraper.apply(&loaded, &labels)?;
-            *self.offering.labels.lock() = stored_external_labels(&scraper.ring, &labels);
+            self.offering.set_labels(stored_external_labels(&scraper.ring, &labels));
         }
         self.exemplars.apply(&loaded);
         self.retention.apply(&loaded);

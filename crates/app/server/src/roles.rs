@@ -88,7 +88,7 @@ impl Roles {
         monitors::follow(process, &settings)?;
         rule_objects::follow(process, &settings)?;
         if let Some(role) = &ruler {
-            ruler::ring_rules::follow(process, &services.client, role.rules.clone());
+            ruler::ring_rules::follow(process, &services.client, &role.ruler, role.rules.clone());
         }
         querier::autoscaling::serve(process, &services, &settings.active).await?;
 

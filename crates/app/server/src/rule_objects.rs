@@ -46,7 +46,9 @@ impl Kind for PrometheusRule {
 /// If the settings for the API server can't work.
 pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<()> {
     let is_of_ring = settings.scraper().is_some() && process.flags.scrape.ring.is_named();
-    *settings.offering.has_final_labels.lock() |= is_of_ring && process.flags.kubernetes.monitors()?.is_none();
+    if is_of_ring && process.flags.kubernetes.monitors()?.is_none() {
+        settings.offering.confirm_labels();
+    }
     let label = process.flags.kubernetes.rules();
     match &process.flags.rules.alert_changes {
         Some(_) if !is_of_ring => {
@@ -61,7 +63,7 @@ pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<()> 
     let kubernetes = match (settings.ruler(), settings.kubernetes()) {
         (Some(ruler), _) => &ruler.context.kubernetes,
         (None, Some(kubernetes)) if is_of_ring => {
-            *settings.offering.offer.lock() = Offer::Loading;
+            settings.offering.set_offer(Offer::Loading);
             if process.flags.cluster.gateway.is_some() {
                 edge_alertmanager_configs::report(process, kubernetes)?;
             }
@@ -118,7 +120,7 @@ fn offer(mut rules: RingRules, settings: &Settings, flags: &ServerFlags) {
         rules.enforce_labels();
     }
     let changes = flags.rules.alert_changes.clone().unwrap_or_default();
-    *settings.offering.offer.lock() = Offer::Loaded(rules.with_alert_changes(&changes));
+    settings.offering.set_offer(Offer::Loaded(rules.with_alert_changes(&changes)));
 }
 
 /// Only its namespace decides the tenant of an object: whoever may write the object could set a label or an annotation.

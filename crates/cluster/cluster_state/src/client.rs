@@ -245,11 +245,17 @@ impl Client {
         if self.config.gateway.is_some()
             && let Some(gateway) = self.candidates().pop().and_then(|gateway| self.connect(gateway))
         {
+            if let Some(uplink) = self.config.nodes.net().uplink() {
+                uplink.set_extension(Duration::from_millis(request.longest_extension_ms.into()));
+            }
             let mut client = MetaClient::new(gateway).max_decoding_message_size(MESSAGE_BYTES);
             let limit = QUEUED_LEASE_LIMIT + self.config.nodes.delay();
             let reply = deadline(&self.config.clock, limit, client.lease(request)).await;
             match &reply {
-                Ok(_) => self.note_accepted(Refused::Lease),
+                Ok(_) => {
+                    self.note_accepted(Refused::Lease);
+                    *self.received_at.write() = Some(self.config.clock.now());
+                }
                 Err(error) if error.kind == ErrorKind::Rejected => self.note_refusal(Refused::Lease, &error.message),
                 Err(_) => {}
             }
@@ -258,6 +264,22 @@ impl Client {
         self.ask(limit, |mut client| {
             let request = request.clone();
             async move { client.lease(request).await }
+        })
+        .await
+    }
+
+    /// Renews the leases of many scrapers, for a gateway.
+    ///
+    /// # Errors
+    /// When no leader answered within `limit`.
+    pub async fn renew_leases(
+        &self,
+        request: meta::RenewLeasesRequest,
+        limit: Duration,
+    ) -> Result<meta::RenewLeasesReply, RpcError> {
+        self.ask(limit, |mut client| {
+            let request = request.clone();
+            async move { client.renew_leases(request).await }
         })
         .await
     }

@@ -62,6 +62,8 @@ pub const LOWERED_ROOMS: u32 = 8;
 pub const SITE_QUERIES: u32 = 8;
 /// The level from which a ruler owns a group for many sites together.
 pub const WHOLE_GROUPS: u32 = 8;
+/// The level from which the leases of edge scrapers are extended, and gateways renew them together.
+pub const EXTENDED_LEASES: u32 = 8;
 /// Since this level a new cluster begins with the highest level that its founders support. Older founders can't read that.
 const LEVEL_AT_BIRTH: u32 = 3;
 /// The level of binaries and states that have no levels and report 0.

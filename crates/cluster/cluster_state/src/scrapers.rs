@@ -22,7 +22,7 @@ impl fmt::Display for ScraperId {
 }
 
 /// A scraper with a lease.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScraperMember {
     /// The id of its process.
     pub incarnation: u64,
@@ -32,6 +32,8 @@ pub struct ScraperMember {
     pub is_leaving: bool,
     /// The tokens that it leaves to others, because its targets cost more than theirs.
     pub released: ring::Tokens,
+    /// By how much its lease may be extended, in ms.
+    pub longest_extension_ms: u32,
 }
 
 impl ScraperMember {
@@ -39,7 +41,14 @@ impl ScraperMember {
     pub fn asked_for(request: &proto::meta::LeaseRequest) -> Self {
         let proto::meta::LeaseRequest { incarnation, address, leaving, .. } = request;
         let released = request.released_tokens.iter().copied().collect();
-        Self { incarnation: *incarnation, address: address.clone(), is_leaving: *leaving, released }
+        let longest_extension_ms = request.longest_extension_ms;
+        Self {
+            incarnation: *incarnation,
+            address: address.clone(),
+            is_leaving: *leaving,
+            released,
+            longest_extension_ms,
+        }
     }
 }
 
@@ -169,8 +178,7 @@ mod tests {
 
     #[test]
     fn rings_change_independently_and_share_a_counter() {
-        let member =
-            || Some(ScraperMember { incarnation: 1, address: String::new(), is_leaving: false, released: [].into() });
+        let member = || Some(ScraperMember { incarnation: 1, ..ScraperMember::default() });
         let mut scrapers = Scrapers::default();
         scrapers.set(id("", "a"), member());
         scrapers.set(id("east", "a"), member());

@@ -1,30 +1,32 @@
 //! The lease of a worker, and the ownership that follows from it. A worker that can't renew its lease keeps its items, because the
 //! other members of its ring have most likely lost the connection, too.
 
+mod renewing;
+
 use std::collections::BTreeSet;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster_state::{ClusterState, EXCESSIVE_SKEW_MS, FEATURE_LEVEL, LEAVING_SCRAPERS, NAMED_RINGS, how_to_raise};
-use futures::StreamExt;
-use futures::stream::FuturesUnordered;
+use cluster_state::{
+    ClusterState, EXCESSIVE_SKEW_MS, EXTENDED_LEASES, FEATURE_LEVEL, LEAVING_SCRAPERS, NAMED_RINGS, how_to_raise,
+};
 use model::TargetId;
 use proto::meta::{LeaseReply, LeaseRequest, LeaveRequest};
 use ring::ScraperRing;
 use stdx::{Clock, Tasks};
 use tokio::sync::watch;
 use tokio::time::Instant;
-use transport::RpcError;
 
+use self::renewing::longest_extension;
 use crate::balance::Balance;
 use crate::cluster::Cluster;
 use crate::deliveries::{Backlog, Deliveries};
 use crate::ownership::{Ownership, without};
 use crate::worker::{Identity, LeaseEvent, ScraperReport, WorkReport, Worker};
 
-/// How often the lease is renewed.
+/// How often the lease is renewed, unless it is extended.
 const RENEWAL: Duration = Duration::from_millis(600);
 /// How often the discovered items are sent while those of other workers differ.
 const SENDING_ITEMS: Duration = Duration::from_secs(5);
@@ -91,24 +93,6 @@ pub struct LeaseKeeper {
 struct Lease {
     until: Instant,
     epoch: u64,
-}
-
-/// A request for the lease, and its outcome.
-struct Renewal {
-    sent: Instant,
-    /// The same by the wall clock.
-    sent_ms: i64,
-    asks_for_backlog: bool,
-    reply: Result<LeaseReply, RpcError>,
-}
-
-impl Renewal {
-    async fn ask(cluster: Arc<dyn Cluster>, request: LeaseRequest, clock: &Clock) -> Self {
-        let (sent, sent_ms) = (clock.now(), clock.wall_ms());
-        let asks_for_backlog = request.asks_for_backlog;
-        let reply = cluster.lease(request, RENEWAL_LIMIT).await;
-        Self { sent, sent_ms, asks_for_backlog, reply }
-    }
 }
 
 /// The offset of this node's clock, classified.
@@ -209,62 +193,6 @@ impl LeaseKeeper {
         self.worker.observe(LeaseEvent::Held(false));
     }
 
-    /// Behind a gateway, a renewal does not wait for the one before: a round trip may take as long as the lease lasts.
-    async fn renew(&mut self) {
-        let clock = self.clock.clone();
-        let mut under_way = FuturesUnordered::new();
-        let mut newest_answered = clock.now();
-        loop {
-            self.wait_for_ring_support().await;
-            let request = self.request();
-            let waits_for_reply = !request.behind_gateway;
-            under_way.push(Renewal::ask(self.cluster.clone(), request, &clock));
-            if waits_for_reply && let Some(renewal) = self.meanwhile(under_way.next()).await {
-                self.take_renewal(renewal, &mut newest_answered);
-            }
-            let mut pause = std::pin::pin!(clock.sleep_about(RENEWAL));
-            loop {
-                let next = async {
-                    tokio::select! {
-                        biased;
-                        Some(renewal) = under_way.next() => Some(renewal),
-                        () = &mut pause => None,
-                    }
-                };
-                let Some(renewal) = self.meanwhile(next).await else { break };
-                self.take_renewal(renewal, &mut newest_answered);
-            }
-        }
-    }
-
-    /// `newest_answered` is when the newest renewal that has a reply was sent. The outcomes of older ones are outdated.
-    fn take_renewal(&mut self, renewal: Renewal, newest_answered: &mut Instant) {
-        if renewal.sent < *newest_answered {
-            return;
-        }
-        let reply = match renewal.reply {
-            Ok(reply) => reply,
-            Err(error) => {
-                self.worker.observe(LeaseEvent::RenewalFailed);
-                tracing::debug!(%error, "cannot renew the lease");
-                return;
-            }
-        };
-        *newest_answered = renewal.sent;
-        self.worker.observe(LeaseEvent::Renewed);
-        self.take(&reply, renewal.sent_ms);
-        if renewal.asks_for_backlog {
-            let backlog = match reply.backlog_is_pending {
-                _ if self.is_returning(REPORT_DELAY) => Backlog::Returning,
-                true if reply.backlog_is_of_sites => Backlog::PendingAtSites,
-                true => Backlog::Pending,
-                false => Backlog::Delivered,
-            };
-            self.deliveries.publish_rings(reply);
-            self.deliveries.publish_backlog(backlog);
-        }
-    }
-
     /// Waits until the cluster supports rings with names, if this worker's has one. An older leader of meta would ignore the
     /// ring, and mix the items of different rings.
     async fn wait_for_ring_support(&mut self) {
@@ -282,8 +210,15 @@ impl LeaseKeeper {
     fn request(&mut self) -> LeaseRequest {
         let Identity { ring, name, incarnation, address } = self.identity.clone();
         let WorkReport { owned, applied_epoch, known, has_backlog, scraper } = self.worker.report();
-        let ScraperReport { tenant, external_labels, is_behind_gateway, backlog_age, shortfall } =
-            scraper.unwrap_or_default();
+        let ScraperReport {
+            tenant,
+            external_labels,
+            is_behind_gateway,
+            backlog_age,
+            shortfall,
+            shortest_interval,
+            idle,
+        } = scraper.unwrap_or_default();
         let now = self.clock.now();
         let sends_items = self.items_sent.is_some_and(|sent| now.duration_since(sent) >= SENDING_ITEMS);
         if sends_items {
@@ -291,7 +226,12 @@ impl LeaseKeeper {
         }
         let hash_ring = self.ownership.borrow().ring.clone();
         let load = hash_ring.map_or(0, |hash_ring| self.balance.load(&hash_ring, &name, now, || self.worker.costs()));
+        let may_be_extended = is_behind_gateway && self.state.borrow().feature_level >= EXTENDED_LEASES;
+        let longest_extension = if may_be_extended { longest_extension(shortest_interval) } else { Duration::ZERO };
+        let is_quiet = !longest_extension.is_zero() && !has_backlog && self.is_steady(applied_epoch);
         LeaseRequest {
+            longest_extension_ms: longest_extension.as_millis() as u32,
+            idle_ms: is_quiet.then(|| idle.min(longest_extension).as_millis() as u32),
             series_count: self.series_count(now),
             load: Some(load),
             released_tokens: self.balance.released.iter().copied().collect(),
@@ -319,6 +259,14 @@ impl LeaseKeeper {
             feature_level: FEATURE_LEVEL,
             ..LeaseRequest::default()
         }
+    }
+
+    /// Whether this worker holds its lease, and waits for nothing that meta's replies would tell it.
+    fn is_steady(&self, applied_epoch: u64) -> bool {
+        let ownership = self.ownership.borrow();
+        let is_settled = applied_epoch.min(ownership.settled).min(ownership.epoch()) >= self.known_since.0;
+        let is_held = self.lease.is_some() && ownership.is_member() && !self.is_returning(RETURN_DELAY);
+        is_held && is_settled && !self.is_leaving && self.items_sent.is_none()
     }
 
     fn series_count(&mut self, now: Instant) -> Option<u64> {

@@ -35,7 +35,7 @@ impl TestCluster {
     /// Adds a worker to its ring. Leases do not change the members.
     pub(crate) fn join(&self, worker: &Identity) {
         let Identity { ring, name, incarnation, address } = worker.clone();
-        let member = ScraperMember { incarnation, address, is_leaving: false, released: [].into() };
+        let member = ScraperMember { incarnation, address, ..ScraperMember::default() };
         self.state.send_modify(|state| {
             Arc::make_mut(&mut Arc::make_mut(state).scrapers).set(ScraperId { ring, name }, Some(member));
         });

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use model::{RingName, TargetId, TenantId};
 use proto::meta::Shortfall;
 
@@ -34,6 +35,11 @@ pub trait Worker: Send + Sync + 'static {
     /// The number of series of the items that it `owns`; `None` unless it is a scraper.
     fn series_count(&self, _owns: &dyn Fn(TargetId) -> bool) -> Option<u64> {
         None
+    }
+
+    /// Waits until a [`ScraperReport::idle`] that was reported may no longer hold.
+    fn plans_changed(&self) -> BoxFuture<'_, ()> {
+        Box::pin(std::future::pending())
     }
 
     /// Is called for each event of the lease, so that the worker can keep metrics.
@@ -69,6 +75,10 @@ pub struct ScraperReport {
     pub backlog_age: Option<Duration>,
     /// Its rates, if it falls behind.
     pub shortfall: Option<Shortfall>,
+    /// The shortest interval of all its jobs and targets; zero until they are known.
+    pub shortest_interval: Duration,
+    /// The time until its next planned scrape; zero while a scrape is under way or not acknowledged.
+    pub idle: Duration,
 }
 
 /// A digest of items. Workers with the same items, in any order, have the same digest.

@@ -4,6 +4,7 @@ mod activities;
 mod clones;
 mod deliveries;
 mod events;
+mod extension;
 mod heartbeats;
 mod level;
 mod lifecycle;
@@ -47,11 +48,12 @@ use crate::placement::ids;
 use crate::placement::{self, Trend};
 use heartbeats::Heartbeat;
 
+pub(crate) use extension::Extension;
 pub(crate) use site_hints::HINTS_LEASE;
 pub use slots::GiveSlot;
 pub use tenants::{GiveTenant, TenantSizing};
 
-/// How long a scraper's lease lasts after its last renewal. Its targets then get other owners.
+/// How long a scraper's lease lasts after its last renewal, unless it is extended. Its targets then get other owners.
 pub const LEASE: Duration = Duration::from_secs(2);
 /// The interval of checks of leases and replicas.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -165,6 +167,13 @@ pub(crate) struct Lease {
     /// The targets that it has discovered, if it has sent them.
     known: Option<stand_ins::Known>,
     takeovers: clones::Takeovers,
+}
+
+impl Lease {
+    /// Whether it lasts until `now`.
+    fn is_held(&self, now: Instant) -> bool {
+        now.duration_since(self.at) <= LEASE + Extension::of(&self.request).length
+    }
 }
 
 /// The version of the state with which moves were planned last, and when.

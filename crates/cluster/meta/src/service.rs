@@ -303,6 +303,13 @@ impl Meta for MetaService {
         Ok(Response::new(self.renew_lease(request.into_inner()).await?))
     }
 
+    async fn renew_leases(
+        &self,
+        request: Request<meta::RenewLeasesRequest>,
+    ) -> Result<Response<meta::RenewLeasesReply>, Status> {
+        Ok(Response::new(self.renew_all(request.into_inner().leases).await?))
+    }
+
     async fn leave(&self, request: Request<meta::LeaveRequest>) -> Result<Response<meta::LeaveReply>, Status> {
         check_writer(request.extensions(), &request.get_ref().ring, "")?;
         let replica = self.leading().await?;

@@ -26,7 +26,7 @@ use crate::peer::Peer;
 use crate::redial::Redial;
 use crate::request_identity::{Address, RequestIdentity};
 use crate::server::{CheckIdentity, IdentityService};
-use crate::uplink::Uplink;
+use crate::uplink::{EDGE_PING, Uplink};
 
 pub use spare::{Spare, Traffic};
 
@@ -42,10 +42,26 @@ pub(crate) const CONNECTION_WINDOW: u32 = (1 << 31) - 1;
 /// How long a connection may be idle before it is probed, and how long the answer may take.
 pub(crate) const KEEP_ALIVE: Duration = Duration::from_secs(2);
 const CONNECT_LIMIT: Duration = Duration::from_secs(2);
-/// How long the answer to a ping may take between networks, where [silence](crate::silence) closes connections instead.
-pub(crate) const DISTANT_PING_LIMIT: Duration = Duration::from_secs(3600);
 /// A connection is closed by this many calls of [`Nodes::close_unused`] without a request in between.
 const UNUSED_CHECKS: u32 = 4;
+
+/// The pings of a connection.
+#[derive(Clone, Copy)]
+pub(crate) struct Pings {
+    /// One is sent after this silence.
+    pub(crate) after: Duration,
+    /// How long its answer may take.
+    pub(crate) limit: Duration,
+}
+
+impl Pings {
+    pub(crate) const OF_NODES: Self = Self { after: KEEP_ALIVE, limit: KEEP_ALIVE };
+
+    /// Between networks, [silence](crate::silence) closes connections instead of a late answer.
+    pub(crate) const fn distant(after: Duration) -> Self {
+        Self { after, limit: Duration::from_secs(3600) }
+    }
+}
 
 /// The addresses of the cluster's nodes, and one connection to each of them.
 #[derive(Clone)]
@@ -110,6 +126,11 @@ impl Nodes {
     /// How much longer a call may take because it leaves this network: about two round trips over an uplink, and otherwise zero.
     pub fn delay(&self) -> Duration {
         self.net.uplink().map_or(Duration::ZERO, Uplink::delay)
+    }
+
+    /// The [extension](Uplink::extension) of this process's uplink; zero without one.
+    pub fn extension(&self) -> Duration {
+        self.net.uplink().map_or(Duration::ZERO, Uplink::extension)
     }
 
     /// Sets the address of a node, unless the node was [found](Self::correct_address) to have left it.
@@ -285,7 +306,7 @@ pub(crate) type Dial = Box<dyn Fn() -> BoxFuture<'static, io::Result<Io>> + Send
 
 /// A channel that dials on first use, and again after a failure.
 pub(crate) fn lazy_channel(dial: Dial) -> Channel {
-    channel_within(CONNECT_LIMIT, KEEP_ALIVE, Box::new(move || dial().and_then(accepted).boxed()))
+    channel_within(CONNECT_LIMIT, Pings::OF_NODES, Box::new(move || dial().and_then(accepted).boxed()))
 }
 
 fn uplink_channel(dial: Dial, clock: Clock, redial: Redial, severed: CancellationToken) -> Channel {
@@ -298,17 +319,17 @@ fn uplink_channel(dial: Dial, clock: Clock, redial: Redial, severed: Cancellatio
         }
         .boxed()
     };
-    channel_within(Uplink::CONNECT_LIMIT, DISTANT_PING_LIMIT, Box::new(dial))
+    channel_within(Uplink::CONNECT_LIMIT, Pings::distant(EDGE_PING), Box::new(dial))
 }
 
-fn channel_within(connect_limit: Duration, ping_limit: Duration, dial: Dial) -> Channel {
+fn channel_within(connect_limit: Duration, pings: Pings, dial: Dial) -> Channel {
     // The URI only gives the requests an authority: the connector below decides where they go.
     let endpoint = Endpoint::from_static("http://ringwood")
         .connect_timeout(connect_limit)
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
-        .http2_keep_alive_interval(KEEP_ALIVE)
-        .keep_alive_timeout(ping_limit)
+        .http2_keep_alive_interval(pings.after)
+        .keep_alive_timeout(pings.limit)
         .keep_alive_while_idle(true);
     endpoint.connect_with_connector_lazy(tower::service_fn(move |_| dial().map_ok(TokioIo::new)))
 }

@@ -7,12 +7,13 @@ use crate::role::Role;
 use Role::{Compactor, Gateway, Ingester, Operator, Querier, Scraper};
 
 /// All gRPC methods, and the roles whose certificates allow them. A method that is missing here can't be called with a certificate.
-pub const METHODS: [(&str, &[Role]); 64] = [
+pub const METHODS: [(&str, &[Role]); 65] = [
     ("ringwood.meta.v1.Meta/Discover", &[Ingester]),
     ("ringwood.meta.v1.Meta/Form", &[Ingester]),
     ("ringwood.meta.v1.Meta/Register", &[Ingester]),
     ("ringwood.meta.v1.Meta/Beat", &[Ingester]),
     ("ringwood.meta.v1.Meta/Lease", &[Ingester, Querier, Scraper, Gateway]),
+    ("ringwood.meta.v1.Meta/RenewLeases", &[Gateway]),
     ("ringwood.meta.v1.Meta/Leave", &[Ingester, Querier, Scraper, Gateway]),
     ("ringwood.meta.v1.Meta/Watch", &[Ingester, Querier, Scraper, Gateway, Compactor, Operator]),
     ("ringwood.meta.v1.Meta/AddBlocks", &[Ingester]),

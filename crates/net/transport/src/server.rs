@@ -18,7 +18,7 @@ use tonic::transport::Server;
 use tonic::transport::server::Connected;
 use tower::{Layer, Service, ServiceBuilder};
 
-use crate::book::{CONNECTION_WINDOW, DISTANT_PING_LIMIT, KEEP_ALIVE, STREAM_WINDOW};
+use crate::book::{CONNECTION_WINDOW, Pings, STREAM_WINDOW};
 use crate::net::{Io, Listener};
 use crate::peer::Peer;
 use crate::request_identity::RequestIdentity;
@@ -32,16 +32,15 @@ const REQUESTS_PER_CONNECTION: usize = 4096;
 /// What depends on the link to a server's clients.
 #[derive(Clone, Copy)]
 struct Link {
-    /// How long the answer to a ping may take.
-    ping_limit: Duration,
+    pings: Pings,
     /// The flow control window of the stream of a request.
     window_bytes: u32,
 }
 
 impl Link {
     /// The appends of all Raft groups of a node share one stream, which carries at most one window per round trip.
-    const OF_NODES: Self = Self { ping_limit: KEEP_ALIVE, window_bytes: 8 * STREAM_WINDOW };
-    const OF_OTHER_NETWORKS: Self = Self { ping_limit: DISTANT_PING_LIMIT, window_bytes: STREAM_WINDOW };
+    const OF_NODES: Self = Self { pings: Pings::OF_NODES, window_bytes: 8 * STREAM_WINDOW };
+    const OF_OTHER_NETWORKS: Self = Self { pings: Pings::distant(silence::GATEWAY_PING), window_bytes: STREAM_WINDOW };
 }
 
 /// The limits of a server.
@@ -102,8 +101,8 @@ fn start(
         .initial_stream_window_size(link.window_bytes)
         .initial_connection_window_size(CONNECTION_WINDOW)
         .max_frame_size(FRAME_BYTES)
-        .http2_keepalive_interval(Some(KEEP_ALIVE))
-        .http2_keepalive_timeout(Some(link.ping_limit))
+        .http2_keepalive_interval(Some(link.pings.after))
+        .http2_keepalive_timeout(Some(link.pings.limit))
         .concurrency_limit_per_connection(REQUESTS_PER_CONNECTION)
         .layer(layers)
         .add_routes(routes);

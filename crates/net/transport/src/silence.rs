@@ -15,20 +15,22 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::net::{Io, Listener};
 
-/// How long a connection may be silent, unless its round trip is known. Idle connections are probed every two seconds.
+/// How long the first byte of a connection may take.
 pub(crate) const LONGEST_SILENCE: Duration = Duration::from_secs(10);
+/// After this silence a gateway sends a ping. It is longer than the usual scrape interval, so that idle sites need not answer any.
+pub(crate) const GATEWAY_PING: Duration = Duration::from_secs(35);
 
-/// Is called when the first byte arrives, and returns the limit from then on.
-pub(crate) type LaterLimit = Box<dyn FnOnce() -> Duration + Send>;
+/// Returns the limit after the first byte. It is called when that arrives, and whenever the limit may have passed.
+pub(crate) type LaterLimit = Box<dyn FnMut() -> Duration + Send>;
 
 /// The same connection, on which reading fails after a silence.
-pub(crate) fn limited(io: Io, clock: Clock, later_limit: Option<LaterLimit>) -> Io {
+pub(crate) fn limited(io: Io, clock: Clock, later_limit: LaterLimit) -> Io {
     let peer = io.peer().clone();
     let last_read = clock.now();
-    Io::new(Limited { io, clock, limit: LONGEST_SILENCE, later_limit, last_read, timer: None }).with_peer(peer)
+    Io::new(Limited { io, clock, later_limit, has_read: false, last_read, timer: None }).with_peer(peer)
 }
 
-/// Accepts connections that end after [`LONGEST_SILENCE`].
+/// Accepts connections that end if a ping has no answer within [`LONGEST_SILENCE`].
 pub(crate) struct LimitedListener {
     pub(crate) inner: Box<dyn Listener>,
     pub(crate) clock: Clock,
@@ -40,15 +42,16 @@ impl Listener for LimitedListener {
     }
 
     fn accept(&mut self) -> BoxFuture<'_, io::Result<Io>> {
-        async { Ok(limited(self.inner.accept().await?, self.clock.clone(), None)) }.boxed()
+        let later_limit = Box::new(|| GATEWAY_PING + LONGEST_SILENCE);
+        async { Ok(limited(self.inner.accept().await?, self.clock.clone(), later_limit)) }.boxed()
     }
 }
 
 struct Limited {
     io: Io,
     clock: Clock,
-    limit: Duration,
-    later_limit: Option<LaterLimit>,
+    later_limit: LaterLimit,
+    has_read: bool,
     last_read: Instant,
     /// Ends no later than the silence may. Reads do not move it.
     timer: Option<BoxFuture<'static, ()>>,
@@ -57,10 +60,15 @@ struct Limited {
 impl Limited {
     fn note_read(&mut self) {
         self.last_read = self.clock.now();
-        if let Some(later_limit) = self.later_limit.take() {
-            self.limit = later_limit();
-            self.timer = None;
+        if !std::mem::replace(&mut self.has_read, true) {
+            let limit = (self.later_limit)();
+            self.wake_at(self.last_read + limit);
         }
+    }
+
+    fn wake_at(&mut self, time: Instant) {
+        let clock = self.clock.clone();
+        self.timer = Some(async move { clock.sleep_until(time).await }.boxed());
     }
 
     fn poll_silence(&mut self, cx: &mut Context<'_>) -> Poll<io::Error> {
@@ -69,13 +77,13 @@ impl Limited {
                 ready!(timer.poll_unpin(cx));
                 self.timer = None;
             }
-            let end = self.last_read + self.limit;
+            let limit = if self.has_read { (self.later_limit)() } else { LONGEST_SILENCE };
+            let end = self.last_read + limit;
             if self.clock.now() >= end {
-                let message = format!("nothing has arrived for {:.0?}", self.limit);
+                let message = format!("nothing has arrived for {limit:.0?}");
                 return Poll::Ready(io::Error::new(io::ErrorKind::TimedOut, message));
             }
-            let clock = self.clock.clone();
-            self.timer = Some(async move { clock.sleep_until(end).await }.boxed());
+            self.wake_at(end);
         }
     }
 }
@@ -130,7 +138,7 @@ mod tests {
         let clock = Clock::system();
         let began = clock.now();
         let (here, mut there) = tokio::io::duplex(64);
-        let mut here = limited(Io::new(here), clock.clone(), Some(Box::new(|| Duration::from_secs(4))));
+        let mut here = limited(Io::new(here), clock.clone(), Box::new(|| Duration::from_secs(4)));
         let writing = async {
             for pause_s in [9, 3, 3, 3] {
                 clock.sleep(Duration::from_secs(pause_s)).await;

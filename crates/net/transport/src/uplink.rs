@@ -19,6 +19,9 @@ use crate::tls::{HANDSHAKE_LIMIT, server_name};
 /// How long dialing may take on one route: two round trips through a proxy.
 const DIAL_LIMIT: Duration = Duration::from_secs(6);
 
+/// After this silence an edge sends a ping: longer than leases and heartbeats are apart with the longest extension.
+pub(crate) const EDGE_PING: Duration = Uplink::LONGEST_EXTENSION.saturating_add(KEEP_ALIVE);
+
 /// Connects to gateways without TLS: see [`TlsNet`](crate::TlsNet). Its time limits follow the link. Clones share what they learn.
 #[derive(Clone)]
 pub struct Uplink(Arc<Inner>);
@@ -28,6 +31,7 @@ struct Inner {
     direct: Option<Arc<dyn Net>>,
     clock: Clock,
     last: Mutex<LastConnection>,
+    extension: Mutex<Duration>,
 }
 
 /// What has worked last. It is tried first.
@@ -67,15 +71,32 @@ pub(crate) struct HandshakeFailure {
 impl Uplink {
     /// How long all attempts to make one connection may take.
     pub const CONNECT_LIMIT: Duration = Duration::from_secs(35);
+    /// The longest [extension](Self::extension), with which a lease is renewed every five seconds.
+    pub const LONGEST_EXTENSION: Duration = Duration::from_millis(4400);
 
     /// Connects over `direct`.
     pub fn direct(direct: Arc<dyn Net>, clock: Clock) -> Self {
-        Self(Arc::new(Inner { proxy: None, direct: Some(direct), clock, last: Mutex::default() }))
+        Self::new(None, Some(direct), clock)
     }
 
     /// Connects over `proxy`, or over `direct` if that is given and works instead.
     pub fn through(proxy: Arc<dyn Net>, direct: Option<Arc<dyn Net>>, clock: Clock) -> Self {
-        Self(Arc::new(Inner { proxy: Some(proxy), direct, clock, last: Mutex::default() }))
+        Self::new(Some(proxy), direct, clock)
+    }
+
+    fn new(proxy: Option<Arc<dyn Net>>, direct: Option<Arc<dyn Net>>, clock: Clock) -> Self {
+        let extension = Mutex::new(Self::LONGEST_EXTENSION);
+        Self(Arc::new(Inner { proxy, direct, clock, last: Mutex::default(), extension }))
+    }
+
+    /// How much further apart than usual the messages of a gateway may be. It is the longest one unless it is set.
+    pub fn extension(&self) -> Duration {
+        *self.0.extension.lock()
+    }
+
+    /// Sets that, for a process that causes such messages often enough: pings do not follow it.
+    pub fn set_extension(&self, extension: Duration) {
+        *self.0.extension.lock() = extension;
     }
 
     pub(crate) fn clock(&self) -> &Clock {
@@ -180,13 +201,17 @@ impl Uplink {
         let what = if route == Route::Proxy { "connecting through the proxy" } else { "connecting" };
         let connection = dialed.ok_or_else(|| timed_out(what, DIAL_LIMIT))??;
         let inner = self.0.clone();
+        let mut measured = None;
         let later_limit = move || {
-            let delay = (inner.clock.now() - began).min(LONGEST_SILENCE);
-            inner.last.lock().delay = delay;
-            // The time until a ping, and for its answer.
-            2 * KEEP_ALIVE + delay
+            let delay = *measured.get_or_insert_with(|| {
+                let delay = (inner.clock.now() - began).min(LONGEST_SILENCE);
+                inner.last.lock().delay = delay;
+                delay
+            });
+            // The time until a probe or a ping, and for its answer.
+            2 * KEEP_ALIVE + *inner.extension.lock() + delay
         };
-        Ok(silence::limited(connection, clock.clone(), Some(Box::new(later_limit))))
+        Ok(silence::limited(connection, clock.clone(), Box::new(later_limit)))
     }
 }
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use membership::{Deliveries, Identity, WorkerRing};
+use membership::{Deliveries, Identity, Rings, WorkerRing};
 use model::{TenantId, TimeRange};
 use parking_lot::Mutex;
 use receiver::WriteError;
@@ -73,6 +73,11 @@ impl Ruler {
         let ruler = Self { common, own, tenants, sources, leaving, assigning: tasks.child(), tasks };
         ruler.assigning.spawn_until_stopped("ruler", assigning.run(identity, left));
         ruler
+    }
+
+    /// What meta reports about the named rings.
+    pub fn rings(&self) -> watch::Receiver<Option<Rings>> {
+        self.sources.rings.clone()
     }
 
     /// Replaces the groups of a tenant, and the URLs of its own Alertmanagers. Must be called within a runtime.

@@ -18,7 +18,7 @@ use stdx::Tasks;
 use tokio::sync::{Notify, watch};
 
 use crate::job::Job;
-use crate::progress::Progress;
+use crate::progress::{JobProgress, Progress};
 use crate::scrape_loop::{Order, ScrapeLoop, Settings, Shared, Work};
 use crate::status::{ActiveTarget, PoolTargets, SharedStatus};
 use relabelled::{Found, Relabelled};
@@ -185,8 +185,7 @@ impl Pool {
                 let ownership = ownership.borrow_and_update().clone();
                 self.send_orders(&mut state, &ownership);
                 if state.is_complete && !state.is_removed {
-                    let known = state.entries.iter().filter(|(_, entry)| entry.is_discovered()).map(|(id, _)| *id);
-                    self.context.progress.note(&state.job.name, ownership.epoch(), known.collect());
+                    self.context.progress.note(&state.job.name, state.progress(ownership.epoch()));
                 }
                 if state.is_removed && state.entries.is_empty() {
                     return;
@@ -305,6 +304,15 @@ impl Pool {
             }
         });
         sender
+    }
+}
+
+impl State {
+    fn progress(&self, epoch: u64) -> JobProgress {
+        let known = || self.entries.iter().filter(|(_, entry)| entry.is_discovered());
+        let intervals = known().map(|(_, entry)| entry.settings.target.interval);
+        let shortest_interval = intervals.fold(self.job.interval, Duration::min);
+        JobProgress { epoch, targets: known().map(|(id, _)| *id).collect(), shortest_interval }
     }
 }
 

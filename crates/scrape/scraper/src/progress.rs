@@ -1,13 +1,18 @@
 //! What a scraper reports with its lease: the membership version that it has applied, and the targets that it knows.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
+use futures::future::BoxFuture;
 use membership::{ItemDigest, LeaseEvent, ScraperReport, WorkReport, Worker};
 use model::{TargetId, TenantId};
 use parking_lot::Mutex;
 use row_writer::Outbox;
+use stdx::Clock;
+use tokio::sync::Notify;
 
 use crate::metrics::Metrics;
 
@@ -18,6 +23,17 @@ pub(crate) struct ScrapeWorker {
     pub(crate) is_behind_gateway: bool,
     pub(crate) outbox: Outbox,
     pub(crate) metrics: Metrics,
+    pub(crate) clock: Clock,
+}
+
+impl ScrapeWorker {
+    /// See [`ScraperReport::idle`].
+    fn idle(&self) -> Duration {
+        // In this order, because a scrape is in the outbox before it is no longer planned.
+        let planned_ms = self.progress.planned.lock().keys().next().copied().unwrap_or(i64::MAX);
+        let idle_ms = if self.outbox.is_empty() { planned_ms.saturating_sub(self.clock.wall_ms()) } else { 0 };
+        Duration::from_millis(idle_ms.max(0).unsigned_abs())
+    }
 }
 
 impl Worker for ScrapeWorker {
@@ -35,6 +51,8 @@ impl Worker for ScrapeWorker {
                 is_behind_gateway: self.is_behind_gateway,
                 backlog_age: self.outbox.backlog_age(),
                 shortfall: self.outbox.shortfall(),
+                shortest_interval: jobs.shortest_interval(),
+                idle: self.idle(),
             }),
         }
     }
@@ -63,6 +81,10 @@ impl Worker for ScrapeWorker {
         )
     }
 
+    fn plans_changed(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.progress.changed.notified())
+    }
+
     fn observe(&self, event: LeaseEvent) {
         self.metrics.observe_lease(event);
     }
@@ -79,6 +101,27 @@ pub(crate) struct Progress {
     jobs: Mutex<Jobs>,
     /// The page of each target at its last successful scrape.
     pages: Mutex<BTreeMap<TargetId, PageSize>>,
+    /// The number of scrapes that are planned for each time in ms, and have not ended.
+    planned: Mutex<BTreeMap<i64, u32>>,
+    /// Is notified when the targets or their intervals change.
+    changed: Notify,
+}
+
+/// A scrape that counts as planned until this is dropped.
+pub(crate) struct PlannedScrape {
+    progress: Arc<Progress>,
+    tick_ms: i64,
+}
+
+impl Drop for PlannedScrape {
+    fn drop(&mut self) {
+        if let Entry::Occupied(mut count) = self.progress.planned.lock().entry(self.tick_ms) {
+            *count.get_mut() -= 1;
+            if *count.get() == 0 {
+                count.remove();
+            }
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -96,21 +139,37 @@ struct Jobs {
 }
 
 #[derive(Clone, Debug, Default)]
-struct JobProgress {
+pub(crate) struct JobProgress {
     /// The membership version that the job has applied to its targets.
-    epoch: u64,
+    pub(crate) epoch: u64,
     /// The discovered targets, whichever scraper owns them.
-    targets: Arc<[TargetId]>,
+    pub(crate) targets: Arc<[TargetId]>,
+    /// The shortest interval of the job and of these.
+    pub(crate) shortest_interval: Duration,
 }
 
 impl Progress {
-    /// Sets the configured jobs. New ones have not applied any version.
-    pub(crate) fn set_jobs<'a>(&self, names: impl Iterator<Item = &'a String>, external_labels: String) {
+    /// Sets the names and intervals of the configured jobs. New ones have not applied any version.
+    pub(crate) fn set_jobs<'a>(
+        &self,
+        configured: impl Iterator<Item = (&'a String, Duration)>,
+        external_labels: String,
+    ) {
         let mut jobs = self.jobs.lock();
         let before = jobs.by_name.take().unwrap_or_default();
-        let progress = |name: &String| before.get(name).cloned().unwrap_or_default();
-        jobs.by_name = Some(names.map(|name| (name.clone(), progress(name))).collect());
+        let progress = |(name, shortest_interval): (&String, Duration)| {
+            let new = JobProgress { shortest_interval, ..JobProgress::default() };
+            (name.clone(), before.get(name).cloned().unwrap_or(new))
+        };
+        jobs.by_name = Some(configured.map(progress).collect());
         jobs.external_labels = external_labels;
+        self.changed.notify_one();
+    }
+
+    /// Records that a target will be scraped at a time.
+    pub(crate) fn plan(self: &Arc<Self>, tick_ms: i64) -> PlannedScrape {
+        *self.planned.lock().entry(tick_ms).or_default() += 1;
+        PlannedScrape { progress: self.clone(), tick_ms }
     }
 
     /// Records the size of a target's page.
@@ -128,10 +187,13 @@ impl Progress {
         }
     }
 
-    /// Records that all targets of a job that this scraper owns in that membership version have a loop.
-    pub(crate) fn note(&self, job: &str, epoch: u64, targets: Arc<[TargetId]>) {
+    /// Records that all targets of a job that this scraper owns in a membership version have a loop.
+    pub(crate) fn note(&self, job: &str, new: JobProgress) {
         if let Some(progress) = self.jobs.lock().by_name.as_mut().and_then(|jobs| jobs.get_mut(job)) {
-            *progress = JobProgress { epoch, targets };
+            if progress.targets != new.targets || progress.shortest_interval != new.shortest_interval {
+                self.changed.notify_one();
+            }
+            *progress = new;
         }
     }
 }
@@ -140,6 +202,12 @@ impl Jobs {
     /// The version that all jobs have applied: see [`WorkReport::applied_epoch`].
     fn applied_epoch(&self) -> u64 {
         self.by_name.as_ref().map_or(0, |jobs| jobs.values().map(|job| job.epoch).fold(u64::MAX, u64::min))
+    }
+
+    /// See [`ScraperReport::shortest_interval`].
+    fn shortest_interval(&self) -> Duration {
+        let Some(jobs) = &self.by_name else { return Duration::ZERO };
+        jobs.values().map(|job| job.shortest_interval).fold(Duration::MAX, Duration::min)
     }
 
     fn targets(&self) -> impl Iterator<Item = &TargetId> {
@@ -155,8 +223,9 @@ mod tests {
     fn the_slowest_job_determines_the_epoch() {
         let progress = Progress::default();
         let names = ["a".to_owned(), "b".to_owned()];
-        let note = |job: &str, epoch| progress.note(job, epoch, [].into());
-        let set = |count: usize| progress.set_jobs(names[..count].iter(), String::new());
+        let note = |job: &str, epoch| progress.note(job, JobProgress { epoch, ..JobProgress::default() });
+        let set =
+            |count: usize| progress.set_jobs(names[..count].iter().map(|name| (name, Duration::MAX)), String::new());
         let applied = || progress.jobs.lock().applied_epoch();
         assert_eq!(applied(), 0, "no jobs are configured yet");
         set(0);
@@ -178,9 +247,10 @@ mod tests {
         let digest = |jobs: [&[u128]; 2]| {
             let progress = Progress::default();
             let names = ["a".to_owned(), "b".to_owned()];
-            progress.set_jobs(names.iter(), "{}".to_owned());
+            progress.set_jobs(names.iter().map(|name| (name, Duration::MAX)), "{}".to_owned());
             for (name, targets) in names.iter().zip(jobs) {
-                progress.note(name, 1, targets.iter().copied().map(TargetId).collect());
+                let targets = targets.iter().copied().map(TargetId).collect();
+                progress.note(name, JobProgress { targets, ..JobProgress::default() });
             }
             ItemDigest::of(progress.jobs.lock().targets())
         };

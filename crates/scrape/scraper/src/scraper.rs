@@ -127,6 +127,7 @@ impl Scraper {
             is_behind_gateway,
             outbox: outbox.clone(),
             metrics: metrics.clone(),
+            clock: clock.clone(),
         };
         let identity = Identity { ring: ring.clone(), name, incarnation, address };
         let (mut keeper, ownership) = LeaseKeeper::new(identity, Arc::new(worker), cluster, clock.clone());
@@ -182,7 +183,7 @@ impl Scraper {
         let mut before = std::mem::take(&mut *pools);
         let mut failed = Vec::new();
         let external_labels = jobs.first().map(|(job, _)| job.external_labels.to_string()).unwrap_or_default();
-        self.progress.set_jobs(jobs.iter().map(|(job, _)| &job.name), external_labels);
+        self.progress.set_jobs(jobs.iter().map(|(job, _)| (&job.name, job.interval)), external_labels);
         for (job, discovered) in jobs {
             let name = job.name.clone();
             let pool = before.remove(&name);

@@ -111,6 +111,11 @@ impl Distributor {
         self.shared.links.bytes_on_uplink()
     }
 
+    /// Whether a stream for batches is open, or is being opened.
+    pub fn has_stream(&self) -> bool {
+        self.shared.links.has_stream()
+    }
+
     /// What shards have answered so far.
     pub fn acknowledged(&self) -> Acknowledged {
         self.shared.links.acknowledged()

@@ -111,6 +111,10 @@ impl Links {
         self.nodes.net().uplink().is_some()
     }
 
+    pub(crate) fn has_stream(&self) -> bool {
+        !self.open.lock().is_empty()
+    }
+
     pub(crate) fn acknowledged(&self) -> Acknowledged {
         *self.acknowledged.lock()
     }
@@ -151,7 +155,9 @@ impl Links {
             Some(pace) => {
                 let _room = room.await.ok_or(Failure::Lost)?;
                 let on_link = pace.enter(bytes as u64).await.ok_or(Failure::Lost)?;
-                let mut awaited = link.send(request).ok_or(Failure::Lost)?;
+                let heartbeat_extension_ms = self.nodes.extension().as_millis() as u32;
+                let mut awaited =
+                    link.send(AppendRequest { heartbeat_extension_ms, ..request }).ok_or(Failure::Lost)?;
                 awaited.receipt().await;
                 on_link.received();
                 (awaited.reply().await, awaited.sent_bytes)

@@ -16,7 +16,7 @@ use stdx::{Clock, Tasks};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Extensions, Request, Response, Status, Streaming};
-use transport::Forbidden;
+use transport::{Forbidden, Uplink};
 
 use crate::refused;
 use crate::streams::Streams;
@@ -77,12 +77,15 @@ async fn pass_on(
     let sends_receipts = metadata.contains_key(RECEIPTS);
     let mut under_way = FuturesUnordered::new();
     let mut is_open = true;
+    let mut heartbeat = HEARTBEAT;
     while is_open || !under_way.is_empty() {
         let (sequence, reply) = tokio::select! {
             request = requests.message(), if is_open => match request {
                 Ok(Some(mut request)) => match admit(&mut request, &writer) {
                     Ok(forbidden) => {
                         let sequence = request.sequence;
+                        let extension = Duration::from_millis(request.heartbeat_extension_ms.into());
+                        heartbeat = HEARTBEAT + extension.min(Uplink::LONGEST_EXTENSION);
                         window.set_backlog(backlog_ring(&request.records, clock.wall_ms()).is_some());
                         under_way.push(pass_on_one(&relay, request, forbidden));
                         (sequence, None)
@@ -100,7 +103,7 @@ async fn pass_on(
                 Err(_) => return,
             },
             Some((sequence, reply)) = under_way.next() => (sequence, Some(reply)),
-            () = clock.sleep_about(HEARTBEAT), if sends_receipts => (0, None),
+            () = clock.sleep_about(heartbeat), if sends_receipts => (0, None),
         };
         if reply.is_none() && !sends_receipts {
             continue;

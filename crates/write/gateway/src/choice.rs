@@ -12,8 +12,13 @@ use transport::{Client, Nodes, PADDING_BYTES, RpcError, Spare, Traffic};
 
 use crate::standing::{Advantage, Report, Standing};
 
-/// The pause between two probes of a connection in use.
+/// The pause between two probes of a connection in use, unless the scraper [is quiet](Choice::is_quiet).
 const INTERVAL: Duration = Duration::from_secs(2);
+/// The time between two replies to leases, apart from their extension, and the time of a batch, beyond which it is not.
+const OVERDUE_LEASE: Duration = Duration::from_millis(1600);
+const OVERDUE_BATCH: Duration = Duration::from_secs(1);
+/// How much longer a quiet scraper waits until it tries a spare connection.
+const QUIET_PAUSE: Duration = Duration::from_secs(90);
 /// How long a probe may take, apart from the time behind samples: more than the longest supported round trip.
 const PROBE_LIMIT: Duration = Duration::from_secs(3);
 /// The rate by which that time is estimated: a quarter of the slowest supported link.
@@ -37,6 +42,8 @@ pub struct Choice {
     pub address: String,
     /// The connections of this process, over an uplink.
     pub nodes: Nodes,
+    /// The client that renews its lease.
+    pub client: cluster_state::Client,
     /// The sender of its samples.
     pub distributor: Distributor,
     /// The clock.
@@ -50,6 +57,15 @@ impl Choice {
     pub async fn run(self) {
         let of = |traffic| Connection { choice: &self, traffic, report: None, left: None }.run();
         tokio::join!(of(Traffic::Calls), of(Traffic::Samples));
+    }
+
+    /// Whether leases are extended, and both they and the batches are answered in time. A probe would then find no fault that
+    /// matters to this scraper.
+    fn is_quiet(&self) -> bool {
+        let extension = self.nodes.extension();
+        !extension.is_zero()
+            && self.client.age().is_some_and(|age| age < extension + OVERDUE_LEASE)
+            && self.distributor.longest_wait() < OVERDUE_BATCH
     }
 }
 
@@ -72,6 +88,10 @@ impl Connection<'_> {
         let mut accepted = Standing::default();
         loop {
             clock.sleep_about(INTERVAL).await;
+            let is_unused = self.traffic == Traffic::Samples && !self.choice.distributor.has_stream();
+            if self.choice.is_quiet() && (is_unused || clock.now() < routine_at + QUIET_PAUSE) {
+                continue;
+            }
             let Some(present) = self.standing().await else { continue };
             let is_urgent = present.is_worse_than(&accepted);
             if is_urgent || clock.now() >= routine_at {

@@ -11,6 +11,7 @@ mod choice;
 mod gateway_service;
 mod isolation;
 mod joining;
+mod leases;
 mod meta_service;
 mod pages;
 mod reach;
@@ -37,6 +38,7 @@ use append::AppendService;
 use gateway_service::GatewayService;
 use isolation::Isolation;
 use joining::JoinService;
+use leases::Leases;
 use meta_service::MetaService;
 use reach::Reach;
 use streams::Streams;
@@ -80,8 +82,14 @@ impl Gateway {
             appends: appends.clone(),
         };
         let relay = Relay::new(nodes.clone(), Arc::new(client.clone()), clock.clone(), rng, &tasks);
-        let meta =
-            MetaService { client: client.clone(), http_address, watches, clock: clock.clone(), tasks: tasks.clone() };
+        let meta = MetaService {
+            client: client.clone(),
+            leases: Leases::start(client.clone(), &tasks),
+            http_address,
+            watches,
+            clock: clock.clone(),
+            tasks: tasks.clone(),
+        };
         let append = AppendService {
             relay,
             windows: Windows::default(),

@@ -15,20 +15,20 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 use transport::{ErrorKind, RpcError, certificate_expiry_s, check_writer};
 
+use crate::leases::{LIMIT, Leases};
 use crate::pages::page_address;
 use crate::refused;
 use crate::streams::Streams;
 
-/// The interval of messages without changes, which tell a scraper that the stream is alive.
+/// The interval of messages without changes, which tell a scraper of an earlier release that the stream is alive.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a request to meta may take: as long as a scraper waits.
-const LIMIT: Duration = Duration::from_secs(1);
 /// If the current state stays older than that of a scraper for this long, the cluster was restored. Until then, the scraper may
 /// come from a gateway that was ahead of this one.
 const RESTORED_AFTER: Duration = Duration::from_secs(5);
 
 pub(crate) struct MetaService {
     pub(crate) client: Client,
+    pub(crate) leases: Leases,
     /// The address of this process's HTTP server.
     pub(crate) http_address: String,
     pub(crate) watches: Streams,
@@ -68,7 +68,7 @@ impl Meta for MetaService {
             request.certificate_expires_ms = request.certificate_expires_ms.or(of_connection);
             let address = page_address(&self.http_address, &request.ring, &request.name);
             let request = LeaseRequest { address, behind_gateway: true, ..request };
-            Ok(Response::new(self.client.lease(request, LIMIT).await?))
+            Ok(Response::new(self.leases.lease(request).await?))
         })
     }
 
@@ -128,6 +128,7 @@ impl Meta for MetaService {
         form: meta::FormRequest => meta::FormReply;
         register: meta::RegisterRequest => meta::RegisterReply;
         beat: meta::HeartbeatRequest => meta::HeartbeatReply;
+        renew_leases: meta::RenewLeasesRequest => meta::RenewLeasesReply;
         add_blocks: meta::AddBlocksRequest => meta::AddBlocksReply;
         mend_catalog: meta::MendCatalogRequest => meta::MendCatalogReply;
         replace: meta::ReplaceRequest => meta::ReplaceReply;
@@ -185,10 +186,12 @@ async fn send_state(
                 known_version = 0;
             }
         }
-        sent = if state.version >= known_version { state } else { ClusterState::default() };
+        let is_behind = state.version < known_version;
+        let repeats = is_behind || !request.needs_no_heartbeats;
+        sent = if is_behind { ClusterState::default() } else { state };
         tokio::select! {
             changed = states.changed() => if changed.is_err() { return },
-            () = clock.sleep_about(WATCH_INTERVAL) => {}
+            () = clock.sleep_about(WATCH_INTERVAL), if repeats => {}
             () = sender.closed() => return,
         }
     }

@@ -74,6 +74,11 @@ impl Outbox {
         self.is_on_disk() || self.sink.has_backlog()
     }
 
+    /// Whether all scrapes are acknowledged.
+    pub fn is_empty(&self) -> bool {
+        self.flow.oldest_ms().is_none() && !self.is_on_disk()
+    }
+
     /// While there is a backlog, the age of the oldest scrape that is not acknowledged, if that is known.
     pub fn backlog_age(&self) -> Option<Duration> {
         let on_disk = self.disk.as_ref().and_then(|disk| disk.oldest_ms());

@@ -65,6 +65,7 @@ async fn pass_on(mut from: impl AsyncRead + Unpin, mut to: impl AsyncWrite + Unp
 struct Fleet {
     world: World,
     clock: Clock,
+    interval: Duration,
     outsider: Outsider,
     balancer: Arc<Mutex<Balancer>>,
 }
@@ -84,14 +85,14 @@ impl Fleet {
 
     async fn assert_complete(&self) {
         let samples = read(&self.outsider, "asked_ms").await;
-        let since_ms = self.clock.wall_ms() - 2 * INTERVAL.as_millis() as i64;
+        let since_ms = self.clock.wall_ms() - (self.interval + INTERVAL).as_millis() as i64;
         assert_eq!(samples.values().filter(|it| it.range(since_ms..).next().is_some()).count(), SITES);
-        assert!(longest_gap(&samples) < INTERVAL * 3 / 2);
+        assert!(longest_gap(&samples) < self.interval * 3 / 2);
     }
 }
 
 /// All sites are at the gateway `old`, and `new` was just added.
-async fn with_fleet(test: impl AsyncFnOnce(&Fleet)) {
+async fn with_fleet(interval: Duration, test: impl AsyncFnOnce(&Fleet)) {
     let clock = virtual_clock(1_790_000_000_000);
     let params = ClusterParams { shards: 2, replication: 1, block_window_ms: 7_200_000 };
     let world = World::new(&INGESTERS, params, clock.clone());
@@ -104,10 +105,10 @@ async fn with_fleet(test: impl AsyncFnOnce(&Fleet)) {
         let name = format!("site-{number}");
         let place = Place { ring: RingName::new(&name).unwrap(), gateway: Some("balancer".to_owned()) };
         let (_, discovered) = watch::channel(targets([format!("{name}:80")].into_iter(), Labels::empty()));
-        let job = Job { interval: INTERVAL, timeout: INTERVAL, ..Job::new("job") };
+        let job = Job { interval, timeout: interval, ..Job::new("job") };
         world.start_scraper_at(&place, &name, job, discovered, folder.path().join(&name))
     });
-    let fleet = Fleet { outsider: world.outsider(), world, clock, balancer };
+    let fleet = Fleet { outsider: world.outsider(), world, clock, interval, balancer };
     fleet.pass(15).await;
     fleet.balancer.lock().gateways.push("new");
     test(&fleet).await;
@@ -126,7 +127,7 @@ async fn with_fleet(test: impl AsyncFnOnce(&Fleet)) {
 
 #[tokio::test(start_paused = true)]
 async fn an_added_gateway_gets_its_share_and_then_nothing_moves() {
-    with_fleet(async |fleet: &Fleet| {
+    with_fleet(INTERVAL, async |fleet: &Fleet| {
         fleet.pass(240).await;
         // A site has two connections.
         assert_eq!(tokio::join!(fleet.lasting_at("old", 90), fleet.lasting_at("new", 90)), (SITES, SITES));
@@ -135,20 +136,38 @@ async fn an_added_gateway_gets_its_share_and_then_nothing_moves() {
     .await;
 }
 
+/// The ways in which the gateway `old` half works.
+const FAULTS: [fn(&Fleet); 6] = [
+    |fleet| INGESTERS.iter().for_each(|ingester| fleet.world.wires.cut(ingester, "old")),
+    |fleet| INGESTERS.iter().for_each(|ingester| fleet.world.wires.slow("old", ingester, Duration::from_secs(20))),
+    |fleet| fleet.world.wires.cut("old", "b"),
+    |fleet| fleet.world.wires.cut("old", "balancer"),
+    |fleet| fleet.world.wires.cut("balancer", "old"),
+    |fleet| fleet.balancer.lock().narrow = Some("old"),
+];
+
+#[tokio::test(start_paused = true)]
+async fn quiet_sites_leave_a_gateway_that_fails_their_leases_or_samples() {
+    for (number, fault) in FAULTS.into_iter().enumerate() {
+        println!("fault {number}");
+        with_fleet(Duration::from_secs(30), async |fleet: &Fleet| {
+            fleet.pass(30).await;
+            fault(fleet);
+            // Each site has had a scrape, and as long as above to deliver it.
+            fleet.pass(30 + 15).await;
+            let state = fleet.outsider.client.state();
+            assert_eq!(state.scrapers.iter().count(), SITES);
+            fleet.assert_complete().await;
+        })
+        .await;
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn sites_leave_a_gateway_that_half_works_and_do_not_return() {
-    const DELAY: Duration = Duration::from_secs(20);
-    let faults: [fn(&Fleet); 6] = [
-        |fleet| INGESTERS.iter().for_each(|ingester| fleet.world.wires.cut(ingester, "old")),
-        |fleet| INGESTERS.iter().for_each(|ingester| fleet.world.wires.slow("old", ingester, DELAY)),
-        |fleet| fleet.world.wires.cut("old", "b"),
-        |fleet| fleet.world.wires.cut("old", "balancer"),
-        |fleet| fleet.world.wires.cut("balancer", "old"),
-        |fleet| fleet.balancer.lock().narrow = Some("old"),
-    ];
-    for (number, fault) in faults.into_iter().enumerate() {
+    for (number, fault) in FAULTS.into_iter().enumerate() {
         println!("fault {number}");
-        with_fleet(async |fleet: &Fleet| {
+        with_fleet(INTERVAL, async |fleet: &Fleet| {
             fault(fleet);
             fleet.pass(15).await;
             let ((), lasting) = tokio::join!(fleet.assert_complete(), fleet.lasting_at("new", 60));
@@ -160,7 +179,7 @@ async fn sites_leave_a_gateway_that_half_works_and_do_not_return() {
 
 #[tokio::test(start_paused = true)]
 async fn sites_connect_less_than_once_a_second_while_all_gateways_are_cut_off() {
-    with_fleet(async |fleet: &Fleet| {
+    with_fleet(INTERVAL, async |fleet: &Fleet| {
         let links = || INGESTERS.into_iter().flat_map(|ingester| [("old", ingester), ("new", ingester)]);
         links().for_each(|(from, to)| fleet.world.wires.cut(from, to));
         fleet.pass(25).await;

@@ -8,6 +8,7 @@ mod gateways;
 mod idle;
 mod meta;
 mod pushing;
+mod quiet_edges;
 mod replicas;
 mod scraping;
 mod seeds;

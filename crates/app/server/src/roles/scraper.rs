@@ -48,6 +48,7 @@ impl ScraperRole {
             let choice = gateway::Choice {
                 address,
                 nodes: process.nodes.clone(),
+                client: services.client.clone(),
                 distributor: distributor.as_ref().clone(),
                 clock: clock.clone(),
                 rng: process.rng.fork(),

@@ -213,6 +213,7 @@ impl Client {
             takes_last_known: false,
             known_incarnations: others.map(|other| other.incarnation).collect(),
             is_of_other_cluster: false,
+            needs_no_heartbeats: self.config.gateway.is_some(),
             feature_level: FEATURE_LEVEL,
         }
     }
@@ -227,11 +228,16 @@ impl Client {
     ) -> Result<Ended, RpcError> {
         let mut client = MetaClient::new(connection).max_decoding_message_size(MESSAGE_BYTES);
         let mut earlier = Received { is_last_known: request.takes_last_known, expected, ..Received::default() };
+        let has_heartbeats = !request.needs_no_heartbeats;
         let limit = TRY_LIMIT + self.config.nodes.delay();
         let mut replies = deadline(&self.config.clock, limit, client.watch(request)).await?;
         let mut received = false;
         loop {
-            let reply = self.config.clock.timeout(WATCH_SILENCE, replies.message()).await;
+            let reply = match has_heartbeats || !received {
+                true => self.config.clock.timeout(WATCH_SILENCE, replies.message()).await,
+                // The uplink closes a silent connection.
+                false => Some(replies.message().await),
+            };
             match reply {
                 Some(Ok(Some(reply))) if !reply.relays.is_empty() => return Ok(Ended::WithRelays(reply.relays)),
                 Some(Ok(Some(reply))) => self.take(reply, &mut earlier, sender)?,

@@ -143,8 +143,8 @@ impl Client {
         }
     }
 
-    /// The time since the state of this client was known to be current.
-    pub(super) fn age(&self) -> Option<Duration> {
+    /// The time since the state of this client was known to be current. Behind a gateway, the reply to a lease also counts.
+    pub fn age(&self) -> Option<Duration> {
         self.received_at.read().map(|at| self.config.clock.now().saturating_duration_since(at))
     }
 

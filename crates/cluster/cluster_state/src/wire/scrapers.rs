@@ -64,9 +64,12 @@ pub fn changed_scrapers(old: &Scrapers, changes: meta::ScraperChanges) -> Result
     for scraper in &changes.removed {
         ring_in(&mut rings, &scraper.ring)?.members.remove(&scraper.name);
     }
-    for meta::Scraper { name, incarnation, address, leaving: is_leaving, ring, released_tokens } in changes.scrapers {
+    for scraper in changes.scrapers {
+        let meta::Scraper { name, incarnation, address, leaving, ring, released_tokens, longest_extension_ms } =
+            scraper;
         let released = released_tokens.into_iter().collect();
-        ring_in(&mut rings, &ring)?.members.insert(name, ScraperMember { incarnation, address, is_leaving, released });
+        let member = ScraperMember { incarnation, address, is_leaving: leaving, released, longest_extension_ms };
+        ring_in(&mut rings, &ring)?.members.insert(name, member);
     }
     Ok(Scrapers::from_rings(changes.epoch, rings))
 }
@@ -83,6 +86,7 @@ fn member_to_proto(ring: &RingName, name: &str, member: &ScraperMember) -> meta:
         leaving: member.is_leaving,
         released_tokens: member.released.iter().copied().collect(),
         ring: ring.as_str().to_owned(),
+        longest_extension_ms: member.longest_extension_ms,
     }
 }
 
@@ -100,6 +104,7 @@ mod tests {
             address: format!("10.0.0.{number}"),
             is_leaving: false,
             released: [].into(),
+            longest_extension_ms: number as u32,
         };
         scrapers.set(id, incarnation.map(member));
     }

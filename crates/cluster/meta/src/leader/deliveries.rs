@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster_state::{EXCESSIVE_SKEW_MS, LATE_AFTER_MS, LONGEST_REPLAY_MS, ScraperId};
+use cluster_state::{EXCESSIVE_SKEW_MS, LATE_AFTER_MS, LONGEST_REPLAY_MS, Ring, ScraperId};
+use model::RingName;
 use prost::Message;
 use proto::meta::{AllRingLabels, LatePeriod, LateRing, LeaseReply, RingLabels, RingReport};
-use xxhash_rust::xxh3::xxh3_64;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::ring_progress::RingProgress;
 use super::ring_reports::is_named;
-use super::{LEASE, Leader, Lease};
+use super::{Leader, Lease};
 use crate::machine::MetaView;
 
 /// For so long after an election, a backlog from before it may follow from an outage of the cluster.
@@ -56,15 +57,22 @@ impl Leader {
         let led_for = observed.led_since.map_or(Duration::ZERO, |since| now.duration_since(since));
         let elected_ms = now_ms - led_for.as_millis() as i64;
         let scrapers = &view.state().scrapers;
-        let has_none = |lease: &Lease| !lease.request.has_backlog && now.duration_since(lease.at) <= LEASE;
+        let has_none = |lease: &Lease| !lease.request.has_backlog && lease.is_held(now);
         let pending = || scrapers.iter().map(|(id, _)| id).filter(|id| !observed.leases.get(id).is_some_and(has_none));
         let is_of_site = |id: ScraperId| {
             let delivered_ms = reports.get(id.ring.as_str()).and_then(|report| report.delivered_ms);
             is_named(id.ring.as_str()) && (led_for > AFTERMATH || delivered_ms.is_some_and(|ms| ms > elected_ms))
         };
         let mut late_rings = Vec::new();
+        let mut rings = Vec::new();
         for (name, ring) in scrapers.rings() {
             let Some(report) = reports.get(name.as_str()) else { continue };
+            rings.push(RingLabels {
+                ring: name.as_str().to_owned(),
+                tenant: report.tenant.clone(),
+                external_labels: report.external_labels.clone(),
+                rules_digest: rules_digest(name, ring, &observed.leases).unwrap_or(0),
+            });
             let is_silent = ring.members.is_empty();
             let progress = observed.ring_reports.progress.get(name.as_str());
             let is_held_up = progress.is_some_and(|it| Some(it.delivered_ms + LATE_AFTER_MS) < report.contact_ms);
@@ -77,7 +85,7 @@ impl Leader {
         let backlog_is_pending = pending().next().is_some();
         let backlog_is_of_sites = pending().all(is_of_site);
         observed.late_periods.note(&late_rings, now_ms);
-        let ring_labels = Some(ring_labels(reports.iter())).filter(|labels| labels.digest != known_digest);
+        let ring_labels = Some(with_digest(rings)).filter(|labels| labels.digest != known_digest);
         let late_periods = ring_labels.iter().flat_map(|_| observed.late_periods.0.clone()).collect();
         LeaseReply {
             backlog_is_pending,
@@ -103,12 +111,16 @@ fn describe(ring: &str, report: &RingReport, progress: Option<&RingProgress>, is
     Some(LateRing { ring: ring.to_owned(), delivered_ms, is_silent, newest_ms: Some(newest_ms) })
 }
 
-fn ring_labels<'a>(reports: impl Iterator<Item = (&'a String, &'a RingReport)>) -> AllRingLabels {
-    let rings = reports.map(|(ring, report)| RingLabels {
-        ring: ring.clone(),
-        tenant: report.tenant.clone(),
-        external_labels: report.external_labels.clone(),
-    });
-    let all = AllRingLabels { digest: 0, rings: rings.collect() };
+/// See [`RingLabels::rules_digest`].
+fn rules_digest(name: &RingName, ring: &Ring, leases: &BTreeMap<ScraperId, Lease>) -> Option<u64> {
+    ring.members.iter().try_fold(0, |digest, (scraper, member)| {
+        let lease = leases.get(&ScraperId { ring: name.clone(), name: scraper.clone() })?;
+        let version = lease.request.rules_version.filter(|_| lease.request.incarnation == member.incarnation)?;
+        Some(xxh3_64_with_seed([member.incarnation, version].map(u64::to_le_bytes).as_flattened(), digest))
+    })
+}
+
+fn with_digest(rings: Vec<RingLabels>) -> AllRingLabels {
+    let all = AllRingLabels { digest: 0, rings };
     AllRingLabels { digest: xxh3_64(&all.encode_to_vec()), ..all }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cluster_state::{EXCESSIVE_SKEW_MS, LATE_AFTER_MS};
 
-use super::LEASE;
+use super::{Extension, LEASE};
 
 /// What a scraper has reported with its last lease. Times are those of the cluster, in ms.
 #[derive(Clone, Copy)]
@@ -18,6 +18,7 @@ pub(super) struct ScraperProgress<'a> {
     /// When the lease was sent.
     pub(super) sent_ms: Option<i64>,
     pub(super) clock_ahead_ms: Option<u32>,
+    pub(super) extension: Extension,
 }
 
 impl ScraperProgress<'_> {
@@ -58,9 +59,14 @@ impl RingProgress {
         if returned.len() == scrapers.len() {
             returned.clear();
         }
-        let ahead_ms = |it: &ScraperProgress<'_>| it.clock_ahead_ms.map_or(i64::MAX, i64::from).min(EXCESSIVE_SKEW_MS);
+        let delivered_ms = |it: &ScraperProgress<'_>| it.proven_ms() + it.extension.idle.as_millis() as i64;
+        // A scraper with an extended lease delivers scrapes without reporting them.
+        let ahead_ms = |it: &ScraperProgress<'_>| {
+            let of_clock_ms = it.clock_ahead_ms.map_or(i64::MAX, i64::from).min(EXCESSIVE_SKEW_MS);
+            of_clock_ms + it.extension.length.as_millis() as i64
+        };
         Some(Self {
-            delivered_ms: scrapers.iter().filter(|it| !returned.contains(it.name)).map(|it| it.proven_ms()).min()?,
+            delivered_ms: scrapers.iter().filter(|it| !returned.contains(it.name)).map(delivered_ms).min()?,
             newest_ms: scrapers.iter().map(|it| it.delivered_ms + ahead_ms(it)).max()?,
             contact_ms: scrapers.iter().map(|it| it.contact_ms + ahead_ms(it)).max()?,
             returned,
@@ -75,7 +81,16 @@ mod tests {
     /// Times are in seconds.
     fn scraper(name: &str, joined: i64, delivered: i64, contact: i64) -> ScraperProgress<'_> {
         let [joined_ms, delivered_ms, contact_ms] = [joined, delivered, contact].map(|seconds| seconds * 1000);
-        ScraperProgress { name, joined_ms, delivered_ms, contact_ms, sent_ms: None, clock_ahead_ms: Some(0) }
+        let extension = Extension::default();
+        ScraperProgress { name, joined_ms, delivered_ms, contact_ms, sent_ms: None, clock_ahead_ms: Some(0), extension }
+    }
+
+    #[test]
+    fn an_extended_lease_has_delivered_its_idle_time_and_may_deliver_scrapes_until_it_is_renewed() {
+        let [length, idle] = [4400, 2000].map(std::time::Duration::from_millis);
+        let scrapers = [ScraperProgress { extension: Extension { length, idle }, ..scraper("a", 0, 100, 100) }];
+        let ring = RingProgress::next(None, &scrapers, false).unwrap();
+        assert_eq!([ring.delivered_ms, ring.newest_ms, ring.contact_ms], [102_000, 104_400, 104_400]);
     }
 
     #[test]

@@ -10,7 +10,7 @@ use proto::meta::{LeaseRequest, RingReport, RingReports};
 use tokio::time::Instant;
 
 use super::ring_progress::{RingProgress, ScraperProgress};
-use super::{LEASE, Leader};
+use super::{Extension, LEASE, Leader};
 use crate::machine::MetaView;
 
 /// How often the reports are saved while no ring falls silent.
@@ -30,11 +30,19 @@ const OVERDUE_REST: Duration = Duration::from_secs(14 * 86_400);
 /// The reports since this node became the leader.
 #[derive(Default)]
 pub(super) struct Observed {
-    /// Each with the time of its newest lease.
-    rings: BTreeMap<String, (Instant, RingReport)>,
+    rings: BTreeMap<String, Sum>,
     pub(super) progress: BTreeMap<String, RingProgress>,
     summed_at: Option<Instant>,
     saved_at: Option<Instant>,
+}
+
+/// The sum of the leases of a ring.
+struct Sum {
+    /// The time of the newest one.
+    newest: Instant,
+    /// When the last one ends.
+    end: Instant,
+    report: RingReport,
 }
 
 impl Leader {
@@ -59,7 +67,7 @@ impl Leader {
         let observed = &self.observed.lock().ring_reports;
         for (name, ring) in state.scrapers.rings() {
             let name = name.as_str();
-            let seen = observed.rings.get(name).map(|(_, report)| report);
+            let seen = observed.rings.get(name).map(|sum| &sum.report);
             let Some(mut report) = seen.or_else(|| saved.rings.get(name)).cloned() else {
                 rings.entry(name.to_owned()).and_modify(|report| report.is_awaited = false);
                 continue;
@@ -114,9 +122,9 @@ impl Leader {
     fn has_unsaved_silence(&self, view: &MetaView) -> bool {
         let now = self.clock.now();
         let saved = view.ring_reports();
-        self.observed.lock().ring_reports.rings.iter().any(|(name, (at, report))| {
+        self.observed.lock().ring_reports.rings.iter().any(|(name, Sum { end, report, .. })| {
             let saved_contact = || saved.rings.get(name).and_then(|saved| saved.contact_ms);
-            is_named(name) && now.duration_since(*at) > LEASE / 2 && saved_contact() != report.contact_ms
+            is_named(name) && now + LEASE / 2 > *end && saved_contact() != report.contact_ms
         })
     }
 
@@ -126,45 +134,51 @@ impl Leader {
         let time_of = |at: Instant| now_ms - now.duration_since(at).as_millis() as i64;
         let saved = view.ring_reports();
         let observed = &mut *self.observed.lock();
-        let mut sums: BTreeMap<&str, (Instant, RingReport)> = BTreeMap::new();
+        let mut sums: BTreeMap<&str, Sum> = BTreeMap::new();
         let mut scrapers: BTreeMap<&str, Vec<ScraperProgress<'_>>> = BTreeMap::new();
         for (id, lease) in &observed.leases {
             let name = id.ring.as_str();
-            let before = observed.ring_reports.rings.get(name).map(|(_, report)| report);
+            let before = observed.ring_reports.rings.get(name).map(|sum| &sum.report);
             let before = before.or_else(|| saved.rings.get(name));
             // A scraper that has just started has no jobs, and reports no labels.
             let external_labels = before.map(|report| report.external_labels.clone()).unwrap_or_default();
             let empty = RingReport { series_count: Some(0), external_labels, ..RingReport::default() };
-            let (newest, sum) = sums.entry(name).or_insert((lease.at, empty));
+            let first = Sum { newest: lease.at, end: lease.at, report: empty };
+            let Sum { newest, end, report: sum } = sums.entry(name).or_insert(first);
+            let extension = Extension::of(&lease.request);
             *newest = lease.at.max(*newest);
-            sum.contact_ms = Some(time_of(*newest));
+            *end = (lease.at + LEASE + extension.length).max(*end);
+            let contact_ms = time_of(lease.at) - i64::from(lease.request.waited_ms);
+            sum.contact_ms = sum.contact_ms.max(Some(contact_ms));
             let delivered_ms = match (lease.request.has_backlog, lease.request.backlog_age_ms) {
-                (false, _) => Some(time_of(lease.at)),
-                (true, Some(age_ms)) => Some(time_of(lease.at).saturating_sub_unsigned(age_ms).max(0)),
+                (false, _) => Some(contact_ms),
+                (true, Some(age_ms)) => Some(contact_ms.saturating_sub_unsigned(age_ms).max(0)),
                 // An earlier release does not say how far it has come.
                 (true, None) => before.and_then(|report| report.delivered_ms),
             };
-            sum.delivered_ms = sum.delivered_ms.into_iter().chain(delivered_ms).min();
+            let with_idle_ms = delivered_ms.map(|time_ms| time_ms + extension.idle.as_millis() as i64);
+            sum.delivered_ms = sum.delivered_ms.into_iter().chain(with_idle_ms).min();
             add(sum, &lease.request);
             scrapers.entry(name).or_default().push(ScraperProgress {
                 name: &id.name,
-                joined_ms: time_of(lease.since),
-                contact_ms: time_of(lease.at),
-                delivered_ms: delivered_ms.unwrap_or(time_of(lease.at)),
+                joined_ms: time_of(lease.since).min(contact_ms),
+                contact_ms,
+                delivered_ms: delivered_ms.unwrap_or(contact_ms),
+                extension,
                 sent_ms: lease.request.sent_ms,
                 clock_ahead_ms: lease.request.clock_ahead_ms,
             });
         }
         let Observed { rings, progress, .. } = &mut observed.ring_reports;
-        for (name, (newest, sum)) in sums {
+        for (name, sum) in sums {
             // The leases of a silent ring expire one by one. Without a newer lease, the sum of all of them stays.
-            if rings.get(name).is_some_and(|(known, _)| *known >= newest) {
+            if rings.get(name).is_some_and(|known| known.newest >= sum.newest) {
                 continue;
             }
             let was_late = observed.late_periods.is_recent(name, now_ms);
             let next = RingProgress::next(progress.get(name), &scrapers[name], was_late);
             progress.extend(next.map(|next| (name.to_owned(), next)));
-            rings.insert(name.to_owned(), (newest, sum));
+            rings.insert(name.to_owned(), sum);
         }
         let names: BTreeSet<&str> = view.state().scrapers.rings().map(|(name, _)| name.as_str()).collect();
         rings.retain(|name, _| names.contains(name.as_str()));

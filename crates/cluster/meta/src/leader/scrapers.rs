@@ -1,6 +1,7 @@
 //! Scraper leases, and the progress of membership changes.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use cluster_state::{ClusterState, RELEASED_TOKENS, ScraperId};
 use model::RingName;
@@ -46,7 +47,7 @@ impl Leader {
         let known = sent.or_else(|| before.and_then(|lease| lease.known.clone()));
         observed.seen.note_lease(&id, &request.address);
         let at = self.clock.now();
-        let is_held = |it: &&Lease| it.request.incarnation == request.incarnation && at.duration_since(it.at) <= LEASE;
+        let is_held = |it: &&Lease| it.request.incarnation == request.incarnation && it.is_held(at);
         let since = observed.leases.get(&id).filter(is_held).map_or(at, |lease| lease.since);
         let takeovers = observed.leases.get(&id).map(|lease| lease.takeovers).unwrap_or_default();
         let takeovers = takeovers.after(request.incarnation, at);
@@ -124,10 +125,12 @@ impl Leader {
         let now = self.clock.now();
         let since = since + super::RENEWAL_GRACE;
         for (id, member) in state.scrapers.iter() {
-            let observed = self.observed.lock().leases.get(&id).cloned();
-            let observed = observed.filter(|lease| lease.request.incarnation == member.incarnation);
-            let last = observed.map_or(since, |lease| lease.at.max(since));
-            if now.duration_since(last) > LEASE {
+            let is_own = |lease: &&Lease| lease.request.incarnation == member.incarnation;
+            let is_held = self.observed.lock().leases.get(&id).filter(is_own).map(|lease| lease.is_held(now));
+            // The former leader may have extended the lease.
+            let extension =
+                Duration::from_millis(if is_held.is_none() { member.longest_extension_ms.into() } else { 0 });
+            if is_held != Some(true) && now.duration_since(since) > LEASE + extension {
                 let ring = id.ring.as_str().to_owned();
                 let leave = meta::LeaveRequest { name: id.name.clone(), incarnation: member.incarnation, ring };
                 if self.try_propose(Command::ScraperLeave(leave)).await {

@@ -49,6 +49,7 @@ fn golden() -> meta::State {
     };
     let scraper = |ring: &str| meta::Scraper {
         released_tokens: Default::default(),
+        longest_extension_ms: 0,
         name: "scraper-1".to_owned(),
         incarnation: 3,
         address: "host8:9095".to_owned(),

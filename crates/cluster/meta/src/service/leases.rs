@@ -1,30 +1,54 @@
 //! Grants and renews the leases of scrapers and other workers.
 
 use cluster_state::{
-    ClusterState, LEAVING_SCRAPERS, NAMED_RINGS, SITES, ScraperId, ScraperMember, check_level, how_to_raise, wire,
+    ClusterState, EXTENDED_LEASES, LEAVING_SCRAPERS, NAMED_RINGS, SITES, ScraperId, ScraperMember, check_level,
+    how_to_raise, wire,
 };
+use futures::future::join_all;
 use model::TargetId;
 use proto::meta;
 use proto::meta::command::Command;
 use shared_state::Space;
-use transport::{ErrorKind, RpcError};
+use transport::{ErrorKind, RpcError, Uplink};
 
 use super::MetaService;
-use crate::leader::LEASE;
+use crate::leader::{Extension, LEASE};
 
 /// No cluster reaches this version of a membership. A scraper must not be able to use up the counter.
 const IMPOSSIBLE_EPOCH: u64 = 1 << 48;
 
 impl MetaService {
-    pub(super) async fn renew_lease(&self, mut request: meta::LeaseRequest) -> Result<meta::LeaseReply, RpcError> {
-        // A deposed leader must not renew leases, since its successor may let them expire.
+    pub(super) async fn renew_lease(&self, request: meta::LeaseRequest) -> Result<meta::LeaseReply, RpcError> {
+        self.confirm_leadership().await?;
+        self.grant(request).await
+    }
+
+    pub(super) async fn renew_all(&self, leases: Vec<meta::LeaseRequest>) -> Result<meta::RenewLeasesReply, RpcError> {
+        self.confirm_leadership().await?;
+        let outcomes = join_all(leases.into_iter().map(|request| self.grant(request))).await;
+        // The gateway repeats the others one by one, and gets their errors then.
+        let replies = (0..).zip(outcomes).filter_map(|(index, outcome)| Some((index, outcome.ok()?)));
+        Ok(meta::RenewLeasesReply { replies: replies.collect() })
+    }
+
+    /// A deposed leader must not renew leases, since its successor may let them expire.
+    async fn confirm_leadership(&self) -> Result<(), RpcError> {
         let replica = self.replica()?;
         match replica.group.confirmed_read_index(crate::leader::RENEWAL_GRACE).await {
             Some(count) => replica.group.applied(count).await,
             None => _ = self.leading().await?,
         }
+        Ok(())
+    }
+
+    async fn grant(&self, mut request: meta::LeaseRequest) -> Result<meta::LeaseReply, RpcError> {
+        let replica = self.replica()?;
         let view = replica.group.view().await.1;
         let state = view.state().clone();
+        let may_be_extended = request.behind_gateway && state.feature_level >= EXTENDED_LEASES;
+        let limit_ms = if may_be_extended { Uplink::LONGEST_EXTENSION.as_millis() as u32 } else { 0 };
+        request.longest_extension_ms = request.longest_extension_ms.min(limit_ms);
+        let extension = Extension::of(&request).length;
         // Until then, the revocations and the rights of rings are not known.
         if request.behind_gateway && view.into_shared_state().is_some_and(|it| it.is_pending(Space::EdgeClusters)) {
             return Err(RpcError::new(
@@ -71,7 +95,8 @@ impl MetaService {
             mean_load: replica.leader.mean_load(&state, &id.ring),
             stand_in_targets: stand_in_targets.map(bytes),
             epoch: state.scrapers.epoch_of(&id.ring),
-            lease_ms: LEASE.as_millis() as i64,
+            lease_ms: (LEASE + extension).as_millis() as i64,
+            extension_ms: extension.as_millis() as u32,
             wall_ms: replica.leader.wall_ms(),
             settled_epoch: replica.leader.settle(&state, &id.ring),
             ..deliveries
@@ -92,6 +117,16 @@ pub(super) fn scraper_id(ring: &str, name: &str) -> Result<ScraperId, RpcError> 
 
 /// The fields of a lease request that are replicated: those that do not change with each renewal.
 fn replicated(request: &meta::LeaseRequest) -> meta::LeaseRequest {
-    let meta::LeaseRequest { name, incarnation, address, leaving, ring, released_tokens, .. } = request.clone();
-    meta::LeaseRequest { name, incarnation, address, leaving, ring, released_tokens, ..meta::LeaseRequest::default() }
+    let meta::LeaseRequest { name, incarnation, address, leaving, ring, released_tokens, longest_extension_ms, .. } =
+        request.clone();
+    meta::LeaseRequest {
+        name,
+        incarnation,
+        address,
+        leaving,
+        ring,
+        released_tokens,
+        longest_extension_ms,
+        ..meta::LeaseRequest::default()
+    }
 }

@@ -218,8 +218,7 @@ mod tests {
             let mut sent = Sent::default();
             let mut scrapers = Scrapers::default();
             for number in 0..3 {
-                let member =
-                    ScraperMember { incarnation: 1, address: String::new(), is_leaving: false, released: [].into() };
+                let member = ScraperMember { incarnation: 1, ..ScraperMember::default() };
                 scrapers.set(ScraperId { name: number.to_string(), ..ScraperId::default() }, Some(member));
                 let reply = sent.reply([Change::Scrapers(Arc::new(scrapers.clone()))].into_iter(), &request);
                 let expected = if takes_scraper_changes && number > 0 { (0, Some(1)) } else { (1, None) };

@@ -8,18 +8,18 @@ use std::time::Duration;
 use cluster_state::Client;
 use cluster_status::ClusterStatus;
 use futures::future::{BoxFuture, join_all};
-use membership::WorkerRing;
+use membership::{Rings, WorkerRing};
 use model::{RingName, TenantId};
 use rules::AlertChange;
 use serde::{Deserialize, Serialize};
 use shared_state::{Key, SharedState, Space, StateError};
 use stdx::Clock;
-use tokio::sync::OnceCell;
+use tokio::sync::{OnceCell, watch};
 use transport::RpcError;
 
 use super::offer::{ALERT_CHANGES, Offer, RingRules};
 
-/// The time between two requests to a ring.
+/// The time between two rounds. A ring is asked in a round unless its leases show that its rules are the same.
 const INTERVAL: Duration = Duration::from_secs(5);
 /// The timeout of a status request to meta.
 const STATUS_LIMIT: Duration = Duration::from_secs(5);
@@ -72,6 +72,8 @@ struct Known {
     incarnations: Vec<u64>,
     /// The hash of the last offer that was taken.
     hash: String,
+    /// The digest of the ring's offers that meta had reported before the last answer; 0: none.
+    digest: u64,
     /// Whether a scraper or the shared state was read.
     is_loaded: bool,
     needs_saving: bool,
@@ -136,6 +138,8 @@ type RoundStatus = OnceCell<Result<ClusterStatus, RpcError>>;
 pub struct RingRulesFetcher {
     /// The connection to meta, which has the rings.
     pub client: Client,
+    /// Has the digests of their offers.
+    pub rings: watch::Receiver<Option<Rings>>,
     /// Offer the rules.
     pub scrapers: Box<dyn Scrapers>,
     /// Has the last rules of each ring, for rulers that start while the ring can't be reached.
@@ -206,8 +210,11 @@ impl RingRulesFetcher {
             rings.entry(name.clone()).or_default();
         }
         let status = &RoundStatus::new();
+        let reported = self.rings.borrow().as_ref().map(|rings| rings.labels.clone()).unwrap_or_default();
+        let digests: &BTreeMap<&str, u64> = &reported.rings.iter().map(|it| (&*it.ring, it.rules_digest)).collect();
         let updates = rings.iter_mut().map(|(name, known)| async move {
-            let outcome = self.update(name, known, status).await;
+            let digest = digests.get(name.as_str()).copied().unwrap_or(0);
+            let outcome = self.update(name, known, digest, status).await;
             if let Some(text) = self.if_unreachable(name, known, outcome.as_ref().err(), status).await {
                 return Some((self.tenant_of(known), Notice::Unreachable(text)));
             }
@@ -264,8 +271,16 @@ impl RingRulesFetcher {
         status.get_or_init(ask).await.as_ref().map_err(RpcError::clone)
     }
 
-    async fn update(&self, name: &RingName, known: &mut Known, status: &RoundStatus) -> Result<(), FetchError> {
-        let fetched = self.fetch(name, known, status).await;
+    async fn update(
+        &self,
+        name: &RingName,
+        known: &mut Known,
+        digest: u64,
+        status: &RoundStatus,
+    ) -> Result<(), FetchError> {
+        let is_unchanged = digest != 0 && known.digest == digest;
+        let fetched = self.fetch(name, known, is_unchanged, status).await;
+        known.digest = if fetched.is_ok() { digest } else { 0 };
         if !known.is_loaded {
             self.load(name, known).await?;
             known.is_loaded = true;
@@ -317,7 +332,13 @@ impl RingRulesFetcher {
         self.state.put(&own, (has_rules && known.tenant.is_none()).then(|| known.rules.to_json().into())).await
     }
 
-    async fn fetch(&self, name: &RingName, known: &mut Known, status: &RoundStatus) -> Result<(), FetchError> {
+    async fn fetch(
+        &self,
+        name: &RingName,
+        known: &mut Known,
+        is_unchanged: bool,
+        status: &RoundStatus,
+    ) -> Result<(), FetchError> {
         let state = self.client.state();
         let mut rules = match state.scrapers.ring(name) {
             // An operator has removed the ring.
@@ -336,6 +357,9 @@ impl RingRulesFetcher {
                     && std::mem::replace(&mut known.incarnations, incarnations) != known.incarnations
                 {
                     known.hash.clear();
+                }
+                if is_unchanged && !known.hash.is_empty() {
+                    return Ok(());
                 }
                 let Some(rules) = self.ask(name, &addresses, &known.hash).await? else { return Ok(()) };
                 rules

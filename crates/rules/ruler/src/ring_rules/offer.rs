@@ -76,7 +76,7 @@ fn is_object(file: &str) -> bool {
 }
 
 /// The answer of a scraper to a ruler.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "state", rename_all = "lowercase")]
 pub enum Offer {
     /// It does not follow PrometheusRule objects.
@@ -92,20 +92,50 @@ pub enum Offer {
 
 /// What a scraper offers.
 #[derive(Default)]
-pub struct Offering {
-    /// Its objects, without the labels.
-    pub offer: Mutex<Offer>,
-    /// The external labels of its ring.
-    pub labels: Mutex<Labels>,
-    /// False until a Prometheus resource, which may change the labels, is read.
-    pub has_final_labels: Mutex<bool>,
+pub struct Offering(Mutex<Offered>);
+
+#[derive(Default)]
+struct Offered {
+    offer: Offer,
+    labels: Labels,
+    has_final_labels: bool,
+    version: u64,
 }
 
 impl Offering {
+    /// Sets its objects, without the labels.
+    pub fn set_offer(&self, offer: Offer) {
+        let offered = &mut *self.0.lock();
+        offered.version += u64::from(offered.offer != offer);
+        offered.offer = offer;
+    }
+
+    /// Sets the external labels of its ring.
+    pub fn set_labels(&self, labels: Labels) {
+        let offered = &mut *self.0.lock();
+        offered.version += u64::from(offered.labels != labels);
+        offered.labels = labels;
+    }
+
+    /// Notes that no Prometheus resource, which may change the labels, remains to be read. Until then, no object is offered.
+    pub fn confirm_labels(&self) {
+        let offered = &mut *self.0.lock();
+        offered.version += u64::from(!offered.has_final_labels);
+        offered.has_final_labels = true;
+    }
+
+    /// A number that changes with the offer. Rulers ask again only then.
+    pub fn version(&self) -> u64 {
+        self.0.lock().version
+    }
+
     /// The offer for a ruler that has the rules with the hash `known`.
     pub fn offer_for(&self, known: &str) -> Offer {
-        let labels = self.has_final_labels.lock().then(|| self.labels.lock().clone());
-        match (self.offer.lock().clone(), labels) {
+        let offered = self.0.lock();
+        let offer = offered.offer.clone();
+        let labels = offered.has_final_labels.then(|| offered.labels.clone());
+        drop(offered);
+        match (offer, labels) {
             (Offer::Loaded(_), None) => Offer::Loading,
             (Offer::Loaded(mut rules), Some(labels)) => {
                 rules.labels = labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
@@ -155,10 +185,14 @@ mod tests {
         assert_eq!(rules.to_json(), golden);
         let offering = Offering::default();
         assert_eq!(offering.answer(""), r#"{"state":"off"}"#);
-        *offering.offer.lock() = Offer::Loaded(rules.clone());
+        offering.set_offer(Offer::Loaded(rules.clone()));
         assert_eq!(offering.answer(""), r#"{"state":"loading"}"#);
-        *offering.labels.lock() = rules.scope_of("shop/b");
-        *offering.has_final_labels.lock() = true;
+        for _ in 0..2 {
+            offering.set_offer(Offer::Loaded(rules.clone()));
+            offering.set_labels(rules.scope_of("shop/b"));
+            offering.confirm_labels();
+            assert_eq!(offering.version(), 3, "each change counts once");
+        }
         assert_eq!(offering.answer(""), golden.replacen('{', r#"{"state":"loaded","#, 1));
         assert_eq!(offering.answer(&rules.hash()), r#"{"state":"unchanged"}"#);
     }

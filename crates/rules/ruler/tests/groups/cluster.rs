@@ -62,6 +62,7 @@ impl FakeCluster {
             ring: ring.clone(),
             tenant: model::TenantId::default().to_string(),
             external_labels: labels.clone(),
+            rules_digest: 0,
         });
         let rings: Vec<RingLabels> = rings.collect();
         let digest = xxhash_rust::xxh3::xxh3_64(format!("{rings:?}").as_bytes());
@@ -97,7 +98,10 @@ impl Cluster for FakeCluster {
         async move {
             self.check()?;
             let LeaseRequest { name, incarnation, address, leaving, .. } = request;
-            self.set(&name, Some(ScraperMember { incarnation, address, is_leaving: leaving, released: [].into() }));
+            self.set(
+                &name,
+                Some(ScraperMember { incarnation, address, is_leaving: leaving, ..ScraperMember::default() }),
+            );
             let epoch = self.state.borrow().scrapers.epoch();
             Ok(LeaseReply { epoch, lease_ms: 2_000, settled_epoch: Some(epoch), ..self.report_of_rings() })
         }

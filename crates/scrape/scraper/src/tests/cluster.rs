@@ -61,7 +61,7 @@ impl FakeCluster {
 
     /// Adds another scraper.
     pub(crate) fn join(&self, name: &str, incarnation: u64) {
-        self.set(name, ScraperMember { incarnation, address: String::new(), is_leaving: false, released: [].into() });
+        self.set(name, ScraperMember { incarnation, ..ScraperMember::default() });
     }
 
     fn set(&self, name: &str, member: ScraperMember) {
@@ -93,9 +93,8 @@ impl Cluster for FakeCluster {
             }
             let member = ScraperMember {
                 incarnation: request.incarnation,
-                address: String::new(),
                 is_leaving: request.leaving,
-                released: [].into(),
+                ..ScraperMember::default()
             };
             self.set(&request.name, member);
             self.acting.lock().insert(request.name, request.acting_epoch.unwrap());

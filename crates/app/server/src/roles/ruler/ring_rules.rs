@@ -9,17 +9,18 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{RingName, TenantId};
 use peers::{Callee, Peers};
-use ruler::{FetchedRules, Offer, RingRulesFetcher, Scrapers};
+use ruler::{FetchedRules, Offer, RingRulesFetcher, Ruler, Scrapers};
 
 use super::tenants::TenantRules;
 use crate::process::Process;
 use crate::rule_sources::{self, Origin, Source};
 
 /// Keeps the rules of rings up to date.
-pub(crate) fn follow(process: &Process, client: &Client, rules: Arc<TenantRules>) {
+pub(crate) fn follow(process: &Process, client: &Client, ruler: &Ruler, rules: Arc<TenantRules>) {
     let flags = &process.flags.rules;
     let fetcher = RingRulesFetcher {
         client: client.clone(),
+        rings: ruler.rings(),
         scrapers: Box::new(OtherProcesses(process.peers.clone())),
         state: process.shared_state(client),
         tenant: process.flags.scrape.tenant.clone(),

@@ -1,4 +1,4 @@
-//! Adds to the leases of a scraper what only its process knows, for the list of clusters and the doctor.
+//! Adds to the leases of a scraper what only its process knows, for rulers, the list of clusters and the doctor.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,6 +10,7 @@ use futures::future::BoxFuture;
 use membership::Cluster;
 use proto::health::Problem;
 use proto::meta::{LeaseReply, LeaseRequest, LeaveRequest};
+use ruler::Offering;
 use tokio::sync::{Notify, watch};
 use transport::{ClusterTls, RpcError};
 
@@ -28,6 +29,7 @@ pub(super) struct ReportingCluster {
     disk_bytes: AtomicU64,
     has_backlog: Notify,
     problems: watch::Receiver<Vec<Problem>>,
+    offering: Arc<Offering>,
 }
 
 impl ReportingCluster {
@@ -40,6 +42,7 @@ impl ReportingCluster {
             disk_bytes: AtomicU64::new(0),
             has_backlog: Notify::new(),
             problems: services.lease_problems.subscribe(),
+            offering: process.offering.clone(),
         });
         let Some(folder) = process.flags.scrape.buffer_path.clone() else { return cluster };
         let measured = cluster.clone();
@@ -65,6 +68,7 @@ impl Cluster for ReportingCluster {
         request.version = env!("CARGO_PKG_VERSION").to_owned();
         request.certificate_expires_ms = self.tls.as_ref().map(|tls| tls.expiry().certificate_s.saturating_mul(1000));
         request.problems = self.problems.borrow().clone();
+        request.rules_version = Some(self.offering.version());
         if request.has_backlog {
             self.has_backlog.notify_one();
             let in_memory = self.distributor.fill_ratio() * self.memory_limit_bytes as f64;
