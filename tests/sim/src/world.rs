@@ -63,6 +63,8 @@ pub struct World {
     pub(crate) rng: Rng,
     /// How tenants and sites get their slots, on nodes that start from now on.
     pub sizing: TenantSizing,
+    /// The label that names sites, on nodes that start from now on.
+    pub site_label: ring::SiteLabel,
     /// The bucket.
     pub bucket: Bucket,
     pub(crate) files: Files,
@@ -117,6 +119,7 @@ impl World {
             timing: Timing::default(),
             longest_step: Duration::ZERO,
             sizing: TENANT_SIZING,
+            site_label: ring::SiteLabel::default(),
             log_tail: [4, consensus::LOG_TAIL][rng.below(2) as usize],
             clock,
             rng,
@@ -161,6 +164,7 @@ impl World {
             authority: None,
             expect: if self.names.iter().any(|first| first == name) { self.names.len() as u32 } else { 0 },
             params: self.params,
+            site_label: self.site_label.clone(),
             folder: PathBuf::from(name),
             local_retention: self.local_retention,
             memory_limit_bytes: u64::MAX,

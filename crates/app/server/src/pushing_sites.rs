@@ -8,6 +8,7 @@ use model::{METRIC_NAME, TenantId};
 use parking_lot::Mutex;
 use proto::health::{Activity, ActivityKind, ActivityState};
 use record::{PushedBatch, PushedRef};
+use ring::SiteLabel;
 use stdx::{Instant, event};
 
 /// The pauses of a silent site are kept for this long.
@@ -58,14 +59,18 @@ enum Origin {
 
 impl PushingSites {
     /// Notes a request for the sites of its series `up`, and for that of its first series.
-    pub(crate) fn note_request(&self, tenant: &TenantId, series: &PushedBatch, now: Instant) {
+    pub(crate) fn note_request(&self, tenant: &TenantId, series: &PushedBatch, label: &SiteLabel, now: Instant) {
         let mut senders = BTreeSet::new();
-        for site in series.iter().filter(|it| it.labels.get(METRIC_NAME) == Some("up")).map(site_of) {
+        for site in
+            series.iter().filter(|it| it.labels.get(METRIC_NAME) == Some("up")).map(|series| site_of(series, label))
+        {
             if senders.insert(site) {
                 self.note(tenant, site, Origin::Sender, now);
             }
         }
-        if let Some(first) = series.iter().next().map(site_of).filter(|site| !senders.contains(site)) {
+        if let Some(first) =
+            series.iter().next().map(|series| site_of(series, label)).filter(|site| !senders.contains(site))
+        {
             self.note(tenant, first, if senders.is_empty() { Origin::Unknown } else { Origin::Exporter }, now);
         }
     }
@@ -113,8 +118,8 @@ impl PushingSites {
     }
 }
 
-fn site_of(series: PushedRef<'_>) -> &str {
-    series.labels.get(ring::SITE_LABEL).unwrap_or("")
+fn site_of<'a>(series: PushedRef<'a>, label: &SiteLabel) -> &'a str {
+    series.labels.get(label.as_str()).unwrap_or("")
 }
 
 impl Sites {
@@ -192,7 +197,7 @@ mod tests {
             for &(metric, site) in request {
                 series.begin(Labels::from_pairs([(METRIC_NAME, metric), ("cluster", site)]).borrowed());
             }
-            sites.note_request(&TenantId::default(), &series, now);
+            sites.note_request(&TenantId::default(), &series, &SiteLabel::default(), now);
         }
         let working = sites.activities(now).into_iter().filter(|it| it.state() == ActivityState::Working);
         assert_eq!(Vec::from_iter(working.map(|it| it.name)), ["eu", "otlp", "us"]);

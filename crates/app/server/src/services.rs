@@ -92,6 +92,10 @@ impl Services {
         }
         tenants.accounts().register(&process.registry);
         process.tasks.spawn_until_stopped("tenant-accounts", tenants.clone().expire_accounts(process.clock.clone()));
+        if [Role::Ingester, Role::Querier, Role::Ruler].into_iter().any(|role| process.flags.has(role)) {
+            let checking = check_site_label(client.clone(), process.flags.rules.site_label.clone());
+            process.tasks.spawn_until_stopped("site-label", checking);
+        }
         let discovery = discovery(process);
         let engine = engine(process)?;
         Ok(Self {
@@ -134,6 +138,22 @@ pub(crate) fn connect(process: &Process, catalog: bool) -> Result<Client> {
         rng: process.rng.fork(),
     };
     Ok(Client::start(config, &process.tasks))
+}
+
+/// Warns if the cluster was formed with another label than that of the flag. An empty flag names none.
+async fn check_site_label(client: Client, of_flag: String) {
+    let mut states = client.watch();
+    let Ok(label) = states.wait_for(|state| state.shard_map.is_some()).await.map(|state| state.site_label()) else {
+        return;
+    };
+    if !of_flag.is_empty() && of_flag != label.as_str() {
+        tracing::warn!(
+            flag = of_flag,
+            cluster = %label,
+            "--rules.site-label differs from the label that the cluster was formed with: the flag divides rules, but series are \
+             placed, and queries routed, by the cluster's label"
+        );
+    }
 }
 
 /// Cached results are identified by versions of the cluster's state, which a restored state uses again.
@@ -233,7 +253,7 @@ fn engine(process: &Process) -> Result<Engine> {
         features: features_of(&flags.enable_feature),
         memory: process.query_memory.clone(),
         push_down: flags.query.push_down,
-        site_label: defaults.site_label,
+        site_label: flags.rules.label_of_sites().to_string(),
     };
     Ok(Engine::new(options, process.clock.clone(), process.pools.evaluating.clone()))
 }

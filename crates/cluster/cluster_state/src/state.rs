@@ -272,6 +272,11 @@ impl ClusterState {
         self.nodes.iter().filter(|(_, node)| node.state == NodeState::Up).map(|(id, node)| (*id, node))
     }
 
+    /// The label that names sites; the default until the cluster is known.
+    pub fn site_label(&self) -> ring::SiteLabel {
+        self.shard_map.as_ref().map(|map| map.sites.label.clone()).unwrap_or_default()
+    }
+
     /// How many replicas a node has or is about to get, including that of the metadata group.
     pub fn replicas_on(&self, node: NodeId) -> usize {
         let shards = self.shard_map.iter().flat_map(|map| map.shards.values());

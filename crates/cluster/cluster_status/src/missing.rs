@@ -24,7 +24,7 @@ pub(crate) fn problem_of(activity: &Activity) -> (Check, String) {
         }
         ActivityKind::Site => {
             let who = if name.is_empty() {
-                "Each sender without the label cluster".to_owned()
+                "Each sender without the label of sites".to_owned()
             } else {
                 format!("Site {name:?}")
             };

@@ -37,6 +37,8 @@ pub struct Bootstrap {
     pub expect: u32,
     /// The parameters of the cluster if this node forms it.
     pub params: ClusterParams,
+    /// The same for the label that names sites.
+    pub site_label: ring::SiteLabel,
     /// The highest feature level that this binary supports: [`cluster_state::FEATURE_LEVEL`], except in tests.
     pub feature_level: u32,
     /// The id of this process.

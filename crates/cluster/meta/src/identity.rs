@@ -85,6 +85,9 @@ pub(crate) struct Founding {
     /// The feature level that the cluster begins with; 0: the first one.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(crate) feature_level: u32,
+    /// The label that names sites; empty: the default.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) site_label: String,
 }
 
 fn is_zero(level: &u32) -> bool {
@@ -196,8 +199,15 @@ mod tests {
         let member =
             |node_id| FoundingMember { node_id, address: format!("node-{node_id}:9095"), zone: "a".to_owned() };
         let members = (1..=3).map(member).collect();
-        let founding =
-            Founding { members, shards: 64, replication: 3, block_window_ms: 7_200_000, tell: false, feature_level: 3 };
+        let founding = Founding {
+            members,
+            shards: 64,
+            replication: 3,
+            block_window_ms: 7_200_000,
+            tell: false,
+            feature_level: 3,
+            site_label: String::new(),
+        };
         file.save(&Stored::new(Identity { cluster_id: 0xabcd, node: NodeId(3) }, Some(founding))).unwrap();
         let written = std::fs::read(&path).unwrap();
         let stored = file.load_stored().unwrap();

@@ -235,7 +235,8 @@ impl MetaMachine {
         let mut map = ShardMap::initial(shards);
         map.scaling.is_new = bootstrap.feature_level >= RESHARDING;
         if bootstrap.feature_level >= SITES {
-            map.sites = Sites { places_elections: bootstrap.feature_level >= PUSHING_SITES, ..Sites::initial() };
+            let label = ring::SiteLabel::new(&bootstrap.site_label);
+            map.sites = Sites { places_elections: bootstrap.feature_level >= PUSHING_SITES, label, ..Sites::initial() };
         }
         changes.push(Change::ShardMap(Arc::new(map)));
         changes.extend(self.raise_feature_level(bootstrap.feature_level, Table::of_new_cluster));

@@ -219,6 +219,7 @@ impl FirstMembers {
                 founders: Vec::new(),
             }),
             members: self.0.members(),
+            site_label: self.0.site_label.clone(),
             feature_level: self.0.feature_level,
         };
         while group.view().await.1.state().params.is_none() {

@@ -8,7 +8,7 @@ use crate::{Key, SITE_LABEL, SiteId, SiteSlots, Sites};
 /// The values of the labels that tell where a series comes from. Those of missing labels are empty.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Origin<'a> {
-    /// That of [`SITE_LABEL`].
+    /// That of the [label of sites](crate::SiteLabel).
     pub site: &'a str,
     /// That of `instance`.
     pub instance: &'a str,
@@ -19,11 +19,15 @@ pub struct Origin<'a> {
 impl<'a> Origin<'a> {
     /// That of a series.
     #[inline]
-    pub fn of(labels: LabelsRef<'a>) -> Self {
+    pub fn of(labels: LabelsRef<'a>, site_label: &str) -> Self {
         let mut origin = Self::default();
-        for (name, value) in labels.iter().take_while(|(name, _)| name.as_bytes().first() <= Some(&b'j')) {
+        let initial = |name: &str| name.as_bytes().first().copied();
+        let last_initial = initial(site_label).max(initial("job"));
+        for (name, value) in labels.iter().take_while(|(name, _)| initial(name) <= last_initial) {
+            if initial(name) == initial(site_label) && name == site_label {
+                origin.site = value;
+            }
             match name {
-                SITE_LABEL => origin.site = value,
                 "instance" => origin.instance = value,
                 "job" => origin.job = value,
                 _ => {}
@@ -44,7 +48,7 @@ impl<'a> Origin<'a> {
 
 /// The key that a series has if its site keeps targets whole.
 pub fn key_of_target(tenant: &TenantId, labels: LabelsRef<'_>) -> Slot {
-    match Origin::of(labels) {
+    match Origin::of(labels, SITE_LABEL) {
         origin if origin.is_target() => origin.key(tenant, &mut Vec::new()),
         _ => key_of_one(tenant, labels, true, &mut Vec::new()),
     }
@@ -84,7 +88,7 @@ impl<'a> SeriesKeys<'a> {
     #[inline]
     pub fn of(&mut self, labels: LabelsRef<'a>) -> Key {
         let is_by_site = self.sites.version.is_some();
-        let origin = if is_by_site { Origin::of(labels) } else { Origin::default() };
+        let origin = if is_by_site { Origin::of(labels, self.sites.label.as_str()) } else { Origin::default() };
         let run = self.last.filter(|last| last.origin == origin).unwrap_or_else(|| self.begin_run(origin));
         let slot = run.key.unwrap_or_else(|| key_of_one(self.tenant, labels, is_by_site, &mut self.buffer));
         Key { site: run.site, slot, election: None }

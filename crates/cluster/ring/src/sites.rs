@@ -5,10 +5,7 @@ use model::{LabelsRef, SLOT_COUNT, Slot, TargetId, TenantId};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::slot_hash::slot_of_target;
-use crate::{SeriesKeys, TenantSlots};
-
-/// The label by which pushed series are placed, and queries are routed.
-pub const SITE_LABEL: &str = "cluster";
+use crate::{SeriesKeys, SiteLabel, TenantSlots};
 
 /// A site of a tenant. Two sites with the same id only share their slots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -120,6 +117,8 @@ pub struct Sites {
     pub placed: OrdMap<SiteId, SiteSlots>,
     /// Whether the elections of HA pairs are in the slots of their sites. Otherwise they use all slots, as before feature level 8.
     pub places_elections: bool,
+    /// It is fixed when the cluster is formed.
+    pub label: SiteLabel,
 }
 
 /// New slots for some sites. The first change of an upgraded cluster also begins to place by site.
@@ -154,7 +153,8 @@ impl Sites {
         for (site, slots) in change.sites.iter().copied() {
             _ = if slots == SiteSlots::initial(site) { placed.remove(&site) } else { placed.insert(site, slots) };
         }
-        Self { version: Some(change.id), placed, places_elections: self.places_elections || change.places_elections }
+        let places_elections = self.places_elections || change.places_elections;
+        Self { version: Some(change.id), placed, places_elections, label: self.label.clone() }
     }
 
     /// Whether the election for a pushed target of a site has the slot of the target's series.
@@ -211,6 +211,18 @@ mod tests {
     fn slot(sites: &Sites, pairs: &[(&str, &str)]) -> Slot {
         let routing = Routing { sites: sites.clone(), ..Routing::default() };
         routing.slot_of(&TenantId::default(), Item::Series(Labels::from_pairs(pairs.iter().copied()).borrowed()))
+    }
+
+    #[test]
+    fn another_label_places_series_as_the_default_does_and_outlasts_changes() {
+        let change = SiteChange { id: 1, sites: Vec::new(), places_elections: false };
+        for name in ["area", "site"] {
+            let sites = Sites { label: SiteLabel::new(name), ..Sites::initial() }.after(&change);
+            let of_default = slot(&Sites::initial(), &[("cluster", "east")]);
+            for other in ["a", "b", "c"] {
+                assert_eq!(slot(&sites, &[("cluster", other), ("pod", other), (name, "east")]), of_default);
+            }
+        }
     }
 
     fn with_east(slots: SiteSlots) -> Sites {

@@ -1,6 +1,6 @@
 //! Lets shards evaluate whole queries for their sites: docs/adr/0004-push-down.md.
 //!
-//! The result is exact by the sites that the shards report. What is known before only keeps them from evaluating in vain.
+//! The result is exact by the sites that the shards report. What is known before only avoids wasted evaluations.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -11,7 +11,6 @@ use cluster_state::SITE_QUERIES;
 use futures::FutureExt;
 use model::MatchOp;
 use parking_lot::Mutex;
-use ring::SITE_LABEL;
 use series::{Budget, QueryError, Select, ShardResult, ShardWork, SiteQuery, matcher_of_values};
 use stdx::Instant;
 
@@ -20,28 +19,28 @@ use crate::querier::data_shards;
 use crate::tenant_shards::Asked;
 use crate::work::{self, Done, Exact, Stop};
 
-/// For how long a query avoids what shards have evaluated in vain.
+/// For how long a query does not repeat a wasted evaluation.
 const REMEMBERED: Duration = Duration::from_secs(600);
 /// For how many queries that is kept.
 const QUERIES: usize = 4096;
 
-/// What shards have evaluated in vain, by the hash of the query. Clones share it.
+/// The wasted evaluations, by the hash of the query. Clones share it.
 #[derive(Clone, Default)]
-pub(crate) struct Setbacks(Arc<Mutex<BTreeMap<u64, (Instant, Setback)>>>);
+pub(crate) struct FailedAttempts(Arc<Mutex<BTreeMap<u64, (Instant, FailedAttempt)>>>);
 
 #[derive(Clone)]
-enum Setback {
+enum FailedAttempt {
     Declined,
     /// Several shards had series of these sites.
     Shared(BTreeSet<String>),
 }
 
-impl Setbacks {
-    fn get(&self, query: u64, now: Instant) -> Option<Setback> {
-        self.0.lock().get(&query).filter(|(at, _)| now < *at + REMEMBERED).map(|(_, setback)| setback.clone())
+impl FailedAttempts {
+    fn get(&self, query: u64, now: Instant) -> Option<FailedAttempt> {
+        self.0.lock().get(&query).filter(|(at, _)| now < *at + REMEMBERED).map(|(_, attempt)| attempt.clone())
     }
 
-    fn note(&self, query: u64, setback: Setback, now: Instant) {
+    fn note(&self, query: u64, attempt: FailedAttempt, now: Instant) {
         let mut all = self.0.lock();
         if all.len() >= QUERIES {
             all.retain(|_, (at, _)| now < *at + REMEMBERED / 2);
@@ -49,7 +48,7 @@ impl Setbacks {
         if all.len() >= QUERIES {
             all.clear();
         }
-        all.insert(query, (now, setback));
+        all.insert(query, (now, attempt));
     }
 }
 
@@ -68,7 +67,7 @@ impl Heads {
         mut asked: SiteQuery,
         budget: Budget,
     ) -> Result<Option<ShardResult>, QueryError> {
-        let (shards, setbacks) = (&self.querier.shards, &self.querier.setbacks);
+        let (shards, failed_attempts) = (&self.querier.shards, &self.querier.failed_attempts);
         let key = self.key_of(&select, &asked);
         let Some(mut shared) = self.shared_sites(key, &select, &asked.label).await else { return Ok(None) };
         if !shared.is_empty() {
@@ -84,16 +83,16 @@ impl Heads {
             Outcome::Done(Done { result: ShardResult::BySite(mut results), .. }) => {
                 let has_new = !results.shared.is_empty();
                 results.shared.append(&mut shared);
-                let is_in_vain =
-                    results.parts.iter().flat_map(|part| &part.sites).all(|it| results.shared.contains(it));
+                let is_wasted = results.parts.iter().flat_map(|part| &part.sites).all(|it| results.shared.contains(it));
                 if has_new {
-                    let setback = if is_in_vain { Setback::Declined } else { Setback::Shared(results.shared.clone()) };
-                    setbacks.note(key, setback, shards.clock.now());
+                    let attempt =
+                        if is_wasted { FailedAttempt::Declined } else { FailedAttempt::Shared(results.shared.clone()) };
+                    failed_attempts.note(key, attempt, shards.clock.now());
                 }
                 Ok(Some(ShardResult::BySite(results)))
             }
             Outcome::Declined => {
-                setbacks.note(key, Setback::Declined, shards.clock.now());
+                failed_attempts.note(key, FailedAttempt::Declined, shards.clock.now());
                 Ok(None)
             }
             Outcome::Done(_) | Outcome::NotAsked => Ok(None),
@@ -107,12 +106,12 @@ impl Heads {
         // Replicas in this process are read without a request.
         let is_local =
             self.querier.local.as_ref().is_some_and(|it| data_shards(&state).into_iter().all(|id| it.has(id)));
-        if state.feature_level < SITE_QUERIES || label != SITE_LABEL || is_local {
+        if state.feature_level < SITE_QUERIES || label != state.site_label().as_str() || is_local {
             return None;
         }
-        let mut shared = match self.querier.setbacks.get(key, shards.clock.now()) {
-            Some(Setback::Declined) => return None,
-            Some(Setback::Shared(sites)) => sites,
+        let mut shared = match self.querier.failed_attempts.get(key, shards.clock.now()) {
+            Some(FailedAttempt::Declined) => return None,
+            Some(FailedAttempt::Shared(sites)) => sites,
             None => BTreeSet::new(),
         };
         shared.append(&mut shards.spread_sites(self.selected(&select.matchers)).await?);

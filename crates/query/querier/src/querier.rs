@@ -16,7 +16,7 @@ use telemetry::Registry;
 use transport::Nodes;
 
 use crate::blocks::{Blocks, CacheLimits, DEADLINE};
-use crate::by_site::Setbacks;
+use crate::by_site::FailedAttempts;
 use crate::fallback::Outages;
 use crate::heads::Heads;
 use crate::metrics::Metrics;
@@ -53,7 +53,7 @@ pub struct Querier {
     pub(crate) blocks: Blocks,
     pub(crate) manifests: Manifests,
     pub(crate) outages: Outages,
-    pub(crate) setbacks: Setbacks,
+    pub(crate) failed_attempts: FailedAttempts,
 }
 
 impl Querier {
@@ -80,7 +80,7 @@ impl Querier {
             blocks,
             manifests,
             outages: Outages::default(),
-            setbacks: Setbacks::default(),
+            failed_attempts: FailedAttempts::default(),
         }
     }
 

@@ -11,7 +11,7 @@ use cluster_state::ClusterState;
 use model::{Matcher, ShardId, TenantId};
 use parking_lot::Mutex;
 use proto::site::{LeaseRequest, ShardSites, Table};
-use ring::{SITE_LABEL, SiteId};
+use ring::{SiteId, SiteLabel};
 use series::QueryError;
 use stdx::Instant;
 
@@ -45,6 +45,8 @@ struct Lease {
     until: Instant,
     /// [`ClusterState::generation`] when it was taken.
     generation: u64,
+    /// The label of which the table has values.
+    label: SiteLabel,
     table: Arc<Table>,
     last_move: u64,
     leaderless: BTreeSet<ShardId>,
@@ -58,22 +60,27 @@ pub(crate) struct Selected<'a> {
 }
 
 impl<'a> Selected<'a> {
-    fn matches(self, name: &str) -> bool {
-        self.matchers.iter().filter(|it| it.name() == SITE_LABEL).all(|it| it.matches(name))
+    fn matches(self, label: &SiteLabel, name: &str) -> bool {
+        self.matchers.iter().filter(|it| it.name() == label.as_str()).all(|it| it.matches(name))
+    }
+
+    /// Whether it matches series without a site, which may be in any shard.
+    fn is_anywhere(self, label: &SiteLabel) -> bool {
+        self.matches(label, "")
     }
 
     /// Those that a shard has. The empty name stands for any.
-    fn among(self, sites: &'a ShardSites) -> impl Iterator<Item = &'a String> {
+    fn among(self, label: &'a SiteLabel, sites: &'a ShardSites) -> impl Iterator<Item = &'a String> {
         let names = sites.tenants.get(self.tenant.as_str()).into_iter().flat_map(|it| &it.names);
-        names.filter(move |name| name.is_empty() || self.matches(name))
+        names.filter(move |name| name.is_empty() || self.matches(label, name))
     }
 }
 
 impl Lease {
     /// What a shard holds, if it has none of the selected sites.
     fn skipped(&self, shard: ShardId, selected: Selected<'_>) -> Option<Held> {
-        let sites =
-            self.table.shards.get(&shard.0).filter(|it| it.is_complete && selected.among(it).next().is_none())?;
+        let sites = self.table.shards.get(&shard.0).filter(|it| it.is_complete && !selected.is_anywhere(&self.label));
+        let sites = sites.filter(|it| selected.among(&self.label, it).next().is_none())?;
         Some(Held {
             from_ms: sites.held_from_ms,
             catalog_version: sites.catalog_version,
@@ -85,10 +92,13 @@ impl Lease {
 }
 
 impl Shards {
+    pub(crate) fn site_label(&self) -> SiteLabel {
+        self.client.state().site_label()
+    }
+
     /// The same without the shards that have none of the selected sites.
     pub(crate) async fn of_sites(&self, mut asked: Asked, selected: Selected<'_>) -> Asked {
-        // Series without the label may be in any shard.
-        if asked.shards.len() < 2 || selected.matches("") {
+        if asked.shards.len() < 2 || selected.is_anywhere(&self.site_label()) {
             return asked;
         }
         let skips_any = |lease: &Lease| asked.shards.iter().any(|shard| lease.skipped(*shard, selected).is_some());
@@ -113,7 +123,7 @@ impl Shards {
         let lease = self.last_lease(&state)?;
         let placement = &state.shard_map.as_ref()?.sites;
         let mut shard_counts = BTreeMap::<&String, usize>::new();
-        for name in lease.table.shards.values().flat_map(|sites| selected.among(sites)) {
+        for name in lease.table.shards.values().flat_map(|sites| selected.among(&lease.label, sites)) {
             *shard_counts.entry(name).or_default() += 1;
         }
         let is_spread = |name: &str, shard_count| {
@@ -138,14 +148,15 @@ impl Shards {
         let mut names = BTreeSet::new();
         for shard in &lease.leaderless {
             let sites = lease.table.shards.get(&shard.0).filter(|sites| sites.is_complete)?;
-            names.extend(selected.among(sites).cloned());
+            names.extend(selected.among(&lease.label, sites).cloned());
         }
         (!names.contains("")).then_some(names)
     }
 
     /// Whether some shards have no leader, and the selected series are all in other ones.
     pub(crate) async fn spares(&self, selected: Selected<'_>) -> bool {
-        !selected.matches("") && self.unreadable_sites(selected).await.is_some_and(|sites| sites.is_empty())
+        !selected.is_anywhere(&self.site_label())
+            && self.unreadable_sites(selected).await.is_some_and(|sites| sites.is_empty())
     }
 
     /// The shards without a leader that have no series for any of these selectors.
@@ -155,7 +166,7 @@ impl Shards {
         selectors: &[Vec<Matcher>],
     ) -> Vec<ShardId> {
         let selected = || selectors.iter().map(|matchers| Selected { tenant, matchers });
-        if selected().any(|it| it.matches("")) {
+        if selected().any(|it| it.is_anywhere(&self.site_label())) {
             return Vec::new();
         }
         let Some(lease) = self.lease(|_| true).await else { return Vec::new() };
@@ -174,7 +185,8 @@ impl Shards {
             more => format!(" and {more} more"),
         };
         QueryError::Unavailable(format!(
-            "{why}. Shards without a leader have series with {SITE_LABEL} {}{more}",
+            "{why}. Shards without a leader have series with {} {}{more}",
+            self.site_label(),
             named.join(", ")
         ))
     }
@@ -214,6 +226,7 @@ impl Shards {
         let lease = Arc::new(Lease {
             until: asked + Duration::from_millis(reply.lease_ms),
             generation: state.generation,
+            label: state.site_label(),
             table: reply.table.map_or(known, Arc::new),
             last_move: reply.last_move,
             leaderless: reply.leaderless_shards.into_iter().map(ShardId).collect(),

@@ -98,7 +98,7 @@ impl Queryable for Storage {
         self.heads.querier.aggregated(&self.heads.tenant, range)
     }
 
-    fn unreadable_sites(&self) -> QueryFuture<'_, Option<(&'static str, BTreeSet<String>)>> {
+    fn unreadable_sites(&self) -> QueryFuture<'_, Option<(String, BTreeSet<String>)>> {
         Box::pin(async move {
             let sites = self
                 .heads
@@ -106,7 +106,7 @@ impl Queryable for Storage {
                 .shards
                 .unreadable_sites(Selected { tenant: &self.heads.tenant, matchers: &[] })
                 .await;
-            Ok(sites.map(|sites| (ring::SITE_LABEL, sites)))
+            Ok(sites.map(|sites| (self.heads.querier.shards.site_label().to_string(), sites)))
         })
     }
 }

@@ -178,7 +178,7 @@ pub trait Queryable: Send + Sync {
 
     /// A label, and those of its values whose series are in shards without a leader. Series with another value that is not empty can
     /// be read. `None` if all shards have a leader, or storage can't tell.
-    fn unreadable_sites(&self) -> QueryFuture<'_, Option<(&'static str, std::collections::BTreeSet<String>)>> {
+    fn unreadable_sites(&self) -> QueryFuture<'_, Option<(String, std::collections::BTreeSet<String>)>> {
         unsupported()
     }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use index::Postings;
 use model::{ShardId, TenantId};
 use proto::site;
-use ring::{Item, SITE_LABEL, SiteId};
+use ring::{Item, SiteId, SiteLabel};
 
 use crate::head::Head;
 use crate::segment::SegmentError;
@@ -106,17 +106,17 @@ impl HeadView {
     }
 
     /// The values of the site's label among the series of a tenant, ascending.
-    pub fn site_names(&self, tenant: &TenantId) -> impl Iterator<Item = &str> {
-        self.0.tenants.get(tenant).into_iter().flat_map(|head| head.series_by_site_name()).map(|(name, _)| name)
+    pub fn site_names<'a>(&'a self, tenant: &TenantId, label: &'a SiteLabel) -> impl Iterator<Item = &'a str> {
+        self.0.tenants.get(tenant).into_iter().flat_map(|head| head.series_by_site_name(label)).map(|(name, _)| name)
     }
 
     /// Whether a tenant has a series with this value of the site's label.
-    pub fn has_site(&self, tenant: &TenantId, name: &str) -> bool {
-        self.0.tenants.get(tenant).is_some_and(|head| !head.index.series_with(SITE_LABEL, name).is_empty())
+    pub fn has_site(&self, tenant: &TenantId, label: &SiteLabel, name: &str) -> bool {
+        self.0.tenants.get(tenant).is_some_and(|head| !head.index.series_with(label.as_str(), name).is_empty())
     }
 
     /// About how many series each site of a tenant has. Walks over the targets.
-    pub fn series_by_site(&self, tenant: &TenantId) -> BTreeMap<SiteId, u64> {
+    pub fn series_by_site(&self, tenant: &TenantId, label: &SiteLabel) -> BTreeMap<SiteId, u64> {
         let mut sizes = BTreeMap::<SiteId, u64>::new();
         let Some(head) = self.0.tenants.get(tenant) else { return sizes };
         for target in head.targets.iter().flatten().filter(|target| !target.ended) {
@@ -125,7 +125,7 @@ impl HeadView {
             }
         }
         // The site of a pushed series is in its labels. Telling these series from others would take a walk over all.
-        for (name, count) in head.series_by_site_name().filter(|_| !head.pushed.is_empty()) {
+        for (name, count) in head.series_by_site_name(label).filter(|_| !head.pushed.is_empty()) {
             if let Some(site) = SiteId::of(tenant.as_str(), name) {
                 let size = sizes.entry(site).or_default();
                 *size = count.max(*size);
@@ -136,15 +136,16 @@ impl HeadView {
 
     /// For the sites of a tenant whose series are mostly pushed: about the most that share a value of `instance`, and at least 1. Walks
     /// over the values of that label.
-    pub fn largest_pushed_targets(&self, tenant: &TenantId) -> BTreeMap<SiteId, u64> {
+    pub fn largest_pushed_targets(&self, tenant: &TenantId, label: &SiteLabel) -> BTreeMap<SiteId, u64> {
         let Some(head) = self.0.tenants.get(tenant).filter(|head| !head.pushed.is_empty()) else {
             return BTreeMap::new();
         };
-        let is_pushed = |postings: &Postings| 2 * head.pushed_by_site(postings).values().sum::<u64>() > postings.len();
-        let pushing = head.postings_of(SITE_LABEL).filter(|(_, postings)| is_pushed(postings));
+        let is_pushed =
+            |postings: &Postings| 2 * head.pushed_by_site(postings, label).values().sum::<u64>() > postings.len();
+        let pushing = head.postings_of(label.as_str()).filter(|(_, postings)| is_pushed(postings));
         let mut largest: BTreeMap<&str, u64> = pushing.map(|(site, _)| (site, 1)).collect();
         let large = head.postings_of("instance").filter(|(_, postings)| postings.len() >= SERIES_PER_SAMPLE);
-        for (site, count) in large.flat_map(|(_, postings)| head.pushed_by_site(postings)) {
+        for (site, count) in large.flat_map(|(_, postings)| head.pushed_by_site(postings, label)) {
             largest.entry(site).and_modify(|most| *most = count.max(*most));
         }
         largest.into_iter().filter_map(|(site, count)| Some((SiteId::of(tenant.as_str(), site)?, count))).collect()
@@ -153,13 +154,13 @@ impl HeadView {
 
 impl TenantHead {
     /// About how many pushed series each site has in a set. Targets of several sites may have one address.
-    fn pushed_by_site(&self, postings: &Postings) -> BTreeMap<&str, u64> {
+    fn pushed_by_site(&self, postings: &Postings, label: &SiteLabel) -> BTreeMap<&str, u64> {
         let all = postings.to_set();
         let step = (all.len() / FEWEST_SAMPLES).clamp(1, SERIES_PER_SAMPLE);
         let sample = (0..all.len()).step_by(step as usize).filter_map(|rank| all.select(rank as u32));
         let pushed = sample.filter(|series| matches!(self.series.get(*series), Some(Place::Standalone(_))));
         let mut counts = BTreeMap::new();
-        for site in pushed.filter_map(|series| self.label_value(series, SITE_LABEL)) {
+        for site in pushed.filter_map(|series| self.label_value(series, label.as_str())) {
             *counts.entry(site).or_default() += step;
         }
         counts
@@ -170,8 +171,8 @@ impl TenantHead {
         self.index.labels().find(|(name, _)| *name == label).into_iter().flat_map(|(_, values)| values)
     }
 
-    fn series_by_site_name(&self) -> impl Iterator<Item = (&str, u64)> {
-        self.postings_of(SITE_LABEL).map(|(name, postings)| (name, postings.len())).filter(|(_, count)| *count > 0)
+    fn series_by_site_name<'a>(&'a self, label: &'a SiteLabel) -> impl Iterator<Item = (&'a str, u64)> {
+        self.postings_of(label.as_str()).map(|(name, postings)| (name, postings.len())).filter(|(_, count)| *count > 0)
     }
 }
 
@@ -179,9 +180,9 @@ impl TenantHead {
 ///
 /// # Errors
 /// If the piece is invalid.
-pub fn site_names_in(exported: &[u8]) -> Result<BTreeSet<(TenantId, String)>, SegmentError> {
+pub fn site_names_in(exported: &[u8], label: &SiteLabel) -> Result<BTreeSet<(TenantId, String)>, SegmentError> {
     let piece = SlotExportPiece::decode(exported, |_, _| true)?;
-    let named = piece.series().filter_map(|(tenant, labels)| Some((tenant, labels.get(SITE_LABEL)?)));
+    let named = piece.series().filter_map(|(tenant, labels)| Some((tenant, labels.get(label.as_str())?)));
     let distinct: BTreeSet<(&TenantId, &str)> = named.collect();
     Ok(distinct.into_iter().map(|(tenant, name)| (tenant.clone(), name.to_owned())).collect())
 }

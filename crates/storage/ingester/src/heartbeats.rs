@@ -76,7 +76,8 @@ impl Heartbeats {
             let memory_bytes = measured_bytes.load(Ordering::Relaxed);
             let all = replicas.all();
             self.budget.set_shards(all.len(), all.iter().filter(|replica| replica.leads()).count());
-            let mut reports = join_all(all.iter().map(|replica| replica.report())).await;
+            let site_label = self.client.state().site_label();
+            let mut reports = join_all(all.iter().map(|replica| replica.report(&site_label))).await;
             self.show(replicas, &reports);
             note_damage(&mut reports, replicas.damage().all());
             let meta_status = self.meta_group.status();

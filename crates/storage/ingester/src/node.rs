@@ -73,6 +73,8 @@ pub struct IngesterConfig {
     pub expect: u32,
     /// The parameters of the cluster if this node takes part in forming it.
     pub params: ClusterParams,
+    /// The same for the label that names sites.
+    pub site_label: ring::SiteLabel,
     /// The directory of the identity file and the snapshots.
     pub folder: PathBuf,
     /// Whether that directory is a copy. The ingester changes it when it learns more.
@@ -444,6 +446,7 @@ fn bootstrap_of(config: &IngesterConfig, env: &IngesterEnv) -> Bootstrap {
         peers: config.peers.clone(),
         expect: config.expect,
         params: config.params,
+        site_label: config.site_label.clone(),
         incarnation: env.rng.u64(),
         nodes: env.nodes.clone(),
         file: IdentityFile::new(env.disk.clone(), config.folder.join("identity.json")),

@@ -165,7 +165,7 @@ impl Replica {
     }
 
     /// The status of this replica, for meta and operators.
-    pub(crate) async fn report(&self) -> meta::ReplicaStatus {
+    pub(crate) async fn report(&self, site_label: &ring::SiteLabel) -> meta::ReplicaStatus {
         let (_, view) = self.group.view().await;
         let digest = *self.digest.lock();
         let (samples_per_second, hottest_slots) = self.load();
@@ -188,7 +188,7 @@ impl Replica {
         meta::ReplicaStatus {
             tenants,
             default_extent,
-            sites: if leads { self.site_sizes.report(&view, self.clock.now()) } else { Vec::new() },
+            sites: if leads { self.site_sizes.report(&view, site_label, self.clock.now()) } else { Vec::new() },
             shipped_until_ms: self.shipped_until_ms.get().copied(),
             samples_per_second,
             hottest_slots,

@@ -26,10 +26,9 @@ const QUICK_REGISTRATION: Duration = Duration::from_millis(100);
 /// The timeout of a call to meta.
 const META_LIMIT: Duration = Duration::from_secs(3);
 
-/// The sites that a record may add to a shard. Records without a placement are rejected once queries skip shards.
+/// The sites that a record may add to a shard.
 fn sites_of(record: &Record) -> BTreeSet<Site> {
-    let names = if record.placement.is_some() { record::site_names(record) } else { BTreeSet::new() };
-    names.into_iter().filter_map(|name| Some((TenantId::new(&record.tenant)?, name))).collect()
+    record::site_names(record).into_iter().filter_map(|name| Some((TenantId::new(&record.tenant)?, name))).collect()
 }
 
 /// Returns when the series of these sites may be proposed.
@@ -37,7 +36,7 @@ fn sites_of(record: &Record) -> BTreeSet<Site> {
 /// # Errors
 /// If this node does not lead, or a site is new and meta does not answer.
 pub(crate) async fn admit(replica: &Replica, client: &Client, sites: BTreeSet<Site>) -> Result<(), RpcError> {
-    let (term, new) = new_among(replica, sites).await?;
+    let (term, new) = new_among(replica, client, sites).await?;
     if new.is_empty() { Ok(()) } else { register(replica, client, term, new).await }
 }
 
@@ -53,7 +52,8 @@ pub(crate) async fn deferred(
 ) -> Result<BTreeSet<usize>, RpcError> {
     let mut of_records: Vec<(usize, BTreeSet<Site>)> = records.iter().map(sites_of).enumerate().collect();
     of_records.retain(|(_, sites)| !sites.is_empty());
-    let (term, new) = new_among(replica, of_records.iter().flat_map(|(_, sites)| sites).cloned().collect()).await?;
+    let (term, new) =
+        new_among(replica, client, of_records.iter().flat_map(|(_, sites)| sites).cloned().collect()).await?;
     if new.is_empty() {
         return Ok(BTreeSet::new());
     }
@@ -76,7 +76,11 @@ pub(crate) async fn deferred(
 }
 
 /// The term of the leader, and those of some sites that it has neither registered nor in its head.
-async fn new_among(replica: &Replica, sites: BTreeSet<Site>) -> Result<(u64, BTreeSet<Site>), RpcError> {
+async fn new_among(
+    replica: &Replica,
+    client: &Client,
+    sites: BTreeSet<Site>,
+) -> Result<(u64, BTreeSet<Site>), RpcError> {
     if sites.is_empty() || stdx::bug_injected("register no sites") {
         return Ok((0, BTreeSet::new()));
     }
@@ -90,7 +94,9 @@ async fn new_among(replica: &Replica, sites: BTreeSet<Site>) -> Result<(u64, BTr
     }
     // An earlier leader may have dropped a site, and removed it from meta, by entries that are not applied here yet.
     let (_, view) = replica.view(Consistency::Strong).await?;
-    let (held, new) = unknown.into_iter().partition(|(tenant, name)| name != ANY && view.has_site(tenant, name));
+    let label = client.state().site_label();
+    let (held, new) =
+        unknown.into_iter().partition(|(tenant, name)| name != ANY && view.has_site(tenant, &label, name));
     replica.sites.note_known(status.term, &held);
     Ok((status.term, new))
 }
@@ -117,7 +123,7 @@ pub(crate) async fn keep_registered(replica: Arc<Replica>, client: Client) {
         }
         let term = replica.group.status().term;
         let admitted = replica.sites.in_use(replica.clock().now());
-        if registered == Some((term, with_head(admitted, &replica.group.view().await.1))) {
+        if registered == Some((term, with_head(admitted, &replica.group.view().await.1, &client))) {
             continue;
         }
         match replace(&replica, &client).await {
@@ -140,7 +146,7 @@ async fn replace(replica: &Replica, client: &Client) -> Result<Option<BTreeMap<S
     let admitted = replica.sites.in_use(replica.clock().now());
     replica.group.applied(replica.group.read_index().await?).await;
     let (_, view) = replica.group.view().await;
-    let tenants = with_head(admitted, &view);
+    let tenants = with_head(admitted, &view, client);
     let (held_from_ms, catalog_version) = view.held_from();
     drop(view);
     if !present.is_complete || present.tenants != tenants {
@@ -157,9 +163,10 @@ async fn replace(replica: &Replica, client: &Client) -> Result<Option<BTreeMap<S
 }
 
 /// These sites and those of a head.
-fn with_head(mut sites: Vec<Site>, view: &ShardView) -> BTreeMap<String, Names> {
+fn with_head(mut sites: Vec<Site>, view: &ShardView, client: &Client) -> BTreeMap<String, Names> {
+    let label = client.state().site_label();
     for tenant in view.tenants() {
-        let names = view.site_names(tenant).take(MOST_SITES + 1);
+        let names = view.site_names(tenant, &label).take(MOST_SITES + 1);
         sites.extend(names.map(|name| (tenant.clone(), name.to_owned())));
     }
     by_tenant(sites.into_iter())

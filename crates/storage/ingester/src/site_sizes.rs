@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use proto::site::Size;
+use ring::SiteLabel;
 use shard::ShardView;
 use stdx::Instant;
 
@@ -19,18 +20,18 @@ pub(crate) struct SiteSizes(Mutex<Option<(Instant, Vec<Size>)>>);
 
 impl SiteSizes {
     /// The largest sites.
-    pub(crate) fn report(&self, view: &ShardView, now: Instant) -> Vec<Size> {
+    pub(crate) fn report(&self, view: &ShardView, label: &SiteLabel, now: Instant) -> Vec<Size> {
         let mut last = self.0.lock();
         last.take_if(|(at, _)| now.duration_since(*at) >= REUSED_FOR);
-        last.get_or_insert_with(|| (now, count(view))).1.clone()
+        last.get_or_insert_with(|| (now, count(view, label))).1.clone()
     }
 }
 
-fn count(view: &ShardView) -> Vec<Size> {
+fn count(view: &ShardView, label: &SiteLabel) -> Vec<Size> {
     let mut sizes = Vec::new();
     for tenant in view.tenants() {
-        let largest_targets = view.largest_pushed_targets(tenant);
-        let of_sites = view.series_by_site(tenant).into_iter();
+        let largest_targets = view.largest_pushed_targets(tenant, label);
+        let of_sites = view.series_by_site(tenant, label).into_iter();
         sizes.extend(of_sites.map(|(site, series_count)| Size {
             tenant: tenant.to_string(),
             site: site.0,

@@ -113,7 +113,8 @@ pub(crate) fn adopt(replicas: &Replicas, request: ingest::AdoptSlotRequest) -> B
 
 /// Returns when a piece of an export may be proposed. Its series may get staleness markers without any further definition.
 pub(crate) async fn admit_sites(replicas: &Replicas, replica: &Replica, exported: Bytes) -> Result<(), RpcError> {
-    let sites = replicas.reading().run(move || head::site_names_in(&exported)).await;
+    let label = replicas.client().state().site_label();
+    let sites = replicas.reading().run(move || head::site_names_in(&exported, &label)).await;
     site_hints::admit(replica, replicas.client(), sites.map_err(|error| rejected(error.to_string()))?).await
 }
 

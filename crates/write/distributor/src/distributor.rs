@@ -85,6 +85,11 @@ impl Distributor {
         self.shared.routes.feature_level()
     }
 
+    /// The label that names sites; the default until the shard map is loaded.
+    pub fn site_label(&self) -> ring::SiteLabel {
+        self.shared.routes.shard_map().map(|map| map.sites.label.clone()).unwrap_or_default()
+    }
+
     /// The used share of the buffer, from 0 to 1. When it is full, the oldest records are dropped: a producer whose clients repeat
     /// their requests should refuse them before that.
     pub fn fill_ratio(&self) -> f64 {

@@ -63,6 +63,7 @@ impl Kind {
 pub(crate) struct Source<'a> {
     pair: &'a str,
     pub(crate) replica: &'a str,
+    cluster: &'a str,
     origin: Origin<'a>,
 }
 
@@ -84,10 +85,12 @@ impl<'a> Member<'a> {
         sent: PushedRef<'a>,
         labels: LabelsRef<'a>,
         names: PairLabels<'_>,
+        site_label: &str,
         feature_level: u32,
     ) -> Option<(Self, Source<'a>)> {
         let initial = |name: &str| name.as_bytes().first().copied();
-        let last_initial = initial(names.cluster).max(initial(names.replica)).max(initial("job"));
+        let last_initial =
+            initial(names.cluster).max(initial(names.replica)).max(initial(site_label)).max(initial("job"));
         let mut source = Source::default();
         let mut metric = "";
         for (name, value) in sent.labels.iter().take_while(|(name, _)| initial(name) <= last_initial) {
@@ -95,10 +98,13 @@ impl<'a> Member<'a> {
             if is(names.cluster) {
                 source.pair = value;
             }
+            if is(site_label) {
+                source.origin.site = value;
+            }
             match name {
                 _ if is(names.replica) => source.replica = value,
                 METRIC_NAME => metric = value,
-                SITE_LABEL => source.origin.site = value,
+                SITE_LABEL => source.cluster = value,
                 "instance" => source.origin.instance = value,
                 "job" => source.origin.job = value,
                 _ => {}

@@ -12,7 +12,7 @@ use model::{Labels, LabelsList, LabelsRef, TenantId, Value};
 use proto::entry::record::Record as Body;
 use proto::entry::{Claim, RecordAnswer};
 use record::{FAILED_SCRAPES, PushedBatch, PushedRef, WAITS_FOR_ROOM};
-use ring::{SITE_LABEL, SiteId, Sites};
+use ring::{SITE_LABEL, SiteId, SiteLabel, Sites};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 use crate::collisions::Sent;
@@ -35,6 +35,7 @@ pub(crate) struct Paired<'a> {
     paired: BTreeMap<(u128, u64), Vec<Member<'a>>>,
     others: Vec<PushedRef<'a>>,
     feature_level: u32,
+    site_label: SiteLabel,
 }
 
 /// The series of a request that are stored.
@@ -74,31 +75,34 @@ impl<'a> Paired<'a> {
         series: &'a PushedBatch,
         stored: &'a LabelsList,
         names: PairLabels<'_>,
-        feature_level: u32,
+        state: &cluster_state::ClusterState,
     ) -> Self {
+        let feature_level = state.feature_level;
+        let site_label = state.site_label();
         let mut paired = BTreeMap::<_, Vec<_>>::new();
         let mut others = Vec::new();
         let mut last = None;
         for (at, sent) in series.iter().enumerate() {
-            let Some((member, source)) = Member::new(sent, stored.get(at), names, feature_level) else {
+            let Some((member, source)) = Member::new(sent, stored.get(at), names, site_label.as_str(), feature_level)
+            else {
                 others.push(sent);
                 continue;
             };
             // Senders have the series of a scrape one after the other.
             let known = last.filter(|(of, _)| member.is_of_target && *of == source).map(|(_, key)| key);
-            let new = || (election_of(&member, names.cluster), xxh3_64(source.replica.as_bytes()));
+            let new = || (election_of(&member, names.cluster, site_label.as_str()), xxh3_64(source.replica.as_bytes()));
             let key = known.unwrap_or_else(new);
             last = member.is_of_target.then_some((source, key));
             paired.entry(key).or_default().push(member);
         }
-        Self { paired, others, feature_level }
+        Self { paired, others, feature_level, site_label }
     }
 
     /// A claim for each target and replica, with the name of its site.
     pub(crate) fn claims(&self, tenant: &TenantId, is_final: bool, with: Option<WithSamples<'_>>) -> Vec<(&str, Body)> {
         let claims = self.paired.iter().map(|((target, replica), series)| {
             let first = Some(&series[0]).filter(|_| self.feature_level >= PUSHING_SITES);
-            let site = first.and_then(|first| first.labels.get(SITE_LABEL)).unwrap_or_default();
+            let site = first.and_then(|first| first.labels.get(self.site_label.as_str())).unwrap_or_default();
             let key = first.map(|first| ring::key_of_target(tenant, first.labels).0.into());
             let mut claim = Claim { is_final, key, ..claim(*target, *replica, series, self.feature_level) };
             let with = with.filter(|with| {
@@ -210,13 +214,13 @@ fn end_times(series: &[Member<'_>], answer: &RecordAnswer) -> BTreeSet<i64> {
 }
 
 /// The hash of the series that share an election with this one.
-fn election_of(member: &Member<'_>, cluster: &str) -> u128 {
+fn election_of(member: &Member<'_>, cluster: &str, site_label: &str) -> u128 {
     let labels = member.labels;
     if !member.is_of_target {
         return xxh3_128(labels.canonical_bytes());
     }
-    // Pairs of different sites may have one name, and their targets one address.
-    let names = [cluster, SITE_LABEL, "job", "instance"];
+    // Pairs of different sites, or of a site's clusters, may have one name, and their targets one address.
+    let names = [cluster, site_label, SITE_LABEL, "job", "instance"];
     xxh3_128(Labels::from_sorted(labels.iter().filter(|(name, _)| names.contains(name))).canonical_bytes())
 }
 

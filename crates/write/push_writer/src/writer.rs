@@ -15,7 +15,6 @@ use record::{
     BACKLOG_MS, COVERED_TIMES, PLACED_SITES, POSTPONED, PUSH_OPTIONS, PushedBatch, START_ZEROS, SUMMED_DELTAS,
     StartUse, WAITS_FOR_ROOM,
 };
-use ring::SITE_LABEL;
 use stdx::Clock;
 use telemetry::{Counter, Family, Registry};
 use transport::RECEIVERS;
@@ -118,7 +117,7 @@ impl Writer {
 
     async fn store_undecided(&self, scrapes: &Scrapes) -> Result<(), WriteError> {
         let Some(stored) = scrapes.pairs().without_replicas(&scrapes.series) else { return Ok(()) };
-        let paired = Paired::new(&scrapes.series, &stored, scrapes.pairs(), self.client.state().feature_level);
+        let paired = Paired::new(&scrapes.series, &stored, scrapes.pairs(), &self.client.state());
         let answers = self.append(&scrapes.tenant, paired.claims(&scrapes.tenant, true, None)).await?;
         let settings = PushSettings {
             out_of_order_window: Duration::from_millis(BACKLOG_MS.unsigned_abs()),
@@ -178,7 +177,9 @@ impl Writer {
             return Ok(rejections);
         }
         let sent = series.sample_count();
-        let site = series.iter().next().map(|first| first.labels.get(SITE_LABEL).unwrap_or_default().to_owned());
+        let site_label = state.site_label();
+        let site =
+            series.iter().next().map(|first| first.labels.get(site_label.as_str()).unwrap_or_default().to_owned());
         // A replica fills the gaps of the other one, whose later samples may be stored already.
         let gaps_ms = if state.feature_level >= COVERED_TIMES { BACKLOG_MS.unsigned_abs() } else { 0 };
         let of_pairs = settings(options.out_of_order_window.max(Duration::from_millis(gaps_ms)));
@@ -223,7 +224,7 @@ impl Writer {
         // A claim covers its times for the other replica, so the request must not be refused after it.
         self.check_rate(tenant, Counted::Refusable(0), options.rate).await?;
         let state = self.client.state();
-        let paired = Paired::new(&series, &stored, options.pairs, state.feature_level);
+        let paired = Paired::new(&series, &stored, options.pairs, &state);
         let is_usual = |_: &_| {
             self.distributor.sends_fingerprints()
                 && series.is_in_order()

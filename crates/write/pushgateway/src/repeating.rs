@@ -92,7 +92,7 @@ impl Repeating {
                 let known = groups.get(id);
                 let Some(known) = known else { continue };
                 // When the feature level rises, the group goes on in the shards of its site.
-                let site = site_of(&known.group.labels, self.sink.feature_level());
+                let site = site_of(&known.group.labels, &*self.sink);
                 let series = match (work, series.filter(|series| series.site() == site)) {
                     (ItemWork::Own | ItemWork::HandOver, Some(series)) => series,
                     (ItemWork::Own, None) => BufferedSeries::new(self.ring.clone(), known.tenant.clone(), *id, site),

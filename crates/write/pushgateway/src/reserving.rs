@@ -55,7 +55,7 @@ impl Reserving {
         if is_known && self.sink.has_backlog() {
             return Ok(());
         }
-        let site = site_of(labels, self.sink.feature_level());
+        let site = site_of(labels, &*self.sink);
         let limit = if is_known { LIMIT_OF_KNOWN } else { LIMIT };
         let late = || Err(StateError::Unavailable("the shards have not admitted the series in time".to_owned()));
         match self.clock.timeout(limit, self.ask(tenant, id, site, &series)).await.unwrap_or_else(late) {

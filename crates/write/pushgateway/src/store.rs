@@ -208,8 +208,9 @@ fn key_of(tenant: &TenantId, id: TargetId) -> Key {
 }
 
 /// The site whose shards store the series of a group.
-pub(crate) fn site_of(labels: &GroupLabels, feature_level: u32) -> Option<&str> {
-    labels.get(ring::SITE_LABEL).map(String::as_str).filter(|_| feature_level >= cluster_state::PUSHING_SITES)
+pub(crate) fn site_of<'a>(labels: &'a GroupLabels, sink: &dyn row_writer::Sink) -> Option<&'a str> {
+    let site = labels.get(sink.site_label().as_str()).map(String::as_str);
+    site.filter(|_| sink.feature_level() >= cluster_state::PUSHING_SITES)
 }
 
 /// The id of a group, which decides its owner and its key.

@@ -73,7 +73,7 @@ impl Route {
 
     /// The route of a record with targets or series of these sites.
     pub fn to(shard: ShardId, routing: &Routing, sites: impl IntoIterator<Item = SiteId>) -> Self {
-        let Routing { tenant, sites: Sites { version, placed, places_elections } } = routing;
+        let Routing { tenant, sites: Sites { version, placed, places_elections, label } } = routing;
         // The field is absent for a tenant that was never resized, as older binaries expect.
         let slots = entry::TenantSlots { resize: tenant.resize(), count: tenant.count().into() };
         let listed = sites.into_iter().filter_map(|site| Some(encode_placed(site, *placed.get(&site)?)));
@@ -81,6 +81,7 @@ impl Route {
             version,
             sites: listed.collect(),
             places_elections: *places_elections,
+            label: label.encode(),
         });
         Self { shard, slots: (slots.resize > 0).then_some(slots), placement }
     }
@@ -110,6 +111,7 @@ pub fn decode_routing(record: &entry::Record) -> Result<Routing, Malformed> {
     let Some(placement) = &record.placement else { return Ok(routing) };
     routing.sites.version = Some(placement.version);
     routing.sites.places_elections = placement.places_elections;
+    routing.sites.label = ring::SiteLabel::new(&placement.label);
     for site::Placed { site, first, count, keeps_targets_whole } in placement.sites.iter().copied() {
         let invalid = || Malformed::new(format!("a site can't have {count} slots from {first} on"));
         let slots = SiteSlots::around(first, count).ok_or_else(invalid)?;

@@ -6,6 +6,7 @@ use distributor::{Acknowledged, Delivery, Distributor, Outgoing, PushedSeries};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{RingName, TenantId};
+use ring::SiteLabel;
 
 /// Records that wait for longer are a backlog.
 const BACKLOG_AFTER: Duration = Duration::from_secs(1);
@@ -29,6 +30,11 @@ pub trait Sink: Send + Sync + 'static {
     /// The feature level of the cluster; 0: unknown.
     fn feature_level(&self) -> u32 {
         0
+    }
+
+    /// The label that names sites.
+    fn site_label(&self) -> SiteLabel {
+        SiteLabel::default()
     }
 
     /// How long the oldest record has waited for its answer. Zero for a sink that answers at once.
@@ -71,6 +77,10 @@ impl Sink for Distributor {
 
     fn feature_level(&self) -> u32 {
         Distributor::feature_level(self)
+    }
+
+    fn site_label(&self) -> SiteLabel {
+        Distributor::site_label(self)
     }
 
     fn longest_wait(&self) -> Duration {

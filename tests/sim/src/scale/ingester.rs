@@ -49,6 +49,7 @@ impl LightIngester {
         let nodes = Nodes::new(net.clone(), RequestIdentity::new());
         let disk = machine.disk.open();
         let bootstrap = Bootstrap {
+            site_label: ring::SiteLabel::default(),
             feature_level: FEATURE_LEVEL,
             address: address.clone(),
             zone: format!("zone-{zone}"),

@@ -12,7 +12,7 @@ use model::{Labels, TenantId};
 use promql::ParseOptions;
 use proto::health::{Activity, ActivityKind};
 use proto::meta::RingReport;
-use ring::SITE_LABEL;
+use ring::{SITE_LABEL, SiteLabel};
 
 use super::ProcessBackend;
 use super::status::LEADER_LIMIT;
@@ -36,7 +36,8 @@ impl SitesBackend for ProcessBackend {
             let reports = status.ring_reports.unwrap_or_default().rings.into_iter();
             let rings = reports.filter_map(|(name, report)| of_ring(&name, report, leased.contains(&*name), now_ms));
             let missing = status.findings.unwrap_or_default().missing;
-            Ok(rings.chain(missing.iter().filter_map(of_missing)).collect())
+            let label = state.site_label();
+            Ok(rings.chain(missing.iter().filter_map(|activity| of_missing(activity, &label))).collect())
         }
         .boxed()
     }
@@ -74,10 +75,10 @@ fn of_ring(name: &str, report: RingReport, has_lease: bool, now_ms: i64) -> Opti
 }
 
 /// `None` unless it is a site that has stopped pushing.
-fn of_missing(activity: &Activity) -> Option<SiteSender> {
+fn of_missing(activity: &Activity, label: &SiteLabel) -> Option<SiteSender> {
     (activity.kind() == ActivityKind::Site && !activity.name.is_empty()).then(|| SiteSender {
         tenant: TenantId::new(&activity.scope),
-        labels: Labels::from_pairs([(SITE_LABEL, activity.name.as_str())]),
+        labels: Labels::from_pairs([(label.as_str(), activity.name.as_str())]),
         state: SenderState::Silent,
         lateness: Some(Duration::from_secs(activity.idle_seconds)),
         ring: None,
@@ -110,7 +111,8 @@ mod tests {
     fn only_missing_pushes_are_a_sender() {
         let tenant = |kind: ActivityKind| {
             let (scope, name) = ("team".to_owned(), "east".to_owned());
-            of_missing(&Activity { kind: kind.into(), scope, name, ..Activity::default() }).map(|it| it.tenant)
+            of_missing(&Activity { kind: kind.into(), scope, name, ..Activity::default() }, &SiteLabel::default())
+                .map(|it| it.tenant)
         };
         assert_eq!(tenant(ActivityKind::Site), Some(TenantId::new("team")));
         assert_eq!(tenant(ActivityKind::Job), None);

@@ -22,9 +22,10 @@ impl WriteBackend for ProcessBackend {
         async move {
             let absent = || WriteError::Unavailable("this process does not store samples".to_owned());
             let writer = self.writer.as_ref().ok_or_else(absent)?;
-            self.pushing_sites.note_request(tenant, &written.series, self.clock.now());
+            let label = self.client.state().site_label();
+            self.pushing_sites.note_request(tenant, &written.series, &label, self.clock.now());
             let first = written.series.iter().next();
-            let site = first.map(|series| series.labels.get(ring::SITE_LABEL).unwrap_or("").to_owned());
+            let site = first.map(|series| series.labels.get(label.as_str()).unwrap_or("").to_owned());
             let window = self.settings.current().config.storage.tsdb.as_ref().map(|tsdb| tsdb.out_of_order_time_window);
             let pairs =
                 PairLabels { cluster: &self.flags.receiver.cluster_label, replica: &self.flags.receiver.replica_label };
@@ -33,7 +34,7 @@ impl WriteBackend for ProcessBackend {
             let options = WriteOptions { out_of_order_window: window.unwrap_or_default(), pairs, rate, start_use };
             writer.write(tenant, written, options).await.map_err(|error| match (error, site) {
                 (WriteError::Unavailable(why), Some(site)) if !site.is_empty() => {
-                    WriteError::Unavailable(format!("series with {} {site:?}: {why}", ring::SITE_LABEL))
+                    WriteError::Unavailable(format!("series with {label} {site:?}: {why}"))
                 }
                 (error, _) => error,
             })

@@ -85,7 +85,8 @@ pub(crate) struct RuleFlags {
         value_parser = duration
     )]
     pub(crate) max_catch_up: Duration,
-    /// Label that names the site of a series. Groups whose rules preserve it are evaluated by site. Empty: no group is.
+    /// Label that names the site of a series. Groups whose rules preserve it are evaluated by site, and a new cluster places
+    /// series by it. Empty: no group is divided.
     #[arg(long = "rules.site-label", env = "RINGWOOD_RULES_SITE_LABEL", default_value = "cluster", value_parser = site_label)]
     pub(crate) site_label: String,
     /// How long the rules of a site that delivers nothing wait for its samples, and its firing alerts are kept. 0: rules never wait.
@@ -128,6 +129,11 @@ pub(crate) struct RuleFlags {
 }
 
 impl RuleFlags {
+    /// The label that names sites, also if no group is divided.
+    pub(crate) fn label_of_sites(&self) -> ring::SiteLabel {
+        ring::SiteLabel::new(&self.site_label)
+    }
+
     /// Whether rules may belong to other tenants than that of the process.
     pub(crate) fn has_other_tenants(&self) -> bool {
         self.enables_config_api

@@ -120,6 +120,7 @@ async fn join_cluster(
             replication: flags.shards.replication_factor,
             block_window_ms: flags.shards.block_duration.as_millis() as i64,
         },
+        site_label: flags.rules.label_of_sites(),
         folder: folder.clone(),
         directory,
         local_retention: flags.storage.local_retention,

@@ -1,14 +1,19 @@
 //! The slots of sites.
 
 use proto::site;
-use ring::{SiteChange, SiteId, SiteSlots, Sites};
+use ring::{SiteChange, SiteId, SiteLabel, SiteSlots, Sites};
 
 use super::WireError;
 
 /// `None` if nothing is placed by site.
 pub fn sites_to_proto(sites: &Sites) -> Option<site::Placement> {
     let placed = || sites.placed.iter().map(|(site, slots)| placed_to_proto(*site, *slots)).collect();
-    sites.version.map(|version| site::Placement { version, sites: placed(), places_elections: sites.places_elections })
+    sites.version.map(|version| site::Placement {
+        version,
+        sites: placed(),
+        places_elections: sites.places_elections,
+        label: sites.label.encode(),
+    })
 }
 
 pub fn sites_from_proto(message: Option<&site::Placement>) -> Result<Sites, WireError> {
@@ -17,6 +22,7 @@ pub fn sites_from_proto(message: Option<&site::Placement>) -> Result<Sites, Wire
         version: message.map(|it| it.version),
         placed,
         places_elections: message.is_some_and(|it| it.places_elections),
+        label: message.map(|it| SiteLabel::new(&it.label)).unwrap_or_default(),
     })
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::pin::pin;
 
-use cluster_state::{is_at_birth, level_of, wire};
+use cluster_state::{PUSHING_SITES, is_at_birth, level_of, wire};
 use futures::future::join_all;
 use model::NodeId;
 use proto::meta;
@@ -35,6 +35,7 @@ impl Bootstrap {
             shards: self.params.shards,
             replication: self.params.replication,
             block_window_ms: self.params.block_window_ms,
+            site_label: if supported >= PUSHING_SITES { self.site_label.encode() } else { String::new() },
             tell: true,
         };
         let own = founding.members.iter().find(|member| member.address == self.address);
@@ -192,6 +193,7 @@ impl Founding {
             identity: Some(identity_to_proto(Identity { cluster_id, node })),
             members: self.members(),
             params: Some(self.params()),
+            site_label: self.site_label.clone(),
             feature_level: self.feature_level,
         }
     }
@@ -209,6 +211,7 @@ impl Founding {
             shards: params.shards,
             replication: params.replication,
             block_window_ms: params.block_window_ms,
+            site_label: request.site_label,
             tell: false,
             feature_level: request.feature_level,
         })

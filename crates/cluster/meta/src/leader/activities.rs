@@ -8,6 +8,7 @@ use cluster_state::ClusterState;
 use proto::health::{Activity, ActivityKind, ActivityState, Expected};
 use proto::meta::LeaseRequest;
 use proto::ownership::{Findings, ReportReply};
+use ring::SiteLabel;
 use stdx::{Instant, event};
 
 use super::Leader;
@@ -83,7 +84,7 @@ impl Leader {
                 observed.activities.restart();
             }
             let mut expected = observed.activities.compare(&saved, adopted, now);
-            observed.activities.drop_replaced(&mut expected, &rings, now);
+            observed.activities.drop_replaced(&mut expected, &rings, &state.site_label(), now);
             expected
         };
         if expected != saved
@@ -263,7 +264,13 @@ impl Observed {
 
     /// Stops expecting the missing senders whose work another one does. `rings` has the tenant and the external labels of each named
     /// ring.
-    fn drop_replaced(&mut self, expected: &mut Expected, rings: &BTreeSet<(&str, &str)>, now: Instant) {
+    fn drop_replaced(
+        &mut self,
+        expected: &mut Expected,
+        rings: &BTreeSet<(&str, &str)>,
+        label: &SiteLabel,
+        now: Instant,
+    ) {
         let is_renamed = self.renamed_at.is_some_and(|at| now.duration_since(at) < RENAMING);
         let is_replaced = |it: &&Activity| match it.kind() {
             ActivityKind::Role => is_renamed && it.name == "scraper",
@@ -271,7 +278,7 @@ impl Observed {
                 it.idle_seconds < RENAMING.as_secs() && self.has_new_sender(&it.scope, expected, now)
             }
             ActivityKind::Site => {
-                let label = format!("cluster={:?}", it.name);
+                let label = format!("{label}={:?}", it.name);
                 rings.iter().any(|(tenant, labels)| *tenant == it.scope && has_label(labels, &label))
             }
             _ => false,
@@ -372,7 +379,7 @@ mod tests {
                 self.observed.note(reports.iter().map(activity).collect(), self.now);
                 self.saved = self.observed.compare(&self.saved, ["adopted".to_owned()].into(), self.now);
                 let rings = [("home", r#"{cluster="shop", old_cluster="depot"}"#)].into();
-                self.observed.drop_replaced(&mut self.saved, &rings, self.now);
+                self.observed.drop_replaced(&mut self.saved, &rings, &SiteLabel::default(), self.now);
             }
             self.observed.missing.iter().map(activity_id).collect()
         }

@@ -28,6 +28,7 @@ fn formed(nodes: u64) -> MetaMachine {
             founders: vec![],
         }),
         members: (1..=nodes).map(member).collect(),
+        site_label: String::new(),
         feature_level: 3,
     };
     let mut machine = MetaMachine::new();

@@ -79,6 +79,7 @@ impl World {
         let nodes = Nodes::new(net.clone(), identity.clone());
         let file = IdentityFile::new(Arc::new(RealDisk), folder.path().join("identity.json"));
         let bootstrap = Bootstrap {
+            site_label: ring::SiteLabel::default(),
             address: name.to_owned(),
             zone: String::new(),
             peers: self.names.clone(),

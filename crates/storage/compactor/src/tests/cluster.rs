@@ -110,7 +110,12 @@ impl Cluster {
         let cluster =
             messages::Cluster { cluster_id: wire::id_to_proto(CLUSTER), params: Some(params), founders: vec![1] };
         let members = vec![messages::Member { node_id: 1, ..Default::default() }];
-        let bootstrap = messages::ClusterBootstrap { cluster: Some(cluster), members, feature_level: FEATURE_LEVEL };
+        let bootstrap = messages::ClusterBootstrap {
+            cluster: Some(cluster),
+            members,
+            feature_level: FEATURE_LEVEL,
+            site_label: String::new(),
+        };
         meta.apply(Command::Bootstrap(bootstrap)).unwrap();
 
         let editor = Editor::new(Manifests::new(bucket.clone()), rng.fork());

@@ -366,7 +366,7 @@ fn a_change_of_sites_fences_only_its_sites_and_hands_over_their_newest_samples()
     };
     let [mut old, mut new] = [(); 2].map(|()| Head::new(LIMITS));
     assert_eq!(["east", "west"].map(|name| push(&mut old, name, Some(3), 20)), [(false, 1); 2]);
-    assert_eq!(old.view().series_by_site(&tenant()), [(east, 1), (west, 1)].into());
+    assert_eq!(old.view().series_by_site(&tenant(), &ring::SiteLabel::default()), [(east, 1), (west, 1)].into());
 
     let fence = proto::site::Step { change: 5, least_version: 3, sites: vec![east.0], ..Default::default() };
     assert!(old.place_sites(&fence).unwrap());
@@ -378,7 +378,10 @@ fn a_change_of_sites_fences_only_its_sites_and_hands_over_their_newest_samples()
         |item: ring::Item<'_>| matches!(item, ring::Item::Series(labels) if labels.get("cluster") == Some("east"));
     let (_, pieces) =
         old.view().export_sites(5, |_, item| is_east(item).then_some(model::ShardId(2))).pop_first().unwrap();
-    assert_eq!(head::site_names_in(&pieces[0]).unwrap(), [(tenant(), "east".to_owned())].into());
+    assert_eq!(
+        head::site_names_in(&pieces[0], &ring::SiteLabel::default()).unwrap(),
+        [(tenant(), "east".to_owned())].into()
+    );
     let step = proto::site::Step { exported: pieces[0].clone().into(), ..fence };
     assert!(new.place_sites(&step).unwrap());
     assert_eq!([19, 21].map(|time| push(&mut new, "east", Some(5), time)), [(false, 0), (false, 1)]);
