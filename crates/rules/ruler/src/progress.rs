@@ -91,11 +91,15 @@ impl Progress {
         services: &Services,
     ) -> Result<Vec<Part>, Failure> {
         self.read_histories(group, parts, tick, services).await?;
+        let doubtful: Vec<Part> =
+            parts.iter().filter(|it| self.histories[*it] == History::MayHaveGaps).cloned().collect();
+        let recorded = recorded_at(group, &doubtful, tick, &services.storage).await?;
         let skipped = std::mem::take(&mut self.skipped);
         let complete_for = |part: &Part| match self.histories[part] {
             // A second ruler that evaluates this tick looks for gaps, up to and including the tick that long before it.
             History::None => services.max_catch_up + group.interval,
-            History::MayHaveGaps => group.interval,
+            // Each ruler has its own row of sites, and a query may return the sample of either. So they must agree.
+            History::MayHaveGaps => recorded.get(part).copied().unwrap_or(group.interval),
             History::Complete => group.interval.saturating_mul(skipped.saturating_add(1)),
         };
         let samples = parts.iter().map(|part| (part, complete_for(part))).collect();
@@ -234,6 +238,22 @@ pub(crate) fn sample(group: &Group, part: &Part, complete: Duration) -> (Labels,
 
 fn part_of(labels: &Labels) -> Part {
     labels.get(SITE).map_or(Part::Rest, |site| Part::Site(site.into()))
+}
+
+/// The samples that a former owner has recorded for some parts at a tick.
+async fn recorded_at(
+    group: &Group,
+    parts: &[Part],
+    tick: Tick,
+    storage: &Storage,
+) -> Result<BTreeMap<Part, Duration>, Failure> {
+    if parts.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let selector = format!("{}[1ms]", selector(&group.file, &group.name, parts));
+    let found = storage.queries(Consistency::Strong).matrix(&selector, tick.at.tick_ms).await?;
+    let complete_for = |(_, seconds): &(i64, f64)| Duration::try_from_secs_f64(*seconds).ok();
+    Ok(found.iter().filter_map(|it| Some((part_of(&it.labels), complete_for(it.floats.first()?)?))).collect())
 }
 
 /// Whether the rest of a group had an evaluation shortly before a time.

@@ -3,6 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures::TryStreamExt;
+use model::{Matcher, TimeRange};
+use series::{Budget, Hints, Queryable, Samples, Select, Series};
 use shared_state::{Key, Listing, SharedState, Space};
 use stdx::CpuPool;
 
@@ -39,6 +42,39 @@ async fn old_alerts_of_the_rest_do_not_replace_those_that_their_sites_have_saved
         world.clock.sleep(Duration::from_secs(45)).await;
     }
     assert_eq!(starts(&rulers), before);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_ruler_that_repeats_the_first_tick_of_a_group_records_the_same_progress() {
+    let world = World::new();
+    let _site = Site::start(&world, "a", Link::Up);
+    let start = |name| world.start_named(name, RULES, Duration::from_secs(3600));
+    let mut rulers = Vec::from(["first", "second"].map(start));
+    world.sleep(1).await;
+    rulers.iter().for_each(|ruler| ruler.load("{name: new, rules: [{record: copy, expr: up}]}"));
+    let is_owner = |ruler: &Running| ruler.groups().iter().any(|it| it.last_evaluation_ms.is_some());
+    let owner = loop {
+        world.clock.sleep(Duration::from_millis(100)).await;
+        if let Some(owner) = rulers.iter().position(is_owner) {
+            break rulers.remove(owner);
+        }
+    };
+    world.clock.sleep(Duration::from_secs(1)).await;
+    owner.ruler.drain(Duration::from_secs(5)).await;
+    world.clock.sleep(Duration::from_secs(3)).await;
+
+    // A query may return the sample of either ruler.
+    let matchers = [Matcher::equal("rule_group", "rules.yml;new"), Matcher::equal("site", "a")].into();
+    let select = Select { matchers, range: TimeRange::ALL, hints: Hints::default() };
+    let found = world.storage.select(select, &Budget::unlimited()).await.unwrap();
+    let Series { labels, chunks } = found.try_concat().await.unwrap().remove(0);
+    let first_sample = |chunk| {
+        let mut samples = Samples::new();
+        Series { labels: labels.clone(), chunks: vec![chunk] }.read(TimeRange::ALL, &mut samples).unwrap();
+        (samples.float_times[0], samples.floats[0])
+    };
+    let firsts: Vec<_> = chunks.into_iter().map(first_sample).collect();
+    assert_eq!(firsts, [(firsts[0].0, 3615.0); 2]);
 }
 
 /// When the alert of each site began.
