@@ -24,6 +24,7 @@ const TOLERATED_LOAD: u64 = 50_000;
 pub(crate) struct Balance {
     by_token: BTreeMap<u8, u64>,
     measured: Option<Instant>,
+    /// When the load was last compared with the mean, or no mean was known.
     changed: Option<Instant>,
     pub(crate) released: Tokens,
 }
@@ -52,7 +53,11 @@ impl Balance {
     /// Follows [`proto::meta::LeaseReply::mean_load`]. The membership is the same since `stable_since`.
     pub(crate) fn follow(&mut self, mean: Option<u64>, stable_since: Instant, now: Instant) {
         let Some(mean) = mean else { return self.released.clear() };
-        if mean == 0 || now < self.changed.map_or(stable_since, |at| at.max(stable_since)) + STABLE_TIME {
+        if mean == 0 {
+            // The first costs are those of a few items. Tokens that were released for them would soon be taken back.
+            self.changed = Some(now);
+        }
+        if now < self.changed.map_or(stable_since, |at| at.max(stable_since)) + STABLE_TIME {
             return;
         }
         self.changed = Some(now);
@@ -98,6 +103,21 @@ mod tests {
         }
         assert_eq!(history[12..14], history[13..]);
         history.remove(14)
+    }
+
+    #[tokio::test]
+    async fn the_first_costs_move_nothing() {
+        let start = stdx::Clock::system().now();
+        let ring = ScraperRing::new(1, ["a".into()]);
+        let mut worker = Balance::default();
+        let mut now = start + 2 * STABLE_TIME;
+        worker.follow(Some(0), start, now);
+        for (pause, has_released) in [(MEASURE_INTERVAL, false), (STABLE_TIME, true)] {
+            now += pause;
+            let load = worker.load(&ring, "a", now, || (0..100).map(|id| (TargetId(id), 5_000)).collect());
+            worker.follow(Some(load / 2), start, now);
+            assert_eq!(!worker.released.is_empty(), has_released);
+        }
     }
 
     #[tokio::test]
