@@ -130,6 +130,11 @@ impl Labels {
     pub fn from_canonical_bytes(bytes: &[u8]) -> Option<Self> {
         LabelsRef::from_canonical_bytes(bytes).map(LabelsRef::to_labels)
     }
+
+    /// If the set has clones: a number that only these have, for as long as one of them exists.
+    pub fn shared_id(&self) -> Option<usize> {
+        (Arc::strong_count(&self.0) > 1).then(|| Arc::as_ptr(&self.0).addr())
+    }
 }
 
 /// Prometheus' hash of a label set, by which it samples series and orders exemplars: XXH64 over each name and value behind

@@ -136,6 +136,11 @@ impl Identity {
         values
     }
 
+    /// See [`Labels::shared_id`]. Identities with the same one are equal, except for when their name is dropped.
+    pub(crate) fn shared_id(&self) -> Option<(usize, bool)> {
+        Some((self.labels.shared_id()?, self.is_gone()))
+    }
+
     /// A hash of [`Self::iter`].
     pub(crate) fn hash(&self) -> u64 {
         let mut hasher = FixedState::default().build_hasher();

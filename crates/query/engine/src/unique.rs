@@ -34,16 +34,25 @@ pub(crate) struct SeveralNames;
 impl Unique {
     /// Adds the series of a table, whose labels lack the name.
     pub(crate) fn see(&mut self, table: &Table) {
+        self.seen.reserve(table.len());
+        // Neighbors in a projection often share their labels.
+        let mut last = None;
         for row in table.rows() {
-            self.see_name(row.id);
-            self.seen.push(Seen::new(row));
+            let shared_id = row.id.shared_id();
+            let known = last.filter(|(id, _)| shared_id == Some(*id)).map(|(_, hash)| hash);
+            let hash = known.unwrap_or_else(|| {
+                self.see_name(row.id);
+                row.id.hash()
+            });
+            last = shared_id.map(|id| (id, hash));
+            self.seen.push(Seen::new(row, hash));
         }
     }
 
     /// Adds the series of a table, whose labels were changed in some other way.
     pub(crate) fn see_changed(&mut self, table: &Table) {
         self.has_several_names = true;
-        self.seen.extend(table.rows().map(Seen::new));
+        self.seen.extend(table.rows().map(|row| Seen::new(row, row.id.hash())));
     }
 
     pub(crate) fn absorb(&mut self, other: Self) {
@@ -89,14 +98,16 @@ impl Unique {
         match &self.metadata {
             None => self.metadata = Some(metadata.map(Box::from)),
             Some(first) => {
-                self.has_several_names |= first.iter().zip(metadata).any(|(first, other)| **first != *other);
+                // With AVX-512, `memcmp` takes about a hundred nanoseconds for empty strings, whose addresses are not mapped.
+                let differ = |a: &str, b: &str| a.len() != b.len() || !a.is_empty() && a != b;
+                self.has_several_names |= first.iter().zip(metadata).any(|(first, other)| differ(first, other));
             }
         }
     }
 }
 
 impl Seen {
-    fn new(row: Row<'_>) -> Self {
+    fn new(row: Row<'_>, hash: u64) -> Self {
         let first = row.first_step();
         let last = row.last_step();
         let has_holes = row.present_steps().count() < last + 1 - first;
@@ -105,7 +116,7 @@ impl Seen {
             row.present_steps().for_each(|step| words[step / 64] |= 1 << (step % 64));
             words.into_boxed_slice()
         });
-        Self { hash: row.id.hash(), first: first as u32, last: last as u32, present }
+        Self { hash, first: first as u32, last: last as u32, present }
     }
 
     fn overlaps(&self, other: &Self) -> bool {

@@ -19,6 +19,8 @@ pub(crate) struct Groups {
     /// The number of steps of each column.
     steps: usize,
     numbers: HashMap<ByBytes, usize, RandomState>,
+    /// The same by [`Identity::shared_id`], for series that share their labels. The identity keeps that id from being reused.
+    of_shared: HashMap<(usize, bool), (usize, Identity), RandomState>,
     groups: Vec<Group>,
     /// The index of the last series' group: the next series is often in the same one.
     last: Option<usize>,
@@ -59,6 +61,7 @@ impl Groups {
             grouping: GroupLabels::new(&grouping.labels, !grouping.without),
             steps,
             numbers: HashMap::default(),
+            of_shared: HashMap::default(),
             groups: Vec::new(),
             last: None,
             scratch: String::new(),
@@ -103,6 +106,21 @@ impl Groups {
     }
 
     fn find(&mut self, id: &Identity) -> usize {
+        let Some(shared_id) = id.shared_id() else { return self.find_by_labels(id) };
+        if let Some((number, _)) = self.of_shared.get(&shared_id) {
+            return *number;
+        }
+        let count = self.groups.len();
+        let number = self.find_by_labels(id);
+        // A projection has one set of labels for each group. Other labels are shared with other stages, and do not recur.
+        if number == count {
+            self.of_shared.insert(shared_id, (number, id.clone()));
+            self.label_bytes += id.size_bytes() + size_of::<((usize, bool), (usize, Identity))>();
+        }
+        number
+    }
+
+    fn find_by_labels(&mut self, id: &Identity) -> usize {
         let key = self.grouping.in_scratch(id, &mut self.scratch);
         if let Some(last) = self.last.filter(|last| self.groups[*last].labels.borrowed() == key) {
             return last;

@@ -155,7 +155,7 @@ impl Remaining {
         {
             ids.clear();
             ids.extend(self.pairs.by_ref().take(pair_count as usize));
-            let mut chunks = Vec::new();
+            let mut chunks = Vec::with_capacity(1);
             for same in [series].into_iter().chain(self.repeated.remove(&series).unwrap_or_default()) {
                 self.reading.read(same, &mut chunks)?;
             }
