@@ -278,7 +278,7 @@ impl Run {
             }
             matchers => Arc::new(Restricted::new(self.storage.clone(), matchers.into())),
         };
-        Ok(match self.push_down(selection, &*storage).await? {
+        Ok(match self.push_down(selection, &storage).await? {
             Some(partials) => Selected::Partials(Some(partials)),
             None => Selected::Stream(storage.select(self.plan.selections[selection].question(), &self.budget).await?),
         })

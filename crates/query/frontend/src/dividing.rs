@@ -88,7 +88,7 @@ impl Dividing {
                 let is_one_metric = matchers.iter().any(|it| it.name() == METRIC_NAME && it.op() == MatchOp::Equal);
                 let are_in_order = is_one_metric || all.iter().all(|range| range.has_names_first);
                 let parts = all.into_iter().map(|range| range.partial).collect();
-                Ok(Some(PartialAggregates { parts, are_in_order, charge, feedback: series::Feedback::default() }))
+                Ok(Some(PartialAggregates { are_in_order, ..PartialAggregates::new(parts, charge) }))
             }
             // Partial aggregates may need more memory than series that are streamed.
             Ok(None) | Err(QueryError::OverBudget { .. } | QueryError::OutOfMemory { .. }) => {

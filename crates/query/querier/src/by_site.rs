@@ -2,55 +2,18 @@
 //!
 //! The result is exact by the sites that the shards report. What is known before only avoids wasted evaluations.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::Arc;
-use std::time::Duration;
+use std::collections::BTreeSet;
 
 use cluster_state::SITE_QUERIES;
 use futures::FutureExt;
 use model::MatchOp;
-use parking_lot::Mutex;
 use series::{Budget, QueryError, Select, ShardResult, ShardWork, SiteQuery, matcher_of_values};
-use stdx::Instant;
 
+use crate::failed_attempts::{FailedAttempt, key_of};
 use crate::heads::Heads;
 use crate::querier::data_shards;
 use crate::tenant_shards::Asked;
 use crate::work::{self, Done, Exact, Stop};
-
-/// For how long a query does not repeat a wasted evaluation.
-const REMEMBERED: Duration = Duration::from_secs(600);
-/// For how many queries that is kept.
-const QUERIES: usize = 4096;
-
-/// The wasted evaluations, by the hash of the query. Clones share it.
-#[derive(Clone, Default)]
-pub(crate) struct FailedAttempts(Arc<Mutex<BTreeMap<u64, (Instant, FailedAttempt)>>>);
-
-#[derive(Clone)]
-enum FailedAttempt {
-    Declined,
-    /// Several shards had series of these sites.
-    Shared(BTreeSet<String>),
-}
-
-impl FailedAttempts {
-    fn get(&self, query: u64, now: Instant) -> Option<FailedAttempt> {
-        self.0.lock().get(&query).filter(|(at, _)| now < *at + REMEMBERED).map(|(_, attempt)| attempt.clone())
-    }
-
-    fn note(&self, query: u64, attempt: FailedAttempt, now: Instant) {
-        let mut all = self.0.lock();
-        if all.len() >= QUERIES {
-            all.retain(|_, (at, _)| now < *at + REMEMBERED / 2);
-        }
-        if all.len() >= QUERIES {
-            all.clear();
-        }
-        all.insert(query, (now, attempt));
-    }
-}
 
 enum Outcome {
     Done(Done),
@@ -68,7 +31,7 @@ impl Heads {
         budget: Budget,
     ) -> Result<Option<ShardResult>, QueryError> {
         let (shards, failed_attempts) = (&self.querier.shards, &self.querier.failed_attempts);
-        let key = self.key_of(&select, &asked);
+        let key = key_of(&self.tenant, &select, &asked.query, asked.reads_annotations);
         let Some(mut shared) = self.shared_sites(key, &select, &asked.label).await else { return Ok(None) };
         if !shared.is_empty() {
             let others = matcher_of_values(MatchOp::NotRegex, &asked.label, shared.iter().map(String::as_str));
@@ -112,7 +75,7 @@ impl Heads {
         let mut shared = match self.querier.failed_attempts.get(key, shards.clock.now()) {
             Some(FailedAttempt::Declined) => return None,
             Some(FailedAttempt::Shared(sites)) => sites,
-            None => BTreeSet::new(),
+            Some(FailedAttempt::Overlapping(_)) | None => BTreeSet::new(),
         };
         shared.append(&mut shards.spread_sites(self.selected(&select.matchers)).await?);
         Some(shared)
@@ -139,15 +102,5 @@ impl Heads {
             Err(Stop::Declined) => Ok(Outcome::Declined),
             Err(Stop::Failed(error)) => Err(error),
         }
-    }
-
-    /// The same for each evaluation of a rule, and each refresh of a panel.
-    fn key_of(&self, select: &Select, asked: &SiteQuery) -> u64 {
-        let mut hasher = DefaultHasher::new();
-        (self.tenant.as_str(), &asked.query.text, asked.query.step_ms, asked.reads_annotations).hash(&mut hasher);
-        for matcher in select.matchers.iter() {
-            (matcher.name(), matcher.op().as_str(), matcher.value()).hash(&mut hasher);
-        }
-        hasher.finish()
     }
 }

@@ -185,15 +185,27 @@ impl Heads {
         mut work: ShardWork,
         budget: Budget,
     ) -> Result<Option<ShardResult>, QueryError> {
-        if let ShardWork::BySite(query) = work {
-            return self.evaluate_by_site(select, query, budget).boxed().await;
-        }
         // The parts of older and newer ingesters could not be merged.
         if let ShardWork::Aggregate(query) = &mut work
             && self.querier.shards.client.state().feature_level < cluster_state::UNORDERED_GROUPS
         {
             query.order = GroupOrder::FirstSeries;
         }
+        match work {
+            ShardWork::BySite(query) => self.evaluate_by_site(select, query, budget).boxed().await,
+            ShardWork::Aggregate(query) if query.order == GroupOrder::Any && query.scope_matchers == 0 => {
+                self.aggregate_without_moved_sites(select, query, budget).boxed().await
+            }
+            work => self.work_in_shards(select, work, budget).await,
+        }
+    }
+
+    pub(crate) async fn work_in_shards(
+        &self,
+        select: Select,
+        work: ShardWork,
+        budget: Budget,
+    ) -> Result<Option<ShardResult>, QueryError> {
         let ask = |asked| {
             self.work_in(asked, &select, &work, &budget).boxed().map(|outcome| match outcome {
                 Ok(done) => Ok(Some(done)),

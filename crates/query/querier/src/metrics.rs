@@ -30,7 +30,7 @@ impl Metrics {
             pushdowns_declined: renamed(
                 "querier_pushdowns_declined",
                 "querier_declined_folds",
-                "Aggregations and queries that shards declined or evaluated in vain, so that the querier read series instead.",
+                "Aggregations and queries that shards declined, or whose results were discarded, so that the querier read series instead.",
             ),
             streams_opened: counter("querier_streams_opened", "Streams to ingesters opened for selections."),
             header_seconds: registry.register(

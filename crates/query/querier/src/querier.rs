@@ -16,7 +16,7 @@ use telemetry::Registry;
 use transport::Nodes;
 
 use crate::blocks::{Blocks, CacheLimits, DEADLINE};
-use crate::by_site::FailedAttempts;
+use crate::failed_attempts::FailedAttempts;
 use crate::fallback::Outages;
 use crate::heads::Heads;
 use crate::metrics::Metrics;

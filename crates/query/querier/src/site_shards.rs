@@ -136,6 +136,15 @@ impl Shards {
         (shard_counts.len() < count).then(|| shard_counts.into_keys().cloned().collect())
     }
 
+    /// The selected sites that are known to be in several of some shards. The answer may be outdated.
+    pub(crate) async fn common_sites(&self, shards: &BTreeSet<ShardId>, selected: Selected<'_>) -> BTreeSet<String> {
+        let Some(lease) = self.lease(|_| true).await else { return BTreeSet::new() };
+        let of_shards = shards.iter().filter_map(|shard| lease.table.shards.get(&shard.0));
+        let names = of_shards.flat_map(|sites| selected.among(&lease.label, sites));
+        let mut seen = BTreeSet::new();
+        names.filter(|name| !name.is_empty() && !seen.insert(*name)).cloned().collect()
+    }
+
     /// Whether meta has just said that a shard has had no leader for longer than an election takes.
     pub(crate) fn is_leaderless(&self, shard: ShardId) -> bool {
         self.last_lease(&self.client.state())

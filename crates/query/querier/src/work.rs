@@ -13,7 +13,7 @@ use futures::future::try_join_all;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::ShardId;
 use select_wire::with_work;
-use series::{Budget, Feedback, PairCounts, QueryError, ShardResult, ShardWork, Source};
+use series::{Budget, Merge, PairCounts, QueryError, ShardResult, ShardWork, Source};
 use tokio::sync::Mutex;
 
 pub(crate) use self::collector::Collector;
@@ -87,7 +87,7 @@ pub(crate) fn count_outcome(shards: &Shards, result: Result<&mut ShardResult, &m
     let count = move |is_used| _ = if is_used { used.inc() } else { declined.inc() };
     match result {
         // Only the engine can tell whether the parts can be merged.
-        Ok(ShardResult::Aggregate(partials)) => partials.feedback = Feedback::new(count),
+        Ok(ShardResult::Aggregate(partials)) => partials.feedback.listen(move |merge| count(*merge == Merge::Done)),
         Ok(ShardResult::BySite(results)) => count(results.shared.is_empty()),
         Ok(_) => count(true),
         // A count that is declined is tried again as an aggregation.

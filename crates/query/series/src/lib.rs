@@ -41,8 +41,8 @@ pub use memory_pool::MemoryPool;
 pub use merge::merge;
 pub use pairs::{PairCount, PairCounts, PairsPart};
 pub use push_down::{
-    Feedback, GroupOrder, NoCounter, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup, PartialName,
-    PushDownQuery, SiteQuery, SiteResults, matcher_of_values,
+    Feedback, GroupOrder, Merge, NoCounter, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup,
+    PartialName, PushDownQuery, SiteQuery, SiteResults, matcher_of_values,
 };
 pub use queryable::{
     ExemplarQuery, Hints, IDENTITY_LABEL, LabelQuery, NeededLabels, QueryFuture, Queryable, Select, SeriesExemplars,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use model::{Labels, MatchOp, Matcher};
+use model::{Labels, MatchOp, Matcher, ShardId};
 
 use crate::Charge;
 
@@ -84,21 +84,33 @@ pub fn matcher_of_values<'a>(op: MatchOp, label: &str, values: impl IntoIterator
     Matcher::new(op, label, &pattern).ok()
 }
 
-/// Tells storage whether its partial aggregates were used, for its metrics.
+/// What has become of partial aggregates.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Merge {
+    /// They were merged.
+    Done,
+    /// They were discarded, because each of these shards has a series that another one has too. Storage may leave out such series
+    /// from the next answer.
+    Overlapping(BTreeSet<ShardId>),
+    /// They were discarded for another reason.
+    Impossible,
+}
+
+/// Tells storage what has become of its partial aggregates.
 #[derive(Default)]
-pub struct Feedback(Option<Box<dyn FnOnce(bool) + Send + Sync>>);
+pub struct Feedback(Vec<Listener>);
+
+type Listener = Box<dyn FnOnce(&Merge) + Send + Sync>;
 
 impl Feedback {
-    /// `report` gets whether they were used.
-    pub fn new(report: impl FnOnce(bool) + Send + Sync + 'static) -> Self {
-        Self(Some(Box::new(report)))
+    /// Adds a function that is called with the report.
+    pub fn listen(&mut self, listener: impl FnOnce(&Merge) + Send + Sync + 'static) {
+        self.0.push(Box::new(listener));
     }
 
     /// Only the first call has an effect.
-    pub fn report(&mut self, are_used: bool) {
-        if let Some(report) = self.0.take() {
-            report(are_used);
-        }
+    pub fn report(&mut self, merge: &Merge) {
+        self.0.drain(..).for_each(|listener| listener(merge));
     }
 }
 
@@ -128,6 +140,17 @@ pub struct PartialAggregates {
     pub charge: Charge,
     /// For whether they can be merged.
     pub feedback: Feedback,
+    /// The shard of each part; empty if the parts are not those of shards.
+    pub shards: Vec<ShardId>,
+    /// The series that no part has, so that the caller has to aggregate them. Only with [`GroupOrder::Any`].
+    pub left_out: Option<Matcher>,
+}
+
+impl PartialAggregates {
+    /// Parts in any order, which have all series.
+    pub fn new(parts: Vec<PartialAggregate>, charge: Charge) -> Self {
+        Self { parts, are_in_order: false, charge, feedback: Feedback::default(), shards: Vec::new(), left_out: None }
+    }
 }
 
 /// The aggregate of one part of storage, to be merged with those of other parts.

@@ -32,7 +32,7 @@ const ENTRY_BYTES: usize = 256 << 10;
 /// The most bytes of records that may be pending in one shard.
 const QUEUE_BYTES: usize = 64 << 20;
 /// The most records that wait for an entry which others cause.
-const UNAWAITED_RECORDS: usize = 1024;
+const DEFERRED_RECORDS: usize = 1024;
 /// How far a scrape may be ahead of the leader's clock, in ms.
 const AHEAD_MS: i64 = 30_000;
 
@@ -57,14 +57,14 @@ struct Request {
 }
 
 /// Records that go first into the next entry, and whose outcome nobody needs.
-type Unawaited = Arc<Mutex<Vec<entry::Record>>>;
+type Deferred = Arc<Mutex<Vec<entry::Record>>>;
 
 /// Gathers records into entries and proposes them. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Batcher {
     requests: mpsc::UnboundedSender<Request>,
     queued: Arc<AtomicUsize>,
-    unawaited: Unawaited,
+    deferred: Deferred,
     /// The ingestion rates while this node leads.
     pub(crate) loads: Arc<Loads>,
     /// The new series that this node admitted.
@@ -85,7 +85,7 @@ impl Batcher {
         let queued = Arc::new(AtomicUsize::new(0));
         let loads = Arc::<Loads>::default();
         let admitted = Admitted::default();
-        let unawaited = Unawaited::default();
+        let deferred = Deferred::default();
         let clock = time.clock();
         let tasks = tasks.clone();
         let batching = Batching {
@@ -100,19 +100,19 @@ impl Batcher {
             tasks: tasks.clone(),
             loads: loads.clone(),
             admitted: admitted.clone(),
-            unawaited: unawaited.clone(),
+            deferred: deferred.clone(),
         };
         tasks.spawn_until_stopped("shard-batches", batching.run(requests));
-        Self { requests: sender, queued, unawaited, loads, admitted }
+        Self { requests: sender, queued, deferred, loads, admitted }
     }
 
     /// Logs a record without causing an entry. It is lost if this node stops leading before.
     /// Returns false if too many wait, or one that it `depends_on`.
     pub(crate) fn add_to_next_entry(&self, record: entry::Record, depends_on: impl Fn(&entry::Record) -> bool) -> bool {
-        let mut unawaited = self.unawaited.lock();
-        let may_wait = unawaited.len() < UNAWAITED_RECORDS && !unawaited.iter().any(depends_on);
+        let mut deferred = self.deferred.lock();
+        let may_wait = deferred.len() < DEFERRED_RECORDS && !deferred.iter().any(depends_on);
         if may_wait {
-            unawaited.push(record);
+            deferred.push(record);
         }
         may_wait
     }
@@ -154,7 +154,7 @@ struct Batching {
     tasks: Tasks,
     loads: Arc<Loads>,
     admitted: Admitted,
-    unawaited: Unawaited,
+    deferred: Deferred,
 }
 
 impl Batching {
@@ -206,7 +206,7 @@ impl Batching {
         if batch.is_empty() {
             return;
         }
-        let records = std::mem::take(&mut *self.unawaited.lock());
+        let records = std::mem::take(&mut *self.deferred.lock());
         batch.insert(0, Request { records, map_epoch: 0, bytes: 0, reply: oneshot::channel().0 });
         let slots: Vec<Option<Slot>> = batch.iter().flat_map(|request| &request.records).map(slot_of).collect();
         let tenants = runs_of_tenants(batch.iter().flat_map(|request| &request.records));

@@ -1,18 +1,20 @@
 //! Stages that storage runs.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use model::Labels;
+use model::{Labels, Matcher, ShardId};
 use series::{
-    Charge, CountParts, Feedback, GroupOrder, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup,
-    PartialName, PushDownQuery, QueryError, Queryable, ShardResult, ShardWork, count_series,
+    CountParts, GroupOrder, Merge, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup, PartialName,
+    PushDownQuery, QueryError, Queryable, Restricted, ShardResult, ShardWork, count_series,
 };
 
 use super::Run;
 use super::outputs::Outputs;
 use super::stage::{Done, ReadyStage};
 use crate::PushDown;
+use crate::engine::depends_on_series;
 use crate::plan::Plan;
 use crate::purpose::Purpose;
 use crate::query::Extent;
@@ -33,12 +35,12 @@ impl Run {
     pub(super) async fn push_down(
         &self,
         selection: usize,
-        storage: &dyn Queryable,
+        storage: &Arc<dyn Queryable>,
     ) -> Result<Option<PartialAggregates>, QueryError> {
         let Some(Pushing { query, allowed, .. }) = &self.pushing else { return Ok(None) };
         let Some(stage) = self.plan.pushable_stage(selection) else { return Ok(None) };
         if self.plan.extent == Extent::Shard {
-            return self.aggregate_projected(stage, storage).await;
+            return self.aggregate_projected(stage, &**storage).await;
         }
         let select = self.plan.selections[selection].question();
         if *allowed == PushDown::Uncounted
@@ -50,23 +52,62 @@ impl Run {
             self.workload.add_inputs(parts.iter().map(|part| part.groups.len() + part.series.len() / 32).sum());
             let counted = self.workload.run(move || partial_of_counts(count_series(parts))).await;
             self.pushed.store(true, Ordering::Relaxed);
-            return Ok(Some(only_part(counted, charge)));
+            return Ok(Some(PartialAggregates::new(vec![counted], charge)));
         }
         let order = self.group_order(stage);
-        let work = ShardWork::Aggregate(PushDownQuery { stage: stage as u32, order, ..query.clone() });
-        let Some(ShardResult::Aggregate(partials)) = storage.shard_work(select, work, &self.budget).await? else {
-            return Ok(None);
-        };
-        // The hashes of series are only sorted.
-        self.workload.add_inputs(partials.parts.iter().map(|part| part.groups.len() + part.series.len() / 32).sum());
-        let plan = self.plan.clone();
-        let allowed = *allowed;
-        let (fits, mut partials) = self.workload.run(move || (fits(&plan, stage, &partials, allowed), partials)).await;
-        partials.feedback.report(fits);
-        if fits {
-            self.pushed.store(true, Ordering::Relaxed);
+        // After an overlap, storage may leave out the sites that have moved.
+        let attempts = if order == GroupOrder::Any { 2 } else { 1 };
+        for _ in 0..attempts {
+            let work = ShardWork::Aggregate(PushDownQuery { stage: stage as u32, order, ..query.clone() });
+            let answer = storage.shard_work(select.clone(), work, &self.budget).await?;
+            let Some(ShardResult::Aggregate(mut partials)) = answer else { break };
+            if let Some(left_out) = partials.left_out.take()
+                && !Box::pin(self.add_left_out(stage, left_out, storage, &mut partials)).await?
+            {
+                partials.feedback.report(&Merge::Impossible);
+                break;
+            }
+            // The hashes of series are only sorted.
+            self.workload
+                .add_inputs(partials.parts.iter().map(|part| part.groups.len() + part.series.len() / 32).sum());
+            let plan = self.plan.clone();
+            let allowed = *allowed;
+            let (merge, mut partials) =
+                self.workload.run(move || (check(&plan, stage, &partials, allowed), partials)).await;
+            partials.feedback.report(&merge);
+            match merge {
+                Merge::Done => {
+                    self.pushed.store(true, Ordering::Relaxed);
+                    return Ok(Some(partials));
+                }
+                Merge::Overlapping(_) => {}
+                Merge::Impossible => break,
+            }
         }
-        Ok(fits.then_some(partials))
+        Ok(None)
+    }
+
+    /// Aggregates the series that storage has left out, as a further part. Returns false if that is not possible.
+    async fn add_left_out(
+        &self,
+        stage: StageId,
+        left_out: Matcher,
+        storage: &Arc<dyn Queryable>,
+        partials: &mut PartialAggregates,
+    ) -> Result<bool, QueryError> {
+        let storage = Restricted::new(storage.clone(), [left_out].into());
+        // The samples of a series are merged by all its labels, so it must not be projected.
+        let mut part = match self.aggregate_here(stage, GroupOrder::FirstSeries, &storage).await {
+            Ok(Some(part)) => part,
+            Ok(None) => return Ok(false),
+            Err(error) if depends_on_series(&error) => return Ok(false),
+            Err(error) => return Err(error),
+        };
+        // No other part has one of its series, so its hashes need not be comparable with theirs.
+        part.is_projected = partials.parts.iter().any(|other| other.is_projected && !other.series.is_empty());
+        partials.charge.grow(part.size_bytes() as u64, String::new)?;
+        partials.parts.push(part);
+        Ok(true)
     }
 
     /// Runs a stage over the series of a shard with only the labels that it needs, if the order of its groups is not read.
@@ -82,7 +123,7 @@ impl Run {
         }
         let Some(part) = self.aggregate_here(stage, GroupOrder::Any, storage).await? else { return Ok(None) };
         let charge = self.budget.charge(part.size_bytes() as u64, String::new)?;
-        Ok(Some(only_part(part, charge)))
+        Ok(Some(PartialAggregates::new(vec![part], charge)))
     }
 
     /// The order that the groups of a stage must have if storage runs it. PromQL defines none for a result that is not sorted.
@@ -138,10 +179,6 @@ impl Run {
     }
 }
 
-fn only_part(part: PartialAggregate, charge: Charge) -> PartialAggregates {
-    PartialAggregates { parts: vec![part], are_in_order: false, charge, feedback: Feedback::default() }
-}
-
 /// The numbers of series of groups, as the partial aggregate of a count at one step.
 fn partial_of_counts(counts: Vec<(Labels, u64)>) -> PartialAggregate {
     let size: u64 = counts.iter().map(|(_, count)| count).sum();
@@ -163,17 +200,28 @@ fn partial_of_counts(counts: Vec<(Labels, u64)>) -> PartialAggregate {
 }
 
 /// Whether the parts can be merged, with the same result as over all series together.
-fn fits(plan: &Arc<Plan>, id: StageId, partials: &PartialAggregates, allowed: PushDown) -> bool {
+fn check(plan: &Plan, id: StageId, partials: &PartialAggregates, allowed: PushDown) -> Merge {
     let stage = &plan.stages[id];
     let parts = &partials.parts;
     let steps = stage.grid.len().max(stage.sink_grid.len());
     let operations = stage.operations.len();
-    parts.iter().all(|part| is_sound(part, stage.sink_grid.len(), steps) && part.counts.len() == operations + 1)
-        && are_alike(parts.iter().filter_map(|part| part.metadata.as_ref()))
-        && are_alike(parts.iter().filter_map(|part| part.remark.as_ref()))
-        && are_alike(parts.iter().filter(|part| !part.series.is_empty()).map(|part| &part.is_projected))
-        && are_different(parts)
-        && (allowed == PushDown::Uncounted || partials.are_in_order || have_exact_peaks(parts, operations + 1))
+    let fit =
+        parts.iter().all(|part| is_sound(part, stage.sink_grid.len(), steps) && part.counts.len() == operations + 1)
+            && are_alike(parts.iter().filter_map(|part| part.metadata.as_ref()))
+            && are_alike(parts.iter().filter_map(|part| part.remark.as_ref()))
+            && are_alike(parts.iter().filter(|part| !part.series.is_empty()).map(|part| &part.is_projected))
+            && (allowed == PushDown::Uncounted || partials.are_in_order || have_exact_peaks(parts, operations + 1));
+    if !fit {
+        return Merge::Impossible;
+    }
+    let repeated = repeated_series(parts);
+    if repeated.is_empty() {
+        return Merge::Done;
+    }
+    let overlaps = |part: &PartialAggregate| part.series.iter().any(|hash| repeated.binary_search(hash).is_ok());
+    let shards = partials.shards.iter().zip(parts).filter(|(_, part)| overlaps(part));
+    let shards: BTreeSet<ShardId> = shards.map(|(shard, _)| *shard).collect();
+    if shards.len() < 2 { Merge::Impossible } else { Merge::Overlapping(shards) }
 }
 
 /// More samples than any query has: larger counts are invalid, and their sums might overflow.
@@ -203,13 +251,13 @@ fn are_alike<'a, T: PartialEq + 'a>(mut all: impl Iterator<Item = &'a T>) -> boo
     all.all(|other| Some(other) == first)
 }
 
-/// Whether no series is in two parts, whose samples would have to be merged first. Two series with the same hash are
-/// treated as one.
-fn are_different(parts: &[PartialAggregate]) -> bool {
+/// The hashes, ascending, of the series that are in two parts, whose samples would have to be merged first. Two series with the
+/// same hash are treated as one.
+fn repeated_series(parts: &[PartialAggregate]) -> Vec<u64> {
     let mut all: Vec<u64> = parts.iter().flat_map(|part| part.series.iter().copied()).collect();
     // The stable sort detects these ascending runs.
     all.sort();
-    all.windows(2).all(|pair| pair[0] != pair[1])
+    all.windows(2).filter(|pair| pair[0] == pair[1]).map(|pair| pair[0]).collect()
 }
 
 /// Whether the peak of samples in memory does not depend on the order of the series.

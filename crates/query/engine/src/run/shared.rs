@@ -119,7 +119,7 @@ impl Run {
 
     async fn run_alone(&self, selection: usize, stage: StageId) -> Result<Vec<Done>, QueryError> {
         let stage = ReadyStage::new(&self.plan, stage, &Outputs::new(self.plan.stages.len()), &self.budget)?;
-        match self.push_down(selection, &*self.storage).await? {
+        match self.push_down(selection, &self.storage).await? {
             Some(partials) => self.merge_parts(stage, partials).await,
             None => self.scan(selection, vec![stage], self.select(&self.plan.selections[selection]).await?).await,
         }

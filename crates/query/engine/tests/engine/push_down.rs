@@ -85,12 +85,7 @@ impl Parts {
             }
         }
         self.pushed.fetch_add(1, Ordering::Relaxed);
-        Ok(Some(ShardResult::Aggregate(PartialAggregates {
-            parts,
-            are_in_order: false,
-            charge,
-            feedback: Default::default(),
-        })))
+        Ok(Some(ShardResult::Aggregate(PartialAggregates::new(parts, charge))))
     }
 
     async fn by_site(

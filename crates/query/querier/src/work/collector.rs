@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use model::ShardId;
 use series::{
-    Budget, Charge, CountPart, CountParts, Feedback, PairCounts, PartialAggregate, PartialAggregates, QueryError,
-    ShardPart, ShardResult, ShardWork, SiteResults,
+    Budget, Charge, CountPart, CountParts, PairCounts, PartialAggregate, PartialAggregates, QueryError, ShardPart,
+    ShardResult, ShardWork, SiteResults,
 };
 
 use super::Stop;
@@ -85,10 +85,8 @@ impl Collector {
         let Self { aggregates, counts, pairs, charge, .. } = self;
         match work {
             ShardWork::Aggregate(_) => ShardResult::Aggregate(PartialAggregates {
-                parts: aggregates.into_values().collect(),
-                are_in_order: false,
-                charge,
-                feedback: Feedback::default(),
+                shards: aggregates.keys().copied().collect(),
+                ..PartialAggregates::new(aggregates.into_values().collect(), charge)
             }),
             ShardWork::BySite(_) => ShardResult::BySite(SiteResults::new(aggregates.into_values().collect(), charge)),
             ShardWork::Count { .. } => ShardResult::Count(CountParts { parts: counts.into_values().collect(), charge }),

@@ -35,8 +35,15 @@ async fn store(outsider: &Outsider, record: &Record) {
     assert_eq!(outsider.append(record::key_slot(record).unwrap(), record).await.outcome(), Outcome::Stored);
 }
 
-/// Checks the result of the join. Returns how many push-downs were used and declined, and how many requests nodes have answered.
 async fn cost_of_join(outsider: &Outsider, clock: &Clock) -> [u64; 3] {
+    let (result, cost) = cost_of(JOIN, outsider, clock).await;
+    assert_eq!(result.matches("site-").count(), 8);
+    cost
+}
+
+/// The result of a query, which must be that without push-down. Also returns how many push-downs were used and declined, and how many
+/// requests nodes have answered.
+async fn cost_of(text: &str, outsider: &Outsider, clock: &Clock) -> (String, [u64; 3]) {
     let counts = || {
         let page = outsider.registry.encode().unwrap();
         ["pushdowns_total", "pushdowns_declined_total", "shard_first_answer_seconds_count"].map(|name| {
@@ -46,19 +53,18 @@ async fn cost_of_join(outsider: &Outsider, clock: &Clock) -> [u64; 3] {
     };
     let engine = Engine::new(EngineOptions::default(), clock.clone(), CpuPool::inline());
     let run = async |push_down| {
-        let query = engine.prepare(QueryRequest { push_down, ..QueryRequest::instant(JOIN, clock.wall_ms()) }).unwrap();
+        let query = engine.prepare(QueryRequest { push_down, ..QueryRequest::instant(text, clock.wall_ms()) }).unwrap();
         format!("{:?}", engine.run(query, outsider.storage(Consistency::Strong)).await.unwrap().value)
     };
     let plain = run(PushDown::Never).await;
     let before = counts();
     assert_eq!(run(PushDown::Uncounted).await, plain);
-    assert_eq!(plain.matches("site-").count(), 8);
     let after = counts();
-    [0, 1, 2].map(|at| after[at] - before[at])
+    (plain, [0, 1, 2].map(|at| after[at] - before[at]))
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_join_takes_one_request_and_a_site_in_two_shards_is_evaluated_in_vain_once() {
+async fn a_query_takes_one_request_and_a_site_in_two_shards_is_evaluated_twice_only_the_first_time() {
     let clock = virtual_clock(START_MS);
     let params = ClusterParams { shards: 4, replication: 1, block_window_ms: 7_200_000 };
     let mut world = World::new(&["a"], params, clock.clone());
@@ -84,6 +90,17 @@ async fn a_join_takes_one_request_and_a_site_in_two_shards_is_evaluated_in_vain_
     // The querier evaluates that site with one request for each selector, of which one is an aggregation.
     assert_eq!(cost_of_join(&outsider, &clock).await, [1, 1, 3]);
     assert_eq!(cost_of_join(&outsider, &clock).await, [2, 0, 3]);
+
+    // The same series is in two shards now, as after a move. Only its site is selected.
+    clock.sleep(Duration::from_secs(1)).await;
+    store(&outsider, &of_ring(0)).await;
+    for (text, value) in [("sum(used)", 137), ("min(weight)", 1), ("sum(count_over_time(used[1h]))", 10)] {
+        for expected in [[1, 1, 3], [1, 0, 2]] {
+            let (result, cost) = cost_of(text, &outsider, &clock).await;
+            assert!(result.contains(&format!("Float({value}.0)")), "{text}: {result}");
+            assert_eq!(cost, expected, "{text}");
+        }
+    }
     for node in nodes {
         node.kill().await;
     }
