@@ -42,7 +42,9 @@ impl Frames {
     /// The frame of these timestamps. O(steps + timestamps), or less if it is cached.
     pub(super) fn of(&mut self, call: &RangeCall, grid: Grid, times: &[i64]) -> &Frame {
         let key = (times.first().copied().unwrap_or_default(), times.last().copied().unwrap_or_default(), times.len());
-        if self.by_times.len() >= REMEMBERED && !self.by_times.contains_key(&key) {
+        // The frame of one step is computed sooner than another one is allocated.
+        let remembered = if grid.len() == 1 { 1 } else { REMEMBERED };
+        if self.by_times.len() >= remembered && !self.by_times.contains_key(&key) {
             self.spare.extend(self.by_times.drain().map(|(_, frame)| frame));
         }
         let frame = self.by_times.entry(key).or_insert_with(|| self.spare.pop().unwrap_or_default());

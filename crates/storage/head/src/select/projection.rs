@@ -8,6 +8,7 @@ use foldhash::fast::RandomState;
 use index::PairId;
 use model::{Labels, TenantId};
 use series::{IDENTITY_LABEL, NeededLabels, Select, Series};
+use xxhash_rust::xxh3::xxh3_128;
 
 use super::count::hash_of_pair;
 use super::reading::Reading;
@@ -122,7 +123,12 @@ impl OwnPairs<'_> {
             }
             let pair = self.head.index.pair(id);
             let is_needed = self.needed.has(&pair.name);
-            let known = KnownPair { id, hash: hash_of_pair(&pair.name, &pair.value), is_needed };
+            let hash = match self.needed {
+                NeededLabels::WithIdentity(_) => hash_of_pair(&pair.name, &pair.value),
+                // These hashes are not compared with those of other shards.
+                NeededLabels::Only(_) | NeededLabels::Without(_) => xxh3_128(&id.0.to_le_bytes()),
+            };
+            let known = KnownPair { id, hash, is_needed };
             self.known.resize(self.known.len().max(at + 1), known);
             self.known[at] = known;
         }
