@@ -16,6 +16,8 @@ const INTERVAL: Duration = Duration::from_millis(200);
 const RESIZE_INTERVAL: Duration = Duration::from_secs(3);
 /// The intervals are this many times longer while the process has most of its memory free: the fixed sizes are safe then.
 const WITH_ROOM: u32 = 5;
+/// The same at an edge site, which has nothing to give up, and would otherwise sleep.
+const AT_EDGE: u32 = 30;
 /// From this percentage of the memory on, caches are emptied, ...
 const CACHES_PERCENT: u64 = 75;
 /// ... queries get nothing beyond this one, ...
@@ -60,7 +62,11 @@ pub(crate) fn watch(process: &Process, ingester: Option<Arc<Ingester>>) {
             if let Some(ingester) = &ingester {
                 admit_series(ingester, sizes.memory, used_bytes);
             }
-            factor = if used_bytes < percent(sizes.memory, 25) { WITH_ROOM } else { 1 };
+            factor = match flags.cluster.gateway {
+                Some(_) => AT_EDGE,
+                None if used_bytes < percent(sizes.memory, 25) => WITH_ROOM,
+                None => 1,
+            };
             clock.sleep_about(factor * INTERVAL).await;
         }
     });
