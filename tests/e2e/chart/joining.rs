@@ -79,8 +79,9 @@ fn a_release_for_a_second_centre_scrapes_the_exporters_of_the_first() {
             let words = release.manifest.split_whitespace().collect::<Vec<_>>().join(" ");
             words.contains(&format!("instance={name},app.kubernetes.io/component in ({component})"))
         };
-        assert!(first.find(kind, component).is_some() && selects(&first, "r"), "{component}");
-        assert!(second.find(kind, component).is_none() && selects(&second, "first"), "{component}");
+        let ending = format!("-{component}");
+        assert!(first.find(kind, &ending).is_some() && selects(&first, "r"), "{component}");
+        assert!(second.find(kind, &ending).is_none() && selects(&second, "first"), "{component}");
         assert!(!selects(&second, "r"), "{component}");
     }
     for values in [edge("joinTokenSecret: a, exportersOf: r"), "{edge: {exportersOf: first}}".to_owned()] {

@@ -10,7 +10,7 @@ use shared_state::{Key, Listing, SharedState, Space};
 use stdx::CpuPool;
 
 use crate::site::{Link, Site};
-use crate::{Running, World};
+use crate::{Running, World, parse};
 
 const RULES: &str = "{alert: Busy, expr: up, for: 1h}";
 
@@ -51,7 +51,11 @@ async fn a_ruler_that_repeats_the_first_tick_of_a_group_records_the_same_progres
     let start = |name| world.start_named(name, RULES, Duration::from_secs(3600));
     let mut rulers = Vec::from(["first", "second"].map(start));
     world.sleep(1).await;
-    rulers.iter().for_each(|ruler| ruler.load("{name: new, rules: [{record: copy, expr: up}]}"));
+    // The group is loaded just after a tick, and changes its owner before the next one.
+    let new = "{name: new, rules: [{record: copy, expr: up}]}";
+    let to_tick_ms = (parse(new)[0].phase().as_millis() as i64 - world.clock.wall_ms()).rem_euclid(15_000);
+    world.clock.sleep(Duration::from_millis(to_tick_ms.unsigned_abs() + 500)).await;
+    rulers.iter().for_each(|ruler| ruler.load(new));
     let is_owner = |ruler: &Running| ruler.groups().iter().any(|it| it.last_evaluation_ms.is_some());
     let owner = loop {
         world.clock.sleep(Duration::from_millis(100)).await;
