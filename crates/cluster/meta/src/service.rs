@@ -504,7 +504,7 @@ impl Meta for MetaService {
         let status = status(view.state(), replica, self.0.identity.get().map_or(0, |identity| identity.node.0));
         Ok(Response::new(meta::StatusReply {
             findings,
-            ring_reports: Some(replica.leader.ring_reports(&view)),
+            ring_reports: Some(replica.leader.shown_ring_reports(&view)),
             ..status
         }))
     }

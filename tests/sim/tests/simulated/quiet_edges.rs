@@ -57,7 +57,8 @@ impl Centre {
     async fn late_within(&self, limit: Duration) -> Option<LateRing> {
         let until = self.clock.now() + limit;
         while self.clock.now() < until {
-            let (name, ring) = ("ruler".to_owned(), transport::RULERS.to_owned());
+            let name = "ruler".to_owned();
+            let ring = transport::RULERS.to_owned();
             let request =
                 LeaseRequest { name, ring, asks_for_backlog: true, feature_level: FEATURE_LEVEL, ..Default::default() };
             let reply = self.outsider.client.lease(request, Duration::from_secs(10)).await.unwrap();
@@ -129,7 +130,8 @@ async fn an_idle_scraper_sends_at_most_one_message_in_three_seconds_and_is_never
     const SECONDS: u64 = 600;
     for (scraper_count, target_count) in [(1, 0), (1, 1), (2, 1)] {
         let centre = Centre::start(&["a"]).await;
-        let (tasks, count) = (Tasks::new(), Arc::new(AtomicU64::new(0)));
+        let tasks = Tasks::new();
+        let count = Arc::new(AtomicU64::new(0));
         let counting = count_messages(centre.world.wires.at("counter"), count.clone(), tasks.clone());
         tasks.spawn_until_stopped("counter", counting);
         let start = |number| centre.scraper(&format!("east-{number}"), "counter", target_count, INTERVAL);
@@ -229,19 +231,26 @@ async fn the_failover_of_a_scraper_loses_at_most_one_scrape_of_a_target() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_leader_of_meta_waits_for_extended_leases() {
+async fn a_new_leader_of_meta_waits_for_extended_leases_and_shows_no_site_as_late() {
     let mut centre = Centre::start(&["a", "b", "c"]).await;
     let mut scrapers = Vec::new();
     for number in 0..5 {
         scrapers.push(centre.scraper(&format!("site{number}"), GATEWAY, 0, INTERVAL));
         centre.pass(1).await;
     }
-    centre.pass(30).await;
+    // Meta saves the reports every 30 seconds.
+    centre.pass(45).await;
     let before = centre.outsider.client.state();
     let leader = centre.outsider.client.leader_hint(ShardId::META).unwrap();
     let at = centre.ingesters.iter().position(|node| node.ingester.identity().node == leader).unwrap();
     centre.ingesters.remove(at).kill().await;
-    centre.pass(30).await;
+    for _ in 0..100 {
+        let status = centre.outsider.client.status(Duration::from_secs(10)).await.unwrap();
+        let reports = status.ring_reports.unwrap().rings;
+        let delivered_ms = (0..5).map(|number| reports[&format!("site{number}")].delivered_ms.unwrap());
+        assert!(centre.clock.wall_ms() - delivered_ms.min().unwrap() <= LATE_AFTER_MS, "{reports:?}");
+        centre.clock.sleep(2 * POLL).await;
+    }
     let after = centre.outsider.client.newest_state(Duration::from_secs(10)).await.unwrap();
     assert_eq!(after.scrapers, before.scrapers);
     centre.stop(scrapers).await;

@@ -49,7 +49,23 @@ impl Leader {
     /// The reports of all rings, if this node is the leader.
     pub async fn leading_ring_reports(&self) -> Option<RingReports> {
         self.observed.lock().led_since?;
-        Some(self.ring_reports(&self.group.view().await.1))
+        Some(self.shown_ring_reports(&self.group.view().await.1))
+    }
+
+    /// The reports for operators. A ring without a backlog whose leases have not been renewed with this leader yet counts as on time
+    /// until they expire, because its saved times may be much older than its last contact.
+    pub(crate) fn shown_ring_reports(&self, view: &MetaView) -> RingReports {
+        let mut reports = self.ring_reports(view);
+        let now_ms = self.time_for_shared_state();
+        let observed = &self.observed.lock().ring_reports.rings;
+        let leased = view.state().scrapers.rings().filter(|(_, ring)| !ring.members.is_empty());
+        for (name, _) in leased.filter(|(name, _)| !observed.contains_key(name.as_str())) {
+            if let Some(report) = reports.rings.get_mut(name.as_str()).filter(|report| !report.has_backlog) {
+                report.contact_ms = report.contact_ms.map(|_| now_ms);
+                report.delivered_ms = report.delivered_ms.map(|_| now_ms);
+            }
+        }
+        reports
     }
 
     /// The last report of each ring, and an empty one for each ring that has joined and has none.
