@@ -30,7 +30,8 @@ impl Heads {
         mut asked: SiteQuery,
         budget: Budget,
     ) -> Result<Option<ShardResult>, QueryError> {
-        let (shards, failed_attempts) = (&self.querier.shards, &self.querier.failed_attempts);
+        let shards = &self.querier.shards;
+        let failed_attempts = &self.querier.failed_attempts;
         let key = key_of(&self.tenant, &select, &asked.query, asked.reads_annotations);
         let Some(mut shared) = self.shared_sites(key, &select, &asked.label).await else { return Ok(None) };
         if !shared.is_empty() {

@@ -83,7 +83,8 @@ pub(crate) async fn run(
 
 /// Updates the metrics of push-downs.
 pub(crate) fn count_outcome(shards: &Shards, result: Result<&mut ShardResult, &mut Stop>, work: &ShardWork) {
-    let (used, declined) = (shards.metrics.pushdowns.clone(), shards.metrics.pushdowns_declined.clone());
+    let used = shards.metrics.pushdowns.clone();
+    let declined = shards.metrics.pushdowns_declined.clone();
     let count = move |is_used| _ = if is_used { used.inc() } else { declined.inc() };
     match result {
         // Only the engine can tell whether the parts can be merged.

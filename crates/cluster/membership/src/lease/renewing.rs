@@ -38,7 +38,8 @@ struct Renewal {
 
 impl Renewal {
     async fn ask(cluster: Arc<dyn Cluster>, request: LeaseRequest, clock: &Clock) -> Self {
-        let (sent, sent_ms) = (clock.now(), clock.wall_ms());
+        let sent = clock.now();
+        let sent_ms = clock.wall_ms();
         let asks_for_backlog = request.asks_for_backlog;
         let reply = cluster.lease(request, RENEWAL_LIMIT).await;
         Self { sent, sent_ms, asks_for_backlog, reply }

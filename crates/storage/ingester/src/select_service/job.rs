@@ -61,14 +61,16 @@ impl Job<'_> {
         Ok(match self.work.clone() {
             ShardWork::Aggregate(query) => {
                 let Some((select, storage)) = self.storage(view, &query) else { return Ok(None) };
-                let (clock, pool) = (self.clock.clone(), self.reading.clone());
+                let clock = self.clock.clone();
+                let pool = self.reading.clone();
                 engine::evaluate_push_down(&select, &query, storage, self.budget(), clock, pool)
                     .await?
                     .map(ShardPart::Aggregate)
             }
             ShardWork::BySite(asked) => {
                 let Some((_, storage)) = self.storage(view, &asked.query) else { return Ok(None) };
-                let (clock, pool) = (self.clock.clone(), self.reading.clone());
+                let clock = self.clock.clone();
+                let pool = self.reading.clone();
                 engine::evaluate_sites(&asked, storage, self.budget(), clock, pool).await?.map(ShardPart::Aggregate)
             }
             ShardWork::Count { by } => {
