@@ -105,6 +105,8 @@ impl Combining {
         let is_used = |part: &&PartialAggregate| part.sites.is_empty() || !part.sites.iter().all(is_shared);
         parts.iter().filter(is_used).for_each(|part| add_counts(&mut statistics, part, grid));
         let is_one_result = own_value.is_none() && parts.iter().filter(|part| !part.groups.is_empty()).count() <= 1;
+        // Shards do not sort groups whose order is not read.
+        let is_in_order = is_one_result && (self.plan.orders_series() || !self.plan.aggregates());
         let groups = parts.into_iter().flat_map(|part| part.groups);
         let series =
             groups.filter(|it| !self.shared.contains(it.labels.value(&self.label))).map(|it| series_of(it, grid));
@@ -112,7 +114,7 @@ impl Combining {
             (QueryTimes::Instant(_), own) => {
                 let mut all = if let Some(Value::Vector(samples)) = own { samples } else { Vec::new() };
                 all.extend(series.filter_map(sample_of));
-                if !is_one_result {
+                if !is_in_order {
                     self.sort(&mut all);
                 }
                 Value::Vector(all)

@@ -36,10 +36,14 @@ impl Plan {
         self.stages.iter().any(Stage::reads_order)
     }
 
+    pub(crate) fn aggregates(&self) -> bool {
+        self.stages.iter().any(|stage| matches!(stage.sink, SinkPlan::Aggregate(..)))
+    }
+
     fn gains_in_shards(&self) -> bool {
         // Columns of many steps are larger than chunks.
         if self.scopes[0].grid.len() > 1 {
-            return self.stages.iter().any(|stage| matches!(stage.sink, SinkPlan::Aggregate(..)));
+            return self.aggregates();
         }
         // Shards count series without reading their labels.
         let only_counts =

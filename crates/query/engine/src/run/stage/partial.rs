@@ -5,6 +5,7 @@ use series::{PartialAggregate, PartialCounts, PartialGroup, QueryError};
 use super::{Accumulator, may_merge_series, subject};
 use crate::ledger::Record;
 use crate::plan::Source;
+use crate::query::Extent;
 use crate::tally::{MemoryUse, Reads, Uniformity};
 use crate::unique::Unique;
 
@@ -86,7 +87,10 @@ impl Accumulator {
             record.check(self.max_samples)?;
         }
         // With the labels of their first series, groups are in the same order as if these were read one after the other.
-        groups.sort_by(|a, b| a.labels.cmp(&b.labels));
+        // A shard that evaluates a whole query has one part, whose order is not read: the querier sorts the result.
+        if self.plan.extent != Extent::Shard {
+            groups.sort_by(|a, b| a.labels.cmp(&b.labels));
+        }
         for group in groups {
             let columns = group.columns.len();
             if !self.sink.add_group(group) {

@@ -72,6 +72,9 @@ fn check_sites(all: &[Made], request: QueryRequest, delayed: bool, user: &[Match
                 };
                 assert_eq!(by_site(&pushed.value), by_site(&whole.value));
             }
+            if request.text.starts_with("avg without") && storage.shared_sites.get().is_some() {
+                assert!(floats(&pushed.value).is_sorted_by_key(|row| &row.0));
+            }
         }
         (pushed, whole) => assert_eq!(pushed.map(drop).err(), whole.map(drop).err()),
     }
