@@ -27,8 +27,8 @@ pub(crate) enum SharingError {
 pub(crate) enum Declined {
     #[error("it has {own:?}, not {asked:?}")]
     Settings { own: Settings, asked: Settings },
-    #[error("it has {own:?}, not {asked}")]
-    LegacySettings { own: Settings, asked: String },
+    #[error("the request is from an engine without a revision")]
+    NoRevision,
     #[error("the request is for another cluster or tenant")]
     OtherOwner,
     #[error("the request has an invalid matcher")]

@@ -14,7 +14,7 @@ use select_wire::{group_of_wire, group_to_wire, keys_of_wire, keys_to_wire, part
 use series::{Consistency, Division, History, HistoryEnd, KeyRange, Work};
 
 use self::result::{result_of_wire, result_to_wire};
-use self::settings::{legacy_text, settings_of};
+use self::settings::settings_of;
 use crate::error::{Declined, SharingError};
 use crate::key_range::RangeAggregate;
 use crate::split::Slice;
@@ -117,8 +117,7 @@ impl SliceRequest {
         match &self.0.settings {
             Some(asked) if *asked == settings => Ok(()),
             Some(asked) => Err(Declined::Settings { own: settings, asked: asked.clone() }),
-            None if self.0.legacy_settings == legacy_text(options, own, !self.0.restriction.is_empty()) => Ok(()),
-            None => Err(Declined::LegacySettings { own: settings, asked: self.0.legacy_settings.clone() }),
+            None => Err(Declined::NoRevision),
         }
     }
 
@@ -214,7 +213,6 @@ fn about(
     let (start_ms, end_ms) = request.times.bounds();
     wire::SliceRequest {
         settings: Some(settings_of(options, request)),
-        legacy_settings: legacy_text(options, request, !restriction.is_empty()),
         restriction: restriction.iter().map(matcher_to_wire).collect(),
         cluster_id: cluster_id.to_be_bytes().to_vec().into(),
         tenant: tenant.as_str().to_owned(),
@@ -255,23 +253,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_revision_decides_unless_the_sender_knows_none() {
+    fn a_request_of_another_revision_or_of_none_is_declined() {
         let options = EngineOptions::default();
         let own = QueryRequest::instant("up", 0);
         let mut request = SliceRequest(about(&options, &own, 1, &TenantId::new("a").unwrap(), &[]));
         request.check_settings(&options, &own).unwrap();
-        request.0.settings.as_mut().unwrap().revision += 1;
+        request.0.settings.as_mut().unwrap().revision = 1;
         assert!(request.check_settings(&options, &own).is_err());
 
         request.0.settings = None;
-        assert_eq!(
-            request.0.legacy_settings,
-            "0.1.0, Features { parse: ParseOptions { experimental_functions: false, binop_fill_modifiers: false, \
-             unquoted_utf8_names: false }, delayed_name_removal: false, start_timestamps: false, \
-             type_and_unit_labels: false }, subqueries every 60s, without costs, with resolutions"
-        );
-        request.check_settings(&options, &own).unwrap();
-        request.0.legacy_settings.clear();
         assert!(request.check_settings(&options, &own).is_err());
     }
 }
