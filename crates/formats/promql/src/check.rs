@@ -275,7 +275,7 @@ mod tests {
         ] {
             check_error(text, message);
         }
-        assert!(parse("info(a, {})", &ParseOptions::ALL).is_ok());
+        assert_eq!(parse("info(a, {})", &ParseOptions::ALL).unwrap().to_string(), "info(a, {})");
         assert!(parse("hour() + round(a) + label_join(a, \"b\", \"c\")", &ParseOptions::ALL).is_ok());
     }
 

@@ -71,7 +71,8 @@ impl VectorSelector {
             format!("{name}{op}{}", quote(matcher.value()))
         };
         let mut matchers: Vec<_> = self.matchers.iter().filter(is_shown).map(show).collect();
-        if matchers.is_empty() {
+        // The second argument of `info` may have neither a name nor matchers.
+        if matchers.is_empty() && unquoted.is_some() {
             return Ok(());
         }
         matchers.sort_unstable();
