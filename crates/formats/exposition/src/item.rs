@@ -77,7 +77,8 @@ impl<'p> Sample<'p> {
     pub fn exemplars(&self) -> impl Iterator<Item = Exemplar<'p>> {
         let page = self.series.page;
         let labels = self.exemplar_labels;
-        self.exemplars.iter().map(move |raw| Exemplar::new(page, raw, labels))
+        let escaped = self.series.escaped;
+        self.exemplars.iter().map(move |raw| Exemplar::new(page, raw, labels, escaped))
     }
 }
 
@@ -90,29 +91,32 @@ pub struct Exemplar<'p> {
     pub timestamp: Option<Timestamp>,
     page: &'p [u8],
     labels: &'p [RawLabel],
+    /// Whether texts have escapes.
+    escaped: bool,
 }
 
 impl<'p> Exemplar<'p> {
     /// An exemplar, with its part of these labels.
-    pub(crate) fn new(page: &'p [u8], raw: &RawExemplar, labels: &'p [RawLabel]) -> Self {
+    pub(crate) fn new(page: &'p [u8], raw: &RawExemplar, labels: &'p [RawLabel], escaped: bool) -> Self {
         Self {
             value: raw.value,
             timestamp: raw.timestamp,
             page,
             labels: labels.get(raw.labels.clone()).unwrap_or_default(),
+            escaped,
         }
     }
 
     /// Whether a label name is repeated. Prometheus does not store such an exemplar.
     pub fn has_repeated_name(&self) -> bool {
-        let mut names: Vec<_> = self.labels.iter().map(|label| label.texts(self.page).0).collect();
+        let mut names: Vec<_> = self.labels.iter().map(|label| label.texts(self.page, self.escaped).0).collect();
         names.sort_unstable();
         names.windows(2).any(|pair| pair[0] == pair[1])
     }
 
-    /// The labels; escapes in their values stay, as in Prometheus.
+    /// The labels.
     pub fn labels(&self) -> Labels {
-        let pairs: Vec<_> = self.labels.iter().map(|label| label.texts(self.page)).collect();
+        let pairs: Vec<_> = self.labels.iter().map(|label| label.texts(self.page, self.escaped)).collect();
         Labels::from_pairs(pairs.iter().map(|(name, value)| (&**name, &**value)))
     }
 }
@@ -139,7 +143,7 @@ pub struct Series<'p> {
 impl Series<'_> {
     /// The metric name.
     pub fn metric(&self) -> Cow<'_, str> {
-        let name = self.decode(text(self.page, &self.name));
+        let name = decoded(self.page, &self.name, self.escaped);
         if self.name_suffix.is_empty() { name } else { Cow::Owned(name.into_owned() + self.name_suffix) }
     }
 
@@ -183,9 +187,7 @@ impl Series<'_> {
         }
         let added = if self.tells_type_and_unit { pairs.len() } else { 0 };
         for label in self.labels {
-            let (name, value) = label.texts(self.page);
-            let name = self.decode(name);
-            let value = self.decode(value);
+            let (name, value) = label.texts(self.page, self.escaped);
             if pairs[..added].iter().any(|(added, known)| *added == name && !known.is_empty()) {
                 continue;
             }
@@ -208,10 +210,6 @@ impl Series<'_> {
         }
         parse_float(value.as_bytes()).ok().map(format_float_label)
     }
-
-    fn decode<'t>(&self, text: Cow<'t, str>) -> Cow<'t, str> {
-        if self.escaped { unescape(text, Escapes::WithQuotes) } else { text }
-    }
 }
 
 /// The position of a label in the page.
@@ -222,8 +220,8 @@ pub(crate) struct RawLabel {
 }
 
 impl RawLabel {
-    fn texts<'p>(&self, page: &'p [u8]) -> (Cow<'p, str>, Cow<'p, str>) {
-        (text(page, &self.name), text(page, &self.value))
+    fn texts<'p>(&self, page: &'p [u8], escaped: bool) -> (Cow<'p, str>, Cow<'p, str>) {
+        (decoded(page, &self.name, escaped), decoded(page, &self.value, escaped))
     }
 }
 
@@ -237,6 +235,11 @@ pub(crate) struct RawExemplar {
 
 pub(crate) fn text<'p>(page: &'p [u8], range: &Range<usize>) -> Cow<'p, str> {
     String::from_utf8_lossy(page.get(range.clone()).unwrap_or_default())
+}
+
+fn decoded<'p>(page: &'p [u8], range: &Range<usize>, escaped: bool) -> Cow<'p, str> {
+    let text = text(page, range);
+    if escaped { unescape(text, Escapes::WithQuotes) } else { text }
 }
 
 /// The characters that can be escaped with a backslash.

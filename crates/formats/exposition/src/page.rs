@@ -129,7 +129,7 @@ impl<'r> Columns<'r> {
     pub fn exemplars(&self) -> impl Iterator<Item = (usize, Exemplar<'r>)> {
         let Self { page, numbers } = *self;
         let exemplars = numbers.exemplars.iter();
-        exemplars.map(move |(sample, raw)| (*sample, Exemplar::new(page, raw, &numbers.exemplar_labels)))
+        exemplars.map(move |(sample, raw)| (*sample, Exemplar::new(page, raw, &numbers.exemplar_labels, true)))
     }
 }
 

@@ -133,6 +133,12 @@ mod tests {
     }
 
     #[test]
+    fn escapes_in_exemplars_are_replaced() {
+        let page = b"a_total 1 # {b=\"c\\\"\\n\"} 1\n# EOF\n";
+        assert_eq!(read(page, Format::OpenMetrics).0, [r#"a_total{b="c\"\n"}"#]);
+    }
+
+    #[test]
     fn series_of_one_family_have_their_own_start_timestamps() {
         let mut page = "# TYPE a counter\n".to_owned();
         for at in 0..20_000 {

@@ -154,6 +154,7 @@ impl Metric {
             || !self.negative.spans.is_empty()
             || self.zero_threshold > 0.0
             || self.zero_count > 0
+            || self.zero_count_float > 0.0
     }
 
     /// Whether a native histogram has float counts. If all counts are zero, the type of its buckets decides.

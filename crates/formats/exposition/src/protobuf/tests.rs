@@ -211,6 +211,21 @@ fn native_histograms_are_one_sample() {
 }
 
 #[test]
+fn a_float_count_of_zeros_makes_a_histogram_native() {
+    let only_zeros = message().double(4, 2.5).double(8, 2.5);
+    let page = page(&[family("n", 4, vec![message().message(7, only_zeros)])]);
+    let mut parser = ProtobufParser::new(&page, Options::default());
+    let mut zero_counts = Vec::new();
+    while let Some(item) = parser.next().unwrap() {
+        if let Item::Sample(sample) = item {
+            let Value::Histogram(histogram) = &sample.value else { panic!("{sample:?}") };
+            zero_counts.push(histogram.zero_count);
+        }
+    }
+    assert_eq!(zero_counts, [2.5]);
+}
+
+#[test]
 fn native_histograms_may_be_read_as_classic_ones() {
     let page = page(&[family("n", 4, vec![message().message(7, native())])]);
     let count = |options| read(&page, options).len();
