@@ -73,6 +73,7 @@ fn invalid_parameters_are_rejected() {
         ("metric_names?start=x", "invalid time value for 'start': cannot parse \"x\" to a valid timestamp"),
         ("metric_names?start=2&end=1", "end timestamp must not be before start timestamp"),
         ("metric_names?match[]=%7B%7D", "match[] must contain at least one non-empty matcher"),
+        ("metric_names?search_expr=go", "search_expr is not supported: use search[]"),
         ("metric_names?fuzz_threshold=101", "invalid fuzz_threshold \"101\": must be 0-100"),
         ("metric_names?fuzz_alg=x", "unsupported fuzz_alg \"x\": must be one of [subsequence jarowinkler]"),
         ("metric_names?case_sensitive=yes", "invalid case_sensitive \"yes\": must be boolean"),

@@ -16,7 +16,7 @@ const DRAINS_QUEUE: &str = "alertmanager.drain-notification-queue-on-shutdown";
 
 /// The flags of Prometheus that have no effect here, with the reason. Those with `=` take a value, and behind it is the one that
 /// `/api/v1/status/flags` shows. Debian's package has `use-lockfile` and `web.local-assets` in addition.
-const WITHOUT_EFFECT: [(&[&str], &str); 16] = [
+const WITHOUT_EFFECT: [(&[&str], &str); 17] = [
     (
         &[
             "storage.tsdb.max-block-chunk-segment-size=0B",
@@ -66,6 +66,7 @@ const WITHOUT_EFFECT: [(&[&str], &str); 16] = [
     (&["storage.remote.flush-deadline=0s"], "the next process continues remote write where this one stops"),
     (&[DRAINS_QUEUE], "queued alerts are always sent, within --shutdown.deadline"),
     (&["scrape.name-escaping-scheme="], "each job has metric_name_escaping_scheme in the configuration file"),
+    (&["web.metadata.default-time-range=", "query.convert-classic-histograms-from="], "its feature is not implemented"),
     (&["write-documentation"], "--help lists the flags"),
     (&["alertmanager.timeout=0s"], "each Alertmanager has its timeout in the configuration file"),
 ];

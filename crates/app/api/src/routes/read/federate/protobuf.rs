@@ -68,8 +68,11 @@ impl Messages {
 fn classic(histogram: &Histogram) -> HistogramMessage {
     let bucket = |(bound, count)| Bucket { upper_bound: Some(bound), cumulative_count_float: Some(count) };
     let bounds = histogram.custom_values.iter().copied();
+    // A count that is lower by a rounding error would give the receiver a negative last bucket.
+    let in_buckets: f64 = histogram.positive_buckets.iter().sum();
+    let count = if in_buckets > histogram.count { in_buckets } else { histogram.count };
     HistogramMessage {
-        sample_count_float: Some(histogram.count),
+        sample_count_float: Some(count),
         sample_sum: Some(histogram.sum),
         buckets: bounds.zip(cumulative_counts(histogram)).map(bucket).collect(),
         ..HistogramMessage::default()

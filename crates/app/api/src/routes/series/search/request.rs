@@ -83,6 +83,9 @@ impl SearchRequest {
 }
 
 fn read_filter(params: &Params) -> Result<Option<Filter>, ApiError> {
+    if !params.first("search_expr").is_empty() {
+        return Err(ApiError::bad_data("search_expr is not supported: use search[]"));
+    }
     let terms: Vec<&str> = params.all("search[]").collect();
     if terms.len() > MAX_TERMS {
         let fault = format!("too many search[] terms: got {}, maximum is {MAX_TERMS}", terms.len());
