@@ -59,6 +59,30 @@ pub(crate) fn inner_quantiles(query: &str, times: QueryTimes) -> Vec<(String, Qu
     queries
 }
 
+/// The query with maxima instead of its quantiles of floats. These have no rounding errors.
+pub(crate) fn without_quantiles(query: &str) -> Option<String> {
+    let mut expr = promql::parse(query, &ParseOptions::ALL).ok()?;
+    replace_quantiles(&mut expr)?;
+    Some(expr.to_string())
+}
+
+fn replace_quantiles(expr: &mut Expr) -> Option<()> {
+    for child in expr.children_mut() {
+        replace_quantiles(child)?;
+    }
+    match expr {
+        Expr::Aggregation(aggregation) if aggregation.op == AggregateOp::Quantile => {
+            aggregation.op = AggregateOp::Max;
+            aggregation.param = None;
+        }
+        Expr::Call(call) if call.function.name == "quantile_over_time" => {
+            *expr = promql::parse(&format!("max_over_time({})", call.args.last()?), &ParseOptions::ALL).ok()?;
+        }
+        _ => {}
+    }
+    Some(())
+}
+
 /// The exact floats of a matrix, with `None` for NaN.
 pub(crate) fn exact_floats(outcome: &Outcome) -> Vec<Option<f64>> {
     let Outcome::Answered { value: Value::Matrix(matrix), .. } = outcome else { return Vec::new() };

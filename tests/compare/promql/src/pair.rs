@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use engine::QueryTimes;
 
-use crate::corrected::{exact_floats, inner_quantiles, restated, without_positions};
+use crate::corrected::{exact_floats, inner_quantiles, restated, without_positions, without_quantiles};
 use crate::known::may_differ;
-use crate::{Case, Data, Difference, Mode, Oracle, OracleError, Ours, Outcome, compare};
+use crate::{Case, Data, Difference, Kind, Mode, Oracle, OracleError, Ours, Outcome, compare};
 
 /// How often the oracle repeats a query. Go's maps return two entries in the other order only once in eight times.
 const ASK_AGAIN: usize = 40;
@@ -97,13 +97,23 @@ impl Pair {
     /// # Errors
     /// As [`Self::load`].
     pub fn is_undecided(&mut self, case: &Case, answered: &Outcome) -> Result<bool, OracleError> {
-        if may_differ(case) || self.has_rounded_quantile(case)? {
+        let got = self.ours.ask(&case.query, case.times, case.mode);
+        if compare(&case.query, answered, &got).is_some_and(|difference| difference.kind == Kind::Panic) {
+            return Ok(false);
+        }
+        if may_differ(case) {
             return Ok(true);
+        }
+        if self.has_rounded_quantile(case)?
+            && let Some(query) = without_quantiles(&case.query)
+        {
+            return Ok(self.difference(&Case { query, ..case.clone() })?.is_none());
         }
         let Some(query) = restated(&case.query) else { return self.varies(&case.query, case, answered) };
         let expected = self.oracle.ask(&query, case.times, case.mode)?;
-        let got = without_positions(self.ours.ask(&case.query, case.times, case.mode));
-        let is_corrected = compare(&case.query, &without_positions(expected.clone()), &got).is_none();
+        let corrected = without_positions(expected.clone());
+        let is_corrected_result = |outcome| compare(&case.query, &corrected, &without_positions(outcome)).is_none();
+        let is_corrected = is_corrected_result(got) && !is_corrected_result(answered.clone());
         Ok(is_corrected || self.varies(&query, case, &expected)?)
     }
 
@@ -127,5 +137,45 @@ impl Pair {
             }
         }
         Ok(false)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::SeriesText;
+
+    fn data(b: &str) -> Data {
+        let one = |labels: &str, value: &str| SeriesText {
+            labels: labels.to_owned(),
+            points: vec![Some(value.to_owned())],
+            starts: None,
+        };
+        Data { interval_ms: 1000, series: vec![one(r#"a{n="1"}"#, "3"), one(r#"a{n="2"}"#, "3"), one("b", b)] }
+    }
+
+    #[test]
+    fn a_corrected_result_hides_no_other_fault_of_its_query() {
+        let Some(program) = Oracle::find() else {
+            return testkit::skip("corrected results", "there is no oracle: `make tools` builds it");
+        };
+        let mut pair = Pair::start(&program).unwrap();
+        for query in [
+            "floor(quantile(0.3, a)) * on () b",
+            "max(floor(quantile_over_time(0.3, a[2s:1s]))) * on () b",
+            "min_of(NaN, 3) * b",
+            "year(vector(-0.5)) * on () b",
+        ] {
+            let times = QueryTimes::Instant(1000);
+            let case = Case { data: data("2"), query: query.to_owned(), times, mode: Mode::default() };
+            let (expected, got) = pair.ask(&case).unwrap();
+            assert!(compare(query, &expected, &got).is_some(), "3.16 has another result for {query}");
+            assert_eq!(pair.difference(&case).unwrap(), None, "{query}");
+
+            // The fault is that our engine reads another value.
+            pair.ours.load(&data("5").to_string()).unwrap();
+            assert_eq!(pair.difference(&case).unwrap().map(|it| it.kind), Some(Kind::Number), "{query}");
+            pair.loaded.clear();
+        }
     }
 }
