@@ -72,7 +72,7 @@ edge:
   # Default: true for a release that 0.5 or later installed.
   enforceExternalLabels: null
   # For a second centre: the edge release in this namespace whose node-exporter and kube-state-metrics are scraped. This one then
-  # brings only scrapers.
+  # brings only scrapers, and selects monitors and rules with that name in their label `release`.
   exportersOf: ""
   # The join token that `ringwood ctl clusters invite` prints. With it, this cluster gets and renews its certificate by itself.
   joinToken: ""

@@ -84,6 +84,10 @@ fn a_release_for_a_second_centre_scrapes_the_exporters_of_the_first() {
         assert!(second.find(kind, &ending).is_none() && selects(&second, "first"), "{component}");
         assert!(!selects(&second, "r"), "{component}");
     }
+    let by_release = "prometheus.prometheusSpec.serviceMonitorSelectorNilUsesHelmValues=true,\
+                      prometheus.prometheusSpec.ruleSelectorNilUsesHelmValues=true";
+    let selecting = Release::with(&edge("joinTokenSecret: a, exportersOf: first"), &["--set", by_release]).unwrap();
+    assert!(selecting.manifest.contains("release: first") && selecting.manifest.contains("release=first"));
     for values in [edge("joinTokenSecret: a, exportersOf: r"), "{edge: {exportersOf: first}}".to_owned()] {
         let refusal = Release::render(&values, &[], "0.1.0").unwrap().err().unwrap();
         assert!(refusal.contains("edge.exportersOf needs"), "{refusal}");

@@ -18,7 +18,7 @@
 {{- with include "ringwood.scrapeTimeout" . }}{{ $_ := set $resource "scrapeTimeout" . }}{{ end -}}
 {{- range $kind := list "serviceMonitor" "podMonitor" "probe" "scrapeConfig" -}}
 {{- $selector := printf "%sSelector" $kind -}}
-{{- $byRelease := and (get $spec (printf "%sNilUsesHelmValues" $selector)) (dict "matchLabels" (dict "release" $.Release.Name)) -}}
+{{- $byRelease := and (get $spec (printf "%sNilUsesHelmValues" $selector)) (dict "matchLabels" (dict "release" ($.Values.edge.exportersOf | default $.Release.Name))) -}}
 {{- $_ := set $resource $selector (get $spec $selector | default $byRelease | default dict) -}}
 {{- $namespaces := printf "%sNamespaceSelector" $kind -}}
 {{- $_ := set $resource $namespaces (get $spec $namespaces | default dict) -}}

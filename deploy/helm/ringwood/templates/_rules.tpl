@@ -2,7 +2,7 @@
 {{- define "ringwood.ruleLabels" -}}
 {{- $spec := .Values.prometheus.prometheusSpec -}}
 {{- $selector := include "ringwood.expand" (list . ($spec.ruleSelector | default dict)) | fromYaml -}}
-{{- include "ringwood.selectorText" $selector | default (and $spec.ruleSelectorNilUsesHelmValues (printf "release=%s" .Release.Name)) | default "" -}}
+{{- include "ringwood.selectorText" $selector | default (and $spec.ruleSelectorNilUsesHelmValues (printf "release=%s" (.Values.edge.exportersOf | default .Release.Name))) | default "" -}}
 {{- end -}}
 
 {{/* A label selector as the API server takes it in a query. */}}
