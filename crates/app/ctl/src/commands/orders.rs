@@ -75,7 +75,7 @@ pub(crate) async fn finalize(cluster: &Cluster) -> Result<CommandOutput> {
     {
         cluster.clock.sleep(POLL_INTERVAL).await;
     }
-    let text = format!("the cluster is at feature level {level}: older binaries are refused\n");
+    let text = format!("the cluster is at feature level {level}: older binaries are refused, except at edge sites\n");
     Ok(CommandOutput::good(json!({"featureLevel": level}), text))
 }
 
