@@ -19,6 +19,7 @@ mod rules;
 mod soak;
 mod storage;
 mod tenants;
+mod training;
 
 use std::process::ExitCode;
 
@@ -55,6 +56,8 @@ enum Benchmark {
     Kubernetes(kubernetes::Flags),
     Recovery(recovery::Flags),
     Soak(soak::Flags),
+    /// Runs edge sites with synthetic targets and rules for a minute, so that an instrumented binary writes their profile.
+    Training,
 }
 
 fn main() -> ExitCode {
@@ -77,6 +80,7 @@ fn main() -> ExitCode {
         Benchmark::Kubernetes(flags) => one_thread(Box::pin(kubernetes::run(programs, flags))),
         Benchmark::Recovery(flags) => all_cores(Box::pin(recovery::run(programs, flags))),
         Benchmark::Soak(flags) => one_thread(Box::pin(soak::run(programs, flags))),
+        Benchmark::Training => one_thread(Box::pin(training::run(programs))),
     };
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
