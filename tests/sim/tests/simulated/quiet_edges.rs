@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use cluster_state::{ClusterParams, FEATURE_LEVEL, LATE_AFTER_MS};
-use model::{Labels, RingName, ShardId};
+use model::{Labels, NodeId, RingName};
 use proto::meta::{LateRing, LeaseRequest};
 use scraper::Job;
 use sim::{GatewayNode, Node, Outsider, Place, ScraperNode, TimePages, World, virtual_clock};
@@ -241,7 +241,7 @@ async fn a_new_leader_of_meta_waits_for_extended_leases_and_shows_no_site_as_lat
     // Meta saves the reports every 30 seconds.
     centre.pass(45).await;
     let before = centre.outsider.client.state();
-    let leader = centre.outsider.client.leader_hint(ShardId::META).unwrap();
+    let leader = NodeId(centre.outsider.client.status(Duration::from_secs(10)).await.unwrap().leader);
     let at = centre.ingesters.iter().position(|node| node.ingester.identity().node == leader).unwrap();
     centre.ingesters.remove(at).kill().await;
     for _ in 0..100 {
