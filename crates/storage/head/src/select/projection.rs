@@ -2,10 +2,11 @@
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
+use std::ops::Range;
 use std::sync::Arc;
 
 use foldhash::fast::RandomState;
-use index::PairId;
+use index::{Index, PairId};
 use model::{Labels, TenantId};
 use series::{IDENTITY_LABEL, NeededLabels, Select, Series};
 use xxhash_rust::xxh3::xxh3_128;
@@ -14,7 +15,7 @@ use super::count::hash_of_pair;
 use super::reading::Reading;
 use super::{ITEMS_PER_CHECK, IsWanted};
 use crate::segment::SegmentError;
-use crate::tenant::{TenantHead, labels_of};
+use crate::tenant::TenantHead;
 use crate::view::HeadView;
 
 /// The series of a [projection](series::Hints::projection), in the order of their ids. Like those of a
@@ -26,27 +27,31 @@ struct Remaining {
     head: Arc<TenantHead>,
     reading: Reading,
     series: std::vec::IntoIter<Found>,
-    /// The needed pairs of all series, one series after another.
-    pairs: std::vec::IntoIter<PairId>,
+    groups: Groups,
     /// For the first of several series with the same labels, the others. Two targets may have such series.
     repeated: BTreeMap<u32, Vec<u32>>,
-    /// The labels that series share, by their hash; `None` if each has its identity.
-    shared: Option<HashMap<u128, Labels, RandomState>>,
+    has_identity: bool,
 }
 
 struct Found {
     series: u32,
-    pair_count: u32,
-    /// Of all its pairs, or else of the needed ones if it shares its labels.
-    hash: u128,
+    group: u32,
+    /// A hash of all its pairs.
+    identity: u64,
 }
 
-/// What is known of a pair of the previous series.
-#[derive(Clone, Copy)]
-struct KnownPair {
-    id: PairId,
-    hash: u128,
-    is_needed: bool,
+/// The distinct sets of needed pairs.
+#[derive(Default)]
+struct Groups {
+    /// The pairs of all groups, one group after another.
+    pairs: Vec<PairId>,
+    all: Vec<Group>,
+}
+
+struct Group {
+    pairs: Range<usize>,
+    /// Built for its first series with samples, and shared by the others.
+    labels: Option<Labels>,
 }
 
 impl HeadView {
@@ -64,75 +69,119 @@ impl HeadView {
         let mut firsts: HashMap<u128, u32, RandomState> =
             HashMap::with_capacity_and_hasher(found.capacity(), RandomState::default());
         let mut repeated: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
-        let has_identity = matches!(needed, NeededLabels::WithIdentity(_));
-        let mut kept = Vec::new();
-        let mut own = OwnPairs { head, needed, ids: Vec::new(), known: Vec::new() };
+        let mut groups = Groups::default();
+        let mut numbers: HashMap<u128, u32, RandomState> = HashMap::default();
+        let mut own = OwnPairs::new(head, needed);
         for (position, series) in matching.iter().enumerate() {
             if position % ITEMS_PER_CHECK == 0 && !is_wanted() {
                 return None;
             }
-            let pairs = own.of(series);
-            let identity = sum_of(pairs.iter());
-            match firsts.entry(identity) {
+            let Hashes { all, needed } = own.move_to(series);
+            match firsts.entry(all) {
                 Entry::Occupied(first) => repeated.entry(*first.get()).or_default().push(series),
                 Entry::Vacant(first) => {
                     first.insert(series);
-                    let before = kept.len();
-                    let own = || pairs.iter().filter(|pair| pair.is_needed);
-                    kept.extend(own().map(|pair| pair.id));
-                    let hash = if has_identity { identity } else { sum_of(own()) };
-                    found.push(Found { series, pair_count: (kept.len() - before) as u32, hash });
+                    let group = *numbers.entry(needed).or_insert_with(|| groups.add(own.needed()));
+                    found.push(Found { series, group, identity: all as u64 });
                 }
             }
         }
         let reading = Reading::new(head.clone(), self.0.granules.clone(), select.range);
         let reading = if select.hints.newest_only { reading.newest_only() } else { reading };
-        let shared = (!has_identity).then(HashMap::default);
-        let remaining = Remaining {
-            head: head.clone(),
-            reading,
-            series: found.into_iter(),
-            pairs: kept.into_iter(),
-            repeated,
-            shared,
-        };
-        Some(Projection(Some(remaining)))
+        let has_identity = matches!(needed, NeededLabels::WithIdentity(_));
+        let series = found.into_iter();
+        Some(Projection(Some(Remaining { head: head.clone(), reading, series, groups, repeated, has_identity })))
     }
 }
 
-fn sum_of<'a>(pairs: impl Iterator<Item = &'a KnownPair>) -> u128 {
-    pairs.fold(0, |sum, pair| sum.wrapping_add(pair.hash))
-}
-
-/// Finds the pairs of one series after another.
+/// The pairs of one series after another. Neighbors have most pairs in common, at the same positions, so only the others are
+/// looked up.
 struct OwnPairs<'a> {
     head: &'a TenantHead,
     needed: &'a NeededLabels,
     ids: Vec<PairId>,
-    /// Neighbors have most of their pairs in common, at the same positions.
-    known: Vec<KnownPair>,
+    /// Room for the ids of the next series.
+    next_ids: Vec<PairId>,
+    /// What each pair adds to `sums`.
+    hashes: Vec<Hashes>,
+    sums: Hashes,
 }
 
-impl OwnPairs<'_> {
-    fn of(&mut self, series: u32) -> &[KnownPair] {
-        self.ids.clear();
-        self.head.add_pairs(series, &mut self.ids);
-        for (at, &id) in self.ids.iter().enumerate() {
-            if self.known.get(at).is_some_and(|known| known.id == id) {
-                continue;
-            }
-            let pair = self.head.index.pair(id);
-            let is_needed = self.needed.has(&pair.name);
-            let hash = match self.needed {
-                NeededLabels::WithIdentity(_) => hash_of_pair(&pair.name, &pair.value),
-                // These hashes are not compared with those of other shards.
-                NeededLabels::Only(_) | NeededLabels::Without(_) => xxh3_128(&id.0.to_le_bytes()),
-            };
-            let known = KnownPair { id, hash, is_needed };
-            self.known.resize(self.known.len().max(at + 1), known);
-            self.known[at] = known;
+/// The wrapping sums of the hashes of some pairs.
+#[derive(Clone, Copy, Default)]
+struct Hashes {
+    all: u128,
+    /// Of only the needed pairs; 0 if there are none.
+    needed: u128,
+}
+
+impl<'a> OwnPairs<'a> {
+    fn new(head: &'a TenantHead, needed: &'a NeededLabels) -> Self {
+        Self { head, needed, ids: Vec::new(), next_ids: Vec::new(), hashes: Vec::new(), sums: Hashes::default() }
+    }
+
+    /// Takes the pairs of a series, and returns their hashes.
+    fn move_to(&mut self, series: u32) -> Hashes {
+        self.next_ids.clear();
+        self.head.add_pairs(series, &mut self.next_ids);
+        let count = self.next_ids.len();
+        for gone in self.hashes.iter().skip(count) {
+            self.sums.replace(*gone, Hashes::default());
         }
-        &self.known[..self.ids.len()]
+        self.hashes.resize(count, Hashes::default());
+        for (at, id) in self.next_ids.iter().enumerate() {
+            if self.ids.get(at) != Some(id) {
+                let hashes = self.hashes_of(*id);
+                self.sums.replace(self.hashes[at], hashes);
+                self.hashes[at] = hashes;
+            }
+        }
+        std::mem::swap(&mut self.ids, &mut self.next_ids);
+        self.sums
+    }
+
+    fn hashes_of(&self, id: PairId) -> Hashes {
+        let pair = self.head.index.pair(id);
+        let all = match self.needed {
+            NeededLabels::WithIdentity(_) => hash_of_pair(&pair.name, &pair.value),
+            // These hashes are not compared with those of other shards.
+            NeededLabels::Only(_) | NeededLabels::Without(_) => xxh3_128(&id.0.to_le_bytes()),
+        };
+        Hashes { all, needed: if self.needed.has(&pair.name) { all } else { 0 } }
+    }
+
+    /// The needed pairs of the series.
+    fn needed(&self) -> impl Iterator<Item = PairId> {
+        self.ids.iter().zip(&self.hashes).filter(|(_, hashes)| hashes.needed != 0).map(|(id, _)| *id)
+    }
+}
+
+impl Hashes {
+    fn replace(&mut self, old: Self, new: Self) {
+        self.all = self.all.wrapping_sub(old.all).wrapping_add(new.all);
+        self.needed = self.needed.wrapping_sub(old.needed).wrapping_add(new.needed);
+    }
+}
+
+impl Groups {
+    /// Returns the number of the new group.
+    fn add(&mut self, pairs: impl Iterator<Item = PairId>) -> u32 {
+        let start = self.pairs.len();
+        self.pairs.extend(pairs);
+        self.all.push(Group { pairs: start..self.pairs.len(), labels: None });
+        self.all.len() as u32 - 1
+    }
+
+    /// The labels of a group. `texts` is overwritten.
+    fn labels<'a>(&mut self, group: u32, index: &'a Index, texts: &mut Vec<(&'a str, &'a str)>) -> &Labels {
+        let Group { pairs, labels } = &mut self.all[group as usize];
+        labels.get_or_insert_with(|| {
+            texts.clear();
+            let pairs = self.pairs[pairs.clone()].iter().map(|id| index.pair(*id));
+            texts.extend(pairs.map(|pair| (&*pair.name, &*pair.value)));
+            texts.sort_unstable_by_key(|(name, _)| *name);
+            Labels::from_sorted(texts.iter().copied())
+        })
     }
 }
 
@@ -154,41 +203,31 @@ impl Projection {
 impl Remaining {
     fn next_batch(&mut self, count: usize) -> Result<Vec<Series>, SegmentError> {
         let mut batch = Vec::with_capacity(count.min(self.series.len()));
-        let mut ids = Vec::new();
-        let mut pairs = Vec::new();
+        let mut texts = Vec::new();
         while batch.len() < count
-            && let Some(Found { series, pair_count, hash }) = self.series.next()
+            && let Some(Found { series, group, identity }) = self.series.next()
         {
-            ids.clear();
-            ids.extend(self.pairs.by_ref().take(pair_count as usize));
             let mut chunks = Vec::with_capacity(1);
-            for same in [series].into_iter().chain(self.repeated.remove(&series).unwrap_or_default()) {
+            self.reading.read(series, &mut chunks)?;
+            for same in self.repeated.remove(&series).unwrap_or_default() {
                 self.reading.read(same, &mut chunks)?;
             }
             if chunks.is_empty() {
                 continue;
             }
-            let index = &self.head.index;
-            let labels = match &mut self.shared {
-                Some(shared) => shared.entry(hash).or_insert_with(|| labels_of(index, ids.iter().copied())).clone(),
-                None => {
-                    pairs.clear();
-                    pairs.extend(ids.iter().map(|id| index.pair(*id)).map(|pair| (&*pair.name, &*pair.value)));
-                    with_identity(&mut pairs, hash as u64)
-                }
-            };
+            let shared = self.groups.labels(group, &self.head.index, &mut texts);
+            let labels = if self.has_identity { with_identity(shared, identity) } else { shared.clone() };
             batch.push(Series { labels, chunks });
         }
         Ok(batch)
     }
 }
 
-/// The labels of some pairs in any order, and of an identity.
-fn with_identity(pairs: &mut [(&str, &str)], identity: u64) -> Labels {
+fn with_identity(labels: &Labels, identity: u64) -> Labels {
     // A letter for each four bits.
     let letters: [u8; 16] = std::array::from_fn(|at| b'a' + (identity >> (4 * at)) as u8 % 16);
     let identity = (IDENTITY_LABEL, std::str::from_utf8(&letters).expect("letters are text"));
-    pairs.sort_unstable();
-    let (before, after) = pairs.split_at(pairs.partition_point(|pair| *pair < identity));
-    Labels::from_sorted(before.iter().copied().chain([identity]).chain(after.iter().copied()))
+    let before = labels.iter().take_while(|pair| *pair < identity);
+    let after = labels.iter().skip_while(|pair| *pair < identity);
+    Labels::from_sorted(before.chain([identity]).chain(after))
 }

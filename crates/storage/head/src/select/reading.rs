@@ -17,7 +17,7 @@ use crate::members::NONE;
 use crate::piece::OpenPiece;
 use crate::row::{Row, encode_column, encode_histograms};
 use crate::segment::SegmentError;
-use crate::standalone::{Timed, encode, encode_floats};
+use crate::standalone::{StandaloneSeries, Timed, encode, encode_floats};
 use crate::starts::StartsOf;
 use crate::target::{Frame, Target};
 use crate::tenant::{Place, TenantHead};
@@ -287,11 +287,15 @@ impl Reading {
                 if let Some(place) = target.time_groups.place(member) {
                     self.read_group(at, target, series, place, chunks)?;
                 }
-                if let Some(at) = target.members.timed.get(&member) {
-                    self.read_standalone(*at, series, chunks)?;
+                if let Some(standalone) = target.members.timed.get(&member).and_then(|at| head.standalone.get(*at)) {
+                    self.read_standalone(standalone, series, chunks)?;
                 }
             }
-            Some(Place::Standalone(at)) => self.read_standalone(at, series, chunks)?,
+            Some(Place::Standalone(at)) => {
+                if let Some(standalone) = head.standalone.get(at) {
+                    self.read_standalone(standalone, series, chunks)?;
+                }
+            }
             Some(Place::Free) | None => {}
         }
         Ok(())
@@ -395,10 +399,13 @@ impl Reading {
         Ok(Part::Piece(self.column(piece.times.clone()), piece.into()))
     }
 
-    fn read_standalone<C: ChunkForm>(&mut self, at: u32, series: u32, chunks: &mut Vec<C>) -> Result<(), SegmentError> {
+    fn read_standalone<C: ChunkForm>(
+        &mut self,
+        standalone: StandaloneSeries<'_>,
+        series: u32,
+        chunks: &mut Vec<C>,
+    ) -> Result<(), SegmentError> {
         let range = self.range;
-        let head = self.head.clone();
-        let Some(standalone) = head.standalone.get(at) else { return Ok(()) };
         let is_open = |last: &Timed| standalone.open_bounds().is_some_and(|(_, time)| time == last.time);
         if self.newest_only
             && let Some(last) = standalone.last().filter(|last| range.contains(Timestamp(last.time)) && is_open(last))

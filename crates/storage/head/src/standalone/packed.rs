@@ -78,6 +78,8 @@ impl Packed {
         const OWN: &str = "this process has packed the samples";
         let (mut time, mut value) = self.last();
         let mut interval = i64::from(self.interval);
+        // The last decimal record's kind and scaled value. With these, the next record need not wait for the division.
+        let mut decimal: Option<(u8, i64)> = None;
         (0..self.count).map(move |position| {
             if position > 0 {
                 time -= interval;
@@ -85,11 +87,18 @@ impl Packed {
                 let mut varint = || take_varint(&mut records).expect(OWN);
                 interval += if header & NEW_INTERVAL == 0 { 0 } else { unzigzag(varint()) };
                 value = match header & !NEW_INTERVAL {
-                    zeros @ ..SAME => f64::from_bits(value.to_bits() ^ varint() << zeros),
+                    zeros @ ..SAME => {
+                        decimal = None;
+                        f64::from_bits(value.to_bits() ^ varint() << zeros)
+                    }
                     SAME => value,
                     kind => {
                         let scale = SCALES[usize::from(kind - DECIMAL)];
-                        scaled(value, scale).wrapping_add(unzigzag(varint())) as f64 / scale
+                        let known = decimal.filter(|(last_kind, _)| *last_kind == kind);
+                        let known = known.map_or_else(|| scaled(value, scale), |(_, known)| known);
+                        let own = known.wrapping_add(unzigzag(varint()));
+                        decimal = Some((kind, own));
+                        own as f64 / scale
                     }
                 };
             }
@@ -158,4 +167,38 @@ fn difference(known: f64, value: f64) -> (u8, Option<u64>) {
 
 fn scaled(value: f64, scale: f64) -> i64 {
     (value * scale + 0.5f64.copysign(value)) as i64
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn value() -> impl Strategy<Value = f64> {
+        let decimal = (-1i64 << 54..1 << 54, 0..54u32, prop::sample::select(&SCALES[..]));
+        prop_oneof![
+            6 => decimal.prop_map(|(number, shift, scale)| (number >> shift) as f64 / scale),
+            1 => any::<u64>().prop_map(f64::from_bits),
+        ]
+    }
+
+    proptest! {
+        #[test]
+        fn samples_are_read_bit_for_bit(runs in prop::collection::vec((1..60_000i64, value(), 1..3usize), 1..40)) {
+            let mut samples = vec![(0, 0.0)];
+            for (interval, value, count) in runs {
+                let last_ms = samples[samples.len() - 1].0;
+                samples.extend((1..=count as i64).map(|at| (last_ms + at * interval, value)));
+            }
+            let mut packed = Packed::of(0, 0.0);
+            let mut records = Vec::new();
+            for (time_ms, value) in &samples[1..] {
+                records.splice(..0, packed.push(*time_ms, *value).unwrap().bytes().iter().copied());
+            }
+            let bits = |(time_ms, value): (i64, f64)| (time_ms, value.to_bits());
+            let read: Vec<_> = packed.newest_first(records.into_iter()).map(bits).collect();
+            prop_assert_eq!(read, samples.into_iter().rev().map(bits).collect::<Vec<_>>());
+        }
+    }
 }
