@@ -26,6 +26,13 @@ pub(crate) struct Join {
     span: Span,
 }
 
+/// An operand of a binary operator.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Side {
+    Left,
+    Right,
+}
+
 /// The properties of the query that binary operators depend on.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct JoinContext<'a> {
@@ -71,6 +78,15 @@ impl Join {
         overlaps::remove(&self.matching, &mut left, &mut right, context.grid);
         record.annotations.add(self.span, AnnotationKind::OverlappingEstimates, "");
         matching::combine(self, &left, &right, context, &mut record.last_annotations)
+    }
+
+    /// The operand whose series are only looked up by some labels, and all labels that are read of them. The results have the order
+    /// and the other labels of the other operand.
+    pub(crate) fn lookup(&self) -> Option<(Side, impl Iterator<Item = &str>)> {
+        let VectorMatching { cardinality, labels, on, include, fill, .. } = &self.matching;
+        let side = if *cardinality == Cardinality::OneToMany { Side::Left } else { Side::Right };
+        let is_lookup = *on && !fill.is_some() && self.op != BinaryOp::Or;
+        is_lookup.then(|| (side, labels.iter().chain(include).map(String::as_str)))
     }
 
     /// Whether the results lose the metric name.

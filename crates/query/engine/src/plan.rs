@@ -13,6 +13,7 @@ mod histogram;
 mod info;
 mod label;
 mod narrowing;
+mod projection;
 mod push_down;
 mod range;
 mod scalar;

@@ -7,6 +7,9 @@ use series::GroupOrder;
 pub(crate) enum Purpose {
     /// The stage reads all series, and its output is final.
     Result,
+    /// The same, but the series are [projected](series::Hints::projection). The output is final unless it depends on their order, or
+    /// on their other labels.
+    Projected,
     /// The stage reads some of the series, and its output is merged with that of the others.
     Part(GroupOrder),
 }

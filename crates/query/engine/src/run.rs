@@ -278,10 +278,14 @@ impl Run {
             }
             matchers => Arc::new(Restricted::new(self.storage.clone(), matchers.into())),
         };
-        Ok(match self.push_down(selection, &storage).await? {
-            Some(partials) => Selected::Partials(Some(partials)),
-            None => Selected::Stream(storage.select(self.plan.selections[selection].question(), &self.budget).await?),
-        })
+        if self.plan.extent == Extent::Shard {
+            if let Some(done) = self.scan_projected(selection, &*storage).await? {
+                return Ok(Selected::Done(vec![done]));
+            }
+        } else if let Some(partials) = self.push_down(selection, &storage).await? {
+            return Ok(Selected::Partials(Some(partials)));
+        }
+        Ok(Selected::Stream(storage.select(self.plan.selections[selection].question(), &self.budget).await?))
     }
 
     /// Whether the query may read less than Prometheus would, because nobody sees its statistics.

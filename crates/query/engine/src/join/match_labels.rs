@@ -20,6 +20,10 @@ pub(super) struct GroupNumbers {
 }
 
 impl GroupNumbers {
+    pub(super) fn with_capacity(groups: usize) -> Self {
+        Self { numbers: HashMap::with_capacity_and_hasher(groups, RandomState::default()), scratch: String::new() }
+    }
+
     /// The index of a series' group, which is created if necessary.
     pub(super) fn number(&mut self, id: &Identity, labels: &GroupLabels) -> usize {
         let key = labels.in_scratch(id, &mut self.scratch).canonical_bytes();

@@ -146,8 +146,9 @@ struct Matched {
 
 impl Groups {
     fn new(many: &Table, one: &Table, labels: &GroupLabels, fills: bool) -> Self {
-        let mut numbers = GroupNumbers::default();
-        let mut members: Vec<Members> = Vec::new();
+        // Unless the matching is ambiguous, each series of the "one" side has its own group.
+        let mut numbers = GroupNumbers::with_capacity(one.len());
+        let mut members: Vec<Members> = Vec::with_capacity(one.len());
         for (at, row) in one.rows().enumerate() {
             let group = numbers.number(row.id, labels);
             members.resize_with(numbers.len(), Members::default);

@@ -1,13 +1,9 @@
 //! Selects the stages that storage can aggregate.
 
-use std::collections::BTreeSet;
-
 use promql::AggregateOp;
-use series::{IDENTITY_LABEL, NeededLabels, Select, ShardWork};
+use series::{Select, ShardWork};
 
 use super::{Plan, Selection, SinkPlan, Source, Stage};
-use crate::identity::METADATA_LABELS;
-use crate::query::Extent;
 use crate::read::{Reader, Reading};
 use crate::scalar::StageId;
 
@@ -78,24 +74,6 @@ impl Stage {
         }
     }
 
-    /// The labels that an aggregation reads of its series; `None` if it may read any. A shard that evaluates a whole query need not
-    /// tell its series from those of others.
-    pub(crate) fn needed_labels(&self, extent: Extent) -> Option<NeededLabels> {
-        let SinkPlan::Aggregate(aggregate, _) = &self.sink else { return None };
-        if self.operations.iter().any(|it| it.op.sets_label()) {
-            return None;
-        }
-        let grouping = || aggregate.grouping.labels.iter().map(String::as_str);
-        let kept = || BTreeSet::from_iter(grouping().chain(METADATA_LABELS)).into_iter().map(str::to_owned).collect();
-        let left_out = || grouping().filter(|name| !METADATA_LABELS.contains(name)).map(str::to_owned).collect();
-        match (extent == Extent::Shard, aggregate.grouping.without) {
-            (true, true) => Some(NeededLabels::Without(left_out())),
-            (true, false) => Some(NeededLabels::Only(kept())),
-            (false, true) => None,
-            (false, false) => grouping().all(|name| name != IDENTITY_LABEL).then(|| NeededLabels::WithIdentity(kept())),
-        }
-    }
-
     pub(super) fn reads_order(&self) -> bool {
         match &self.sink {
             SinkPlan::Sort(_) => true,
@@ -104,7 +82,7 @@ impl Stage {
         }
     }
 
-    fn can_be_pushed_down(&self) -> bool {
+    pub(super) fn can_be_pushed_down(&self) -> bool {
         let is_read = match &self.source {
             // The memory use of `smoothed` can only be counted series by series.
             Source::Select { reader, .. } => !matches!(reader, Reader::Smoothed { .. }),

@@ -17,7 +17,6 @@ use crate::PushDown;
 use crate::engine::depends_on_series;
 use crate::plan::Plan;
 use crate::purpose::Purpose;
-use crate::query::Extent;
 use crate::scalar::StageId;
 use crate::tally::Uniformity;
 
@@ -39,9 +38,6 @@ impl Run {
     ) -> Result<Option<PartialAggregates>, QueryError> {
         let Some(Pushing { query, allowed, .. }) = &self.pushing else { return Ok(None) };
         let Some(stage) = self.plan.pushable_stage(selection) else { return Ok(None) };
-        if self.plan.extent == Extent::Shard {
-            return self.aggregate_projected(stage, &**storage).await;
-        }
         let select = self.plan.selections[selection].question();
         if *allowed == PushDown::Uncounted
             && self.meter.is_none()
@@ -110,22 +106,6 @@ impl Run {
         Ok(true)
     }
 
-    /// Runs a stage over the series of a shard with only the labels that it needs, if the order of its groups is not read.
-    async fn aggregate_projected(
-        &self,
-        stage: StageId,
-        storage: &dyn Queryable,
-    ) -> Result<Option<PartialAggregates>, QueryError> {
-        if self.group_order(stage) != GroupOrder::Any
-            || self.plan.stages[stage].needed_labels(self.plan.extent).is_none()
-        {
-            return Ok(None);
-        }
-        let Some(part) = self.aggregate_here(stage, GroupOrder::Any, storage).await? else { return Ok(None) };
-        let charge = self.budget.charge(part.size_bytes() as u64, String::new)?;
-        Ok(Some(PartialAggregates::new(vec![part], charge)))
-    }
-
     /// The order that the groups of a stage must have if storage runs it. PromQL defines none for a result that is not sorted.
     pub(super) fn group_order(&self, stage: StageId) -> GroupOrder {
         let is_read = self.pushing.as_ref().is_some_and(|it| it.reads_order) || self.plan.reads_order_of(stage);
@@ -168,14 +148,14 @@ impl Run {
         let stage = ReadyStage::new(&self.plan, id, &Outputs::new(self.plan.stages.len()), &self.budget)?;
         let mut select = self.plan.selections[selection].question();
         if order == GroupOrder::Any {
-            select.hints.projection = self.plan.stages[id].needed_labels(self.plan.extent);
+            select.hints.projection = self.plan.needed_labels(id);
         }
         let is_projected = select.hints.projection.is_some();
         let series = storage.select(select, &self.budget).await?;
         let Some(gathered) = self.gather(selection, vec![stage], series, Purpose::Part(order)).await? else {
             return Ok(None);
         };
-        self.workload.run(move || gathered.into_partial(is_projected)).await
+        Ok(self.workload.run(move || gathered.into_partial(is_projected)).await)
     }
 }
 

@@ -4,10 +4,13 @@ use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use model::TimeRange;
-use series::{Budget, Charge, Hour, HourFields, PartialAggregate, QueryError, Samples, Series, SeriesStream};
+use series::{
+    Budget, Charge, GroupOrder, Hour, HourFields, PartialAggregate, QueryError, Queryable, Samples, Series,
+    SeriesStream,
+};
 
 use super::Run;
-use super::outputs::Charged;
+use super::outputs::{Charged, Outputs};
 use super::stage::{Accumulator, Done, Piece, ReadyStage};
 use super::workload::SHORT;
 use crate::grid::Grid;
@@ -16,7 +19,6 @@ use crate::info::Info;
 use crate::ledger::{NodeId, NodeKind, Record};
 use crate::plan::Selection;
 use crate::purpose::Purpose;
-use crate::query::Extent;
 use crate::range::Frames;
 use crate::read::{ReadContext, add_last_values, remove_stale};
 use crate::table::Table;
@@ -41,8 +43,6 @@ struct Scan {
     watch: Watch,
     budget: Budget,
     purpose: Purpose,
-    /// Whether a partial result is merged with no other one, so that its series are only counted.
-    is_alone: bool,
 }
 
 /// The results of all stages for some series, with their budget charge.
@@ -66,10 +66,9 @@ pub(super) struct Gathered {
 
 impl Gathered {
     /// The result of the only stage as a partial aggregate. `None` if that is not possible.
-    pub(super) fn into_partial(mut self, is_projected: bool) -> Result<Option<PartialAggregate>, QueryError> {
+    pub(super) fn into_partial(mut self, is_projected: bool) -> Option<PartialAggregate> {
         self.hashes.sort_unstable();
-        let partial =
-            self.accumulators.pop().map_or(Ok(None), |accumulator| accumulator.into_partial(self.hashes, is_projected));
+        let partial = self.accumulators.pop()?.into_partial(self.hashes, is_projected);
         drop(self.charge);
         partial
     }
@@ -92,7 +91,27 @@ impl Run {
         }
     }
 
-    /// Reads each series once, up to the stages' sinks. `None` if the result can't be partial.
+    /// Runs the only stage of a selection over series with only the labels that it needs. `None` if the result could then differ.
+    pub(super) async fn scan_projected(
+        &self,
+        selection: usize,
+        storage: &dyn Queryable,
+    ) -> Result<Option<Done>, QueryError> {
+        let Some(id) = self.plan.only_user(selection).filter(|id| self.group_order(*id) == GroupOrder::Any) else {
+            return Ok(None);
+        };
+        let Some(needed) = self.plan.needed_labels(id) else { return Ok(None) };
+        let stage = ReadyStage::new(&self.plan, id, &Outputs::new(self.plan.stages.len()), &self.budget)?;
+        let mut select = self.plan.selections[selection].question();
+        select.hints.projection = Some(needed);
+        let series = storage.select(select, &self.budget).await?;
+        let gathered = self.gather(selection, vec![stage], series, Purpose::Projected).await?;
+        let accumulator = gathered.and_then(|mut gathered| gathered.accumulators.pop());
+        let Some(accumulator) = accumulator.filter(|it| !it.may_have_merged_series()) else { return Ok(None) };
+        self.workload.run(move || accumulator.finish()).await.map(Some)
+    }
+
+    /// Reads each series once, up to the stages' sinks. `None` if the values do not allow the purpose.
     pub(super) async fn gather(
         &self,
         selection: usize,
@@ -108,9 +127,7 @@ impl Run {
         let text = selection.text.clone();
         let piece_series = if selection.hints.newest_only { PIECE_NEWEST } else { PIECE_SERIES };
         let trial_series = if selection.hints.step_ms == 0 { TRIAL_SERIES_AT_ONE_STEP } else { PIECE_SERIES };
-        let is_alone = self.plan.extent == Extent::Shard;
-        let scan =
-            Scan { stages, selection, watch: self.watch.clone(), budget: self.budget.clone(), purpose, is_alone };
+        let scan = Scan { stages, selection, watch: self.watch.clone(), budget: self.budget.clone(), purpose };
         let scan = Arc::new(scan);
         let mut hashes = Vec::new();
         let mut charge = self.budget.charge(0, String::new)?;
@@ -140,7 +157,7 @@ impl Run {
             hashes.append(&mut evaluated.hashes);
             charge.resize(hashes.capacity() as u64 * size_of::<u64>() as u64, || text.clone())?;
             accumulators = self.workload.run_costing(cost, move || accumulate(accumulators, evaluated)).await?;
-            let is_told = purpose != Purpose::Result && !is_alone && hashes.len() >= trial_series;
+            let is_told = hashes.len() >= trial_series;
             if is_told && !accumulators.iter().all(|accumulator| accumulator.pays(hashes.len())) {
                 return Ok(None);
             }
@@ -247,8 +264,8 @@ impl Scan {
             if samples.is_empty() {
                 continue;
             }
-            if self.purpose != Purpose::Result {
-                hashes.push(if self.is_alone { 0 } else { series.labels.series_hash().0 });
+            if matches!(self.purpose, Purpose::Part(_)) {
+                hashes.push(series.labels.series_hash().0);
             }
             for sees_staleness in [true, false] {
                 if !sees_staleness {

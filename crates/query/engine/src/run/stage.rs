@@ -158,7 +158,7 @@ impl ReadyStage {
     pub(super) fn allows(&self, purpose: Purpose, piece: &Piece) -> bool {
         match &self.stage().sink {
             SinkPlan::Aggregate(aggregate, _) => aggregate.allows(purpose, &piece.table),
-            _ => purpose == Purpose::Result,
+            _ => !matches!(purpose, Purpose::Part(_)),
         }
     }
 

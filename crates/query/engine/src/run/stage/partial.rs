@@ -5,7 +5,6 @@ use series::{PartialAggregate, PartialCounts, PartialGroup, QueryError};
 use super::{Accumulator, may_merge_series, subject};
 use crate::ledger::Record;
 use crate::plan::Source;
-use crate::query::Extent;
 use crate::tally::{MemoryUse, Reads, Uniformity};
 use crate::unique::Unique;
 
@@ -20,40 +19,38 @@ impl Accumulator {
         self.sink.group_count() * 2 <= series
     }
 
-    /// The partial aggregate of the series so far. `series` are their hashes, ascending. `None` if it can't be merged
-    /// with others.
-    ///
-    /// # Errors
-    /// As [`Self::finish`].
-    pub(in crate::run) fn into_partial(
-        self,
-        series: Vec<u64>,
-        is_projected: bool,
-    ) -> Result<Option<PartialAggregate>, QueryError> {
+    /// Whether series of several metrics have lost their names. Only all their labels can then tell whether two are equal.
+    pub(in crate::run) fn may_have_merged_series(&self) -> bool {
+        self.checked_uniques().any(|unique| unique.one_name().is_err())
+    }
+
+    /// The series after each step that may give two of them the same labels.
+    fn checked_uniques(&self) -> impl Iterator<Item = &Unique> {
         let stage = &self.plan.stages[self.stage];
         let naming = self.plan.naming;
         let may_merge = std::iter::once(may_merge_series(stage, naming))
-            .chain(stage.operations.iter().map(|operation| operation.op.may_merge_series(naming)));
+            .chain(stage.operations.iter().map(move |operation| operation.op.may_merge_series(naming)));
+        self.uniques.iter().zip(may_merge).filter(|(_, may_merge)| *may_merge).map(|(unique, _)| unique)
+    }
+
+    /// The partial aggregate of the series so far. `series` are their hashes, ascending. `None` if it can't be merged
+    /// with others.
+    pub(in crate::run) fn into_partial(self, series: Vec<u64>, is_projected: bool) -> Option<PartialAggregate> {
         let mut metadata = None;
-        for (unique, _) in self.uniques.into_iter().zip(may_merge).filter(|(_, may_merge)| *may_merge) {
+        for unique in self.checked_uniques() {
             // Without their names, series of several metrics may be equal, here and in other parts.
-            let Ok(name) = unique.one_name() else { return Ok(None) };
-            metadata = metadata.or(name);
-            unique.check()?;
+            metadata = metadata.or(unique.one_name().ok()?);
         }
-        let Ok(remark) = self.records.first().map_or(Ok(None), |record| record.annotations.only_no_counter()) else {
-            return Ok(None);
-        };
+        let remark = self.records.first().map_or(Ok(None), |record| record.annotations.only_no_counter()).ok()?;
         let others = self.records.iter().skip(1).chain([&self.sink_record]);
         let says_more = others.into_iter().any(|record| !record.annotations.is_empty())
             || self.records.iter().any(|record| !record.last_annotations.is_empty());
         if says_more {
-            return Ok(None);
+            return None;
         }
-        let counts: Option<Vec<PartialCounts>> =
-            self.records.into_iter().map(|record| counts(record, is_projected)).collect();
-        let (Some(groups), Some(counts)) = (self.sink.into_groups(), counts) else { return Ok(None) };
-        Ok(Some(PartialAggregate { groups, series, is_projected, metadata, counts, remark, sites: Vec::new() }))
+        let counts = self.records.into_iter().map(|record| counts(record, is_projected)).collect::<Option<_>>()?;
+        let groups = self.sink.into_groups()?;
+        Some(PartialAggregate { groups, series, is_projected, metadata, counts, remark, sites: Vec::new() })
     }
 
     /// Adds the partial aggregates of all parts. If these `are_in_order` of their series, the peak of samples in memory is exact.
@@ -87,10 +84,7 @@ impl Accumulator {
             record.check(self.max_samples)?;
         }
         // With the labels of their first series, groups are in the same order as if these were read one after the other.
-        // A shard that evaluates a whole query has one part, whose order is not read: the querier sorts the result.
-        if self.plan.extent != Extent::Shard {
-            groups.sort_by(|a, b| a.labels.cmp(&b.labels));
-        }
+        groups.sort_by(|a, b| a.labels.cmp(&b.labels));
         for group in groups {
             let columns = group.columns.len();
             if !self.sink.add_group(group) {

@@ -30,6 +30,13 @@ const OF_SITES: &[&str] = &[
     "requests_total / level",
     "sum by (group) (requests_total * on (group) group_left level)",
     "sum by (group) (level{other=\"1\"} * on (group) group_right requests_total)",
+    "requests_total * on (group) group_left (other) level{other=~\"1|2\"}",
+    "sum by (group, other) (level{other=~\"0|1\"} > on (group) group_right (other) max by (group) (requests_total))",
+    "requests_total - on (group, other) level",
+    "requests_total{group!=\"\"} and on (group) -{group!=\"\"}",
+    "requests_total unless on (group) (delta(level[1m]) > 0)",
+    "requests_total or on (group) level",
+    "sum by (group) (rate({__name__=~\"requests_total|level\"}[2m]))",
     NARROWED[0].0,
     NARROWED[1].0,
     "max by (group, other) (requests_total) or level",
@@ -110,6 +117,20 @@ fn parts_evaluate_their_own_sites_and_leave_the_shared_ones() {
     assert_eq!(shared("sum by (group) (level)"), Some(Vec::new()));
     for text in ["level", "sum(level)", "sort(level * 2)", "count by (group) (level)", "rate(level[1m])"] {
         assert_eq!(shared(text), None, "{text}");
+    }
+}
+
+#[test]
+fn series_that_differ_only_in_labels_that_are_not_read_are_no_duplicates() {
+    let one = |name, other| (name, 0, other, 0, vec![At::Value(7.0); 40]);
+    let all = [one(0, 0), one(1, 1), one(1, 2)];
+    for text in [
+        "requests_total and on (group) level",
+        "requests_total{group!=\"\"} and on (group) -{group!=\"\"}",
+        "sum by (group) (-{__name__=~\".+\"})",
+    ] {
+        let shared = check_sites(&all, QueryRequest::instant(text, 300_000), false, &[]);
+        assert_eq!(shared, Some(BTreeSet::new()), "{text}");
     }
 }
 
