@@ -46,7 +46,8 @@ fn a_seed_is_reproduced_exactly() {
         command.arg(format!("--seed={seed}")).env("LD_PRELOAD", &library).env("FAKETIME", "+0 x0.0001");
         let [first, second] = [(); 2].map(|()| String::from_utf8(command.output().unwrap().stdout).unwrap());
         assert!(first.lines().any(|line| line.starts_with("trace ")), "seed {seed}: {first}");
-        assert!(first == second, "seed {seed} has two traces");
+        let difference = first.lines().zip(second.lines()).find(|(one, other)| one != other);
+        assert!(first == second, "seed {seed} has two traces, whose first different lines are {difference:#?}");
     }
 }
 
