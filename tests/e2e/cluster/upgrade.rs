@@ -14,7 +14,7 @@ use workloads::{WORKERS, Workloads};
 
 const TARGETS: usize = 24;
 /// The feature level of the previous binary.
-const PREVIOUS: u64 = 7;
+const PREVIOUS: u64 = 8;
 /// The feature level of the current binary.
 const TODAY: u64 = cluster_state::FEATURE_LEVEL as u64;
 

@@ -35,6 +35,7 @@ pub(crate) const CHECKS: &[Advice] = &[
     advice(Check::DiskFilling, "RingwoodDiskFilling", "df -h"),
     advice(Check::FilesShort, "RingwoodFilesShort", "cat /proc/PID/limits"),
     advice(Check::MemoryShort, "RingwoodMemoryShort", "ringwood tool query ringwood_memory_used_bytes"),
+    advice(Check::SeriesExploding, "RingwoodSeriesRefused", "open the web page Cardinality"),
     advice(Check::MemoryBudgetReached, "RingwoodMemoryBudgetReached", "ringwood ctl shards"),
     advice(Check::LogSlow, "RingwoodLogSlow", "iostat -x 5"),
     advice(Check::LinkFailing, "RingwoodFollowerLagging", "ringwood ctl nodes"),

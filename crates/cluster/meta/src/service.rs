@@ -295,8 +295,9 @@ impl Meta for MetaService {
         let request = request.into_inner();
         let who = format!("node {}", request.node_id);
         check_level(replica.group.view().await.1.state(), who, request.feature_level)?;
+        let neighbours = replica.leader.pressure_of_neighbours(&request);
         replica.leader.heartbeat(request)?;
-        Ok(Response::new(meta::HeartbeatReply { wall_ms: replica.leader.wall_ms() }))
+        Ok(Response::new(meta::HeartbeatReply { wall_ms: replica.leader.wall_ms(), neighbours }))
     }
 
     async fn lease(&self, request: Request<meta::LeaseRequest>) -> Result<Response<meta::LeaseReply>, Status> {
@@ -528,6 +529,7 @@ fn status(state: &ClusterState, replica: &Replica, own: u64) -> meta::StatusRepl
             bucket: heartbeat.map_or_else(String::new, |heartbeat| heartbeat.request.bucket.clone()),
             is_bucket_usable: heartbeat.and_then(|heartbeat| heartbeat.request.is_bucket_usable),
             feature_level: heartbeat.map_or(0, |heartbeat| level_of(heartbeat.request.feature_level)),
+            pressure: heartbeat.and_then(|heartbeat| heartbeat.request.pressure.clone()),
         }
     });
     let scrapers = leases.iter().map(|(id, Lease { at, request, .. })| meta::ScraperStatus {

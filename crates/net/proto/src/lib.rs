@@ -46,6 +46,8 @@ messages! {
     ownership = "ringwood.ownership.v1";
     /// What processes ask of scrapers, rulers and queriers.
     peer = "ringwood.peer.v1";
+    /// How full the heads of an ingester are, and who fills them.
+    pressure = "ringwood.pressure.v1";
     /// The metrics that batch jobs have pushed.
     pushed = "ringwood.pushed.v1";
     /// The limits of tenants in shards.

@@ -60,11 +60,11 @@ impl Head {
     ///
     /// Late samples are included regardless of their time: blocks may overlap.
     pub fn cut(&mut self, cut: u64, end_ms: i64) -> bool {
-        self.apply_cut(&Cut { cut, end_ms, shares_granules: true })
+        self.apply_cut(&Cut { cut, end_ms, shares_granules: true, is_early: false })
     }
 
     /// The same for an entry, which may be of an earlier feature level.
-    pub fn apply_cut(&mut self, &Cut { cut, end_ms, shares_granules }: &Cut) -> bool {
+    pub fn apply_cut(&mut self, &Cut { cut, end_ms, shares_granules, .. }: &Cut) -> bool {
         if cut != self.last_cut + 1 || self.cut_end_ms.is_some_and(|last| end_ms < last) {
             return false;
         }
@@ -109,6 +109,7 @@ impl Head {
             drop_around_unshipped,
             keep_after_cut,
             keep_alive_timed,
+            ..
         } = *shipped;
         if cut > self.last_shipped + 1 || cut > self.last_cut {
             return false;

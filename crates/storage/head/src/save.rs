@@ -146,6 +146,7 @@ fn to_proto(head: &Head, file: impl Fn(&Segment) -> String) -> head::Head {
         last_shipped: head.last_shipped,
         held_from_ms: head.held_from_ms,
         held_version: head.held_version,
+        retained_from_ms: None,
         deletions_version: head.deletions_version,
         exemplars: Some(exemplars_to_proto(&head.exemplars)),
         slots: head.slots.iter().map(|(slot, state)| slots::to_proto(slot, state)).collect(),

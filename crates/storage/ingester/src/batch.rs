@@ -270,7 +270,7 @@ impl Batching {
                 record
             }));
         }
-        let batch = entry::Batch { map_epoch, wall_ms: self.clock.wall_ms(), records, feature_level };
+        let batch = entry::Batch { map_epoch, wall_ms: self.clock.wall_ms(), records, feature_level, room_since_ms: 0 };
         (counted, entry::Entry { entry: Some(Command::Batch(batch)) }.encode_to_vec().into(), room)
     }
 }
@@ -303,6 +303,7 @@ fn verdict(
         refuse_new_series,
         too_new,
         limits,
+        refusals: Vec::new(),
     })
 }
 

@@ -103,6 +103,7 @@ impl Heartbeats {
                 dropped: replicas.dropped().into_iter().map(|shard| shard.0).collect(),
                 feature_level: cluster_state::FEATURE_LEVEL,
                 watchers_level: self.meta_service.watchers_level(),
+                pressure: None,
             };
             let asked = replicas.clock().now();
             match self.client.heartbeat(request, HEARTBEAT_LIMIT).await {

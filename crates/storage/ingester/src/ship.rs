@@ -231,6 +231,7 @@ impl Shipper {
             drop_around_unshipped,
             keep_after_cut,
             keep_alive_timed,
+            early: None,
         })
     }
 

@@ -77,7 +77,7 @@ fn entries(additional: Additional) -> Vec<Bytes> {
             site: String::new(),
             feature_level: 0,
         };
-        let batch = entry::Batch { map_epoch: 1, wall_ms: time, records: vec![record], feature_level: 0 };
+        let batch = entry::Batch { map_epoch: 1, wall_ms: time, records: vec![record], ..entry::Batch::default() };
         entry::Entry { entry: Some(entry::entry::Entry::Batch(batch)) }.encode_to_vec().into()
     };
     (0..ROWS).map(entry).collect()

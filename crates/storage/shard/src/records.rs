@@ -157,5 +157,6 @@ pub(crate) fn answer_to_proto(answer: RecordResult) -> entry::RecordAnswer {
         delay_reason: String::new(),
         unknown_series: Vec::new(),
         has_applied_samples: false,
+        rejected_series: String::new(),
     }
 }

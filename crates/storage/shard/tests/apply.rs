@@ -46,7 +46,7 @@ fn scrape(target: u8, tick: i64, values: &[f64], with_definition: bool) -> entry
 }
 
 fn batch(records: Vec<entry::Record>) -> Bytes {
-    let batch = entry::Batch { map_epoch: 1, wall_ms: 0, records, feature_level: record::PARTS_ARE_KEPT };
+    let batch = entry::Batch { map_epoch: 1, records, feature_level: record::PARTS_ARE_KEPT, ..Default::default() };
     entry::Entry { entry: Some(entry::entry::Entry::Batch(batch)) }.encode_to_vec().into()
 }
 
@@ -75,8 +75,12 @@ fn a_reservation_admits_series_without_a_sample_or_a_tick() {
             scrape.set_kind(kind);
         }
         record.verdict = Some(entry::Verdict { refuse_new_series: refusal.to_owned(), ..entry::Verdict::default() });
-        let batch =
-            entry::Batch { map_epoch: 1, wall_ms: 0, records: vec![record], feature_level: record::RESERVATIONS };
+        let batch = entry::Batch {
+            map_epoch: 1,
+            records: vec![record],
+            feature_level: record::RESERVATIONS,
+            ..Default::default()
+        };
         entry::Entry { entry: Some(entry::entry::Entry::Batch(batch)) }.encode_to_vec().into()
     };
     let mut machine = ShardMachine::new(HeadLimits::default());

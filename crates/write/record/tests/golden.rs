@@ -86,7 +86,7 @@ fn golden(feature_level: u32, ring: &str) -> entry::Entry {
         let families = layout.families.iter().map(|(name, metadata)| record::encode_family(name, metadata)).collect();
         records.extend([Body::Claim(claim), Body::Metadata(entry::Families { families })].map(record));
     }
-    let batch = entry::Batch { map_epoch: 4, wall_ms: 1_700_000_000_500, records, feature_level };
+    let batch = entry::Batch { map_epoch: 4, wall_ms: 1_700_000_000_500, records, feature_level, room_since_ms: 0 };
     entry::Entry { entry: Some(Command::Batch(batch)) }
 }
 
