@@ -172,6 +172,15 @@ fn nibbles(number: u64) -> u64 {
     u64::from(bit_length(number).div_ceil(4).max(1))
 }
 
+/// Decodes only the bitmap of present series from a row of `count` series; `None` if all are present.
+///
+/// # Errors
+/// If the bytes do not begin as a valid row of this length does.
+pub fn decode_present(bytes: &[u8], count: usize) -> Result<Option<Vec<u64>>, DecodeError> {
+    let mut reader = Reader::new("row", bytes);
+    if reader.byte()? & SOME_ABSENT == 0 { Ok(None) } else { present::decode(&mut reader, count).map(Some) }
+}
+
 /// Decodes a row into `values`, and returns the bitmap of present series, unless all are present, and the bytes after
 /// the row.
 ///

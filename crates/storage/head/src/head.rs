@@ -100,6 +100,9 @@ pub struct Head {
     pub(crate) held_from_ms: i64,
     /// ... because the catalog has their blocks from this version on.
     pub(crate) held_version: u64,
+    /// Data before this time, in ms, were dropped at the end of their local retention. Only early drops raise `held_from_ms` above it.
+    /// Which samples are accepted, and which state is forgotten, depends on this time alone.
+    pub(crate) retained_from_ms: i64,
     /// Readers must know the deletions of this version of the catalog.
     pub(crate) deletions_version: u64,
     pub(crate) exemplars: Exemplars,
@@ -134,7 +137,7 @@ impl Head {
 
     /// An empty head.
     pub fn new(limits: HeadLimits) -> Self {
-        Self { limits, held_from_ms: i64::MIN, ..Self::default() }
+        Self { limits, held_from_ms: i64::MIN, retained_from_ms: i64::MIN, ..Self::default() }
     }
 
     /// The limits.
@@ -216,7 +219,7 @@ impl Head {
         } else {
             i64::MAX
         };
-        Rules { window_ms, tick_window_ms, out_of_order_ms, oldest_ms: self.held_from_ms, oldest_backlog_ms }
+        Rules { window_ms, tick_window_ms, out_of_order_ms, oldest_ms: self.retained_from_ms, oldest_backlog_ms }
     }
 
     pub(crate) fn with_tenant<R>(

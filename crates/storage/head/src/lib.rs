@@ -11,9 +11,11 @@
 //! For each part of a target and each tick, the first committed row wins. Exemplars are part of this replicated state,
 //! and never reach a block.
 
+mod admission;
 mod bits;
 mod cut;
 mod deltas;
+mod dropping;
 mod election;
 mod exemplars;
 mod granule;
@@ -43,14 +45,15 @@ mod values;
 mod view;
 mod writes;
 
+pub use admission::{NewSeries, SeriesKind};
 pub use election::Forecast;
 pub use head::{Head, HeadLimits, HeadStats};
 pub use memory::MemoryUse;
 pub use quota::{Demand, InvalidMatcher, matcher_to_proto, matchers_from_proto};
 pub use segment::{Segment, SegmentError, SegmentFile};
 pub use select::{
-    Census, CutContents, Departed, EarlierSeries, IsOwn, IsWanted, Moves, Projection, Selected, SelectedChunk,
-    Selection,
+    Census, CutContents, Departed, EarlierSeries, Endings, IsOwn, IsWanted, Moves, Projection, SampledSeries, Selected,
+    SelectedChunk, Selection,
 };
 pub use sites::site_names_in;
 pub use slots::{SlotExport, SlotPiece};

@@ -6,6 +6,7 @@ use foldhash::fast::FixedState;
 use index::{Index, PairId};
 use model::Labels;
 use proto::head;
+use record::LayoutDefinition;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Marks a missing number: for a member without a column, or a slot without a member.
@@ -112,6 +113,16 @@ impl Members {
             }
         }
         found
+    }
+
+    /// The member for each series of a definition, if there is one.
+    pub(crate) fn find_defined(&self, definition: &LayoutDefinition, index: &Index) -> Vec<Option<u32>> {
+        let find = |labels: &Labels| -> Option<Vec<PairId>> {
+            labels.iter().map(|(name, value)| index.find(name, value)).collect()
+        };
+        let common = find(&definition.common);
+        let pairs = |labels: &Labels| Some(common.as_ref()?.iter().copied().chain(find(labels)?).collect());
+        self.find_all(definition.series.iter().map(pairs).collect())
     }
 
     /// Makes room for more members with this many pairs of their own. Doubling would leave a third of the memory unused.

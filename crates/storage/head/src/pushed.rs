@@ -129,10 +129,11 @@ impl TenantHead {
             closed.begin_sharing();
         }
         let mut additions = Additions::default();
-        for (series, (fingerprint, place)) in pushed.iter().zip(found) {
+        for (position, (series, (fingerprint, place))) in (0..).zip(pushed.iter().zip(found)) {
             // An earlier series of the record may have had the same labels.
             let place = place.or_else(|| self.find_pushed(*fingerprint));
-            let admitted = self.admit_pushed(series, *fingerprint, place, options, &mut additions, &mut answer);
+            let admitted =
+                self.admit_pushed((position, series), *fingerprint, place, options, &mut additions, &mut answer);
             let rejected_before = answer.rejected.len();
             self.push(series, admitted, options, rules, closed, &mut answer);
             if let Some(at) = place.filter(|_| answer.rejected.len() > rejected_before && series.labels.is_empty()) {

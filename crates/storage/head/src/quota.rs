@@ -14,7 +14,6 @@ use model::{SLOT_COUNT, Slot, TenantId};
 use proto::quota;
 use ring::TenantSlots;
 
-pub(crate) use admission::Candidate;
 pub use rooms::{InvalidMatcher, matcher_to_proto, matchers_from_proto};
 
 use self::late::Late;

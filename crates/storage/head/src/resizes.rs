@@ -72,6 +72,11 @@ impl Head {
         id <= self.resizes_over || self.resizes.get(tenant).is_some_and(is_over) || self.has_moves_after(id)
     }
 
+    /// The highest number of a move, a change of sites or a resize that this head has taken part in.
+    pub(crate) fn last_handover(&self) -> u64 {
+        self.resizes.values().map(|resize| resize.id).fold(self.last_move.max(self.resizes_over), u64::max)
+    }
+
     /// Whether this head knows of a resize with this or a higher number, or that those up to it are over.
     pub(crate) fn has_resizes_from(&self, id: u64) -> bool {
         self.resizes_over >= id || self.resizes.values().any(|resize| resize.id >= id)

@@ -71,6 +71,7 @@ impl Head {
         self.cut_end_ms = self.cut_end_ms.map(|end_ms| end_ms.min(window_start_ms));
         if last_shipped == self.last_shipped {
             self.held_from_ms = self.held_from_ms.min(shipped_until_ms.max(window_start_ms));
+            self.retained_from_ms = self.retained_from_ms.min(self.held_from_ms);
         }
         // Exemplars in the future would make all others out of order.
         self.exemplars = self.exemplars.until(now_ms.saturating_add(TOLERANCE_MS));

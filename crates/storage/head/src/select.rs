@@ -3,6 +3,8 @@
 mod census;
 mod count;
 mod cut_contents;
+mod ended;
+mod new_series;
 mod pairs;
 mod projection;
 mod ranked;
@@ -17,6 +19,7 @@ use series::{KeyRange, Series, Texts};
 
 pub use self::census::{Census, Departed, EarlierSeries, IsOwn, Moves};
 pub use self::cut_contents::CutContents;
+pub use self::ended::{Endings, SampledSeries};
 pub use self::projection::Projection;
 use self::ranked::Ranked;
 use self::reading::{ChunkForm, Reading};

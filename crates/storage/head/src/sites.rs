@@ -167,7 +167,7 @@ impl TenantHead {
     }
 
     /// The values of a label with their series.
-    fn postings_of(&self, label: &str) -> impl Iterator<Item = (&str, &Postings)> {
+    pub(crate) fn postings_of(&self, label: &str) -> impl Iterator<Item = (&str, &Postings)> {
         self.index.labels().find(|(name, _)| *name == label).into_iter().flat_map(|(_, values)| values)
     }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use index::Index;
 use model::{Histogram, LayoutHash, Metadata, TargetId, TimeRange};
 use ring::{Key, SiteId};
 
@@ -24,6 +25,8 @@ pub(crate) const FRAME_ROWS: usize = 32;
 pub(crate) const GRANULE_ROWS: u32 = 128;
 /// How many layouts a target keeps: enough for two scrapers at once, and for responses that alternate between two layouts.
 const LAYOUTS: usize = 4;
+/// For how many intervals after a split the series that went to other parts are kept here, so that those parts can continue them.
+const SPLIT_INTERVALS: i64 = 3;
 /// How many reference rows a layout keeps.
 const REFERENCES: usize = 2;
 
@@ -229,6 +232,53 @@ impl Target {
     pub(crate) fn has_other_open_before(&self, end: i64) -> bool {
         let grouped = self.time_groups.iter().filter_map(|group| group.open_start());
         self.late.iter().map(|frame| frame.first).chain(grouped).any(|start| start < end)
+    }
+
+    /// Whether a member has a sample in the newest row.
+    pub(crate) fn is_alive(&self, member: u32) -> bool {
+        let column = self.members.columns[member as usize];
+        column != NONE && self.alive.contains(column as usize) || self.alive_histograms.contains(&member)
+    }
+
+    /// The tick in ms by which the other parts have continued the series of the last split; `None` if there was no split.
+    pub(crate) fn continued_by_ms(&self) -> Option<i64> {
+        self.parts_since.map(|since_ms| since_ms.saturating_add(self.interval_ms.saturating_mul(SPLIT_INTERVALS)))
+    }
+
+    /// Whether a member belongs to another part of the target since a split.
+    pub(crate) fn is_of_other_part(&self, member: u32, index: &Index) -> bool {
+        ring::part_of(&self.members.labels(member, index), self.parts) != self.part
+    }
+
+    /// Whether a member that is missing from the newest row has not ended: it is reserved for a coming row, or another part is about
+    /// to continue it.
+    pub(crate) fn awaits_samples(&self, member: u32, index: &Index) -> bool {
+        let is_being_split = !self.ended && self.continued_by_ms() > self.ticks.newest();
+        self.members.dormant.get(&member) == Some(&i64::MIN) || is_being_split && self.is_of_other_part(member, index)
+    }
+
+    /// Whether a member without a column may have a sample in the rows of the target, encoded or not.
+    pub(crate) fn may_have_in_rows(&self, member: u32) -> bool {
+        let has_histogram =
+            |row: &Arc<Row>| row.histograms.binary_search_by_key(&member, |(member, _)| *member).is_ok();
+        let has_encoded = !self.granules.is_empty() || !self.frames.is_empty() || !self.late.is_empty();
+        has_encoded || self.rows.iter().any(has_histogram)
+    }
+
+    /// Makes members dormant without staleness markers, if the target has no open rows. They have moved away, or are deleted.
+    pub(crate) fn end_members(&mut self, members: &[u32]) {
+        if self.open_start().is_some() {
+            return;
+        }
+        for member in members {
+            let column = self.members.columns[*member as usize];
+            if column != NONE {
+                self.alive.remove(column as usize);
+            }
+            self.alive_histograms.remove(member);
+            self.alive_timed.remove(*member as usize);
+        }
+        self.drop_columns();
     }
 
     /// The column of a member, which is added if it has none.

@@ -12,13 +12,14 @@ use index::{Additions, IdsByHash, Index, PairId};
 use model::{Labels, LabelsRef, TargetId, Value};
 use stdx::PagedVec;
 
+use crate::admission::{self, Candidate, Origin};
 use crate::deltas::CountedDeltas;
 use crate::election::Election;
 use crate::granule::{Closed, Granule, Granules};
 use crate::head::Rules;
 use crate::members::NONE;
 use crate::pushed_families::PushedFamilies;
-use crate::quota::{Candidate, Quota};
+use crate::quota::Quota;
 use crate::rewind::FutureSamples;
 use crate::row;
 use crate::standalone::{Appended, Fingerprint, StandaloneTable, Timed};
@@ -164,37 +165,38 @@ impl TenantHead {
         answer.rejected.extend(rejections.into_rejected());
     }
 
-    /// The place of a pushed series, which is added if it is new; or why it is refused. `found` is the place that it has.
+    /// The place of the pushed series at a position of its record, which is added if it is new; or why it is refused. `found` is the
+    /// place that the series has.
     pub(crate) fn admit_pushed<'a>(
         &mut self,
-        pushed: &PushedRef<'a>,
+        (position, pushed): (u32, &PushedRef<'a>),
         fingerprint: Fingerprint,
         found: Option<u32>,
         options: &PushOptions,
         additions: &mut Additions<'a>,
         answer: &mut RecordResult,
     ) -> Result<u32, Arc<str>> {
-        if let (None, Some(why)) = (found, &options.refuse_new_series) {
-            return Err(why.clone());
-        }
         let limits = &options.limits;
         let id_at = |head: &Self, at| head.standalone.get(at).expect("it was found or added").id();
         let has_limits = limits.are_set();
-        if has_limits && found.is_none_or(|at| self.quota.released.contains(id_at(self, at))) {
+        if found.is_none_or(|at| has_limits && self.quota.released.contains(id_at(self, at))) {
+            // A record may name a released series by its place alone.
             let stored = found.map(|at| self.labels_of_pushed(at));
-            let labels = stored.as_ref().map_or(pushed.labels, Labels::borrowed);
-            self.quota.admit(Candidate { labels, is_scraped: false }, limits, answer)?;
+            let own = stored.as_ref().map_or(pushed.labels, Labels::borrowed);
+            let series =
+                Candidate { common: None, own, origin: Origin::Pushed, position: found.is_none().then_some(position) };
+            admission::admit(series, options.refuse_new_series.as_ref(), limits, &mut self.quota, answer)?;
         }
         let at = found.unwrap_or_else(|| {
             answer.new_series += 1;
             self.add_pushed(pushed.labels, fingerprint, additions)
         });
         if has_limits {
-            let series = id_at(self, at);
-            self.quota.set_released(series, false);
-            if pushed.samples.iter().all(|(time, _)| limits.is_late(*time)) {
-                self.quota.late.note(series, limits);
-            }
+            self.quota.set_released(id_at(self, at), false);
+        }
+        let idle_ms = limits.pushed_idle_ms();
+        if idle_ms > 0 && pushed.samples.iter().all(|(time, _)| limits.is_late(*time, idle_ms)) {
+            self.quota.late.note(id_at(self, at), limits.wall_ms, idle_ms);
         }
         Ok(at)
     }

@@ -63,6 +63,16 @@ impl HeadView {
         (self.0.held_from_ms, self.0.held_version)
     }
 
+    /// The time in ms before which data were dropped at the end of their local retention. Early drops do not change it.
+    pub fn retained_from_ms(&self) -> i64 {
+        self.0.retained_from_ms
+    }
+
+    /// The highest number of a move, a change of sites or a resize in which the head has handed series over or taken some.
+    pub fn last_handover(&self) -> u64 {
+        self.0.last_handover()
+    }
+
     /// The version of the catalog whose deletions readers must know.
     pub fn deletions_version(&self) -> u64 {
         self.0.deletions_version

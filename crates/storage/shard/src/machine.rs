@@ -3,6 +3,7 @@
 use std::io;
 use std::ops::Deref;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use consensus::{SnapshotReader, SnapshotWriter, StateMachine, TooNew};
@@ -26,6 +27,8 @@ pub struct ShardMachine {
     head: Head,
     /// The state as of the last digest entry, until it is taken. Not part of the replicated state.
     marked: Arc<Mutex<Option<Mark>>>,
+    /// The number of series after the last applied entry. Not part of the replicated state.
+    series_count: Arc<AtomicU64>,
 }
 
 /// The state as of an entry that requested a digest.
@@ -68,7 +71,16 @@ impl Deref for ShardView {
 impl ShardMachine {
     /// An empty shard. Every replica must start with the same limits: those of the cluster.
     pub fn new(limits: HeadLimits) -> Self {
-        Self { head: Head::new(limits), marked: Arc::default() }
+        Self { head: Head::new(limits), marked: Arc::default(), series_count: Arc::default() }
+    }
+
+    /// A counter that always has the number of series in the shard, and can be read while an entry is being applied.
+    pub fn series_counter(&self) -> &Arc<AtomicU64> {
+        &self.series_count
+    }
+
+    fn count_series(&self) {
+        self.series_count.store(self.head.series_count(), Ordering::Relaxed);
     }
 
     fn command(&mut self, log_index: u64, command: &Command) -> Vec<entry::RecordAnswer> {
@@ -172,7 +184,14 @@ impl StateMachine for ShardMachine {
 
     fn apply(&mut self, log_index: u64, command: Bytes) -> Result<Bytes, TooNew> {
         let records = match entry::Entry::decode(command) {
-            Ok(entry::Entry { entry: Some(command) }) => self.command(log_index, &command),
+            Ok(entry::Entry { entry: Some(command) }) => {
+                let answers = self.command(log_index, &command);
+                // Counting visits each tenant, so a batch without new series is spared.
+                if !matches!(command, Command::Batch(_)) || answers.iter().any(|answer| answer.new_series > 0) {
+                    self.count_series();
+                }
+                answers
+            }
             Ok(_) => return Err(TooNew { log_index, what: "a kind of entry of a shard".to_owned() }),
             Err(error) => vec![answer_to_proto(RecordResult::malformed(format!("the entry does not decode: {error}")))],
         };
@@ -208,6 +227,7 @@ impl StateMachine for ShardMachine {
             Ok((segment_file(file).map_err(damaged)?, files.map(file).map_err(damaged)?))
         };
         self.head = Head::load(&open, segment).map_err(|error| invalid(&error.to_string()))?;
+        self.count_series();
         Ok(())
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use head::Head;
-use model::TenantId;
+use model::{Labels, TenantId};
 use proto::entry;
 use proto::entry::record::Record as Body;
 use record::{Malformed, Outcome, PushOptions, REFERENCES, RecordLimits, RecordResult, Rejected, ScrapeRow};
@@ -40,7 +40,7 @@ fn apply_record(
     }
     let refuse_new = verdict.map(|verdict| verdict.refuse_new_series.as_str()).filter(|why| !why.is_empty());
     let refuse_new_series: Option<Arc<str>> = refuse_new.map(Into::into);
-    let limits = RecordLimits::of(record, wall_ms);
+    let limits = RecordLimits::of(record, batch);
     let push_options = |refuse_new_series, limits| -> Result<PushOptions, Malformed> {
         let routing = record::decode_routing(record)?;
         Ok(PushOptions { refuse_new_series, limits, routing, feature_level, wall_ms, ..PushOptions::default() })
@@ -116,6 +116,16 @@ pub(crate) fn tenant_of(name: &str) -> Result<TenantId, Malformed> {
     TenantId::new(name).ok_or_else(|| Malformed::new(format!("{name:?} is not a valid tenant name")))
 }
 
+/// A series as PromQL writes it, shortened if its labels are long.
+fn shown_series(labels: &Labels) -> String {
+    const SHOWN_CHARS: usize = 500;
+    let mut text = labels.to_string();
+    if let Some((end, _)) = text.char_indices().nth(SHOWN_CHARS) {
+        text.replace_range(end.., "…");
+    }
+    text
+}
+
 fn rejected_to_proto(rejected: Rejected) -> entry::Rejected {
     let Rejected { series, reason, floats, histograms, exemplars } = rejected;
     entry::Rejected { series_hash: series.0, reason: reason.into_owned(), floats, histograms, exemplars }
@@ -157,6 +167,6 @@ pub(crate) fn answer_to_proto(answer: RecordResult) -> entry::RecordAnswer {
         delay_reason: String::new(),
         unknown_series: Vec::new(),
         has_applied_samples: false,
-        rejected_series: String::new(),
+        rejected_series: answer.rejected_series.map_or_else(String::new, |labels| shown_series(&labels)),
     }
 }

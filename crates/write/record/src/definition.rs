@@ -122,6 +122,12 @@ pub fn decode_family(family: entry::Family) -> Result<(Box<str>, Metadata), Defi
     Ok((family.name.into(), metadata))
 }
 
+/// The size of the labels of all series of a definition, without decoding it; 0 if the definition is invalid.
+pub fn defined_label_bytes(message: &entry::LayoutDefinition) -> u64 {
+    let own_bytes = zstd::zstd_safe::get_frame_content_size(&message.series).ok().flatten().unwrap_or(0);
+    own_bytes.saturating_add(u64::from(message.series_count) * message.common_labels.len() as u64)
+}
+
 fn decompressed(bytes: &[u8], what: &'static str) -> Result<Vec<u8>, Invalid> {
     if bytes.is_empty() {
         return Ok(Vec::new());

@@ -20,9 +20,10 @@ pub use claims::is_elected_throughout;
 pub use compression::{compress, decompress};
 pub use decode::{Malformed, decode_samples, decode_scrape, decode_target, needed_level};
 pub use definition::{
-    DefinitionError, decode_definition, decode_family, encode_definition, encode_family, encode_series,
+    DefinitionError, decode_definition, decode_family, defined_label_bytes, encode_definition, encode_family,
+    encode_series,
 };
-pub use limits::{REPORT_SERIES, RecordLimits, SeriesLimits, WAITS_FOR_ROOM};
+pub use limits::{REPORT_SERIES, RecordLimits, SeriesLimits, WAITS_FOR_ROOM, encode_refusal};
 pub use proto::entry::{DeltaRange, StartUse};
 pub use pushed::{PushedBatch, PushedRef, PushedSeries};
 pub use references::{
@@ -31,11 +32,11 @@ pub use references::{
 };
 pub use routing::{METADATA_SLOT, Route, decode_routing, decode_slot, key_of, key_of_claim, key_slot, route, site_of};
 pub use row::{
-    BACKLOG_MS, BACKLOGS, CARRIED_REFERENCES, CONTINUED_SERIES, COVERED_TIMES, EXEMPLAR_OUT_OF_ORDER, FAILED_SCRAPES,
-    LATE_EXEMPLARS, LATE_SCRAPED_SAMPLES, LONG_INTERVALS, LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT,
-    PLACED_SITES, POSTPONED, PROMPT_RETRIES, PUSH_OPTIONS, PushOptions, REFUSED_ARE_ASKED_FOR, RESERVATIONS, REWINDS,
-    RecordResult, Rejected, SHARED_GRANULES, START_ZEROS, SUMMED_DELTAS, ScrapeKind, ScrapeRow, SentExemplar,
-    TIME_GROUPS, WHOLE_SCRAPES, carried_reference, reference_hash, without_slots,
+    BACKLOG_MS, BACKLOGS, CARRIED_REFERENCES, CONTINUED_SERIES, COVERED_TIMES, EARLY_CUTS, EXEMPLAR_OUT_OF_ORDER,
+    FAILED_SCRAPES, LATE_EXEMPLARS, LATE_SCRAPED_SAMPLES, LONG_INTERVALS, LayoutChange, LayoutDefinition, Outcome,
+    PARTS_ARE_KEPT, PLACED_SITES, POSTPONED, PROMPT_RETRIES, PUSH_OPTIONS, PushOptions, REFUSED_ARE_ASKED_FOR,
+    RESERVATIONS, REWINDS, RecordResult, Rejected, SHARED_GRANULES, SINGLE_REFUSALS, START_ZEROS, SUMMED_DELTAS,
+    ScrapeKind, ScrapeRow, SentExemplar, TIME_GROUPS, WHOLE_SCRAPES, carried_reference, reference_hash, without_slots,
 };
 pub use site_names::site_names;
 pub use times::{decode_times, pack_times};

@@ -1,9 +1,15 @@
-//! The limits of a tenant, as they apply to one record.
+//! The limits for the new series of one record: those of its tenant, and the memory of the heads.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use model::SeriesHash;
 use proto::{entry, quota};
+
+use crate::row::SINGLE_REFUSALS;
+
+/// For how long a late push keeps its series active in a tenant without series limits, in ms: the default idle timeout.
+const DEFAULT_IDLE_MS: i64 = 20 * 60_000;
 
 /// The reason for refusing a series that may fit into its tenant's limits once these are divided among the shards again.
 pub const WAITS_FOR_ROOM: &str = "new series wait until the shard has its part of the tenant's series limits";
@@ -60,14 +66,42 @@ pub struct RecordLimits {
     pub idle_ms: i64,
     /// The leader's wall clock, in ms.
     pub wall_ms: i64,
+    /// The new series for which the heads have no memory: each reason with the ascending positions of its series in the record.
+    pub refusals: Vec<(Arc<str>, Vec<u32>)>,
+    /// When the leader has last got memory for new series after a refusal, in ms; 0: never, or long ago.
+    pub room_since_ms: i64,
+    /// Whether the shard has reached the feature level [`SINGLE_REFUSALS`]. That also helps the records of older senders.
+    pub has_single_refusals: bool,
+}
+
+/// The message that refuses the series at some ascending positions of a record.
+pub fn encode_refusal(reason: String, positions: &[u32]) -> entry::Refusal {
+    let mut last = 0;
+    let gaps = positions.iter().map(|position| position - std::mem::replace(&mut last, *position));
+    entry::Refusal { reason, positions: gaps.collect() }
+}
+
+fn decode_refusal(refusal: &entry::Refusal) -> (Arc<str>, Vec<u32>) {
+    let mut last = 0u32;
+    let next = |gap: &u32| {
+        last = last.saturating_add(*gap);
+        last
+    };
+    (refusal.reason.as_str().into(), refusal.positions.iter().map(next).collect())
 }
 
 impl RecordLimits {
-    /// The limits in the verdict of a record.
-    pub fn of(record: &entry::Record, wall_ms: i64) -> Self {
-        let Some(limits) = record.verdict.as_ref().and_then(|verdict| verdict.limits.as_ref()) else {
-            return Self::default();
+    /// The limits in the verdict of a record of a batch.
+    pub fn of(record: &entry::Record, batch: &entry::Batch) -> Self {
+        let verdict = record.verdict.as_ref();
+        let of_memory = Self {
+            wall_ms: batch.wall_ms,
+            refusals: verdict.iter().flat_map(|verdict| &verdict.refusals).map(decode_refusal).collect(),
+            room_since_ms: batch.room_since_ms,
+            has_single_refusals: batch.feature_level >= SINGLE_REFUSALS,
+            ..Self::default()
         };
+        let Some(limits) = verdict.and_then(|verdict| verdict.limits.as_ref()) else { return of_memory };
         let quota::Limits { series, max_labels, max_name_bytes, max_value_bytes, ref continued, idle_ms } = *limits;
         let series = match series {
             0 => SeriesLimits::None,
@@ -75,15 +109,26 @@ impl RecordLimits {
             hash => SeriesLimits::Hashed(hash),
         };
         let continued = continued.iter().copied().map(SeriesHash).collect();
-        Self { series, max_labels, max_name_bytes, max_value_bytes, continued, idle_ms, wall_ms }
+        Self { series, max_labels, max_name_bytes, max_value_bytes, continued, idle_ms, ..of_memory }
     }
 
-    /// Whether a sample is so old that its timestamp does not tell for how long its series is active.
-    pub fn is_late(&self, time_ms: i64) -> bool {
-        self.idle_ms > 0 && time_ms < self.wall_ms.saturating_sub(self.idle_ms / 10)
+    /// Why the heads have no memory for the new series at a position of the record; `None` if they have some.
+    pub fn refusal_at(&self, position: u32) -> Option<&Arc<str>> {
+        self.refusals.iter().find(|(_, positions)| positions.binary_search(&position).is_ok()).map(|(reason, _)| reason)
     }
 
-    /// Whether any limit may apply.
+    /// How long a pushed series stays active after a sample has arrived, in ms; 0: the shard does not track that. Without series
+    /// limits, only early drops depend on it.
+    pub fn pushed_idle_ms(&self) -> i64 {
+        if self.idle_ms == 0 && self.has_single_refusals { DEFAULT_IDLE_MS } else { self.idle_ms }
+    }
+
+    /// Whether a sample is so old that its timestamp does not tell whether its series is active, for an idle timeout in ms.
+    pub fn is_late(&self, time_ms: i64, idle_ms: i64) -> bool {
+        idle_ms > 0 && time_ms < self.wall_ms.saturating_sub(idle_ms / 10)
+    }
+
+    /// Whether any limit of the tenant may apply.
     pub fn are_set(&self) -> bool {
         self.series != SeriesLimits::None || self.max_labels | self.max_name_bytes | self.max_value_bytes != 0
     }

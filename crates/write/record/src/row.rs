@@ -52,6 +52,10 @@ pub const PROMPT_RETRIES: u32 = 6;
 pub const TIME_GROUPS: u32 = 6;
 /// From this feature level on, a layout that is sent as a delta takes over the reference row of its base: [`carried_reference`].
 pub const CARRIED_REFERENCES: u32 = 6;
+/// From this feature level on, a leader refuses single series for lack of memory, and a series without a value takes no memory.
+pub const SINGLE_REFUSALS: u32 = 9;
+/// From this feature level on, a shard that is short of memory cuts and drops its samples early.
+pub const EARLY_CUTS: u32 = 9;
 
 /// How much older than the newest sample of its tenant a backlog may be, in ms: an outage over a long weekend fits.
 pub const BACKLOG_MS: i64 = 7 * 24 * 3_600_000;
@@ -286,6 +290,8 @@ pub struct RecordResult {
     pub limit: Option<&'static str>,
     /// For a stored scrape: whether its layout has refused series.
     pub lacks_series: bool,
+    /// For a scrape: one series whose sample was rejected as out of order, duplicate or too old.
+    pub rejected_series: Option<Labels>,
 }
 
 /// Samples and exemplars of one series that were rejected for one reason.

@@ -195,3 +195,19 @@ fn references_and_the_samples_of_claims_have_their_bytes() {
     let bytes: &[u8] = b"\xa0\x05\x04\xaa\x05\x23\x72\x21\x08\x02\x12\x01\x01\x22\x03\x00\x01\x0e\x29\x09\0\0\0\0\0\0\0\x32\x08\x03\0\0\0\0\0\0\0\x3a\x02\x05\x01";
     assert_eq!(entry::Claim { key: Some(4), samples, ..Default::default() }.encode_to_vec(), bytes);
 }
+
+#[test]
+fn the_additions_of_level_9_keep_their_bytes() {
+    let verdict =
+        entry::Verdict { refusals: vec![record::encode_refusal("a".to_owned(), &[2, 3, 7])], ..Default::default() };
+    assert_eq!(verdict.encode_to_vec(), b"\x22\x08\x0a\x01a\x12\x03\x02\x01\x04");
+    let batch = entry::Batch { room_since_ms: 5, ..Default::default() };
+    assert_eq!(batch.encode_to_vec(), b"\x28\x05");
+    let limits = record::RecordLimits::of(&entry::Record { verdict: Some(verdict), ..Default::default() }, &batch);
+    assert_eq!(Vec::from_iter((0..9).filter(|position| limits.refusal_at(*position).is_some())), [2, 3, 7]);
+    assert_eq!(entry::Cut { is_early: true, ..Default::default() }.encode_to_vec(), b"\x20\x01");
+    let ended = vec![entry::EndedSeries { tenant: "t".to_owned(), series: vec![4, 1] }];
+    let early = Some(entry::EarlyDrop { before_ms: 1, ended, last_move: 2 });
+    let bytes = b"\x92\x05\x0d\x08\x01\x12\x07\x0a\x01t\x12\x02\x04\x01\x18\x02";
+    assert_eq!(entry::Shipped { early, ..Default::default() }.encode_to_vec(), bytes);
+}

@@ -1,4 +1,4 @@
-//! Decides whether a series that is new, or was released, is admitted.
+//! Applies the limits of a tenant to a series that is new, or was released.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -11,13 +11,6 @@ use super::rooms::Taken;
 
 /// How many characters of a label a message shows.
 const SHOWN_CHARS: usize = 60;
-
-/// A series that does not count yet.
-#[derive(Clone, Copy)]
-pub(crate) struct Candidate<'a> {
-    pub(crate) labels: LabelsRef<'a>,
-    pub(crate) is_scraped: bool,
-}
 
 impl Quota {
     /// Forgets the limits if the tenant of a record has none any more.
@@ -57,15 +50,12 @@ impl Quota {
     /// Takes room for a series, or returns why it is refused. The answer gets the limit, and whether another round is needed.
     pub(crate) fn admit(
         &mut self,
-        series: Candidate<'_>,
+        labels: LabelsRef<'_>,
+        is_scraped: bool,
         limits: &RecordLimits,
         answer: &mut RecordResult,
     ) -> Result<(), Arc<str>> {
-        let is_continued = !limits.continued.is_empty() && limits.continued.contains(&series.labels.series_hash());
-        if is_continued {
-            return Ok(());
-        }
-        if let Some((limit, why)) = label_fault(series.labels, limits) {
+        if let Some((limit, why)) = label_fault(labels, limits) {
             answer.limit = Some(limit);
             return Err(why.into());
         }
@@ -77,8 +67,8 @@ impl Quota {
         let rooms = self.rooms.as_mut().filter(|rooms| is_current(rooms.granted.limits));
         let is_expired = rooms.as_ref().is_none_or(|rooms| limits.wall_ms > rooms.granted.final_until_ms);
         let rooms = rooms.filter(|_| !self.is_collected).map(Arc::make_mut);
-        let taken = rooms.map(|rooms| rooms.take(series.labels, series.is_scraped));
-        if series.is_scraped && !matches!(taken, Some(Taken::Room { .. })) {
+        let taken = rooms.map(|rooms| rooms.take(labels, is_scraped));
+        if is_scraped && !matches!(taken, Some(Taken::Room { .. })) {
             self.last_scrape_wait_ms = limits.wall_ms;
         }
         match taken {
@@ -87,7 +77,7 @@ impl Quota {
                 return Ok(());
             }
             // A pushed sample would be lost, so it waits for a round. A scraper sends the series again anyway.
-            Some(Taken::Refused(limit, why)) if series.is_scraped || !is_expired => {
+            Some(Taken::Refused(limit, why)) if is_scraped || !is_expired => {
                 answer.needs_room |= is_expired;
                 answer.limit = Some(limit);
                 return Err(answer.reason.clone().filter(|last| **last == *why).unwrap_or_else(|| why.into()));

@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use index::RoaringBitmap;
 use proto::quota;
-use record::RecordLimits;
 
 use super::{from_gaps, to_gaps};
 
@@ -19,11 +18,11 @@ const PERIODS: i64 = 4;
 pub(crate) struct Late(Vec<(i64, Arc<RoaringBitmap>)>);
 
 impl Late {
-    /// Notes that an old sample of a series has arrived with a record.
-    pub(crate) fn note(&mut self, series: u32, limits: &RecordLimits) {
-        if self.0.last().is_none_or(|(until_ms, _)| *until_ms < limits.wall_ms) {
-            self.0.retain(|(until_ms, _)| *until_ms >= limits.wall_ms.saturating_sub(limits.idle_ms));
-            self.0.push((limits.wall_ms.saturating_add(limits.idle_ms / PERIODS), Arc::default()));
+    /// Notes that an old sample of a series has arrived at `wall_ms`, for an idle timeout in ms.
+    pub(crate) fn note(&mut self, series: u32, wall_ms: i64, idle_ms: i64) {
+        if self.0.last().is_none_or(|(until_ms, _)| *until_ms < wall_ms) {
+            self.0.retain(|(until_ms, _)| *until_ms >= wall_ms.saturating_sub(idle_ms));
+            self.0.push((wall_ms.saturating_add(idle_ms / PERIODS), Arc::default()));
         }
         if let Some((_, all)) = self.0.last_mut().filter(|(_, all)| !all.contains(series)) {
             Arc::make_mut(all).insert(series);

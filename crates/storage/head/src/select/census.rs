@@ -22,8 +22,6 @@ use crate::target::Target;
 use crate::tenant::{Place, TenantHead, labels_of};
 use crate::view::HeadView;
 
-/// For how many intervals after a split the series that went to other parts stay active here, so that those parts can continue them.
-const SPLIT_INTERVALS: i64 = 3;
 /// Scrapers drop samples that are further ahead than this, in ms.
 const MAX_AHEAD_MS: i64 = 600_000;
 /// Ended series stay in memory for hours. They are released at once only while a shard has fewer than this many times its share.
@@ -101,12 +99,12 @@ impl HeadView {
             let is_scraped = target.last_time.is_some_and(|last| last >= since_ms);
             let members = (0u32..).zip(target.members.series.iter().copied()).filter(|(_, id)| *id != NONE);
             // The series of a target that is down keep their places, since they are likely to return.
-            let mut alive = members.clone().filter(|(member, _)| is_alive(target, *member)).peekable();
+            let mut alive = members.clone().filter(|(member, _)| target.is_alive(*member)).peekable();
             let is_down =
                 target.alive_timed.is_empty() && alive.peek().is_some() && alive.all(|(_, id)| reports.contains(id));
             let grouped = in_recent_groups(target, since_ms);
             for (member, id) in members {
-                if is_here && (is_scraped && is_alive(target, member) || grouped.contains(member as usize))
+                if is_here && (is_scraped && target.is_alive(member) || grouped.contains(member as usize))
                     || !series.contains(id)
                 {
                     continue;
@@ -165,8 +163,12 @@ impl HeadView {
         let Some(target) = head.by_target.get(&(id, parent)).and_then(|at| head.targets[*at as usize].as_ref()) else {
             return Vec::new();
         };
-        let members = (0u32..).zip(&target.members.series).filter(|(member, _)| !is_alive(target, *member));
-        let counted = members.filter(|(_, series)| **series != NONE && !head.quota.released.contains(**series));
+        let members = (0u32..).zip(&target.members.series).filter(|(member, _)| !target.is_alive(*member));
+        // Report series never count, but they need memory in the other part.
+        let is_report =
+            |series| head.label_value(series, METRIC_NAME).is_some_and(|name| REPORT_SERIES.contains(&name));
+        let goes_on = |series: u32| series != NONE && (!head.quota.released.contains(series) || is_report(series));
+        let counted = members.filter(|(_, series)| goes_on(**series));
         let labels = counted.map(|(member, _)| target.members.labels(member, &head.index));
         labels.filter(|labels| ring::part_of(labels, parts) == part).map(|labels| labels.series_hash()).collect()
     }
@@ -180,17 +182,11 @@ fn in_recent_groups(target: &Target, since_ms: i64) -> Bits {
     groups.flat_map(|group| group.alive()).map(|member| member as usize).collect()
 }
 
-fn is_marker(value: &Value) -> bool {
+pub(super) fn is_marker(value: &Value) -> bool {
     match value {
         Value::Float(value) => is_stale(*value),
         Value::Histogram(histogram) => histogram.is_stale(),
     }
-}
-
-/// Whether a member has a sample in the newest row.
-fn is_alive(target: &Target, member: u32) -> bool {
-    let column = target.members.columns[member as usize];
-    column != NONE && target.alive.contains(column as usize) || target.alive_histograms.contains(&member)
 }
 
 impl TenantHead {
@@ -212,10 +208,8 @@ impl TenantHead {
 
     /// Whether a member belongs to another part of its target, which has had the time to continue it.
     fn is_split_off(&self, target: &Target, member: u32) -> bool {
-        let continued_by =
-            target.parts_since.map(|since| since.saturating_add(target.interval_ms.saturating_mul(SPLIT_INTERVALS)));
-        continued_by.is_some_and(|time| target.ticks.newest() >= Some(time))
-            && ring::part_of(&target.members.labels(member, &self.index), target.parts) != target.part
+        target.continued_by_ms().is_some_and(|time_ms| target.ticks.newest() >= Some(time_ms))
+            && target.is_of_other_part(member, &self.index)
     }
 }
 

@@ -2,15 +2,15 @@
 
 mod admission;
 mod end;
+mod layout;
 mod reserve;
 mod timed;
 mod zeros;
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use index::{Index, PairId};
-use model::Labels;
+use index::Index;
 
 use super::{Owner, TenantHead};
 use crate::bits::Bits;
@@ -18,18 +18,11 @@ use crate::granule::Closed;
 use crate::head::Rules;
 use crate::members::{Members, NONE};
 use crate::starts::Starts;
-use crate::target::{Families, Frame, GRANULE_ROWS, Layout, Reference, Sorted, Target};
+use crate::target::{Frame, GRANULE_ROWS, Layout, Sorted, Target};
 use crate::values::Values;
 use crate::{piece, row};
-use record::{
-    BACKLOGS, CARRIED_REFERENCES, LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, PROMPT_RETRIES,
-    REFUSED_ARE_ASKED_FOR, RecordResult, ScrapeRow, StartUse,
-};
+use record::{BACKLOGS, LayoutChange, Outcome, PARTS_ARE_KEPT, RecordResult, ScrapeRow, StartUse};
 
-/// The pause before a layout with refused series is requested again: this long, or this many intervals if that is longer. So a
-/// target whose series are refused costs little.
-const REQUEST_AGAIN_MS: i64 = 60_000;
-const REQUEST_AGAIN_INTERVALS: i64 = 4;
 /// How much older than the newest row of its target a buffered row may be: an outage of a day, and the time to deliver its scrapes.
 const BUFFERED_TICK_WINDOW_MS: i64 = 25 * 3_600_000;
 /// The same below the feature level [`BACKLOGS`].
@@ -59,8 +52,8 @@ impl Scrape<'_, '_, '_> {
             hash => Some(layout.reference(hash).cloned().ok_or(RecordResult::of(Outcome::UnknownReference))?),
         };
         let mut values = vec![0.0; count];
-        let leaning = reference.as_ref().map(|reference| &*reference.values);
-        let decoded = chunk::row::decode(self.row.row, leaning, &mut values);
+        let reference_values = reference.as_ref().map(|reference| &*reference.values);
+        let decoded = chunk::row::decode(self.row.row, reference_values, &mut values);
         let (present, rest) = decoded.map_err(|error| RecordResult::malformed(format!("the row: {error}")))?;
         if !rest.is_empty() {
             return Err(RecordResult::malformed("the row has trailing bytes"));
@@ -68,11 +61,14 @@ impl Scrape<'_, '_, '_> {
         let mut present = present.map_or_else(|| Bits::below(count), |words| Bits::from_words(&words));
         self.check_slots(count)?;
         self.claim_tick();
-        answer.lacks_series = layout.lacks_series;
-        answer.needs_room |= layout.lacks_series && self.tenant.quota.has_expired_refusal(&self.row.limits);
+        answer.lacks_series = self.loses_values(&layout);
+        answer.needs_room |= answer.lacks_series && self.tenant.quota.has_expired_refusal(&self.row.limits);
         self.admit_released(&layout, &mut present, &mut answer);
         self.note_late(&layout, &present);
-        if self.row.becomes_reference {
+        if answer.lacks_series && self.row.limits.has_single_refusals {
+            // A reference row has a value for each refused series, which would take the memory that the refusal is meant to save.
+            self.target.take_references(layout.hash);
+        } else if self.row.becomes_reference {
             self.target.put_reference(layout.hash, &values);
         }
         self.store_zeros(&layout, &present);
@@ -161,122 +157,6 @@ impl Scrape<'_, '_, '_> {
             Some(why) => Err(RecordResult::malformed(why)),
             None => Ok(()),
         }
-    }
-
-    /// The layout of the row: a stored one, or that which the record defines.
-    fn layout(&mut self, answer: &mut RecordResult) -> Result<Arc<Layout>, RecordResult> {
-        let unknown = || RecordResult::of(Outcome::UnknownLayout);
-        let requests_again = self.row.feature_level >= REFUSED_ARE_ASKED_FOR;
-        let known = self.target.layout(self.row.layout);
-        if let Some(known) = &known {
-            match self.row.change {
-                // The refused series may be accepted now.
-                LayoutChange::Defined(_) if known.lacks_series && requests_again => {}
-                _ if self.may_have_more(known) => return Err(unknown()),
-                _ => return Ok(known.clone()),
-            }
-        }
-        let mut refused_tick = None;
-        let (kept, definition, hash) = match &self.row.change {
-            LayoutChange::Known => return Err(unknown()),
-            LayoutChange::Defined(definition) => (Vec::new(), definition, definition.hash()),
-            LayoutChange::Delta { base, removed, appended } => {
-                let base_layout = self.target.layout(*base).ok_or_else(unknown)?;
-                if self.may_have_more(&base_layout) {
-                    return Err(unknown());
-                }
-                refused_tick = base_layout.refused_tick;
-                let kept = record::without_slots(base_layout.slots.to_vec(), removed);
-                (kept, appended, appended.hash_as_delta(*base, removed))
-            }
-        };
-        if hash != self.row.layout {
-            return Err(RecordResult::malformed("the layout does not match its hash"));
-        }
-        let families = match (&self.row.change, definition.families.is_empty()) {
-            (LayoutChange::Delta { base, .. }, true) => {
-                self.target.layout(*base).map_or_else(Families::default, |base| base.families.clone())
-            }
-            _ => self.tenant.families(&definition.families),
-        };
-        let (slots, waits_for_room) = self.members_of(kept, definition, answer)?;
-        if answer.refused_series > 0 {
-            // The shard has room by the next tick, unless the tenant has reached a limit.
-            refused_tick = Some(self.row.tick_ms).filter(|_| !waits_for_room);
-        }
-        // A layout that is defined again keeps its reference rows.
-        let references = known.map_or_else(|| self.carry_reference(slots.len()), |known| known.references.clone());
-        let mut layout = Layout { references, ..Layout::new(hash, slots, families) };
-        if layout.lacks_series && requests_again {
-            layout.refused_tick = refused_tick;
-        }
-        let layout = Arc::new(layout);
-        self.target.put_layout(layout.clone());
-        Ok(layout)
-    }
-
-    /// Moves the reference that the row names from the base of its delta to the new layout, which has `slots` slots.
-    fn carry_reference(&mut self, slots: usize) -> Vec<Arc<Reference>> {
-        let row = self.row;
-        let LayoutChange::Delta { base, removed, .. } = &row.change else { return Vec::new() };
-        if row.feature_level < CARRIED_REFERENCES {
-            return Vec::new();
-        }
-        let mut carried = self.target.take_references(*base).into_iter().rev().map(|reference| {
-            let values = record::carried_reference(&reference.values, removed, slots);
-            Arc::new(Reference { hash: record::reference_hash(&values), values })
-        });
-        Vec::from_iter(carried.find(|reference| reference.hash == row.reference))
-    }
-
-    /// Whether the refused series of a layout may be accepted by now, so that the sender should define the layout again.
-    fn may_have_more(&self, layout: &Layout) -> bool {
-        let pause = REQUEST_AGAIN_MS.max(self.row.interval_ms.saturating_mul(REQUEST_AGAIN_INTERVALS));
-        let has_room = |refused: i64| {
-            self.row.feature_level >= PROMPT_RETRIES && self.tenant.quota.has_found_room(refused..self.row.tick_ms)
-        };
-        let is_due = |refused: i64| self.row.tick_ms >= refused.saturating_add(pause) || has_room(refused);
-        layout.lacks_series
-            && self.row.feature_level >= REFUSED_ARE_ASKED_FOR
-            && self.row.refuse_new_series.is_none()
-            && layout.refused_tick.is_none_or(is_due)
-    }
-
-    /// The members of a layout's slots: those that are kept, and those of a definition, which are added if they are new. And
-    /// whether some of these wait for room.
-    fn members_of(
-        &mut self,
-        kept: Vec<u32>,
-        definition: &LayoutDefinition,
-        answer: &mut RecordResult,
-    ) -> Result<(Vec<u32>, bool), RecordResult> {
-        let distinct: HashSet<&Labels> = definition.series.iter().collect();
-        if distinct.len() != definition.series.len() {
-            return Err(RecordResult::malformed("a layout has a duplicate series"));
-        }
-        let overlap = |labels: &Labels| labels.iter().any(|(name, _)| definition.common.get(name).is_some());
-        if definition.series.iter().any(overlap) {
-            return Err(RecordResult::malformed("a series of a layout has a label that all of them share"));
-        }
-        let found = self.find_members(definition);
-        let mut slots = kept;
-        let known: Bits = found.iter().flatten().map(|member| *member as usize).collect();
-        if slots.iter().any(|member| known.contains(*member as usize)) {
-            return Err(RecordResult::malformed("a layout has a duplicate series"));
-        }
-        let waits_for_room = self.add_members(definition, found, &mut slots, answer);
-        Ok((slots, waits_for_room))
-    }
-
-    /// The member for each series of a definition, if the target has one.
-    fn find_members(&self, definition: &LayoutDefinition) -> Vec<Option<u32>> {
-        let index = &self.tenant.index;
-        let find = |labels: &Labels| -> Option<Vec<PairId>> {
-            labels.iter().map(|(name, value)| index.find(name, value)).collect()
-        };
-        let common = find(&definition.common);
-        let pairs = |labels: &Labels| Some(common.as_ref()?.iter().copied().chain(find(labels)?).collect());
-        self.target.members.find_all(definition.series.iter().map(pairs).collect())
     }
 
     fn store(
@@ -411,6 +291,8 @@ impl Scrape<'_, '_, '_> {
         let count = (floats.len() + histograms.len()) as u32;
         if self.target.last_time == Some(time) || self.target.late.iter().any(|frame| frame.first == time) {
             answer.duplicate_timestamp += count;
+            let first = layout.slots.iter().zip(0..).find(|(_, slot)| series_of(*slot).is_some());
+            answer.rejected_series = first.map(|(member, _)| members.labels(*member, &self.tenant.index));
             return;
         }
         if count > 0 {

@@ -2,6 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
+mod early_drops;
+mod refusals;
 mod rewind;
 mod support;
 mod time_groups;

@@ -6,14 +6,14 @@ use model::Labels;
 use record::{LayoutDefinition, REPORT_SERIES, RecordResult, ScrapeKind, WAITS_FOR_ROOM};
 
 use super::Scrape;
+use crate::admission::{self, Candidate, Origin, candidates, slots_with_values};
 use crate::bits::Bits;
 use crate::members::NONE;
-use crate::quota::Candidate;
 use crate::target::Layout;
 
 impl Scrape<'_, '_, '_> {
-    /// Appends the member of each series of a definition to `slots`: the one that was found, a new one, or `NONE` if it is refused.
-    /// Returns whether some wait for room.
+    /// Appends the member of each series of a definition to `slots`: the one that was found, a new one, or `NONE` if the series is
+    /// refused or has no value. Returns whether some wait for room.
     pub(super) fn add_members(
         &mut self,
         definition: &LayoutDefinition,
@@ -21,32 +21,27 @@ impl Scrape<'_, '_, '_> {
         slots: &mut Vec<u32>,
         answer: &mut RecordResult,
     ) -> bool {
-        let LayoutDefinition { common, series, .. } = definition;
-        let has_limits = self.row.limits.are_set();
-        // A scraper puts its report series behind those of the page, which may have the same names.
-        let is_report =
-            |at: &usize| REPORT_SERIES.contains(&common.get(model::METRIC_NAME).unwrap_or(series[*at].metric()));
-        let reports: Vec<usize> =
-            (0..series.len()).rev().filter(|at| has_limits && is_report(at)).take(REPORT_SERIES.len()).collect();
-        let new = || series.iter().zip(&found).filter(|(_, found)| found.is_none()).map(|(labels, _)| labels.len());
-        if self.row.refuse_new_series.is_none() && !self.tenant.quota.has_refusal() && found.contains(&None) {
+        let row = self.row;
+        let first_slot = slots.len();
+        // A layout keeps series that have left the page. If those were added, an early drop would free no memory.
+        let count = first_slot + found.len();
+        let with_values =
+            if row.limits.has_single_refusals { slots_with_values(row, count) } else { Bits::below(count) };
+        let is_wanted = |at: usize| found[at].is_none() && with_values.contains(first_slot + at);
+        let expects_refusals =
+            row.refuse_new_series.is_some() || !row.limits.refusals.is_empty() || self.tenant.quota.has_refusal();
+        if !expects_refusals && found.contains(&None) {
+            let new = || (0..found.len()).filter(|at| is_wanted(*at)).map(|at| definition.series[at].len());
             Arc::make_mut(&mut self.target.members).reserve(new().count(), new().sum());
         }
         let mut waits_for_room = false;
-        for (at, (labels, found)) in series.iter().zip(found).enumerate() {
-            let admitted = match (found, &self.row.refuse_new_series) {
-                (Some(member), _) => {
-                    slots.push(member);
-                    continue;
-                }
-                (None, Some(why)) => Err(why.clone()),
-                (None, None) if !has_limits || reports.contains(&at) => Ok(false),
-                (None, None) => {
-                    self.admit(&Labels::from_pairs(common.iter().chain(labels.iter())), answer).map(|()| true)
-                }
-            };
-            slots.push(match admitted {
-                Ok(is_admitted) => self.add_member(common, labels, is_admitted, answer),
+        for (at, series) in candidates(definition, self.origin()).enumerate() {
+            if !is_wanted(at) {
+                slots.push(found[at].unwrap_or(NONE));
+                continue;
+            }
+            slots.push(match self.admit(series, answer) {
+                Ok(()) => self.add_member(&definition.common, &definition.series[at], series.origin, answer),
                 Err(why) => {
                     waits_for_room |= *why == *WAITS_FOR_ROOM;
                     refuse(why, answer);
@@ -57,13 +52,13 @@ impl Scrape<'_, '_, '_> {
         waits_for_room
     }
 
-    /// Adds a member. If the tenant has series limits, it counts only if it was admitted.
-    fn add_member(&mut self, common: &Labels, own: &Labels, is_admitted: bool, answer: &mut RecordResult) -> u32 {
+    /// Adds a member. A report series does not count for the series limits of its tenant.
+    fn add_member(&mut self, common: &Labels, own: &Labels, origin: Origin, answer: &mut RecordResult) -> u32 {
         answer.new_series += 1;
         let member = self.tenant.new_member(self.target, self.at, common, own);
         let series = self.target.members.series[member as usize];
         let quota = &mut self.tenant.quota;
-        quota.set_released(series, !is_admitted && quota.is_enforced(&self.row.limits));
+        quota.set_released(series, origin == Origin::Report && quota.is_enforced(&self.row.limits));
         member
     }
 
@@ -88,7 +83,9 @@ impl Scrape<'_, '_, '_> {
                 reports += 1;
                 continue;
             }
-            match self.admit(&self.target.members.labels(member, &self.tenant.index), answer) {
+            let labels = self.target.members.labels(member, &self.tenant.index);
+            let series = Candidate { common: None, own: labels.borrowed(), origin: self.origin(), position: None };
+            match self.admit(series, answer) {
                 Ok(()) => self.tenant.quota.set_released(self.target.members.series[member as usize], false),
                 Err(why) => {
                     refuse(why, answer);
@@ -105,19 +102,28 @@ impl Scrape<'_, '_, '_> {
     pub(super) fn note_late(&mut self, layout: &Layout, present: &Bits) {
         let row = self.row;
         let limits = &self.row.limits;
-        let timed = row.timed.iter().filter(|(_, offset)| limits.is_late(row.timestamp_ms.saturating_add(*offset)));
-        let of_late_row = limits.is_late(row.timestamp_ms).then(|| present.iter()).into_iter().flatten();
+        let is_late = |time_ms| limits.is_late(time_ms, limits.idle_ms);
+        let timed = row.timed.iter().filter(|(_, offset)| is_late(row.timestamp_ms.saturating_add(*offset)));
+        let of_late_row = is_late(row.timestamp_ms).then(|| present.iter()).into_iter().flatten();
         for slot in timed.map(|(slot, _)| *slot as usize).filter(|slot| present.contains(*slot)).chain(of_late_row) {
             if let Some(member) = layout.slots.get(slot).filter(|member| **member != NONE) {
-                self.tenant.quota.late.note(self.target.members.series[*member as usize], limits);
+                self.tenant.quota.late.note(
+                    self.target.members.series[*member as usize],
+                    limits.wall_ms,
+                    limits.idle_ms,
+                );
             }
         }
     }
 
-    fn admit(&mut self, labels: &Labels, answer: &mut RecordResult) -> Result<(), Arc<str>> {
+    fn admit(&mut self, series: Candidate<'_>, answer: &mut RecordResult) -> Result<(), Arc<str>> {
+        let row = self.row;
+        admission::admit(series, row.refuse_new_series.as_ref(), &row.limits, &mut self.tenant.quota, answer)
+    }
+
+    fn origin(&self) -> Origin {
         // Like a pushed sample, a reservation is not sent again after a refusal.
-        let candidate = Candidate { labels: labels.borrowed(), is_scraped: self.row.kind != ScrapeKind::Reservation };
-        self.tenant.quota.admit(candidate, &self.row.limits, answer)
+        if self.row.kind == ScrapeKind::Reservation { Origin::Pushed } else { Origin::Scraped }
     }
 }
 

@@ -35,7 +35,7 @@ impl Scrape<'_, '_, '_> {
     fn continued_members(&self) -> BTreeSet<u32> {
         match &self.row.change {
             LayoutChange::Defined(continued) if self.row.feature_level >= CONTINUED_SERIES => {
-                self.find_members(continued).into_iter().flatten().collect()
+                self.target.members.find_defined(continued, &self.tenant.index).into_iter().flatten().collect()
             }
             _ => BTreeSet::new(),
         }

@@ -28,7 +28,7 @@ impl Scrape<'_, '_, '_> {
             let series = members.series[*member as usize];
             if !is_refused {
                 // Without a recent sample, the next round would release the series.
-                self.tenant.quota.late.note(series, &row.limits);
+                self.tenant.quota.late.note(series, row.limits.wall_ms, row.limits.idle_ms);
             } else if members.dormant.get(member) == Some(&i64::MIN) {
                 // The series has never had a sample, and will get none: it must not take the room of others.
                 self.tenant.quota.set_released(series, true);

@@ -88,7 +88,11 @@ impl Scrape<'_, '_, '_> {
         }
         answer.stored += (count - samples.len()) as u32;
         for (member, sample) in samples {
-            self.append_alone(member, sample, &rules).count(answer);
+            let appended = self.append_alone(member, sample, &rules);
+            appended.count(answer);
+            if answer.rejected_series.is_none() && appended.reason(&rules).is_some() {
+                answer.rejected_series = Some(self.target.members.labels(member, &self.tenant.index));
+            }
         }
         members
     }

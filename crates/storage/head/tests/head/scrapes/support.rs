@@ -1,8 +1,15 @@
 //! What several tests do with a head.
 
-use head::{Head, SegmentFile};
-use model::TargetId;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use head::{Head, SegmentFile, Selected};
+use model::{Labels, TargetId, TimeRange};
 use record::{LayoutChange, LayoutDefinition, REWINDS, ScrapeKind, ScrapeRow};
+use series::{Chunk, Samples, Series, Times};
+
+/// The bits of floats by their series and times.
+pub(crate) type Stored = BTreeMap<(Labels, i64), u64>;
 
 /// A row of one target, with its layout.
 pub(crate) fn row_of(time_ms: i64, definition: LayoutDefinition, row: &[u8]) -> ScrapeRow<'_> {
@@ -50,4 +57,16 @@ pub(crate) fn reloaded(head: &Head) -> Head {
     let loaded = loaded.unwrap();
     assert_eq!(loaded.view().digest(), view.digest());
     loaded
+}
+
+/// Adds the floats of a series in a range, unless they are stored already.
+pub(crate) fn add(selected: Selected, range: TimeRange, stored: &mut Stored) {
+    let chunks =
+        selected.chunks.into_iter().map(|it| Chunk::Encoded { times: Arc::new(Times::new(it.times)), bytes: it.chunk });
+    let series = Series { labels: selected.labels, chunks: chunks.collect() };
+    let mut samples = Samples::new();
+    series.read(range, &mut samples).unwrap();
+    for (time, value) in samples.float_times.iter().zip(&samples.floats) {
+        stored.entry((series.labels.clone(), *time)).or_insert(value.to_bits());
+    }
 }

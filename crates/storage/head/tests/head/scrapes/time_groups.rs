@@ -1,22 +1,19 @@
 //! Time groups give the same answers, samples and blocks as standalone series, which lower feature levels use.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use head::{Head, HeadLimits, MemoryUse, Selected};
+use head::{Head, HeadLimits, MemoryUse};
 use model::{Labels, TenantId, TimeRange, Timestamp};
 use proptest::prelude::*;
 use proto::entry::{Rewind, Shipped};
 use record::{LayoutDefinition, ScrapeRow, TIME_GROUPS};
-use series::{Chunk, Samples, Series, Times};
 
-use crate::scrapes::support::{reloaded, row_of};
+use crate::scrapes::support::{Stored, add, reloaded, row_of};
 
 const INTERVAL: i64 = 10;
 
 /// A series, its value, and the age of its own timestamp.
 type Line = (u32, f64, Option<i64>);
-type Stored = BTreeMap<(Labels, i64), u64>;
 
 struct Shard {
     head: Head,
@@ -86,17 +83,6 @@ impl Shard {
         let listed = view.select_labels(&TenantId::default(), &[], range, &|| true).unwrap();
         assert!(last(&all).keys().all(|labels| listed.contains(labels)));
         all
-    }
-}
-
-fn add(selected: Selected, range: TimeRange, stored: &mut Stored) {
-    let chunks =
-        selected.chunks.into_iter().map(|it| Chunk::Encoded { times: Arc::new(Times::new(it.times)), bytes: it.chunk });
-    let series = Series { labels: selected.labels, chunks: chunks.collect() };
-    let mut samples = Samples::new();
-    series.read(range, &mut samples).unwrap();
-    for (time, value) in samples.float_times.iter().zip(&samples.floats) {
-        stored.entry((series.labels.clone(), *time)).or_insert(value.to_bits());
     }
 }
 

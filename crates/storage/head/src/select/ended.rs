@@ -1,0 +1,206 @@
+//! Finds the series that have ended, whose memory an early drop can free.
+
+use std::collections::BTreeSet;
+
+use index::{Postings, RoaringBitmap};
+use model::{METRIC_NAME, Matcher, TenantId, TimeRange, Timestamp};
+use ring::{Item, SiteLabel};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+use super::IsOwn;
+use super::census::is_marker;
+use crate::bits::Bits;
+use crate::members::NONE;
+use crate::quota::to_gaps;
+use crate::standalone::StandaloneSeries;
+use crate::target::Target;
+use crate::tenant::{Place, TenantHead, labels_of};
+use crate::view::HeadView;
+
+/// A target without a row for this many intervals is silent.
+const SILENT_INTERVALS: i64 = 3;
+/// How many jobs, how many sites and how many `up` series of a tenant are looked at one by one.
+const FEW: usize = 64;
+
+/// What the leader of a shard knows about the ends of a tenant's series, beside their staleness markers.
+pub struct Endings<'a> {
+    /// The present time.
+    pub now: Timestamp,
+    /// A pushed series has ended if no sample has arrived since this time.
+    pub idle_before: Timestamp,
+    /// The selectors of the tenant's deletions, each with the times of the deleted samples.
+    pub deletions: Vec<(&'a [Matcher], TimeRange)>,
+    /// Tells which series have not moved to another shard. `None`: no series counts as moved.
+    pub is_own: Option<IsOwn<'a>>,
+}
+
+/// A series that stands for some series of a head.
+#[derive(Clone, Copy, Debug)]
+pub struct SampledSeries<'a> {
+    /// The value of the label that names sites.
+    pub site: &'a str,
+    /// The value of the label `job`.
+    pub job: &'a str,
+    /// The name of the metric.
+    pub metric: &'a str,
+    /// Whether the series has ended.
+    pub has_ended: bool,
+    /// For how many series this one stands.
+    pub weight: u32,
+}
+
+/// Whether a series goes on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Life {
+    Alive,
+    /// The series is missing from the newest row of its target. The head removes it together with its last sample.
+    Missing,
+    /// The series has ended in another way, so the head removes it early only if the leader lists it.
+    Over,
+}
+
+impl HeadView {
+    /// Visits about one in `stride` series of a tenant. As long as a series stays in the head, each call with the same stride makes
+    /// the same choice for it, so that the difference between two calls has only real changes.
+    pub fn sample_series(
+        &self,
+        tenant: &TenantId,
+        endings: &Endings<'_>,
+        site_label: &SiteLabel,
+        stride: u32,
+        visit: &mut dyn FnMut(SampledSeries<'_>),
+    ) {
+        let Some(head) = self.0.tenants.get(tenant) else { return };
+        let seed = xxh3_64(tenant.as_str().as_bytes());
+        // A fixed position in each block would always hit the same metric of targets with equal pages.
+        let pick = |first: u32| {
+            first.saturating_add((xxh3_64_with_seed(&first.to_le_bytes(), seed) % u64::from(stride)) as u32)
+        };
+        let picked = (0..head.series.len()).step_by(stride as usize).map(|first| (pick(first), stride));
+        // Small jobs and sites must be seen, too: they are the ones that a reserve protects.
+        let small = ["job", site_label.as_str()]
+            .into_iter()
+            .filter(|_| stride > 1)
+            .flat_map(|label| head.one_of_each_value(label));
+        let mut judge = Judge::new(head, endings);
+        for (series, weight) in picked.chain(small.map(|series| (series, 1))) {
+            let Some(life) = judge.life(series) else { continue };
+            let value = |name| head.label_value(series, name).unwrap_or_default();
+            let (site, job, metric) = (value(site_label.as_str()), value("job"), value(METRIC_NAME));
+            visit(SampledSeries { site, job, metric, has_ended: life != Life::Alive, weight });
+        }
+    }
+
+    /// The ids for [`proto::entry::EndedSeries`]: the series of a tenant that are idle, deleted or moved, or whose own timestamps
+    /// have ended. Walks over all series.
+    pub fn ended_series(&self, tenant: &TenantId, endings: &Endings<'_>) -> Vec<u32> {
+        let Some(head) = self.0.tenants.get(tenant) else { return Vec::new() };
+        let mut judge = Judge::new(head, endings);
+        to_gaps(&(0..head.series.len()).filter(|series| judge.life(*series) == Some(Life::Over)).collect())
+    }
+
+    /// The names of the labels that identify the targets of a tenant, as far as some of its `up` series show them.
+    pub fn target_label_names(&self, tenant: &TenantId) -> BTreeSet<String> {
+        let Some(head) = self.0.tenants.get(tenant) else { return BTreeSet::new() };
+        let all = head.index.series_with(METRIC_NAME, "up").to_set();
+        let mut pairs = Vec::new();
+        all.iter()
+            .step_by((all.len() as usize).div_ceil(FEW).max(1))
+            .for_each(|series| head.add_pairs(series, &mut pairs));
+        let names = pairs.into_iter().map(|id| &*head.index.pair(id).name);
+        names.filter(|name| *name != METRIC_NAME).map(str::to_owned).collect()
+    }
+}
+
+impl TenantHead {
+    /// One series for each of the first few values of a label.
+    fn one_of_each_value(&self, label: &str) -> Vec<u32> {
+        let first = |(_, postings): (&str, &Postings)| {
+            let mut first = None;
+            postings.any(|series| first.replace(series).is_none());
+            first
+        };
+        self.postings_of(label).filter_map(first).take(FEW).collect()
+    }
+}
+
+/// Tells which series of one tenant have ended.
+struct Judge<'a> {
+    head: &'a TenantHead,
+    endings: &'a Endings<'a>,
+    /// The series that each deletion selects, with the times of the deleted samples.
+    deleted: Vec<(RoaringBitmap, TimeRange)>,
+    /// The place of the target that was judged last, and the members of its newest layout. The ids of a target's series are mostly
+    /// consecutive.
+    last_layout: Option<(u32, Bits)>,
+}
+
+impl<'a> Judge<'a> {
+    fn new(head: &'a TenantHead, endings: &'a Endings<'a>) -> Self {
+        let deleted = endings.deletions.iter().map(|(matchers, range)| (head.matching(matchers), *range)).collect();
+        Self { head, endings, deleted, last_layout: None }
+    }
+
+    /// `None` if no series has the id.
+    fn life(&mut self, series: u32) -> Option<Life> {
+        match self.head.series.get(series)? {
+            Place::Free => None,
+            Place::Standalone(at) => Some(self.life_of_pushed(self.head.standalone.get(at)?)),
+            Place::Member { target: at, member } => {
+                Some(self.life_of_member(at, self.head.targets[at as usize].as_ref()?, member))
+            }
+        }
+    }
+
+    fn life_of_pushed(&self, series: StandaloneSeries<'_>) -> Life {
+        let Some(last) = series.last() else { return Life::Alive };
+        let idle_before_ms = self.endings.idle_before.as_ms();
+        // The samples of a sender that delivers a backlog are old, but its series are not idle.
+        let is_idle = last.time < idle_before_ms && !self.head.quota.late.has(series.id(), idle_before_ms);
+        let has_moved =
+            |is_own: IsOwn<'_>| !is_own(Item::Series(labels_of(&self.head.index, series.pairs()).borrowed()));
+        let is_over = is_marker(&last.value)
+            || is_idle
+            || self.is_deleted(series.id(), last.time)
+            || self.endings.is_own.is_some_and(has_moved);
+        if is_over { Life::Over } else { Life::Alive }
+    }
+
+    fn life_of_member(&mut self, at: u32, target: &Target, member: u32) -> Life {
+        if self.endings.is_own.is_some_and(|is_own| !is_own(Item::Keyed(target.key()))) {
+            return Life::Over;
+        }
+        // A deleted series returns with the next scrape, unless its target is gone for good.
+        if let Some(last_ms) = target.last_time
+            && last_ms.saturating_add(target.interval_ms.saturating_mul(SILENT_INTERVALS)) < self.endings.now.as_ms()
+            && self.is_deleted(target.members.series[member as usize], last_ms)
+        {
+            return Life::Over;
+        }
+        // The newest layout may be that of a late row, so it does not tell which series still need a staleness marker.
+        let is_in_newest_row = target.is_alive(member) || target.alive_timed.contains(member as usize);
+        if is_in_newest_row || target.awaits_samples(member, &self.head.index) {
+            return Life::Alive;
+        }
+        match self.head.last_timed(target, member) {
+            Some(last) if is_marker(&last.value) || target.ended || self.has_left_page(at, target, member) => {
+                Life::Over
+            }
+            None if !target.members.timed.contains_key(&member) => Life::Missing,
+            _ => Life::Alive,
+        }
+    }
+
+    /// Whether the last sample of a series is deleted.
+    fn is_deleted(&self, series: u32, last_ms: i64) -> bool {
+        self.deleted.iter().any(|(selected, range)| range.contains(Timestamp(last_ms)) && selected.contains(series))
+    }
+
+    /// Whether the newest layout of a target lacks a member. Series with timestamps of their own usually get no staleness marker.
+    fn has_left_page(&mut self, at: u32, target: &Target, member: u32) -> bool {
+        let Some(layout) = target.layouts.last() else { return false };
+        self.last_layout.take_if(|(known, _)| *known != at);
+        let members = || layout.slots.iter().filter(|member| **member != NONE).map(|member| *member as usize).collect();
+        !self.last_layout.get_or_insert_with(|| (at, members())).1.contains(member as usize)
+    }
+}

@@ -1,0 +1,48 @@
+//! Finds the series that a record would add, so that the leader of a shard can judge their memory before it proposes the record.
+
+use model::TenantId;
+use record::{Fingerprint, LayoutChange, PushedBatch, RecordLimits, ScrapeKind, ScrapeRow};
+
+use crate::admission::{Candidate, NewSeries, Origin, candidates, slots_with_values};
+use crate::view::HeadView;
+
+impl HeadView {
+    /// The series that a scrape would add to the head if no limit refused them, in the order of the scrape's definition.
+    pub fn new_scraped_series(&self, tenant: &TenantId, row: &ScrapeRow<'_>) -> Vec<NewSeries> {
+        let (definition, with_values) = match &row.change {
+            _ if row.kind == ScrapeKind::Final => return Vec::new(),
+            LayoutChange::Known => return Vec::new(),
+            LayoutChange::Defined(definition) => (definition, Some(slots_with_values(row, definition.series.len()))),
+            // A sender appends only series that have values.
+            LayoutChange::Delta { appended, .. } => (appended, None),
+        };
+        let head = self.0.tenants.get(tenant);
+        let found = head.and_then(|head| {
+            let target = head.targets[*head.by_target.get(&(row.target, row.part))? as usize].as_ref()?;
+            Some(target.members.find_defined(definition, &head.index))
+        });
+        let is_new = |at: usize| {
+            found.as_ref().is_none_or(|found| found[at].is_none())
+                && with_values.as_ref().is_none_or(|slots| slots.contains(at))
+        };
+        let new = candidates(definition, Origin::Scraped).enumerate().filter(|(at, _)| is_new(*at));
+        new.filter_map(|(_, series)| series.to_new_series(&row.limits)).collect()
+    }
+
+    /// The series that pushed samples would add to the head if no limit refused them, in their order.
+    pub fn new_pushed_series(&self, tenant: &TenantId, pushed: &PushedBatch) -> Vec<NewSeries> {
+        let head = self.0.tenants.get(tenant);
+        let limits = RecordLimits::default();
+        // A series without labels is named by its place in the head.
+        let labeled = (0..).zip(pushed.iter()).filter(|(_, series)| !series.labels.is_empty());
+        let new = labeled
+            .filter(|(_, series)| head.is_none_or(|head| head.find_pushed(Fingerprint::of(series.labels)).is_none()));
+        let candidates = new.map(|(position, series)| Candidate {
+            common: None,
+            own: series.labels,
+            origin: Origin::Pushed,
+            position: Some(position),
+        });
+        candidates.filter_map(|series| series.to_new_series(&limits)).collect()
+    }
+}
