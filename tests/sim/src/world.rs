@@ -168,7 +168,6 @@ impl World {
             folder: PathBuf::from(name),
             local_retention: self.local_retention,
             memory_limit_bytes: u64::MAX,
-            former_memory_limit_bytes: None,
             snapshot_bytes: (!self.is_idle).then_some(SNAPSHOT_BYTES),
             log_tail: self.log_tail,
             digest_every: if self.is_idle { IDLE_PERIOD } else { DIGEST_EVERY },

@@ -7,7 +7,7 @@ use transport::Role;
 
 use crate::flags::ServerFlags;
 
-/// The limit for heads where the memory is not known, and for an ingester that has filled its heads under that default.
+/// The limit for heads where the memory is not known.
 const FIXED_HEADS: ByteSize = ByteSize::gib(8);
 
 /// The sizes that flags set, or that follow from the memory.
@@ -16,8 +16,6 @@ pub(crate) struct Sizes {
     /// All memory of the process.
     pub(crate) memory: ByteSize,
     pub(crate) heads: ByteSize,
-    /// The limit for heads that are above `heads` at the start.
-    pub(crate) former_heads: Option<ByteSize>,
     pub(crate) query: ByteSize,
     pub(crate) all_queries: ByteSize,
     pub(crate) rule_results: ByteSize,
@@ -41,7 +39,6 @@ impl Sizes {
         Self {
             memory: ByteSize(memory),
             heads: flags.storage.memory_limit.unwrap_or(ByteSize(memory / 2)),
-            former_heads: flags.storage.memory_limit.is_none().then_some(FIXED_HEADS),
             query,
             all_queries: ByteSize((rest / 5 * 2).max(MemoryPool::size_for(query.bytes()))),
             rule_results: ByteSize(rest / 4),
@@ -102,6 +99,5 @@ mod tests {
         assert_eq!([querier.query, querier.page_cache], [512, 256].map(ByteSize::mib));
         let given = sizes(&["--memory.limit=320MiB", "--query.memory-limit=200MiB", "--storage.memory-limit=1GiB"]);
         assert_eq!([given.heads, given.query, given.all_queries], [1024, 200, 250].map(ByteSize::mib));
-        assert_eq!(given.former_heads, None);
     }
 }

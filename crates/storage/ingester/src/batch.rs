@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use consensus::{Group, ProposeError, RaftRole};
-use model::{NodeId, Slot};
+use model::{NodeId, Slot, Timestamp};
 use parking_lot::Mutex;
 use prost::Message;
 use proto::entry::entry::Entry as Command;
@@ -18,7 +18,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 use transport::{RECEIVERS, RULERS, without_tenant};
 
-use crate::budget::{Admitted, MemoryBudget, Reservation};
+use crate::budget::MemoryBudget;
 use crate::limits::ConfiguredLimits;
 use crate::loads::{Loads, slot_of};
 use crate::metrics::Metrics;
@@ -67,8 +67,6 @@ pub(crate) struct Batcher {
     deferred: Deferred,
     /// The ingestion rates while this node leads.
     pub(crate) loads: Arc<Loads>,
-    /// The new series that this node admitted.
-    pub(crate) admitted: Admitted,
 }
 
 impl Batcher {
@@ -84,7 +82,6 @@ impl Batcher {
         let (sender, requests) = mpsc::unbounded_channel();
         let queued = Arc::new(AtomicUsize::new(0));
         let loads = Arc::<Loads>::default();
-        let admitted = Admitted::default();
         let deferred = Deferred::default();
         let clock = time.clock();
         let tasks = tasks.clone();
@@ -99,11 +96,10 @@ impl Batcher {
             limits,
             tasks: tasks.clone(),
             loads: loads.clone(),
-            admitted: admitted.clone(),
             deferred: deferred.clone(),
         };
         tasks.spawn_until_stopped("shard-batches", batching.run(requests));
-        Self { requests: sender, queued, deferred, loads, admitted }
+        Self { requests: sender, queued, deferred, loads }
     }
 
     /// Logs a record without causing an entry. It is lost if this node stops leading before.
@@ -153,7 +149,6 @@ struct Batching {
     limits: ConfiguredLimits,
     tasks: Tasks,
     loads: Arc<Loads>,
-    admitted: Admitted,
     deferred: Deferred,
 }
 
@@ -210,7 +205,7 @@ impl Batching {
         batch.insert(0, Request { records, map_epoch: 0, bytes: 0, reply: oneshot::channel().0 });
         let slots: Vec<Option<Slot>> = batch.iter().flat_map(|request| &request.records).map(slot_of).collect();
         let tenants = runs_of_tenants(batch.iter().flat_map(|request| &request.records));
-        let (mut counted, command, mut room) = self.entry(batch);
+        let (mut counted, command) = self.entry(batch);
         if stdx::bug_injected("acknowledge before the commit") {
             for (count, reply) in std::mem::take(&mut counted) {
                 drop(reply.send(Outcome::Answered(vec![entry::RecordAnswer::default(); count])));
@@ -221,13 +216,10 @@ impl Batching {
         match self.group.submit(command).await {
             Ok(outcome) => {
                 let loads = self.loads.clone();
-                let admitted = self.admitted.clone();
                 let quotas = self.quotas.clone();
                 self.tasks.spawn("shard-entry", async move {
                     let answers = outcome.await.map(|done| {
                         let mut answers = decode_answers(done.answer);
-                        room.shrink_to(answers.iter().map(|answer| u64::from(answer.new_series)).sum());
-                        admitted.committed(done.log_index, room);
                         loads.count(&slots, &answers);
                         let mut rest = &mut answers[..];
                         for Run { tenant, is_scraped, records } in &tenants {
@@ -246,13 +238,12 @@ impl Batching {
         }
     }
 
-    /// Builds one entry of all records with their verdicts, and the reservation for its new series.
-    fn entry(&self, batch: Vec<Request>) -> (Vec<(usize, oneshot::Sender<Outcome>)>, Bytes, Reservation) {
+    /// Builds one entry of all records with their verdicts.
+    fn entry(&self, batch: Vec<Request>) -> (Vec<(usize, oneshot::Sender<Outcome>)>, Bytes) {
         let known_ms = self.time.known_ms();
         let map_epoch = batch.iter().map(|request| request.map_epoch).max().unwrap_or(0);
         let mut counted = Vec::with_capacity(batch.len());
         let mut records = Vec::new();
-        let mut room = self.budget.nothing();
         let feature_level = self.meta.state().feature_level;
         // The limits of the last record's tenant.
         let mut last: Option<(String, Option<quota::Limits>)> = None;
@@ -263,48 +254,31 @@ impl Batching {
                 let (_, limits) = last.get_or_insert_with(|| {
                     (record.tenant.clone(), self.quotas.limits_of(&record.tenant, feature_level))
                 });
-                // `Quotas::prepare` has removed the verdicts of clients.
-                let continued = record.verdict.take().and_then(|it| it.limits).unwrap_or_default().continued;
-                let limits = limits.clone().map(|limits| quota::Limits { continued, ..limits });
-                record.verdict = verdict(&record, known_ms, limits, &self.budget, &mut room);
+                // `Quotas::prepare` has removed the verdicts of clients, so this one has only the decisions of this node.
+                let mut verdict = record.verdict.take().unwrap_or_default();
+                let continued = verdict.limits.take().unwrap_or_default().continued;
+                verdict.limits = limits.clone().map(|limits| quota::Limits { continued, ..limits });
+                verdict.too_new = is_too_new(&record, known_ms);
+                record.verdict = (verdict != entry::Verdict::default()).then_some(verdict);
                 record
             }));
         }
-        let batch = entry::Batch { map_epoch, wall_ms: self.clock.wall_ms(), records, feature_level, room_since_ms: 0 };
-        (counted, entry::Entry { entry: Some(Command::Batch(batch)) }.encode_to_vec().into(), room)
+        let relieved_at = if feature_level >= record::SINGLE_REFUSALS { self.budget.relieved_at() } else { None };
+        let room_since_ms = relieved_at.map_or(0, Timestamp::as_ms);
+        let batch = entry::Batch { map_epoch, wall_ms: self.clock.wall_ms(), records, feature_level, room_since_ms };
+        (counted, entry::Entry { entry: Some(Command::Batch(batch)) }.encode_to_vec().into())
     }
 }
 
-fn verdict(
-    record: &entry::Record,
-    known_ms: Option<i64>,
-    limits: Option<quota::Limits>,
-    budget: &MemoryBudget,
-    room: &mut Reservation,
-) -> Option<entry::Verdict> {
-    let too_new = match (&record.record, known_ms) {
+/// Whether a record is a scrape too far ahead of the cluster's time.
+fn is_too_new(record: &entry::Record, known_ms: Option<i64>) -> bool {
+    match (&record.record, known_ms) {
         (Some(Body::Scrape(scrape)), Some(now_ms)) => {
             scrape.tick_ms.max(scrape.timestamp_ms) > now_ms.saturating_add(AHEAD_MS)
         }
         // Until the cluster's time is known, this node's clock must not reject a scraper's timestamps.
         _ => false,
-    };
-    let refuse_new_series = match &record.record {
-        Some(Body::Samples(samples)) if samples.postpone_new_series => record::POSTPONED.to_owned(),
-        _ => match budget.admit(new_series(record)) {
-            Ok(more) => {
-                room.add(more);
-                String::new()
-            }
-            Err(refusal) => refusal.to_string(),
-        },
-    };
-    (too_new || !refuse_new_series.is_empty() || limits.is_some()).then_some(entry::Verdict {
-        refuse_new_series,
-        too_new,
-        limits,
-        refusals: Vec::new(),
-    })
+    }
 }
 
 /// Consecutive records of one tenant.
@@ -325,19 +299,6 @@ fn runs_of_tenants<'a>(records: impl Iterator<Item = &'a entry::Record>) -> Vec<
         }
     }
     runs
-}
-
-/// The most new series that a record may add to the shard: the series that it defines in full.
-fn new_series(record: &entry::Record) -> u32 {
-    let count = |definition: &Option<entry::LayoutDefinition>| definition.as_ref().map_or(0, |it| it.series_count);
-    match &record.record {
-        Some(Body::Scrape(scrape)) => {
-            let appended = scrape.delta.as_ref().map_or(0, |delta| count(&delta.appended));
-            count(&scrape.definition).saturating_add(appended)
-        }
-        Some(Body::Samples(samples)) => count(&samples.series),
-        _ => 0,
-    }
 }
 
 fn answer_all(batch: Vec<Request>, outcome: impl Fn() -> Outcome) {

@@ -1,47 +1,138 @@
-//! The memory budget of a node's heads.
+//! The memory budget of a node's heads: how full they are, and how many more series fit.
 
-use std::collections::BTreeMap;
-use std::mem;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
 
+use model::{NodeId, Timestamp};
 use parking_lot::Mutex;
-use stdx::event;
+use proto::pressure::HeadPressure;
+use stdx::{Clock, Instant, event};
 
 /// The estimated memory of a series: its labels, its index entry, and its samples until they are in a file.
 ///
 /// A new series takes less at first. Counted by that, more series would be admitted than have room for their samples.
-const SERIES_BYTES: u64 = 600;
-/// A node has opened its replicas after this many measurements, which take five minutes.
-pub(crate) const MEASUREMENTS_AT_START: u32 = 60;
-/// Refused series count as needed for this many measurements, which outlast the usual intervals of scrapes.
-const MEASUREMENTS_AFTER_REFUSAL: u32 = 24;
+pub(crate) const SERIES_BYTES: u64 = 600;
+/// Refused series count as needed for this time, which outlasts the usual intervals of scrapes.
+const REFUSAL_MEMORY: Duration = Duration::from_secs(120);
+/// For how long entries tell the shards that there is room again. Slower targets ask again after four of their intervals.
+const RELIEF_MEMORY: Duration = Duration::from_secs(600);
+/// The reports of other nodes are ignored after this time, because meta has stopped passing them on.
+const NEIGHBOUR_MEMORY: Duration = Duration::from_secs(10);
 
-/// Decides whether new series are admitted. Cheap to clone.
+/// A share of the limit of the heads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Line {
+    /// From 80 % on, growth is measured, and the memory of ended series is freed.
+    Pressure,
+    /// From 90 % on, the new series of a culprit are refused.
+    Reserve,
+    /// From 95 % on, so are the culprit's report series, such as `up`: targets can explode, too.
+    HalfReserve,
+    /// From 100 % on, all new series are refused.
+    Limit,
+}
+
+impl Line {
+    pub(crate) fn percent(self) -> u64 {
+        match self {
+            Self::Pressure => 80,
+            Self::Reserve => 90,
+            Self::HalfReserve => 95,
+            Self::Limit => 100,
+        }
+    }
+}
+
+/// How full the heads of one node are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Fill {
+    pub(crate) needed_bytes: u64,
+    pub(crate) limit_bytes: u64,
+}
+
+impl Fill {
+    /// The memory that is free below a line.
+    pub(crate) fn free_bytes(self, line: Line) -> u64 {
+        let line_bytes = u128::from(self.limit_bytes) * u128::from(line.percent()) / 100;
+        (line_bytes as u64).saturating_sub(self.needed_bytes)
+    }
+
+    /// Whether the heads are at a line, or so close to it that the rest is not worth another attempt.
+    pub(crate) fn has_reached(self, line: Line) -> bool {
+        self.free_bytes(line) < (self.limit_bytes / 100).max(SERIES_BYTES)
+    }
+}
+
+/// What a leader may admit in one shard.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Room {
+    /// The fullest node among the replicas of the shard.
+    pub(crate) fill: Fill,
+    /// The memory of the series that this node has admitted, and not applied yet.
+    pub(crate) reserved_bytes: u64,
+    /// How many series this node stores for each that it admits. The leaders of its other shards admit series at the same time.
+    pub(crate) copies: u64,
+    /// What the series in the heads of this node take on average.
+    pub(crate) series_bytes: u64,
+}
+
+impl Room {
+    /// This leader's part of the memory below a line.
+    pub(crate) fn share_bytes(self, line: Line) -> u64 {
+        (self.fill.free_bytes(line) / self.copies).saturating_sub(self.reserved_bytes)
+    }
+
+    /// The memory below a line for senders that did not grow. They seldom bring series to several leaders in the same instant, so a
+    /// leader may give them a twentieth of the limit, even if its own part is smaller.
+    pub(crate) fn usable_bytes(self, line: Line) -> u64 {
+        let undivided_bytes = self.fill.free_bytes(line).min(self.fill.limit_bytes / 20);
+        undivided_bytes.saturating_sub(self.reserved_bytes).max(self.share_bytes(line))
+    }
+}
+
+/// Counts the memory of the heads against their limit. Cheap to clone.
 ///
-/// The heads are measured only every few seconds, because that walks over all of them. In between, one scrape may bring ten
-/// times as many series as there is room for. So each series is counted, by an estimate, from its admission until a
-/// measurement includes it, and so are the series that the leaders of this node's other shards admit meanwhile.
-#[derive(Clone, Debug)]
-pub(crate) struct MemoryBudget(Arc<Mutex<State>>);
+/// The heads are measured only every few seconds, because that walks over all of them. In between, one scrape may bring ten times as
+/// many series as there is room for. So each series is counted, by an estimate, from its admission on.
+#[derive(Clone)]
+pub(crate) struct MemoryBudget {
+    state: Arc<Mutex<State>>,
+    clock: Clock,
+}
 
-#[derive(Debug, Default)]
+#[derive(Default)]
 struct State {
     limit_bytes: u64,
-    /// The measured memory of the heads, or the estimate for their series if that is more.
-    needed_bytes: u64,
-    /// For admitted series that no measurement includes yet.
+    /// The number of series in each open replica.
+    counters: Vec<Weak<AtomicU64>>,
+    /// The last measurement of the heads.
+    measured_bytes: u64,
+    measured_series: u64,
+    /// What series with long labels take beyond [`SERIES_BYTES`], if they were admitted since that measurement began.
+    unmeasured_bytes: u64,
+    /// What the heads have needed before a restart. It counts until the replicas have loaded their series again.
+    former_bytes: u64,
     reserved_bytes: u64,
-    /// How many series this node stores for each that it admits.
     copies: u64,
-    /// Whether series were refused since the last measurement, and whether that was logged.
-    has_refused: bool,
-    is_logged: bool,
-    /// What the last refused record would have taken, and for how many more measurements that counts.
-    refused: Option<(u64, u32)>,
+    neighbours: BTreeMap<NodeId, Neighbour>,
+    /// What the last refused record would have taken, and when it was refused.
+    refused: Option<(u64, Instant)>,
+    /// The lines at which series were refused since there was last room, each with the replicas of the refusing shard.
+    awaited: BTreeSet<(Line, Vec<NodeId>)>,
+    /// When there was last room again after a refusal.
+    relieved_at: Option<Timestamp>,
     /// Why new series are refused although the heads are below their limit.
     refusals: BTreeMap<Resource, String>,
-    /// The limit for a node that starts with larger heads, and for how many more measurements it counts as starting.
-    at_start: Option<(u64, u32)>,
+}
+
+/// The last report of a node that shares a shard with this one.
+struct Neighbour {
+    fill: Fill,
+    received_at: Instant,
+    /// What this node has needed at that time. The neighbour gets many of the same series before it reports again.
+    own_needed_bytes: u64,
 }
 
 /// Something that a node needs for new series.
@@ -53,253 +144,207 @@ pub enum Resource {
     Memory,
 }
 
-/// Why a node refuses new series.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum Refusal {
-    #[error(
-        "the node's heads need {needed} bytes, new series up to {reserved} more, and may take {limit}: raise \
-         --storage.memory-limit (Helm: ingester.resources.limits.memory), or add ingesters"
-    )]
-    Memory { needed: u64, reserved: u64, limit: u64 },
-    /// The reason of [`MemoryBudget::set_refusal`].
-    #[error("{0}")]
-    Ordered(String),
-}
-
-/// Memory reserved for admitted series. Released when dropped.
-#[derive(Debug)]
+/// Memory reserved for admitted series until they are applied. Released when dropped.
 pub(crate) struct Reservation {
     budget: MemoryBudget,
+    series: u64,
     bytes: u64,
 }
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        if self.bytes > 0 {
-            self.budget.0.lock().reserved_bytes -= self.bytes;
-        }
+        self.budget.state.lock().reserved_bytes -= self.bytes;
     }
 }
 
 impl Reservation {
-    /// Releases what `new_series` series do not need. Pushed records define all their series, most of which are not new.
-    pub(crate) fn shrink_to(&mut self, new_series: u64) {
-        let mut state = self.budget.0.lock();
-        let unused = self.bytes.saturating_sub(new_series * SERIES_BYTES * state.copies);
-        state.reserved_bytes -= unused;
-        self.bytes -= unused;
-    }
-
-    /// Merges another reservation into this one.
-    pub(crate) fn add(&mut self, mut other: Self) {
-        self.bytes += mem::take(&mut other.bytes);
+    /// Ends the reservation of a record that has added `new_series` series. The counters of the replicas have them now.
+    pub(crate) fn applied(self, new_series: u64) {
+        let excess_bytes = (self.bytes / self.series.max(1)).saturating_sub(SERIES_BYTES);
+        self.budget.state.lock().unmeasured_bytes += excess_bytes * new_series.min(self.series);
     }
 }
 
 impl MemoryBudget {
-    pub(crate) fn new(limit_bytes: u64) -> Self {
-        Self(Arc::new(Mutex::new(State { limit_bytes, copies: 1, ..State::default() })))
-    }
-
-    pub(crate) fn limit_bytes(&self) -> u64 {
-        self.0.lock().limit_bytes
+    /// `former_bytes` is what the heads have needed before the node was restarted, if that is known.
+    pub(crate) fn new(limit_bytes: u64, former_bytes: u64, clock: Clock) -> Self {
+        Self { state: Arc::new(Mutex::new(State { limit_bytes, former_bytes, copies: 1, ..State::default() })), clock }
     }
 
     pub(crate) fn set_limit(&self, limit_bytes: u64) {
-        self.0.lock().limit_bytes = limit_bytes;
+        self.state.lock().limit_bytes = limit_bytes;
+    }
+
+    /// Counts the series of a replica for as long as its counter exists.
+    pub(crate) fn count(&self, series: &Arc<AtomicU64>) {
+        let counters = &mut self.state.lock().counters;
+        counters.retain(|counter| counter.strong_count() > 0);
+        counters.push(Arc::downgrade(series));
+    }
+
+    /// Notes that all replicas have loaded their series since the start.
+    pub(crate) fn forget_former_heads(&self) {
+        self.state.lock().former_bytes = 0;
+    }
+
+    /// Sets how many shards this node has, and how many of them it leads.
+    pub(crate) fn set_shards(&self, shards: usize, led: usize) {
+        self.state.lock().copies = shards.div_ceil(led.max(1)).max(1) as u64;
+    }
+
+    /// Sets what the nodes have reported that share a shard with this one.
+    pub(crate) fn set_neighbours(&self, reports: &[HeadPressure]) {
+        let mut state = self.state.lock();
+        let (received_at, own_needed_bytes) = (self.clock.now(), state.own_fill().needed_bytes);
+        let neighbour = |report: &HeadPressure| {
+            let fill = Fill { needed_bytes: report.needed_bytes, limit_bytes: report.limit_bytes };
+            (NodeId(report.node_id), Neighbour { fill, received_at, own_needed_bytes })
+        };
+        state.neighbours = reports.iter().map(neighbour).collect();
+    }
+
+    /// The estimate that a measurement which begins now will replace.
+    pub(crate) fn unmeasured_bytes(&self) -> u64 {
+        self.state.lock().unmeasured_bytes
+    }
+
+    /// Sets the measured memory and series count of the heads. `replaced_bytes` is [`Self::unmeasured_bytes`] from before the measurement.
+    pub(crate) fn set_measured(&self, bytes: u64, series: u64, replaced_bytes: u64) {
+        let mut state = self.state.lock();
+        state.measured_bytes = bytes;
+        state.measured_series = series;
+        state.unmeasured_bytes -= replaced_bytes;
+    }
+
+    /// How full the heads of this node are.
+    pub(crate) fn own_fill(&self) -> Fill {
+        self.state.lock().own_fill()
     }
 
     /// The number that is compared with the limit. Refused series raise it to the limit at most.
     pub(crate) fn charged_bytes(&self) -> u64 {
-        let state = self.0.lock();
-        let admitted_bytes = state.needed_bytes.saturating_add(state.reserved_bytes);
-        let refused_bytes = state.refused.map_or(0, |(bytes, _)| bytes);
+        let state = self.state.lock();
+        let admitted_bytes = state.own_fill().needed_bytes.saturating_add(state.reserved_bytes);
+        let refused = state.refused.filter(|(_, at)| self.clock.now() < *at + REFUSAL_MEMORY);
+        let refused_bytes = refused.map_or(0, |(bytes, _)| bytes);
         admitted_bytes.saturating_add(refused_bytes).min(state.limit_bytes).max(admitted_bytes)
     }
 
-    /// Reserves memory for a record with up to `new_series` new series, or returns why its new series are refused.
-    ///
-    /// A record that defines no series reserves nothing; its new series, if any, are refused while the heads exceed the limit.
-    pub(crate) fn admit(&self, new_series: u32) -> Result<Reservation, Refusal> {
-        let mut state = self.0.lock();
-        if let Some(why) = state.refusals.values().next() {
-            return Err(Refusal::Ordered(why.clone()));
-        }
-        let bytes = u64::from(new_series) * SERIES_BYTES * state.copies;
-        let State { limit_bytes: limit, needed_bytes: needed, reserved_bytes: reserved, .. } = *state;
-        if needed.saturating_add(reserved).saturating_add(bytes) > limit {
-            state.has_refused = true;
-            state.refused = Some((bytes, MEASUREMENTS_AFTER_REFUSAL));
-            return Err(Refusal::Memory { needed, reserved, limit });
+    /// The room of a shard whose replicas are on some nodes.
+    pub(crate) fn room(&self, nodes: &[NodeId]) -> Room {
+        self.state.lock().room(nodes, self.clock.now())
+    }
+
+    /// The room of this node and of all nodes that share a shard with it.
+    pub(crate) fn least_room(&self) -> Room {
+        let state = self.state.lock();
+        state.room(&Vec::from_iter(state.neighbours.keys().copied()), self.clock.now())
+    }
+
+    /// Reserves memory for some series.
+    pub(crate) fn reserve(&self, series: u64, bytes: u64) -> Reservation {
+        self.state.lock().reserved_bytes += bytes;
+        Reservation { budget: self.clone(), series, bytes }
+    }
+
+    /// Reserves memory for some series of a shard, if they fit into this leader's part of the memory below a line.
+    pub(crate) fn reserve_below(&self, line: Line, nodes: &[NodeId], series: u64, bytes: u64) -> Option<Reservation> {
+        let mut state = self.state.lock();
+        if bytes > state.room(nodes, self.clock.now()).share_bytes(line) {
+            return None;
         }
         state.reserved_bytes += bytes;
-        Ok(Reservation { budget: self.clone(), bytes })
+        Some(Reservation { budget: self.clone(), series, bytes })
+    }
+
+    /// Notes the memory that refused series would have taken.
+    pub(crate) fn note_refused(&self, bytes: u64) {
+        self.state.lock().refused = Some((bytes, self.clock.now()));
+    }
+
+    /// Notes that a shard with replicas on some nodes has refused series at a line, so that it asks for them when there is room.
+    pub(crate) fn await_room(&self, line: Line, nodes: &[NodeId]) {
+        self.state.lock().awaited.insert((line, nodes.to_vec()));
+    }
+
+    /// Looks whether there is room again where series were refused.
+    pub(crate) fn check_relief(&self) {
+        let mut state = self.state.lock();
+        let mut awaited = std::mem::take(&mut state.awaited);
+        let count = awaited.len();
+        awaited.retain(|(line, nodes)| state.room(nodes, self.clock.now()).fill.has_reached(*line));
+        if awaited.len() < count {
+            state.relieved_at = Some(Timestamp(self.clock.wall_ms()));
+            state.refused.take_if(|_| awaited.is_empty());
+        }
+        state.awaited = awaited;
+    }
+
+    /// When there was last room again after a refusal, if that was recently.
+    pub(crate) fn relieved_at(&self) -> Option<Timestamp> {
+        self.state.lock().relieved_at.filter(|at| at.saturating_add(RELIEF_MEMORY).as_ms() > self.clock.wall_ms())
+    }
+
+    /// Why this node refuses all new series, whatever its heads need.
+    pub(crate) fn refusal(&self) -> Option<String> {
+        self.state.lock().refusals.values().next().cloned()
+    }
+
+    /// Whether this node refuses all new series for lack of a resource.
+    pub(crate) fn lacks(&self, resource: Resource) -> bool {
+        self.state.lock().refusals.contains_key(&resource)
     }
 
     pub(crate) fn set_refusal(&self, resource: Resource, refusal: Option<String>) {
-        let refusals = &mut self.0.lock().refusals;
+        let state = &mut *self.state.lock();
         match refusal {
-            Some(why) if refusals.insert(resource, why.clone()).is_none() => {
+            Some(why) if state.refusals.insert(resource, why.clone()).is_none() => {
                 tracing::warn!(name: event::LIMIT, why, "new series are refused")
             }
-            None if refusals.remove(&resource).is_some() && refusals.is_empty() => {
+            None if state.refusals.remove(&resource).is_some() && state.refusals.is_empty() => {
                 tracing::info!(name: event::LIMIT, "new series are accepted again");
+                state.relieved_at = Some(Timestamp(self.clock.wall_ms()));
             }
             _ => {}
         }
     }
-
-    /// Sets the limit for the case that the replicas which the node opens are well above the present one.
-    pub(crate) fn allow_at_start(&self, limit_bytes: Option<u64>) {
-        self.0.lock().at_start = limit_bytes.map(|limit_bytes| (limit_bytes, MEASUREMENTS_AT_START));
-    }
-
-    /// An empty reservation, to [add](Reservation::add) others to.
-    pub(crate) fn nothing(&self) -> Reservation {
-        Reservation { budget: self.clone(), bytes: 0 }
-    }
-
-    /// Sets how many shards this node has, and how many of them it leads. Leaders on other nodes check only their own memory,
-    /// so this node admits only its part of the series that all shards receive.
-    pub(crate) fn set_shards(&self, shards: usize, led: usize) {
-        self.0.lock().copies = shards.div_ceil(led.max(1)).max(1) as u64;
-    }
-
-    /// Sets the measured memory and series count of the heads, which include the series of `found`.
-    pub(crate) fn set_measured(&self, bytes: u64, series: u64, found: Vec<Reservation>) {
-        let found_bytes: u64 = found.into_iter().map(|mut reservation| mem::take(&mut reservation.bytes)).sum();
-        let mut state = self.0.lock();
-        state.needed_bytes = bytes.max(series * SERIES_BYTES);
-        state.reserved_bytes -= found_bytes;
-        state.refused = state.refused.and_then(|(bytes, left)| Some((bytes, left.checked_sub(1)?)));
-        if let Some((limit_bytes, left)) = state.at_start.take().filter(|(limit, _)| *limit > state.limit_bytes) {
-            // Admissions stop at the limit, so only series from before the start can be this far above it.
-            if series * SERIES_BYTES > state.limit_bytes + state.limit_bytes / 20 {
-                state.limit_bytes = limit_bytes;
-                tracing::warn!(
-                    series,
-                    limit_bytes,
-                    "the heads need more than half of the memory, so they get a higher limit: add memory, or set --storage.memory-limit"
-                );
-            } else if left > 0 {
-                state.at_start = Some((limit_bytes, left - 1));
-            }
-        }
-        let has_refused = mem::take(&mut state.has_refused);
-        if mem::replace(&mut state.is_logged, has_refused) != has_refused {
-            let limit_bytes = state.limit_bytes;
-            tracing::warn!(bytes, limit_bytes, refused = has_refused, "memory for new series");
-        }
-    }
 }
 
-/// The reservations for one replica, by log entry. Cheap to clone.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Admitted(Arc<Mutex<Entries>>);
-
-#[derive(Debug, Default)]
-struct Entries {
-    /// How many applied entries the last measurement included.
-    measured_count: u64,
-    /// Later entries, with their reservations.
-    unmeasured: BTreeMap<u64, Reservation>,
-}
-
-impl Admitted {
-    /// Keeps the reservation of a committed entry until a measurement includes its series.
-    pub(crate) fn committed(&self, log_index: u64, room: Reservation) {
-        let mut entries = self.0.lock();
-        // Otherwise the reservation is released at once: the last measurement included its series.
-        if room.bytes > 0 && log_index >= entries.measured_count {
-            entries.unmeasured.insert(log_index, room);
-        }
+impl State {
+    fn series(&self) -> u64 {
+        self.counters.iter().filter_map(Weak::upgrade).map(|counter| counter.load(Ordering::Relaxed)).sum()
     }
 
-    /// Removes the reservations of the first `applied_count` entries, which a measurement included.
-    pub(crate) fn found(&self, applied_count: u64) -> Vec<Reservation> {
-        let mut entries = self.0.lock();
-        entries.measured_count = applied_count;
-        let unmeasured = entries.unmeasured.split_off(&applied_count);
-        mem::replace(&mut entries.unmeasured, unmeasured).into_values().collect()
+    fn own_fill(&self) -> Fill {
+        let series = self.series();
+        // The last measurement is corrected for the series that have come or gone since.
+        let measured_bytes = match series.checked_sub(self.measured_series) {
+            Some(added) => self.measured_bytes + added * SERIES_BYTES,
+            None => self.measured_bytes / self.measured_series * series,
+        };
+        let needed_bytes = (measured_bytes + self.unmeasured_bytes).max(series * SERIES_BYTES).max(self.former_bytes);
+        Fill { needed_bytes, limit_bytes: self.limit_bytes }
+    }
+
+    fn room(&self, nodes: &[NodeId], now: Instant) -> Room {
+        let own = self.own_fill();
+        let recent = nodes
+            .iter()
+            .filter_map(|node| self.neighbours.get(node))
+            .filter(|it| now < it.received_at + NEIGHBOUR_MEMORY);
+        let others = recent.map(|neighbour| {
+            let grown_bytes = own.needed_bytes.saturating_sub(neighbour.own_needed_bytes);
+            Fill { needed_bytes: neighbour.fill.needed_bytes.saturating_add(grown_bytes), ..neighbour.fill }
+        });
+        // A large node that is in its reserve may still have more free memory than a small one, so the lines count first.
+        let spare = |fill: &Fill| [Line::Pressure, Line::Reserve, Line::Limit].map(|line| fill.free_bytes(line));
+        let fill = others.chain([own]).min_by_key(spare).unwrap_or(own);
+        // While the replicas are loading, the former heads would make each series seem large.
+        let loaded_bytes = if self.former_bytes > 0 { 0 } else { own.needed_bytes };
+        let series_bytes = (loaded_bytes / self.series().max(1)).max(SERIES_BYTES);
+        Room { fill, reserved_bytes: self.reserved_bytes, copies: self.copies, series_bytes }
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_node_that_starts_above_its_limit_gets_the_former_one() {
-        for (measurements_before, series, admits) in [(0, 150, true), (0, 100, false), (100, 150, false)] {
-            let budget = MemoryBudget::new(100 * SERIES_BYTES);
-            budget.allow_at_start(Some(1000 * SERIES_BYTES));
-            (0..measurements_before).for_each(|_| budget.set_measured(0, 0, Vec::new()));
-            budget.set_measured(0, series, Vec::new());
-            assert_eq!(budget.admit(1).is_ok(), admits, "{series} series after {measurements_before}");
-        }
-    }
-
-    #[test]
-    fn the_charge_is_at_the_limit_while_series_are_refused() {
-        let budget = MemoryBudget::new(100 * SERIES_BYTES);
-        budget.set_measured(SERIES_BYTES, 30, Vec::new());
-        assert_eq!(budget.charged_bytes(), 30 * SERIES_BYTES);
-        budget.admit(80).unwrap_err();
-        for _ in 0..=MEASUREMENTS_AFTER_REFUSAL {
-            assert_eq!(budget.charged_bytes(), budget.limit_bytes());
-            budget.set_measured(SERIES_BYTES, 30, Vec::new());
-        }
-        assert_eq!(budget.charged_bytes(), 30 * SERIES_BYTES);
-    }
-
-    #[test]
-    fn series_count_from_their_admission() {
-        let budget = MemoryBudget::new(100 * SERIES_BYTES);
-        let admitted = Admitted::default();
-        admitted.committed(0, budget.admit(60).unwrap());
-        let refused = budget.admit(60).unwrap_err().to_string();
-        assert!(refused.contains("60000"), "the limit is named: {refused}");
-        admitted.committed(1, budget.admit(40).unwrap());
-        drop(budget.admit(0).unwrap());
-        budget.admit(1).unwrap_err();
-
-        budget.set_measured(10 * SERIES_BYTES, 30, admitted.found(2));
-        let not_committed = budget.admit(70).unwrap();
-        budget.admit(1).unwrap_err();
-        drop(not_committed);
-        drop(budget.admit(70).unwrap());
-
-        budget.set_measured(101 * SERIES_BYTES, 10, Vec::new());
-        budget.admit(0).unwrap_err();
-    }
-
-    #[test]
-    fn series_of_pending_entries_count_once() {
-        let budget = MemoryBudget::new(100 * SERIES_BYTES);
-        let admitted = Admitted::default();
-        let first = budget.admit(10).unwrap();
-        let second = budget.admit(20).unwrap();
-        let third = budget.admit(30).unwrap();
-        admitted.committed(5, first);
-        admitted.committed(7, third);
-        // The first two entries are measured before the commit of the second is reported.
-        budget.set_measured(0, 30, admitted.found(7));
-        admitted.committed(6, second);
-        budget.admit(41).unwrap_err();
-        let last = budget.admit(40).unwrap();
-        budget.set_measured(0, 60, admitted.found(8));
-        budget.admit(1).unwrap_err();
-        drop(last);
-        drop(budget.admit(40).unwrap());
-    }
-
-    #[test]
-    fn memory_is_left_for_series_that_other_leaders_admit() {
-        let budget = MemoryBudget::new(100 * SERIES_BYTES);
-        for (shards, led, fitting) in [(0, 0, 100), (1, 1, 100), (3, 1, 33), (4, 3, 50), (2, 0, 50)] {
-            budget.set_shards(shards, led);
-            budget.admit(fitting + 1).unwrap_err();
-            drop(budget.admit(fitting).unwrap());
-        }
-    }
-}
+mod tests;

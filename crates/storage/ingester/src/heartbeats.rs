@@ -11,16 +11,18 @@ use cluster_state::Client;
 use consensus::{Group, GroupStatus, RaftRole};
 use futures::future::join_all;
 use meta::{MetaMachine, MetaService};
-use model::{NodeId, ShardId};
+use model::{NodeId, ShardId, Timestamp};
 use proto::meta as wire;
+use proto::pressure::HeadPressure;
 use ring::ShardCount;
 use stdx::Throttle;
 use tokio::sync::watch;
 use transport::ErrorKind;
 
+use crate::admission::Admission;
 use crate::bucket_status::BucketStatus;
-use crate::budget::{MEASUREMENTS_AT_START, MemoryBudget};
-use crate::replica::report;
+use crate::budget::Fill;
+use crate::replica::{Replica, report};
 use crate::replicas::Replicas;
 use crate::time::ClusterTime;
 
@@ -33,6 +35,8 @@ const MEASURE_INTERVAL: Duration = Duration::from_secs(5);
 /// While the number of series stays within 2 %, that interval grows by its own length for this many series, up to this factor.
 const SERIES_PER_INTERVAL: i64 = 50_000;
 const MOST_INTERVALS: i64 = 12;
+/// A replica that has not loaded its series this long after the start is damaged, or has no leader.
+const LOADING_LIMIT: Duration = Duration::from_secs(300);
 
 /// The sources of what heartbeats report, apart from the shards.
 pub(crate) struct Heartbeats {
@@ -42,7 +46,6 @@ pub(crate) struct Heartbeats {
     /// The node's replica of meta. Nodes that are not members open the group too.
     pub(crate) meta_group: Group<MetaMachine>,
     pub(crate) meta_service: MetaService,
-    pub(crate) budget: MemoryBudget,
     pub(crate) time: ClusterTime,
     /// Limits the rate of received snapshots.
     pub(crate) receiving: Throttle,
@@ -57,11 +60,9 @@ impl Heartbeats {
         let measured_bytes = AtomicU64::new(0);
         // A measurement takes longer as the heads grow, so no heartbeat waits for it.
         let measuring = async {
-            let mut left_at_start = MEASUREMENTS_AT_START;
             loop {
-                measured_bytes.store(self.measure(&replicas).await, Ordering::Relaxed);
-                left_at_start = left_at_start.saturating_sub(1);
-                until_next_measurement(&replicas, if left_at_start > 0 { 1 } else { MOST_INTERVALS }).await;
+                measured_bytes.store(measure(&replicas).await, Ordering::Relaxed);
+                until_next_measurement(&replicas).await;
             }
         };
         tokio::select! {
@@ -72,10 +73,17 @@ impl Heartbeats {
     }
 
     async fn send(&self, replicas: &Replicas, measured_bytes: &AtomicU64) -> String {
+        let Admission { budget, reports: growth, .. } = replicas.admission();
+        let started_at = replicas.clock().now();
         loop {
+            if replicas.are_loaded() || replicas.clock().now() > started_at + LOADING_LIMIT {
+                budget.forget_former_heads();
+            }
+            budget.check_relief();
+            let Fill { needed_bytes, limit_bytes } = budget.own_fill();
             let memory_bytes = measured_bytes.load(Ordering::Relaxed);
             let all = replicas.all();
-            self.budget.set_shards(all.len(), all.iter().filter(|replica| replica.leads()).count());
+            budget.set_shards(all.len(), all.iter().filter(|replica| replica.leads()).count());
             let site_label = self.client.state().site_label();
             let mut reports = join_all(all.iter().map(|replica| replica.report(&site_label))).await;
             self.show(replicas, &reports);
@@ -92,7 +100,7 @@ impl Heartbeats {
                 incarnation: self.incarnation,
                 replicas: reports,
                 memory_bytes,
-                memory_limit_bytes: Some(self.budget.limit_bytes()),
+                memory_limit_bytes: Some(limit_bytes),
                 wall_ms: self.time.own_wall_ms(),
                 received_bytes: self.receiving.taken_bytes(),
                 receives_bytes_per_second: self.receives_bytes_per_second(),
@@ -103,49 +111,20 @@ impl Heartbeats {
                 dropped: replicas.dropped().into_iter().map(|shard| shard.0).collect(),
                 feature_level: cluster_state::FEATURE_LEVEL,
                 watchers_level: self.meta_service.watchers_level(),
-                pressure: None,
+                pressure: Some(HeadPressure { node_id: self.own.0, needed_bytes, limit_bytes, ..growth.pressure() }),
             };
             let asked = replicas.clock().now();
             match self.client.heartbeat(request, HEARTBEAT_LIMIT).await {
-                Ok(reply) => self.time.observe(asked, reply.wall_ms),
+                Ok(reply) => {
+                    self.time.observe(asked, reply.wall_ms);
+                    budget.set_neighbours(&reply.neighbours);
+                    growth.set_neighbours(reply.neighbours);
+                }
                 Err(error) if error.kind == ErrorKind::Rejected => return error.message,
                 Err(error) => tracing::debug!(%error, "heartbeat failed"),
             }
             replicas.clock().sleep_about(HEARTBEAT_INTERVAL).await;
         }
-    }
-
-    /// Measures the memory of all heads, in bytes.
-    async fn measure(&self, replicas: &Arc<Replicas>) -> u64 {
-        let all = replicas.all();
-        let measured = join_all(all.into_iter().map(|replica| async move {
-            let (applied_count, view) = replica.group.view().await;
-            (replica, applied_count, view)
-        }));
-        let mut admitted = Vec::new();
-        let mut views = Vec::new();
-        for (replica, applied_count, view) in measured.await {
-            admitted.push((replica.batcher.admitted.clone(), applied_count));
-            views.push((replica, view));
-        }
-        let series = views.iter().map(|(_, view)| view.series_count()).sum();
-        let measured = replicas.reading().run(move || {
-            let mut used = head::MemoryUse::default();
-            let mut removed_series = 0;
-            for (replica, view) in views {
-                view.add_memory(&mut used);
-                let removed = replica.count(&view);
-                removed_series += if replica.leads() { removed } else { 0 };
-            }
-            (used, removed_series)
-        });
-        let (used, removed_series) = measured.await;
-        replicas.metrics().tsdb.removed_series.inc_by(removed_series);
-        replicas.metrics().show_structures(&used);
-        let used = used.total() as u64;
-        let found = admitted.iter().flat_map(|(admitted, applied_count)| admitted.found(*applied_count)).collect();
-        self.budget.set_measured(used, series, found);
-        used
     }
 
     fn receives_bytes_per_second(&self) -> u64 {
@@ -162,14 +141,42 @@ impl Heartbeats {
         let received = self.receiving.taken_bytes();
         metrics.received_bytes.inc_by(received.saturating_sub(metrics.received_bytes.get()));
         metrics.receiving_limit.set(i64::try_from(self.receives_bytes_per_second()).unwrap_or(i64::MAX));
-        metrics.memory_bytes.set(i64::try_from(self.budget.charged_bytes()).unwrap_or(i64::MAX));
-        metrics.memory_limit_bytes.set(i64::try_from(self.budget.limit_bytes()).unwrap_or(i64::MAX));
+        metrics.memory_bytes.set(i64::try_from(replicas.budget().charged_bytes()).unwrap_or(i64::MAX));
+        metrics.memory_limit_bytes.set(i64::try_from(replicas.budget().own_fill().limit_bytes).unwrap_or(i64::MAX));
         metrics.damaged_shards.set(replicas.damage().all().len() as i64);
         metrics.clock_offset_seconds.set(self.time.own_ahead_seconds());
         let state = self.client.state();
         metrics.tsdb.show_heads(reports);
         metrics.tsdb.show_blocks(Some(&*state).filter(|_| self.meta_group.role() == RaftRole::Leader));
     }
+}
+
+/// Measures the memory of all heads, in bytes.
+async fn measure(replicas: &Replicas) -> u64 {
+    let replaced_bytes = replicas.budget().unmeasured_bytes();
+    let with_view = |replica: Arc<Replica>| async move {
+        let (_, view) = replica.group.view().await;
+        (replica, view)
+    };
+    let views = join_all(replicas.all().into_iter().map(with_view)).await;
+    let series = views.iter().map(|(_, view)| view.series_count()).sum();
+    replicas.metrics().show_reach(views.iter().map(|(_, view)| &**view), Timestamp(replicas.clock().wall_ms()));
+    let measured = replicas.reading().run(move || {
+        let mut used = head::MemoryUse::default();
+        let mut removed_series = 0;
+        for (replica, view) in views {
+            view.add_memory(&mut used);
+            let removed = replica.count(&view);
+            removed_series += if replica.leads() { removed } else { 0 };
+        }
+        (used, removed_series)
+    });
+    let (used, removed_series) = measured.await;
+    replicas.metrics().tsdb.removed_series.inc_by(removed_series);
+    replicas.metrics().show_structures(&used);
+    let used = used.total() as u64;
+    replicas.budget().set_measured(used, series, replaced_bytes);
+    used
 }
 
 /// Adds the damage to the replicas' reports. A replica that could not be opened reports only its damage.
@@ -191,10 +198,10 @@ fn follower_lag(replicas: &Replicas) -> u64 {
     replicas.all().iter().map(|replica| lag(replica.group.status())).max().unwrap_or(0)
 }
 
-async fn until_next_measurement(replicas: &Replicas, most_intervals: i64) {
+async fn until_next_measurement(replicas: &Replicas) {
     let series = &replicas.metrics().series;
     let measured = series.get();
-    for _ in 0..(1 + measured / SERIES_PER_INTERVAL).min(most_intervals) {
+    for _ in 0..(1 + measured / SERIES_PER_INTERVAL).min(MOST_INTERVALS) {
         replicas.clock().sleep_about(MEASURE_INTERVAL).await;
         if (series.get() - measured).abs() > measured / 50 {
             return;

@@ -23,7 +23,7 @@ use crate::batch::Outcome;
 use crate::edge_gate::{Admission, EdgeGate};
 use crate::replica::Replica;
 use crate::replicas::Replicas;
-use crate::{references, resizes, site_hints, slots};
+use crate::{admission, references, resizes, site_hints, slots};
 
 /// How many bytes a client may have unacknowledged on one stream.
 const WINDOW_BYTES: u64 = 16 << 20;
@@ -254,11 +254,17 @@ async fn append_except(
     unproposed.keys().rev().for_each(|at| drop(records.remove(*at)));
     let bytes = records.iter().map(Message::encoded_len).sum();
     replicas.quotas().prepare(&mut records).await;
+    // A replica that does not lead must not count the series as growth.
+    if !records.is_empty() && !replica.leads() {
+        return Outcome::NotLeader(replica.group.status().leader);
+    }
+    let admitted = admission::admit(replicas, replica, &mut records).await;
     let mut outcome = match records.is_empty() {
         true => Outcome::Answered(Vec::new()),
         false => replica.batcher.append(records, map_epoch, bytes).await,
     };
     if let Outcome::Answered(answers) = &mut outcome {
+        admitted.applied(answers);
         unproposed.into_iter().for_each(|(at, answer)| answers.insert(at, answer));
     }
     outcome

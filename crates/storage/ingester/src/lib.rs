@@ -3,8 +3,9 @@
 //! An [`Ingester`] belongs to a cluster and holds the replicas that the shard map assigns to it. It accepts records for the
 //! shards that it leads, answers reads if its replica is fresh enough, and, as a leader, cuts and ships blocks.
 //!
-//! A leader batches records into entries, with its time and its verdicts (`batch`). Above the memory limit of the
-//! heads, its entries say that new series are refused, so that all replicas decide alike (`budget`). The shards of a
+//! A leader batches records into entries, with its time and its verdicts (`batch`). The verdicts name the new series
+//! that get no memory, so that all replicas decide alike (`admission`). When the heads are nearly full (`budget`), those are
+//! the series of the sender that has grown most (`growth`), and shards free the memory of ended series early (`ship`). The shards of a
 //! tenant divide its series limits in rounds, without meta (`quotas`).
 //!
 //! Each cut is shipped once (`ship`). A block is assembled one series at a time, and a large one in a scratch file. A
@@ -23,6 +24,7 @@
 //! - A node deletes a replica only if meta confirms its removal while it receives no Raft messages (`replicas`).
 //! - A shard that is far ahead of the cluster's time rewinds to it, and keeps all its samples (`head::rewind`).
 
+mod admission;
 mod admitted_sites;
 mod batch;
 mod bucket_status;
@@ -36,6 +38,7 @@ mod digests;
 mod edge_gate;
 mod error;
 mod fatal;
+mod growth;
 mod handovers;
 mod heartbeats;
 mod ingest_service;

@@ -1,6 +1,8 @@
 //! The metrics of an ingester.
 
 use cluster_state::ClusterState;
+use head::HeadView;
+use model::Timestamp;
 use proto::meta::ReplicaStatus;
 use telemetry::{Counter, Family, FloatGauge, Gauge, Histogram, Registry, latency_histogram};
 
@@ -20,7 +22,9 @@ pub(crate) struct Metrics {
     pub(crate) series: Gauge,
     pub(crate) memory_bytes: Gauge,
     pub(crate) memory_limit_bytes: Gauge,
+    reach_seconds: Gauge,
     pub(crate) cuts: Counter,
+    pub(crate) early_cuts: Counter,
     pub(crate) shipped_blocks: Counter,
     pub(crate) shipped_bytes: Counter,
     pub(crate) ship_failures: Counter,
@@ -102,7 +106,15 @@ impl Metrics {
                 "ingester_head_memory_limit_bytes",
                 "Memory limit of the heads in bytes, above which new series are refused.",
             ),
+            reach_seconds: gauge(
+                "ingester_head_reach_seconds",
+                "How far back all heads have their samples. Queries read older samples from the bucket.",
+            ),
             cuts: counter("ingester_cuts", "Cuts proposed as a leader."),
+            early_cuts: counter(
+                "ingester_early_cuts",
+                "Cuts proposed as a leader before their window was over, to free the memory of ended series.",
+            ),
             shipped_blocks: counter("ingester_shipped_blocks", "Blocks uploaded to the bucket."),
             shipped_bytes: counter("ingester_shipped_bytes", "Bytes of blocks uploaded to the bucket."),
             ship_failures: counter("ingester_ship_failures", "Failed attempts to ship a cut."),
@@ -126,6 +138,15 @@ impl Metrics {
             ),
             damaged_shards: gauge("ingester_damaged_shards", "Shards with damaged data on this node's disk."),
         }
+    }
+
+    /// Sets how far back some heads reach. If none of them has dropped samples, that is the age of the oldest sample.
+    pub(crate) fn show_reach<'a>(&self, heads: impl Iterator<Item = &'a HeadView> + Clone, now: Timestamp) {
+        let held_from_ms = heads.clone().map(|head| head.held_from().0).max();
+        let oldest_ms = heads.flat_map(|head| head.tenants().filter_map(|tenant| head.oldest_ms(tenant))).min();
+        let reach_ms = oldest_ms
+            .map_or(0, |oldest_ms| now.as_ms().saturating_sub(oldest_ms.max(held_from_ms.unwrap_or(i64::MIN))));
+        self.reach_seconds.set(reach_ms.max(0) / 1000);
     }
 
     /// Sets the memory of each structure of the heads.

@@ -30,8 +30,9 @@ use tokio::sync::{mpsc, watch};
 use tonic::service::Routes;
 use transport::{Listener, Nodes, serve};
 
+use crate::admission::Admission;
 use crate::bucket_status::BucketStatus;
-use crate::budget::{MemoryBudget, Resource};
+use crate::budget::Resource;
 use crate::catalog::OfLeader;
 use crate::compaction::{CompactionConfig, CompactionService, start_worker};
 use crate::damage::Damage;
@@ -39,6 +40,7 @@ use crate::deferred::Deferred;
 use crate::edge_gate::EdgeGate;
 use crate::error::{IngesterError, NotReady};
 use crate::fatal::{FatalError, FatalErrors};
+use crate::growth::{self, PressureFile};
 use crate::heartbeats::Heartbeats;
 use crate::ingest_service::IngestService;
 use crate::local_reads::LocalReads;
@@ -83,8 +85,6 @@ pub struct IngesterConfig {
     pub local_retention: Duration,
     /// The memory of the heads, in bytes, above which new series are refused.
     pub memory_limit_bytes: u64,
-    /// The limit instead, if the node starts with heads above that one.
-    pub former_memory_limit_bytes: Option<u64>,
     /// Shards take snapshots often enough that together they replay at most about this many bytes of entries after a restart.
     /// Meta takes one after as many bytes of its own entries, and at least every 4 MiB.
     /// `None`: it grows with the number of series.
@@ -262,8 +262,12 @@ impl Ingester {
             registered = register(&config, &env, &client, &time, identity, bootstrap.incarnation) => registered?,
             () = find_moved_peers(&config, &env, identity.cluster_id) => {}
         }
-        let budget = MemoryBudget::new(config.memory_limit_bytes);
-        budget.allow_at_start(config.former_memory_limit_bytes);
+        let pressure_file = PressureFile::open(env.disk.clone(), env.saving.clone(), &config.folder).await;
+        let admission =
+            Admission::new(config.memory_limit_bytes, pressure_file.saved(), &env.applying, &env.clock, &env.registry);
+        let quotas =
+            Quotas::new(env.tenants.clone(), client.clone(), env.clock.clone(), env.tasks.clone(), &env.registry);
+        let shipper = shipper(&config, &env, &client, identity, &time, &metrics, (&admission, &quotas));
         let receiving = group_env.receiving.clone();
         let replicas = Replicas::new(ReplicasEnv {
             group: group_env,
@@ -271,18 +275,12 @@ impl Ingester {
             folder: config.folder.join("shards"),
             nodes: env.nodes.clone(),
             client: client.clone(),
-            metrics: metrics.clone(),
-            budget: budget.clone(),
-            quotas: Quotas::new(
-                env.tenants.clone(),
-                client.clone(),
-                env.clock.clone(),
-                env.tasks.clone(),
-                &env.registry,
-            ),
+            metrics,
+            admission,
+            quotas,
             reading: env.reading.clone(),
             query_memory: env.query_memory.clone(),
-            shipper: shipper(&config, &env, &client, identity, &time, metrics),
+            shipper,
             damage: Damage::default(),
             time: time.clone(),
             fatal_errors: fatal_errors.clone(),
@@ -304,6 +302,7 @@ impl Ingester {
         );
         env.tasks.spawn_until_stopped("shard-map", replicas.clone().follow_map());
         env.tasks.spawn_until_stopped("tenant-usage", usage::follow(replicas.clone(), service.clone()));
+        env.tasks.spawn_until_stopped("head-growth", growth::watch(replicas.clone(), pressure_file));
         let bucket = BucketStatus::default();
         let asking = bucket.clone().follow(unguarded, identity.node, bootstrap.incarnation, env.clock.clone());
         env.tasks.spawn_until_stopped("bucket-probe", asking);
@@ -314,7 +313,6 @@ impl Ingester {
             client: client.clone(),
             meta_group: meta_group.clone(),
             meta_service: service,
-            budget,
             time,
             receiving,
             bucket,
@@ -494,7 +492,8 @@ fn shipper(
     client: &Client,
     identity: Identity,
     time: &ClusterTime,
-    metrics: Metrics,
+    metrics: &Metrics,
+    (admission, quotas): (&Admission, &Quotas),
 ) -> Shipper {
     Shipper {
         bucket: env.bucket.clone(),
@@ -508,7 +507,10 @@ fn shipper(
         clock: env.clock.clone(),
         time: time.clone(),
         rng: env.rng.fork(),
-        metrics,
+        metrics: metrics.clone(),
+        budget: admission.budget.clone(),
+        reports: admission.reports.clone(),
+        quotas: quotas.clone(),
     }
 }
 

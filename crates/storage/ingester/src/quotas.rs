@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_state::{Client, TENANT_LIMITS};
-use model::TenantId;
+use model::{TenantId, Timestamp};
 use parking_lot::Mutex;
 use proto::entry::record::Record as Body;
 use proto::{entry, quota};
@@ -28,6 +28,7 @@ use telemetry::{Counter, Family, Registry};
 use tenant_settings::{Activity, Settings, Tenants};
 use xxhash_rust::xxh3::Xxh3;
 
+pub(crate) use self::round::slots_by_shard;
 pub(crate) use self::service::QuotaService;
 
 use self::counters::{Counters, Counts};
@@ -35,11 +36,14 @@ use self::rate::{Rates, Samples};
 use self::round::Coordinators;
 use self::scrapes::Scrapes;
 use self::usage::Usage;
+use crate::growth::TenantEndings;
 
 /// How long a node waits for a round that it has asked for.
 const ROUND_LIMIT: Duration = Duration::from_secs(30);
 /// The pause before a node asks again after a failed round.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
+/// The timeout for asking another shard for continued series, while the records of this one wait.
+const PARENT_LIMIT: Duration = Duration::from_secs(1);
 
 /// The limits of tenants on one node. Cheap to clone.
 #[derive(Clone)]
@@ -153,16 +157,29 @@ impl Quotas {
     pub(crate) async fn prepare(&self, records: &mut [entry::Record]) {
         for record in records {
             record.verdict = None;
-            let Some(Body::Scrape(scrape)) = &record.record else { continue };
-            let is_split_off = scrape.part > 0
-                && (scrape.definition.is_some() || scrape.delta.is_some())
-                && scrape.kind() != entry::ScrapeKind::Final;
-            if is_split_off && self.0.tenants.if_loaded(&record.tenant).is_some_and(|it| it.limits_series()) {
-                let continued = steps::ask_parents(&self.0.client, record, scrape).await;
+            if split_off_part(record).is_some()
+                && self.0.tenants.if_loaded(&record.tenant).is_some_and(|it| it.limits_series())
+            {
+                let continued = self.continued_series(record, PARENT_LIMIT).await;
                 let limits = Some(quota::Limits { continued, ..quota::Limits::default() });
                 record.verdict = Some(entry::Verdict { limits, ..entry::Verdict::default() });
             }
         }
+    }
+
+    /// The hashes of the series that a record takes over from the parts from which its own was split off. Their shards have `limit`
+    /// to answer.
+    pub(crate) async fn continued_series(&self, record: &entry::Record, limit: Duration) -> Vec<u64> {
+        match split_off_part(record) {
+            Some(scrape) => steps::ask_parents(&self.0.client, record, scrape, limit).await,
+            None => Vec::new(),
+        }
+    }
+
+    /// What ends the series of tenants now: their idle timeouts, their deletions, and moves.
+    pub(crate) fn endings(&self) -> TenantEndings {
+        let Inner { client, tenants, clock, .. } = &*self.0;
+        TenantEndings { state: client.state(), tenants: tenants.clone(), now: Timestamp(clock.wall_ms()) }
     }
 
     /// Counts samples of a tenant. Returns how long it is above its rate; zero: pushed samples may be stored.
@@ -190,6 +207,13 @@ impl Quotas {
         self.0.rates.retain(is_active);
         self.0.scrapes.retain(is_active);
     }
+}
+
+/// The scrape of a record, if it defines series for a part that was split off from another one.
+fn split_off_part(record: &entry::Record) -> Option<&entry::Scrape> {
+    let Some(Body::Scrape(scrape)) = &record.record else { return None };
+    let defines_series = scrape.definition.is_some() || scrape.delta.is_some();
+    (scrape.part > 0 && defines_series && scrape.kind() != entry::ScrapeKind::Final).then_some(scrape)
 }
 
 /// For how long a series of a tenant stays active, in ms.

@@ -1,6 +1,7 @@
 //! One replica on this node.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -25,6 +26,8 @@ use crate::site_sizes::SiteSizes;
 pub(crate) const BOUND: Duration = Duration::from_millis(250);
 /// How long a read waits for the replica to catch up.
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(2);
+/// A busy replica that has caught up may still have this many entries to apply.
+const ENTRIES_UNDER_WAY: u64 = 8;
 
 /// The consistency of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +51,8 @@ pub(crate) struct Replica {
     pub(crate) sites: AdmittedSites,
     pub(crate) handovers: Handovers,
     site_sizes: SiteSizes,
+    /// Whether the replica has caught up since it was opened.
+    has_caught_up: AtomicBool,
     digest: Mutex<Option<Digest>>,
     counts: Mutex<HeadCounts>,
     nodes: Nodes,
@@ -82,6 +87,7 @@ impl Replica {
             sites,
             handovers: Handovers::default(),
             site_sizes,
+            has_caught_up: AtomicBool::new(false),
             digest,
             counts,
             nodes,
@@ -92,6 +98,17 @@ impl Replica {
 
     pub(crate) fn leads(&self) -> bool {
         self.group.role() == RaftRole::Leader
+    }
+
+    /// Whether the replica has had all series of its shard since it was opened: it has applied its log, or a snapshot of its leader.
+    pub(crate) fn is_loaded(&self) -> bool {
+        if !self.has_caught_up.load(Ordering::Relaxed) {
+            let status = self.group.status();
+            let missing = status.log_count.max(status.committed_count).saturating_sub(status.applied_count);
+            let has_caught_up = status.leader.is_some() && status.applied_count > 0 && missing <= ENTRIES_UNDER_WAY;
+            self.has_caught_up.fetch_or(has_caught_up, Ordering::Relaxed);
+        }
+        self.has_caught_up.load(Ordering::Relaxed)
     }
 
     pub(crate) fn clock(&self) -> &Clock {

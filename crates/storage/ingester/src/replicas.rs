@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{Client, ClusterParams};
+use cluster_state::{Client, ClusterParams, ClusterState};
 use consensus::{Group, GroupEnv, GroupError, Groups};
 use futures::future::join_all;
 use model::{NodeId, ShardId};
@@ -25,6 +25,7 @@ use tokio::time::Instant;
 use transport::{ErrorKind, Nodes, RpcError};
 
 use self::preferred::prefer_leader;
+use crate::admission::Admission;
 use crate::batch::Batcher;
 use crate::budget::MemoryBudget;
 use crate::damage::Damage;
@@ -57,7 +58,7 @@ pub(crate) struct ReplicasEnv {
     pub(crate) nodes: Nodes,
     pub(crate) client: Client,
     pub(crate) metrics: Metrics,
-    pub(crate) budget: MemoryBudget,
+    pub(crate) admission: Admission,
     pub(crate) quotas: Quotas,
     /// The pool that runs reads.
     pub(crate) reading: CpuPool,
@@ -147,7 +148,23 @@ impl Replicas {
     }
 
     pub(crate) fn budget(&self) -> &MemoryBudget {
-        &self.env.budget
+        &self.env.admission.budget
+    }
+
+    pub(crate) fn admission(&self) -> &Admission {
+        &self.env.admission
+    }
+
+    /// The nodes that have a replica of a shard, or are getting one.
+    pub(crate) fn nodes_of(&self, shard: ShardId) -> Vec<NodeId> {
+        nodes_of(&self.env.client.state(), shard)
+    }
+
+    /// Whether each shard that the map assigns to this node is open, and has caught up since.
+    pub(crate) fn are_loaded(&self) -> bool {
+        let Some(map) = self.env.client.state().shard_map.clone() else { return false };
+        let mut assigned = map.shards.iter().filter(|(id, shard)| **id != ShardId::META && self.is_here(shard));
+        assigned.all(|(id, _)| self.get(*id).is_some_and(|replica| replica.is_loaded()))
     }
 
     pub(crate) fn quotas(&self) -> &Quotas {
@@ -271,6 +288,7 @@ impl Replicas {
         let tasks = env.group.tasks.child();
         let folder = env.folder.join(id.to_string());
         let machine = ShardMachine::new(limits_of(params));
+        self.budget().count(machine.series_counter());
         let initial_voters = self.initial_voters_if_empty(id).await?;
         let group = Group::open(id, machine, folder, env.group.clone()).await?;
         env.groups.insert(&group);
@@ -278,7 +296,7 @@ impl Replicas {
             group.initialize(initial_voters).await?;
         }
         let clock = env.group.clock.clone();
-        let budget = env.budget.clone();
+        let budget = self.budget().clone();
         let quotas = env.quotas.clone();
         let limits = ConfiguredLimits { max_exemplars: env.max_exemplars.clone(), client: env.client.clone() };
         let batcher = Batcher::start(
@@ -454,6 +472,12 @@ impl Replicas {
     pub(crate) async fn shutdown(&self) {
         join_all(self.all().iter().map(|replica| stop(replica))).await;
     }
+}
+
+/// The nodes that have a replica of a shard, or are getting one.
+pub(crate) fn nodes_of(state: &ClusterState, shard: ShardId) -> Vec<NodeId> {
+    let shard = state.shard_map.as_ref().and_then(|map| map.shards.get(&shard));
+    shard.map_or_else(Vec::new, |shard| shard.replicas.iter().chain(&shard.joining).copied().collect())
 }
 
 /// Stops a replica. Its group stops first, because tasks may wait for entries that can't be committed any more.

@@ -5,6 +5,7 @@
 //! that are in both.
 
 mod cuts;
+mod relief;
 mod rewind;
 mod uploads;
 
@@ -19,6 +20,7 @@ use bucket::{Bucket, BucketConfig, BucketError, Scratch, Uploaded};
 use bytes::Bytes;
 use cluster_state::{Client, PROTECTED_HISTORY, SMALL_TENANTS};
 use head::{CutContents, Selected};
+use model::ShardId;
 use prost::Message;
 use proto::entry::entry::Entry as Command;
 use proto::{entry, meta as wire};
@@ -28,9 +30,13 @@ use tokio::sync::Semaphore;
 use transport::RpcError;
 
 use self::cuts::CutSchedule;
+use self::relief::Relief;
 use self::rewind::Rewinds;
 use self::uploads::Uploads;
+use crate::budget::MemoryBudget;
+use crate::growth::Reports;
 use crate::metrics::Metrics;
+use crate::quotas::Quotas;
 use crate::replica::Replica;
 use crate::time::ClusterTime;
 
@@ -64,6 +70,10 @@ pub(crate) struct Shipper {
     pub(crate) time: ClusterTime,
     pub(crate) rng: Rng,
     pub(crate) metrics: Metrics,
+    /// These three tell when a shard has to free memory, and which of its series have ended.
+    pub(crate) budget: MemoryBudget,
+    pub(crate) reports: Reports,
+    pub(crate) quotas: Quotas,
 }
 
 /// Why a step failed.
@@ -91,13 +101,14 @@ impl Shipper {
         let mut backoff = stdx::Backoff::new(CHECK_INTERVAL, LONGEST_PAUSE, self.rng.fork());
         let mut schedule = CutSchedule::default();
         let mut rewinds = Rewinds::default();
+        let mut relief = Relief::default();
         loop {
             self.clock.sleep_about(self.rng.duration(CHECK_INTERVAL / 2, CHECK_INTERVAL)).await;
             if !replica.leads() {
                 schedule.note_follower();
                 continue;
             }
-            match self.step(&replica, &mut schedule, &mut rewinds).await {
+            match self.step(&replica, &mut schedule, &mut rewinds, &mut relief).await {
                 Ok(()) => backoff.reset(),
                 Err(error) => {
                     if let ShipError::Segment(damaged) = &error {
@@ -118,6 +129,7 @@ impl Shipper {
         replica: &Replica,
         schedule: &mut CutSchedule,
         rewinds: &mut Rewinds,
+        relief: &mut Relief,
     ) -> Result<(), ShipError> {
         // A window that is cut too early can't be reopened.
         if self.time.known_ms().is_none() {
@@ -139,8 +151,11 @@ impl Shipper {
         for (cut, end_ms) in unshipped {
             self.ship(replica, &view, cut, end_ms).await?;
         }
+        // The view would keep the memory that the next steps free.
+        drop(view);
         self.defer_to_catalog(replica).await?;
-        self.drop_old(replica).await
+        self.drop_old(replica).await?;
+        self.relieve(replica, relief).await
     }
 
     /// A shard that never dropped data reports that it holds the complete history. If the shard was reset, or its cluster
@@ -159,7 +174,7 @@ impl Shipper {
         let adopted_ms = state.adopted_before_ms.filter(|_| state.feature_level < PROTECTED_HISTORY);
         let Some(drop_before_ms) = earlier_ms.max(adopted_ms) else { return Ok(()) };
         let catalog_version = state.version;
-        propose(replica, self.shipped(cut, catalog_version, drop_before_ms)).await
+        propose(replica, Command::Shipped(self.shipped(cut, catalog_version, drop_before_ms))).await
     }
 
     async fn ship(&self, replica: &Replica, view: &ShardView, cut: u64, end_ms: i64) -> Result<(), ShipError> {
@@ -186,12 +201,12 @@ impl Shipper {
         if stdx::bug_injected("drop before the catalog knows") {
             let catalog_version = self.client.state().version;
             let drop_before_ms = self.drop_before(view).min(end_ms);
-            propose(replica, self.shipped(cut, catalog_version, drop_before_ms)).await?;
+            propose(replica, Command::Shipped(self.shipped(cut, catalog_version, drop_before_ms))).await?;
         }
         let request = wire::AddBlocksRequest { shard: replica.shard.0, cut, blocks };
         let catalog_version = self.client.add_blocks(request, CATALOG_LIMIT).await?;
         let drop_before_ms = self.drop_before(view).min(end_ms);
-        propose(replica, self.shipped(cut, catalog_version, drop_before_ms)).await?;
+        propose(replica, Command::Shipped(self.shipped(cut, catalog_version, drop_before_ms))).await?;
         Ok(())
     }
 
@@ -202,28 +217,32 @@ impl Shipper {
         let (_, last_shipped) = view.last_cuts();
         let window_ms = view.limits().window_ms;
         let drop_before_ms = self.drop_before(&view).min(view.cut_end_ms().unwrap_or(i64::MIN));
-        let (held_from_ms, _) = view.held_from();
+        let retained_from_ms = view.retained_from_ms();
         let waits = view.unshipped_cuts().next().is_some();
-        let is_due = held_from_ms == i64::MIN || drop_before_ms.saturating_sub(held_from_ms) >= window_ms;
+        let is_due = retained_from_ms == i64::MIN || drop_before_ms.saturating_sub(retained_from_ms) >= window_ms;
         if last_shipped == 0 || waits || !is_due || !view.has_closed_before(drop_before_ms) {
             return Ok(());
         }
-        // This node's version of the catalog may be older than the blocks, in particular if another node has shipped them.
-        let known = wire::AddBlocksRequest { shard: replica.shard.0, cut: last_shipped, blocks: Vec::new() };
         let catalog_version = match stdx::bug_injected("drop by an old catalog") {
             true => self.client.state().version,
-            false => self.client.add_blocks(known, CATALOG_LIMIT).await?,
+            false => self.version_with_cut(replica.shard, last_shipped).await?,
         };
-        propose(replica, self.shipped(last_shipped, catalog_version, drop_before_ms)).await
+        propose(replica, Command::Shipped(self.shipped(last_shipped, catalog_version, drop_before_ms))).await
     }
 
-    fn shipped(&self, cut: u64, catalog_version: u64, drop_before_ms: i64) -> Command {
+    /// A version of the catalog that has the blocks of a shipped cut. This node's own version may be older than the blocks, in
+    /// particular if another node has shipped them.
+    async fn version_with_cut(&self, shard: ShardId, cut: u64) -> Result<u64, RpcError> {
+        self.client.add_blocks(wire::AddBlocksRequest { shard: shard.0, cut, blocks: Vec::new() }, CATALOG_LIMIT).await
+    }
+
+    fn shipped(&self, cut: u64, catalog_version: u64, drop_before_ms: i64) -> entry::Shipped {
         let level = self.client.state().feature_level;
         let keep_uncut = level >= record::PUSH_OPTIONS;
         let drop_around_unshipped = level >= record::BACKLOGS;
         let keep_after_cut = level >= record::REWINDS;
         let keep_alive_timed = level >= record::TIME_GROUPS;
-        Command::Shipped(entry::Shipped {
+        entry::Shipped {
             cut,
             catalog_version,
             drop_before_ms,
@@ -232,7 +251,7 @@ impl Shipper {
             keep_after_cut,
             keep_alive_timed,
             early: None,
-        })
+        }
     }
 
     /// The time in ms before which data are dropped from this node once they are in the bucket: the start of a window.

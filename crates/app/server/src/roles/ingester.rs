@@ -125,7 +125,6 @@ async fn join_cluster(
         directory,
         local_retention: flags.storage.local_retention,
         memory_limit_bytes: process.sizes.heads.bytes(),
-        former_memory_limit_bytes: process.sizes.former_heads.map(|size| size.bytes()),
         snapshot_bytes: flags.storage.max_replay_bytes.map(|size| size.bytes()),
         log_tail: LOG_TAIL,
         digest_every: DIGEST_EVERY,

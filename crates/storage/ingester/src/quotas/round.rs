@@ -189,7 +189,7 @@ pub(super) async fn coordinating_shard(client: &Client, tenant: &TenantId) -> Op
 }
 
 /// The shards that may have or admit series of a tenant, each with the tenant's slots that it owns or is being given.
-pub(super) fn slots_by_shard(map: &ShardMap, tenant: &TenantId) -> BTreeMap<ShardId, BTreeSet<u32>> {
+pub(crate) fn slots_by_shard(map: &ShardMap, tenant: &TenantId) -> BTreeMap<ShardId, BTreeSet<u32>> {
     let slots = map.slots_of(tenant.as_str());
     let mut shards = BTreeMap::<ShardId, BTreeSet<u32>>::new();
     if slots.count() == SLOT_COUNT {

@@ -23,8 +23,6 @@ use crate::slots::{led, propose, rejected, unavailable};
 const RESERVED_MS: i64 = 300_000;
 /// For how many of a shard's largest metrics the label with the most values is named.
 const EXPLAINED_METRICS: usize = 20;
-/// The timeout for asking another shard for continued series, while the records of this one wait.
-const PARENT_LIMIT: Duration = Duration::from_secs(1);
 
 pub(super) fn tenant_of(name: &str) -> Result<TenantId, RpcError> {
     TenantId::new(name).ok_or_else(|| rejected(format!("{name:?} is not a valid tenant name")))
@@ -187,7 +185,12 @@ pub(super) fn continued(
 
 /// Asks the parts from which that of a scrape may have been split off for the series that it continues. Those of a shard that does
 /// not answer are new series.
-pub(super) async fn ask_parents(client: &Client, record: &entry::Record, scrape: &entry::Scrape) -> Vec<u64> {
+pub(super) async fn ask_parents(
+    client: &Client,
+    record: &entry::Record,
+    scrape: &entry::Scrape,
+    limit: Duration,
+) -> Vec<u64> {
     let map = client.state().shard_map.clone();
     let Some((map, id)) = map.zip(record::decode_target(&scrape.target_id, &record.ring).ok()) else {
         return Vec::new();
@@ -205,9 +208,8 @@ pub(super) async fn ask_parents(client: &Client, record: &entry::Record, scrape:
             part: scrape.part,
             parts: scrape.parts,
         };
-        let asked = client.ask_quotas(shard, PARENT_LIMIT, |mut leader| async move {
-            leader.continued_series(request.clone()).await
-        });
+        let asked =
+            client.ask_quotas(shard, limit, |mut leader| async move { leader.continued_series(request.clone()).await });
         asked
             .await
             .inspect_err(|error| tracing::info!(%shard, %error, "the series of a split target count as new ones"))

@@ -1,0 +1,92 @@
+use super::*;
+
+const NEIGHBOUR: [NodeId; 1] = [NodeId(2)];
+
+/// A budget for 1,000 series, and the counter of its only replica.
+fn budget(former_series: u64) -> (MemoryBudget, Arc<AtomicU64>) {
+    let budget = MemoryBudget::new(1000 * SERIES_BYTES, former_series * SERIES_BYTES, Clock::system());
+    let series = Arc::default();
+    budget.count(&series);
+    (budget, series)
+}
+
+fn fitting(budget: &MemoryBudget, line: Line, nodes: &[NodeId]) -> u64 {
+    budget.room(nodes).share_bytes(line) / SERIES_BYTES
+}
+
+#[tokio::test]
+async fn series_count_from_their_admission_without_a_measurement() {
+    let (budget, series) = budget(0);
+    let reserved = budget.reserve_below(Line::Limit, &[], 600, 600 * SERIES_BYTES).unwrap();
+    assert!(budget.reserve_below(Line::Limit, &[], 401, 401 * SERIES_BYTES).is_none());
+    series.store(500, Ordering::Relaxed);
+    reserved.applied(500);
+    assert_eq!([Line::Pressure, Line::Reserve, Line::Limit].map(|line| fitting(&budget, line, &[])), [300, 400, 500]);
+    drop(series);
+    assert_eq!(fitting(&budget, Line::Limit, &[]), 1000, "the replica was closed");
+}
+
+#[tokio::test]
+async fn series_with_long_labels_count_in_full_before_and_after_a_measurement() {
+    let (budget, series) = budget(0);
+    let reserved = budget.reserve(100, 500 * SERIES_BYTES);
+    series.store(100, Ordering::Relaxed);
+    reserved.applied(100);
+    assert_eq!(fitting(&budget, Line::Limit, &[]), 500);
+    budget.set_measured(400 * SERIES_BYTES, 100, budget.unmeasured_bytes());
+    assert_eq!(fitting(&budget, Line::Limit, &[]), 600);
+    series.store(25, Ordering::Relaxed);
+    assert_eq!(fitting(&budget, Line::Limit, &[]), 900);
+}
+
+#[tokio::test]
+async fn the_heads_are_as_full_after_a_restart_as_before_it() {
+    let (budget, series) = budget(950);
+    series.store(100, Ordering::Relaxed);
+    assert_eq!(fitting(&budget, Line::Limit, &[]), 50);
+    budget.forget_former_heads();
+    assert_eq!(fitting(&budget, Line::Limit, &[]), 900);
+}
+
+#[tokio::test]
+async fn memory_is_left_for_series_that_other_leaders_admit() {
+    let (budget, _series) = budget(0);
+    for (shards, led, expected) in [(0, 0, 1000), (1, 1, 1000), (3, 1, 333), (4, 3, 500), (2, 0, 500)] {
+        budget.set_shards(shards, led);
+        assert_eq!(fitting(&budget, Line::Limit, &[]), expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_fullest_replica_of_a_shard_decides_for_as_long_as_it_reports() {
+    let (budget, series) = budget(0);
+    let report = HeadPressure {
+        node_id: 2,
+        needed_bytes: 150 * SERIES_BYTES,
+        limit_bytes: 200 * SERIES_BYTES,
+        ..Default::default()
+    };
+    budget.set_neighbours(&[report]);
+    assert_eq!([&NEIGHBOUR[..], &[]].map(|nodes| fitting(&budget, Line::Limit, nodes)), [50, 1000]);
+    series.store(30, Ordering::Relaxed);
+    assert_eq!(fitting(&budget, Line::Limit, &NEIGHBOUR), 20, "the neighbour has got these series, too");
+    tokio::time::advance(NEIGHBOUR_MEMORY).await;
+    assert_eq!(fitting(&budget, Line::Limit, &NEIGHBOUR), 970);
+}
+
+#[tokio::test(start_paused = true)]
+async fn refused_series_raise_the_charge_until_there_is_room_for_them() {
+    let (budget, series) = budget(0);
+    series.store(900, Ordering::Relaxed);
+    budget.note_refused(5000 * SERIES_BYTES);
+    budget.await_room(Line::Reserve, &[]);
+    budget.check_relief();
+    assert_eq!((budget.charged_bytes(), budget.relieved_at()), (1000 * SERIES_BYTES, None));
+    series.store(300, Ordering::Relaxed);
+    budget.check_relief();
+    assert_eq!((budget.charged_bytes(), budget.relieved_at().is_some()), (300 * SERIES_BYTES, true));
+
+    budget.note_refused(5000 * SERIES_BYTES);
+    tokio::time::advance(REFUSAL_MEMORY).await;
+    assert_eq!(budget.charged_bytes(), 300 * SERIES_BYTES, "the sender has given up");
+}

@@ -1,0 +1,155 @@
+//! Searches the changes of the heads for the narrowest scopes that account for most of the growth.
+
+use std::collections::BTreeMap;
+use std::ops::AddAssign;
+
+use super::scope::{Scope, Shape};
+
+/// A scope stands out if it grows this many times faster than the scopes that it is compared with.
+const RATE_FACTOR: i128 = 2;
+/// One narrower scope takes the place of a wider one at once if it has this percentage of its growth.
+const CLEAR_PERCENT: i64 = 80;
+
+const fn shape(has_site: bool, has_job: bool, has_metric: bool) -> Shape {
+    Shape { has_site, has_job, has_metric }
+}
+
+const LEAF: Shape = shape(true, true, true);
+/// The shapes of metrics, of jobs, of sites and of tenants, each with the narrowest first. A deployment may reach many sites at once.
+const TIERS: [&[Shape]; 4] = [
+    &[LEAF, shape(false, true, true), shape(true, false, true), shape(false, false, true)],
+    &[shape(true, true, false), shape(false, true, false)],
+    &[shape(true, false, false)],
+    &[shape(false, false, false)],
+];
+
+/// A number of series in the heads, or a change of that number.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Count {
+    pub(super) alive: i64,
+    pub(super) ended: i64,
+}
+
+impl AddAssign for Count {
+    fn add_assign(&mut self, other: Self) {
+        self.alive += other.alive;
+        self.ended += other.ended;
+    }
+}
+
+/// How the series of a scope have changed.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Change {
+    pub(super) before: Count,
+    /// Series that are refused, or wait for their admission, count as alive.
+    pub(super) now: Count,
+}
+
+impl AddAssign for Change {
+    fn add_assign(&mut self, other: Self) {
+        self.before += other.before;
+        self.now += other.now;
+    }
+}
+
+impl Change {
+    /// By how many series the scope has grown.
+    ///
+    /// A rollout ends each series once, and is no growth. But an explosion may consist of series that end at once, so ended series
+    /// count as soon as a scope has replaced all its series.
+    pub(super) fn growth(self) -> i64 {
+        let Self { before, now } = self;
+        let rollout = (2 * before.alive - before.ended).clamp(0, before.alive.max(0));
+        now.alive - before.alive + (now.ended - before.ended - rollout).max(0)
+    }
+}
+
+/// The culprits among the leaves: none, one, or two that share the growth. A scope must have grown by `notable` series to be one.
+pub(super) fn culprits(leaves: &BTreeMap<Scope, Change>, notable: i64) -> Vec<Scope> {
+    let shapes = TIERS.iter().copied().flatten();
+    let by_shape = shapes.map(|shape| (*shape, sum_by_shape(leaves, *shape))).collect();
+    let search = Search { by_shape, notable, total: leaves.values().map(|leaf| leaf.growth().max(0)).sum() };
+    search.widest().map_or_else(Vec::new, |(scope, growth)| search.narrowed(scope, growth))
+}
+
+fn sum_by_shape(leaves: &BTreeMap<Scope, Change>, shape: Shape) -> BTreeMap<Scope, Change> {
+    let mut sums = BTreeMap::<Scope, Change>::new();
+    for (leaf, change) in leaves {
+        *sums.entry(leaf.widened_to(shape)).or_default() += *change;
+    }
+    sums
+}
+
+struct Search {
+    by_shape: BTreeMap<Shape, BTreeMap<Scope, Change>>,
+    notable: i64,
+    /// The growth of all leaves.
+    total: i64,
+}
+
+impl Search {
+    /// The scope with the largest growth among those that stand out, and that growth.
+    fn widest(&self) -> Option<(Scope, i64)> {
+        let of_shape = |scopes: &BTreeMap<Scope, Change>| {
+            let notable = scopes.iter().filter(|(_, change)| change.growth() >= self.notable);
+            let outstanding = notable.filter(|(scope, change)| self.stands_out(**scope, **change));
+            let outstanding: Vec<(Scope, i64)> = outstanding.map(|(scope, change)| (*scope, change.growth())).collect();
+            // There may be several explosions. Together they must account for most of the growth.
+            let explained: i64 = outstanding.iter().map(|(_, growth)| growth).sum();
+            if 2 * explained > self.total { outstanding } else { Vec::new() }
+        };
+        self.by_shape.values().flat_map(of_shape).max_by_key(|(_, growth)| *growth)
+    }
+
+    /// Whether a scope grows much faster than the quiet scopes of its shape.
+    fn stands_out(&self, scope: Scope, change: Change) -> bool {
+        let shape = scope.shape();
+        let mut quiet = self.quiet_beside(scope, shape);
+        if quiet.is_none() && (shape.has_job || shape.has_metric) {
+            // An only job that gets more targets grows in all its metrics, `up` included.
+            quiet = self.quiet_beside(scope, LEAF);
+        }
+        match quiet {
+            Some((growth, before)) => {
+                i128::from(change.growth()) * i128::from(before)
+                    > RATE_FACTOR * i128::from(growth) * i128::from(change.before.alive)
+            }
+            // A reserve would protect nobody from an only site or tenant.
+            None => shape.has_metric && 2 * change.growth() > self.total,
+        }
+    }
+
+    /// The growth and the former size of all scopes of a shape that have grown little; `None` if there are none. A tenant is compared
+    /// with other tenants, and any other scope with those of its own tenant.
+    fn quiet_beside(&self, scope: Scope, shape: Shape) -> Option<(i64, i64)> {
+        let is_tenant = TIERS[3].contains(&shape);
+        let others = self.by_shape[&shape].iter().filter(|(other, _)| is_tenant || other.tenant == scope.tenant);
+        let quiet = others.map(|(_, change)| change).filter(|it| it.before.alive > 0 && it.growth() < self.notable);
+        let (growth, before) =
+            quiet.fold((0, 0), |(growth, before), it| (growth + it.growth(), before + it.before.alive));
+        (before > 0).then_some((growth.max(0), before))
+    }
+
+    /// The narrowest scopes within a wide one that have most of its growth.
+    fn narrowed(&self, wide: Scope, wide_growth: i64) -> Vec<Scope> {
+        let parts = |shape: &Shape| {
+            let within = self.by_shape[shape].iter().filter(move |(scope, _)| wide.contains(**scope));
+            within.map(|(scope, change)| (*scope, change.growth()))
+        };
+        let clear_part = |shape| {
+            parts(shape).find(|(_, growth)| 100 * growth >= CLEAR_PERCENT * wide_growth).map(|(scope, _)| vec![scope])
+        };
+        let large_parts = |shape| {
+            let large: Vec<_> =
+                parts(shape).filter(|(_, growth)| *growth >= self.notable || 2 * growth > wide_growth).collect();
+            let has_most = large.len() <= 2 && 2 * large.iter().map(|(_, growth)| growth).sum::<i64>() > wide_growth;
+            has_most.then(|| large.into_iter().map(|(scope, _)| scope).collect())
+        };
+        let of_tier =
+            |tier: &&'static [Shape]| tier.iter().find_map(clear_part).or_else(|| tier.iter().find_map(large_parts));
+        TIERS.iter().find_map(of_tier).unwrap_or_else(|| vec![wide])
+    }
+}
+
+#[cfg(test)]
+mod tests;

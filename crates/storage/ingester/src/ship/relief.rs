@@ -1,0 +1,214 @@
+//! Frees the memory of ended series before their local retention is over, while the heads are under pressure.
+//!
+//! The shard first drops windows that are shipped already, the oldest first. If ended series are a large share of the head even then,
+//! the shard cuts early, ships that cut as any other, and drops it.
+
+use std::time::Duration;
+
+use cluster_state::ClusterState;
+use head::HeadView;
+use model::{ShardId, Timestamp};
+use proto::entry::entry::Entry as Command;
+use proto::entry::{Cut, EarlyDrop, EndedSeries, Shipped};
+use stdx::{Instant, event};
+
+use super::{ShipError, Shipper, propose};
+use crate::budget::{Line, Resource, Room};
+use crate::growth::{ShardCount, TenantEndings};
+use crate::replica::Replica;
+
+/// A shard goes on freeing memory for this time after the pressure has ended, because the series of a rollback end one by one.
+const AFTERMATH: Duration = Duration::from_secs(120);
+/// How many early cuts may follow each other, and the least time between them.
+const BURST: u32 = 4;
+const PAUSE: Duration = Duration::from_secs(30);
+/// After a burst, a shard makes this many early cuts during a window.
+const CUTS_PER_WINDOW: u32 = 12;
+/// An early cut ends this long after the newest sample, so that it also has the rows that are being committed.
+const MARGIN: Duration = Duration::from_secs(2);
+/// Samples that are further ahead of the cluster's time are left to a later cut. Shards reject scrapes that are.
+const MOST_AHEAD: Duration = Duration::from_secs(30);
+
+/// What a shard does to free memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Step {
+    /// It drops the shipped samples before a time.
+    Drop(Timestamp),
+    Cut,
+}
+
+/// What the leader of a shard knows when it chooses a step.
+#[derive(Clone, Copy)]
+struct Situation {
+    room: Room,
+    /// Whether the process is short of memory, whatever its heads need.
+    is_process_full: bool,
+    count: ShardCount,
+    /// The number of shards on the node.
+    shards: u64,
+    /// Whether a culprit still offers series.
+    is_exploding: bool,
+    /// The end of the oldest shipped window that the head still has.
+    oldest_window_end: Option<Timestamp>,
+    window: Duration,
+    now: Instant,
+}
+
+/// What the leader of a shard remembers between two checks.
+#[derive(Debug, Default)]
+pub(super) struct Relief {
+    last_pressure: Option<Instant>,
+    /// When the shard has last dropped samples early. Only a later census shows what is left.
+    last_drop: Option<Instant>,
+    last_cut: Option<Instant>,
+    /// When the shard may make a whole burst of early cuts again.
+    rested_at: Option<Instant>,
+    /// The end of the early cut whose samples are not dropped yet.
+    undropped_end: Option<Timestamp>,
+}
+
+impl Relief {
+    fn next_step(&mut self, situation: Situation) -> Option<Step> {
+        let Situation { room, count, now, .. } = situation;
+        let is_pressed = room.fill.free_bytes(Line::Pressure) == 0 || situation.is_process_full;
+        if is_pressed {
+            self.last_pressure = Some(now);
+        }
+        if self.last_pressure.is_none_or(|last| now >= last + AFTERMATH) {
+            self.undropped_end = None;
+            return None;
+        }
+        if let Some(end) = self.undropped_end {
+            return Some(Step::Drop(end));
+        }
+        // The ended series of a tiny shard make no difference to the node.
+        let is_notable = 100 * count.ended * situation.shards * room.series_bytes >= room.fill.limit_bytes;
+        if !is_notable || self.last_drop.is_some_and(|last| count.counted_at <= last) {
+            return None;
+        }
+        if let Some(end) = situation.oldest_window_end {
+            return is_pressed.then_some(Step::Drop(end));
+        }
+        // Once series are refused, even a little memory is worth a block.
+        let least_percent = if room.fill.has_reached(Line::Reserve) { 1 } else { 10 };
+        (100 * count.ended >= least_percent * count.series && self.may_cut(situation)).then_some(Step::Cut)
+    }
+
+    fn may_cut(&self, situation: Situation) -> bool {
+        let Situation { room, now, window, .. } = situation;
+        // A culprit takes the freed memory again at once. So the last cut of a burst is kept for the time after its rollback.
+        let kept = u32::from(situation.is_exploding && !room.fill.has_reached(Line::Limit));
+        let is_rested = self.rested_at.is_none_or(|at| at <= now + window / CUTS_PER_WINDOW * (BURST - 1 - kept));
+        is_rested && self.last_cut.is_none_or(|last| now >= last + PAUSE)
+    }
+
+    fn note_cut(&mut self, end: Timestamp, window: Duration, now: Instant) {
+        self.last_cut = Some(now);
+        self.rested_at = Some(self.rested_at.map_or(now, |at| at.max(now)) + window / CUTS_PER_WINDOW);
+        self.undropped_end = Some(end);
+    }
+
+    fn note_drop(&mut self, now: Instant) {
+        self.last_drop = Some(now);
+        self.undropped_end = None;
+    }
+}
+
+impl Shipper {
+    /// Takes the next step that frees memory, if one is due.
+    pub(super) async fn relieve(&self, replica: &Replica, relief: &mut Relief) -> Result<(), ShipError> {
+        let state = self.client.state();
+        let Some((count, shards)) = self.reports.shard_count(replica.shard) else { return Ok(()) };
+        let view = HeadView::clone(&replica.group.view().await.1);
+        if state.feature_level < record::EARLY_CUTS || view.unshipped_cuts().next().is_some() {
+            return Ok(());
+        }
+        let (now, window) = (self.clock.now(), Duration::from_millis(view.limits().window_ms.unsigned_abs()));
+        let situation = Situation {
+            room: self.budget.room(&crate::replicas::nodes_of(&state, replica.shard)),
+            is_process_full: self.budget.lacks(Resource::Memory),
+            count,
+            shards,
+            is_exploding: self.reports.is_exploding(now),
+            oldest_window_end: oldest_window_end(&view),
+            window,
+            now,
+        };
+        match relief.next_step(situation) {
+            None => {}
+            Some(Step::Cut) => {
+                let end = early_cut_end(&view, Timestamp(self.clock.wall_ms()));
+                let cut =
+                    Cut { cut: view.last_cuts().0 + 1, end_ms: end.as_ms(), shares_granules: true, is_early: true };
+                drop(view);
+                propose(replica, Command::Cut(cut)).await?;
+                relief.note_cut(end, window, now);
+                self.metrics.cuts.inc();
+                self.metrics.early_cuts.inc();
+                tracing::info!(name: event::LIMIT, shard = %replica.shard, ended_series = count.ended, "a shard is cut early to free the memory of ended series");
+            }
+            Some(Step::Drop(before)) => {
+                self.drop_early(replica, view, before).await?;
+                relief.note_drop(self.clock.now());
+            }
+        }
+        Ok(())
+    }
+
+    /// Drops the shipped samples before a time, and the ended series that have no others.
+    async fn drop_early(&self, replica: &Replica, view: HeadView, before: Timestamp) -> Result<(), ShipError> {
+        let (_, last_shipped) = view.last_cuts();
+        let catalog_version = match stdx::bug_injected("drop early by an old catalog") {
+            true => view.held_from().1,
+            false => self.version_with_cut(replica.shard, last_shipped).await?,
+        };
+        self.try_reading(replica.shard, catalog_version).await?;
+        let regular = self.shipped(last_shipped, catalog_version, view.retained_from_ms());
+        let last_move = view.last_handover();
+        let (shard, endings) = (replica.shard, self.quotas.endings());
+        let ended = self.building.run(move || ended_series(shard, &view, &endings)).await;
+        let early = Some(EarlyDrop { before_ms: before.as_ms(), ended, last_move });
+        propose(replica, Command::Shipped(Shipped { early, ..regular })).await
+    }
+
+    /// Reads from the bucket as a query would. After an early drop, even alerts on fresh samples depend on such reads.
+    async fn try_reading(&self, shard: ShardId, catalog_version: u64) -> Result<(), ShipError> {
+        let state = self.clock.timeout(super::CATALOG_LIMIT, self.client.reached(catalog_version)).await;
+        let state = state.unwrap_or_else(|| self.client.state());
+        if let Some(key) = newest_key(&state, shard) {
+            self.bucket.read_range(&key, 0..1).await?;
+        }
+        Ok(())
+    }
+}
+
+/// The key of the newest block of a shard, or of a manifest if compaction has merged all its blocks.
+fn newest_key(state: &ClusterState, shard: ShardId) -> Option<String> {
+    let block = state.blocks.values().filter(|block| block.shard == shard).max_by_key(|block| block.cut);
+    block.map(|block| block.key.clone()).or_else(|| Some(state.runs.manifests().last()?.key.to_string()))
+}
+
+fn ended_series(shard: ShardId, view: &HeadView, endings: &TenantEndings) -> Vec<EndedSeries> {
+    let lists = view.tenants().map(|tenant| {
+        let series = endings.apply(shard, view, tenant, |endings| view.ended_series(tenant, endings));
+        EndedSeries { tenant: tenant.to_string(), series }
+    });
+    lists.filter(|list| !list.series.is_empty()).collect()
+}
+
+/// The end of the oldest window that a head has, if a regular cut has closed that window.
+fn oldest_window_end(view: &HeadView) -> Option<Timestamp> {
+    let window_ms = view.limits().window_ms;
+    // A backlog may be older than what the head has dropped.
+    let oldest_ms = view.tenants().filter_map(|tenant| view.oldest_ms(tenant)).min()?.max(view.held_from().0);
+    let end_ms = (oldest_ms.div_euclid(window_ms) + 1).saturating_mul(window_ms);
+    (end_ms <= view.cut_end_ms()?).then_some(Timestamp(end_ms))
+}
+
+/// The end of an early cut. A granule that reached beyond it would keep all series of its target in the head.
+fn early_cut_end(view: &HeadView, now: Timestamp) -> Timestamp {
+    view.time_range().end().clamp(now, now.saturating_add(MOST_AHEAD)).saturating_add(MARGIN)
+}
+
+#[cfg(test)]
+mod tests;
