@@ -134,7 +134,9 @@ impl Leader {
         let mut observed = self.observed.lock();
         let used = observed.heartbeats.keys().filter_map(|node| {
             let heartbeat = self.fresh_heartbeat(&observed, *node)?;
-            Some((heartbeat.memory_bytes, heartbeat.memory_limit_bytes.unwrap_or(own_limit_bytes), *node))
+            // Series are refused by what they are charged, which is usually more than what they take.
+            let bytes = heartbeat.pressure.as_ref().map_or(heartbeat.memory_bytes, |pressure| pressure.needed_bytes);
+            Some((bytes, heartbeat.memory_limit_bytes.unwrap_or(own_limit_bytes), *node))
         });
         let full = used.filter(|(bytes, limit_bytes, _)| *bytes as f64 > MOST_MEMORY * *limit_bytes as f64).max();
         let was_logged = std::mem::replace(&mut observed.waits_for_memory, full.is_some());
@@ -142,6 +144,18 @@ impl Leader {
             tracing::warn!(%node, bytes, limit_bytes, "shards and sites change their slots when the heads take less memory; see --storage.memory-limit");
         }
         full.is_none()
+    }
+
+    /// How many more series the fullest node can take before its heads reach their reserve; `None` if no node tells.
+    pub(super) fn free_series(&self, observed: &LeaderObservations) -> Option<u64> {
+        let of_node = |node: &NodeId| {
+            let heartbeat = self.fresh_heartbeat(observed, *node)?;
+            let pressure = heartbeat.pressure.as_ref()?;
+            let series: u64 = heartbeat.replicas.iter().map(|replica| replica.series_count).sum();
+            let series_bytes = pressure.needed_bytes.checked_div(series)?;
+            (pressure.limit_bytes / 10 * 9).saturating_sub(pressure.needed_bytes).checked_div(series_bytes)
+        };
+        observed.heartbeats.keys().filter_map(of_node).min()
     }
 
     /// The number of shards that the nodes and the series need, if it has differed enough for long enough.

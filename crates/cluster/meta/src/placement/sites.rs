@@ -52,6 +52,8 @@ pub(crate) struct Fleet<'a> {
     pub(crate) series: u64,
     /// The shards without a leader. Their series are not counted.
     pub(crate) leaderless: BTreeSet<ShardId>,
+    /// How many more series the fullest ingester can take before its heads reach their reserve; `None`: unknown.
+    pub(crate) free_series: Option<u64>,
 }
 
 /// The series of each shard.
@@ -81,7 +83,30 @@ impl Fleet<'_> {
             self.map.shards_of_change(self.sites[site].tenant.as_str(), *site, *to).is_disjoint(&self.leaderless)
         };
         let mut fenced = Loads::new();
-        grown.filter(is_led).filter(|(site, to)| self.try_fence(&mut fenced, *site, *to)).collect()
+        let mut copied = 0;
+        let mut is_affordable = |site: SiteId, to| {
+            let with_site = copied + self.sites[&site].series;
+            let may_move =
+                (self.have_room_for(with_site) || self.must_spread(site)) && self.try_fence(&mut fenced, site, to);
+            copied = if may_move { with_site } else { copied };
+            may_move
+        };
+        grown.filter(is_led).filter(|(site, to)| is_affordable(*site, *to)).collect()
+    }
+
+    /// Whether the ingesters have memory for a second copy of some series, which these have after a move. Without this check, a site
+    /// whose labels explode would take the reserve of all other sites with its copy.
+    fn have_room_for(&self, series: u64) -> bool {
+        let per_node = series * self.replication.min(self.nodes.len()) as u64 / self.nodes.len().max(1) as u64;
+        self.free_series.is_none_or(|free| per_node <= free)
+    }
+
+    /// Whether a site is too large for its slots, and further ingesters can relieve those that have it. It then moves even if they are
+    /// full, and its former shards free their copies early.
+    fn must_spread(&self, site: SiteId) -> bool {
+        let slots = u64::from(self.map.sites.slots_of(site).count());
+        let is_too_large = self.series_per_slot.is_some_and(|most| self.sites[&site].series > slots * most.get());
+        is_too_large && self.nodes.len() > self.replication
     }
 
     /// The changes that can wait: sites with too many slots shrink, pushed targets become whole, the load is evened out, and then sites without series are forgotten.
@@ -297,6 +322,7 @@ mod tests {
             sites: sizes.iter().enumerate().map(site).collect(),
             series: sizes.iter().sum(),
             leaderless: BTreeSet::new(),
+            free_series: None,
         }
     }
 
@@ -315,6 +341,17 @@ mod tests {
 
     fn counts(fleet: &Fleet<'_>) -> BTreeSet<(u64, u16)> {
         fleet.sites.iter().map(|(site, size)| (size.series, fleet.map.sites.slots_of(*site).count())).collect()
+    }
+
+    #[test]
+    fn a_site_is_copied_into_full_heads_only_if_that_relieves_them() {
+        let grows = |nodes, size, free_series| {
+            let map = map(nodes, 8);
+            !Fleet { free_series: Some(free_series), ..fleet(&map, nodes, "a", &[size]) }.growth(true).is_empty()
+        };
+        assert!(grows(3, 500_000, 500_000) && !grows(3, 500_000, 499_999));
+        assert!(grows(6, 90_000, 45_000) && !grows(6, 90_000, 44_999));
+        assert!(grows(6, 500_000, 0));
     }
 
     #[test]
