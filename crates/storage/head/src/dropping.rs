@@ -137,6 +137,8 @@ impl Head {
                 self.tenants.remove(&tenant);
             }
         }
+        let targets = self.tenants.values().flat_map(|head| head.targets.iter().flatten());
+        self.split_off_series = targets.map(|target| u64::from(target.split_off)).sum();
         self.granules.retain_segments(|segment| !dropping.drops_all_of(segment));
     }
 }
@@ -216,6 +218,7 @@ impl TenantHead {
         let dormant = target.members.dormant.iter();
         let over: Vec<u32> = dormant.filter(|(member, last)| is_over(**member, **last)).map(|(at, _)| *at).collect();
         if !over.is_empty() {
+            target.split_off = target.split_off.saturating_sub(over.len() as u32);
             // Their ids may be reused by series with other start timestamps.
             let gone: BTreeSet<u32> = over.iter().map(|member| target.members.series[*member as usize]).collect();
             target.starts = target.starts.without(&gone);

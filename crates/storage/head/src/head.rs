@@ -117,6 +117,8 @@ pub struct Head {
     pub(crate) site_fence: SiteFence,
     /// How many series were dropped since this head was created or loaded. It is not saved, so only metrics may depend on it.
     pub(crate) removed_series: u64,
+    /// The sum of [`crate::target::Target::split_off`]. It is not saved.
+    pub(crate) split_off_series: u64,
     pub(crate) position: LogPosition,
 }
 
@@ -162,6 +164,7 @@ impl Head {
         }
         let rules = self.rules(tenant, row.feature_level);
         let mut answer = self.with_tenant(tenant, |head, closed| head.scrape(row, &rules, closed));
+        self.split_off_series += u64::from(answer.split_off_series);
         if answer.outcome == Outcome::Stored && !row.exemplars.is_empty() {
             let head = self.tenants.get(tenant).cloned().unwrap_or_default();
             let sent = row.exemplars.iter().map(|(slot, sent)| (*slot, sent));
@@ -255,6 +258,12 @@ impl Head {
             unshipped_cuts: self.cuts.len() as u64,
             exemplars: self.exemplars.len() as u64,
         }
+    }
+
+    /// About how many of the series are only kept for their samples from before a split, because other parts of their targets continue
+    /// them. Cheap. After a snapshot was loaded, those from before it are missing.
+    pub fn split_off_series(&self) -> u64 {
+        self.split_off_series
     }
 
     /// The number of series. Cheap.

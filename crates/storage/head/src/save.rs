@@ -201,6 +201,7 @@ fn from_proto(saved: head::Head, segments: Vec<Arc<Segment>>, mut granules: Numb
         resizes: saved.resizes.iter().map(resizes::from_proto).collect::<Result<_, _>>()?,
         resizes_over: saved.resizes_over,
         removed_series: 0,
+        split_off_series: 0,
         position: Default::default(),
     })
 }

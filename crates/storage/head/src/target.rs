@@ -41,6 +41,8 @@ pub(crate) struct Target {
     pub(crate) parts: u32,
     /// The tick since which all ticks are stored in this many parts; `None`: unknown.
     pub(crate) parts_since: Option<i64>,
+    /// About how many members have gone to other parts at a split, and are still here. It is not saved, so only leaders may act on it.
+    pub(crate) split_off: u32,
     /// The newest version of the scrapers' membership under which a scrape was accepted.
     pub(crate) owner_epoch: u64,
     pub(crate) interval_ms: i64,
@@ -144,6 +146,7 @@ impl Target {
             parts,
             site: None,
             parts_since: None,
+            split_off: 0,
             owner_epoch: 0,
             interval_ms: 0,
             ended: false,
@@ -303,8 +306,13 @@ impl Target {
         let mut stale = Bits::default();
         for column in self.alive.without(&present).iter() {
             let member = self.columns[column];
-            if !now.contains(&member) && is_mine(member) {
+            if now.contains(&member) {
+                continue;
+            }
+            if is_mine(member) {
                 stale.insert(column);
+            } else if !self.ended {
+                self.split_off += 1;
             }
         }
         let is_float = |member: u32| {

@@ -1,13 +1,14 @@
 //! The memory budget of a node's heads: how full they are, and how many more series fit.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use model::{NodeId, Timestamp};
 use parking_lot::Mutex;
 use proto::pressure::HeadPressure;
+use shard::SeriesCounts;
 use stdx::{Clock, Instant, event};
 
 /// The estimated memory of a series: its labels, its index entry, and its samples until they are in a file.
@@ -76,6 +77,8 @@ pub(crate) struct Room {
     pub(crate) copies: u64,
     /// What the series in the heads of this node take on average.
     pub(crate) series_bytes: u64,
+    /// The memory of the series that this node has twice, because their targets were split. An early drop will free it.
+    pub(crate) split_off_bytes: u64,
 }
 
 impl Room {
@@ -87,8 +90,15 @@ impl Room {
     /// The memory below a line for senders that did not grow. They seldom bring series to several leaders in the same instant, so a
     /// leader may give them a twentieth of the limit, even if its own part is smaller.
     pub(crate) fn usable_bytes(self, line: Line) -> u64 {
-        let undivided_bytes = self.fill.free_bytes(line).min(self.fill.limit_bytes / 20);
-        undivided_bytes.saturating_sub(self.reserved_bytes).max(self.share_bytes(line))
+        let free_bytes = self.lasting_fill().free_bytes(line);
+        free_bytes.min(self.fill.limit_bytes / 20).max(free_bytes / self.copies).saturating_sub(self.reserved_bytes)
+    }
+
+    /// The fill without the second copies of split series. Each split of an exploding target copies half of its series, and no limit
+    /// refuses those. They must not take the reserve from other senders.
+    pub(crate) fn lasting_fill(self) -> Fill {
+        let in_reserve_bytes = self.fill.needed_bytes.saturating_sub(self.fill.limit_bytes / 10 * 9);
+        Fill { needed_bytes: self.fill.needed_bytes - self.split_off_bytes.min(in_reserve_bytes), ..self.fill }
     }
 }
 
@@ -106,7 +116,7 @@ pub(crate) struct MemoryBudget {
 struct State {
     limit_bytes: u64,
     /// The number of series in each open replica.
-    counters: Vec<Weak<AtomicU64>>,
+    counters: Vec<Weak<SeriesCounts>>,
     /// The last measurement of the heads.
     measured_bytes: u64,
     measured_series: u64,
@@ -176,7 +186,7 @@ impl MemoryBudget {
     }
 
     /// Counts the series of a replica for as long as its counter exists.
-    pub(crate) fn count(&self, series: &Arc<AtomicU64>) {
+    pub(crate) fn count(&self, series: &Arc<SeriesCounts>) {
         let counters = &mut self.state.lock().counters;
         counters.retain(|counter| counter.strong_count() > 0);
         counters.push(Arc::downgrade(series));
@@ -259,7 +269,12 @@ impl MemoryBudget {
 
     /// Notes the memory that refused series would have taken.
     pub(crate) fn note_refused(&self, bytes: u64) {
-        self.state.lock().refused = Some((bytes, self.clock.now()));
+        let now = self.clock.now();
+        let mut state = self.state.lock();
+        if state.refused.replace((bytes, now)).is_none_or(|(_, last)| now >= last + REFUSAL_MEMORY) {
+            let Fill { needed_bytes, limit_bytes } = state.own_fill();
+            tracing::warn!(needed_bytes, limit_bytes, "the heads lack memory for new series");
+        }
     }
 
     /// Notes that a shard with replicas on some nodes has refused series at a line, so that it asks for them when there is room.
@@ -312,7 +327,7 @@ impl MemoryBudget {
 
 impl State {
     fn series(&self) -> u64 {
-        self.counters.iter().filter_map(Weak::upgrade).map(|counter| counter.load(Ordering::Relaxed)).sum()
+        self.counters.iter().filter_map(Weak::upgrade).map(|counter| counter.all.load(Ordering::Relaxed)).sum()
     }
 
     fn own_fill(&self) -> Fill {
@@ -342,7 +357,10 @@ impl State {
         // While the replicas are loading, the former heads would make each series seem large.
         let loaded_bytes = if self.former_bytes > 0 { 0 } else { own.needed_bytes };
         let series_bytes = (loaded_bytes / self.series().max(1)).max(SERIES_BYTES);
-        Room { fill, reserved_bytes: self.reserved_bytes, copies: self.copies, series_bytes }
+        let split_off =
+            self.counters.iter().filter_map(Weak::upgrade).map(|counter| counter.split_off.load(Ordering::Relaxed));
+        let split_off_bytes = split_off.sum::<u64>() * series_bytes;
+        Room { fill, reserved_bytes: self.reserved_bytes, copies: self.copies, series_bytes, split_off_bytes }
     }
 }
 

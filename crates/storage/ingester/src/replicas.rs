@@ -288,7 +288,7 @@ impl Replicas {
         let tasks = env.group.tasks.child();
         let folder = env.folder.join(id.to_string());
         let machine = ShardMachine::new(limits_of(params));
-        self.budget().count(machine.series_counter());
+        self.budget().count(machine.series_counts());
         let initial_voters = self.initial_voters_if_empty(id).await?;
         let group = Group::open(id, machine, folder, env.group.clone()).await?;
         env.groups.insert(&group);

@@ -27,8 +27,17 @@ pub struct ShardMachine {
     head: Head,
     /// The state as of the last digest entry, until it is taken. Not part of the replicated state.
     marked: Arc<Mutex<Option<Mark>>>,
-    /// The number of series after the last applied entry. Not part of the replicated state.
-    series_count: Arc<AtomicU64>,
+    /// Not part of the replicated state.
+    counts: Arc<SeriesCounts>,
+}
+
+/// The series of a shard after its last applied entry. They can be read while the next entry is being applied.
+#[derive(Debug, Default)]
+pub struct SeriesCounts {
+    /// All series.
+    pub all: AtomicU64,
+    /// See [`Head::split_off_series`].
+    pub split_off: AtomicU64,
 }
 
 /// The state as of an entry that requested a digest.
@@ -71,16 +80,17 @@ impl Deref for ShardView {
 impl ShardMachine {
     /// An empty shard. Every replica must start with the same limits: those of the cluster.
     pub fn new(limits: HeadLimits) -> Self {
-        Self { head: Head::new(limits), marked: Arc::default(), series_count: Arc::default() }
+        Self { head: Head::new(limits), marked: Arc::default(), counts: Arc::default() }
     }
 
-    /// A counter that always has the number of series in the shard, and can be read while an entry is being applied.
-    pub fn series_counter(&self) -> &Arc<AtomicU64> {
-        &self.series_count
+    /// The numbers of series, which follow the state.
+    pub fn series_counts(&self) -> &Arc<SeriesCounts> {
+        &self.counts
     }
 
     fn count_series(&self) {
-        self.series_count.store(self.head.series_count(), Ordering::Relaxed);
+        self.counts.all.store(self.head.series_count(), Ordering::Relaxed);
+        self.counts.split_off.store(self.head.split_off_series(), Ordering::Relaxed);
     }
 
     fn command(&mut self, log_index: u64, command: &Command) -> Vec<entry::RecordAnswer> {
@@ -187,7 +197,11 @@ impl StateMachine for ShardMachine {
             Ok(entry::Entry { entry: Some(command) }) => {
                 let answers = self.command(log_index, &command);
                 // Counting visits each tenant, so a batch without new series is spared.
-                if !matches!(command, Command::Batch(_)) || answers.iter().any(|answer| answer.new_series > 0) {
+                let has_split = self.head.split_off_series() != self.counts.split_off.load(Ordering::Relaxed);
+                if !matches!(command, Command::Batch(_))
+                    || has_split
+                    || answers.iter().any(|answer| answer.new_series > 0)
+                {
                     self.count_series();
                 }
                 answers

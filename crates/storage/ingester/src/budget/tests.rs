@@ -3,7 +3,7 @@ use super::*;
 const NEIGHBOUR: [NodeId; 1] = [NodeId(2)];
 
 /// A budget for 1,000 series, and the counter of its only replica.
-fn budget(former_series: u64) -> (MemoryBudget, Arc<AtomicU64>) {
+fn budget(former_series: u64) -> (MemoryBudget, Arc<SeriesCounts>) {
     let budget = MemoryBudget::new(1000 * SERIES_BYTES, former_series * SERIES_BYTES, Clock::system());
     let series = Arc::default();
     budget.count(&series);
@@ -19,7 +19,7 @@ async fn series_count_from_their_admission_without_a_measurement() {
     let (budget, series) = budget(0);
     let reserved = budget.reserve_below(Line::Limit, &[], 600, 600 * SERIES_BYTES).unwrap();
     assert!(budget.reserve_below(Line::Limit, &[], 401, 401 * SERIES_BYTES).is_none());
-    series.store(500, Ordering::Relaxed);
+    series.all.store(500, Ordering::Relaxed);
     reserved.applied(500);
     assert_eq!([Line::Pressure, Line::Reserve, Line::Limit].map(|line| fitting(&budget, line, &[])), [300, 400, 500]);
     drop(series);
@@ -30,19 +30,19 @@ async fn series_count_from_their_admission_without_a_measurement() {
 async fn series_with_long_labels_count_in_full_before_and_after_a_measurement() {
     let (budget, series) = budget(0);
     let reserved = budget.reserve(100, 500 * SERIES_BYTES);
-    series.store(100, Ordering::Relaxed);
+    series.all.store(100, Ordering::Relaxed);
     reserved.applied(100);
     assert_eq!(fitting(&budget, Line::Limit, &[]), 500);
     budget.set_measured(400 * SERIES_BYTES, 100, budget.unmeasured_bytes());
     assert_eq!(fitting(&budget, Line::Limit, &[]), 600);
-    series.store(25, Ordering::Relaxed);
+    series.all.store(25, Ordering::Relaxed);
     assert_eq!(fitting(&budget, Line::Limit, &[]), 900);
 }
 
 #[tokio::test]
 async fn the_heads_are_as_full_after_a_restart_as_before_it() {
     let (budget, series) = budget(950);
-    series.store(100, Ordering::Relaxed);
+    series.all.store(100, Ordering::Relaxed);
     assert_eq!(fitting(&budget, Line::Limit, &[]), 50);
     budget.forget_former_heads();
     assert_eq!(fitting(&budget, Line::Limit, &[]), 900);
@@ -68,7 +68,7 @@ async fn the_fullest_replica_of_a_shard_decides_for_as_long_as_it_reports() {
     };
     budget.set_neighbours(&[report]);
     assert_eq!([&NEIGHBOUR[..], &[]].map(|nodes| fitting(&budget, Line::Limit, nodes)), [50, 1000]);
-    series.store(30, Ordering::Relaxed);
+    series.all.store(30, Ordering::Relaxed);
     assert_eq!(fitting(&budget, Line::Limit, &NEIGHBOUR), 20, "the neighbour has got these series, too");
     tokio::time::advance(NEIGHBOUR_MEMORY).await;
     assert_eq!(fitting(&budget, Line::Limit, &NEIGHBOUR), 970);
@@ -77,16 +77,28 @@ async fn the_fullest_replica_of_a_shard_decides_for_as_long_as_it_reports() {
 #[tokio::test(start_paused = true)]
 async fn refused_series_raise_the_charge_until_there_is_room_for_them() {
     let (budget, series) = budget(0);
-    series.store(900, Ordering::Relaxed);
+    series.all.store(900, Ordering::Relaxed);
     budget.note_refused(5000 * SERIES_BYTES);
     budget.await_room(Line::Reserve, &[]);
     budget.check_relief();
     assert_eq!((budget.charged_bytes(), budget.relieved_at()), (1000 * SERIES_BYTES, None));
-    series.store(300, Ordering::Relaxed);
+    series.all.store(300, Ordering::Relaxed);
     budget.check_relief();
     assert_eq!((budget.charged_bytes(), budget.relieved_at().is_some()), (300 * SERIES_BYTES, true));
 
     budget.note_refused(5000 * SERIES_BYTES);
     tokio::time::advance(REFUSAL_MEMORY).await;
     assert_eq!(budget.charged_bytes(), 300 * SERIES_BYTES, "the sender has given up");
+}
+
+#[tokio::test]
+async fn the_copies_of_split_series_leave_the_reserve_to_others() {
+    let (budget, series) = budget(0);
+    let usable = || budget.room(&[]).usable_bytes(Line::Limit) / SERIES_BYTES;
+    series.split_off.store(400, Ordering::Relaxed);
+    for (all, expected) in [(600, 400), (1000, 100), (1300, 100), (1360, 40), (1400, 0)] {
+        series.all.store(all, Ordering::Relaxed);
+        assert_eq!(usable(), expected, "{all}");
+    }
+    assert_eq!(fitting(&budget, Line::Reserve, &[]), 0);
 }

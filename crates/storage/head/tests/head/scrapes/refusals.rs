@@ -103,3 +103,16 @@ fn a_rejected_sample_names_its_series() {
     let answer = append(&mut head, &ScrapeRow { timed: vec![(1, -1500)], ..defining(2000, 3, &row) });
     assert_eq!((answer.out_of_order, answer.rejected_series), (1, Some(definition(3).series[1].clone())));
 }
+
+#[test]
+fn the_series_that_go_to_another_part_are_counted() {
+    let mut head = Head::new(HeadLimits::default());
+    append(&mut head, &defining(1000, 100, &values(100, 100)));
+    let mut part = definition(100);
+    part.series.retain(|labels| ring::part_of(labels, 2) == 0);
+    let (stayed, mut row) = (part.series.len(), Vec::new());
+    chunk::row::encode(&vec![1.0; stayed], None, None, &mut row);
+    append(&mut head, &ScrapeRow { parts: 2, ..row_of(2000, part, &row) });
+    assert_eq!(head.split_off_series(), 101 - stayed as u64);
+    assert_eq!(head.view().continued_series(&TenantId::default(), model::TargetId(1), 0, 1, 2).len(), 101 - stayed);
+}
