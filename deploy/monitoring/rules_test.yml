@@ -181,6 +181,239 @@ tests:
               summary: "s failed to reload its configuration and keeps the old one."
               runbook: docs/runbooks/RingwoodConfigReloadFailed.md
               runbook_url: "/docs/runbooks/RingwoodConfigReloadFailed.md"
+  - name: an explosion is one critical alert, across ingesters and changes of leader, and its end pages nobody
+    interval: 1m
+    input_series:
+      - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="a", tenant="anonymous", site="eu", culprit_job="app", metric="logins_total", label="user_id"}
+        values: 600x9 stale
+      - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="b", tenant="anonymous", site="eu", culprit_job="app", metric="logins_total", label="user_id"}
+        values: _x11 600x8 stale
+      - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="c", tenant="anonymous", site="eu", culprit_job="app", metric="logins_total", label="user_id"}
+        values: 300x19 stale
+      - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="d", tenant="anonymous", site="eu", culprit_job="app", metric="logins_total", label="session"}
+        values: 100x19 stale
+      - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="a", tenant="anonymous", metric="user:logins:sum", label="user_id"}
+        values: _x3 5000x16 stale
+      - series: ringwood_target_scrapes_refused_series_total{job="ringwood", instance="s", cluster="eu"}
+        values: 0+10x14 140x20
+      - series: ringwood_ingester_series{job="ringwood", instance="a"}
+        values: 900x30
+      - series: ringwood_ingester_head_memory_bytes{job="ringwood", instance="a"}
+        values: 600000x30
+      - series: ringwood_ingester_head_memory_limit_bytes{job="ringwood", instance="a"}
+        values: 600000x30
+      - series: ringwood_ingester_disk_bytes{job="ringwood", instance="a"}
+        values: 50x30
+      - series: ringwood_ingester_disk_limit_bytes{job="ringwood", instance="a"}
+        values: 0x30
+      - series: ringwood_memory_used_bytes{job="ringwood", instance="querier"}
+        values: 95x30
+      - series: ringwood_memory_limit_bytes{job="ringwood", instance="querier"}
+        values: 100x30
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: RingwoodSeriesExploding
+        exp_alerts:
+          - exp_labels: {severity: critical, tenant: anonymous, site: eu, culprit_job: app, metric: logins_total, label: user_id}
+            exp_annotations:
+              summary: "The metric logins_total of job app at site eu fills the heads, with new values of the label user_id: about 900 new series were refused in five minutes."
+              runbook: docs/runbooks/RingwoodSeriesExploding.md
+              runbook_url: "/docs/runbooks/RingwoodSeriesExploding.md"
+      - eval_time: 10m
+        alertname: RingwoodSeriesExploding
+        exp_alerts:
+          - exp_labels: {severity: critical, tenant: anonymous, site: eu, culprit_job: app, metric: logins_total, label: user_id}
+            exp_annotations:
+              summary: "The metric logins_total of job app at site eu fills the heads, with new values of the label user_id: about 900 new series were refused in five minutes."
+              runbook: docs/runbooks/RingwoodSeriesExploding.md
+              runbook_url: "/docs/runbooks/RingwoodSeriesExploding.md"
+      - eval_time: 13m
+        alertname: RingwoodSeriesExploding
+        exp_alerts:
+          - exp_labels: {severity: critical, tenant: anonymous, site: eu, culprit_job: app, metric: logins_total, label: user_id}
+            exp_annotations:
+              summary: "The metric logins_total of job app at site eu fills the heads, with new values of the label user_id: about 900 new series were refused in five minutes."
+              runbook: docs/runbooks/RingwoodSeriesExploding.md
+              runbook_url: "/docs/runbooks/RingwoodSeriesExploding.md"
+      - {eval_time: 23m, alertname: RingwoodSeriesExploding}
+      - {eval_time: 10m, alertname: RingwoodSeriesRefused}
+      - {eval_time: 19m, alertname: RingwoodSeriesRefused}
+      - {eval_time: 23m, alertname: RingwoodSeriesRefused}
+  - name: two culprits of a site that take turns as the larger do not restart the alert
+    interval: 1m
+    input_series:
+      - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="a", tenant="anonymous", site="eu", culprit_job="app", metric="logins_total", label="user_id"}
+        values: 900 500 500 500 500 500 500 500
+      - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="a", tenant="anonymous", site="eu", metric="user:logins:sum", label="user_id"}
+        values: _ _ _ 510 490 520 530 480
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: RingwoodSeriesExploding
+        exp_alerts:
+          - exp_labels: {severity: critical, tenant: anonymous, site: eu, culprit_job: app, metric: logins_total, label: user_id}
+            exp_annotations:
+              summary: "The metric logins_total of job app at site eu fills the heads, with new values of the label user_id: about 500 new series were refused in five minutes."
+              runbook: docs/runbooks/RingwoodSeriesExploding.md
+              runbook_url: "/docs/runbooks/RingwoodSeriesExploding.md"
+  - name: each site and tenant has its own explosion
+    interval: 1m
+    input_series:
+      - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="a", tenant="anonymous", site="eu", culprit_job="app", metric="logins_total", label="user_id"}
+        values: 600x9
+      - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="a", tenant="anonymous", site="us", culprit_job="shop", metric="order_17", label="__name__"}
+        values: 20x9
+      - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="a", tenant="team", metric="carts"}
+        values: 30x9
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: RingwoodSeriesExploding
+        exp_alerts:
+          - exp_labels: {severity: critical, tenant: anonymous, site: eu, culprit_job: app, metric: logins_total, label: user_id}
+            exp_annotations:
+              summary: "The metric logins_total of job app at site eu fills the heads, with new values of the label user_id: about 600 new series were refused in five minutes."
+              runbook: docs/runbooks/RingwoodSeriesExploding.md
+              runbook_url: "/docs/runbooks/RingwoodSeriesExploding.md"
+          - exp_labels: {severity: critical, tenant: anonymous, site: us, culprit_job: shop, metric: order_17, label: __name__}
+            exp_annotations:
+              summary: "The metric order_17 of job shop at site us and others with ever new names fill the heads: about 20 new series were refused in five minutes."
+              runbook: docs/runbooks/RingwoodSeriesExploding.md
+              runbook_url: "/docs/runbooks/RingwoodSeriesExploding.md"
+          - exp_labels: {severity: critical, tenant: team, metric: carts}
+            exp_annotations:
+              summary: "The metric carts in tenant team fills the heads: about 30 new series were refused in five minutes."
+              runbook: docs/runbooks/RingwoodSeriesExploding.md
+              runbook_url: "/docs/runbooks/RingwoodSeriesExploding.md"
+  - name: a reserve that stays used up pages for its victims during an explosion, and a single refusal does not
+    interval: 1m
+    input_series:
+      - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="a", tenant="anonymous", site="eu", culprit_job="app", metric="logins_total", label="user_id"}
+        values: 600x40
+      - series: ringwood_target_scrapes_refused_series_total{job="ringwood", instance="s", cluster="eu"}
+        values: 0+10x40
+      - series: ringwood_ingester_refused_series{job="ringwood", instance="a", tenant="anonymous", site="us"}
+        values: _ 3x5 stale _x12 40x20
+    alert_rule_test:
+      - {eval_time: 6m, alertname: RingwoodSeriesRefused}
+      - {eval_time: 8m, alertname: RingwoodSeriesRefused}
+      - eval_time: 30m
+        alertname: RingwoodSeriesRefused
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: us}
+            exp_annotations:
+              summary: "40 new series were rejected in five minutes."
+              runbook: docs/runbooks/RingwoodSeriesRefused.md
+              runbook_url: "/docs/runbooks/RingwoodSeriesRefused.md"
+  - name: full heads are one alert for a site that both ingesters and scrapers report
+    interval: 1m
+    input_series:
+      - series: ringwood_target_scrapes_refused_series_total{job="ringwood", instance="s", cluster="eu"}
+        values: 0+10x30
+      - series: ringwood_ingester_refused_series{job="ringwood", instance="a", tenant="anonymous", site="eu"}
+        values: _ 50x30
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: RingwoodSeriesRefused
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: eu}
+            exp_annotations:
+              summary: "50 new series were rejected in five minutes."
+              runbook: docs/runbooks/RingwoodSeriesRefused.md
+              runbook_url: "/docs/runbooks/RingwoodSeriesRefused.md"
+      - eval_time: 20m
+        alertname: RingwoodSeriesRefused
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: eu}
+            exp_annotations:
+              summary: "50 new series were rejected in five minutes."
+              runbook: docs/runbooks/RingwoodSeriesRefused.md
+              runbook_url: "/docs/runbooks/RingwoodSeriesRefused.md"
+      - {eval_time: 20m, alertname: RingwoodSeriesExploding}
+  - name: a full disk pages during an explosion
+    interval: 1m
+    input_series:
+      - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="a", tenant="anonymous", site="eu", culprit_job="app", metric="logins_total", label="user_id"}
+        values: 600x20
+      - series: ringwood_target_scrapes_refused_series_total{job="ringwood", instance="s", cluster="eu"}
+        values: 0+10x20
+      - series: ringwood_ingester_series{job="ringwood", instance="a"}
+        values: 1000x20
+      - series: ringwood_ingester_disk_bytes{job="ringwood", instance="a"}
+        values: 101x20
+      - series: ringwood_ingester_disk_limit_bytes{job="ringwood", instance="a"}
+        values: 100x20
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: RingwoodSeriesRefused
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: eu}
+            exp_annotations:
+              summary: "50 new series were rejected in five minutes."
+              runbook: docs/runbooks/RingwoodSeriesRefused.md
+              runbook_url: "/docs/runbooks/RingwoodSeriesRefused.md"
+  - name: an ingester without free memory pages during an explosion
+    interval: 1m
+    input_series:
+      - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="a", tenant="anonymous", site="eu", culprit_job="app", metric="logins_total", label="user_id"}
+        values: 600x20
+      - series: ringwood_target_scrapes_refused_series_total{job="ringwood", instance="s", cluster="eu"}
+        values: 0+10x20
+      - series: ringwood_ingester_series{job="ringwood", instance="a"}
+        values: 1000x20
+      - series: ringwood_memory_used_bytes{job="ringwood", instance="a"}
+        values: 91x20
+      - series: ringwood_memory_limit_bytes{job="ringwood", instance="a"}
+        values: 100x20
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: RingwoodSeriesRefused
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: eu}
+            exp_annotations:
+              summary: "50 new series were rejected in five minutes."
+              runbook: docs/runbooks/RingwoodSeriesRefused.md
+              runbook_url: "/docs/runbooks/RingwoodSeriesRefused.md"
+  - name: a limit that the number of series has reached pages during an explosion
+    interval: 1m
+    input_series:
+      - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="a", tenant="anonymous", site="eu", culprit_job="app", metric="logins_total", label="user_id"}
+        values: 600x20
+      - series: ringwood_target_scrapes_refused_series_total{job="ringwood", instance="s", cluster="eu"}
+        values: 0+10x20
+      - series: ringwood_ingester_series{job="ringwood", instance="a"}
+        values: 1000x20
+      - series: ringwood_ingester_head_memory_limit_bytes{job="ringwood", instance="a"}
+        values: 600000x20
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: RingwoodSeriesRefused
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: eu}
+            exp_annotations:
+              summary: "50 new series were rejected in five minutes."
+              runbook: docs/runbooks/RingwoodSeriesRefused.md
+              runbook_url: "/docs/runbooks/RingwoodSeriesRefused.md"
+  - name: a limit that the size of the heads has reached pages during an explosion
+    interval: 1m
+    input_series:
+      - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="a", tenant="anonymous", site="eu", culprit_job="app", metric="logins_total", label="user_id"}
+        values: 600x20
+      - series: ringwood_target_scrapes_refused_series_total{job="ringwood", instance="s", cluster="eu"}
+        values: 0+10x20
+      - series: ringwood_ingester_series{job="ringwood", instance="a"}
+        values: 1000x20
+      - series: ringwood_ingester_head_structure_bytes{job="ringwood", instance="a", structure="series"}
+        values: 900000x20
+      - series: ringwood_ingester_head_memory_limit_bytes{job="ringwood", instance="a"}
+        values: 900000x20
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: RingwoodSeriesRefused
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: eu}
+            exp_annotations:
+              summary: "50 new series were rejected in five minutes."
+              runbook: docs/runbooks/RingwoodSeriesRefused.md
+              runbook_url: "/docs/runbooks/RingwoodSeriesRefused.md"
   - name: rates
     interval: 1m
     input_series:

@@ -1,6 +1,7 @@
 //! The alerts about Ringwood, over the metrics of real processes. A test that causes an incident waits for its alerts with a
 //! [`Monitor`]. The durations and texts of alerts are tested in `deploy/monitoring/rules_test.yml`.
 
+mod explosion;
 mod incidents;
 mod monitor;
 
@@ -39,6 +40,8 @@ fn needs_incident(query: &str) -> bool {
         "ringwood_api_queries_too_large_total{",
         "ringwood_api_rejected_samples_total{",
         "ringwood_api_requests_total{",
+        "ringwood_ingester_culprit_refused_series{",
+        "ringwood_ingester_refused_series{",
         "ringwood_receiver_unmatched_samples_total{",
         "ringwood_ring_needed_bytes_per_second{",
         "ringwood_ring_renewal_overdue{",

@@ -91,10 +91,12 @@ pub(crate) fn check_metrics(cluster: &Cluster, has_rulers: bool) {
         "renewal_overdue",
         "scrapers_differ",
     ];
-    // ... or in the incidents of `doctor::restarts`, which make their alerts fire.
+    // ... or in the incidents of `doctor::restarts` and `alerts::explosion`, which make their alerts fire.
     let of_incidents = [
         "api_queries_over_cost_limit_total",
         "api_queries_too_large_total",
+        "ingester_culprit_refused_series",
+        "ingester_refused_series",
         "receiver_unmatched_samples_total",
         "work_missing",
     ];

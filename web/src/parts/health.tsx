@@ -9,6 +9,8 @@ export interface Problem {
   id: string;
   text: string;
   next: string;
+  /** The address of the page that `next` names, relative to the root of the pages. */
+  page?: string;
 }
 
 interface ClusterEvent {
@@ -30,7 +32,7 @@ export function Problems({ problems }: { problems: Problem[] }) {
         name={(problem) => problem.text}
         columns={[
           { title: "Problem, causes first", share: 50, cell: (problem) => problem.text },
-          { title: "Next command", cell: (problem) => <code>{problem.next}</code> },
+          { title: "Next command", cell: (problem) => (problem.page ? <a href={problem.page}>{problem.next}</a> : <code>{problem.next}</code>) },
           { title: "Runbook", cell: (problem) => <a href={`docs/runbooks/${problem.id}.md`}>{problem.id}</a> },
         ]}
       />

@@ -8,6 +8,7 @@ mod events;
 mod liveness;
 mod missing;
 mod problems;
+mod refusals;
 mod rings;
 mod seen;
 mod states;

@@ -34,6 +34,9 @@ pub struct Problem {
     pub text: String,
     /// The command to run next.
     pub next: String,
+    /// The address of the web page that `next` names, relative to the root of the pages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub page: Option<String>,
 }
 
 /// A process of any role, as it has reported last.
@@ -60,7 +63,12 @@ impl Problem {
     /// A failure of a check.
     pub fn new(check: Check, text: String) -> Self {
         let advice = &CHECKS[rank(check)];
-        Self { check, id: advice.id.to_owned(), text, next: advice.next.to_owned() }
+        Self { check, id: advice.id.to_owned(), text, next: advice.next.to_owned(), page: None }
+    }
+
+    /// Makes a web page the next step.
+    pub(crate) fn leading_to(self, page: String) -> Self {
+        Self { next: format!("open the web page /{page}"), page: Some(page), ..self }
     }
 }
 
@@ -78,6 +86,7 @@ impl ClusterStatus {
         findings.problems.iter().for_each(|it| found.add(it.check(), format!("Warning: {}.", it.text)));
         self.nodes.iter().filter(|node| node.state != NodeState::Gone).for_each(|node| found.of_node(node));
         found.of_zones(&self);
+        found.0.extend(crate::refusals::problems_of(&self));
         findings.missing.iter().map(problem_of).for_each(|(check, text)| found.add(check, text));
         if let Some(refusal) = &self.refusal {
             found.add(Check::ConnectionRefused, format!("The cluster can't be examined from here: {refusal}."));

@@ -8,6 +8,7 @@ use membership::WorkerRing;
 use model::{NodeId, ShardId};
 use proto::health::Check;
 use proto::meta::{self as wire, StatusReply};
+use proto::pressure::RefusedSeries;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -121,6 +122,9 @@ pub struct NodeStatus {
     pub feature_level: u32,
     /// Its replicas.
     pub replicas: Vec<ReplicaStatus>,
+    /// The series that the node has lately refused for lack of memory. The JSON has them among the problems of the cluster.
+    #[serde(skip)]
+    pub refused_series: Vec<RefusedSeries>,
 }
 
 /// A replica, as its node reports it. Entries are counted from the first one of the log.
@@ -321,6 +325,7 @@ fn node_of(status: &wire::NodeStatus, process_memory: &BTreeMap<u64, u64>) -> Op
         is_bucket_unusable: is_bucket_unusable(status),
         feature_level: status.feature_level,
         replicas: status.replicas.iter().map(replica_of).collect(),
+        refused_series: status.pressure.as_ref().map(|pressure| pressure.refused.clone()).unwrap_or_default(),
     })
 }
 

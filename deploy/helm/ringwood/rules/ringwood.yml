@@ -168,8 +168,67 @@ groups:
           summary: "The shared state {{ $labels.space }} uses {{ $value | humanizePercentage }} of a limit; at 100 % it can't grow."
           runbook: docs/runbooks/RingwoodSharedStateFilling.md
           runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodSharedStateFilling.md"
+      - alert: RingwoodSeriesExploding
+        # Ingesters may describe one explosion differently, and a rule that records its series is a second culprit. So a site has one
+        # alert, for the culprit with the most refusals in the last hour, which changes less often than the present maximum.
+        # The last operand drops a culprit without a site while its tenant has one with a site. The short ranges bridge a change of leader.
+        expr: |
+          sum by (tenant, site, culprit_job, metric, label) (max_over_time(ringwood_ingester_culprit_refused_series{job="ringwood"}[2m30s]))
+            and
+          topk by (tenant, site) (
+            1,
+            sum by (tenant, site, culprit_job, metric, label) (sum_over_time(ringwood_ingester_culprit_refused_series{job="ringwood"}[1h]))
+              and on (tenant, site, culprit_job, metric, label)
+            max_over_time(ringwood_ingester_culprit_refused_series{job="ringwood"}[2m30s]) > 0
+          )
+            unless on (tenant, site)
+          max by (tenant) (max_over_time(ringwood_ingester_culprit_refused_series{job="ringwood", site!=""}[2m30s])) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            The metric {{ $labels.metric }}
+            {{- with $labels.culprit_job }} of job {{ . }}{{ end }}
+            {{- with $labels.site }} at site {{ . }}{{ end }}
+            {{- if ne $labels.tenant "anonymous" }} in tenant {{ $labels.tenant }}{{ end }}
+            {{- if eq $labels.label "__name__" }} and others with ever new names fill the heads
+            {{- else }} fills the heads{{ with $labels.label }}, with new values of the label {{ . }}{{ end }}{{ end }}:
+            about {{ $value | humanize }} new series were refused in five minutes.
+          runbook: docs/runbooks/RingwoodSeriesExploding.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodSeriesExploding.md"
       - alert: RingwoodSeriesRefused
-        expr: sum by (cluster) (increase(ringwood_target_scrapes_refused_series_total{job="ringwood"}[5m])) > 0
+        # The gauge of the ingesters has the scraped, pushed and recorded series of no culprit. It keeps a single refusal for five
+        # minutes, which the offset filters out.
+        # The counter of the scrapers also covers other causes and earlier releases, but includes the series of culprits. So it is
+        # ignored during an explosion, unless an ingester refuses all new series for its disk, its memory or its full heads.
+        # Full heads may refuse the series of the gauge itself, so they are recognized by their size, with 600 bytes for a series.
+        expr: |
+          (
+            sum by (cluster) (label_replace(ringwood_ingester_refused_series{job="ringwood"}, "cluster", "$1", "site", "(.+)")) > 0
+              and on ()
+            max_over_time(ringwood_ingester_refused_series{job="ringwood"}[5m] offset 2m) > 0
+          )
+            or
+          (
+            sum by (cluster) (increase(ringwood_target_scrapes_refused_series_total{job="ringwood"}[5m])) > 0
+              unless on ()
+            (
+              max_over_time(ringwood_ingester_culprit_refused_series{job="ringwood"}[2m30s]) > 0
+                unless on ()
+              (
+                ringwood_ingester_disk_bytes{job="ringwood"} > (ringwood_ingester_disk_limit_bytes{job="ringwood"} > 0)
+                  or
+                ringwood_memory_used_bytes{job="ringwood"} / ringwood_memory_limit_bytes{job="ringwood"} > 0.9
+                  and
+                ringwood_ingester_series{job="ringwood"}
+                  or
+                600 * ringwood_ingester_series{job="ringwood"} / ringwood_ingester_head_memory_limit_bytes{job="ringwood"} > 0.99
+                  or
+                sum without (structure) (ringwood_ingester_head_structure_bytes{job="ringwood"})
+                  / ringwood_ingester_head_memory_limit_bytes{job="ringwood"} > 0.99
+              )
+            )
+          )
         for: 5m
         labels: {severity: critical}
         annotations:

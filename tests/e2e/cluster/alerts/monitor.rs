@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
 
+use promql::ast::{TimeShift, VectorSelector};
 use promql::{Descend, Expr, ParseOptions};
 use rules::RuleSpec;
 use serde_json::{Value, json};
@@ -34,7 +35,8 @@ pub(super) fn needed_series(expression: &str) -> BTreeSet<String> {
     let mut needed = BTreeSet::new();
     promql::parse(expression, &ParseOptions::default()).unwrap().walk(&mut |expr, around| {
         if let Some(selector) = expr.selector() {
-            let selector = Expr::Vector(selector.clone());
+            // With its offset, a selector would have no result for minutes after its series appear.
+            let selector = Expr::Vector(VectorSelector { shift: TimeShift::default(), ..selector.clone() });
             needed.insert(selector.to_string());
             for outer in around {
                 let Expr::Aggregation(aggregation) = outer else { continue };
