@@ -30,7 +30,7 @@ export const overview: Definition = {
     }).description("By the leaders of all shards, once each."),
     graph("Head memory, share of limit", "percentunit", {
       "{{instance}}": ratio(own("ingester_head_memory_bytes"), own("ingester_head_memory_limit_bytes")),
-    }).description("At 100 % new series are rejected; existing ones continue."),
+    }).description("It stands at 100 % while any new series are refused; existing ones continue."),
     graph("CPU usage", CORES, { "{{instance}}": sumRate(ofJob("process_cpu_seconds_total"), "instance") }).description(
       "Cores that each process uses.",
     ),

@@ -1,7 +1,10 @@
 import type { Definition } from "../dashboard.ts";
 import { CRITICAL, graph, NEARLY_FULL, row, stat, WARNING } from "../panels.ts";
-import { events, lastHour, max, quantile, ratio, sum, sumRate } from "../promql.ts";
+import { events, group, lastHour, max, orZero, quantile, ratio, sum, sumRate } from "../promql.ts";
 import { job, own } from "./job.ts";
+
+/** The gauges of refused series exist only while series are refused. */
+const refused = (gauge: string) => orZero(sum(own(gauge)), group(own("ingester_series")));
 
 export const storage: Definition = {
   name: "storage",
@@ -41,6 +44,16 @@ export const storage: Definition = {
       limit: max(own("ingester_head_memory_limit_bytes")),
     }),
     graph("Series in memory", "short", { "{{instance}}": own("ingester_series") }),
+    graph("Series refused for lack of memory", "short", {
+      "of culprits": refused("ingester_culprit_refused_series"),
+      "of others": refused("ingester_refused_series"),
+    }).description("Distinct series in five minutes. A culprit is refused from 90 % of the limit of the heads, and others at 100 %."),
+    graph("Early cuts", "short", { "in an hour": sum(lastHour(own("ingester_early_cuts_total"))) }).description(
+      "Cuts before the end of a window, which free the memory of ended series.",
+    ),
+    graph("Reach of heads", "s", { "{{instance}}": own("ingester_head_reach_seconds") }).description(
+      "How far back the heads have all samples. Queries read older samples from the bucket.",
+    ),
     graph("Snapshots", "cps", { "{{instance}}": sumRate(own("ingester_snapshots_total"), "instance") }),
     graph("Free disk space", "percentunit", {
       "{{instance}}": ratio(own("ingester_filesystem_free_bytes"), own("ingester_filesystem_size_bytes")),
