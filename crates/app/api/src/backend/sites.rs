@@ -14,10 +14,33 @@ pub trait SitesBackend {
         "cluster"
     }
 
-    /// The senders of all tenants.
-    fn site_senders(&self) -> BoxFuture<'_, Result<Vec<SiteSender>, BackendError>> {
-        Box::pin(async { Ok(Vec::new()) })
+    /// The reports about the sites of all tenants.
+    fn site_reports(&self) -> BoxFuture<'_, Result<SiteReports, BackendError>> {
+        Box::pin(async { Ok(SiteReports::default()) })
     }
+}
+
+/// What the cluster knows about sites.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SiteReports {
+    /// The named rings, and the clients that have stopped pushing.
+    pub senders: Vec<SiteSender>,
+    /// The series that ingesters have refused for lack of memory during the last five minutes, whether scraped, pushed or recorded.
+    pub refused_by_ingesters: Vec<SiteRefusal>,
+    /// The series on the last pages of each ring's targets that shards have refused for any reason. Ingesters may report the same
+    /// series.
+    pub refused_in_rings: Vec<SiteRefusal>,
+}
+
+/// Some refused series of a site.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SiteRefusal {
+    /// The tenant of the series; `None` if their ring has not reported one.
+    pub tenant: Option<TenantId>,
+    /// The labels that all these series have.
+    pub labels: Labels,
+    /// The number of series.
+    pub series: u64,
 }
 
 /// A named ring, or a client that has stopped pushing.

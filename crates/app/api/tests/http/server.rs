@@ -50,7 +50,7 @@ pub(crate) struct Process {
     pub(crate) metadata: MetadataByMetric,
     pub(crate) target_metadata: Vec<TargetMetadata>,
     pub(crate) rule_groups: Vec<RuleGroup>,
-    pub(crate) site_senders: Vec<api::SiteSender>,
+    pub(crate) site_reports: api::SiteReports,
     /// The relabelling rules of the scrape pool `p`.
     pub(crate) relabel_rules: Vec<relabel::Rule>,
     pub(crate) not_ready: Option<NotReady>,
@@ -336,8 +336,8 @@ impl RulesBackend for Process {
 }
 
 impl api::SitesBackend for Process {
-    fn site_senders(&self) -> BoxFuture<'_, Result<Vec<api::SiteSender>, BackendError>> {
-        Box::pin(async { Ok(self.site_senders.clone()) })
+    fn site_reports(&self) -> BoxFuture<'_, Result<api::SiteReports, BackendError>> {
+        Box::pin(async { Ok(self.site_reports.clone()) })
     }
 }
 

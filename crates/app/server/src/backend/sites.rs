@@ -1,10 +1,11 @@
-//! The senders of sites, as the leader of meta knows them. No site is asked.
+//! The senders and the refused series of sites, as the leader of meta knows them. No site is asked.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use api::{BackendError, SenderState, SiteRing, SiteSender, SitesBackend};
+use api::{BackendError, SenderState, SiteRefusal, SiteReports, SiteRing, SiteSender, SitesBackend};
 use cluster_state::LATE_AFTER_MS;
+use cluster_status::ClusterStatus;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use membership::WorkerRing;
@@ -12,6 +13,7 @@ use model::{Labels, TenantId};
 use promql::ParseOptions;
 use proto::health::{Activity, ActivityKind};
 use proto::meta::RingReport;
+use proto::pressure::RefusedSeries;
 use ring::{SITE_LABEL, SiteLabel};
 
 use super::ProcessBackend;
@@ -26,20 +28,56 @@ impl SitesBackend for ProcessBackend {
         }
     }
 
-    fn site_senders(&self) -> BoxFuture<'_, Result<Vec<SiteSender>, BackendError>> {
+    fn site_reports(&self) -> BoxFuture<'_, Result<SiteReports, BackendError>> {
         async {
             let status = self.client.status(LEADER_LIMIT).await.map_err(BackendError::of)?;
             let now_ms = self.clock.wall_ms();
             let state = self.client.state();
+            let label = state.site_label();
+            let refused_by_ingesters = ClusterStatus::from(&status)
+                .refused_series()
+                .filter_map(|it| refusal_of_ingester(it, &label))
+                .collect();
             let leased = state.scrapers.rings().filter(|(_, ring)| !ring.members.is_empty());
             let leased: BTreeSet<&str> = leased.map(|(name, _)| name.as_str()).collect();
-            let reports = status.ring_reports.unwrap_or_default().rings.into_iter();
-            let rings = reports.filter_map(|(name, report)| of_ring(&name, report, leased.contains(&*name), now_ms));
+            let reports = status.ring_reports.unwrap_or_default().rings;
+            let refused_in_rings = reports.iter().filter_map(|(name, report)| refusal_of_ring(name, report)).collect();
+            let rings = reports
+                .into_iter()
+                .filter_map(|(name, report)| of_ring(&name, report, leased.contains(&*name), now_ms));
             let missing = status.findings.unwrap_or_default().missing;
-            let label = state.site_label();
-            Ok(rings.chain(missing.iter().filter_map(|activity| of_missing(activity, &label))).collect())
+            let senders = rings.chain(missing.iter().filter_map(|activity| of_missing(activity, &label))).collect();
+            Ok(SiteReports { senders, refused_by_ingesters, refused_in_rings })
         }
         .boxed()
+    }
+}
+
+/// `None` if the series belong to no site.
+fn refusal_of_ingester(refused: &RefusedSeries, label: &SiteLabel) -> Option<SiteRefusal> {
+    (!refused.site.is_empty()).then(|| SiteRefusal {
+        tenant: TenantId::new(&refused.tenant),
+        labels: Labels::from_pairs([(label.as_str(), refused.site.as_str())]),
+        series: refused.series_count,
+    })
+}
+
+/// `None` if no series of the ring are refused. The ring without a name counts too, because its external labels may name a site.
+fn refusal_of_ring(name: &str, report: &RingReport) -> Option<SiteRefusal> {
+    (report.refused_series > 0).then(|| SiteRefusal {
+        tenant: TenantId::new(&report.tenant),
+        labels: external_labels(name, report),
+        series: report.refused_series,
+    })
+}
+
+/// The labels that a ring adds to its series.
+fn external_labels(name: &str, report: &RingReport) -> Labels {
+    match promql::parse_selector(&report.external_labels, &ParseOptions::default()) {
+        Ok(pairs) => pairs.iter().map(|pair| (pair.name(), pair.value())).collect(),
+        Err(_) if name.is_empty() => Labels::empty(),
+        // A ring reports no labels before it has jobs. This is their default.
+        Err(_) => Labels::from_pairs([(SITE_LABEL, name)]),
     }
 }
 
@@ -55,14 +93,9 @@ fn of_ring(name: &str, report: RingReport, has_lease: bool, now_ms: i64) -> Opti
         Some(..=LATE_AFTER_MS) => SenderState::OnTime,
         _ => SenderState::Late,
     };
-    let labels = match promql::parse_selector(&report.external_labels, &ParseOptions::default()) {
-        Ok(pairs) => pairs.iter().map(|pair| (pair.name(), pair.value())).collect(),
-        // A ring reports no labels before it has jobs. This is their default.
-        Err(_) => Labels::from_pairs([(SITE_LABEL, name)]),
-    };
     Some(SiteSender {
         tenant: TenantId::new(&report.tenant),
-        labels,
+        labels: external_labels(name, &report),
         state,
         lateness: lateness_ms.map(|ms| Duration::from_millis(ms.unsigned_abs())),
         ring: Some(SiteRing {
@@ -105,6 +138,30 @@ mod tests {
         let SiteSender { tenant, labels, lateness, .. } = sender(true).unwrap();
         assert_eq!((tenant, labels.get("cluster"), lateness), (None, Some("east"), None));
         assert_eq!(sender(false), None);
+    }
+
+    #[test]
+    fn refused_series_of_a_ring_have_its_external_labels() {
+        let labels = |name, external_labels: &str, refused_series| {
+            let report =
+                RingReport { external_labels: external_labels.to_owned(), refused_series, ..Default::default() };
+            refusal_of_ring(name, &report).map(|refusal| refusal.labels)
+        };
+        assert_eq!(labels("east", r#"{cluster="eu"}"#, 0), None);
+        assert_eq!(labels("east", r#"{cluster="eu"}"#, 7), Some(Labels::from_pairs([("cluster", "eu")])));
+        assert_eq!(labels("", r#"{cluster="home"}"#, 7), Some(Labels::from_pairs([("cluster", "home")])));
+        assert_eq!(labels("", "", 7), Some(Labels::empty()));
+    }
+
+    #[test]
+    fn refused_series_of_an_ingester_have_the_label_of_sites() {
+        let refusal = |site: &str| {
+            let refused = RefusedSeries { tenant: "team".into(), site: site.into(), series_count: 7, culprit: None };
+            refusal_of_ingester(&refused, &SiteLabel::new("dc"))
+        };
+        let labels = Labels::from_pairs([("dc", "eu")]);
+        assert_eq!(refusal("eu"), Some(SiteRefusal { tenant: TenantId::new("team"), labels, series: 7 }));
+        assert_eq!(refusal(""), None);
     }
 
     #[test]

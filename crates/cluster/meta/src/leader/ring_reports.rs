@@ -91,6 +91,7 @@ impl Leader {
             if ring.members.is_empty() {
                 report.shortfall = None;
                 report.problems.clear();
+                report.refused_series = 0;
             } else if is_named(name) && seen.is_some() {
                 report.is_renewal_overdue = self.is_overdue(&report, edges.joined.contains_key(name), now_ms);
             }
@@ -209,7 +210,8 @@ pub(super) fn is_named(ring: &str) -> bool {
 
 /// The fields that are saved at a feature level. Replicas of an earlier release would drop the others.
 fn to_save(report: RingReport, level: u32) -> RingReport {
-    let report = RingReport { is_renewal_overdue: false, is_awaited: false, problems: Vec::new(), ..report };
+    let report =
+        RingReport { is_renewal_overdue: false, is_awaited: false, problems: Vec::new(), refused_series: 0, ..report };
     if level >= SITES {
         return report;
     }
@@ -228,6 +230,7 @@ fn is_due(last: &mut Option<Instant>, now: Instant, interval: Duration) -> bool 
 fn add(sum: &mut RingReport, lease: &LeaseRequest) {
     sum.targets = sum.targets.saturating_add(lease.targets);
     sum.series_count = sum.series_count.zip(lease.series_count).map(|(sum, own)| sum.saturating_add(own));
+    sum.refused_series = sum.refused_series.saturating_add(lease.refused_series);
     sum.has_backlog |= lease.has_backlog;
     sum.backlog_bytes = sum.backlog_bytes.saturating_add(lease.backlog_bytes);
     sum.certificate_expires_ms = sum.certificate_expires_ms.into_iter().chain(lease.certificate_expires_ms).min();
@@ -268,5 +271,15 @@ mod tests {
         add(&mut sum, &lease);
         add(&mut sum, &lease);
         assert_eq!(sum.problems.len(), PROBLEMS_OF_CHECK + 12);
+    }
+
+    #[test]
+    fn the_refused_series_of_scrapers_are_summed_and_not_saved() {
+        let mut sum = RingReport::default();
+        for refused_series in [30, 12] {
+            add(&mut sum, &LeaseRequest { refused_series, ..LeaseRequest::default() });
+        }
+        assert_eq!(sum.refused_series, 42);
+        assert_eq!(to_save(sum, cluster_state::FEATURE_LEVEL).refused_series, 0);
     }
 }

@@ -1,14 +1,15 @@
 //! `/status/sites`: whether the samples of each site arrive.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use model::Labels;
+use model::{Labels, TenantId};
 
 use crate::answer::{Annotations, success_with};
 use crate::app::App;
-use crate::backend::{SiteRing, SiteSender};
+use crate::backend::{SiteReports, SiteRing, SiteSender};
 use crate::caller::Caller;
 use crate::error::ApiError;
 use crate::json::{Json, ToJson};
@@ -18,21 +19,26 @@ use crate::route::Route;
 const UNKNOWN: &str = "the reports of rings are not available";
 
 pub(crate) fn routes() -> Vec<Route> {
+    let summary = "List the named rings, the sites that have stopped pushing, and the sites with refused series.";
     vec![
-        Route::of_tenant("/api/v1/status/sites", "List the named rings, and the sites that have stopped pushing.")
-            .applying_matchers()
-            .get(sites)
-            .returns_json("The label that names sites, and each sender with its labels, state and lateness."),
+        Route::of_tenant("/api/v1/status/sites", summary).applying_matchers().get(sites).returns_json(
+            "The label that names sites, each sender with its state, and the refused series of each site.",
+        ),
     ]
 }
 
 /// `/status/sites`. Clients need the label even while meta has no leader, so that failure is a warning.
 async fn sites(State(app): State<Arc<App>>, caller: Caller) -> Result<Response, ApiError> {
     let _turn = caller.turn(&app).await?;
-    let mut shown = Shown { label: app.backend.site_label(), senders: Vec::new() };
+    let label = app.backend.site_label();
+    let mut shown = Shown { label, senders: Vec::new(), refused: Vec::new() };
     let mut annotations = Annotations::default();
-    match app.backend.site_senders().await {
-        Ok(all) => shown.senders.extend(all.into_iter().filter(|sender| is_visible(&caller, sender))),
+    match app.backend.site_reports().await {
+        Ok(reports) => {
+            shown.refused = refused_sites(&caller, label, &reports);
+            shown.senders = reports.senders;
+            shown.senders.retain(|sender| is_visible(&caller, sender.tenant.as_ref(), &sender.labels));
+        }
         Err(error) if caller.is_operator => annotations.warn(format!("{UNKNOWN}: {error}")),
         // The error may have the addresses of nodes.
         Err(_) => annotations.warn(UNKNOWN.to_owned()),
@@ -40,18 +46,44 @@ async fn sites(State(app): State<Arc<App>>, caller: Caller) -> Result<Response, 
     Ok(success_with(shown, &annotations))
 }
 
-/// The figures of a sender are about all its targets, so its own labels must pass the matchers.
-fn is_visible(caller: &Caller, sender: &SiteSender) -> bool {
-    let has_tenant = match &sender.tenant {
+/// Whether the caller may see a figure about all series with these labels. The labels alone must pass the caller's matchers.
+fn is_visible(caller: &Caller, tenant: Option<&TenantId>, labels: &Labels) -> bool {
+    let has_tenant = match tenant {
         Some(tenant) => caller.tenants().any(|own| own == tenant),
         None => caller.is_operator,
     };
-    has_tenant && restriction::targets::is_visible(caller.matchers(), &Labels::empty(), &sender.labels)
+    has_tenant && restriction::targets::is_visible(caller.matchers(), &Labels::empty(), labels)
+}
+
+/// The sites with refused series that the caller may see, by name. Ingesters and rings both report the scraped series that were
+/// refused for lack of memory, so the larger of their figures counts.
+fn refused_sites(caller: &Caller, label: &str, reports: &SiteReports) -> Vec<RefusedSite> {
+    let mut largest: BTreeMap<&str, u64> = BTreeMap::new();
+    for refusals in [&reports.refused_by_ingesters, &reports.refused_in_rings] {
+        let mut sums: BTreeMap<&str, u64> = BTreeMap::new();
+        for refusal in refusals.iter().filter(|it| is_visible(caller, it.tenant.as_ref(), &it.labels)) {
+            let Some(site) = refusal.labels.get(label) else { continue };
+            let sum = sums.entry(site).or_default();
+            *sum = sum.saturating_add(refusal.series);
+        }
+        for (site, sum) in sums {
+            let series = largest.entry(site).or_default();
+            *series = sum.max(*series);
+        }
+    }
+    largest.into_iter().map(|(site, series)| RefusedSite { site: site.to_owned(), series }).collect()
 }
 
 struct Shown<'a> {
     label: &'a str,
     senders: Vec<SiteSender>,
+    refused: Vec<RefusedSite>,
+}
+
+/// A site, and the number of its refused series.
+struct RefusedSite {
+    site: String,
+    series: u64,
 }
 
 impl ToJson for Shown<'_> {
@@ -59,6 +91,16 @@ impl ToJson for Shown<'_> {
         json.object(|json| {
             json.member("label", self.label);
             json.member("senders", &self.senders);
+            json.member("refused", &self.refused);
+        });
+    }
+}
+
+impl ToJson for RefusedSite {
+    fn write(&self, json: &mut Json) {
+        json.object(|json| {
+            json.member("site", &self.site);
+            json.member("series", self.series);
         });
     }
 }

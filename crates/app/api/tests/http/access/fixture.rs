@@ -8,8 +8,8 @@ use std::time::Duration;
 use access::Access;
 use api::endpoint::Right;
 use api::{
-    ActiveTarget, Alert, AlertState, AlertingRule, ApiConfig, DroppedTarget, Rule, RuleGroup, SenderState, SiteSender,
-    TargetMetadata, Targets,
+    ActiveTarget, Alert, AlertState, AlertingRule, ApiConfig, DroppedTarget, Rule, RuleGroup, SenderState, SiteRefusal,
+    SiteReports, SiteSender, TargetMetadata, Targets,
 };
 use axum::body::Body;
 use http::Request;
@@ -172,6 +172,27 @@ users:
     write("kubeconfig", &kubeconfig.to_string());
 }
 
+fn site_reports() -> SiteReports {
+    let refusal = |tenant: &str, labels: &[(&str, &str)], series| SiteRefusal {
+        tenant: TenantId::new(tenant),
+        labels: labels.iter().copied().collect(),
+        series,
+    };
+    let refused_by_ingesters = vec![
+        refusal("team", &[("cluster", OWN)], 30),
+        refusal("team", &[("cluster", OWN)], 40),
+        refusal("team", &[("cluster", HIDDEN)], 5),
+        refusal("team", &[("cluster", "pushing")], 9),
+        refusal("team", &[], 1000),
+        refusal(TenantId::DEFAULT, &[("cluster", OWN)], 2000),
+    ];
+    let refused_in_rings = vec![
+        refusal("team", &[("cluster", OWN), ("namespace", OWN)], 60),
+        refusal("team", &[("cluster", HIDDEN), ("namespace", HIDDEN)], 8),
+    ];
+    SiteReports { senders: site_senders(), refused_by_ingesters, refused_in_rings }
+}
+
 fn site_senders() -> Vec<SiteSender> {
     let sender = |tenant: Option<&str>, labels: &[(&str, &str)]| SiteSender {
         tenant: tenant.and_then(TenantId::new),
@@ -235,7 +256,7 @@ fn filled() -> Process {
         storage: Arc::new(storage),
         targets,
         rule_groups: vec![RuleGroup { rules, ..RuleGroup::default() }, foreign],
-        site_senders: site_senders(),
+        site_reports: site_reports(),
         alertmanager: Some((200, OF_ALERTMANAGER)),
         cluster: Some(format!("{HIDDEN:?}")),
         ..process

@@ -1,4 +1,6 @@
-//! Who sees the senders of sites.
+//! Who sees the senders and the refused series of sites.
+
+use std::collections::BTreeMap;
 
 use serde_json::Value;
 
@@ -18,5 +20,23 @@ async fn a_sender_is_shown_to_those_who_may_read_all_its_series() {
         let senders = body["data"]["senders"].as_array().unwrap();
         let sites: Vec<&str> = senders.iter().map(|sender| sender["labels"]["cluster"].as_str().unwrap()).collect();
         assert_eq!(sites, expected, "{user}");
+    }
+}
+
+#[tokio::test]
+async fn refused_series_count_once_and_only_for_those_who_may_read_them_all() {
+    let fixture = Fixture::new().await;
+    for (user, expected) in [
+        ("team", &[(OWN, 70), (HIDDEN, 8), ("pushing", 9)][..]),
+        // The figures of ingesters include other namespaces.
+        ("part", &[(OWN, 60)]),
+        ("stranger", &[]),
+        ("operator", &[(OWN, 2000)]),
+    ] {
+        let answer = fixture.send_as(user, "GET", "/api/v1/status/sites", "").await;
+        let body: Value = serde_json::from_str(&answer.body).unwrap();
+        let sites = body["data"]["refused"].as_array().unwrap().iter();
+        let found = BTreeMap::from_iter(sites.map(|it| (it["site"].as_str().unwrap(), it["series"].as_u64().unwrap())));
+        assert_eq!(found, expected.iter().copied().collect(), "{user}");
     }
 }
