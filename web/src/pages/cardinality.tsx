@@ -8,13 +8,15 @@ import type { Count, TsdbStatus } from "../api/types.ts";
 import { Code, Failure, Filter, PageLink, queryParameters, Remarks, Wrapped } from "../parts/basics.tsx";
 import { TenantRemark } from "../parts/filters.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
+import { useFleet } from "../sites/fleet.ts";
+import { SiteChoice } from "../sites/parts.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { useParameter } from "../state/location.ts";
 import { AtRest } from "../storage/at-rest.tsx";
 import { LastUse } from "../storage/last-use.tsx";
 import { readUses, type Usage } from "../storage/usage.ts";
 import { bytes, count, whole } from "../text/number.ts";
-import { quote, selector } from "../text/series.ts";
+import { labelName, quote, selector, withMatcher } from "../text/series.ts";
 import { formatTime, startOfUtcDay, utcDay } from "../text/time.ts";
 
 const DAY = 86400;
@@ -24,13 +26,18 @@ export default function CardinalityPage() {
   const [limit, setLimit] = useParameter("limit", "20");
   const [date, setDate] = useParameter("date");
   const [now] = useState(() => Math.floor(Date.now() / 1000));
-  const parameters = { limit, "match[]": match ? [match] : [] };
-  const today = useAnswer<TsdbStatus>("status/tsdb", date ? { ...parameters, date } : parameters);
+  const [site] = useParameter("site");
+  const fleet = useFleet();
+  const selected = site ? withMatcher(match, `${labelName(fleet.label)}=${quote(site)}`) : match;
+  // The series of a site can't be selected before the label of sites is known.
+  const path = site && !fleet.label ? null : "status/tsdb";
+  const parameters = { limit, "match[]": selected ? [selected] : [] };
+  const today = useAnswer<TsdbStatus>(path, date ? { ...parameters, date } : parameters);
   // The server explains what is wrong with an invalid date.
   const start = date ? startOfUtcDay(date) : now;
   const earlier: Parameters | null = start === null ? null : date ? { date: utcDay(start - DAY) } : { time: now - DAY };
   // What was beyond the limit yesterday may be within it today.
-  const yesterday = useAnswer<TsdbStatus>(earlier && "status/tsdb", { ...parameters, limit: Math.min(10_000, Number(limit) * 20), ...earlier });
+  const yesterday = useAnswer<TsdbStatus>(earlier && path, { ...parameters, limit: Math.min(10_000, Number(limit) * 20), ...earlier });
   const usage = useAnswer<Usage>("status/metric_usage");
   // Counting a day takes a while, and the last answer is that of another one.
   const data = date && today.isLoading ? undefined : today.answer?.data;
@@ -38,7 +45,7 @@ export default function CardinalityPage() {
   const dayBefore = date ? "the day before" : "yesterday";
   const counted = usage.isLoading ? undefined : usage.answer?.data;
   const used = useMemo(() => counted && { since: counted.since, uses: readUses(counted) }, [counted]);
-  const narrow = (matcher: string) => setMatch(match ? `${match.replace(/}\s*$/, "")}${match.includes("{") ? (/{\s*}\s*$/.test(match) ? "" : ", ") : "{"}${matcher}}` : `{${matcher}}`);
+  const narrow = (matcher: string) => setMatch(withMatcher(match, matcher));
   const delta = (rows: Count[] | undefined, row: Count) => {
     if (!rows) return NaN;
     return row.value - (rows.find((each) => each.name === row.name)?.value ?? 0);
@@ -50,7 +57,7 @@ export default function CardinalityPage() {
         label={title}
         rows={rows}
         name={(row) => row.name}
-        reset={match + limit + date}
+        reset={selected + limit + date}
         columns={[
           {
             title: what,
@@ -76,6 +83,7 @@ export default function CardinalityPage() {
     <>
       <div class="controls">
         <h1>Cardinality</h1>
+        <SiteChoice fleet={fleet} />
         <Filter value={match} change={setMatch} placeholder='Only series like {job="api"}' label="Selector" />
         <label>
           Day (UTC) <input type="date" value={date} max={utcDay(now)} onChange={(event) => setDate(event.currentTarget.value)} />
@@ -93,9 +101,10 @@ export default function CardinalityPage() {
             ))}
           </select>
         </label>
-        {match && !date && <PageLink page="query" parameters={queryParameters(`count by (__name__) (${match})`, "table")}>Query these series</PageLink>}
+        {selected && !date && <PageLink page="query" parameters={queryParameters(`count by (__name__) (${selected})`, "table")}>Query these series</PageLink>}
       </div>
       <Failure error={today.error} again={today.again} />
+      {path === null && <Remarks warnings={fleet.warnings} />}
       <Remarks warnings={today.answer?.warnings} infos={today.answer?.infos} />
       {!data && !today.error && <p class="quiet">Counting…</p>}
       {data && (
@@ -108,7 +117,7 @@ export default function CardinalityPage() {
               </>
             )}
           </p>
-          {data.headStats.numSeries === 0 && !match && !date && <TenantRemark>has no series.</TenantRemark>}
+          {data.headStats.numSeries === 0 && !selected && !date && <TenantRemark>has no series.</TenantRemark>}
           <div class="columns">
             {table("Series of each metric", data.seriesCountByMetricName, before?.seriesCountByMetricName, "Metric", (name) => `__name__=${quote(name)}`, {
               title: "Last query",
@@ -124,7 +133,7 @@ export default function CardinalityPage() {
         </>
       )}
       {/* These figures are those of all series and days. */}
-      {!match && !date && <AtRest limit={limit} usage={used} />}
+      {!selected && !date && <AtRest limit={limit} usage={used} />}
       <Failure error={usage.error} again={usage.again} />
       <Remarks warnings={usage.answer?.warnings} infos={usage.answer?.infos} />
       {used && <p class="quiet">The queries of all queriers and of rules are counted since {formatTime(Math.round(used.since))}.</p>}

@@ -12,7 +12,10 @@ import { roughDuration } from "../text/duration.ts";
 import { search } from "../text/filter.ts";
 import { whole } from "../text/number.ts";
 
-const KINDS = { silent: "bad", late: "warning", unknown: "quiet", onTime: "good" } as const;
+const KINDS = { silent: "bad", late: "warning", refused: "bad", unknown: "quiet", onTime: "good" } as const;
+
+/** The states that the filter offers even if no site has them. */
+const USUAL_STATES: readonly SiteState[] = ["silent", "late", "onTime"];
 
 const COLUMNS: Column<SiteFigures>[] = [
   { title: "Site", share: 24, order: (site) => site.name, cell: (site) => <b><Wrapped text={site.name} /></b> },
@@ -20,7 +23,8 @@ const COLUMNS: Column<SiteFigures>[] = [
   { title: "Lateness", isNumber: true, order: (site) => site.latenessSeconds ?? Number.MAX_SAFE_INTEGER, cell: lateness },
   { title: "Targets", isNumber: true, order: (site) => site.targets ?? 0, cell: (site) => targets(site, site.targets) },
   { title: "Down", isNumber: true, order: (site) => site.down ?? 0, cell: (site) => targets(site, site.down, { health: "down" }) },
-  { title: "Series", isNumber: true, order: (site) => site.series ?? 0, cell: (site) => (site.series === undefined ? "" : whole(site.series)) },
+  { title: "Series", isNumber: true, order: (site) => site.series ?? 0, cell: series },
+  { title: "Refused series", isNumber: true, order: (site) => site.refusedSeries ?? 0, cell: refusedSeries },
   { title: "Firing alerts", isNumber: true, order: (site) => site.firing ?? 0, cell: firing },
   { title: "Version", order: (site) => site.versions.join(), cell: (site) => site.versions.join(", ") },
 ];
@@ -33,7 +37,7 @@ export default function SitesPage() {
   const inState = rows.filter((site) => states.length === 0 || states.includes(site.state));
   const found = search(filter, inState, (site) => ({ texts: [...site.versions, ...site.rings.map((ring) => ring.name)], labels: site.labels }));
   const number = (state: SiteState) => rows.filter((site) => site.state === state).length;
-  const offered = STATES.filter((state) => state !== "unknown" || states.includes(state) || number(state) > 0);
+  const offered = STATES.filter((state) => USUAL_STATES.includes(state) || states.includes(state) || number(state) > 0);
   return (
     <>
       <div class="controls">
@@ -43,6 +47,9 @@ export default function SitesPage() {
       </div>
       <Remarks warnings={[...new Set([...fleet.warnings, ...warnings])]} />
       {number("silent") > 0 && <p class="quiet">A silent site is cut off or stopped. Its figures are from its last contact.</p>}
+      {rows.some((site) => site.refusedSeries !== undefined) && (
+        <p class="quiet">Refused series are not stored, because a label explodes, the heads are full, or a limit is reached. Their number leads to the site's largest metrics.</p>
+      )}
       {found.length > 0 && <GrowingTable label="Sites" rows={found} reset={filter + states.join()} name={(site) => site.name} columns={COLUMNS} />}
       {rows.length > 0 && found.length === 0 && <NoMatch what="site" />}
       {fleet.isLoaded && rows.length === 0 && (
@@ -66,6 +73,24 @@ function targets(site: SiteFigures, number: number | undefined, parameters: Reco
   return (
     <PageLink page="targets" parameters={{ site: site.name, ...parameters }}>
       {whole(number)}
+    </PageLink>
+  );
+}
+
+function series(site: SiteFigures) {
+  if (site.series === undefined) return "";
+  return (
+    <PageLink page="cardinality" parameters={{ site: site.name }}>
+      {whole(site.series)}
+    </PageLink>
+  );
+}
+
+function refusedSeries(site: SiteFigures) {
+  if (site.refusedSeries === undefined) return "";
+  return (
+    <PageLink page="cardinality" parameters={{ site: site.name }}>
+      <State kind="bad">{whole(site.refusedSeries)}</State>
     </PageLink>
   );
 }

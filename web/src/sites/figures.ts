@@ -63,7 +63,7 @@ function ofRings({ rings, latenessSeconds }: Site): Pick<SiteFigures, "targets" 
 }
 
 function worstFirst(a: SiteFigures, b: SiteFigures): number {
-  return byDelay(a, b) || (b.firing ?? 0) - (a.firing ?? 0) || (b.down ?? 0) - (a.down ?? 0) || NAMES.compare(a.name, b.name);
+  return byDelay(a, b) || (b.refusedSeries ?? 0) - (a.refusedSeries ?? 0) || (b.firing ?? 0) - (a.firing ?? 0) || (b.down ?? 0) - (a.down ?? 0) || NAMES.compare(a.name, b.name);
 }
 
 function grouped<T, K>(items: readonly T[], keyOf: (item: T) => K): Map<K, T[]> {

@@ -5,7 +5,7 @@ import { useMemo, useState } from "preact/hooks";
 import type { InstantSeries } from "../api/types.ts";
 import { type Loaded, useAnswer } from "../state/answer.ts";
 import { anyOf, labelName, quote } from "../text/series.ts";
-import { reportedSites, sampledSite, type Sender, type Site } from "./site.ts";
+import { type Refusal, reportedSites, sampledSite, type Sender, type Site, withRefusals } from "./site.ts";
 
 export interface Fleet {
   /** The label that names sites; empty until it is known. */
@@ -27,8 +27,8 @@ const LISTED_SECONDS = 3600;
 const QUERY_EVERY_SECONDS = 15;
 
 export function useFleet(everySeconds = 15): Fleet {
-  const reports = useAnswer<{ label: string; senders: Sender[] }>("status/sites", {}, everySeconds);
-  const { label = "", senders = [] } = reports.answer?.data ?? {};
+  const reports = useAnswer<{ label: string; senders: Sender[]; refused?: Refusal[] }>("status/sites", {}, everySeconds);
+  const { label = "", senders = [], refused = [] } = reports.answer?.data ?? {};
   const reported = useMemo(() => reportedSites(label, senders), [reports.answer]);
   const [start] = useState(() => Math.floor(Date.now() / 1000) - LISTED_SECONDS);
   const stored = useAnswer<string[]>(label ? `label/${encodeURIComponent(label)}/values` : null, { "match[]": TARGET_METRICS, start }, 60);
@@ -38,7 +38,8 @@ export function useFleet(everySeconds = 15): Fleet {
   const ages = useVector(withoutRing && `time() - max by (${labelName(label)}) (${times})`);
   const sites = useMemo(() => {
     const known = ages.answer && !ages.error ? bySite(label, ages) : undefined;
-    return new Map([...others.map((name) => [name, sampledSite(label, name, known)] as const), ...reported]);
+    const listed = new Map([...others.map((name) => [name, sampledSite(label, name, known)] as const), ...reported]);
+    return withRefusals(label, listed, refused);
   }, [reported, stored.answer, ages.answer, ages.error]);
   return { label, sites, withoutRing, isLoaded: stored.answer !== undefined, warnings: warningsOf([reports, stored, ages]) };
 }

@@ -7,7 +7,7 @@ import { roughDuration } from "../text/duration.ts";
 import type { Fleet } from "./fleet.ts";
 import { isBehind, type Site } from "./site.ts";
 
-export const STATE_WORDS = { silent: "silent", late: "late", unknown: "not known", onTime: "on time" } as const;
+export const STATE_WORDS = { silent: "silent", late: "late", refused: "losing series", unknown: "not known", onTime: "on time" } as const;
 
 /** Nothing in a cluster without sites. */
 export function SiteChoice({ fleet }: { fleet: Fleet }) {

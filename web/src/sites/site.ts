@@ -3,7 +3,7 @@
 import type { Labels } from "../api/types.ts";
 
 /** The worst first. */
-export const STATES = ["silent", "late", "unknown", "onTime"] as const;
+export const STATES = ["silent", "late", "refused", "unknown", "onTime"] as const;
 export type SiteState = (typeof STATES)[number];
 
 export interface SiteRing {
@@ -21,6 +21,12 @@ export interface Sender {
   ring: SiteRing | null;
 }
 
+/** A site of which shards refuse series. */
+export interface Refusal {
+  site: string;
+  series: number;
+}
+
 export interface Site {
   name: string;
   labels: Labels;
@@ -28,6 +34,8 @@ export interface Site {
   latenessSeconds: number | null;
   /** None if it pushes, or if the user may not see them. */
   rings: SiteRing[];
+  /** Absent if none of its series are refused. */
+  refusedSeries?: number;
 }
 
 /** Samples of this age are overdue at Prometheus' default interval of a minute, with time for their delivery. */
@@ -52,6 +60,19 @@ export function sampledSite(label: string, name: string, ages: ReadonlyMap<strin
   const age = ages?.get(name);
   if (age === undefined) return { ...site, state: ages ? "silent" : "unknown", latenessSeconds: null };
   return { ...site, state: age > LATE_SAMPLE_SECONDS ? "late" : "onTime", latenessSeconds: Math.max(0, Math.round(age)) };
+}
+
+/**
+ * Adds the refused series to the sites. A site that is behind keeps that state, which is worse.
+ * A site whose series were all refused has neither a report nor samples, and is listed for its refusals alone.
+ */
+export function withRefusals(label: string, sites: ReadonlyMap<string, Site>, refusals: readonly Refusal[]): Map<string, Site> {
+  const all = new Map(sites);
+  for (const { site: name, series } of refusals) {
+    const site = sites.get(name) ?? sampledSite(label, name, undefined);
+    all.set(name, { ...site, state: isBehind(site) ? site.state : "refused", refusedSeries: series });
+  }
+  return all;
 }
 
 type Delay = Pick<Site, "state" | "latenessSeconds">;

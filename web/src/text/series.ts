@@ -34,6 +34,14 @@ export function selector(labels: Labels): string {
   return matchers.length || !name ? `${name}{${matchers.join(", ")}}` : name;
 }
 
+/** Adds a matcher to the text of a selector, which may be empty or only a metric name. */
+export function withMatcher(text: string, matcher: string): string {
+  const trimmed = text.trim();
+  if (!trimmed.endsWith("}")) return `${trimmed}{${matcher}}`;
+  const open = trimmed.slice(0, -1).trimEnd();
+  return `${open}${open.endsWith("{") ? "" : open.endsWith(",") ? " " : ", "}${matcher}}`;
+}
+
 /** The names of all labels that some of the series have. */
 export function labelNames(rows: { metric: Labels }[]): string[] {
   return [...new Set(rows.flatMap((row) => Object.keys(row.metric)))].sort();

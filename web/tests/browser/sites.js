@@ -7,13 +7,13 @@ import { isReadable, open, PHONE, sees } from "./open.js";
 const TIME = "2026-12-22T12:00:00Z";
 
 /** Answers for 499 sites with a ring and one that pushes, without an Alertmanager. `site-300` is silent, and `site-200` late. */
-async function mockFleet(page) {
+async function mockFleet(page, refused = []) {
   const answer = (path, data) => page.route(`**/api/v1/${path}`, (route) => route.fulfill({ json: { status: "success", data } }));
   const names = Array.from({ length: 499 }, (_, number) => `site-${number}`);
   const senders = names.map((name) => ({ labels: { cluster: name }, state: "onTime", latenessSeconds: 1, ring: { name, targets: 48, series: 91_204, versions: ["1.2.3"] } }));
   Object.assign(senders[300], { state: "silent", latenessSeconds: 408 });
   Object.assign(senders[200], { state: "late", latenessSeconds: 900 });
-  await answer("status/sites", { label: "cluster", senders });
+  await answer("status/sites", { label: "cluster", senders, refused });
   await answer("label/cluster/values?*", [...names, "pusher"]);
   await answer("query?*cluster*", { result: [{ metric: { cluster: "pusher", version: "3.1.0" }, value: [0, "7"] }] });
 
@@ -55,6 +55,25 @@ test("of 500 sites the worst come first, and lead to their targets", () =>
     await page.getByRole("searchbox").fill("cluster=site-4");
     await page.getByText("http://site-400/metrics").waitFor({ state: "detached" });
     await sees(page, "http://site-4/metrics");
+  }));
+
+test("a site with refused series is not on time, and leads to its cardinality", () =>
+  open("status", async (page) => {
+    await mockFleet(page, [{ site: "pusher", series: 30 }, { site: "site-7", series: 12_000 }]);
+    await visit(page, "Sites");
+    const rows = page.getByRole("table", { name: "Sites" }).locator("tbody tr");
+    await rows.nth(2).filter({ hasText: "site-7losing series" }).waitFor();
+    await rows.nth(3).filter({ hasText: "pusherlosing series" }).waitFor();
+    await sees(page, "496 on time");
+    await page.getByRole("button", { name: "2 losing series" }).click();
+    await rows.nth(2).waitFor({ state: "detached" });
+    await looksRight(page, "sites with refused series");
+
+    const counts = (selector) => page.waitForRequest((request) => new URL(request.url()).searchParams.get("match[]") === selector);
+    await Promise.all([counts('{cluster="site-7"}'), page.getByRole("link", { name: "12,000" }).click()]);
+    assert.equal(await page.getByRole("combobox", { name: "Site" }).inputValue(), "site-7");
+    await Promise.all([counts('up{cluster="site-7"}'), page.getByLabel("Selector").fill("up")]);
+    await Promise.all([counts("up"), choose(page, "")]);
   }));
 
 test("the alerts of a silent site have the age of its samples, and nothing is silenced without an Alertmanager", () =>

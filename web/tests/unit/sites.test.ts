@@ -3,7 +3,8 @@ import { test } from "node:test";
 
 import type { AlertingRule, RuleGroup } from "../../src/api/types.ts";
 import { groupsOfSite } from "../../src/sites/groups.ts";
-import { reportedSites, sampledSite, type Sender, type SiteState } from "../../src/sites/site.ts";
+import { reportedSites, sampledSite, type Sender, type SiteState, withRefusals } from "../../src/sites/site.ts";
+import { withMatcher } from "../../src/text/series.ts";
 
 function ring(name: string, dc: string, state: SiteState, latenessSeconds: number): Sender {
   return { labels: { dc }, state, latenessSeconds, ring: { name, targets: 1, series: 1, versions: [] } };
@@ -19,6 +20,18 @@ test("a site without a report has the state of its samples", () => {
   const ages = new Map([["a", 90], ["b", 91]]);
   assert.deepEqual(["a", "b", "c"].map((name) => sampledSite("dc", name, ages).state), ["onTime", "late", "silent"]);
   assert.equal(sampledSite("dc", "a", undefined).state, "unknown");
+});
+
+test("a site with refused series is not on time, and is listed without any sample", () => {
+  const reported = reportedSites("dc", [ring("a", "a", "onTime", 0), ring("b", "b", "late", 9), ring("c", "c", "onTime", 0)]);
+  const all = withRefusals("dc", reported, [{ site: "a", series: 5 }, { site: "b", series: 6 }, { site: "new", series: 7 }]);
+  const expected = [["b", "late", 6], ["a", "refused", 5], ["c", "onTime", undefined], ["new", "refused", 7]];
+  assert.deepEqual([...all.values()].map((site) => [site.name, site.state, site.refusedSeries]), expected);
+});
+
+test("the matcher of a site is added to any selector", () => {
+  const added = ["", "up", "{ }", 'up{job="a"} ', '{job="a",}', '{job="{"}'].map((text) => withMatcher(text, 'dc="eu"'));
+  assert.deepEqual(added, ['{dc="eu"}', 'up{dc="eu"}', '{dc="eu"}', 'up{job="a", dc="eu"}', '{job="a", dc="eu"}', '{job="{", dc="eu"}']);
 });
 
 test("a site has neither the alerts, the failures nor the own rules of others", () => {
