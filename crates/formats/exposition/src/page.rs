@@ -39,6 +39,10 @@ use changes::{LineHasher, compare};
 use skeleton::{Cutter, Skeleton};
 use skim::skim;
 
+/// The lines of a page are not hashed if it has more than this many for each sample of its shape, and [`EXTRA_LINES`].
+const LINES_PER_SAMPLE: usize = 8;
+const EXTRA_LINES: usize = 1 << 16;
+
 /// The identity of a page without its numbers. The module documentation says what equality of shapes means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Shape {
@@ -139,6 +143,21 @@ impl PageReader {
         Self { seed, skeleton: Vec::new(), line_feeds: Vec::new(), numbers: Numbers::default() }
     }
 
+    /// The size of the buffers that the reader keeps for the next page, in bytes.
+    pub fn size_bytes(&self) -> usize {
+        fn bytes_of<T>(buffer: &Vec<T>) -> usize {
+            buffer.capacity() * size_of::<T>()
+        }
+        let Numbers { values, timestamps, exemplars, exemplar_labels } = &self.numbers;
+        let of_numbers = bytes_of(values) + bytes_of(timestamps) + bytes_of(exemplars) + bytes_of(exemplar_labels);
+        bytes_of(&self.skeleton) + bytes_of(&self.line_feeds) + of_numbers
+    }
+
+    /// Frees the buffers that the reader keeps for the next page.
+    pub fn release_buffers(&mut self) {
+        *self = Self::new(self.seed);
+    }
+
     /// The shape of a page; `None` if pages like this one must be read by the full parser.
     ///
     /// These are pages in protobuf or OpenMetrics 2.0.0 or with histograms to be converted, and pages with rare syntax such as
@@ -204,7 +223,8 @@ impl PageReader {
         Columns { page, numbers: &self.numbers }
     }
 
-    /// The lines of a page that has this shape; `None` if they depend on each other, as those with start timestamps do.
+    /// The lines of a page that has this shape; `None` if they depend on each other, as those with start timestamps do, or if
+    /// nearly all of very many lines are comments or empty.
     pub fn lines(&mut self, page: &[u8], shape: &Shape) -> Option<Lines> {
         self.hash_lines(page, shape).map(|hasher| Lines(hasher.hashes))
     }
@@ -238,6 +258,11 @@ impl PageReader {
             return None;
         }
         self.begin(page);
+        // Each comment and each empty line takes memory, too.
+        let line_count: usize = self.line_feeds.iter().map(|word| word.count_ones() as usize).sum();
+        if line_count > LINES_PER_SAMPLE * shape.sample_count + EXTRA_LINES {
+            return None;
+        }
         let mut hasher = LineHasher::new(page, &mut self.skeleton, self.seed, shape.sample_count);
         skim(page, &self.line_feeds, shape, &mut hasher, &mut self.numbers)?;
         Some(hasher)

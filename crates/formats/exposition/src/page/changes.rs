@@ -18,6 +18,11 @@ const LOOK_AHEAD: usize = 64;
 pub struct Lines(pub(super) Vec<u64>);
 
 impl Lines {
+    /// The memory of the lines, in bytes.
+    pub fn size_bytes(&self) -> usize {
+        self.0.capacity() * size_of::<u64>()
+    }
+
     /// Lets the line of a sample count as new in the next page.
     pub fn forget(&mut self, sample: u32) {
         self.0[sample as usize] = 0;

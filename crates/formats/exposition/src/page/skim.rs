@@ -28,6 +28,10 @@ pub(super) fn skim(
         let line = Line { page, start, end };
         let is_sample = line.bytes().first().is_some_and(|first| *first != b'#');
         if is_sample {
+            // Most lines of such a page are new. Stopping here bounds the buffers by the size of the known page.
+            if numbers.values.len() > 2 * shape.sample_count {
+                return None;
+            }
             skeleton.begin_sample(start..end);
             match shape.format {
                 Format::OpenMetrics => line.skim_openmetrics(shape, skeleton, numbers)?,
