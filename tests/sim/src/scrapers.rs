@@ -247,6 +247,7 @@ impl World {
             clock,
             rng: self.rng.fork(),
             cpu: CpuPool::inline(),
+            memory: scraper::ScrapeMemory::default(),
             registry,
             tasks: tasks.clone(),
         };

@@ -1,4 +1,4 @@
-//! Gives up work before the process runs out of memory: first caches, then the largest queries, then new series.
+//! Gives up work before the process runs out of memory: first caches, then the largest queries and growing scrapes, then new series.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use telemetry::{Counter, Gauge};
 
 use crate::flags::ServerFlags;
 use crate::process::Process;
-use crate::sizes::Sizes;
+use crate::sizes::{LARGE_WORK_PERCENT, Sizes};
 
 const INTERVAL: Duration = Duration::from_millis(200);
 /// How often the limit of the control group is read. It can be resized while the process runs.
@@ -21,7 +21,7 @@ const AT_EDGE: u32 = 30;
 /// From this percentage of the memory on, caches are emptied, ...
 const CACHES_PERCENT: u64 = 75;
 /// ... queries get nothing beyond this one, ...
-const QUERIES_PERCENT: u64 = 85;
+const QUERIES_PERCENT: u64 = LARGE_WORK_PERCENT;
 /// ... and from this one on, new series are refused until the use is below the one before.
 const SERIES_PERCENT: u64 = 90;
 /// Queries always get this fraction of the memory, so that rules and small dashboards go on.
@@ -36,9 +36,11 @@ pub(crate) fn watch(process: &Process, ingester: Option<Arc<Ingester>>) {
     limit.set(sizes.memory.bytes().cast_signed());
     let used = gauge("memory_used_bytes", "Resident memory of the process that the kernel can't drop.");
     let of_queries = gauge("memory_queries_bytes", "Memory that is charged to the queries of the process.");
+    let of_scrapes = gauge("memory_scrapes_bytes", "Memory that is charged to scraped pages and their series.");
     let help = "Requests for memory that were refused to a query, because the process had too little.";
     let refusals: Counter = process.registry.register("memory_refusals", help, Counter::default());
     let pool = process.query_memory.clone();
+    let scrape_memory = process.scrape_memory.clone();
     let clock = process.clock.clone();
     process.tasks.spawn_until_stopped("memory-pressure", async move {
         let machine = Machine::default();
@@ -49,11 +51,13 @@ pub(crate) fn watch(process: &Process, ingester: Option<Arc<Ingester>>) {
                 resized_at = clock.now();
                 sizes = resized(sizes, &flags, ingester.as_deref());
                 limit.set(sizes.memory.bytes().cast_signed());
+                scrape_memory.set_limits(sizes.scrape_limits());
             }
             // The file can't be opened while the process has no free file descriptor.
             let used_bytes = machine.anonymous_bytes().unwrap_or(used.get().cast_unsigned());
             used.set(used_bytes.cast_signed());
             of_queries.set(pool.used().cast_signed());
+            of_scrapes.set(scrape_memory.used().cast_signed());
             refusals.inc_by(pool.take_refusals());
             if used_bytes > percent(sizes.memory, CACHES_PERCENT) {
                 pool.clear_caches().await;

@@ -8,6 +8,7 @@ use cluster_state::Client;
 use model::Timestamp;
 use peers::{ApiClient, Peers};
 use retention::Limits;
+use scraper::ScrapeMemory;
 use series::MemoryPool;
 use shared_state::SharedState;
 use stdx::{Clock, CpuPool, Rng, Tasks};
@@ -17,7 +18,7 @@ use tokio::sync::watch;
 use transport::{MemoryNet, Net, Nodes, RequestIdentity, TcpNet, WebPort};
 
 use crate::flags::ServerFlags;
-use crate::sizes::Sizes;
+use crate::sizes::{Sizes, resident_memory};
 use crate::{certificates, prometheus_metrics, zone};
 
 /// The resources that all roles of a process share.
@@ -36,6 +37,8 @@ pub(crate) struct Process {
     pub(crate) sizes: Sizes,
     /// The memory of all queries, rules and reads.
     pub(crate) query_memory: MemoryPool,
+    /// The memory of all scraped pages and their series.
+    pub(crate) scrape_memory: ScrapeMemory,
     /// How many exemplars all shards keep together, once the configuration is loaded.
     pub(crate) max_exemplars: watch::Sender<Option<u64>>,
     /// The retention of the flags and of the configuration, once that is loaded.
@@ -88,6 +91,7 @@ impl Process {
             pools,
             sizes,
             query_memory: MemoryPool::new(sizes.all_queries.bytes()),
+            scrape_memory: ScrapeMemory::new(sizes.scrape_limits(), resident_memory),
             flags,
             clock,
             started,

@@ -1,6 +1,7 @@
 //! Divides the memory of a process: docs/adr/0020-memory.md.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use scraper::{MemoryLimits, Resident};
 use series::MemoryPool;
 use stdx::{ByteSize, Machine};
 use transport::Role;
@@ -9,6 +10,9 @@ use crate::flags::ServerFlags;
 
 /// The limit for heads where the memory is not known.
 const FIXED_HEADS: ByteSize = ByteSize::gib(8);
+
+/// Large queries and growing scrapes get no memory once the process uses this percentage of its memory.
+pub(crate) const LARGE_WORK_PERCENT: u64 = 85;
 
 /// The sizes that flags set, or that follow from the memory.
 #[derive(Clone, Copy, Debug)]
@@ -21,6 +25,8 @@ pub(crate) struct Sizes {
     pub(crate) rule_results: ByteSize,
     pub(crate) page_cache: ByteSize,
     pub(crate) results_cache: ByteSize,
+    /// The budget for scraped pages and their series.
+    pub(crate) scrapes: ByteSize,
     pub(crate) scrape_buffer: ByteSize,
     pub(crate) receiving: ByteSize,
     pub(crate) connections: usize,
@@ -44,10 +50,15 @@ impl Sizes {
             rule_results: ByteSize(rest / 4),
             page_cache: flags.query.cache_bytes.unwrap_or(at_most(rest / 8, 256)),
             results_cache: flags.query.results_cache_bytes.unwrap_or(at_most(memory / 32, 128)),
+            scrapes: ByteSize(rest / 4 * 3),
             scrape_buffer: flags.scrape.buffer.unwrap_or(at_most(rest / 4, 256)),
             receiving: at_most(rest / 4, 512),
             connections: flags.web.max_connections.unwrap_or(connections as usize),
         }
+    }
+
+    pub(crate) fn scrape_limits(self) -> MemoryLimits {
+        MemoryLimits { budget: self.scrapes, process: ByteSize(self.memory.bytes() / 100 * LARGE_WORK_PERCENT) }
     }
 
     /// Shows the sizes as the values of the flags that were not given.
@@ -67,6 +78,16 @@ impl Sizes {
             }
         }
     }
+}
+
+/// Measures this process. `None` on other systems than Linux, and while the process has no free file descriptor.
+pub(crate) fn resident_memory() -> Option<Resident> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let field = |name| {
+        let value = status.lines().find_map(|line| line.strip_prefix(name))?;
+        value.trim().strip_suffix(" kB")?.parse().ok().map(ByteSize::kib)
+    };
+    Some(Resident { anonymous: field("RssAnon:")?, mapped: field("RssFile:")? })
 }
 
 /// Raises the soft limit for open files to the hard one, as Go does. Each target and each client takes one.

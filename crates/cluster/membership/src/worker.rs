@@ -71,6 +71,8 @@ pub struct ScraperReport {
     pub external_labels: String,
     /// Whether it reaches the cluster through a gateway.
     pub is_behind_gateway: bool,
+    /// How many series on the last pages of its targets are not stored, because shards have refused them.
+    pub refused_series: u64,
     /// The age of the oldest scrape of its backlog.
     pub backlog_age: Option<Duration>,
     /// Its rates, if it falls behind.

@@ -7,7 +7,6 @@ use bytes::{Bytes, BytesMut};
 use http::header::{AUTHORIZATION, HOST};
 use http::{HeaderMap, Uri};
 use http_body_util::{BodyExt, Full};
-use hyper::ext::ReasonPhrase;
 use stdx::Clock;
 
 use crate::config::{Authentication, HttpClientConfig};
@@ -190,8 +189,7 @@ async fn collect(response: http::Response<Body>, request: &Request) -> Result<Re
         }
     }
     let body = if collected.is_empty() { first } else { collected.freeze() };
-    let reason = parts.extensions.get::<ReasonPhrase>().map(|reason| String::from_utf8_lossy(reason.as_bytes()).into());
-    Ok(Response { status: parts.status, reason, headers: parts.headers, body })
+    Ok(Response::from_parts(parts, body))
 }
 
 #[cfg(test)]

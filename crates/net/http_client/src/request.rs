@@ -8,6 +8,7 @@ use bytes::Bytes;
 use flate2::bufread::MultiGzDecoder;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri};
+use hyper::ext::ReasonPhrase;
 
 use crate::cause::Cause;
 use crate::error::HttpError;
@@ -68,6 +69,13 @@ pub struct Response {
 }
 
 impl Response {
+    /// The response with this head, as [`HttpClient::open`](crate::HttpClient::open) returns it, and this body.
+    pub fn from_parts(parts: http::response::Parts, body: Bytes) -> Self {
+        let reason = parts.extensions.get::<ReasonPhrase>();
+        let reason = reason.map(|reason| String::from_utf8_lossy(reason.as_bytes()).into());
+        Self { status: parts.status, reason, headers: parts.headers, body }
+    }
+
     /// The status as the server sent it: code and reason phrase.
     pub fn status_line(&self) -> String {
         let reason = self.reason.as_deref().or(self.status.canonical_reason()).unwrap_or_default();
@@ -95,27 +103,34 @@ impl Response {
     /// [`HttpError::Decompress`] if it is not compressed in that way.
     pub fn decoded(&self, max_bytes: u64) -> Result<Bytes, HttpError> {
         let mut buffer = Vec::new();
-        let length = self.decoded_in(&mut buffer, max_bytes)?.len();
+        let length = self.decoded_in(&mut buffer, max_bytes, &mut |_| true)?.len();
         Ok(if buffer.is_empty() { self.body.clone() } else { Bytes::from(buffer).slice(..length) })
     }
 
-    /// Like [`Self::decoded`], with a buffer that can be used again.
+    /// Like [`Self::decoded`], with a buffer that can be used again. Before the buffer is enlarged, `may_allocate` is asked with the
+    /// bytes that the buffer takes meanwhile.
     ///
     /// # Errors
-    /// As [`Self::decoded`].
-    pub fn decoded_in<'a>(&'a self, buffer: &'a mut Vec<u8>, max_bytes: u64) -> Result<&'a [u8], HttpError> {
+    /// As [`Self::decoded`], and [`HttpError::TooLarge`] if the buffer is full and may not be enlarged.
+    pub fn decoded_in<'a>(
+        &'a self,
+        buffer: &'a mut Vec<u8>,
+        max_bytes: u64,
+        may_allocate: &mut dyn FnMut(usize) -> bool,
+    ) -> Result<&'a [u8], HttpError> {
         match self.content_encoding() {
             "gzip" => {
                 // The last bytes give the size. What is reserved on their word is bounded by what was received.
                 let stated = self.body.last_chunk().map_or(0, |size| u32::from_le_bytes(*size) as usize);
-                decompress(MultiGzDecoder::new(&*self.body), stated.min(100 * self.body.len()), max_bytes, buffer)
+                let expected_bytes = stated.min(100 * self.body.len());
+                decompress(MultiGzDecoder::new(&*self.body), expected_bytes, max_bytes, buffer, may_allocate)
             }
             "zstd" => {
                 let fail = |error| HttpError::Decompress(Cause::new(error));
                 let mut decoder = zstd::Decoder::with_buffer(&*self.body).map_err(fail)?;
                 decoder.window_log_max(MAX_WINDOW_LOG).map_err(fail)?;
                 // Scrape responses compress about ten times.
-                decompress(decoder, 10 * self.body.len(), max_bytes, buffer)
+                decompress(decoder, 10 * self.body.len(), max_bytes, buffer, may_allocate)
             }
             _ if self.body.len() as u64 > max_bytes => Err(HttpError::TooLarge(max_bytes)),
             _ => Ok(&self.body),
@@ -129,20 +144,28 @@ impl Response {
 }
 
 /// The buffer keeps its length, so that it is not filled with zeros again.
-fn decompress(
+fn decompress<'a>(
     mut decoder: impl Read,
     expected_bytes: usize,
     max_bytes: u64,
-    buffer: &mut Vec<u8>,
-) -> Result<&[u8], HttpError> {
+    buffer: &'a mut Vec<u8>,
+    may_allocate: &mut dyn FnMut(usize) -> bool,
+) -> Result<&'a [u8], HttpError> {
     let too_many = usize::try_from(max_bytes).unwrap_or(usize::MAX).saturating_add(1);
-    if buffer.len() <= expected_bytes {
-        *buffer = vec![0; too_many.min(expected_bytes + expected_bytes / 16 + 1024)];
+    let first_length = too_many.min(expected_bytes + expected_bytes / 16 + 1024);
+    // The expected size may be too high, so a refusal is no error yet.
+    if buffer.len() <= expected_bytes && may_allocate(first_length) {
+        *buffer = vec![0; first_length];
     }
     let mut length = 0;
     while length < too_many {
         if length == buffer.len() {
-            buffer.resize(too_many.min(length + length / 4 + 1024), 0);
+            let next_length = too_many.min(length + length / 4 + 1024);
+            if !may_allocate(length + next_length) {
+                return Err(HttpError::TooLarge(length as u64));
+            }
+            buffer.reserve_exact(next_length - length);
+            buffer.resize(next_length, 0);
         }
         match decoder.read(&mut buffer[length..]).map_err(|error| HttpError::Decompress(Cause::new(error)))? {
             0 => return Ok(&buffer[..length]),

@@ -8,6 +8,7 @@ use proto::entry::Record;
 use row_writer::{Header, Shipment, Stamp};
 
 use crate::job::Job;
+use crate::memory::Charge;
 use crate::page::{Page, Pages, Report, Tools};
 use crate::target::Target;
 
@@ -15,9 +16,12 @@ use crate::target::Target;
 pub struct Pipeline {
     job: Job,
     target: Target,
+    format: Format,
     pages: Pages,
     tools: Tools,
     tick_ms: i64,
+    /// The bytes that the last page was charged for parsing and encoding.
+    charged_bytes: u64,
 }
 
 impl Pipeline {
@@ -34,7 +38,15 @@ impl Pipeline {
             timeout: Duration::from_secs(10),
             options: Options::default(),
         };
-        Self { job: Job::new("node"), target, pages: Pages::default(), tools: Tools::new(1), tick_ms: 0 }
+        Self {
+            job: Job::new("node"),
+            target,
+            format: Format::Text,
+            pages: Pages::default(),
+            tools: Tools::new(1),
+            tick_ms: 0,
+            charged_bytes: 0,
+        }
     }
 
     /// Forces the full parser for the next page.
@@ -42,11 +54,27 @@ impl Pipeline {
         self.pages.forget_shape();
     }
 
+    /// The bytes that the last page was charged for parsing and encoding.
+    pub fn charged_bytes(&self) -> u64 {
+        self.charged_bytes
+    }
+
+    /// The bytes that the target is charged between scrapes. The buffers that targets share are freed.
+    pub fn kept_bytes(&mut self) -> usize {
+        self.tools = Tools::new(1);
+        self.pages.size_bytes()
+    }
+
+    /// Sets the format of the following pages.
+    pub fn set_format(&mut self, format: Format) {
+        self.format = format;
+    }
+
     /// The records of a page, as they are handed to the distributor. They count as stored.
     pub fn records(&mut self, body: &[u8]) -> Vec<Record> {
         self.tick_ms += 15_000;
         let stamp = Stamp { tick_ms: self.tick_ms, timestamp_ms: self.tick_ms, wall_ms: self.tick_ms };
-        let page = Page { body, format: Format::Text, job: &self.job, target: &self.target };
+        let page = Page { body, format: self.format, job: &self.job, target: &self.target };
         let report = |counts, health| Report {
             health,
             duration_seconds: 0.012_345,
@@ -55,7 +83,9 @@ impl Pipeline {
             sample_limit: 0,
             body_size: body.len() as i64,
         };
-        let rows = self.pages.rows(page, stamp, &mut self.tools, report).parts;
+        let mut charge = Charge::unlimited();
+        let rows = self.pages.rows(page, stamp, &mut self.tools, &mut charge, report).parts;
+        self.charged_bytes = charge.peak();
         let header = Header {
             ring: RingName::default(),
             feature_level: 0,

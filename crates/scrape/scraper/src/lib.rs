@@ -8,12 +8,16 @@
 //!
 //! A target's planned times depend only on its ID and interval, and identify its scrapes: so no sample is stored twice when the
 //! target moves to another scraper, or has two owners for a moment.
+//!
+//! Pages and their series are charged to a [`ScrapeMemory`] before they are allocated. When that is full, the targets that have grown fail.
 
 #[doc(hidden)]
 pub mod bench;
 mod fetch;
 mod job;
 mod journal;
+mod largest_metric;
+mod memory;
 mod metrics;
 mod page;
 mod pool;
@@ -28,6 +32,7 @@ mod tests;
 mod url;
 
 pub use job::{Histograms, Job, Limits};
+pub use memory::{MemoryLimits, Resident, ScrapeMemory};
 pub use scraper::{Config, Environment, MakeClient, Scraper};
-pub use status::{ActiveTarget, Health, Overrides, PoolTargets, ScrapeStatus};
+pub use status::{ActiveTarget, Health, Overrides, PoolTargets, RefusedSeries, RejectedSamples, ScrapeStatus};
 pub use target::{Populated, Target, TargetError};

@@ -28,6 +28,7 @@ pub(crate) struct Metrics {
     pub(crate) exceeded_target_limit: Counter,
     pub(crate) exceeded_label_limits: Counter,
     pub(crate) exceeded_body_size_limit: Counter,
+    pub(crate) exceeded_memory_limit: Counter,
     pub(crate) exceeded_sample_limit: Counter,
     pub(crate) exceeded_bucket_limit: Counter,
     pub(crate) delivery: DeliveryMetrics,
@@ -98,6 +99,10 @@ impl Metrics {
             exceeded_body_size_limit: counter(
                 "target_scrapes_exceeded_body_size_limit",
                 "Total number of scrapes that hit the body size limit",
+            ),
+            exceeded_memory_limit: counter(
+                "target_scrapes_exceeded_memory_limit",
+                "Total number of scrapes that failed because the scraper had no memory for their page and its series",
             ),
             exceeded_sample_limit: counter(
                 "target_scrapes_exceeded_sample_limit",

@@ -6,24 +6,32 @@
 
 mod attach;
 mod buckets;
+mod cost;
 mod known;
 mod parse;
 mod report;
 mod synthesis;
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use distributor::PushedSeries;
-use exposition::{Format, PageReader, ParseError};
+use exposition::{Format, Lines, PageReader, ParseError};
 use model::Labels;
 use row_writer::{KnownFamilies, Numbers, PartRow, ResultSeries, Scratch, Stamp, TargetRows};
 
 pub(crate) use report::Report;
 
 use crate::job::Job;
+use crate::memory::{Charge, MemoryError};
 use crate::status::{Health, Overrides};
 use crate::target::Target;
 use known::{Known, exemplars_of, numbers_of};
-use parse::parse;
+use parse::{Parsed, parse};
 use report::report_series;
+
+/// The largest buffer that is kept for the next page. New memory costs about as much as filling it.
+const KEPT_BUFFER_BYTES: usize = 4 << 20;
 
 /// The reader and the buffers for pages, which can be reused for other targets.
 #[derive(Debug)]
@@ -69,6 +77,8 @@ pub(crate) enum PageError {
     BucketLimit,
     #[error("{0}")]
     Histogram(String),
+    #[error(transparent)]
+    Memory(#[from] MemoryError),
 }
 
 /// The data to store for a page.
@@ -105,7 +115,21 @@ pub(crate) struct Pages {
     /// The layouts of the target's series. They have those of the last valid page.
     pub(crate) layouts: TargetRows,
     pub(crate) overrides: Overrides,
+    pub(crate) examples: Examples,
     synthesis: synthesis::Synthesis,
+    /// The memory of the metadata of the last valid page, in bytes.
+    families_bytes: usize,
+}
+
+/// Series of the last page that messages about rejected samples name.
+#[derive(Debug, Default)]
+pub(crate) struct Examples {
+    /// A series with a sample that was dropped as a duplicate.
+    pub(crate) repeated: Option<Labels>,
+    /// A series with a sample that was dropped because it is far in the future.
+    pub(crate) in_future: Option<Labels>,
+    /// The series with the oldest sample of a part. It is searched only for the parts that are keys of this map.
+    pub(crate) oldest: BTreeMap<u32, Option<Labels>>,
 }
 
 impl Tools {
@@ -116,6 +140,16 @@ impl Tools {
             scratch: Scratch::default(),
             families: KnownFamilies::default(),
             buffer: Vec::new(),
+        }
+    }
+
+    /// Frees the buffers that a large page has left, because no scrape is charged for them any more.
+    pub(crate) fn release_large_buffers(&mut self) {
+        if self.buffer.capacity() > KEPT_BUFFER_BYTES {
+            self.buffer = Vec::new();
+        }
+        if self.reader.size_bytes() > KEPT_BUFFER_BYTES {
+            self.reader.release_buffers();
         }
     }
 }
@@ -141,6 +175,14 @@ impl Pages {
         self.known = None;
     }
 
+    /// The memory that the target keeps between scrapes, in bytes.
+    pub(crate) fn size_bytes(&self) -> usize {
+        let of_lines = self.known.as_ref().and_then(|known| known.lines.as_ref()).map_or(0, Lines::size_bytes);
+        // The targets with the same metadata share one copy. The status of each target has another reference to the copy.
+        let sharing_targets = (Arc::strong_count(self.layouts.families()) / 2).max(1);
+        self.layouts.size_bytes() + of_lines + self.synthesis.size_bytes() + self.families_bytes / sharing_targets
+    }
+
     /// How the last valid page was read: the label value of a metric.
     pub(crate) fn last_read_method(&self) -> &'static str {
         match self.read_method {
@@ -158,6 +200,7 @@ impl Pages {
         page: Page<'_>,
         stamp: Stamp,
         tools: &mut Tools,
+        charge: &mut Charge,
         report: impl FnOnce(Counts, Health) -> Report,
     ) -> PageRows {
         if page.body.is_empty() {
@@ -168,12 +211,13 @@ impl Pages {
             return PageRows { parts, separate: Vec::new(), counts, result: Ok(()) };
         }
         let Tools { reader, scratch, families: known_families, .. } = tools;
-        if let Some(counts) = self.skim(page, reader, known_families) {
+        if let Some(counts) = self.skim(page, reader, known_families, charge) {
+            self.examples.repeated = self.known.as_ref().and_then(|known| known.repeated.clone());
             let columns = reader.columns(page.body);
             let numbers = Numbers { exemplars: &exemplars_of(columns), ..numbers_of(columns, page.job) };
             return self.full_rows(page.job, numbers, counts, stamp, &report(counts, Health::Up), scratch);
         }
-        match parse(page) {
+        match self.parse(page, charge) {
             Ok(mut parsed) => {
                 self.read_method = ReadMethod::Parsed;
                 self.synthesis.apply(&mut parsed, page.job, stamp.timestamp_ms);
@@ -187,6 +231,8 @@ impl Pages {
                     report: &report_series(page.job, page.target),
                 });
                 self.has_report_series = true;
+                self.note_families();
+                self.examples.repeated = parsed.repeated.take();
                 self.layouts.share_families(known_families);
                 let mut counts = Counts { added, ..parsed.counts };
                 let numbers = parsed.numbers();
@@ -204,18 +250,44 @@ impl Pages {
         }
     }
 
-    /// Reads the numbers of a page into `reader`, and follows changes of its series. `None` if it needs the full parser.
-    fn skim(&mut self, page: Page<'_>, reader: &mut PageReader, families: &mut KnownFamilies) -> Option<Counts> {
+    /// Parses a whole page, and reserves the memory for its layouts.
+    fn parse(&self, page: Page<'_>, charge: &mut Charge) -> Result<Parsed, (Counts, PageError)> {
+        let parsed = parse(page, charge)?;
+        match charge.set_series(parsed.cost.in_parts(self.layouts.parts_for(parsed.series.len()))) {
+            Ok(()) => Ok(parsed),
+            Err(error) => Err((parsed.counts, error.with_metric_of_series(&parsed.series).into())),
+        }
+    }
+
+    fn note_families(&mut self) {
+        let families = self.layouts.families();
+        let texts = families.iter().map(|(name, metadata)| name.len() + metadata.help.len() + metadata.unit.len());
+        self.families_bytes = size_of_val(&**families) + texts.sum::<usize>();
+    }
+
+    /// Reads the numbers of a page into `reader`, and follows changes of its series. `None` if it needs the full parser, which also
+    /// reports a lack of memory.
+    fn skim(
+        &mut self,
+        page: Page<'_>,
+        reader: &mut PageReader,
+        families: &mut KnownFamilies,
+        charge: &mut Charge,
+    ) -> Option<Counts> {
         let known =
             self.known.as_mut().filter(|known| known.format == page.format && self.layouts.has_placed_series())?;
+        // Skimming needs less. But the usual size of a target must cover the full parser, which any of its pages may need.
+        charge.set_series(known.cost.in_parts(self.layouts.part_count() as usize)).ok()?;
         // A page that has just changed is likely to do so again, and would then be read twice.
         if self.read_method == ReadMethod::Changed || reader.read(page.body, &known.shape).is_none() {
             let (changes, columns) = reader.read_changed(page.body, &known.shape, known.lines.as_ref()?)?;
             if changes.shape != known.shape {
-                let added = known.follow(page, changes, columns, &mut self.layouts, &mut self.overrides)?;
+                let added = known.follow(page, changes, columns, &mut self.layouts, &mut self.overrides, charge)?;
+                let counts = Counts { added, ..known.counts };
+                self.note_families();
                 self.layouts.share_families(families);
                 self.read_method = ReadMethod::Changed;
-                return Some(Counts { added, ..known.counts });
+                return Some(counts);
             }
         }
         self.read_method = ReadMethod::Skimmed;
@@ -230,6 +302,8 @@ impl Pages {
         report: &Report,
         tools: &mut Tools,
     ) -> Vec<PartRow> {
+        self.examples.repeated = None;
+        self.examples.in_future = None;
         if !std::mem::replace(&mut self.has_report_series, true) {
             self.layouts.set_series(ResultSeries { report: &report_series(job, target), ..ResultSeries::default() });
         }
@@ -255,6 +329,11 @@ impl Pages {
         };
         let (parts, out_of_bounds) = self.layouts.rows(&numbers, stamp, scratch);
         counts.out_of_bounds += out_of_bounds;
+        self.examples.in_future =
+            if counts.out_of_bounds > 0 { self.layouts.series_in_future(&numbers, stamp) } else { None };
+        for (part, series) in &mut self.examples.oldest {
+            *series = self.layouts.oldest_series(*part, &numbers, stamp);
+        }
         PageRows { parts, separate: Vec::new(), counts, result: Ok(()) }
     }
 }

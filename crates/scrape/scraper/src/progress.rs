@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -49,6 +49,7 @@ impl Worker for ScrapeWorker {
                 tenant: self.tenant.clone(),
                 external_labels: jobs.external_labels.clone(),
                 is_behind_gateway: self.is_behind_gateway,
+                refused_series: self.progress.refused_series.load(Ordering::Relaxed),
                 backlog_age: self.outbox.backlog_age(),
                 shortfall: self.outbox.shortfall(),
                 shortest_interval: jobs.shortest_interval(),
@@ -98,6 +99,8 @@ impl Worker for ScrapeWorker {
 pub(crate) struct Progress {
     /// The number of targets that this scraper owns, in all jobs.
     pub(crate) owned: AtomicU32,
+    /// The sum of all [`RefusedCount`]s.
+    refused_series: AtomicU64,
     jobs: Mutex<Jobs>,
     /// The page of each target at its last successful scrape.
     pages: Mutex<BTreeMap<TargetId, PageSize>>,
@@ -121,6 +124,31 @@ impl Drop for PlannedScrape {
                 count.remove();
             }
         }
+    }
+}
+
+/// The number of refused series of one target, which counts for the scraper until this is dropped.
+pub(crate) struct RefusedCount {
+    progress: Arc<Progress>,
+    count: u64,
+}
+
+impl RefusedCount {
+    pub(crate) fn new(progress: Arc<Progress>) -> Self {
+        Self { progress, count: 0 }
+    }
+
+    pub(crate) fn set(&mut self, count: u64) {
+        let before = std::mem::replace(&mut self.count, count);
+        if count != before {
+            self.progress.refused_series.fetch_add(count.wrapping_sub(before), Ordering::Relaxed);
+        }
+    }
+}
+
+impl Drop for RefusedCount {
+    fn drop(&mut self) {
+        self.set(0);
     }
 }
 

@@ -1,6 +1,8 @@
 //! The periodic task of one target.
 
 mod ending;
+mod reading;
+mod reporting;
 mod splitting;
 
 use std::sync::Arc;
@@ -16,27 +18,27 @@ use http_client::HttpClient;
 use model::{RingName, TenantId};
 use parking_lot::Mutex;
 use proto::entry::Outcome;
-use row_writer::{Header, Outbox, Pacing, PartOrder, PartRow, Shipment, Shipped, Stamp};
+use row_writer::{Header, Outbox, Pacing, PartOrder, Shipment, Shipped, Stamp};
 use stdx::{Clock, CpuPool};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::fetch::{Fetched, ScrapeError, decode, fetch};
+use crate::fetch::{History, fetch};
 use crate::job::Job;
 use crate::journal::Journal;
+use crate::memory::{ScrapeMemory, TargetMemory};
 use crate::metrics::Metrics;
-use crate::page::{Counts, Page, PageError, Pages, Report, Tools};
+use crate::page::{Pages, Tools};
 use crate::pool::Pools;
-use crate::progress::Progress;
+use crate::progress::{Progress, RefusedCount};
 use crate::schedule::Schedule;
-use crate::status::{Health, SharedStatus};
+use crate::status::{Rejecter, SharedStatus, rejected_count};
 use crate::target::Target;
+use reading::Outcomes;
 
 /// How long the former owner of a target may still scrape it after all scrapers have applied the change: it is notified with
 /// the next renewal of its lease.
 const HANDOVER_GRACE: Duration = Duration::from_secs(2);
-/// The largest buffer that is kept for the next page. New memory costs about as much as decompressing into it.
-const KEPT_BUFFER_BYTES: usize = 4 << 20;
 
 /// State shared by scrape loops.
 pub(crate) struct Shared {
@@ -51,6 +53,7 @@ pub(crate) struct Shared {
     pub(crate) progress: Arc<Progress>,
     pub(crate) clock: Clock,
     pub(crate) cpu: CpuPool,
+    pub(crate) memory: ScrapeMemory,
     pub(crate) metrics: Metrics,
     pub(crate) journal: Option<Journal>,
     /// A pool of unused tools.
@@ -112,6 +115,10 @@ pub(crate) struct ScrapeLoop {
     /// The time until which the target's former owner may also scrape it.
     shared_until: Option<Instant>,
     pages: Pages,
+    memory: TargetMemory,
+    /// The size of the body of the last successful scrape as it was received, in bytes.
+    last_body_bytes: usize,
+    refused_count: RefusedCount,
     /// The order with the settings for the last page.
     read_by: Option<Arc<Settings>>,
     last_start: Option<Instant>,
@@ -124,20 +131,13 @@ pub(crate) struct ScrapeLoop {
 
 type Withheld = (Vec<Shipment>, PartOrder);
 
-/// The result of a scrape.
-struct Outcomes {
-    pages: Pages,
-    rows: Vec<PartRow>,
-    separate: Vec<PushedSeries>,
-    counts: Counts,
-    error: Option<ScrapeError>,
-    duration: Duration,
-}
-
 impl ScrapeLoop {
     pub(crate) fn new(shared: Arc<Shared>, orders: watch::Receiver<Order>, status: SharedStatus) -> Self {
         Self {
             shared_until: None,
+            memory: TargetMemory::new(&shared.memory),
+            last_body_bytes: 0,
+            refused_count: RefusedCount::new(shared.progress.clone()),
             shared,
             orders,
             status,
@@ -238,21 +238,21 @@ impl ScrapeLoop {
             self.pages.reconfigure();
             self.read_by = Some(settings.clone());
         }
-        let fetched = self.settle_during(fetch(settings.clone(), shared.user_agent.clone())).await;
+        let history = History { charge: self.memory.charge(), last_body_bytes: self.last_body_bytes };
+        let fetching = fetch(settings.clone(), shared.user_agent.clone(), shared.clock.clone(), history);
+        let fetched = self.settle_during(fetching).await;
         let is_first = self.pages.layouts.part_count() == 0;
-        let pages = std::mem::take(&mut self.pages);
-        let outcomes = shared.cpu.run({
-            let shared = shared.clone();
-            move || shared.read(pages, &settings, fetched, stamp, start)
-        });
-        let Outcomes { pages, rows, separate, counts, error, duration } = outcomes.await;
+        let Outcomes { pages, rows, separate, counts, error, duration, charge } =
+            self.read(settings, fetched, stamp, start).await;
         self.pages = pages;
         self.shared.count_page(&self.pages, &rows, &separate, error.is_some());
         if error.is_none() {
             shared.progress.note_page(order.settings.target.id, counts.scraped as u64, schedule.interval_ms());
         }
-        self.report(&counts, error.as_ref(), wall_ms, duration);
-        if !separate.is_empty() {
+        self.report(&order.settings.job, &counts, error.as_ref(), wall_ms, duration);
+        if separate.is_empty() {
+            self.status.lock().rejected_samples.set(Rejecter::Separate, None);
+        } else {
             self.push(&order.settings.target.tenant, separate);
         }
         // The lease may have expired during the scrape.
@@ -262,6 +262,8 @@ impl ScrapeLoop {
             self.end_series_before_split(&header, rows.len() as u32).await;
         }
         let shipments = Shipment::rows(&header, rows);
+        // From here on, the rows count against the buffers for unsent scrapes.
+        drop(charge);
         let part_order = self.pages.layouts.part_order(tick_ms);
         let is_shared = order.is_shared || self.shared_until.is_some_and(|until| start < until);
         if error.is_some() && is_shared {
@@ -319,9 +321,15 @@ impl ScrapeLoop {
     fn push(&mut self, tenant: &TenantId, series: Vec<PushedSeries>) {
         let shared = self.shared.clone();
         let deliveries = shared.outbox.push(tenant, &shared.ring, &series);
+        let status = self.status.clone();
+        let first_series = series.into_iter().next().map(|series| series.labels);
         let answered = async move {
             // Dropped samples are counted where they are dropped.
-            deliveries.await.iter().flatten().for_each(|answer| shared.metrics.delivery.count_answer(answer));
+            let answers = Vec::from_iter(deliveries.await.into_iter().flatten());
+            answers.iter().for_each(|answer| shared.metrics.delivery.count_answer(answer));
+            if let Some(worst) = answers.iter().max_by_key(|answer| rejected_count(answer)) {
+                status.lock().rejected_samples.note_answer(Rejecter::Separate, worst, first_series.as_ref());
+            }
             Vec::new()
         };
         self.under_way.push(answered.boxed());
@@ -354,8 +362,7 @@ impl ScrapeLoop {
             self.shared.metrics.delivery.count_answer(answer);
             let outcome = match answer.outcome() {
                 Outcome::Stored => {
-                    let waited_ms = self.shared.clock.wall_ms() - shipped.stamp.wall_ms;
-                    self.status.lock().note_stored(shipped.part, answer, waited_ms);
+                    self.note_stored(&shipped, answer);
                     "stored"
                 }
                 Outcome::Duplicate => "duplicate",
@@ -365,80 +372,5 @@ impl ScrapeLoop {
                 journal.note(&settings.target, &shipped, outcome);
             }
         }
-    }
-
-    fn report(&self, counts: &Counts, error: Option<&ScrapeError>, wall_ms: i64, duration: Duration) {
-        let mut status = self.status.lock();
-        status.health = if error.is_some() { Health::Down } else { Health::Up };
-        status.last_error = error.map_or_else(String::new, ToString::to_string);
-        status.last_scrape_ms = Some(wall_ms);
-        status.last_duration = duration;
-        status.has_samples = counts.post_relabel > 0;
-        status.families = self.pages.layouts.families().clone();
-        status.overrides.clone_from(&self.pages.overrides);
-        drop(status);
-        let metrics = &self.shared.metrics;
-        metrics.delivery.duplicate_timestamp.inc_by(counts.duplicates.into());
-        metrics.delivery.out_of_bounds.inc_by(counts.out_of_bounds.into());
-        match error {
-            Some(ScrapeError::BodySize) => metrics.exceeded_body_size_limit.inc(),
-            Some(ScrapeError::Page(PageError::SampleLimit)) => metrics.exceeded_sample_limit.inc(),
-            Some(ScrapeError::Page(PageError::BucketLimit)) => metrics.exceeded_bucket_limit.inc(),
-            Some(ScrapeError::Page(PageError::LabelLimit(_))) => metrics.exceeded_label_limits.inc(),
-            _ => return,
-        };
-    }
-}
-
-impl Shared {
-    /// Converts a fetched page to rows. CPU-bound.
-    fn read(&self, mut pages: Pages, settings: &Settings, fetched: Fetched, stamp: Stamp, start: Instant) -> Outcomes {
-        let Settings { job, target, .. } = settings;
-        let taken = self.tools.lock().pop();
-        let mut tools = taken.unwrap_or_else(|| Tools::new(self.seed));
-        let mut duration = Duration::ZERO;
-        let mut report = |counts, body_size, health| {
-            duration = self.clock.now().duration_since(start);
-            Report {
-                health,
-                duration_seconds: duration.as_secs_f64(),
-                counts,
-                timeout_seconds: target.timeout.as_secs_f64(),
-                sample_limit: job.limits.samples,
-                body_size,
-            }
-        };
-        let mut buffer = std::mem::take(&mut tools.buffer);
-        let body = fetched.as_ref().map_err(Clone::clone).and_then(|response| decode(response, job, &mut buffer));
-        let mut separate = Vec::new();
-        let (rows, counts, error) = match body {
-            Ok((body, Ok(format))) => {
-                let size = body.len() as i64;
-                let page = Page { body, format, job, target };
-                let rows = pages.rows(page, stamp, &mut tools, |counts, health| report(counts, size, health));
-                separate = rows.separate;
-                (rows.parts, rows.counts, rows.result.err().map(ScrapeError::from))
-            }
-            Ok((body, Err(error))) => {
-                let report = report(Counts::default(), body.len() as i64, Health::Down);
-                (pages.empty_rows(job, target, &report, &mut tools), Counts::default(), Some(error.into()))
-            }
-            Err(error) => {
-                let size = if matches!(error, ScrapeError::BodySize) { -1 } else { 0 };
-                let report = report(Counts::default(), size, Health::Down);
-                (pages.empty_rows(job, target, &report, &mut tools), Counts::default(), Some(error))
-            }
-        };
-        if buffer.len() <= KEPT_BUFFER_BYTES {
-            tools.buffer = buffer;
-        }
-        self.tools.lock().push(tools);
-        Outcomes { pages, rows, separate, counts, error, duration }
-    }
-
-    fn count_page(&self, pages: &Pages, rows: &[PartRow], separate: &[PushedSeries], has_failed: bool) {
-        self.metrics.count_page(if has_failed { "failed" } else { pages.last_read_method() });
-        let in_rows: u64 = rows.iter().map(|row| u64::from(row.samples)).sum();
-        self.metrics.samples.inc_by(in_rows + separate.iter().map(|series| series.samples.len() as u64).sum::<u64>());
     }
 }

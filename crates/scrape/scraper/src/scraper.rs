@@ -19,6 +19,7 @@ use tokio::sync::watch;
 
 use crate::job::Job;
 use crate::journal::Journal;
+use crate::memory::ScrapeMemory;
 use crate::metrics::Metrics;
 use crate::pool::{Pool, PoolContext, Pools};
 use crate::progress::{Progress, ScrapeWorker};
@@ -68,6 +69,8 @@ pub struct Environment {
     pub rng: Rng,
     /// The CPU pool in which pages are parsed.
     pub cpu: CpuPool,
+    /// The memory for pages and their series.
+    pub memory: ScrapeMemory,
     /// The metrics registry.
     pub registry: Registry,
     /// The tasks of this process.
@@ -95,7 +98,7 @@ impl Scraper {
     /// # Errors
     /// If the journal or the disk buffer cannot be opened.
     pub fn new(config: Config, environment: Environment) -> io::Result<Self> {
-        let Environment { cluster, sink, make_client, clock, rng, cpu, registry, tasks } = environment;
+        let Environment { cluster, sink, make_client, clock, rng, cpu, memory, registry, tasks } = environment;
         let metrics = Metrics::register(&registry, &clock);
         let Config {
             ring,
@@ -152,6 +155,7 @@ impl Scraper {
             progress: progress.clone(),
             clock,
             cpu,
+            memory,
             metrics,
             journal: journal.as_deref().map(Journal::open).transpose()?,
             tools: Mutex::default(),

@@ -1,5 +1,7 @@
 //! The status of targets, for users.
 
+mod losses;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,6 +13,8 @@ use proto::entry::{Outcome, RecordAnswer};
 use row_writer::Families;
 
 use crate::target::Target;
+pub use losses::{RefusedSeries, RejectedSamples};
+pub(crate) use losses::{Rejecter, StoredRow, rejected_count};
 
 /// The health of a target.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -45,10 +49,14 @@ pub struct ScrapeStatus {
     pub health: Health,
     /// The error, with Prometheus' message; empty if it succeeded.
     pub last_error: String,
+    /// Whether the scrape has failed because the scraper had no memory for it.
+    pub lacks_memory: bool,
     /// Why the last answered scrape is not stored, by part. The target is up nevertheless.
     pub rejections: BTreeMap<u32, String>,
-    /// Why shards refuse series of the target, by part. The target is up nevertheless.
-    pub refusals: BTreeMap<u32, String>,
+    /// The series of the target that shards refuse. The target is up nevertheless.
+    pub refused_series: RefusedSeries,
+    /// Why single samples of the last scrape are not stored. The target is up nevertheless.
+    pub rejected_samples: RejectedSamples,
     /// Why scrapes of the target are stored late; empty if they are not.
     pub delay: String,
     /// Its start, in ms since the epoch; `None` if there was none.
@@ -84,14 +92,20 @@ impl Overrides {
 }
 
 impl ScrapeStatus {
-    /// The error of the last scrape, or else why scrapes or series are refused or delayed; empty if none of these.
+    /// The error of the last scrape, or else why scrapes, series or samples are not stored or are delayed; empty if none of these.
     pub fn problem(&self) -> String {
-        match (self.rejections.values().next(), self.refusals.values().next()) {
-            _ if !self.last_error.is_empty() => self.last_error.clone(),
-            (Some(why), _) => format!("the scrape is not stored: {why}"),
-            (None, Some(why)) => format!("some series are not stored: {why}"),
-            (None, None) if !self.delay.is_empty() => format!("samples are delayed: {}", self.delay),
-            (None, None) => String::new(),
+        if !self.last_error.is_empty() {
+            self.last_error.clone()
+        } else if let Some(why) = self.rejections.values().next() {
+            format!("the scrape is not stored: {why}")
+        } else if let Some(why) = self.refused_series.reason() {
+            format!("some series are not stored: {why}")
+        } else if !self.delay.is_empty() {
+            format!("samples are delayed: {}", self.delay)
+        } else if let Some(why) = self.rejected_samples.reason() {
+            format!("some samples are not stored: {why}")
+        } else {
+            String::new()
         }
     }
 
@@ -103,16 +117,19 @@ impl ScrapeStatus {
         };
     }
 
-    /// Notes the answer to a stored part of a scrape. A shard tries refused series again only in some scrapes.
-    pub(crate) fn note_stored(&mut self, part: u32, answer: &RecordAnswer, waited_ms: i64) {
+    /// Notes the answer to a stored part of a scrape. `oldest` is the series with the oldest sample of the part, if that is known.
+    pub(crate) fn note_stored(
+        &mut self,
+        row: StoredRow,
+        answer: &RecordAnswer,
+        oldest: Option<&Labels>,
+        waited_ms: i64,
+    ) {
         if answer.delay_ms > 0 || waited_ms <= UNDELAYED_MS {
             self.delay.clone_from(&answer.delay_reason);
         }
-        if answer.refused_series > 0 {
-            self.refusals.insert(part, answer.reason.clone());
-        } else if !answer.lacks_series {
-            self.refusals.remove(&part);
-        }
+        self.refused_series.note(row, answer);
+        self.rejected_samples.note_answer(Rejecter::Part(row.part), answer, oldest);
     }
 }
 

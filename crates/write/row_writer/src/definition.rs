@@ -61,6 +61,16 @@ impl Definition {
         }
     }
 
+    /// The memory of the encoded layout and its deltas, in bytes.
+    pub(crate) fn size_bytes(&self) -> usize {
+        let wholes = [&self.base].into_iter().chain(self.applied.get()).map(|whole| &whole.message);
+        let removed: usize = self.deltas.iter().map(|delta| size_of_val(&delta.removed_slots[..])).sum();
+        let size_of_message = |message: &entry::LayoutDefinition| {
+            size_of_val(message) + message.common_labels.len() + message.series.len() + message.families.len()
+        };
+        removed + wholes.chain(self.appended()).map(size_of_message).sum::<usize>()
+    }
+
     /// The full definition.
     pub(crate) fn message(&self) -> &entry::LayoutDefinition {
         &self.whole().message

@@ -66,6 +66,11 @@ impl Handshake {
         self.layout.as_ref().map_or_else(Vec::new, |layout| layout.definition.series())
     }
 
+    /// The memory of the layout and the start timestamps, in bytes.
+    pub(crate) fn size_bytes(&self) -> usize {
+        self.layout.as_ref().map_or(0, |layout| layout.definition.size_bytes()) + size_of_val(&*self.starts)
+    }
+
     /// Whether there is a layout.
     pub(crate) fn has_layout(&self) -> bool {
         self.layout.is_some()
@@ -287,6 +292,11 @@ impl Exchange {
         // Absent slots get other values, so that it would be a different reference.
         scrape.becomes_reference = false;
         Some(reference)
+    }
+
+    /// Whether the record that was sent last had the full definition of its layout.
+    pub(crate) fn has_definition(&self) -> bool {
+        self.row.state == LayoutState::Undefined || matches!(self.form, RowForm::Defined { .. })
     }
 
     /// The layout of the record that was sent last.

@@ -29,6 +29,8 @@ pub(crate) struct Part {
     sent_exemplars: SentExemplars,
     /// The number of parts that the shard has reported.
     reported_parts: Option<ReportedParts>,
+    /// The hash and the labels of the series that [`Self::series_in`] has returned last.
+    named: Option<(u64, Labels)>,
 }
 
 impl Part {
@@ -41,6 +43,32 @@ impl Part {
     /// The series of its layout.
     pub(crate) fn series(&self) -> Vec<Labels> {
         self.handshake.series()
+    }
+
+    /// The memory that the part keeps between results, in bytes.
+    pub(crate) fn size_bytes(&self) -> usize {
+        // Each slot has a value in the reference row, and at times another one in the next reference.
+        let of_references = 2 * size_of::<f64>() * self.sources.len();
+        let of_slots = self.hashes.capacity() * size_of::<u64>() + self.sources.capacity() * size_of::<u32>();
+        size_of::<Self>() + of_references + of_slots + self.handshake.size_bytes() + self.sent_exemplars.size_bytes()
+    }
+
+    /// The slots with samples in a result, and the times of these samples in ms.
+    pub(crate) fn sample_times(&self, numbers: &Numbers<'_>, stamp: Stamp) -> impl Iterator<Item = (usize, i64)> {
+        let in_result = self.sources.iter().enumerate().filter(|(_, source)| **source != ABSENT);
+        in_result.map(move |(slot, source)| {
+            let own = numbers.timestamps.get(*source as usize).copied().flatten();
+            (slot, own.map_or(stamp.timestamp_ms, Timestamp::as_ms))
+        })
+    }
+
+    /// The series in a slot. Finding it decodes the layout, so the last one is remembered.
+    pub(crate) fn series_in(&mut self, slot: usize) -> Labels {
+        let hash = self.hashes[slot];
+        match &self.named {
+            Some((named, labels)) if *named == hash => labels.clone(),
+            _ => self.named.insert((hash, self.series().swap_remove(slot))).1.clone(),
+        }
     }
 
     pub(crate) fn reported_parts(&self) -> Option<ReportedParts> {

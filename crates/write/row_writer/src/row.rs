@@ -99,6 +99,11 @@ pub(crate) fn is_set(bits: &[u64], slot: u32) -> bool {
 pub(crate) struct SentExemplars(std::collections::BTreeMap<u32, u64>);
 
 impl SentExemplars {
+    /// The memory of the hashes, in bytes. The nodes of the map are half full.
+    pub(crate) fn size_bytes(&self) -> usize {
+        2 * self.0.len() * (size_of::<u32>() + size_of::<u64>())
+    }
+
     pub(crate) fn clear(&mut self) {
         self.0.clear();
     }

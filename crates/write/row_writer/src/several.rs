@@ -32,6 +32,14 @@ impl Several {
 }
 
 impl Numbers<'_> {
+    /// A series with several samples of which one is far in the future.
+    pub(crate) fn several_in_future(&self, stamp: Stamp) -> Option<&Labels> {
+        let latest_ms = stamp.wall_ms.saturating_add(MAX_AHEAD_MS);
+        let is_in_future = |number: &u32| self.time(*number).is_some_and(|time| time.as_ms() > latest_ms);
+        let mut all = self.several?.values();
+        all.find(|several| several.further.iter().any(is_in_future)).map(|several| &several.labels)
+    }
+
     /// The samples of series that have several, as pushed samples, and how many were dropped because they are far in the future.
     pub fn separate(&self, stamp: Stamp) -> (Vec<PushedSeries>, u32) {
         let mut pushed = Vec::new();

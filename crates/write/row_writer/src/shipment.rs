@@ -92,6 +92,11 @@ impl Shipped {
         self.reply.reported_parts.map(|reported| reported.parts)
     }
 
+    /// Whether the row was sent with its whole layout, so that the shard's answer covers all its series.
+    pub fn has_whole_layout(&self) -> bool {
+        self.reply.exchange.as_ref().is_some_and(Exchange::has_definition)
+    }
+
     /// Whether no shard has its tick, or will get it.
     pub(crate) fn is_lost(&self) -> bool {
         self.delivery.is_some() && !matches!(self.reply.outcome, Some(Outcome::Stored | Outcome::Duplicate))

@@ -7,7 +7,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::definition::families_hash;
 use crate::families::{Families, KnownFamilies};
-use crate::numbers::{Numbers, Stamp};
+use crate::numbers::{MAX_AHEAD_MS, Numbers, Stamp};
 use crate::part::{Part, PartChange, Placing};
 use crate::row::{PartRow, Scratch};
 use crate::shipment::{PartOrder, Shipped};
@@ -40,6 +40,11 @@ impl SeriesChange<'_> {
     /// The samples that are left out because their series have an earlier one.
     pub fn duplicates(&self) -> impl Iterator<Item = u32> {
         self.0.iter().flat_map(|part| &part.duplicates).copied()
+    }
+
+    /// The series of one of the [duplicates](Self::duplicates).
+    pub fn repeated_series(&self) -> Option<&Labels> {
+        self.0.iter().find_map(|part| part.repeated)
     }
 }
 
@@ -102,8 +107,40 @@ impl TargetRows {
     }
 
     /// The series of the layouts: those of the last result, the report series, and possibly some of earlier results.
-    pub fn series(&self) -> Vec<Labels> {
-        self.parts.iter().flat_map(Part::series).collect()
+    /// They are decoded one part at a time.
+    pub fn series(&self) -> impl Iterator<Item = Labels> {
+        self.parts.iter().flat_map(Part::series)
+    }
+
+    /// The memory that the layouts and the reference rows keep between results, in bytes. It leaves out [`Self::families`].
+    pub fn size_bytes(&self) -> usize {
+        self.parts.iter().map(Part::size_bytes).sum()
+    }
+
+    /// The number of parts that the target has once a result has this many series.
+    pub fn parts_for(&self, series_count: usize) -> usize {
+        let mut parts = self.parts.len().max(self.known_parts as usize).max(1);
+        while series_count > parts * self.max_part_series {
+            parts *= 2;
+        }
+        parts
+    }
+
+    /// A series of the last result with a sample that is dropped because it is far in the future.
+    pub fn series_in_future(&mut self, numbers: &Numbers<'_>, stamp: Stamp) -> Option<Labels> {
+        let latest_ms = stamp.wall_ms.saturating_add(MAX_AHEAD_MS);
+        let in_rows = self.parts.iter_mut().find_map(|part| {
+            let (slot, _) = part.sample_times(numbers, stamp).find(|(_, time_ms)| *time_ms > latest_ms)?;
+            Some(part.series_in(slot))
+        });
+        in_rows.or_else(|| numbers.several_in_future(stamp).cloned())
+    }
+
+    /// The series with the oldest sample in a part of the last result.
+    pub fn oldest_series(&mut self, part: u32, numbers: &Numbers<'_>, stamp: Stamp) -> Option<Labels> {
+        let part = self.parts.get_mut(part as usize)?;
+        let (slot, _) = part.sample_times(numbers, stamp).min_by_key(|(_, time_ms)| *time_ms)?;
+        Some(part.series_in(slot))
     }
 
     /// Whether [`Self::set_series`] may be left out for a result with the same series as the last one. False while the target is
@@ -201,16 +238,11 @@ impl TargetRows {
     /// Assigns each series to a part and a slot. Returns how many were not in the last result.
     fn place(&mut self, result: ResultSeries<'_>) -> u32 {
         let ResultSeries { series, families, report } = result;
-        let count = series.len() + report.len();
         let old_parts = self.parts.len();
-        let mut parts = old_parts.max(self.known_parts as usize).max(1);
-        while count > parts * self.max_part_series {
-            parts *= 2;
-        }
+        let parts = self.parts_for(series.len() + report.len());
         let was_split = old_parts > 0 && parts > old_parts;
         let had_missing_series = std::mem::take(&mut self.has_missing_series);
-        let last: Vec<Vec<Labels>> =
-            if was_split { self.parts.iter().map(Part::in_result).collect() } else { Vec::new() };
+        let (gone, continued_count) = if was_split { self.compare(series) } else { Default::default() };
         // If shards reported the split, another writer has already written the staleness markers for it.
         let is_first = !self.has_grown();
         self.parts.resize_with(parts, Part::default);
@@ -223,20 +255,31 @@ impl TargetRows {
         for (index, labels) in report.iter().enumerate() {
             placed[ring::part_of(labels, parts as u32) as usize].report.push((labels, index));
         }
-        let now: HashSet<&Labels> =
-            if was_split { series.iter().map(|(labels, _)| labels).collect() } else { HashSet::new() };
-        for (placing, last) in placed.iter_mut().zip(&last).filter(|_| is_first) {
-            placing.gone = last.iter().filter(|labels| !now.contains(labels)).collect();
-            self.has_missing_series |= !placing.gone.is_empty();
+        if is_first {
+            for (placing, gone) in placed.iter_mut().zip(&gone) {
+                placing.gone = gone.iter().collect();
+                self.has_missing_series |= !gone.is_empty();
+            }
         }
         let placing = self.parts.iter_mut().zip(placed);
         let added = placing.map(|(part, placing)| part.place(&placing, families, has_new_families)).sum();
-        if was_split {
-            // Series that moved to another part are not new.
-            let before: HashSet<&Labels> = last.iter().flatten().collect();
-            return series.iter().filter(|(labels, _)| !before.contains(labels)).count() as u32;
+        // Series that moved to another part are not new.
+        if was_split { (series.len() - continued_count) as u32 } else { added }
+    }
+
+    /// The series of each part that are in the last result but not in `series`, and the number of those that are in both. Only one
+    /// part is decoded at a time, because the labels of all would double the memory that a result takes.
+    fn compare(&self, series: &[(Labels, u32)]) -> (Vec<Vec<Labels>>, usize) {
+        let now: HashSet<&Labels> = series.iter().map(|(labels, _)| labels).collect();
+        let mut continued_count = 0;
+        let mut gone = Vec::new();
+        for part in &self.parts {
+            let (continued, missing): (Vec<_>, Vec<_>) =
+                part.in_result().into_iter().partition(|labels| now.contains(labels));
+            continued_count += continued.len();
+            gone.push(missing);
         }
-        added
+        (gone, continued_count)
     }
 }
 

@@ -33,6 +33,8 @@ struct State {
     pushed: BTreeMap<String, Samples>,
     /// Outcomes for the next records, which are not processed: emulates shards that have lost their layouts.
     answers_to_give: Vec<Outcome>,
+    /// The reason for which new series are refused.
+    refusal: Option<String>,
     /// What answers wait for.
     release: Option<Shared<oneshot::Receiver<()>>>,
 }
@@ -49,6 +51,11 @@ impl FakeShard {
     /// Returns these outcomes for the next records, without processing them.
     pub fn answer_next(&self, outcomes: &[Outcome]) {
         self.state.lock().answers_to_give = outcomes.iter().rev().copied().collect();
+    }
+
+    /// Refuses new series for this reason, or accepts them again.
+    pub fn refuse_new_series(&self, reason: Option<&str>) {
+        self.state.lock().refusal = reason.map(str::to_owned);
     }
 
     /// Delays all answers until the result is dropped.
@@ -103,7 +110,8 @@ impl FakeShard {
             Some(outcome) => RecordAnswer { outcome: outcome.into(), ..RecordAnswer::default() },
             None => {
                 let new = || ShardMachine::new(HeadLimits::default());
-                append(state.shards.entry(scrape.part).or_insert_with(new), scrape)
+                let refusal = state.refusal.clone();
+                append(state.shards.entry(scrape.part).or_insert_with(new), scrape, refusal)
             }
         };
         assert_ne!(answer.outcome(), Outcome::Malformed, "{}", answer.reason);
@@ -150,14 +158,14 @@ fn target_of(scrape: &Scrape) -> TargetId {
     TargetId(u128::from_be_bytes(scrape.target_id[..].try_into().unwrap()))
 }
 
-fn append(shard: &mut ShardMachine, scrape: &Scrape) -> RecordAnswer {
+fn append(shard: &mut ShardMachine, scrape: &Scrape, refusal: Option<String>) -> RecordAnswer {
     let record = record::Record::Scrape(scrape.clone());
     let record = entry::Record {
         tenant: TenantId::DEFAULT.to_owned(),
         record: Some(record),
         ring: String::new(),
         slots: None,
-        verdict: None,
+        verdict: refusal.map(|refuse_new_series| entry::Verdict { refuse_new_series, ..entry::Verdict::default() }),
         placement: None,
         site: String::new(),
         feature_level: 0,

@@ -83,6 +83,7 @@ impl ScraperRole {
             clock: clock.clone(),
             rng: process.rng.fork(),
             cpu: process.pools.scraping.clone(),
+            memory: process.scrape_memory.clone(),
             registry: registry.clone(),
             tasks: tasks.clone(),
         };

@@ -1,11 +1,14 @@
 //! Reads a page by what is known of the last one.
 
 use exposition::{Changes, Columns, Format, Lines, PageReader, Shape};
+use model::Labels;
 use row_writer::{NumberedExemplar, Numbers, TargetRows};
 
+use super::cost::Cost;
 use super::parse::{Parsed, parse};
 use super::{Counts, Page};
 use crate::job::Job;
+use crate::memory::Charge;
 use crate::status::Overrides;
 
 /// The last valid page.
@@ -17,6 +20,10 @@ pub(super) struct Known {
     pub(super) counts: Counts,
     /// Duplicates are left out: such a line is stored as soon as it is the first of its series.
     pub(super) lines: Option<Lines>,
+    /// One of the series that the page repeats.
+    pub(super) repeated: Option<Labels>,
+    /// The memory that the full parser would need for the page.
+    pub(super) cost: Cost,
 }
 
 impl Known {
@@ -29,7 +36,14 @@ impl Known {
         // The page is valid, because it was parsed before.
         let shape = reader.shape(page.body, page.format, page.target.options).ok()??;
         let lines = reader.lines(page.body, &shape).map(|lines| without(lines, &parsed.duplicates));
-        Some(Self { format: page.format, shape, counts: parsed.counts, lines })
+        Some(Self {
+            format: page.format,
+            shape,
+            counts: parsed.counts,
+            lines,
+            repeated: parsed.repeated.clone(),
+            cost: parsed.cost,
+        })
     }
 
     /// Parses the new lines of a page, and changes the series of `layouts` by them. Returns how many were added. `None`, without any
@@ -41,10 +55,14 @@ impl Known {
         columns: Columns<'_>,
         layouts: &mut TargetRows,
         known_overrides: &mut Overrides,
+        charge: &mut Charge,
     ) -> Option<u32> {
         let Changes { shape, lines, moved, new_samples, excerpt } = changes;
-        let Parsed { mut series, mut duplicates, families, several, overrides, .. } =
-            parse(Page { body: &excerpt, ..page }).ok()?;
+        let Parsed { mut series, mut duplicates, families, several, overrides, repeated, mut cost, .. } =
+            parse(Page { body: &excerpt, ..page }, charge).ok()?;
+        let continued_count = (shape.sample_count() - new_samples.len()) as u64;
+        cost.samples += (self.cost.samples as u64 * continued_count / self.shape.sample_count().max(1) as u64) as usize;
+        charge.set_series(cost.in_parts(layouts.part_count() as usize)).ok()?;
         for number in series.iter_mut().map(|(_, number)| number).chain(&mut duplicates) {
             *number = new_samples[*number as usize];
         }
@@ -59,6 +77,8 @@ impl Known {
         }
         overrides.iter().for_each(|(metric, label)| known_overrides.add(metric, label));
         self.shape = shape;
+        self.cost = cost;
+        self.repeated = repeated.or_else(|| change.repeated_series().cloned());
         self.lines = Some(without(lines, &duplicates));
         self.counts = Counts {
             scraped: shape.sample_count() as u32,

@@ -10,7 +10,9 @@ use model::{Histogram, Labels, Metadata, MetricType, Timestamp, Value};
 use row_writer::{NumberedExemplar, Numbers, Several};
 
 use super::attach::{attach, overridden};
+use super::cost::{Cost, TRACKED_SERIES_BYTES};
 use super::{Counts, Page, PageError, buckets};
+use crate::memory::Charge;
 use crate::status::Overrides;
 
 /// The most buckets, spans and bounds of a histogram, in total: the limit of a shard.
@@ -27,6 +29,9 @@ pub(super) struct Parsed {
     pub(super) overrides: Overrides,
     /// The samples that are dropped as duplicates.
     pub(super) duplicates: Vec<u32>,
+    /// The series of the first of these samples.
+    pub(super) repeated: Option<Labels>,
+    pub(super) cost: Cost,
     /// The samples that get a synthetic start timestamp, ascending.
     pub(super) cumulative: Vec<u32>,
     pub(super) values: Vec<f64>,
@@ -82,11 +87,11 @@ fn push_sparse<T: Clone>(list: &mut Vec<Option<T>>, number: u32, item: Option<T>
     }
 }
 
-/// Parses a whole page.
+/// Parses a whole page, and charges the memory for that line by line.
 ///
 /// # Errors
 /// If the page is rejected. The counts are those up to the error.
-pub(super) fn parse(page: Page<'_>) -> Result<Parsed, (Counts, PageError)> {
+pub(super) fn parse(page: Page<'_>, charge: &mut Charge) -> Result<Parsed, (Counts, PageError)> {
     let mut reading = Reading {
         page,
         parsed: Parsed::default(),
@@ -111,13 +116,20 @@ pub(super) fn parse(page: Page<'_>) -> Result<Parsed, (Counts, PageError)> {
                 }
                 reading.sample(&sample, &mut seen)
             }
-            Item::Comment(_) => Ok(()),
+            Item::Comment(text) => {
+                reading.parsed.cost.add_comment(text.len());
+                Ok(())
+            }
             metadata => {
                 reading.metadata(metadata);
                 Ok(())
             }
         };
         if let Err(error) = read {
+            return Err((reading.parsed.counts, error));
+        }
+        if let Err(error) = charge.set_series(reading.parsed.cost.total()) {
+            let error = reading.exceeded.unwrap_or_else(|| error.with_metric_of_series(&reading.parsed.series).into());
             return Err((reading.parsed.counts, error));
         }
     }
@@ -148,6 +160,12 @@ impl Reading<'_> {
         let Page { job, target, .. } = self.page;
         let number = self.parsed.values.len() as u32;
         self.parsed.counts.scraped += 1;
+        if self.exceeded == Some(PageError::SampleLimit) {
+            // Nothing of the page will be stored, so its other samples are only counted and take no memory.
+            self.parsed.counts.post_relabel += u32::from(attach(&sample.series, job, target)?.is_some());
+            return Ok(());
+        }
+        self.parsed.cost.add_sample(sample);
         self.parsed.push_numbers(sample, job.honor_timestamps);
         let Some(labels) = attach(&sample.series, job, target)? else { return Ok(()) };
         self.parsed.counts.post_relabel += 1;
@@ -158,12 +176,14 @@ impl Reading<'_> {
             Entry::Occupied(entry) => Some(*entry.get()),
             Entry::Vacant(entry) => {
                 entry.insert(number);
+                self.parsed.cost.add_series(&labels);
                 None
             }
         };
         if first.is_some() && (sample.timestamp.is_none() || !job.honor_timestamps) {
             self.parsed.counts.duplicates += 1;
             self.parsed.duplicates.push(number);
+            self.parsed.repeated.get_or_insert(labels);
             return Ok(());
         }
         self.check_histogram(number)?;
@@ -175,9 +195,13 @@ impl Reading<'_> {
         }
         if job.synthesizes_starts && sample.start_timestamp.is_none() && self.is_cumulative(labels.metric()) {
             self.parsed.cumulative.push(number);
+            self.parsed.cost.samples += TRACKED_SERIES_BYTES;
         }
         match first {
-            Some(first) => self.parsed.several.entry(first).or_insert_with(|| Several::new(labels)).push(number),
+            Some(first) => {
+                self.parsed.cost.samples += TRACKED_SERIES_BYTES + labels.size_bytes();
+                self.parsed.several.entry(first).or_insert_with(|| Several::new(labels)).push(number);
+            }
             None => self.parsed.series.push((labels, number)),
         }
         Ok(())
@@ -217,6 +241,11 @@ impl Reading<'_> {
     }
 
     fn metadata(&mut self, item: Item<'_>) {
+        self.parsed.cost.add_metadata(match &item {
+            Item::Type { family, .. } => family.len(),
+            Item::Help { family, help: text } | Item::Unit { family, unit: text } => family.len() + text.len(),
+            Item::Comment(_) | Item::Sample(_) => 0,
+        });
         match item {
             Item::Type { family, metric_type } => self.family(&family).metric_type = metric_type,
             Item::Help { family, help } => self.family(&family).help = (*help).into(),

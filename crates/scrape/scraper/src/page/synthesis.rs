@@ -23,6 +23,13 @@ struct Stream {
 }
 
 impl Synthesis {
+    /// The memory of the series, in bytes.
+    pub(super) fn size_bytes(&self) -> usize {
+        let of_value = |value: &Value| if let Value::Histogram(histogram) = value { histogram.size_bytes() } else { 0 };
+        let of_series = self.0.iter().map(|(labels, stream)| labels.size_bytes() + 2 * of_value(&stream.previous));
+        self.0.capacity() * size_of::<(Labels, Stream)>() + of_series.sum::<usize>()
+    }
+
     /// Changes the cumulative samples of a page that was scraped at a time in ms, and removes those that are the first of their series.
     pub(super) fn apply(&mut self, parsed: &mut Parsed, job: &Job, scrape_ms: i64) {
         let mut known = std::mem::take(&mut self.0);

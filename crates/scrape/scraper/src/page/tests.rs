@@ -77,7 +77,11 @@ impl Bench {
         let page = Page { body, format: self.format, job: &job, target: &target };
         let report = self.report(Counts::default(), Health::Up);
         let PageRows { parts, separate, counts, result } =
-            self.pages.rows(page, stamp, &mut self.tools, |counts, health| Report { counts, health, ..report });
+            self.pages.rows(page, stamp, &mut self.tools, &mut Charge::unlimited(), |counts, health| Report {
+                counts,
+                health,
+                ..report
+            });
         self.shard.push(&TenantId::default(), &RingName::default(), &separate).await;
         self.send(stamp, parts).await;
         let error = result.err().map(|error| error.to_string());

@@ -15,7 +15,8 @@ use proto::entry::Outcome;
 use row_writer::{PartOrder, Shipment, Shipped, Stamp};
 
 use super::{Order, Outcomes, ScrapeLoop, Settings, Shared};
-use crate::fetch::fetch;
+use crate::fetch::{History, fetch};
+use crate::memory::TargetMemory;
 use crate::page::Pages;
 use crate::schedule::Schedule;
 
@@ -31,8 +32,8 @@ impl ScrapeLoop {
     pub(super) async fn end(&mut self, order: &Order, schedule: Schedule, tick_ms: i64, is_leaving: bool) -> bool {
         let shared = self.shared.clone();
         let target = &order.settings.target;
-        let own = self.pages.layouts.series();
-        let varying = varying_labels(&target.labels, &own);
+        let varying = varying_labels(&target.labels, self.pages.layouts.series());
+        self.refused_count.set(0);
         if !is_leaving && !self.wait_until(tick_ms).await {
             return false;
         }
@@ -43,7 +44,7 @@ impl ScrapeLoop {
         let successors = shared.pools.successors(target, &varying);
         if successors.iter().any(|successor| successor.target.id == target.id) {
             // Its job was removed and added again. The loop of the new job has the series.
-            self.pages = Pages::default();
+            self.forget_pages();
             return true;
         }
         let continued = self.settle_during(join_all(successors.into_iter().map(|it| shared.continued_by(it)))).await;
@@ -58,12 +59,18 @@ impl ScrapeLoop {
         true
     }
 
+    fn forget_pages(&mut self) {
+        self.pages = Pages::default();
+        self.memory = TargetMemory::new(&self.shared.memory);
+    }
+
     /// Ends all parts of the target. If this scraper has taken it over and never scraped it, only the shards know their number.
     async fn send_final_records(&mut self, order: &Order, schedule: Schedule, stamp: Stamp, continued: &[Labels]) {
         self.send_withheld();
         let header = self.header(order, schedule, stamp);
         // If the target is discovered again, its series start from scratch.
-        let known = std::mem::take(&mut self.pages).layouts.part_count();
+        let known = self.pages.layouts.part_count();
+        self.forget_pages();
         let records = move |parts| Shipment::final_records(&header, parts, continued);
         if known > 0 {
             return self.send_behind_rows(stamp, records(known));
@@ -116,10 +123,11 @@ impl Shared {
         let wall_ms = self.clock.wall_ms();
         let shared = self.clone();
         let stamp = Stamp { tick_ms: wall_ms, timestamp_ms: wall_ms, wall_ms };
-        let fetched = fetch(successor.clone(), self.user_agent.clone()).await;
+        let history = History { charge: TargetMemory::new(&self.memory).charge(), last_body_bytes: 0 };
+        let fetched = fetch(successor.clone(), self.user_agent.clone(), self.clock.clone(), history).await;
         let reading = self.cpu.run(move || {
             let Outcomes { pages, error, .. } = shared.read(Pages::default(), &successor, fetched, stamp, start);
-            Continued { series: pages.layouts.series(), has_failed: error.is_some() }
+            Continued { series: pages.layouts.series().collect(), has_failed: error.is_some() }
         });
         reading.await
     }
@@ -127,7 +135,10 @@ impl Shared {
 
 /// The names of the labels of a target that some of its series lack or have with another value, because of `honor_labels` or
 /// `metric_relabel_configs`. A target that differs in these labels may write the same series.
-fn varying_labels<'a>(target: &'a Labels, series: &[Labels]) -> Vec<&'a str> {
-    let varies = |(name, value): &(&str, &str)| series.iter().any(|labels| labels.get(name) != Some(value));
-    target.iter().filter(varies).map(|(name, _)| name).collect()
+fn varying_labels(target: &Labels, series: impl Iterator<Item = Labels>) -> Vec<&str> {
+    let mut varying = BTreeSet::new();
+    for labels in series {
+        varying.extend(target.iter().filter(|(name, value)| labels.get(name) != Some(value)).map(|(name, _)| name));
+    }
+    Vec::from_iter(varying)
 }

@@ -24,7 +24,7 @@ impl ScrapeLoop {
         let answer = self.shared.clock.timeout(limit, answer).await.unwrap_or_default();
         let stored_parts = answer.iter().filter_map(Shipped::reported_parts).max();
         if let Some(stored_parts) = stored_parts.filter(|stored| *stored < parts && stored.is_power_of_two()) {
-            let records = Shipment::final_records(&header, stored_parts, &self.pages.layouts.series());
+            let records = Shipment::final_records(&header, stored_parts, &Vec::from_iter(self.pages.layouts.series()));
             self.send(stamp, records, PartOrder::Together);
         }
     }

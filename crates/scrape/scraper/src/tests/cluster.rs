@@ -20,6 +20,8 @@ pub(crate) struct FakeCluster {
     /// The membership version that each scraper last reported as applied.
     acting: Mutex<BTreeMap<String, u64>>,
     clock: Clock,
+    /// The number of refused series in the last request for a lease.
+    pub(crate) refused_series: Mutex<u64>,
     pub(crate) behaviour: Mutex<Behaviour>,
 }
 
@@ -37,7 +39,13 @@ pub(crate) struct Behaviour {
 impl FakeCluster {
     pub(crate) fn new(clock: Clock) -> Self {
         let state = ClusterState { feature_level: FEATURE_LEVEL, ..ClusterState::default() };
-        Self { state: watch::channel(Arc::new(state)).0, acting: Mutex::default(), clock, behaviour: Mutex::default() }
+        Self {
+            state: watch::channel(Arc::new(state)).0,
+            acting: Mutex::default(),
+            clock,
+            refused_series: Mutex::default(),
+            behaviour: Mutex::default(),
+        }
     }
 
     /// Emulates an older version, without leaving scrapers and applied membership versions.
@@ -91,6 +99,7 @@ impl Cluster for FakeCluster {
                 self.clock.sleep(limit).await;
                 return Err(RpcError::new(ErrorKind::Unknown, "silence"));
             }
+            *self.refused_series.lock() = request.refused_series;
             let member = ScraperMember {
                 incarnation: request.incarnation,
                 is_leaving: request.leaving,

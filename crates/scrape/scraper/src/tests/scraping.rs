@@ -1,5 +1,7 @@
 //! Tests of scrapers with a real HTTP server, a fake shard and a fake meta, in virtual time.
 
+mod losses;
+mod memory;
 mod reloads;
 mod successors;
 
@@ -20,6 +22,7 @@ use tokio::time::Instant;
 use super::cluster::FakeCluster;
 use super::server::{Server, TestResponse};
 use crate::job::Job;
+use crate::memory::ScrapeMemory;
 use crate::scraper::{Config, Environment, Scraper};
 use crate::status::{ActiveTarget, Health};
 
@@ -54,6 +57,7 @@ struct World {
     cluster: Arc<FakeCluster>,
     shard: Arc<FakeShard>,
     server: Server,
+    memory: ScrapeMemory,
     tasks: Tasks,
     folder: tempfile::TempDir,
 }
@@ -76,6 +80,7 @@ impl World {
             clock,
             shard: Arc::new(FakeShard::default()),
             server: Server::start(TestResponse::page(page.to_owned()), &tasks).await,
+            memory: ScrapeMemory::default(),
             tasks,
             folder: tempfile::tempdir().unwrap(),
         }
@@ -104,6 +109,7 @@ impl World {
             clock: self.clock.clone(),
             rng: Rng::from_seed(5),
             cpu: CpuPool::inline(),
+            memory: self.memory.clone(),
             registry: registry.clone(),
             tasks: tasks.clone(),
         };

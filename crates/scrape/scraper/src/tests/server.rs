@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::{Request, Response};
-use http_body_util::Full;
-use hyper::body::Incoming;
+use http_body_util::combinators::BoxBody;
+use http_body_util::{BodyExt, Full, StreamBody};
+use hyper::body::{Frame, Incoming};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
@@ -22,12 +23,14 @@ pub(crate) struct TestResponse {
     pub(crate) body: Bytes,
     /// No response is sent.
     pub(crate) is_silent: bool,
+    /// The body is repeated without end, and has no `Content-Length`.
+    pub(crate) is_endless: bool,
 }
 
 impl TestResponse {
     pub(crate) fn page(body: impl Into<Bytes>) -> Self {
         let headers = vec![("content-type", "text/plain; version=0.0.4".to_owned())];
-        Self { status: 200, headers, body: body.into(), is_silent: false }
+        Self { status: 200, headers, body: body.into(), is_silent: false, is_endless: false }
     }
 }
 
@@ -60,7 +63,7 @@ impl Server {
         server
     }
 
-    async fn answer(self, request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Infallible> {
+    async fn answer(self, request: Request<Incoming>) -> Result<Response<BoxBody<Bytes, Infallible>>, Infallible> {
         self.asked.lock().push(request.map(drop));
         let answer = self.answer.lock().clone();
         if answer.is_silent {
@@ -70,7 +73,12 @@ impl Server {
         for (name, value) in &answer.headers {
             response = response.header(*name, value);
         }
-        Ok(response.body(Full::new(answer.body)).unwrap())
+        let body = if answer.is_endless {
+            BodyExt::boxed(StreamBody::new(futures::stream::repeat_with(move || Ok(Frame::data(answer.body.clone())))))
+        } else {
+            Full::new(answer.body).boxed()
+        };
+        Ok(response.body(body).unwrap())
     }
 
     pub(crate) fn set(&self, answer: TestResponse) {

@@ -36,6 +36,8 @@ pub(crate) struct PartChange<'a> {
     pub(crate) added: u32,
     /// The samples whose series have an earlier one.
     pub(crate) duplicates: Vec<u32>,
+    /// One of the series of these samples.
+    pub(crate) repeated: Option<&'a Labels>,
 }
 
 impl PartChange<'_> {
@@ -92,7 +94,7 @@ impl Part {
         let follow = |source: &u32| moved.get(*source as usize).copied().flatten().unwrap_or(ABSENT);
         let mut sources = Vec::with_capacity(self.sources.len() + series.len());
         sources.extend(self.sources.iter().map(follow));
-        let mut change = PartChange { sources, appended: Vec::new(), added: 0, duplicates: Vec::new() };
+        let mut change = PartChange { sources, appended: Vec::new(), added: 0, duplicates: Vec::new(), repeated: None };
         let positions: HashMap<u64, usize, RandomState> =
             series.iter().map(|(labels, _)| hash_of(labels)).zip(0..).collect();
         let mut slots = vec![None; series.len()];
@@ -106,7 +108,10 @@ impl Part {
             if let Some(slot) = slot {
                 let other = change.sources[slot];
                 change.sources[slot] = other.min(*sample);
-                change.duplicates.extend((other != ABSENT).then_some(other.max(*sample)));
+                if other != ABSENT {
+                    change.duplicates.push(other.max(*sample));
+                    change.repeated.get_or_insert(labels);
+                }
             } else {
                 change.sources.push(*sample);
                 change.appended.push(labels);
