@@ -225,6 +225,7 @@ fn samples_that_never_reach_a_shard_are_missed() {
         "to watch Kubernetes",
         r#"discovery {mechanism="http"}"#,
         "a job's sample_limit",
+        "of job merged: the page repeats series after metric_relabel_configs, such as ",
         "credentials of pushes",
         "Job cut of the ring without a name delivers no samples any more",
     ];

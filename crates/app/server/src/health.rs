@@ -7,11 +7,13 @@ mod failed_start;
 mod failing_jobs;
 mod found;
 mod identity;
+mod limit_events;
 mod losses;
 mod overrides;
 mod panics;
 mod probe;
 mod readings;
+mod targets;
 mod undelivered;
 
 use std::sync::{Arc, OnceLock};

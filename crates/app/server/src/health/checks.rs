@@ -19,7 +19,8 @@ use super::activities;
 use super::failing_jobs::FailingJobs;
 use super::found::Found;
 use super::identity::shown_error;
-use super::losses::of_losses;
+use super::limit_events::log_limit_events;
+use super::losses::{of_losses, of_scrape_losses};
 use super::overrides::of_overrides;
 use super::panics::first_panic;
 use super::probe::{Read, Reads};
@@ -40,9 +41,6 @@ const MOST_JOBS: usize = 3000;
 /// How many problems of one check a report has. Those of an edge are in each renewal of its lease, on a link that may be slow.
 const MOST_OF_CHECK: usize = 20;
 const MOST_OF_CHECK_AT_EDGE: usize = 4;
-/// The checks whose beginning and end are events.
-const LIMITS: [Check; 4] =
-    [Check::DiskFilling, Check::MemoryShort, Check::TenantLimitReached, Check::ScrapeBufferFilling];
 
 pub(super) struct Examiner {
     registry: Registry,
@@ -180,12 +178,7 @@ impl Examiner {
         if self.expects_alertmanagers() && self.readings.value("notifications_alertmanagers_discovered") == 0.0 {
             found.add(Check::NotificationsFailing, "discovery", "has discovered no Alertmanager".to_owned());
         }
-        for text in found.missing_in(&self.found, &LIMITS) {
-            tracing::warn!(name: event::LIMIT, "this process {text}");
-        }
-        for text in self.found.missing_in(&found, &LIMITS) {
-            tracing::info!(name: event::LIMIT, "this process no longer {text}");
-        }
+        log_limit_events(&self.found, &found);
         self.found = found;
     }
 
@@ -193,6 +186,7 @@ impl Examiner {
         let pools = settings.scraper().map(|scraper| scraper.targets()).unwrap_or_default();
         let undiscovered = settings.scraper_role().map(|role| role.undiscovered_jobs()).unwrap_or_default();
         of_overrides(&pools, found);
+        of_scrape_losses(&self.readings, &pools, found);
         if let Some(undelivered) = &mut self.undelivered {
             undelivered.examine_targets(&pools, &undiscovered, self.clock.now(), found);
             undelivered.examine_buffers(&self.readings, self.clock.now(), found);

@@ -18,6 +18,15 @@ impl Found {
         self.0.get(&check).is_some_and(|causes| causes.contains_key(cause))
     }
 
+    pub(super) fn has_check(&self, check: Check) -> bool {
+        self.0.contains_key(&check)
+    }
+
+    /// The first text of a check, unless another examination has found that check, with whatever cause.
+    pub(super) fn first_if_missing_in(&self, other: &Self, check: Check) -> Option<&String> {
+        if other.has_check(check) { None } else { self.0.get(&check)?.values().next() }
+    }
+
     /// The texts of these checks whose causes another examination has not found.
     pub(super) fn missing_in(&self, other: &Self, checks: &[Check]) -> Vec<&String> {
         let all = self.0.iter().flat_map(|(check, causes)| causes.iter().map(|(cause, text)| (*check, cause, text)));

@@ -4,13 +4,14 @@ use bucket::{ErrorKind, Operation};
 use http::StatusCode;
 use model::Labels;
 use proto::health::Check;
+use scraper::PoolTargets;
 
 use super::found::Found;
 use super::readings::{Readings, shown};
+use super::targets;
 
 /// Counters, each with the number of examinations at which it must have risen lately.
 const COUNTERS: &[(Check, &str, u32, &str)] = &[
-    (Check::SeriesRefused, "target_scrapes_refused_series_total", 1, "has lately had new series refused"),
     (
         Check::ScrapeLimitHit,
         "target_scrapes_exceeded_sample_limit_total",
@@ -40,18 +41,6 @@ const COUNTERS: &[(Check, &str, u32, &str)] = &[
         "target_scrape_pool_exceeded_target_limit_total",
         1,
         "has lately stopped scraping a job at its target_limit",
-    ),
-    (
-        Check::SeriesRefused,
-        "target_scrapes_sample_out_of_bounds_total",
-        2,
-        "keeps rejecting scraped samples whose timestamps are too old or in the future",
-    ),
-    (
-        Check::SamplesRejected,
-        "target_scrapes_sample_duplicate_timestamp_total",
-        3,
-        "keeps dropping scraped samples that repeat the series and the timestamp of others, as after a relabeling that makes series equal",
     ),
     (Check::QueriesLimited, "api_queries_too_large_total", 3, "keeps refusing queries at the limit"),
     (Check::QueriesLimited, "api_queries_over_cost_limit_total", 3, "keeps refusing queries at the limit"),
@@ -146,6 +135,25 @@ const COUNTERS: &[(Check, &str, u32, &str)] = &[
     (Check::DeletionFailing, "retention_failures_total", 2, "keeps failing to save the catalog or to delete blocks"),
 ];
 
+/// The counters of rejected scraped samples, each with the number of examinations at which it must have risen lately, and with the
+/// problem for the case that no target shows the samples.
+const REJECTED_SAMPLES: [(&str, u32, Option<&str>); 3] = [
+    (
+        "target_scrapes_sample_out_of_bounds_total",
+        2,
+        Some("keeps rejecting scraped samples whose timestamps are too old or in the future"),
+    ),
+    (
+        "target_scrapes_sample_duplicate_timestamp_total",
+        3,
+        Some(
+            "keeps dropping scraped samples that repeat the series and the timestamp of others, as after a relabeling that makes series equal",
+        ),
+    ),
+    // Common exporters have single samples out of order now and then.
+    ("target_scrapes_sample_out_of_order_total", 3, None),
+];
+
 /// The routes of pushes, which `RingwoodPushesUnauthorized` also selects. The label `handler` may have a prefix before a route.
 const PUSHES: &[&str] = &["/api/v1/push", "/metrics/{*group}", "/otlp/v1/metrics", "/write"];
 const QUERIES: &[&str] = &[
@@ -187,6 +195,27 @@ pub(super) fn of_losses(readings: &Readings, found: &mut Found) {
     for labels in readings.rising("api_requests_total", 3) {
         if let Some((check, what)) = failed_requests(labels) {
             add(check, what, labels);
+        }
+    }
+}
+
+/// Finds what scrapes lose, and names their targets. A counter stands in if the last scrapes show nothing, because the loss comes
+/// and goes, or the samples have passed through the disk buffer.
+pub(super) fn of_scrape_losses(readings: &Readings, pools: &[PoolTargets], found: &mut Found) {
+    let is_rising = |counter, least| readings.rising(counter, least).next().is_some();
+    targets::of_refused_series(pools, found);
+    targets::of_memory(pools, found);
+    if is_rising("target_scrapes_exceeded_memory_limit_total", 1) && !targets::lack_memory(pools) {
+        let text = "has lately dropped whole scrapes for lack of memory (--memory.limit)";
+        found.add(Check::ScrapeLimitHit, text, text.to_owned());
+    }
+    let rising = Vec::from_iter(REJECTED_SAMPLES.into_iter().filter(|(counter, least, _)| is_rising(counter, *least)));
+    if !rising.is_empty() {
+        targets::of_rejected_samples(pools, found);
+    }
+    if !found.has_check(Check::SamplesRejected) {
+        for text in rising.into_iter().filter_map(|(.., text)| text) {
+            found.add(Check::SamplesRejected, text, text.to_owned());
         }
     }
 }
@@ -252,10 +281,7 @@ mod tests {
             ],
         ),
         ("traces are no job of the monitoring", &["dropped_spans_total"]),
-        (
-            "common exporters cause it all the time; RingwoodSamplesRejected tells of it",
-            &["target_scrapes_sample_out_of_order_total"],
-        ),
+        ("the statuses of targets have the same, with the reason", &["target_scrapes_refused_series_total"]),
     ];
 
     #[test]
@@ -288,6 +314,19 @@ mod tests {
                 assert_eq!(found.problems(1).iter().any(|it| it.check() == check), value == least, "{counter}");
             }
         }
+    }
+
+    #[test]
+    fn old_timestamps_are_rejected_samples_and_no_refused_series() {
+        let mut readings = Readings::default();
+        for value in [0.0, 1.0, 2.0] {
+            let counter = series("target_scrapes_sample_out_of_bounds_total", &[], value);
+            readings.update(vec![counter], stdx::Clock::system().now());
+        }
+        let mut found = Found::default();
+        of_losses(&readings, &mut found);
+        of_scrape_losses(&readings, &[], &mut found);
+        assert_eq!(Vec::from_iter(found.problems(9).iter().map(|it| it.check())), [Check::SamplesRejected]);
     }
 
     #[test]

@@ -1,0 +1,51 @@
+//! Names the targets of this scraper whose pages, series or samples are not stored.
+
+use proto::health::Check;
+use scraper::{PoolTargets, ScrapeStatus};
+
+use super::found::Found;
+use super::identity::shown_error;
+
+/// Finds the targets whose series are refused for another reason than a limit of their tenant.
+pub(super) fn of_refused_series(pools: &[PoolTargets], found: &mut Found) {
+    add_jobs(pools, Check::SeriesRefused, "loses series of", |status| status.refused_series.reason_of_cluster(), found);
+}
+
+/// Finds the targets whose last scrape has failed for lack of memory.
+pub(super) fn of_memory(pools: &[PoolTargets], found: &mut Found) {
+    fn reason(status: &ScrapeStatus) -> Option<&str> {
+        status.lacks_memory.then_some(&status.last_error)
+    }
+    add_jobs(pools, Check::ScrapeLimitHit, "fails to scrape", reason, found);
+}
+
+/// Whether the last scrape of any target has failed for lack of memory.
+pub(super) fn lack_memory(pools: &[PoolTargets]) -> bool {
+    pools.iter().flat_map(|pool| &pool.active).any(|target| target.is_owned && target.status.lacks_memory)
+}
+
+/// Finds the targets whose last scrape had samples that were rejected.
+pub(super) fn of_rejected_samples(pools: &[PoolTargets], found: &mut Found) {
+    add_jobs(pools, Check::SamplesRejected, "drops samples of", |status| status.rejected_samples.reason(), found);
+}
+
+/// Adds a problem for each job with targets that have a reason. It names the first such target, and counts the others.
+fn add_jobs(
+    pools: &[PoolTargets],
+    check: Check,
+    verb: &str,
+    reason_of: fn(&ScrapeStatus) -> Option<&str>,
+    found: &mut Found,
+) {
+    for PoolTargets { scrape_pool: job, active, .. } in pools {
+        let owned = active.iter().filter(|target| target.is_owned);
+        let mut affected = owned.filter_map(|target| Some((&target.target, reason_of(&target.status)?)));
+        let Some((target, reason)) = affected.next() else { continue };
+        let others = match affected.count() {
+            0 => String::new(),
+            count => format!(" and {count} more"),
+        };
+        let instance = target.labels.value("instance");
+        found.add(check, job, shown_error(&format!("{verb} target {instance}{others} of job {job}: {reason}")));
+    }
+}
