@@ -1,6 +1,6 @@
 //! The memory budget of a node's heads: how full they are, and how many more series fit.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -21,6 +21,8 @@ const REFUSAL_MEMORY: Duration = Duration::from_secs(120);
 const RELIEF_MEMORY: Duration = Duration::from_secs(600);
 /// The reports of other nodes are ignored after this time, because meta has stopped passing them on.
 const NEIGHBOUR_MEMORY: Duration = Duration::from_secs(10);
+/// Within this time, a node learns of the series that the leaders of its other shards have admitted, even over a slow link.
+const REPLICATION_DELAY: Duration = Duration::from_secs(2);
 
 /// A share of the limit of the heads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -73,6 +75,8 @@ pub(crate) struct Room {
     pub(crate) fill: Fill,
     /// The memory of the series that this node has admitted, and not applied yet.
     pub(crate) reserved_bytes: u64,
+    /// The memory of the series that this node has admitted and applied within the last [`REPLICATION_DELAY`].
+    pub(crate) recent_bytes: u64,
     /// How many series this node stores for each that it admits. The leaders of its other shards admit series at the same time.
     pub(crate) copies: u64,
     /// What the series in the heads of this node take on average.
@@ -82,9 +86,11 @@ pub(crate) struct Room {
 }
 
 impl Room {
-    /// This leader's part of the memory below a line.
+    /// This leader's part of the memory below a line. Each other leader may lately have admitted as much as this one, without this
+    /// node having seen it yet.
     pub(crate) fn share_bytes(self, line: Line) -> u64 {
-        (self.fill.free_bytes(line) / self.copies).saturating_sub(self.reserved_bytes)
+        let unseen_bytes = self.recent_bytes * (self.copies - 1);
+        (self.fill.free_bytes(line).saturating_sub(unseen_bytes) / self.copies).saturating_sub(self.reserved_bytes)
     }
 
     /// The memory below a line for senders that did not grow. They seldom bring series to several leaders in the same instant, so a
@@ -125,6 +131,9 @@ struct State {
     /// What the heads have needed before a restart. It counts until the replicas have loaded their series again.
     former_bytes: u64,
     reserved_bytes: u64,
+    /// When admitted series were lately applied, the oldest first, each time with their memory; and the sum of that memory.
+    recent: VecDeque<(Instant, u64)>,
+    recent_bytes: u64,
     copies: u64,
     neighbours: BTreeMap<NodeId, Neighbour>,
     /// What the last refused record would have taken, and when it was refused.
@@ -170,8 +179,15 @@ impl Drop for Reservation {
 impl Reservation {
     /// Ends the reservation of a record that has added `new_series` series. The counters of the replicas have them now.
     pub(crate) fn applied(self, new_series: u64) {
-        let excess_bytes = (self.bytes / self.series.max(1)).saturating_sub(SERIES_BYTES);
-        self.budget.state.lock().unmeasured_bytes += excess_bytes * new_series.min(self.series);
+        let new_series = new_series.min(self.series);
+        if new_series == 0 {
+            return;
+        }
+        let series_bytes = self.bytes / self.series;
+        let mut state = self.budget.state.lock();
+        state.unmeasured_bytes += series_bytes.saturating_sub(SERIES_BYTES) * new_series;
+        state.recent.push_back((self.budget.clock.now(), series_bytes * new_series));
+        state.recent_bytes += series_bytes * new_series;
     }
 }
 
@@ -247,8 +263,9 @@ impl MemoryBudget {
 
     /// The room of this node and of all nodes that share a shard with it.
     pub(crate) fn least_room(&self) -> Room {
-        let state = self.state.lock();
-        state.room(&Vec::from_iter(state.neighbours.keys().copied()), self.clock.now())
+        let mut state = self.state.lock();
+        let nodes = Vec::from_iter(state.neighbours.keys().copied());
+        state.room(&nodes, self.clock.now())
     }
 
     /// Reserves memory for some series.
@@ -341,7 +358,10 @@ impl State {
         Fill { needed_bytes, limit_bytes: self.limit_bytes }
     }
 
-    fn room(&self, nodes: &[NodeId], now: Instant) -> Room {
+    fn room(&mut self, nodes: &[NodeId], now: Instant) -> Room {
+        while let Some((_, bytes)) = self.recent.pop_front_if(|(at, _)| now >= *at + REPLICATION_DELAY) {
+            self.recent_bytes -= bytes;
+        }
         let own = self.own_fill();
         let recent = nodes
             .iter()
@@ -360,7 +380,14 @@ impl State {
         let split_off =
             self.counters.iter().filter_map(Weak::upgrade).map(|counter| counter.split_off.load(Ordering::Relaxed));
         let split_off_bytes = split_off.sum::<u64>() * series_bytes;
-        Room { fill, reserved_bytes: self.reserved_bytes, copies: self.copies, series_bytes, split_off_bytes }
+        Room {
+            fill,
+            reserved_bytes: self.reserved_bytes,
+            recent_bytes: self.recent_bytes,
+            copies: self.copies,
+            series_bytes,
+            split_off_bytes,
+        }
     }
 }
 

@@ -102,3 +102,15 @@ async fn the_copies_of_split_series_leave_the_reserve_to_others() {
     }
     assert_eq!(fitting(&budget, Line::Reserve, &[]), 0);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_does_not_take_the_parts_of_others_before_it_could_have_seen_their_series() {
+    let (budget, series) = budget(0);
+    budget.set_shards(3, 1);
+    let reserved = budget.reserve_below(Line::Reserve, &[], 300, 300 * SERIES_BYTES).unwrap();
+    series.all.store(300, Ordering::Relaxed);
+    reserved.applied(300);
+    assert_eq!(fitting(&budget, Line::Reserve, &[]), 0);
+    tokio::time::advance(REPLICATION_DELAY).await;
+    assert_eq!(fitting(&budget, Line::Reserve, &[]), 200);
+}

@@ -10,7 +10,14 @@ const END: Timestamp = Timestamp(1000);
 fn situation(series: u64, ended: u64, now: Instant) -> Situation {
     let fill = Fill { needed_bytes: series * SERIES_BYTES, limit_bytes: 1000 * SERIES_BYTES };
     Situation {
-        room: Room { fill, reserved_bytes: 0, copies: 1, series_bytes: SERIES_BYTES, split_off_bytes: 0 },
+        room: Room {
+            fill,
+            reserved_bytes: 0,
+            recent_bytes: 0,
+            copies: 1,
+            series_bytes: SERIES_BYTES,
+            split_off_bytes: 0,
+        },
         is_process_full: false,
         count: ShardCount { series, ended, counted_at: now },
         shards: 1,
