@@ -174,8 +174,8 @@ impl Handshake {
         self.candidate.clone()
     }
 
-    /// Updates the state with the reply to a row.
-    pub(crate) fn on_reply(&mut self, exchange: &Exchange, outcome: Option<Outcome>) {
+    /// Updates the state with the reply to a row. `lacks_series`: the shard has refused series that have values in the row.
+    pub(crate) fn on_reply(&mut self, exchange: &Exchange, outcome: Option<Outcome>, lacks_series: bool) {
         let row = &exchange.row;
         let candidate = self.candidate.take_if(|candidate| {
             let meant = row.becomes.as_ref().or(exchange.abandoned.as_ref());
@@ -193,6 +193,10 @@ impl Handshake {
             Some(Outcome::Stored) => {
                 layout.state = LayoutState::Known;
                 self.reference = candidate.filter(|_| exchange.becomes_reference()).or(self.reference.take());
+                if lacks_series {
+                    // The shard keeps no reference row for refused series, so the next row would have to be sent twice.
+                    self.reference = None;
+                }
                 if exchange.has_starts() && row.starts.starts_sequence == self.starts_sequence {
                     self.stored_starts = Some(row.starts.all.clone());
                 }

@@ -177,7 +177,8 @@ impl Part {
         let reply = &shipped.reply;
         self.reported_parts = reply.reported_parts.or(self.reported_parts);
         if let Some(exchange) = &reply.exchange {
-            self.handshake.on_reply(exchange, reply.outcome);
+            let lacks_series = shipped.delivery.iter().flatten().any(|answer| answer.lacks_series);
+            self.handshake.on_reply(exchange, reply.outcome, lacks_series);
         }
     }
 }
