@@ -83,7 +83,7 @@ pub(crate) const CHECKS: &[Advice] = &[
     advice(Check::WorkMissing, "RingwoodWorkMissing", "ringwood ctl events --kind=reload"),
     advice(Check::PushesStopped, "RingwoodWorkMissing", "kubectl logs POD, for the sender at that site"),
     advice(Check::ScrapesMissed, "RingwoodScrapesMissed", "ringwood tool query 'topk(5, scrape_duration_seconds)'"),
-    advice(Check::SamplesRejected, "RingwoodSamplesRejected", "ringwood check-config FILE"),
+    advice(Check::SamplesRejected, "RingwoodSamplesRejected", "open the web page Targets"),
     advice(Check::QueriesLimited, "RingwoodQueriesLimited", "open the web page Queries"),
     advice(Check::BackupFailing, "RingwoodBackupFailing", "ringwood ctl events --kind=backup"),
     advice(Check::AbandonedHistory, "RingwoodAbandonedHistory", "ringwood ctl recover bucket --dry-run"),

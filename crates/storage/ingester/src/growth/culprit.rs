@@ -43,13 +43,9 @@ impl Culprit {
     }
 
     /// Why the culprit's series are refused at a line. The text before the clause on growth names no series, for users who may see
-    /// only some.
+    /// only some. It is short, because meta cuts the problems of edge sites.
     pub(super) fn reason(&self, line: Line) -> String {
-        format!(
-            "the heads of an ingester are at {} % of their limit, and keep the rest for senders that did not grow{GROWTH_CLAUSE}{}",
-            line.percent(),
-            self.cause()
-        )
+        format!("the heads of an ingester are {} % full{GROWTH_CLAUSE}{}", line.percent(), self.cause())
     }
 
     /// What has grown, as the continuation of the words "the metric".
