@@ -28,6 +28,8 @@ const CODE: &[&str] = &[
     "delete inputs at once",
     "drop before the catalog knows",
     "drop by an old catalog",
+    "drop early by an old catalog",
+    "find no culprit",
     "forget removed shards",
     "forget what was promised",
     "forget who was to join",

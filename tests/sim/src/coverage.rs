@@ -122,6 +122,22 @@ pub enum Event {
     SeriesDeleted,
     /// Only the aggregates of a tenant were left, and gave the same answers.
     RawDropped,
+    /// Series of exploding targets were refused.
+    ScrapedExplosionRefused,
+    /// Series of exploding pushes were refused.
+    PushedExplosionRefused,
+    /// Series of exploding rules were refused.
+    RecordedExplosionRefused,
+    /// Exploding series were refused, and the senders that did not grow had to be spared.
+    QuietSendersSpared,
+    /// Exploding series moved and filled the heads, so that the other senders could be refused, too.
+    ReserveUsedUpByMoves,
+    /// A shard was cut before its window was over.
+    EarlyCut,
+    /// A shard dropped samples before their local retention was over.
+    EarlyDrop,
+    /// The sender that had exploded got room for new series.
+    RoomCameBack,
     /// A scenario has reached all its states.
     ScenarioCompleted,
     /// The link of a ring was cut within seconds of its return.

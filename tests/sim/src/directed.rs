@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::plan::{SHARDS, TARGETS};
-use crate::{Bug, Fault, Plan, Planned, Scenario, try_simulate};
+use crate::{Bug, Explosion, Fault, Plan, Planned, Scenario, Source, try_simulate};
 
 /// Whether the simulator finds a bug.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,6 +87,8 @@ impl Bug {
             "hide no deletions" | "merge without the filter" => {
                 Plan { has_compaction: true, has_lifecycle: true, ..plan(seed, 30, []) }
             }
+            "find no culprit" => plan_of_explosion(seed, false),
+            "drop early by an old catalog" => plan_of_explosion(seed, true),
             "forget who was to join" | "found again" => plan(seed, 30, reversed_drains()),
             "acknowledge before the commit" | "forget truncations" => plan(seed, 30, isolations(|_| None)),
             "take unknown for stored" => plan(seed, 30, isolations(|machine| Some(Fault::SyncError { machine }))),
@@ -103,7 +105,7 @@ impl Bug {
                 has_batch_jobs: false,
                 has_compaction: false,
                 has_lifecycle: false,
-                ..Plan::from_seed(seed)
+                ..Plan::without_explosion(seed)
             },
         }
     }
@@ -120,6 +122,17 @@ pub fn plan_of_scenario(scenario: Scenario, seed: u64) -> Plan {
     };
     let plan = plan(seed, lasts_seconds, [at(begins_ms, 0, Fault::Scenario(scenario))]);
     Plan { machines: 4, local_retention: Duration::from_secs(25), ..plan }
+}
+
+/// A plan whose scrapes explode, and in which only early drops free memory.
+fn plan_of_explosion(seed: u64, has_ending_series: bool) -> Plan {
+    let explosion = Explosion {
+        source: Source::Scrapes,
+        has_ending_series,
+        is_at_site: false,
+        ..Explosion::from_seed(seed, false)
+    };
+    Plan { explosion: Some(explosion), local_retention: Duration::from_secs(3600), ..plan(seed, 30, []) }
 }
 
 /// A plan of three machines that drop data as soon as they are shipped.
@@ -140,6 +153,7 @@ fn plan(seed: u64, lasts_seconds: u64, faults: impl IntoIterator<Item = Planned>
         has_batch_jobs: false,
         has_compaction: false,
         has_lifecycle: false,
+        explosion: None,
         faults: faults.into_iter().collect(),
     }
 }

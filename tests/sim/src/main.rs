@@ -10,7 +10,7 @@ use anyhow::anyhow;
 use clap::Parser;
 use sim::scale::{Growth, Size};
 use sim::{
-    Bug, KeptPlan, Plan, RuleFaults, RunOutcome, Tally, Verdict, detect, note_logs, run, run_seeds, shrink,
+    Bug, KeptPlan, Plan, RuleFaults, RunOutcome, Tally, Verdict, detect, note_logs, run_seeds, shrink, simulate,
     simulate_lasting_fault, simulate_rules, try_simulate,
 };
 
@@ -44,6 +44,9 @@ struct Options {
     /// With --seed or --plan: also prints the logs of the nodes, such as --log=info or --log=openraft=debug.
     #[arg(long)]
     log: Option<String>,
+    /// Gives the plan of each seed an explosion. Without this flag, two of nine seeds have one.
+    #[arg(long, conflicts_with_all = ["plan", "bugs", "scale", "rules", "lasting"])]
+    explosions: bool,
     /// Stops after the first failure.
     #[arg(long)]
     stop_early: bool,
@@ -69,6 +72,13 @@ struct Options {
     lasting: bool,
 }
 
+impl Options {
+    fn plan_of(&self, seed: u64) -> Plan {
+        let plan = Plan::from_seed(seed);
+        if self.explosions { plan.with_explosion() } else { plan }
+    }
+}
+
 fn main() -> ExitCode {
     let options = Options::parse();
     if let Some(divisor) = options.scale {
@@ -82,7 +92,7 @@ fn main() -> ExitCode {
     }
     match (options.seed, &options.plan) {
         (Some(seed), _) if options.bugs => one(options.bug.plan(seed), &options),
-        (Some(seed), _) => one(Plan::from_seed(seed), &options),
+        (Some(seed), _) => one(options.plan_of(seed), &options),
         (None, Some(file)) => match read_plan(file) {
             Ok(plan) => one(plan, &options),
             Err(error) => {
@@ -141,6 +151,9 @@ fn one(mut plan: Plan, options: &Options) -> ExitCode {
         let kept = KeptPlan { why: String::new(), plan: plan.clone() };
         println!("{}", serde_json::to_string_pretty(&kept).unwrap_or_default());
     }
+    if let Some(explosion) = &plan.explosion {
+        println!("planned: {explosion:?}");
+    }
     for planned in &plan.faults {
         println!("planned: {planned}");
     }
@@ -169,11 +182,13 @@ fn show(options: &Options, simulation: impl FnOnce() -> anyhow::Result<RunOutcom
 
 fn many(options: &Options) -> ExitCode {
     let started = stdx::Clock::system().now();
+    let flag = if options.explosions { " WITH=--explosions" } else { "" };
     let print_failure = |seed: u64, violations: &[String]| {
-        println!("seed {seed} failed; reproduce it with `make sim-one SEED={seed}`");
+        println!("seed {seed} failed; reproduce it with `make sim-one SEED={seed}{flag}`");
         violations.iter().for_each(|violation| println!("  {violation}"));
     };
-    let tally = run(options.first, options.seeds, options.jobs, options.bug, options.stop_early, print_failure);
+    let simulation = |seed| simulate(&options.plan_of(seed), options.bug);
+    let tally = run_seeds(options.first, options.seeds, options.jobs, simulation, options.stop_early, print_failure);
     report(&tally, started.elapsed());
     if tally.failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

@@ -22,11 +22,13 @@ pub(crate) type Key = (u32, u32, i64);
 pub const SERIES: u32 = 3;
 
 /// Records which scrapes were sent and acknowledged. The value of a sample is derived from its identity, so it is not stored.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Oracle(Mutex<Known>);
 
 #[derive(Debug, Default)]
 struct Known {
+    /// The number of series of each target.
+    series: u32,
     fates: BTreeMap<(u32, i64), Fate>,
     /// In the order of the acknowledgements.
     acknowledged: Vec<(u32, i64)>,
@@ -38,7 +40,18 @@ struct Known {
 #[derive(Clone, Copy, Debug)]
 pub struct Moment(usize);
 
+impl Default for Oracle {
+    fn default() -> Self {
+        Self::with_series(SERIES)
+    }
+}
+
 impl Oracle {
+    /// An oracle whose targets have this number of series each.
+    pub(crate) fn with_series(series: u32) -> Self {
+        Self(Mutex::new(Known { series, ..Known::default() }))
+    }
+
     /// The expected value of a sample.
     pub(crate) fn value((target, series, tick): Key) -> f64 {
         (tick.rem_euclid(1 << 32) * 1000 + i64::from(target) * 10 + i64::from(series)) as f64
@@ -105,7 +118,7 @@ impl Oracle {
         let known = self.0.lock();
         let before = &known.acknowledged[..moment.0];
         let in_range = before.iter().filter(|(_, tick)| times.contains(tick));
-        let keys = in_range.flat_map(|(target, tick)| (0..SERIES).map(|series| (*target, series, *tick)));
+        let keys = in_range.flat_map(|(target, tick)| (0..known.series).map(|series| (*target, series, *tick)));
         let missing: Vec<Key> = keys.filter(|key| !read.contains_key(key)).collect();
         match missing.first() {
             None => Ok(()),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use stdx::Rng;
 
-use crate::Scenario;
+use crate::{Explosion, Scenario};
 
 /// A fault with its time.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
@@ -118,6 +118,9 @@ pub struct Plan {
     /// Whether a tenant also gets imports, deletions and retention policies. That needs compaction.
     #[serde(default)]
     pub has_lifecycle: bool,
+    /// A label that explodes. Without an explosion, the heads have no limit.
+    #[serde(default)]
+    pub explosion: Option<Explosion>,
     /// The faults.
     pub faults: Vec<Planned>,
 }
@@ -131,16 +134,16 @@ pub struct KeptPlan {
     pub plan: Plan,
 }
 
-mod seconds {
+pub(crate) mod seconds {
     use std::time::Duration;
 
     use serde::{Deserialize, Deserializer, Serializer};
 
-    pub(super) fn serialize<S: Serializer>(duration: &Duration, serializer: S) -> Result<S::Ok, S::Error> {
+    pub(crate) fn serialize<S: Serializer>(duration: &Duration, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_f64(duration.as_secs_f64())
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
         Duration::try_from_secs_f64(f64::deserialize(deserializer)?).map_err(serde::de::Error::custom)
     }
 }
@@ -163,6 +166,19 @@ impl Planned {
 impl Plan {
     /// The plan of a seed.
     pub fn from_seed(seed: u64) -> Self {
+        let plan = Self::without_explosion(seed);
+        if matches!(seed % 9, 4 | 8) { plan.with_explosion() } else { plan }
+    }
+
+    /// The plan with the explosion of its seed.
+    pub fn with_explosion(self) -> Self {
+        let explosion = Explosion::from_seed(self.seed, self.has_changing_pages || self.has_pushing_sites);
+        // A short retention frees ended series by itself, so most runs get one that outlasts them.
+        let local_retention = if self.seed % 7 < 5 { Duration::from_secs(3600) } else { self.local_retention };
+        Self { explosion: Some(explosion), local_retention, ..self }
+    }
+
+    pub(crate) fn without_explosion(seed: u64) -> Self {
         let rng = Rng::from_seed(seed);
         let machines = if rng.below(4) == 0 { 4 } else { 3 };
         let lasts = Duration::from_secs(30 + rng.below(40));
@@ -238,6 +254,7 @@ impl Plan {
             has_batch_jobs: seed.is_multiple_of(7),
             has_compaction,
             has_lifecycle: seed % 5 == 2,
+            explosion: None,
             faults,
         }
     }

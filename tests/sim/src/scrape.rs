@@ -34,6 +34,11 @@ impl FakeTarget {
         ring::slot_of_target(self.id, 0)
     }
 
+    /// Whether this is the id of the target, as records have it.
+    pub(crate) fn has_id(&self, target_id: &[u8]) -> bool {
+        target_id == self.id.0.to_be_bytes()
+    }
+
     /// The record of a scrape with these values.
     pub fn scrape(&self, tick_ms: i64, values: &[f64]) -> entry::Record {
         let mut row = Vec::new();

@@ -280,6 +280,12 @@ impl ScraperNode {
         self.scraper.apply(vec![(job, groups)]).unwrap();
     }
 
+    /// Why shards refuse series of one of the targets; `None` if they refuse none.
+    pub(crate) fn refusal(&self) -> Option<String> {
+        let mut targets = self.scraper.targets().into_iter().flat_map(|pool| pool.active);
+        targets.find_map(|target| target.status.refused_series.reason().map(str::to_owned))
+    }
+
     /// Kills the process.
     pub async fn kill(self) {
         self.tasks.stop();

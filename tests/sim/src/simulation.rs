@@ -17,6 +17,7 @@ use crate::batch_jobs::BatchJobs;
 use crate::changing_pages::ChangingPages;
 use crate::cluster::Cluster;
 use crate::direct_ring::DirectRing;
+use crate::explosions::Explosions;
 use crate::invariants::Watcher;
 use crate::lifecycle::Lifecycle;
 use crate::long_queries::LongQueries;
@@ -107,6 +108,7 @@ async fn run_plan(plan: Plan, bug: Bug) -> RunOutcome {
     let mut world = World::with_bug(&names, params, clock.clone(), rng.fork(), bug);
     world.local_retention = plan.local_retention;
     world.has_compaction = plan.has_compaction;
+    world.memory_limit_bytes = plan.explosion.map_or(u64::MAX, |explosion| explosion.limit_bytes());
     world.longest_step = plan.step_latency;
     world.wires.set_latency(Duration::from_micros(50), plan.net_latency);
     for name in &names {
@@ -161,7 +163,8 @@ async fn run_cluster(shared: &Shared, cluster: Arc<Cluster>, plan: Plan) {
     let lifecycle = OptionFuture::from(plan.has_lifecycle.then(|| Lifecycle::run_until(shared, until, &tasks)));
     let pages = OptionFuture::from(plan.has_changing_pages.then(|| ChangingPages::run_until(shared, until)));
     let sites = OptionFuture::from(plan.has_pushing_sites.then(|| PushingSites::run_until(shared, until)));
-    let ((), (), remote, direct, rulers, jobs, queries, lifecycle, pages, sites) = futures::join!(
+    let explosion = OptionFuture::from(plan.explosion.map(|explosion| Explosions::run_until(shared, explosion, until)));
+    let ((), (), remote, direct, rulers, jobs, queries, lifecycle, pages, sites, explosion) = futures::join!(
         writing.run_until(until),
         nemesis.run(&plan),
         remote,
@@ -171,7 +174,8 @@ async fn run_cluster(shared: &Shared, cluster: Arc<Cluster>, plan: Plan) {
         queries,
         lifecycle,
         pages,
-        sites
+        sites,
+        explosion
     );
     shared.trace.note("all faults are over");
     join_all((0..plan.machines).map(|machine| cluster.heal(machine))).await;
@@ -188,6 +192,7 @@ async fn run_cluster(shared: &Shared, cluster: Arc<Cluster>, plan: Plan) {
     if let Some(direct) = direct {
         direct.finish().await;
     }
+    OptionFuture::from(explosion.map(Explosions::finish)).await;
     if !shared.is_over() {
         writing.run_until(shared.clock.now() + FINAL_WRITES).await;
         OptionFuture::from(queries.as_deref().map(LongQueries::finish)).await;

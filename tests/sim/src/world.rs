@@ -51,6 +51,8 @@ pub struct World {
     bug: Bug,
     params: ClusterParams,
     pub(crate) local_retention: Duration,
+    /// The limit of the heads of each ingester.
+    pub(crate) memory_limit_bytes: u64,
     /// Whether blocks are merged into runs.
     pub(crate) has_compaction: bool,
     /// Whether ingesters do little work in the background, which saves time in tests of other roles.
@@ -114,6 +116,7 @@ impl World {
             bug,
             params,
             local_retention: Duration::ZERO,
+            memory_limit_bytes: u64::MAX,
             has_compaction: false,
             is_idle: false,
             timing: Timing::default(),
@@ -167,7 +170,7 @@ impl World {
             site_label: self.site_label.clone(),
             folder: PathBuf::from(name),
             local_retention: self.local_retention,
-            memory_limit_bytes: u64::MAX,
+            memory_limit_bytes: self.memory_limit_bytes,
             snapshot_bytes: (!self.is_idle).then_some(SNAPSHOT_BYTES),
             log_tail: self.log_tail,
             digest_every: if self.is_idle { IDLE_PERIOD } else { DIGEST_EVERY },

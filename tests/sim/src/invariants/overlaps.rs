@@ -5,14 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cluster_state::Block;
-use model::{BlockId, ShardId, TenantId};
+use model::{BlockId, ShardId};
 use proto::entry::Record;
 use proto::entry::entry::Entry as Command;
 use proto::entry::record::Record as Body;
 
-use crate::Event;
+use crate::plan::TARGETS;
 use crate::shard_logs::records_of;
 use crate::simulation::Shared;
+use crate::{Event, FakeTarget};
 
 /// All blocks that the catalog has had, also those that are merged by now.
 #[derive(Default)]
@@ -57,12 +58,16 @@ fn late_times(commands: &[(ShardId, Command)], earlier: &Block, later: &Block) -
     let last = log.iter().rposition(|command| is_cut(command, later.cut));
     let between = first.zip(last).and_then(|(first, last)| log.get(first..last)).unwrap_or_default();
     let records = between.iter().flat_map(|command| records_of(command));
-    records.filter(|record| record.tenant == later.tenant.as_str() && may_be_late(record)).flat_map(times_of).collect()
+    // An early cut does not wait for samples that are on their way.
+    let is_early = matches!(between.first(), Some(Command::Cut(cut)) if cut.is_early);
+    let late = records.filter(|record| record.tenant == later.tenant.as_str() && (is_early || may_be_late(record)));
+    late.flat_map(times_of).collect()
 }
 
-/// The simulation's own writers, which have the default tenant and no ring, give up before the cut of a sample is due.
+/// The simulation's own writers give up before the regular cut of a sample is due.
 fn may_be_late(record: &Record) -> bool {
-    record.tenant != TenantId::DEFAULT || !record.ring.is_empty()
+    let Some(Body::Scrape(scrape)) = &record.record else { return true };
+    !(0..TARGETS).any(|number| FakeTarget::new(number, 0).has_id(&scrape.target_id))
 }
 
 fn times_of(record: &Record) -> Vec<i64> {

@@ -100,7 +100,16 @@ fn the_first_seeds_pass() {
         Event::RawDropped,
     ];
     let others = [Event::ShardAdded, Event::ShardRemoved, Event::PageCompared, Event::SlowIngesters];
-    let events = of_compaction.into_iter().chain(others);
+    let of_explosions = [
+        Event::ScrapedExplosionRefused,
+        Event::PushedExplosionRefused,
+        Event::RecordedExplosionRefused,
+        Event::QuietSendersSpared,
+        Event::EarlyCut,
+        Event::EarlyDrop,
+        Event::RoomCameBack,
+    ];
+    let events = of_compaction.into_iter().chain(of_explosions).chain(others);
     assert!(events.into_iter().all(|event| tally.events.contains_key(&event)), "{:?}", tally.events);
 }
 
