@@ -8,7 +8,7 @@ include tests/support/tools/parts.mk
 
 .PHONY: help build binary-to-run run dist kubernetes containers cluster cluster-down test test-crate test-slow build-packages test-packages packages web-packages deny lint lint-scripts \
 	test-binaries kubernetes-short tools test-neon dashboards dashboard-packages dashboard-picture test-dashboards screenshots release \
-	bench bench-fleet bench-memory bench-storage bench-history bench-tenants bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-rules sim-lasting sim-scale sim-bugs sim-mistakes chaos careless overload many-clusters site-rules two-centres upgrade figures soak
+	bench bench-fleet bench-memory bench-storage bench-history bench-tenants bench-explosion bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-rules sim-lasting sim-scale sim-bugs sim-mistakes chaos careless overload many-clusters site-rules two-centres upgrade figures soak
 
 # A line `##@ Title` begins a section, and a target with a comment `## Text` is listed in it.
 help:
@@ -205,7 +205,7 @@ upgrade: ## Test a rolling upgrade from the previous version, with both versions
 ##@ Inject faults
 
 sim: ## Simulate clusters with injected faults, one run per seed: make sim SEEDS=1000 FIRST=1.
-	cargo run --release --package ringwood-sim -- --seeds=$${SEEDS:-1000} --first=$${FIRST:-1}
+	cargo run --profile=$${PROFILE:-release} --package ringwood-sim -- --seeds=$${SEEDS:-1000} --first=$${FIRST:-1} $(WITH)
 
 sim-one: ## Show the events of one simulation run: make sim-one SEED=7 WITH=--shrink.
 	cargo run --release --package ringwood-sim -- --seed=$(SEED) $(WITH)
@@ -325,6 +325,9 @@ bench-rules: bench-programs tools ## Compare the CPU time of public rules with P
 
 bench-tenants: bench-programs ## Measure the latencies of a quiet tenant while another floods the cluster, and the cost of 1,000 idle tenants.
 	$(BENCH) tenants $(WITH)
+
+bench-explosion: bench-programs ## Let a label explode at one of ten sites, under memory limits, and check that the others lose nothing: make bench-explosion WITH=--exploding-series=2000000.
+	$(BENCH) explosion $(WITH)
 
 bench-access: bench-programs ## Measure the time that access control adds to a request.
 	$(BENCH) access

@@ -8,6 +8,7 @@
 
 mod access;
 mod cost;
+mod explosion;
 mod fleet;
 mod harness;
 mod history;
@@ -56,6 +57,7 @@ enum Benchmark {
     Kubernetes(kubernetes::Flags),
     Recovery(recovery::Flags),
     Soak(soak::Flags),
+    Explosion(explosion::Flags),
     /// Runs edge sites with synthetic targets and rules for a minute, so that an instrumented binary writes their profile.
     Training,
 }
@@ -80,6 +82,7 @@ fn main() -> ExitCode {
         Benchmark::Kubernetes(flags) => one_thread(Box::pin(kubernetes::run(programs, flags))),
         Benchmark::Recovery(flags) => all_cores(Box::pin(recovery::run(programs, flags))),
         Benchmark::Soak(flags) => one_thread(Box::pin(soak::run(programs, flags))),
+        Benchmark::Explosion(flags) => one_thread(Box::pin(explosion::run(programs, flags))),
         Benchmark::Training => one_thread(Box::pin(training::run(programs))),
     };
     match outcome {

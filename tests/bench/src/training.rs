@@ -28,9 +28,9 @@ pub(crate) async fn run(programs: &Programs) -> anyhow::Result<()> {
     let configuration = &configuration.to_string();
     let setup = Setup { configuration, has_tls: true, is_like_chart: true, ..Setup::default() };
     let mut system = System::start(programs, CENTRE, setup).await?;
-    let gateway = system.add_gateway(0).await?;
+    let gateway = system.add_gateway(0, &[]).await?;
     for site in 0..SITES {
-        system.add_edge(&format!("site-{site}"), &exporters.configuration(INTERVAL_MS, ""), &gateway).await?;
+        system.add_edge(&format!("site-{site}"), &exporters.configuration(INTERVAL_MS, ""), &gateway, &[]).await?;
     }
 
     let client = system.client();

@@ -77,12 +77,12 @@ pub(crate) async fn run(programs: &Programs, flags: &Flags) -> anyhow::Result<()
         System::start(programs, Layout::Cluster(roles.leak()), Setup { configuration: &of_centre, ..setup }).await?;
     let mut gateways = Vec::new();
     for number in 0..GATEWAYS {
-        gateways.push(ringwood.add_gateway(number).await?);
+        gateways.push(ringwood.add_gateway(number, &[]).await?);
     }
     let first_edge = ringwood.servers.len();
     for (site, jobs) in jobs.iter().enumerate() {
         let configuration = format!("{:#}", json!({"global": global, "scrape_configs": jobs}));
-        ringwood.add_edge(&name_of(site), &configuration, &gateways[site % GATEWAYS]).await?;
+        ringwood.add_edge(&name_of(site), &configuration, &gateways[site % GATEWAYS], &[]).await?;
     }
     let prometheus =
         System::start(programs, Layout::Prometheus, Setup { configuration: &of_prometheus, ..setup }).await?;

@@ -176,8 +176,8 @@ impl<'a> System<'a> {
         Ok(servers)
     }
 
-    /// Adds a gateway to a cluster with TLS, and returns its address.
-    pub(crate) async fn add_gateway(&mut self, number: usize) -> anyhow::Result<String> {
+    /// Adds a gateway to a cluster with TLS, and returns its address. `own_flags` are more flags for this process.
+    pub(crate) async fn add_gateway(&mut self, number: usize, own_flags: &[&str]) -> anyhow::Result<String> {
         let name = format!("gateway-{number}");
         let address = format!("127.0.0.1:{}", free_range(1));
         let mut flags = self.programs.certify(&self.folder, &name, &["gateway"]).await?.to_vec();
@@ -186,19 +186,25 @@ impl<'a> System<'a> {
             format!("--grpc.listen-address={address}"),
             format!("--cluster.zone=zone-{}", number % ZONES),
         ]);
-        let server = self.start_with(&name, "", &flags, &["--role=gateway"]).await?;
+        let server = self.start_with(&name, "", &flags, &[&["--role=gateway"], own_flags].concat()).await?;
         self.zones.insert(server.process.id(), number % ZONES);
         self.servers.push(server);
         Ok(address)
     }
 
-    /// Adds the scraper of an edge site to a cluster with TLS.
-    pub(crate) async fn add_edge(&mut self, ring: &str, configuration: &str, gateway: &str) -> anyhow::Result<()> {
+    /// Adds the scraper of an edge site to a cluster with TLS. `own_flags` are more flags for this process.
+    pub(crate) async fn add_edge(
+        &mut self,
+        ring: &str,
+        configuration: &str,
+        gateway: &str,
+        own_flags: &[&str],
+    ) -> anyhow::Result<()> {
         let mut flags =
             self.programs.certify(&self.folder, ring, &["scraper", &format!("--ring={ring}")]).await?.to_vec();
         flags.extend([format!("--scrape.ring={ring}"), format!("--cluster.gateway={gateway}")]);
         flags.push(format!("--scrape.buffer-path={}/{ring}-buffer", self.folder.display()));
-        let server = self.start_with(ring, configuration, &flags, &["--role=scraper"]).await?;
+        let server = self.start_with(ring, configuration, &flags, &[&["--role=scraper"], own_flags].concat()).await?;
         self.servers.push(server);
         Ok(())
     }
