@@ -274,12 +274,14 @@ groups:
             increase(prometheus_target_scrapes_exceeded_body_size_limit_total{job="ringwood"}[10m]) > 0
               or
             increase(prometheus_target_scrapes_exceeded_sample_limit_total{job="ringwood"}[10m]) > 0
+              or
+            increase(ringwood_target_scrapes_exceeded_memory_limit_total{job="ringwood"}[10m]) > 0
           )
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: Scrapes fail because of a limit.
-          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Some targets exceed a limit of samples, labels, targets or body size."
+          description: "{{ with $labels.cluster }}Cluster {{ . }}: {{ end }}Some targets exceed a limit of samples, labels, targets, body size or memory."
           runbook: docs/kubernetes-runbooks/monitoring.md#ringwoodscrapelimithit
       - alert: RingwoodSamplesRejected
         expr: |
