@@ -80,6 +80,12 @@ impl Candidate<'_> {
     }
 }
 
+/// A series is not admitted.
+pub(crate) struct Refusal {
+    /// The text for the sender, which all series with the same cause share.
+    pub(crate) reason: Arc<str>,
+}
+
 /// Admits a series, or returns why it is refused. `refuse_new_series` is the leader's reason for refusing all new series of the record.
 pub(crate) fn admit(
     series: Candidate<'_>,
@@ -87,12 +93,12 @@ pub(crate) fn admit(
     limits: &RecordLimits,
     quota: &mut Quota,
     answer: &mut RecordResult,
-) -> Result<(), Arc<str>> {
+) -> Result<(), Refusal> {
     // Memory comes first, so that a series which is not stored takes no room of its tenant.
     if let Some(position) = series.position
         && let Some(why) = refuse_new_series.or_else(|| limits.refusal_at(position))
     {
-        return Err(why.clone());
+        return Err(Refusal { reason: why.clone() });
     }
     if !limits.are_set() {
         return Ok(());
@@ -100,7 +106,9 @@ pub(crate) fn admit(
     let labels = series.labels();
     match series.kind(&labels, limits) {
         SeriesKind::Report | SeriesKind::Continued => Ok(()),
-        SeriesKind::Ordinary => quota.admit(labels.borrowed(), series.origin == Origin::Scraped, limits, answer),
+        SeriesKind::Ordinary => quota
+            .admit(labels.borrowed(), series.origin == Origin::Scraped, limits, answer)
+            .map_err(|reason| Refusal { reason }),
     }
 }
 

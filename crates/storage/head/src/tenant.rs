@@ -3,6 +3,7 @@
 mod delta;
 mod places;
 mod rejections;
+#[expect(clippy::result_large_err, reason = "a scrape has one result, which is as large if the scrape is stored")]
 mod scrape;
 
 use std::sync::Arc;
@@ -185,7 +186,8 @@ impl TenantHead {
             let own = stored.as_ref().map_or(pushed.labels, Labels::borrowed);
             let series =
                 Candidate { common: None, own, origin: Origin::Pushed, position: found.is_none().then_some(position) };
-            admission::admit(series, options.refuse_new_series.as_ref(), limits, &mut self.quota, answer)?;
+            admission::admit(series, options.refuse_new_series.as_ref(), limits, &mut self.quota, answer)
+                .map_err(|refusal| refusal.reason)?;
         }
         let at = found.unwrap_or_else(|| {
             answer.new_series += 1;

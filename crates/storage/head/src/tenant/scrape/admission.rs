@@ -6,7 +6,7 @@ use model::Labels;
 use record::{LayoutDefinition, REPORT_SERIES, RecordResult, ScrapeKind, WAITS_FOR_ROOM};
 
 use super::Scrape;
-use crate::admission::{self, Candidate, Origin, candidates, slots_with_values};
+use crate::admission::{self, Candidate, Origin, Refusal, candidates, slots_with_values};
 use crate::bits::Bits;
 use crate::members::NONE;
 use crate::target::Layout;
@@ -42,7 +42,7 @@ impl Scrape<'_, '_, '_> {
             }
             slots.push(match self.admit(series, answer) {
                 Ok(()) => self.add_member(&definition.common, &definition.series[at], series.origin, answer),
-                Err(why) => {
+                Err(Refusal { reason: why }) => {
                     waits_for_room |= *why == *WAITS_FOR_ROOM;
                     refuse(why, answer);
                     NONE
@@ -87,7 +87,7 @@ impl Scrape<'_, '_, '_> {
             let series = Candidate { common: None, own: labels.borrowed(), origin: self.origin(), position: None };
             match self.admit(series, answer) {
                 Ok(()) => self.tenant.quota.set_released(self.target.members.series[member as usize], false),
-                Err(why) => {
+                Err(Refusal { reason: why }) => {
                     refuse(why, answer);
                     refused.insert(slot);
                 }
@@ -116,7 +116,7 @@ impl Scrape<'_, '_, '_> {
         }
     }
 
-    fn admit(&mut self, series: Candidate<'_>, answer: &mut RecordResult) -> Result<(), Arc<str>> {
+    fn admit(&mut self, series: Candidate<'_>, answer: &mut RecordResult) -> Result<(), Refusal> {
         let row = self.row;
         admission::admit(series, row.refuse_new_series.as_ref(), &row.limits, &mut self.tenant.quota, answer)
     }
