@@ -2,13 +2,18 @@
 
 use proto::health::Check;
 use scraper::{PoolTargets, ScrapeStatus};
+use tenant_settings::GROWTH_CLAUSE;
 
 use super::found::Found;
 use super::identity::shown_error;
 
-/// Finds the targets whose series are refused for another reason than a limit of their tenant.
+/// Finds the targets whose series are refused, apart from those of a tenant at its limit and those of the culprit of a label
+/// explosion. The ingesters report these two.
 pub(super) fn of_refused_series(pools: &[PoolTargets], found: &mut Found) {
-    add_jobs(pools, Check::SeriesRefused, "loses series of", |status| status.refused_series.reason_of_cluster(), found);
+    fn reason(status: &ScrapeStatus) -> Option<&str> {
+        status.refused_series.reasons_of_cluster().find(|reason| !reason.contains(GROWTH_CLAUSE))
+    }
+    add_jobs(pools, Check::SeriesRefused, "loses series of", reason, found);
 }
 
 /// Finds the targets whose last scrape has failed for lack of memory.

@@ -43,12 +43,12 @@ impl RefusedSeries {
 
     /// A shard's reason for refusing series of the last page.
     pub fn reason(&self) -> Option<&str> {
-        self.reason_of_cluster().or_else(|| Some(&self.on_page().next()?.reason))
+        self.reasons_of_cluster().next().or_else(|| Some(&self.on_page().next()?.reason))
     }
 
-    /// A shard's reason for refusing series of the last page, other than a limit of their tenant.
-    pub fn reason_of_cluster(&self) -> Option<&str> {
-        Some(&self.on_page().find(|refusal| !refusal.is_by_tenant_limit)?.reason)
+    /// The shards' reasons for refusing series of the last page, other than a limit of their tenant.
+    pub fn reasons_of_cluster(&self) -> impl Iterator<Item = &str> {
+        self.on_page().filter(|refusal| !refusal.is_by_tenant_limit).map(|refusal| refusal.reason.as_str())
     }
 
     /// Notes the answer to a row. A shard gives its reason only when it tries to add the series, which it does only for some rows.
@@ -172,7 +172,7 @@ mod tests {
             let reason = if refused_series > 0 { "full" } else { "" }.to_owned();
             let answer = RecordAnswer { stored, refused_series, lacks_series, reason, ..RecordAnswer::default() };
             refused.note(StoredRow { part: 0, samples, has_whole_layout }, &answer);
-            (refused.count(), refused.reason_of_cluster() == Some("full"))
+            (refused.count(), refused.reasons_of_cluster().next() == Some("full"))
         };
         assert_eq!(note(100, true, 70, 30, true), (30, true));
         assert_eq!(note(100, false, 70, 0, true), (30, true), "a plain row has no reason");
@@ -189,7 +189,10 @@ mod tests {
         let (limit, reason) = ("max_series".to_owned(), "at the limit".to_owned());
         let answer = RecordAnswer { stored: 7, refused_series: 3, limit, reason, ..RecordAnswer::default() };
         refused.note(StoredRow { part: 0, samples: 10, has_whole_layout: true }, &answer);
-        assert_eq!((refused.count(), refused.reason(), refused.reason_of_cluster()), (3, Some("at the limit"), None));
+        assert_eq!(
+            (refused.count(), refused.reason(), refused.reasons_of_cluster().next()),
+            (3, Some("at the limit"), None)
+        );
     }
 
     #[test]
