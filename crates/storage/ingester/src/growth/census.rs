@@ -169,6 +169,12 @@ impl Census {
         leaves
     }
 
+    /// How many fewer live series some leaves have together than at the baseline.
+    pub(super) fn loss_of(&self, is_wanted: impl Fn(Scope) -> bool) -> u64 {
+        let changes = self.changes.iter().filter(|(leaf, _)| is_wanted(**leaf));
+        changes.map(|(_, change)| change.alive).sum::<i64>().min(0).unsigned_abs()
+    }
+
     /// The series of a scope.
     pub(super) fn count(&self, scope: Scope) -> Count {
         let mut sum = Count::default();

@@ -64,11 +64,12 @@ impl Culprit {
         }
         let whole = match (metric, job, site) {
             (Some(_), ..) => return text,
-            (None, Some(_), _) => "job",
-            (None, None, Some(_)) => "site",
-            (None, None, None) => "tenant",
+            (None, Some(job), _) if job.is_empty() => "without a job",
+            (None, Some(_), _) => "of the whole job",
+            (None, None, Some(_)) => "of the whole site",
+            (None, None, None) => "of the whole tenant",
         };
-        text + &format!("; other metrics grew too, so the new series of the whole {whole} are refused")
+        text + &format!("; other metrics grew too, so the new series {whole} are refused")
     }
 }
 
@@ -88,7 +89,12 @@ impl Evidence<'_> {
         let first = self.series[0];
         let mut metrics = BTreeMap::<&str, u64>::new();
         self.series.iter().for_each(|labels| *metrics.entry(labels.metric()).or_default() += 1);
-        let largest_metric = metrics.iter().max_by_key(|(_, count)| **count).map_or("", |(metric, _)| metric);
+        // An alerting rule adds these two series for each exploding one, and its operator can't drop them.
+        let is_of_alerts = |metric: &str| matches!(metric, "ALERTS" | "ALERTS_FOR_STATE");
+        let largest_metric = metrics
+            .iter()
+            .max_by_key(|(metric, count)| (!is_of_alerts(metric), **count))
+            .map_or("", |(metric, _)| metric);
         let named = |field: Option<u64>, name: &str| field.is_some().then(|| name.to_owned());
         wire::Culprit {
             tenant: self.tenant.to_string(),

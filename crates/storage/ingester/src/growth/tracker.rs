@@ -66,8 +66,8 @@ struct Episode {
     last_pressure_at: Instant,
     /// When culprits were last searched, and how many series were offered since that belong to none.
     last_search: Option<(Instant, i64)>,
-    /// The series that this node has admitted and that the census may lack, each with its [`Decision::pending`].
-    admitted: Vec<(Weak<()>, BTreeMap<Scope, i64>)>,
+    /// The series that this node has admitted and that the census may lack, by hash, each with its [`Decision::pending`].
+    admitted: BTreeMap<u64, (Scope, Weak<()>)>,
 }
 
 /// The growth and the culprits of a node.
@@ -115,11 +115,12 @@ impl Tracker {
         let Some(episode) = &mut self.episode else {
             let census = Census::begin(heads, room.fill.limit_bytes / room.series_bytes);
             let (notable, last_pressure_at) = (notable_growth(room), heads.seen_at);
-            self.episode = Some(Episode { census, notable, last_pressure_at, last_search: None, admitted: Vec::new() });
+            self.episode =
+                Some(Episode { census, notable, last_pressure_at, last_search: None, admitted: BTreeMap::new() });
             return;
         };
         episode.census.update(heads);
-        episode.admitted.retain(|(pending, _)| pending.strong_count() > 0);
+        episode.admitted.retain(|_, (_, pending)| pending.strong_count() > 0);
     }
 
     /// Forgets what is over, after a count of the heads.
@@ -156,7 +157,24 @@ impl Tracker {
 
     /// Whether [`Self::count`] has to be called before an offer of some series is decided.
     pub(crate) fn needs_count(&self, offer: &Offer<'_>, room: Room) -> bool {
-        self.episode.is_none() || self.is_search_due(&wanted(offer), room, offer.now)
+        self.episode.is_none() || self.is_search_due(&self.wanted(offer), room, offer.now)
+    }
+
+    /// The series of an offer that a limit may refuse.
+    ///
+    /// The scrapes of a backlog define the same new series again and again before the first of them is applied. Those series have
+    /// their memory already, and grow only once.
+    fn wanted<'a>(&self, offer: &Offer<'a>) -> Vec<Wanted<'a>> {
+        let refusable = offer.series.iter().filter(|series| series.kind != SeriesKind::Continued);
+        let describe = |series: &'a NewSeries| {
+            let leaf = Scope::of_series(offer.tenant, &series.labels, offer.site_label);
+            Wanted { series, leaf, hash: xxh3_64_with_seed(series.labels.canonical_bytes(), leaf.tenant) }
+        };
+        let is_pending = |series: &Wanted<'_>| {
+            let admitted = self.episode.as_ref().and_then(|episode| episode.admitted.get(&series.hash));
+            admitted.is_some_and(|(_, pending)| pending.strong_count() > 0)
+        };
+        refusable.map(describe).filter(|series| !is_pending(series)).collect()
     }
 
     /// Whether series that belong to no culprit would enter the reserve, and enough has happened since the last search.
@@ -174,7 +192,7 @@ impl Tracker {
 
     /// Decides which series of an offer are admitted.
     pub(crate) fn decide(&mut self, offer: &Offer<'_>, room: Room) -> Decision {
-        let wanted = wanted(offer);
+        let wanted = self.wanted(offer);
         let is_search_due = self.is_search_due(&wanted, room, offer.now);
         let mut unexplained = 0;
         for series in &wanted {
@@ -203,13 +221,13 @@ impl Tracker {
         }
         let mut ranked: Vec<_> = wanted.into_iter().map(|series| (self.culprit_of(series.leaf), series)).collect();
         ranked.sort_by_key(|(culprit, it)| (culprit.is_some(), it.series.kind != SeriesKind::Report));
+        let shares: Vec<u64> = self.culprits.iter().map(|culprit| self.share_of(culprit, room)).collect();
         let mut refused = BTreeMap::<(Line, Option<usize>), Vec<u32>>::new();
-        let mut admitted = BTreeMap::<Scope, i64>::new();
         for (culprit, series) in ranked {
             let (line, free_bytes) = match (culprit, series.series.kind) {
                 (None, _) => (Line::Limit, room.usable_bytes(Line::Limit)),
                 (Some(_), SeriesKind::Report) => (Line::HalfReserve, room.usable_bytes(Line::HalfReserve)),
-                (Some(_), _) => (Line::Reserve, room.share_bytes(Line::Reserve)),
+                (Some(at), _) => (Line::Reserve, shares[at]),
             };
             self.last_culprit_offer = self.last_culprit_offer.max(culprit.and(Some(offer.now)));
             let sketch = culprit.map_or(&mut self.refused, |at| &mut self.culprits[at].refused);
@@ -217,8 +235,10 @@ impl Tracker {
             if decision.admitted_bytes + bytes <= free_bytes {
                 decision.admitted_series += 1;
                 decision.admitted_bytes += bytes;
-                *admitted.entry(series.leaf).or_default() += 1;
                 sketch.remove(series.hash);
+                if let Some(episode) = &mut self.episode {
+                    episode.admitted.insert(series.hash, (series.leaf, Arc::downgrade(&decision.pending)));
+                }
             } else {
                 decision.refused_bytes += bytes;
                 refused.entry((line, culprit)).or_default().push(series.series.position);
@@ -230,12 +250,22 @@ impl Tracker {
             let reason = culprit.map_or_else(|| full_heads(room), |at| self.culprits[at].reason(line));
             decision.refusals.push((line, reason, positions));
         }
-        if let Some(episode) = &mut self.episode
-            && !admitted.is_empty()
-        {
-            episode.admitted.push((Arc::downgrade(&decision.pending), admitted));
-        }
         decision
+    }
+
+    /// The memory that this leader may give to a culprit.
+    ///
+    /// A job whose scrapes fail for a minute loses its series by an early drop, and needs their memory again afterwards. So a culprit
+    /// gets the memory that other senders have lost only if most of its refused series fit, as those of a large new site may.
+    fn share_of(&self, culprit: &Culprit, room: Room) -> u64 {
+        let share_bytes = room.share_bytes(Line::Reserve);
+        match &self.episode {
+            Some(episode) if culprit.refused.count() * SERIES_BYTES > 2 * share_bytes && share_bytes > 0 => {
+                let lost_series = episode.census.loss_of(|leaf| self.culprit_of(leaf).is_none());
+                share_bytes.saturating_sub(lost_series * room.series_bytes / room.copies)
+            }
+            _ => share_bytes,
+        }
     }
 
     /// Looks for new culprits, and counts the series of an offer as growth.
@@ -275,7 +305,8 @@ impl Tracker {
         let offered: BTreeSet<u64> = wanted.iter().map(|series| series.hash).collect();
         let refused = self.refused.examples().iter().filter(|(hash, _)| !offered.contains(hash));
         let refused = refused.map(|(_, example)| (example.leaf, self.refused.weight().cast_signed()));
-        let admitted = episode.admitted.iter().flat_map(|(_, counts)| counts).map(|(leaf, count)| (*leaf, *count));
+        let admitted =
+            episode.admitted.iter().filter(|(hash, _)| !offered.contains(hash)).map(|(_, (leaf, _))| (*leaf, 1));
         for (leaf, count) in refused.chain(admitted).chain(wanted.iter().map(|series| (series.leaf, 1))) {
             leaves.entry(leaf).or_default().now.alive += count;
         }
@@ -322,16 +353,6 @@ impl Tracker {
     fn culprit_of(&self, scope: Scope) -> Option<usize> {
         self.culprits.iter().position(|culprit| culprit.scope.contains(scope))
     }
-}
-
-/// The series of an offer that a limit may refuse.
-fn wanted<'a>(offer: &Offer<'a>) -> Vec<Wanted<'a>> {
-    let refusable = offer.series.iter().filter(|series| series.kind != SeriesKind::Continued);
-    let describe = |series: &'a NewSeries| {
-        let leaf = Scope::of_series(offer.tenant, &series.labels, offer.site_label);
-        Wanted { series, leaf, hash: xxh3_64_with_seed(series.labels.canonical_bytes(), leaf.tenant) }
-    };
-    refusable.map(describe).collect()
 }
 
 fn example(offer: &Offer<'_>, wanted: &Wanted<'_>) -> Example {

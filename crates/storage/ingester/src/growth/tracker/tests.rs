@@ -100,6 +100,51 @@ async fn only_the_culprit_is_refused_and_its_label_is_named() {
 }
 
 #[tokio::test]
+async fn a_backlog_that_repeats_its_new_series_is_no_growth() {
+    let mut node = Node::new();
+    node.explode("eu", "logins");
+    let mut batch = PushedBatch::default();
+    for labels in series("us", "orders", "new", 100) {
+        batch.begin(labels.borrowed());
+        batch.add_sample(1, Value::Float(1.0), 0);
+    }
+    let (tenant, view, site_label) = (TenantId::default(), node.head.view(), SiteLabel::default());
+    let series = view.new_pushed_series(&tenant, &batch);
+    let offer = Offer { tenant: &tenant, series: &series, view: &view, site_label: &site_label, now: node.now };
+    let room = node.room();
+    let unapplied: Vec<Decision> = (0..20).map(|_| node.tracker.decide(&offer, room)).collect();
+    assert!(unapplied.iter().all(|decision| decision.refusals.is_empty()));
+    assert_eq!(unapplied.iter().map(|decision| decision.admitted_series).sum::<u64>(), 100);
+    assert_eq!(node.tracker.culprits.len(), 1);
+}
+
+#[tokio::test]
+async fn a_culprit_gets_the_memory_that_others_have_lost_only_if_it_then_fits() {
+    for (offered, admitted) in [(15_000, 0), (8_300, 300)] {
+        let mut node = Node::new();
+        let exploding = series("eu", "logins", "new", offered);
+        assert_eq!(node.offer(&exploding).0, offered - 8_000);
+        node.wait(SEARCH_INTERVAL);
+        // The series of the other site have ended, and are dropped.
+        node.head = Head::new(HeadLimits::default());
+        let tracker = std::mem::take(&mut node.tracker);
+        node.offer(&[series("eu", "up", "old", 1), series("eu", "orders", "old", 499)].concat());
+        node.offer(&exploding[..8_000]);
+        node.tracker = tracker;
+        node.wait(SEARCH_INTERVAL);
+        assert_eq!(node.offer(&exploding).0, offered - 8_000 - admitted);
+    }
+}
+
+#[tokio::test]
+async fn the_series_of_alerts_are_not_named_as_the_cause() {
+    let mut node = Node::new();
+    let metrics = [("errors", 3_000), ("ALERTS", 3_100), ("ALERTS_FOR_STATE", 3_100)];
+    let (_, reason) = node.offer(&metrics.map(|(metric, count)| series("eu", metric, "new", count)).concat());
+    assert!(reason.contains("the metric errors of the job"), "{reason}");
+}
+
+#[tokio::test]
 async fn one_huge_record_does_not_get_the_reserve() {
     let mut node = Node::new();
     assert_eq!(node.offer(&series("eu", "logins", "new", 20_000)).0, 12_000);
