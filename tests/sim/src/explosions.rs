@@ -12,7 +12,6 @@ mod reserve;
 mod rules;
 mod sender;
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -23,7 +22,8 @@ use tenant_settings::{Document, Stored};
 
 use self::offer::{Offer, Phase, STEP};
 pub use self::plan::{Explosion, Source};
-use self::reserve::Reserve;
+pub(crate) use self::reserve::ReserveState;
+use self::reserve::ReserveWatcher;
 use self::sender::{Sender, Stream};
 use crate::Event;
 use crate::simulation::Shared;
@@ -43,7 +43,6 @@ pub(crate) struct Explosions {
     explosion: Explosion,
     exploding: Sender,
     quiet: Vec<Sender>,
-    reserve: Arc<Reserve>,
     tasks: Tasks,
 }
 
@@ -68,14 +67,13 @@ impl Explosions {
             Sender::start(shared, Source::Rules, stream("quiet", "", "quiet-rules", trickle())),
         ];
         let stream = stream(tenant, site, "app", Phase::explosion(&explosion, &shared.rng));
-        let reserve = Arc::new(Reserve::new(shared, &explosion, &stream));
+        let reserve = ReserveWatcher::new(shared, &explosion, &stream);
         let exploding = Sender::start(shared, explosion.source, stream);
         let tasks = Tasks::new();
-        let watching = reserve.clone();
-        tasks.spawn_until_stopped("reserve", async move { watching.watch().await });
+        tasks.spawn_until_stopped("reserve", async move { reserve.watch().await });
 
         let until = until.max(shared.clock.now() + explosion.at + explosion.lasts);
-        let run = Self { shared: shared.clone(), explosion, exploding, quiet, reserve, tasks };
+        let run = Self { shared: shared.clone(), explosion, exploding, quiet, tasks };
         join_all(run.senders().map(|sender| sender.read_until(until))).await;
         run
     }
@@ -98,7 +96,7 @@ impl Explosions {
 
     /// A sender that did not grow is not refused while the reserve lasts.
     fn check_refusals(&self) {
-        if self.reserve.is_used_up_by_moves() {
+        if self.shared.reserve.is_used_up_by_moves() {
             return;
         }
         for sender in &self.quiet {
@@ -147,7 +145,7 @@ impl Explosions {
                 Some("it can't be read".to_owned())
             } else if missing > 0 {
                 Some(format!("{missing} of its present series are not stored"))
-            } else if self.reserve.is_used_up_by_moves() {
+            } else if self.shared.reserve.is_used_up_by_moves() {
                 // A series is new in the shard to which it has moved, so full heads may have refused it there.
                 None
             } else {
@@ -168,7 +166,7 @@ impl Explosions {
                 Source::Pushes => Event::PushedExplosionRefused,
                 Source::Rules => Event::RecordedExplosionRefused,
             });
-            let is_excused = self.reserve.is_used_up_by_moves();
+            let is_excused = self.shared.reserve.is_used_up_by_moves();
             coverage.note(if is_excused { Event::ReserveUsedUpByMoves } else { Event::QuietSendersSpared });
         }
         for (_, command) in self.shared.world.shard_logs.commands() {

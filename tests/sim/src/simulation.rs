@@ -17,7 +17,7 @@ use crate::batch_jobs::BatchJobs;
 use crate::changing_pages::ChangingPages;
 use crate::cluster::Cluster;
 use crate::direct_ring::DirectRing;
-use crate::explosions::Explosions;
+use crate::explosions::{Explosions, ReserveState};
 use crate::invariants::Watcher;
 use crate::lifecycle::Lifecycle;
 use crate::long_queries::LongQueries;
@@ -67,6 +67,7 @@ pub(crate) struct Shared {
     pub(crate) clock: Clock,
     pub(crate) rng: Rng,
     pub(crate) outsider: Arc<Outsider>,
+    pub(crate) reserve: ReserveState,
     violations: Arc<Mutex<Vec<String>>>,
     is_over: Arc<AtomicBool>,
 }
@@ -121,6 +122,7 @@ async fn run_plan(plan: Plan, bug: Bug) -> RunOutcome {
         world: Arc::new(world),
         clock,
         rng,
+        reserve: ReserveState::default(),
         violations: Arc::default(),
         is_over: Arc::default(),
     };

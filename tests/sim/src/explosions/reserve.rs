@@ -3,6 +3,7 @@
 //! A series that moves to another shard is in both heads until its old samples are dropped, and a replica that moves brings all its
 //! series. Neither can be refused, so they can fill the heads although the culprit is refused in time.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -18,12 +19,24 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// Heads with this percentage of the series that fit count as full. The rest is for series on their way into the heads.
 const FULL_PERCENT: u64 = 97;
 
-pub(super) struct Reserve {
+/// What all clients of a run may know about the reserve. Cheap to clone.
+#[derive(Clone, Default)]
+pub(crate) struct ReserveState(Arc<AtomicBool>);
+
+impl ReserveState {
+    /// Whether the heads of an ingester have been full after exploding series had moved. The new series of any sender may have been
+    /// refused then.
+    pub(crate) fn is_used_up_by_moves(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+
+/// Sets the [`ReserveState`] of a run.
+pub(super) struct ReserveWatcher {
     shared: Shared,
     explosion: Explosion,
     tenant: TenantId,
     site: Option<SiteId>,
-    is_used_up: AtomicBool,
 }
 
 /// What decides which ingesters have the exploding series.
@@ -34,20 +47,14 @@ struct Placement {
     is_resharding: bool,
 }
 
-impl Reserve {
+impl ReserveWatcher {
     pub(super) fn new(shared: &Shared, explosion: &Explosion, stream: &Stream) -> Self {
         Self {
             shared: shared.clone(),
             explosion: *explosion,
             tenant: stream.tenant.clone(),
             site: SiteId::of(stream.tenant.as_str(), stream.site),
-            is_used_up: AtomicBool::new(false),
         }
-    }
-
-    /// Whether the heads of an ingester have been full after exploding series had moved.
-    pub(super) fn is_used_up_by_moves(&self) -> bool {
-        self.is_used_up.load(Ordering::Relaxed)
     }
 
     pub(super) async fn watch(&self) {
@@ -62,7 +69,7 @@ impl Reserve {
             clock.sleep(PAUSE).await;
         }
         trace.note("the heads of an ingester are full after a move");
-        self.is_used_up.store(true, Ordering::Relaxed);
+        self.shared.reserve.0.store(true, Ordering::Relaxed);
     }
 
     fn placement(&self) -> Placement {
