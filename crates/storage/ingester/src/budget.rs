@@ -1,5 +1,6 @@
 //! The memory budget of a node's heads: how full they are, and how many more series fit.
 
+use std::cmp::min_by_key;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -66,6 +67,13 @@ impl Fill {
     pub(crate) fn has_reached(self, line: Line) -> bool {
         self.free_bytes(line) < (self.limit_bytes / 100).max(SERIES_BYTES)
     }
+
+    /// The fill without the second copies of split series. Each split of an exploding target copies half of its series, and no limit
+    /// refuses those. They must not take the reserve from other senders.
+    fn without_split_off(self, split_off_bytes: u64) -> Self {
+        let in_reserve_bytes = self.needed_bytes.saturating_sub(self.limit_bytes / 10 * 9);
+        Self { needed_bytes: self.needed_bytes - split_off_bytes.min(in_reserve_bytes), ..self }
+    }
 }
 
 /// What a leader may admit in one shard.
@@ -73,6 +81,8 @@ impl Fill {
 pub(crate) struct Room {
     /// The fullest node among the replicas of the shard.
     pub(crate) fill: Fill,
+    /// The fullest of them by [`Fill::without_split_off`].
+    pub(crate) lasting_fill: Fill,
     /// The memory of the series that this node has admitted, and not applied yet.
     pub(crate) reserved_bytes: u64,
     /// The memory of the series that this node has admitted and applied within the last [`REPLICATION_DELAY`].
@@ -81,8 +91,6 @@ pub(crate) struct Room {
     pub(crate) copies: u64,
     /// What the series in the heads of this node take on average.
     pub(crate) series_bytes: u64,
-    /// The memory of the series that this node has twice, because their targets were split. An early drop will free it.
-    pub(crate) split_off_bytes: u64,
 }
 
 impl Room {
@@ -96,15 +104,8 @@ impl Room {
     /// The memory below a line for senders that did not grow. They seldom bring series to several leaders in the same instant, so a
     /// leader may give them a twentieth of the limit, even if its own part is smaller.
     pub(crate) fn usable_bytes(self, line: Line) -> u64 {
-        let free_bytes = self.lasting_fill().free_bytes(line);
+        let free_bytes = self.lasting_fill.free_bytes(line);
         free_bytes.min(self.fill.limit_bytes / 20).max(free_bytes / self.copies).saturating_sub(self.reserved_bytes)
-    }
-
-    /// The fill without the second copies of split series. Each split of an exploding target copies half of its series, and no limit
-    /// refuses those. They must not take the reserve from other senders.
-    pub(crate) fn lasting_fill(self) -> Fill {
-        let in_reserve_bytes = self.fill.needed_bytes.saturating_sub(self.fill.limit_bytes / 10 * 9);
-        Fill { needed_bytes: self.fill.needed_bytes - self.split_off_bytes.min(in_reserve_bytes), ..self.fill }
     }
 }
 
@@ -149,9 +150,11 @@ struct State {
 /// The last report of a node that shares a shard with this one.
 struct Neighbour {
     fill: Fill,
+    split_off_bytes: u64,
     received_at: Instant,
     /// What this node has needed at that time. The neighbour gets many of the same series before it reports again.
     own_needed_bytes: u64,
+    own_split_off_bytes: u64,
 }
 
 /// Something that a node needs for new series.
@@ -222,9 +225,14 @@ impl MemoryBudget {
     pub(crate) fn set_neighbours(&self, reports: &[HeadPressure]) {
         let mut state = self.state.lock();
         let (received_at, own_needed_bytes) = (self.clock.now(), state.own_fill().needed_bytes);
+        let own_split_off_bytes = state.split_off_bytes();
         let neighbour = |report: &HeadPressure| {
             let fill = Fill { needed_bytes: report.needed_bytes, limit_bytes: report.limit_bytes };
-            (NodeId(report.node_id), Neighbour { fill, received_at, own_needed_bytes })
+            let split_off_bytes = report.split_off_bytes;
+            (
+                NodeId(report.node_id),
+                Neighbour { fill, split_off_bytes, received_at, own_needed_bytes, own_split_off_bytes },
+            )
         };
         state.neighbours = reports.iter().map(neighbour).collect();
     }
@@ -245,6 +253,11 @@ impl MemoryBudget {
     /// How full the heads of this node are.
     pub(crate) fn own_fill(&self) -> Fill {
         self.state.lock().own_fill()
+    }
+
+    /// The memory of the series that this node only keeps for their samples from before the split of their targets.
+    pub(crate) fn split_off_bytes(&self) -> u64 {
+        self.state.lock().split_off_bytes()
     }
 
     /// The number that is compared with the limit. Refused series raise it to the limit at most.
@@ -358,35 +371,44 @@ impl State {
         Fill { needed_bytes, limit_bytes: self.limit_bytes }
     }
 
+    /// What the series in the heads take on average.
+    fn series_bytes(&self) -> u64 {
+        // While the replicas are loading, the former heads would make each series seem large.
+        let loaded_bytes = if self.former_bytes > 0 { 0 } else { self.own_fill().needed_bytes };
+        (loaded_bytes / self.series().max(1)).max(SERIES_BYTES)
+    }
+
+    fn split_off_bytes(&self) -> u64 {
+        let counters = self.counters.iter().filter_map(Weak::upgrade);
+        counters.map(|counter| counter.split_off.load(Ordering::Relaxed)).sum::<u64>() * self.series_bytes()
+    }
+
     fn room(&mut self, nodes: &[NodeId], now: Instant) -> Room {
         while let Some((_, bytes)) = self.recent.pop_front_if(|(at, _)| now >= *at + REPLICATION_DELAY) {
             self.recent_bytes -= bytes;
         }
-        let own = self.own_fill();
-        let recent = nodes
-            .iter()
-            .filter_map(|node| self.neighbours.get(node))
-            .filter(|it| now < it.received_at + NEIGHBOUR_MEMORY);
-        let others = recent.map(|neighbour| {
-            let grown_bytes = own.needed_bytes.saturating_sub(neighbour.own_needed_bytes);
-            Fill { needed_bytes: neighbour.fill.needed_bytes.saturating_add(grown_bytes), ..neighbour.fill }
-        });
+        let (own, own_split_off_bytes) = (self.own_fill(), self.split_off_bytes());
+        let (mut fill, mut lasting_fill) = (own, own.without_split_off(own_split_off_bytes));
         // A large node that is in its reserve may still have more free memory than a small one, so the lines count first.
         let spare = |fill: &Fill| [Line::Pressure, Line::Reserve, Line::Limit].map(|line| fill.free_bytes(line));
-        let fill = others.chain([own]).min_by_key(spare).unwrap_or(own);
-        // While the replicas are loading, the former heads would make each series seem large.
-        let loaded_bytes = if self.former_bytes > 0 { 0 } else { own.needed_bytes };
-        let series_bytes = (loaded_bytes / self.series().max(1)).max(SERIES_BYTES);
-        let split_off =
-            self.counters.iter().filter_map(Weak::upgrade).map(|counter| counter.split_off.load(Ordering::Relaxed));
-        let split_off_bytes = split_off.sum::<u64>() * series_bytes;
+        let neighbours = nodes.iter().filter_map(|node| self.neighbours.get(node));
+        for neighbour in neighbours.filter(|it| now < it.received_at + NEIGHBOUR_MEMORY) {
+            let grown_bytes = own.needed_bytes.saturating_sub(neighbour.own_needed_bytes);
+            let other =
+                Fill { needed_bytes: neighbour.fill.needed_bytes.saturating_add(grown_bytes), ..neighbour.fill };
+            let split_off_bytes = neighbour
+                .split_off_bytes
+                .saturating_add(own_split_off_bytes.saturating_sub(neighbour.own_split_off_bytes));
+            fill = min_by_key(other, fill, spare);
+            lasting_fill = min_by_key(other.without_split_off(split_off_bytes), lasting_fill, spare);
+        }
         Room {
             fill,
+            lasting_fill,
             reserved_bytes: self.reserved_bytes,
             recent_bytes: self.recent_bytes,
             copies: self.copies,
-            series_bytes,
-            split_off_bytes,
+            series_bytes: self.series_bytes(),
         }
     }
 }

@@ -111,7 +111,13 @@ impl Heartbeats {
                 dropped: replicas.dropped().into_iter().map(|shard| shard.0).collect(),
                 feature_level: cluster_state::FEATURE_LEVEL,
                 watchers_level: self.meta_service.watchers_level(),
-                pressure: Some(HeadPressure { node_id: self.own.0, needed_bytes, limit_bytes, ..growth.pressure() }),
+                pressure: Some(HeadPressure {
+                    node_id: self.own.0,
+                    needed_bytes,
+                    limit_bytes,
+                    split_off_bytes: budget.split_off_bytes(),
+                    ..growth.pressure()
+                }),
             };
             let asked = replicas.clock().now();
             match self.client.heartbeat(request, HEARTBEAT_LIMIT).await {

@@ -103,6 +103,21 @@ async fn the_copies_of_split_series_leave_the_reserve_to_others() {
     assert_eq!(fitting(&budget, Line::Reserve, &[]), 0);
 }
 
+#[tokio::test]
+async fn so_do_the_copies_of_a_neighbour_in_shards_that_this_node_lacks() {
+    let (budget, _series) = budget(0);
+    let [needed_bytes, limit_bytes, split_off_bytes] = [1300, 1000, 400].map(|series| series * SERIES_BYTES);
+    budget.set_neighbours(&[HeadPressure {
+        node_id: 2,
+        needed_bytes,
+        limit_bytes,
+        split_off_bytes,
+        ..HeadPressure::default()
+    }]);
+    assert_eq!(budget.room(&NEIGHBOUR).usable_bytes(Line::Limit), 100 * SERIES_BYTES);
+    assert_eq!(fitting(&budget, Line::Reserve, &NEIGHBOUR), 0);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_leader_does_not_take_the_parts_of_others_before_it_could_have_seen_their_series() {
     let (budget, series) = budget(0);

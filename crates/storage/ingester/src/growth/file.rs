@@ -89,6 +89,6 @@ mod tests {
         let mut damaged = open().await;
         assert_eq!(damaged.saved(), Some(&HeadPressure::default()));
         damaged.save(None).await.unwrap();
-        assert!(!path.exists());
+        assert!(!path.try_exists().unwrap());
     }
 }

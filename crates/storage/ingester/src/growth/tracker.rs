@@ -372,7 +372,7 @@ pub(crate) fn bytes_of(series: &NewSeries) -> u64 {
 /// By how many series a scope must grow to be a culprit: a twentieth of the limit, or less if little of the reserve is left.
 fn notable_growth(room: Room) -> i64 {
     let limit_bytes = room.fill.limit_bytes;
-    let bytes = (room.lasting_fill().free_bytes(Line::Limit) / 3 * 2).clamp(limit_bytes / 100, limit_bytes / 20);
+    let bytes = (room.lasting_fill.free_bytes(Line::Limit) / 3 * 2).clamp(limit_bytes / 100, limit_bytes / 20);
     (bytes / room.series_bytes).max(1).cast_signed()
 }
 

@@ -12,11 +12,11 @@ fn situation(series: u64, ended: u64, now: Instant) -> Situation {
     Situation {
         room: Room {
             fill,
+            lasting_fill: fill,
             reserved_bytes: 0,
             recent_bytes: 0,
             copies: 1,
             series_bytes: SERIES_BYTES,
-            split_off_bytes: 0,
         },
         is_process_full: false,
         count: ShardCount { series, ended, counted_at: now },
