@@ -20,7 +20,7 @@ use crate::replica::Replica;
 /// A shard goes on freeing memory for this time after the pressure has ended, because the series of a rollback end one by one.
 const AFTERMATH: Duration = Duration::from_secs(120);
 /// How many early cuts may follow each other, and the least time between them.
-const BURST: u32 = 4;
+const BURST: u32 = 5;
 const PAUSE: Duration = Duration::from_secs(30);
 /// After a burst, a shard makes this many early cuts during a window.
 const CUTS_PER_WINDOW: u32 = 12;
@@ -89,15 +89,18 @@ impl Relief {
         if let Some(end) = situation.oldest_window_end {
             return is_pressed.then_some(Step::Drop(end));
         }
-        // Once series are refused, even a little memory is worth a block.
-        let least_percent = if room.fill.has_reached(Line::Reserve) { 1 } else { 10 };
+        // Before senders that did not grow are refused, even a little memory is worth a block. A culprit keeps the heads at the
+        // beginning of the reserve all the time.
+        let is_urgent = room.fill.has_reached(if situation.is_exploding { Line::HalfReserve } else { Line::Reserve });
+        let least_percent = if is_urgent { 1 } else { 10 };
         (100 * count.ended >= least_percent * count.series && self.may_cut(situation)).then_some(Step::Cut)
     }
 
     fn may_cut(&self, situation: Situation) -> bool {
         let Situation { room, now, window, .. } = situation;
-        // A culprit takes the freed memory again at once. So the last cut of a burst is kept for the time after its rollback.
-        let kept = u32::from(situation.is_exploding && !room.fill.has_reached(Line::Limit));
+        // A culprit takes the freed memory again at once. So one cut of a burst is kept for the time after its rollback, and
+        // another for the case that the other senders use up the reserve before.
+        let kept = if situation.is_exploding { 2 - u32::from(room.fill.has_reached(Line::Limit)) } else { 0 };
         let is_rested = self.rested_at.is_none_or(|at| at <= now + window / CUTS_PER_WINDOW * (BURST - 1 - kept));
         is_rested && self.last_cut.is_none_or(|last| now >= last + PAUSE)
     }

@@ -75,12 +75,29 @@ async fn the_rest_of_a_rollback_is_freed_although_the_pressure_has_ended() {
 
 #[tokio::test]
 async fn the_first_cut_never_waits_and_further_ones_are_bounded() {
-    assert_eq!(cuts(&mut Relief::default(), Clock::system().now(), 0..1900, false), [0, 30, 60, 90, 600, 1200, 1800]);
+    assert_eq!(
+        cuts(&mut Relief::default(), Clock::system().now(), 0..1900, false),
+        [0, 30, 60, 90, 120, 600, 1200, 1800]
+    );
 }
 
 #[tokio::test]
 async fn an_explosion_that_goes_on_leaves_a_cut_for_its_rollback() {
     let (mut relief, start) = (Relief::default(), Clock::system().now());
     assert_eq!(cuts(&mut relief, start, 0..900, true), [0, 30, 60, 600]);
-    assert_eq!(cuts(&mut relief, start, 900..1000, false), [900]);
+    assert_eq!(cuts(&mut relief, start, 900..1000, false), [900, 930]);
+}
+
+#[tokio::test]
+async fn the_churn_of_others_does_not_spend_the_cut_for_the_rollback() {
+    let (mut relief, start) = (Relief::default(), Clock::system().now());
+    let exploding = |series, ended, now| Situation { is_exploding: true, ..situation(series, ended, now) };
+    assert_eq!(relief.next_step(exploding(920, 20, start)), None, "most of the reserve is left");
+    for now in (0..4).map(|cut| start + PAUSE * cut) {
+        assert_eq!(relief.next_step(exploding(1000, 100, now + PAUSE)), Some(Step::Cut));
+        relief.note_cut(END, WINDOW, now + PAUSE);
+        relief.note_drop(now + PAUSE);
+    }
+    assert_eq!(relief.next_step(exploding(1000, 100, start + PAUSE * 5)), None);
+    assert_eq!(relief.next_step(situation(1000, 700, start + PAUSE * 5)), Some(Step::Cut));
 }
