@@ -154,7 +154,6 @@ struct Neighbour {
     received_at: Instant,
     /// What this node has needed at that time. The neighbour gets many of the same series before it reports again.
     own_needed_bytes: u64,
-    own_split_off_bytes: u64,
 }
 
 /// Something that a node needs for new series.
@@ -225,14 +224,10 @@ impl MemoryBudget {
     pub(crate) fn set_neighbours(&self, reports: &[HeadPressure]) {
         let mut state = self.state.lock();
         let (received_at, own_needed_bytes) = (self.clock.now(), state.own_fill().needed_bytes);
-        let own_split_off_bytes = state.split_off_bytes();
         let neighbour = |report: &HeadPressure| {
             let fill = Fill { needed_bytes: report.needed_bytes, limit_bytes: report.limit_bytes };
             let split_off_bytes = report.split_off_bytes;
-            (
-                NodeId(report.node_id),
-                Neighbour { fill, split_off_bytes, received_at, own_needed_bytes, own_split_off_bytes },
-            )
+            (NodeId(report.node_id), Neighbour { fill, split_off_bytes, received_at, own_needed_bytes })
         };
         state.neighbours = reports.iter().map(neighbour).collect();
     }
@@ -387,20 +382,19 @@ impl State {
         while let Some((_, bytes)) = self.recent.pop_front_if(|(at, _)| now >= *at + REPLICATION_DELAY) {
             self.recent_bytes -= bytes;
         }
-        let (own, own_split_off_bytes) = (self.own_fill(), self.split_off_bytes());
-        let (mut fill, mut lasting_fill) = (own, own.without_split_off(own_split_off_bytes));
+        let own = self.own_fill();
+        let (mut fill, mut lasting_fill) = (own, own.without_split_off(self.split_off_bytes()));
         // A large node that is in its reserve may still have more free memory than a small one, so the lines count first.
         let spare = |fill: &Fill| [Line::Pressure, Line::Reserve, Line::Limit].map(|line| fill.free_bytes(line));
         let neighbours = nodes.iter().filter_map(|node| self.neighbours.get(node));
         for neighbour in neighbours.filter(|it| now < it.received_at + NEIGHBOUR_MEMORY) {
             let grown_bytes = own.needed_bytes.saturating_sub(neighbour.own_needed_bytes);
-            let other =
-                Fill { needed_bytes: neighbour.fill.needed_bytes.saturating_add(grown_bytes), ..neighbour.fill };
-            let split_off_bytes = neighbour
-                .split_off_bytes
-                .saturating_add(own_split_off_bytes.saturating_sub(neighbour.own_split_off_bytes));
-            fill = min_by_key(other, fill, spare);
-            lasting_fill = min_by_key(other.without_split_off(split_off_bytes), lasting_fill, spare);
+            let grown_by =
+                |bytes| Fill { needed_bytes: neighbour.fill.needed_bytes.saturating_add(bytes), ..neighbour.fill };
+            fill = min_by_key(grown_by(grown_bytes), fill, spare);
+            // Growth that this node has not admitted itself may be the copies of a split, which the neighbour has yet to report.
+            let lasting = grown_by(grown_bytes.min(self.recent_bytes)).without_split_off(neighbour.split_off_bytes);
+            lasting_fill = min_by_key(lasting, lasting_fill, spare);
         }
         Room {
             fill,

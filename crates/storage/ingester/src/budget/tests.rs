@@ -105,7 +105,7 @@ async fn the_copies_of_split_series_leave_the_reserve_to_others() {
 
 #[tokio::test]
 async fn so_do_the_copies_of_a_neighbour_in_shards_that_this_node_lacks() {
-    let (budget, _series) = budget(0);
+    let (budget, series) = budget(0);
     let [needed_bytes, limit_bytes, split_off_bytes] = [1300, 1000, 400].map(|series| series * SERIES_BYTES);
     budget.set_neighbours(&[HeadPressure {
         node_id: 2,
@@ -116,6 +116,12 @@ async fn so_do_the_copies_of_a_neighbour_in_shards_that_this_node_lacks() {
     }]);
     assert_eq!(budget.room(&NEIGHBOUR).usable_bytes(Line::Limit), 100 * SERIES_BYTES);
     assert_eq!(fitting(&budget, Line::Reserve, &NEIGHBOUR), 0);
+    series.all.store(200, Ordering::Relaxed);
+    assert_eq!(
+        budget.room(&NEIGHBOUR).usable_bytes(Line::Limit),
+        100 * SERIES_BYTES,
+        "another split has brought series"
+    );
 }
 
 #[tokio::test(start_paused = true)]

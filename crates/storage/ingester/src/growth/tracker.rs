@@ -212,13 +212,12 @@ impl Tracker {
         self.allot(offer, wanted, room)
     }
 
-    /// Gives the memory to the series of an offer: first to those that no limit refuses, and last to those of culprits.
+    /// Gives the memory to the series of an offer: first to report series such as `up`, and last to those of culprits.
     fn allot(&mut self, offer: &Offer<'_>, wanted: Vec<Wanted<'_>>, room: Room) -> Decision {
         let mut decision = Decision::default();
-        for series in offer.series.iter().filter(|series| series.kind == SeriesKind::Continued) {
-            decision.admitted_series += 1;
-            decision.admitted_bytes += bytes_of(series);
-        }
+        // The copies of split series are not reserved, because they must not take the reserve from other senders.
+        let continued = offer.series.iter().filter(|series| series.kind == SeriesKind::Continued);
+        let continued_bytes: u64 = continued.map(bytes_of).sum();
         let mut ranked: Vec<_> = wanted.into_iter().map(|series| (self.culprit_of(series.leaf), series)).collect();
         ranked.sort_by_key(|(culprit, it)| (culprit.is_some(), it.series.kind != SeriesKind::Report));
         let shares: Vec<u64> = self.culprits.iter().map(|culprit| self.share_of(culprit, room)).collect();
@@ -227,7 +226,7 @@ impl Tracker {
             let (line, free_bytes) = match (culprit, series.series.kind) {
                 (None, _) => (Line::Limit, room.usable_bytes(Line::Limit)),
                 (Some(_), SeriesKind::Report) => (Line::HalfReserve, room.usable_bytes(Line::HalfReserve)),
-                (Some(at), _) => (Line::Reserve, shares[at]),
+                (Some(at), _) => (Line::Reserve, shares[at].saturating_sub(continued_bytes)),
             };
             self.last_culprit_offer = self.last_culprit_offer.max(culprit.and(Some(offer.now)));
             let sketch = culprit.map_or(&mut self.refused, |at| &mut self.culprits[at].refused);
