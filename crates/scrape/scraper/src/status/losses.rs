@@ -55,6 +55,10 @@ impl RefusedSeries {
     pub(crate) fn note(&mut self, row: StoredRow, answer: &RecordAnswer) {
         let last = self.0.remove(&row.part);
         if answer.refused_series == 0 && !answer.lacks_series {
+            // The layout keeps refused series that have left the page, and the shard does not refuse them again if they return.
+            if let Some(last) = last.filter(|_| !row.has_whole_layout) {
+                self.0.insert(row.part, Refusal { on_page: 0, ..last });
+            }
             return;
         }
         // This also counts samples that repeat their own timestamp and value, so it is only an upper bound.
