@@ -169,9 +169,10 @@ async fn admit_each(
             tracker.count(&heads, budget.room(&nodes));
         }
         let offer = Offer { tenant: &tenant, series: &series, view: &view, site_label: &site_label, now };
-        let decision = tracker.decide(&offer, budget.room(&nodes));
+        let room = budget.room(&nodes);
+        let decision = tracker.decide(&offer, room);
         // This must happen before the tracker is unlocked, or the next record would get the same memory.
-        let memory = budget.reserve(decision.admitted_series, decision.admitted_bytes);
+        let memory = budget.reserve(room, decision.admitted_series, decision.admitted_bytes);
         reports.update_culprits(&tracker);
         let mut refusals = Vec::new();
         for (line, reason, positions) in decision.refusals {

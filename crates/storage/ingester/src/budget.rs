@@ -85,6 +85,8 @@ pub(crate) struct Room {
     pub(crate) lasting_fill: Fill,
     /// The memory of the series that this node has admitted, and not applied yet.
     pub(crate) reserved_bytes: u64,
+    /// The part of that memory which lies beyond this leader's part of the memory below [`Line::Reserve`].
+    pub(crate) excess_bytes: u64,
     /// The memory of the series that this node has admitted and applied within the last [`REPLICATION_DELAY`].
     pub(crate) recent_bytes: u64,
     /// How many series this node stores for each that it admits. The leaders of its other shards admit series at the same time.
@@ -102,10 +104,11 @@ impl Room {
     }
 
     /// The memory below a line for senders that did not grow. They seldom bring series to several leaders in the same instant, so a
-    /// leader may give them a twentieth of the limit, even if its own part is smaller.
+    /// leader may give them a twentieth of the limit, even if its own part is smaller, or is reserved for a culprit's series.
     pub(crate) fn usable_bytes(self, line: Line) -> u64 {
         let free_bytes = self.lasting_fill.free_bytes(line);
-        free_bytes.min(self.fill.limit_bytes / 20).max(free_bytes / self.copies).saturating_sub(self.reserved_bytes)
+        let part_bytes = (free_bytes / self.copies).saturating_sub(self.reserved_bytes);
+        free_bytes.min(self.fill.limit_bytes / 20).saturating_sub(self.excess_bytes).max(part_bytes)
     }
 }
 
@@ -132,6 +135,7 @@ struct State {
     /// What the heads have needed before a restart. It counts until the replicas have loaded their series again.
     former_bytes: u64,
     reserved_bytes: u64,
+    excess_bytes: u64,
     /// When admitted series were lately applied, the oldest first, each time with their memory; and the sum of that memory.
     recent: VecDeque<(Instant, u64)>,
     recent_bytes: u64,
@@ -170,11 +174,14 @@ pub(crate) struct Reservation {
     budget: MemoryBudget,
     series: u64,
     bytes: u64,
+    excess_bytes: u64,
 }
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        self.budget.state.lock().reserved_bytes -= self.bytes;
+        let mut state = self.budget.state.lock();
+        state.reserved_bytes -= self.bytes;
+        state.excess_bytes -= self.excess_bytes;
     }
 }
 
@@ -276,10 +283,13 @@ impl MemoryBudget {
         state.room(&nodes, self.clock.now())
     }
 
-    /// Reserves memory for some series.
-    pub(crate) fn reserve(&self, series: u64, bytes: u64) -> Reservation {
-        self.state.lock().reserved_bytes += bytes;
-        Reservation { budget: self.clone(), series, bytes }
+    /// Reserves memory for some series that were admitted into some room.
+    pub(crate) fn reserve(&self, room: Room, series: u64, bytes: u64) -> Reservation {
+        let excess_bytes = bytes.saturating_sub(room.share_bytes(Line::Reserve));
+        let mut state = self.state.lock();
+        state.reserved_bytes += bytes;
+        state.excess_bytes += excess_bytes;
+        Reservation { budget: self.clone(), series, bytes, excess_bytes }
     }
 
     /// Reserves memory for some series of a shard, if they fit into this leader's part of the memory below a line.
@@ -289,7 +299,7 @@ impl MemoryBudget {
             return None;
         }
         state.reserved_bytes += bytes;
-        Some(Reservation { budget: self.clone(), series, bytes })
+        Some(Reservation { budget: self.clone(), series, bytes, excess_bytes: 0 })
     }
 
     /// Notes the memory that refused series would have taken.
@@ -400,6 +410,7 @@ impl State {
             fill,
             lasting_fill,
             reserved_bytes: self.reserved_bytes,
+            excess_bytes: self.excess_bytes,
             recent_bytes: self.recent_bytes,
             copies: self.copies,
             series_bytes: self.series_bytes(),

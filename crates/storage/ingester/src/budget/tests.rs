@@ -29,7 +29,7 @@ async fn series_count_from_their_admission_without_a_measurement() {
 #[tokio::test]
 async fn series_with_long_labels_count_in_full_before_and_after_a_measurement() {
     let (budget, series) = budget(0);
-    let reserved = budget.reserve(100, 500 * SERIES_BYTES);
+    let reserved = budget.reserve(budget.room(&[]), 100, 500 * SERIES_BYTES);
     series.all.store(100, Ordering::Relaxed);
     reserved.applied(100);
     assert_eq!(fitting(&budget, Line::Limit, &[]), 500);
@@ -122,6 +122,20 @@ async fn so_do_the_copies_of_a_neighbour_in_shards_that_this_node_lacks() {
         100 * SERIES_BYTES,
         "another split has brought series"
     );
+}
+
+#[tokio::test]
+async fn series_on_their_way_below_the_reserve_leave_the_reserve_usable() {
+    let (budget, series) = budget(0);
+    budget.set_shards(3, 1);
+    let usable = || budget.room(&[]).usable_bytes(Line::Limit) / SERIES_BYTES;
+    let _of_culprit = budget.reserve(budget.room(&[]), 300, 300 * SERIES_BYTES);
+    series.all.store(600, Ordering::Relaxed);
+    assert_eq!(usable(), 50, "the other leaders have used their parts");
+    let of_quiet_sender = budget.reserve(budget.room(&[]), 30, 30 * SERIES_BYTES);
+    assert_eq!(usable(), 20);
+    drop(of_quiet_sender);
+    assert_eq!(usable(), 50);
 }
 
 #[tokio::test(start_paused = true)]

@@ -31,7 +31,15 @@ impl Node {
 
     fn room(&self) -> Room {
         let fill = Fill { needed_bytes: self.head.series_count() * SERIES_BYTES, limit_bytes: CAPACITY * SERIES_BYTES };
-        Room { fill, lasting_fill: fill, reserved_bytes: 0, recent_bytes: 0, copies: 1, series_bytes: SERIES_BYTES }
+        Room {
+            fill,
+            lasting_fill: fill,
+            reserved_bytes: 0,
+            excess_bytes: 0,
+            recent_bytes: 0,
+            copies: 1,
+            series_bytes: SERIES_BYTES,
+        }
     }
 
     fn count(&mut self) {

@@ -14,6 +14,7 @@ fn situation(series: u64, ended: u64, now: Instant) -> Situation {
             fill,
             lasting_fill: fill,
             reserved_bytes: 0,
+            excess_bytes: 0,
             recent_bytes: 0,
             copies: 1,
             series_bytes: SERIES_BYTES,
