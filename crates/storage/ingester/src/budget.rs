@@ -222,7 +222,7 @@ impl MemoryBudget {
         self.state.lock().former_bytes = 0;
     }
 
-    /// Sets how many shards this node has, and how many of them it leads.
+    /// Sets how many shards the ingester with the most shards has, and how many this node leads.
     pub(crate) fn set_shards(&self, shards: usize, led: usize) {
         self.state.lock().copies = shards.div_ceil(led.max(1)).max(1) as u64;
     }

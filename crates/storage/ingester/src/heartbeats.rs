@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bucket::BucketProbe;
-use cluster_state::Client;
+use cluster_state::{Client, ClusterState};
 use consensus::{Group, GroupStatus, RaftRole};
 use futures::future::join_all;
 use meta::{MetaMachine, MetaService};
@@ -83,7 +83,10 @@ impl Heartbeats {
             let Fill { needed_bytes, limit_bytes } = budget.own_fill();
             let memory_bytes = measured_bytes.load(Ordering::Relaxed);
             let all = replicas.all();
-            budget.set_shards(all.len(), all.iter().filter(|replica| replica.leads()).count());
+            budget.set_shards(
+                all.len().max(most_shards_of_a_node(&self.client.state())),
+                all.iter().filter(|replica| replica.leads()).count(),
+            );
             let site_label = self.client.state().site_label();
             let mut reports = join_all(all.iter().map(|replica| replica.report(&site_label))).await;
             self.show(replicas, &reports);
@@ -213,4 +216,12 @@ async fn until_next_measurement(replicas: &Replicas) {
             return;
         }
     }
+}
+
+/// The most shards that one ingester has. All their leaders fill its heads at the same time.
+fn most_shards_of_a_node(state: &ClusterState) -> usize {
+    let mut counts = BTreeMap::<NodeId, usize>::new();
+    let shards = state.shard_map.iter().flat_map(|map| map.shards.iter()).filter(|(id, _)| **id != ShardId::META);
+    shards.flat_map(|(_, shard)| &shard.replicas).for_each(|node| *counts.entry(*node).or_default() += 1);
+    counts.into_values().max().unwrap_or(0)
 }
