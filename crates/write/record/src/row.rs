@@ -288,7 +288,7 @@ pub struct RecordResult {
     pub needs_room: bool,
     /// The setting of the tenant that has refused series, if any.
     pub limit: Option<&'static str>,
-    /// For a stored scrape: whether its layout has refused series.
+    /// For a stored scrape: whether it has values of refused series.
     pub lacks_series: bool,
     /// For a scrape: one series whose sample was rejected as out of order, duplicate or too old.
     pub rejected_series: Option<Labels>,
