@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cluster_state::Block;
-use model::{BlockId, ShardId};
+use model::{BlockId, ShardId, TenantId};
 use proto::entry::Record;
 use proto::entry::entry::Entry as Command;
 use proto::entry::record::Record as Body;
@@ -33,7 +33,7 @@ impl Overlaps {
         for (at, block) in blocks.iter().enumerate() {
             let Some(earlier) = blocks[..at].iter().rfind(|earlier| overlap(earlier, block)) else { continue };
             let start_ms = block.range.start().as_ms();
-            if late_times(&commands, earlier, block).contains(&start_ms) {
+            if late_times(&commands, earlier, block, shared.world.memory_limit_bytes < u64::MAX).contains(&start_ms) {
                 shared.world.coverage.note(Event::BacklogShipped);
             } else {
                 shared.violated(format!(
@@ -51,7 +51,7 @@ fn overlap(earlier: &Block, later: &Block) -> bool {
 }
 
 /// The times of the samples that may be late, and that the shard of two blocks has logged between their cuts.
-fn late_times(commands: &[(ShardId, Command)], earlier: &Block, later: &Block) -> BTreeSet<i64> {
+fn late_times(commands: &[(ShardId, Command)], earlier: &Block, later: &Block, has_explosion: bool) -> BTreeSet<i64> {
     let log: Vec<&Command> = commands.iter().filter(|(shard, _)| *shard == later.shard).map(|(_, it)| it).collect();
     let is_cut = |command: &Command, number| matches!(command, Command::Cut(cut) if cut.cut == number);
     let first = log.iter().position(|command| is_cut(command, earlier.cut));
@@ -60,14 +60,19 @@ fn late_times(commands: &[(ShardId, Command)], earlier: &Block, later: &Block) -
     let records = between.iter().flat_map(|command| records_of(command));
     // An early cut does not wait for samples that are on their way.
     let is_early = matches!(between.first(), Some(Command::Cut(cut)) if cut.is_early);
-    let late = records.filter(|record| record.tenant == later.tenant.as_str() && (is_early || may_be_late(record)));
+    let late = records
+        .filter(|record| record.tenant == later.tenant.as_str() && (is_early || may_be_late(record, has_explosion)));
     late.flat_map(times_of).collect()
 }
 
-/// The simulation's own writers give up before the regular cut of a sample is due.
-fn may_be_late(record: &Record) -> bool {
-    let Some(Body::Scrape(scrape)) = &record.record else { return true };
-    !(0..TARGETS).any(|number| FakeTarget::new(number, 0).has_id(&scrape.target_id))
+/// The simulation's own writers, which have the default tenant and no ring, give up before the regular cut of a sample is due. The
+/// senders of an explosion may have the same tenant and no ring, but they do not give up.
+fn may_be_late(record: &Record, has_explosion: bool) -> bool {
+    let is_of_own_writer = || match &record.record {
+        Some(Body::Scrape(scrape)) => (0..TARGETS).any(|number| FakeTarget::new(number, 0).has_id(&scrape.target_id)),
+        _ => false,
+    };
+    record.tenant != TenantId::DEFAULT || !record.ring.is_empty() || (has_explosion && !is_of_own_writer())
 }
 
 fn times_of(record: &Record) -> Vec<i64> {
