@@ -81,11 +81,11 @@ impl Fill {
 pub(crate) struct Room {
     /// The fullest node among the replicas of the shard.
     pub(crate) fill: Fill,
-    /// The fullest of them by [`Fill::without_split_off`].
+    /// The fullest node among the replicas of the shard, if the copies of split series are left out.
     pub(crate) lasting_fill: Fill,
     /// The memory of the series that this node has admitted, and not applied yet.
     pub(crate) reserved_bytes: u64,
-    /// The part of that memory which lies beyond this leader's part of the memory below [`Line::Reserve`].
+    /// How much of `reserved_bytes` exceeds this leader's part of the memory below [`Line::Reserve`].
     pub(crate) excess_bytes: u64,
     /// The memory of the series that this node has admitted and applied within the last [`REPLICATION_DELAY`].
     pub(crate) recent_bytes: u64,

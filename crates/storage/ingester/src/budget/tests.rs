@@ -104,7 +104,7 @@ async fn the_copies_of_split_series_leave_the_reserve_to_others() {
 }
 
 #[tokio::test]
-async fn so_do_the_copies_of_a_neighbour_in_shards_that_this_node_lacks() {
+async fn the_copies_of_split_series_on_a_neighbour_leave_the_reserve_to_others() {
     let (budget, series) = budget(0);
     let [needed_bytes, limit_bytes, split_off_bytes] = [1300, 1000, 400].map(|series| series * SERIES_BYTES);
     budget.set_neighbours(&[HeadPressure {

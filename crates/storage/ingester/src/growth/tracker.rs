@@ -77,7 +77,7 @@ pub(crate) struct Tracker {
     pub(super) culprits: Vec<Culprit>,
     /// The series that were lately offered and belong to no culprit. They name the next one.
     offered: Sketch,
-    /// Those of them that were refused.
+    /// The series that were lately refused and belong to no culprit.
     pub(super) refused: Sketch,
     /// When a culprit has last offered a series.
     pub(super) last_culprit_offer: Option<Instant>,
