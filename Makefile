@@ -241,7 +241,7 @@ many-clusters: $(if $(BINARY),,release) ## Join small rings by token, with certi
 		RINGWOOD_BINARY=$(RELEASE) \
 		cargo test --workspace --test cluster joining::trial:: -- --nocapture
 
-site-rules: $(if $(BINARY),,release) tools ## Compare the chart's rules with a Prometheus for each site, while links and rulers fail, for half an hour: make site-rules SPEED=1.
+site-rules: $(if $(BINARY),,release) tools $(TOOLS)/vmagent ## Compare the chart's rules with a Prometheus for each site, while links and rulers fail, for half an hour: make site-rules SPEED=1.
 	RULES_SPEED=$${SPEED:-1} RINGWOOD_BINARY=$(RELEASE) \
 		cargo test --workspace --test cluster joining::own_prometheus:: -- --nocapture
 

@@ -1033,7 +1033,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, tenant: pay, site: us-1}
             exp_annotations:
-              summary: "Two sites of tenant pay push as us-1: samples of one are dropped as those of a replica."
+              summary: "Two sites of tenant pay push as us-1: their samples are mixed, or dropped as those of a replica."
               runbook: docs/runbooks/RingwoodSitesCollide.md
               runbook_url: /docs/runbooks/RingwoodSitesCollide.md
       - eval_time: 35m

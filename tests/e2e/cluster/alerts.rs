@@ -42,6 +42,7 @@ fn needs_incident(query: &str) -> bool {
         "ringwood_api_requests_total{",
         "ringwood_ingester_culprit_refused_series{",
         "ringwood_ingester_refused_series{",
+        "ringwood_receiver_interleaved_samples_total{",
         "ringwood_receiver_unmatched_samples_total{",
         "ringwood_ring_needed_bytes_per_second{",
         "ringwood_ring_renewal_overdue{",

@@ -97,6 +97,7 @@ pub(crate) fn check_metrics(cluster: &Cluster, has_rulers: bool) {
         "api_queries_too_large_total",
         "ingester_culprit_refused_series",
         "ingester_refused_series",
+        "receiver_interleaved_samples_total",
         "receiver_unmatched_samples_total",
         "work_missing",
     ];

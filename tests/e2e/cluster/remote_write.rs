@@ -237,10 +237,48 @@ fn known_series_pass_first_while_a_receiver_is_overloaded() {
     assert_eq!(value(port, "new"), 3.0);
 }
 
+fn set_window(folder: &Path, port: u16, window: &str) {
+    let config = format!("storage: {{tsdb: {{out_of_order_time_window: {window}}}}}\n");
+    std::fs::write(folder.join("prometheus.yml"), config).unwrap();
+    assert_eq!(post_with(port, "/-/reload", &[], b"").unwrap().0, 200);
+}
+
+#[test]
+fn by_default_parallel_queues_lose_nothing_and_a_second_sender_is_refused() {
+    let folder = tempfile::tempdir().unwrap();
+    let (_server, port) = start_receiver(folder.path());
+    let now = (value(port, "vector(time())") * 1000.0) as i64;
+    let series = &[("__name__", "a"), ("cluster", "east")][..];
+    let send = |minutes_ago: &[i64]| {
+        write(port, series, &Vec::from_iter(minutes_ago.iter().map(|minutes| (1.0, now - minutes * 60_000))), &[])
+    };
+    let stored = (204, String::new());
+    let refused = |fault: &str| (400, format!("{fault} for series a{{cluster=\"east\"}}\n"));
+
+    // Some queues still hold their requests when another queue has delivered the rest of an outage of five hours.
+    let held = [3, 4, 298, 299, 300];
+    assert_eq!(send(&Vec::from_iter((0..320).filter(|minutes| !held.contains(minutes)))), stored);
+    for request in [&[299][..], &[3], &[300, 298, 4], &[299]] {
+        assert_eq!(send(request), stored, "{request:?}");
+    }
+    // Another sender has other times or other values.
+    assert_eq!(write(port, series, &[(1.0, now - 90_000)], &[]), refused("out of order sample"));
+    assert_eq!(write(port, series, &[(2.0, now - 180_000)], &[]), refused("out of order sample"));
+    assert_eq!(value(port, &format!("sum_over_time(a%5B1d%5D)&time={}", now as f64 / 1000.0)), 320.0);
+
+    assert_eq!(send(&[7 * 24 * 60 - 1]), stored);
+    assert_eq!(send(&[7 * 24 * 60 + 1]), refused("out of bounds"));
+    let (_, metrics) = get(port, "/metrics").unwrap();
+    assert!(metrics.contains("ringwood_receiver_reordered_samples_total 6\n"), "{metrics}");
+    let expired = metrics.lines().find(|line| line.starts_with("ringwood_receiver_expired_samples_total{")).unwrap();
+    assert!(expired.contains(r#"site="east""#) && expired.ends_with(" 1"), "{expired}");
+}
+
 #[test]
 fn late_and_repeated_samples_have_the_outcome_of_prometheus() {
     let folder = tempfile::tempdir().unwrap();
     let (_server, port) = start_receiver(folder.path());
+    set_window(folder.path(), port, "0s");
     let now = (value(port, "vector(time())") * 1000.0) as i64;
     let at = |seconds: i64| now + seconds * 1000;
     let a = &[("__name__", "a")][..];
@@ -277,8 +315,7 @@ fn late_and_repeated_samples_have_the_outcome_of_prometheus() {
     let series = get_json(port, "/api/v1/series?match%5B%5D=none").unwrap();
     assert_eq!(series["data"], Value::Array(Vec::new()), "an exemplar makes no series");
 
-    std::fs::write(folder.path().join("prometheus.yml"), "storage: {tsdb: {out_of_order_time_window: 1d}}\n").unwrap();
-    assert_eq!(post_with(port, "/-/reload", &[], b"").unwrap().0, 200);
+    set_window(folder.path(), port, "1d");
     assert_eq!(write(port, a, &[(7.0, at(-23 * 3600)), (7.0, many[7].1), (7.0, at(-60))], &[]), stored);
     assert_eq!(write(port, a, &[(7.0, at(-25 * 3600))], &[]), refused("too old sample", "a"));
     assert_eq!(query("count_over_time(a%5B2d%5D)"), 304.0);

@@ -13,7 +13,7 @@ LINTERS = $(TOOLS)/linters/bin
 .PHONY: real-parts s3-server alertmanager any-alertmanager kube-state-metrics helm
 
 real-parts: $(addprefix $(TOOLS)/,versitygw alertmanager prometheus promtool pprof oracle read-chunks trace-receiver \
-	prometheus-2 pushgateway influxd victoria-metrics helm)
+	prometheus-2 pushgateway influxd victoria-metrics vmagent helm)
 
 # Without it buckets are folders.
 s3-server: $(TOOLS)/versitygw
@@ -87,6 +87,9 @@ $(TOOLS)/influxd: $(PINS)
 
 $(TOOLS)/victoria-metrics: $(PINS)
 	$(call debian-part,victoria-metrics,victoria-metrics)
+
+$(TOOLS)/vmagent: $(PINS)
+	$(call debian-part,victoria-metrics,vmagent)
 
 # It finds its templates only if it runs in the root of the repository.
 $(TOOLS)/prometheus-alertmanager: $(PINS)

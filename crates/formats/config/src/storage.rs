@@ -22,8 +22,8 @@ record! {
     pub struct Tsdb: plain "config.TSDBConfig", check = complete {
         /// The next setting in milliseconds: Prometheus prints it, so it must be accepted.
         out_of_order_time_window_ms as "outofordertimewindow": i64 => always,
-        /// How old an out-of-order sample may be.
-        pub out_of_order_time_window: Duration,
+        /// How old an out-of-order sample may be. Receivers tell a window of 0 from none.
+        pub out_of_order_time_window: Option<Duration>,
         /// The ratio of stale series that triggers an early compaction.
         pub stale_series_compaction_threshold: f64,
         /// How chunks are encoded.
@@ -65,6 +65,11 @@ record! {
 const MAX_EXEMPLARS: u64 = 100_000;
 
 impl Storage {
+    /// The setting `out_of_order_time_window`, if the file has it.
+    pub fn out_of_order_window(&self) -> Option<Duration> {
+        self.tsdb.as_ref()?.out_of_order_time_window
+    }
+
     /// The number of stored exemplars if exemplar storage is enabled; 0 for none.
     pub fn max_exemplars(&self) -> u64 {
         let written = self.exemplars.as_ref().map(|exemplars| u64::try_from(exemplars.max_exemplars).unwrap_or(0));
@@ -84,7 +89,8 @@ impl Storage {
 
 impl Tsdb {
     fn complete(&mut self, at: &mut At<'_>) {
-        self.out_of_order_time_window_ms = i64::try_from(self.out_of_order_time_window.as_millis()).unwrap_or(i64::MAX);
+        let window = self.out_of_order_time_window.unwrap_or_default();
+        self.out_of_order_time_window_ms = i64::try_from(window.as_millis()).unwrap_or(i64::MAX);
         if !matches!(self.chunk_encoding.floats.as_str(), "" | "xor" | "xor2") {
             let written = quote(&self.chunk_encoding.floats);
             let message = format!(

@@ -210,10 +210,10 @@ impl Appended {
     pub(crate) fn reason(self, rules: &Rules) -> Option<&'static str> {
         match self {
             Self::Stored | Self::Known => None,
-            Self::OutOfOrder => Some("out of order sample"),
+            Self::OutOfOrder => Some(record::OUT_OF_ORDER_SAMPLE),
             Self::DuplicateTimestamp => Some("duplicate sample for timestamp"),
-            Self::TooOld if rules.takes_out_of_order() => Some("too old sample"),
-            Self::TooOld => Some("out of bounds"),
+            Self::TooOld if rules.takes_out_of_order() => Some(record::TOO_OLD_SAMPLE),
+            Self::TooOld => Some(record::OUT_OF_BOUNDS),
             Self::ForgottenDelta | Self::ForgottenAmongStreams => Some("too old delta"),
             Self::InvalidTotal => Some("the buckets of the delta can't be added to the total"),
         }

@@ -159,7 +159,12 @@ impl TenantHead {
                 appended = Appended::Known;
             }
             appended.count(answer);
-            if let Some(reason) = appended.reason(rules) {
+            if appended == Appended::OutOfOrder
+                && options.feature_level >= record::COLLISIONS
+                && rejections.collides(time, self.standalone.get(at), closed.all())
+            {
+                rejections.add(value, record::COLLIDING_SAMPLE.into());
+            } else if let Some(reason) = appended.reason(rules) {
                 rejections.add(value, reason.into());
             }
         }

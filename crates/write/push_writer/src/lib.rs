@@ -7,10 +7,12 @@
 
 mod aggregated;
 mod collisions;
+mod interleaving;
 mod members;
 mod metadata;
 mod pairs;
 mod rejections;
+mod reordering;
 mod undecided;
 mod writer;
 

@@ -6,14 +6,14 @@ use std::time::Duration;
 use cluster_state::{Client, how_to_raise};
 use distributor::{Appended, Distributor, Dropped, Outgoing, PushSettings};
 use futures::future::try_join3;
-use model::{Metadata, RingName, TenantId};
+use model::{LabelsRef, Metadata, RingName, TenantId, Timestamp};
 use proto::entry::record::Record as Body;
 use proto::entry::{Families, Outcome, Record, RecordAnswer};
 use proto::quota::RateRequest;
 use receiver::{Rejection, WriteError, Written};
 use record::{
-    BACKLOG_MS, COVERED_TIMES, PLACED_SITES, POSTPONED, PUSH_OPTIONS, PushedBatch, START_ZEROS, SUMMED_DELTAS,
-    StartUse, WAITS_FOR_ROOM,
+    BACKLOG_MS, COLLIDING_SAMPLE, COVERED_TIMES, OUT_OF_BOUNDS, OUT_OF_ORDER_SAMPLE, PLACED_SITES, POSTPONED,
+    PUSH_OPTIONS, PushedBatch, START_ZEROS, SUMMED_DELTAS, StartUse, TOO_OLD_SAMPLE, WAITS_FOR_ROOM,
 };
 use stdx::Clock;
 use telemetry::{Counter, Family, Registry};
@@ -21,10 +21,12 @@ use transport::RECEIVERS;
 
 use crate::aggregated::{days_without_floats, reject_covered};
 use crate::collisions::Collisions;
+use crate::interleaving::Interleaving;
 use crate::members::PairLabels;
 use crate::metadata::StoredMetadata;
 use crate::pairs::{Kept, Paired, WithSamples};
 use crate::rejections::rejections;
+use crate::reordering::{Overtaken, expired, reword, sample_count};
 use crate::undecided::{Scrapes, Undecided};
 
 /// How long a client waits for the cluster: Prometheus gives up after thirty seconds.
@@ -40,6 +42,11 @@ const RATE_LIMIT: Duration = Duration::from_secs(1);
 const CURRENT_MS: i64 = 120_000;
 /// The most metric families in one record.
 const FAMILIES_PER_RECORD: usize = 1000;
+/// The window for the samples of HA pairs, and by default for samples that their sender's other queues have overtaken.
+const BACKLOG: Duration = Duration::from_millis(BACKLOG_MS.unsigned_abs());
+
+/// Counters by tenant and site.
+type SiteCounters = Family<[(&'static str, String); 2], Counter>;
 
 /// Stores what clients push.
 pub struct Writer {
@@ -48,16 +55,20 @@ pub struct Writer {
     clock: Clock,
     stored_metadata: StoredMetadata,
     deduplicated_samples: Counter,
-    unmatched_samples: Family<[(&'static str, String); 2], Counter>,
+    unmatched_samples: SiteCounters,
+    reordered_samples: Counter,
+    interleaved_samples: SiteCounters,
+    expired_samples: SiteCounters,
     collisions: Collisions,
+    interleaving: Interleaving,
     undecided: Undecided,
 }
 
 /// The settings for a request.
 #[derive(Clone, Copy, Debug)]
 pub struct WriteOptions<'a> {
-    /// Prometheus' `out_of_order_time_window`.
-    pub out_of_order_window: Duration,
+    /// Prometheus' `out_of_order_time_window`, if it is set. Otherwise late samples of seven days may fill the gaps of their series.
+    pub out_of_order_window: Option<Duration>,
     /// The labels of HA pairs.
     pub pairs: PairLabels<'a>,
     /// The tenant's `ingestion_rate`; 0: the request has no rate limit.
@@ -75,16 +86,35 @@ enum Counted {
     Admitted(usize),
 }
 
+/// Which samples are stored although they are older than the newest sample of their series.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LateSamples {
+    /// The samples within the window of the settings.
+    WithinWindow,
+    /// The samples that fill gaps of their series, as those that their sender's other queues have overtaken.
+    FillGaps,
+}
+
 impl Writer {
     /// A writer for the cluster that the client follows.
     pub fn new(distributor: Distributor, client: Client, clock: Clock, registry: &Registry) -> Self {
         let help = "Pushed samples that were dropped because the other replica of their HA pair is elected.";
         let deduplicated_samples = registry.register("receiver_deduplicated_samples", help, Counter::default());
-        let help = "Those of the deduplicated samples whose sender has other series than the elected one, so that it is no replica.";
-        let unmatched_samples =
-            registry.register_family("receiver_unmatched_samples", help, ["tenant", "site"], Family::default());
+        let help = "Pushed samples that were stored out of order, although out_of_order_time_window is not set.";
+        let reordered_samples = registry.register("receiver_reordered_samples", help, Counter::default());
+        let by_site = |name, help| registry.register_family(name, help, ["tenant", "site"], Family::default());
         Self {
-            unmatched_samples,
+            unmatched_samples: by_site(
+                "receiver_unmatched_samples",
+                "Those of the deduplicated samples whose sender has other series than the elected one, so that it is no replica.",
+            ),
+            reordered_samples,
+            interleaved_samples: by_site(
+                "receiver_interleaved_samples",
+                "Pushed samples of series that keep arriving out of order, as if two senders wrote them.",
+            ),
+            expired_samples: by_site("receiver_expired_samples", "Pushed samples that were rejected for their age."),
+            interleaving: Interleaving::default(),
             collisions: Collisions::default(),
             distributor,
             client,
@@ -119,14 +149,11 @@ impl Writer {
         let Some(stored) = scrapes.pairs().without_replicas(&scrapes.series) else { return Ok(()) };
         let paired = Paired::new(&scrapes.series, &stored, scrapes.pairs(), &self.client.state());
         let answers = self.append(&scrapes.tenant, paired.claims(&scrapes.tenant, true, None)).await?;
-        let settings = PushSettings {
-            out_of_order_window: Duration::from_millis(BACKLOG_MS.unsigned_abs()),
-            ..PushSettings::default()
-        };
+        let settings = PushSettings { out_of_order_window: BACKLOG, ..PushSettings::default() };
         let Kept { mut elected, ends, .. } = paired.keep_elected(&answers);
         // All these markers are of failed scrapes.
         ends.iter().for_each(|series| elected.add_series(series, |_| true));
-        let rejections = self.store_series(&scrapes.tenant, elected, settings).await?;
+        let rejections = self.store_series(&scrapes.tenant, elected, settings, LateSamples::WithinWindow).await?;
         if let Some(first) = rejections.first() {
             tracing::debug!(tenant = %scrapes.tenant, first.reason, "shards reject the failed scrapes of an HA pair");
         }
@@ -152,7 +179,11 @@ impl Writer {
         }
         // After the limit the samples may still be delivered. The client repeats them.
         let stored = self.clock.timeout(LIMIT, self.store(tenant, written, options)).await;
-        stored.ok_or_else(|| unavailable("the shards did not answer in time"))?
+        let mut rejections = stored.ok_or_else(|| unavailable("the shards did not answer in time"))??;
+        // Clients get the words of Prometheus.
+        reword(&mut rejections, COLLIDING_SAMPLE, OUT_OF_ORDER_SAMPLE);
+        self.count_by_site(&self.expired_samples, tenant, expired(&rejections));
+        Ok(rejections)
     }
 
     async fn store(
@@ -166,12 +197,16 @@ impl Writer {
         let state = self.client.state();
         let start_use = if state.feature_level >= START_ZEROS { options.start_use } else { StartUse::Keep };
         let settings = |out_of_order_window| PushSettings { out_of_order_window, postpones_new_series, start_use };
+        let window = options.out_of_order_window.unwrap_or_default();
         if series.has_deltas() && state.feature_level < SUMMED_DELTAS {
             return Err(WriteError::Unavailable("the state of the cluster is not loaded yet".to_owned()));
         }
         if state.feature_level < PUSH_OPTIONS {
-            let mut rejections = self.store_series(tenant, series, settings(Duration::ZERO)).await?;
-            if let Some(first) = rejections.first_mut().filter(|_| !options.out_of_order_window.is_zero()) {
+            let mut rejections =
+                self.store_series(tenant, series, settings(Duration::ZERO), LateSamples::WithinWindow).await?;
+            if !window.is_zero()
+                && let Some(first) = rejections.first_mut()
+            {
                 first.reason += &format!(" (out_of_order_time_window: {})", how_to_raise(&state, PUSH_OPTIONS));
             }
             return Ok(rejections);
@@ -181,20 +216,20 @@ impl Writer {
         let site =
             series.iter().next().map(|first| first.labels.get(site_label.as_str()).unwrap_or_default().to_owned());
         // A replica fills the gaps of the other one, whose later samples may be stored already.
-        let gaps_ms = if state.feature_level >= COVERED_TIMES { BACKLOG_MS.unsigned_abs() } else { 0 };
-        let of_pairs = settings(options.out_of_order_window.max(Duration::from_millis(gaps_ms)));
+        let of_pairs = settings(if state.feature_level >= COVERED_TIMES { window.max(BACKLOG) } else { window });
         let (kept, of_claims) = self.admit(tenant, series, options, of_pairs).await?;
         let dropped = sent - kept.sample_count();
         let Kept { elected, ends, others, undecided, undecided_for, .. } = kept;
         self.undecided.add(tenant, undecided, options.pairs, undecided_for);
         // The later samples of this request would make the markers out of order.
-        let of_ends = self.store_series(tenant, ends, settings(options.out_of_order_window)).await?;
+        let of_ends = self.store_series(tenant, ends, settings(window), LateSamples::WithinWindow).await?;
         // Queries read the metadata of all shards, so these go to one that the request needs anyway, or that has just worked.
         let of_metadata = site.clone().unwrap_or_else(|| self.stored_metadata.last_site(tenant));
         let of_metadata = if state.feature_level >= PLACED_SITES { &of_metadata } else { "" };
+        let late = options.out_of_order_window.map_or(LateSamples::FillGaps, |_| LateSamples::WithinWindow);
         let (mut rejections, of_elected, ()) = try_join3(
-            self.store_series(tenant, others, settings(options.out_of_order_window)),
-            self.store_series(tenant, elected, of_pairs),
+            self.store_series(tenant, others, settings(window), late),
+            self.store_series(tenant, elected, of_pairs, LateSamples::WithinWindow),
             self.store_metadata(tenant, of_metadata, metadata),
         )
         .await?;
@@ -281,25 +316,84 @@ impl Writer {
         tenant: &TenantId,
         pushed: PushedBatch,
         settings: PushSettings,
+        late: LateSamples,
+    ) -> Result<Vec<Rejection>, WriteError> {
+        let mut pushed = pushed.in_order();
+        let covered = reject_covered(&self.client, tenant, &mut pushed).await?;
+        let pushed = Arc::new(pushed);
+        let mut rejections = self.send(tenant, &pushed, settings).await?;
+        if late == LateSamples::FillGaps {
+            let overtaken = Overtaken::take(&pushed, &mut rejections);
+            rejections.extend(self.store_overtaken(tenant, overtaken, settings).await?);
+        }
+        rejections.extend(covered);
+        Ok(rejections)
+    }
+
+    async fn store_overtaken(
+        &self,
+        tenant: &TenantId,
+        overtaken: Overtaken,
+        settings: PushSettings,
+    ) -> Result<Vec<Rejection>, WriteError> {
+        if overtaken.series.is_empty() {
+            return Ok(Vec::new());
+        }
+        let series = Arc::new(overtaken.series);
+        let mut rejections =
+            self.send(tenant, &series, PushSettings { out_of_order_window: BACKLOG, ..settings }).await?;
+        // Prometheus speaks of a sample that is too old only if a window is set.
+        reword(&mut rejections, TOO_OLD_SAMPLE, OUT_OF_BOUNDS);
+        let stored_count = overtaken.sample_count.saturating_sub(rejections.iter().map(sample_count).sum());
+        if stored_count > 0 {
+            self.reordered_samples.inc_by(stored_count);
+            self.count_interleaved(tenant, &series);
+        }
+        Ok(rejections)
+    }
+
+    fn count_interleaved(&self, tenant: &TenantId, reordered: &PushedBatch) {
+        // Exemplars may come in entries without samples.
+        let series = Vec::from_iter(reordered.iter().filter(|series| !series.samples.is_empty()));
+        let oldest = Vec::from_iter(series.iter().map(|it| (it.labels.series_hash().0, Timestamp(it.samples[0].0))));
+        let positions = self.interleaving.note(tenant, &oldest, Timestamp(self.clock.wall_ms()));
+        let counts = positions.into_iter().map(|at| (series[at].labels, series[at].samples.len() as u64));
+        self.count_by_site(&self.interleaved_samples, tenant, counts);
+    }
+
+    /// Adds a number for each series to the counter of its site.
+    fn count_by_site<'a>(
+        &self,
+        counters: &SiteCounters,
+        tenant: &TenantId,
+        counts: impl Iterator<Item = (LabelsRef<'a>, u64)>,
+    ) {
+        for (series, count) in counts {
+            let site = series.get(self.client.state().site_label().as_str()).unwrap_or_default();
+            let labels = [("tenant", tenant.to_string()), ("site", self.collisions.shown(site))];
+            counters.get_or_create(&labels).inc_by(count);
+        }
+    }
+
+    /// Sends a batch that is in order to its shards, and repeats it while new series wait for room.
+    async fn send(
+        &self,
+        tenant: &TenantId,
+        pushed: &Arc<PushedBatch>,
+        settings: PushSettings,
     ) -> Result<Vec<Rejection>, WriteError> {
         if pushed.is_empty() {
             return Ok(Vec::new());
         }
         let ring = RingName::new(RECEIVERS).expect("the name is valid");
-        let mut pushed = pushed.in_order();
-        let covered = reject_covered(&self.client, tenant, &mut pushed).await?;
-        let pushed = Arc::new(pushed);
         let mut pause = ROOM_PAUSES.0;
         let until = self.clock.now() + LIMIT / 2;
         loop {
-            let sent = self.distributor.push_batch(tenant, &ring, &pushed, settings);
+            let sent = self.distributor.push_batch(tenant, &ring, pushed, settings);
             let answers = answers(sent.map_err(|error| WriteError::Invalid(error.to_string()))?).await?;
             let has = |reason: &&str| answers.iter().flat_map(|answer| &answer.rejected).any(|it| it.reason == *reason);
             match [POSTPONED, WAITS_FOR_ROOM].into_iter().find(has) {
-                None => {
-                    let rejected = rejections(&answers, pushed.iter().map(|series| series.labels));
-                    return Ok(rejected.into_iter().chain(covered).collect());
-                }
+                None => return Ok(rejections(&answers, pushed.iter().map(|series| series.labels))),
                 Some(WAITS_FOR_ROOM) if self.clock.now() < until => self.clock.sleep(pause).await,
                 Some(why) => {
                     return Err(WriteError::Unavailable(format!("{why}; the samples of known series are stored")));

@@ -56,12 +56,23 @@ pub const CARRIED_REFERENCES: u32 = 6;
 pub const SINGLE_REFUSALS: u32 = 9;
 /// From this feature level on, a shard that is short of memory cuts and drops its samples early.
 pub const EARLY_CUTS: u32 = 9;
+/// From this feature level on, shards give the reason [`COLLIDING_SAMPLE`].
+pub const COLLISIONS: u32 = 9;
 
 /// How much older than the newest sample of its tenant a backlog may be, in ms: an outage over a long weekend fits.
 pub const BACKLOG_MS: i64 = 7 * 24 * 3_600_000;
 
 /// The reason for refusing new series of a record whose receiver has asked for that.
 pub const POSTPONED: &str = "new series wait while the receiver is overloaded";
+
+/// Prometheus' reason for rejecting a sample that is older than the newest one of its series, if the record has no window.
+pub const OUT_OF_ORDER_SAMPLE: &str = "out of order sample";
+/// The reason that replaces [`OUT_OF_ORDER_SAMPLE`] if the series has no gap at the sample's time, so that it has another sender.
+pub const COLLIDING_SAMPLE: &str = "out of order sample that fills no gap";
+/// Prometheus' reason for rejecting a sample for its age, if the record has no window.
+pub const OUT_OF_BOUNDS: &str = "out of bounds";
+/// Prometheus' reason for rejecting a sample that is older than the window of its record.
+pub const TOO_OLD_SAMPLE: &str = "too old sample";
 
 /// The reason for rejecting an exemplar that is too much older than the newest one of its series.
 pub const EXEMPLAR_OUT_OF_ORDER: &str = "out of order exemplar";

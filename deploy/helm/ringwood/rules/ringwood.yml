@@ -537,11 +537,14 @@ groups:
           runbook: docs/runbooks/RingwoodRulesInvalid.md
           runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodRulesInvalid.md"
       - alert: RingwoodSitesCollide
-        expr: sum by (tenant, site) (rate(ringwood_receiver_unmatched_samples_total{job="ringwood"}[5m])) > 0
+        expr: |
+          sum by (tenant, site) (rate(ringwood_receiver_unmatched_samples_total{job="ringwood"}[5m])) > 0
+            or
+          sum by (tenant, site) (rate(ringwood_receiver_interleaved_samples_total{job="ringwood"}[5m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Two sites of tenant {{ $labels.tenant }} push as {{ $labels.site }}: samples of one are dropped as those of a replica."
+          summary: "Two sites of tenant {{ $labels.tenant }} push as {{ $labels.site }}: their samples are mixed, or dropped as those of a replica."
           runbook: docs/runbooks/RingwoodSitesCollide.md
           runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodSitesCollide.md"
       - alert: RingwoodQueriesLimited

@@ -120,8 +120,8 @@ fn what_has_worked_is_missed_after_a_restart_and_what_was_removed_is_not() {
     };
     assert_eq!(site.wait_for(&["jobs that deliver samples: 6", "sites that push: 2"], push_pairs), [""; 0]);
     let now_ms = stdx::Clock::system().wall_ms();
-    for (time_ms, status) in [(now_ms, 204), (now_ms - 1000, 400)] {
-        let series = encode_series(&[("__name__", "twin"), ("cluster", "east")], &[(1.0, time_ms)], &[]);
+    for (time_ms, value, status) in [(now_ms - 1000, 1.0, 204), (now_ms, 1.0, 204), (now_ms - 1000, 2.0, 400)] {
+        let series = encode_series(&[("__name__", "twin"), ("cluster", "east")], &[(value, time_ms)], &[]);
         assert_eq!(post_with(site.port, "/api/v1/write", &[], &compress(&series)).unwrap().0, status);
     }
     let log = fs::read_to_string(site.path().join("log")).unwrap();

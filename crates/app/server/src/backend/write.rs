@@ -26,12 +26,12 @@ impl WriteBackend for ProcessBackend {
             self.pushing_sites.note_request(tenant, &written.series, &label, self.clock.now());
             let first = written.series.iter().next();
             let site = first.map(|series| series.labels.get(label.as_str()).unwrap_or("").to_owned());
-            let window = self.settings.current().config.storage.tsdb.as_ref().map(|tsdb| tsdb.out_of_order_time_window);
+            let out_of_order_window = self.settings.current().config.storage.out_of_order_window();
             let pairs =
                 PairLabels { cluster: &self.flags.receiver.cluster_label, replica: &self.flags.receiver.replica_label };
             let rate = self.tenants.of(tenant).ingestion_rate;
             let start_use = self.flags.start_use().unwrap_or_default();
-            let options = WriteOptions { out_of_order_window: window.unwrap_or_default(), pairs, rate, start_use };
+            let options = WriteOptions { out_of_order_window, pairs, rate, start_use };
             writer.write(tenant, written, options).await.map_err(|error| match (error, site) {
                 (WriteError::Unavailable(why), Some(site)) if !site.is_empty() => {
                     WriteError::Unavailable(format!("series with {label} {site:?}: {why}"))

@@ -96,6 +96,14 @@ const COUNTERS: &[(Check, &str, u32, &str)] = &[
         2,
         "drops the samples of a sender as those of an HA replica, although it has other series than its peer: two sites push with the same label",
     ),
+    (
+        Check::SitesCollide,
+        "receiver_interleaved_samples_total",
+        2,
+        "keeps receiving the same series out of order: two senders write them, or the requests of one sender keep overtaking each other",
+    ),
+    // A sender may lose a whole backlog between two examinations.
+    (Check::PushesRefused, "receiver_expired_samples_total", 1, "has lately rejected pushed samples as too old"),
     (Check::PushesRefused, "pushgateway_failures_total", 3, "keeps failing to store the values of batch jobs"),
     (
         Check::RemoteWriteFailing,

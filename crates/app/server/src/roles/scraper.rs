@@ -118,7 +118,7 @@ impl ScraperRole {
     pub(crate) fn apply(&self, loaded: &Loaded, external_labels: &Labels) -> Result<()> {
         let mut jobs = Vec::new();
         let external_labels = stored_external_labels(&self.ring, external_labels);
-        let window = loaded.config.storage.tsdb.as_ref().map(|tsdb| tsdb.out_of_order_time_window).unwrap_or_default();
+        let window = loaded.config.storage.out_of_order_window().unwrap_or_default();
         let out_of_order_ms = i64::try_from(window.as_millis()).unwrap_or(i64::MAX);
         for scrape_config in &loaded.scrape_configs {
             let job =

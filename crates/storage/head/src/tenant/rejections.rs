@@ -1,6 +1,7 @@
 //! What is rejected of a pushed series.
 
 use std::borrow::Cow;
+use std::time::Duration;
 
 use model::{TimeRange, Timestamp, Value};
 use record::{PushedRef, Rejected};
@@ -9,17 +10,32 @@ use series::Samples;
 use crate::granule::Granules;
 use crate::standalone::{Appended, StandaloneSeries, Timed};
 
+/// The stored samples that are this near to the pushed ones show the interval of their series.
+const SURROUNDINGS: Duration = Duration::from_secs(600);
+/// With fewer stored samples, all intervals between them may be gaps that parallel queues have left.
+const MIN_SAMPLES_FOR_INTERVAL: usize = 9;
+
 /// Gathers the rejected samples of one pushed series.
 pub(super) struct Rejections<'a> {
     pushed: &'a PushedRef<'a>,
     rejected: Vec<Rejected>,
-    /// The stored samples in the range of the pushed ones, once they are needed.
+    /// The stored samples in the range of the pushed ones and in its surroundings, once they are needed.
     stored: Option<Samples>,
+    /// The times of `stored`, once they are needed.
+    spacing: Option<Spacing>,
+}
+
+/// The times of the stored samples of a series.
+struct Spacing {
+    /// Ascending, in ms.
+    times: Vec<i64>,
+    /// The shortest distance between two times; `None` if there are too few to take it for the interval of the series.
+    interval: Option<Duration>,
 }
 
 impl<'a> Rejections<'a> {
     pub(super) fn of(pushed: &'a PushedRef<'a>) -> Self {
-        Self { pushed, rejected: Vec::new(), stored: None }
+        Self { pushed, rejected: Vec::new(), stored: None, spacing: None }
     }
 
     /// Adds a sample.
@@ -51,12 +67,7 @@ impl<'a> Rejections<'a> {
         if !matches!(appended, Appended::OutOfOrder | Appended::TooOld | Appended::ForgottenDelta) {
             return false;
         }
-        let stored = self.stored.get_or_insert_with(|| {
-            let times = || self.pushed.samples.iter().map(|(time, _)| Timestamp(*time));
-            let range = times().min().zip(times().max()).map(|(first, last)| TimeRange::inclusive(first, last));
-            let read = series.zip(range).map(|(series, range)| series.read(range, granules));
-            read.and_then(Result::ok).unwrap_or_default()
-        });
+        let stored = self.stored(series, granules);
         if appended == Appended::ForgottenDelta {
             // The stored sample has the total, so only its time can be compared.
             return [&stored.float_times, &stored.histogram_times].iter().any(|times| times.contains(&sample.time));
@@ -73,7 +84,48 @@ impl<'a> Rejections<'a> {
         }
     }
 
+    /// Whether the series has no gap for a sample that is out of order and not stored, so that it must have another sender.
+    ///
+    /// The state of the head must not depend on this, because damaged data can't be compared.
+    pub(super) fn collides(&mut self, time: i64, series: Option<StandaloneSeries<'_>>, granules: &Granules) -> bool {
+        let spacing = self.spacing.take().unwrap_or_else(|| Spacing::of(self.stored(series, granules)));
+        self.spacing.insert(spacing).is_occupied(time)
+    }
+
     pub(super) fn into_rejected(self) -> Vec<Rejected> {
         self.rejected
+    }
+
+    fn stored(&mut self, series: Option<StandaloneSeries<'_>>, granules: &Granules) -> &Samples {
+        self.stored.get_or_insert_with(|| {
+            let times = || self.pushed.samples.iter().map(|(time, _)| Timestamp(*time));
+            let range = times().min().zip(times().max()).map(|(first, last)| {
+                TimeRange::inclusive(first.saturating_sub(SURROUNDINGS), last.saturating_add(SURROUNDINGS))
+            });
+            let read = series.zip(range).map(|(series, range)| series.read(range, granules));
+            read.and_then(Result::ok).unwrap_or_default()
+        })
+    }
+}
+
+impl Spacing {
+    fn of(stored: &Samples) -> Self {
+        let mut times = [&stored.float_times[..], &stored.histogram_times].concat();
+        times.sort_unstable();
+        let distances = times.windows(2).map(|pair| Duration::from_millis(pair[0].abs_diff(pair[1])));
+        let interval = if times.len() >= MIN_SAMPLES_FOR_INTERVAL { distances.min() } else { None };
+        Self { times, interval }
+    }
+
+    /// Whether a sample is stored at this time, or no sample is missing between the samples before and after it.
+    fn is_occupied(&self, time: i64) -> bool {
+        let Err(next) = self.times.binary_search(&time) else { return true };
+        let (Some(before), Some(after), Some(interval)) =
+            (self.times[..next].last(), self.times.get(next), self.interval)
+        else {
+            return false;
+        };
+        // A missing sample leaves two intervals. The margin is for jitter.
+        Duration::from_millis(before.abs_diff(*after)) < interval * 3 / 2
     }
 }

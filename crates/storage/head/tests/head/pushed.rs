@@ -5,7 +5,9 @@
 use head::{Head, HeadLimits, MemoryUse, SegmentFile};
 use model::{Exemplar, Labels, TenantId, TimeRange, Timestamp, Value};
 use proto::entry::Shipped;
-use record::{PushOptions, PushedSeries, RecordResult, Rejected, SentExemplar};
+use record::{
+    COLLIDING_SAMPLE, COLLISIONS, OUT_OF_ORDER_SAMPLE, PushOptions, PushedSeries, RecordResult, Rejected, SentExemplar,
+};
 
 const MINUTE: i64 = 60_000;
 
@@ -57,6 +59,34 @@ fn a_repeated_record_is_known() {
         let answer = push(&mut head, "a", [(at * 1000, -1.0), (at * 1000 + 1, 1.0)]);
         assert_eq!((answer.out_of_order, rejected(&answer)), (2, vec![("out of order sample", 2)]), "{at}");
     }
+}
+
+#[test]
+fn a_late_sample_collides_unless_its_series_has_a_gap_for_it() {
+    let reason_at = |stored_seconds: &[i64], seconds: i64, feature_level| {
+        let mut head = Head::new(HeadLimits::default());
+        push(&mut head, "a", stored_seconds.iter().map(|seconds| (seconds * 1000, 1.0)));
+        let before = head.view().digest();
+        let labels = Labels::from_pairs([("__name__", "a")]);
+        let samples = vec![(seconds * 1000, Value::Float(2.0))];
+        let series = PushedSeries { labels, samples, starts: vec![], exemplars: vec![] };
+        let options = PushOptions { feature_level, ..PushOptions::default() };
+        let answer = head.append_pushed(&TenantId::default(), &[series], &options);
+        assert_eq!(head.view().digest(), before, "only the answer differs");
+        answer.rejected[0].reason.to_string()
+    };
+    let with_gap = [100, 110, 120, 131, 140, 160, 170, 180, 190];
+    for (seconds, expected) in [
+        (150, OUT_OF_ORDER_SAMPLE),
+        (90, OUT_OF_ORDER_SAMPLE),
+        (120, COLLIDING_SAMPLE),
+        (125, COLLIDING_SAMPLE),
+        (181, COLLIDING_SAMPLE),
+    ] {
+        assert_eq!(reason_at(&with_gap, seconds, COLLISIONS), expected, "{seconds}");
+    }
+    assert_eq!(reason_at(&[100, 120, 140], 110, COLLISIONS), OUT_OF_ORDER_SAMPLE, "the interval is unknown");
+    assert_eq!(reason_at(&with_gap, 125, COLLISIONS - 1), OUT_OF_ORDER_SAMPLE, "the receiver knows no other reason");
 }
 
 #[test]

@@ -38,7 +38,7 @@ impl ProcessBackend {
     async fn store_past(&self, tenant: &TenantId, series: PushedBatch) -> Result<(), WriteError> {
         let writer = self.writer.as_ref().expect("a ruler has a writer");
         let options = WriteOptions {
-            out_of_order_window: Duration::MAX,
+            out_of_order_window: Some(Duration::MAX),
             rate: 0.0,
             start_use: record::StartUse::Keep,
             pairs: PairLabels { cluster: "", replica: "" },
