@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use api::{
-    ActiveTarget, Alert, AlertState, AlertingRule, DroppedTarget, Health, Rule, RuleGroup, RuleGroups, RuleHealth,
-    SiteSet, TargetMetadata, TargetOwner, TargetStates, Targets,
+    ActiveTarget, Alert, AlertState, AlertingRule, DroppedTarget, Health, Rule, RuleClass, RuleGroup, RuleGroups,
+    RuleHealth, SiteSet, TargetMetadata, TargetOwner, TargetStates, Targets,
 };
 use bytes::Bytes;
 use discovery::{Polled, TargetGroup};
@@ -278,6 +278,7 @@ impl Wire for Rule {
             evaluation_time_ns: nanoseconds(self.evaluation_time),
             last_evaluation_ms: self.last_evaluation.map(|time| time.0),
             alerting: self.alerting.map(Wire::into_wire),
+            class: self.class.map(|RuleClass { is_on_time, reason }| peer::RuleClass { is_on_time, reason }),
         }
     }
 
@@ -295,6 +296,7 @@ impl Wire for Rule {
                 Some(alerting) => Some(Wire::from_wire(alerting)?),
                 None => None,
             },
+            class: message.class.map(|peer::RuleClass { is_on_time, reason }| RuleClass { is_on_time, reason }),
         })
     }
 }

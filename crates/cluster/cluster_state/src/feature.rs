@@ -64,6 +64,8 @@ pub const SITE_QUERIES: u32 = 8;
 pub const WHOLE_GROUPS: u32 = 8;
 /// The level from which the leases of edge scrapers are extended, and gateways renew them together.
 pub const EXTENDED_LEASES: u32 = 8;
+/// The level from which rulers divide a rule by site although other rules of its group mix sites.
+pub const DIVIDED_RULES: u32 = 9;
 /// Since this level a new cluster begins with the highest level that its founders support. Older founders can't read that.
 const LEVEL_AT_BIRTH: u32 = 3;
 /// The level of binaries and states that have no levels and report 0.

@@ -156,6 +156,17 @@ pub struct Rule {
     pub last_evaluation: Option<Timestamp>,
     /// The parts that only alerting rules have; `None` for a recording rule.
     pub alerting: Option<AlertingRule>,
+    /// What the rule does while its site is late; `None` if its ruler does not report that.
+    pub class: Option<RuleClass>,
+}
+
+/// What a rule does while its site is late.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RuleClass {
+    /// Whether the rule is evaluated at the present. Otherwise it waits for the samples of the site.
+    pub is_on_time: bool,
+    /// Why the rule has this class, as a clause that can follow "because".
+    pub reason: String,
 }
 
 /// The result of a rule's last evaluation.

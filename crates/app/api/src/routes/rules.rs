@@ -40,8 +40,11 @@ pub(crate) fn routes() -> Vec<Route> {
                 Parameter::texts("file[]", "Rule file names."),
                 Parameter::MATCH,
                 Parameter::boolean("exclude_alerts", "Whether to omit active alerts."),
-                Parameter::boolean("lint", "Whether to include warnings about rules, and the sites of groups.")
-                    .extension(),
+                Parameter::boolean(
+                    "lint",
+                    "Whether to include the warnings and classes of rules, and the sites of groups.",
+                )
+                .extension(),
                 Parameter::integer("group_limit", "The maximum number of groups per page."),
                 Parameter::text("group_next_token", "The token for the next page."),
             ])
@@ -84,7 +87,10 @@ async fn groups(State(app): State<Arc<App>>, caller: Caller, params: Params) -> 
     let filter = Filter::new(&params, &app).await?;
     let (mut groups, annotations) = visible_groups(&app, &caller, params.scope()).await?;
     if !params.is_set("lint")? {
-        groups.iter_mut().flat_map(|group| &mut group.rules).for_each(|rule| rule.warnings.clear());
+        for rule in groups.iter_mut().flat_map(|group| &mut group.rules) {
+            rule.warnings.clear();
+            rule.class = None;
+        }
         groups.iter_mut().for_each(|group| (group.site_sets, group.undivided) = Default::default());
     }
     // Only other processes need this, and Prometheus does not have it.
@@ -245,6 +251,10 @@ impl ToJson for Rule {
             json.member("health", self.health.as_str());
             if !self.warnings.is_empty() {
                 json.member("warnings", &self.warnings);
+            }
+            if let Some(class) = &self.class {
+                json.member("class", if class.is_on_time { "on_time" } else { "waits" });
+                json.member("classReason", &class.reason);
             }
             if !self.last_error.is_empty() {
                 json.member("lastError", &self.last_error);

@@ -147,6 +147,8 @@ struct RuleJson {
     last_evaluation: Option<Timestamp>,
     #[serde(flatten, deserialize_with = "alerting")]
     alerting: Option<AlertingRule>,
+    #[serde(skip)]
+    class: Option<api::RuleClass>,
 }
 
 #[derive(Deserialize)]

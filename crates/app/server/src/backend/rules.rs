@@ -162,6 +162,7 @@ fn rule_of(rule: &rules::Rule, status: &RuleStatus, findings: &[String]) -> Rule
         evaluation_time: status.evaluation_time,
         last_evaluation: status.last_evaluation_ms.map(Timestamp),
         alerting,
+        class: None,
     }
 }
 
