@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use model::Labels;
-use rules::{Group, Rule, SiteRules};
+use rules::{ChosenClass, Group, Rule, SiteRules};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::division::Part;
@@ -18,6 +18,8 @@ pub(crate) struct Configured {
     /// The label that names the site of a series.
     site_label: String,
     lookback: Duration,
+    /// See [`Self::longest_offset`].
+    longest_offset: Duration,
     central: Groups,
     /// The groups of rings, by their site; empty: they have none.
     of_sites: BTreeMap<String, Groups>,
@@ -26,7 +28,7 @@ pub(crate) struct Configured {
 #[derive(Debug, Default)]
 struct Groups {
     groups: Vec<Arc<Group>>,
-    /// These together with the central ones. Only a site that is late or has a gap needs that.
+    /// These together with the central ones. Only the status, and a site that is late or has a gap, need that.
     rules: OnceLock<SiteRules>,
 }
 
@@ -85,6 +87,12 @@ impl Configured {
                     is_alerting: rule.alerting().is_some(),
                 });
             }
+            // The alerts of a ring wait unless their annotation says otherwise.
+            let is_chosen =
+                |rule: &Rule| rule.alerting().is_some_and(|it| it.chosen_class == Some(ChosenClass::OnTime));
+            if group.scope.is_empty() || group.rules.iter().any(is_chosen) {
+                all.longest_offset = all.longest_offset.max(group.query_offset);
+            }
             let owner = match group.scope.is_empty() {
                 true => &mut all.central,
                 false => all.of_sites.entry(group.scope.value(site_label).to_owned()).or_default(),
@@ -94,9 +102,9 @@ impl Configured {
         all
     }
 
-    /// The longest query offset of a central group. Only those have alerts that are on time.
+    /// The longest query offset of a group that can have alerts which are on time.
     pub(crate) fn longest_offset(&self) -> Duration {
-        self.central.groups.iter().map(|group| group.query_offset).max().unwrap_or_default()
+        self.longest_offset
     }
 
     /// The rules that see the series of a site.

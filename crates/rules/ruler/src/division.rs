@@ -1,4 +1,6 @@
 //! The parts in which a group is evaluated: one for each known site, and one for all other series.
+//!
+//! The undivided rules of a group exist only in the part for all other series, where they read the series of all sites.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -6,6 +8,7 @@ use std::sync::Arc;
 
 use cluster_state::WHOLE_GROUPS;
 use model::{Labels, MatchOp, Matcher, TargetId};
+use rules::Rule;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::failure::Failure;
@@ -18,7 +21,7 @@ const SLICE_SITES: usize = 32;
 /// The unit of stored rows, saved alerts and catching up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Part {
-    /// The series of no known site. If a group is not divided, these are all series.
+    /// The series of no known site. For a rule that is not divided, these are all series.
     #[default]
     Rest,
     Site(Arc<str>),
@@ -28,6 +31,11 @@ impl Part {
     /// The id of something of a group within this part.
     pub(crate) fn id(&self, of_group: TargetId) -> TargetId {
         self.site().map_or(of_group, |site| derived_id(of_group, &format!("site {site}")))
+    }
+
+    /// Whether a rule of a group is evaluated for this part.
+    pub(crate) fn evaluates(&self, rule: &Rule) -> bool {
+        *self == Self::Rest || rule.undivided.is_none()
     }
 
     /// The site whose series it has in a group with a scope: its own, or that of the group's ring.
@@ -82,6 +90,11 @@ impl Division {
 
     pub(crate) fn part_of(&self, labels: &Labels) -> Part {
         self.part_named(labels.value(&self.label))
+    }
+
+    /// The part that has an alert of a rule.
+    pub(crate) fn part_of_alert(&self, rule: &Rule, labels: &Labels) -> Part {
+        if rule.undivided.is_some() { Part::Rest } else { self.part_of(labels) }
     }
 
     pub(crate) fn part_named(&self, site: &str) -> Part {

@@ -113,7 +113,7 @@ impl Column<'_> {
         let fails_in_rest = states().any(|(state, is_complete)| {
             *is_complete && *state.part() == Part::Rest && state.status.health == Health::Bad
         });
-        if fails_in_rest && order.is_divisible {
+        if fails_in_rest && order.is_divisible && rule.undivided.is_none() {
             services.sites.suspect(rules::selected_metrics([rule]));
         }
         states().filter(|(_, is_complete)| !**is_complete).map(|(state, _)| state.part().clone()).collect()

@@ -4,7 +4,7 @@
 //! within seconds if it ends. A rule is stored like a target whose series are computed, so that each of its ticks is stored once,
 //! whichever rulers evaluate it. The states of alerts are saved in meta after each evaluation. Ticks that were missed
 //! because no ruler or no storage was there are evaluated late, beside the present ones.
-//! A group whose rules keep sites apart is divided by site, and only a late site waits: docs/adr/0023-rules-by-site.md.
+//! A rule that keeps sites apart is divided by site, and only a late site waits: docs/adr/0023-rules-by-site.md.
 //! Each tenant has its own permits, engine and queues of alerts, so that its rules delay those of no other.
 //!
 //! The files have no import cycle. From the top:

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use model::{Labels, TargetId};
+use rules::Group;
 
 use crate::division::{Division, Part};
 use crate::ending::Ending;
@@ -55,6 +56,7 @@ impl Parts {
         if !Arc::ptr_eq(&self.plan.group, &order.group) {
             let former = std::mem::replace(&mut self.plan, Plan::new(order.group.clone()));
             self.remove_rules(&former, false, tick);
+            self.reunite_rules(&former, tick, services).await;
             self.sizings.clear();
         }
         self.sizings.resize_with(self.plan.ids.len(), Sizing::default);
@@ -64,16 +66,7 @@ impl Parts {
         }
         self.former_sites.retain(|part| !order.division.has(part) && order.parts.contains(&Part::Rest));
         self.drop_other_parts(order, tick, services).await;
-        for part in order.parts.iter() {
-            let rules = &mut self.states.entry(part.clone()).or_default().rules;
-            if rules.len() < self.plan.ids.len() {
-                for (id, rule) in self.plan.ids.iter().zip(&self.plan.group.rules) {
-                    rules
-                        .entry(*id)
-                        .or_insert_with(|| RuleState::taken_over(services, *id, rule, part, &self.plan.group.scope));
-                }
-            }
-        }
+        self.add_rules(order, services);
         let continuity = Continuity { plan: &self.plan, order, tick, services };
         continuity.restore(&mut self.states).await;
         let Some(rest) = self.states.get_mut(&Part::Rest) else { return };
@@ -85,16 +78,48 @@ impl Parts {
         }
     }
 
-    /// Another ruler continues the series of a part. If the rest does, the markers at this tick give way to its samples.
+    /// Gives each part a state for each rule that it evaluates.
+    fn add_rules(&mut self, order: &Order, services: &Services) {
+        let Plan { group, ids, .. } = &self.plan;
+        for part in order.parts.iter() {
+            let states = &mut self.states.entry(part.clone()).or_default().rules;
+            let rules = || ids.iter().zip(&group.rules).filter(|(_, rule)| part.evaluates(rule));
+            if states.len() < rules().count() {
+                for (id, rule) in rules() {
+                    states.entry(*id).or_insert_with(|| RuleState::taken_over(services, *id, rule, part, &group.scope));
+                }
+            }
+        }
+    }
+
+    /// Takes those rules from the sites that were divided in a former plan, and are undivided now. The rest continues them.
+    async fn reunite_rules(&mut self, former: &Plan, tick: Tick, services: &Services) {
+        if self.division.sites.is_empty() {
+            return;
+        }
+        let was_divided =
+            |id: &TargetId| former.positions.get(id).is_some_and(|at| former.group.rules[*at].undivided.is_none());
+        let rules = self.plan.ids.iter().zip(&self.plan.group.rules);
+        let mut ended = Vec::new();
+        for (id, rule) in rules.filter(|(id, rule)| rule.undivided.is_some() && was_divided(id)) {
+            for (part, state) in &mut self.states {
+                match part {
+                    Part::Site(_) => ended.extend(state.rules.remove(id)),
+                    // The rest restores the rule again, and so finds the alerts that the sites have saved.
+                    Part::Rest if rule.alerting().is_some() => drop(state.rules.remove(id)),
+                    Part::Rest => {}
+                }
+            }
+        }
+        end_series_of_sites(ended, &self.plan.group, tick, services).await;
+    }
+
+    /// Another ruler continues the series of a part. The series of a former site end, and the rest continues them.
     async fn drop_other_parts(&mut self, order: &Order, tick: Tick, services: &Services) {
         let others = self.states.extract_if(.., |part, _| !order.parts.contains(part));
         let ended =
             others.filter(|(part, _)| !order.division.has(part)).flat_map(|(_, state)| state.rules.into_values());
-        let ending: Vec<_> =
-            ended.map(async |mut rule: RuleState| rule.store(Vec::new(), tick, &services.writer).await).collect();
-        if let Some(error) = join_all(ending).await.into_iter().find_map(Result::err) {
-            tracing::warn!(file = order.group.file, group = order.group.name, %error, "can't end the series of a former site");
-        }
+        end_series_of_sites(ended.collect(), &order.group, tick, services).await;
     }
 
     /// The status after an evaluation.
@@ -162,6 +187,15 @@ impl Parts {
         let advancing: Vec<_> = by_part.into_values().map(|endings| advance(endings, order, tick, services)).collect();
         self.ending = join_all(advancing).await.into_iter().flatten().collect();
         self.ending.is_empty()
+    }
+}
+
+/// Ends the series that rules have stored for sites. The markers at this tick give way to the samples of the rest.
+async fn end_series_of_sites(rules: Vec<RuleState>, group: &Group, tick: Tick, services: &Services) {
+    let end = async |mut rule: RuleState| rule.store(Vec::new(), tick, &services.writer).await;
+    let ending: Vec<_> = rules.into_iter().map(end).collect();
+    if let Some(error) = join_all(ending).await.into_iter().find_map(Result::err) {
+        tracing::warn!(file = group.file, group = group.name, %error, "can't end the series that a site has left to the rest");
     }
 }
 

@@ -51,6 +51,21 @@ impl<'a> Continuity<'a> {
         saved::load(found, rule, part, self.order, self.tick.at.tick_ms, &self.services.alert_store)
     }
 
+    /// The parts of all known sites, whether or not this group is divided.
+    fn known_sites(self) -> Vec<Part> {
+        self.services.sites.now().division.sites.iter().cloned().map(Part::Site).collect()
+    }
+
+    /// The saved alerts of a rule in a part. An undivided rule also gets the alerts that it has saved for sites while it was divided.
+    fn load_all(self, found: &Found, rule: &Rule, part: &Part) -> Option<Loaded> {
+        let own = self.load(found, rule, part);
+        if rule.undivided.is_none() {
+            return own;
+        }
+        let of_sites = self.known_sites().into_iter().filter_map(|site| self.load(found, rule, &site));
+        of_sites.fold(own, |rest, of_site| Some(of_site.moved_into(rest)))
+    }
+
     /// Restores the alerts of those rules that have not done so yet. A rule for which that fails is not evaluated, and tries again.
     pub(crate) async fn restore(self, parts: &mut BTreeMap<Part, PartState>) {
         let mut waiting = self.alerting(parts.values_mut());
@@ -58,8 +73,11 @@ impl<'a> Continuity<'a> {
         if waiting.is_empty() {
             return;
         }
-        let wanted: Vec<(&Rule, &Part)> =
+        let mut wanted: Vec<(&Rule, &Part)> =
             waiting.iter().flat_map(|(rule, state)| [(*rule, state.part()), (*rule, &Part::Rest)]).collect();
+        let sites = self.known_sites();
+        let undivided = waiting.iter().filter(|(rule, _)| rule.undivided.is_some());
+        wanted.extend(undivided.flat_map(|(rule, _)| sites.iter().map(|site| (*rule, site))));
         let found = saved::read(wanted.into_iter(), &self.meta(), &self.services.storage.tenant).await;
         let outcome: Result<(), Failure> = match found {
             Ok(found) => {
@@ -86,7 +104,7 @@ impl<'a> Continuity<'a> {
         let part = state.part().clone();
         let from_series = async || {
             let _permit = services.permits.present.acquire().await;
-            from_series::restore(rule, order, tick.at, services, &queries.of(std::slice::from_ref(&part))?).await
+            from_series::restore(rule, order, tick.at, services, &queries.of(rule, std::slice::from_ref(&part))?).await
         };
         // A site that is new has its alerts in the rest.
         let of_rest = || {
@@ -94,7 +112,7 @@ impl<'a> Continuity<'a> {
             alerts.take_if(|labels| order.division.part_of(labels) != part);
             Some(Loaded { saved: Saved::of(&part), alerts, tick_ms })
         };
-        if let Some(mut loaded) = self.load(found, rule, &part).or_else(of_rest) {
+        if let Some(mut loaded) = self.load_all(found, rule, &part).or_else(of_rest) {
             if loaded.alerts.has_unnamed() {
                 match from_series().await {
                     Ok(of_series) => loaded.alerts.name_like(of_series),
@@ -123,7 +141,7 @@ impl<'a> Continuity<'a> {
         let mut saving = Vec::new();
         for (rule, state) in self.alerting([rest]) {
             let mut by_site: BTreeMap<Part, Vec<_>> = BTreeMap::new();
-            for alert in state.alerts_mut().take_if(|labels| order.division.part_of(labels) != Part::Rest) {
+            for alert in state.alerts_mut().take_if(|labels| order.division.part_of_alert(rule, labels) != Part::Rest) {
                 by_site.entry(order.division.part_of(&alert.labels)).or_default().push(alert);
             }
             let tick_ms = state.alerts_tick_ms().max(self.tick.at.tick_ms - self.tick.interval_ms);

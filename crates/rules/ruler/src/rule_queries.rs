@@ -102,7 +102,7 @@ impl<'a> RuleQueries<'a> {
 
     fn storage_for(&self, expression: &str) -> Result<EngineQueries, Failure> {
         let queries = match self.set.filter(|_| self.rule.is_own_query(expression)) {
-            Some((queries, set)) => queries.of(set)?,
+            Some((queries, set)) => queries.of(self.rule, set)?,
             None => self.queries.clone(),
         };
         let mut queries = queries.restricted(&self.rule.restriction);

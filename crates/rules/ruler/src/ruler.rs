@@ -20,7 +20,8 @@ use self::tenant::{Entry, Tenant};
 use crate::backfill::Backfill;
 use crate::backlog::BacklogWait;
 use crate::config::{Config, Environment};
-use crate::configured::{Configured, note_renames};
+use crate::configured::note_renames;
+use crate::division::Part;
 use crate::ids::{derived_id, group_id};
 use crate::lint::OptionalMetrics;
 use crate::ring_tenants::RingTenants;
@@ -93,36 +94,32 @@ impl Ruler {
         });
         *state.services.notifications.context.lock() = context;
         note_renames(&mut groups, state.current().map(|(_, entry)| &*entry.group));
-        let groups: Vec<Arc<Group>> = groups.into_iter().map(Arc::new).collect();
         let site_label = &self.common.config.site_label;
-        let configured = Configured::new(&groups, site_label, state.services.storage.lookback());
-        let recorded = series::PartlyLabeled { label: site_label.clone(), metrics: configured.recorded_centrally() };
-        state.configured.send_replace(Arc::new(configured));
-        *state.services.storage.recorded_centrally.lock() = Arc::new(recorded);
+        let groups: Vec<Arc<Group>> =
+            groups.into_iter().map(|group| Arc::new(group.divided(site_label, state.unit))).collect();
         let labeled = rules::SiteLabeled::new(groups.iter().flat_map(|group| &group.rules), site_label);
         *state.services.storage.site_labeled.lock() = Arc::new(labeled);
         self.common.metrics.groups.inc_by(groups.len() as i64 - state.current().count() as i64);
         state.entries.values_mut().for_each(|entry| entry.is_configured = false);
-        for group in groups {
-            let id = group_id(&group);
+        for group in &groups {
+            let id = group_id(group);
             // Tenants may have groups with the same file and name.
             let item = if *tenant == self.common.config.tenant { id } else { derived_id(id, tenant.as_str()) };
             let status = || Arc::new(Mutex::new(GroupStatus::new(group.clone())));
             let entry = state.entries.entry(item).or_insert_with(|| Entry {
                 group: group.clone(),
-                undivided: None,
                 is_configured: true,
                 status: status(),
                 orders: None,
                 owned_items: BTreeSet::new(),
             });
-            entry.undivided = group.check_divisible(site_label).err().filter(|_| group.scope.is_empty());
-            entry.group = group;
+            entry.group = group.clone();
             entry.is_configured = true;
         }
-        let divisible = state.current().filter(|(_, entry)| entry.is_divisible());
-        let interval = divisible.map(|(_, entry)| entry.group.interval).min();
-        state.services.sites.interval.send_if_modified(|known| std::mem::replace(known, interval) != interval);
+        state.publish(&groups);
+        let metrics = state.configured.borrow().recorded_centrally();
+        let recorded = series::PartlyLabeled { label: site_label.clone(), metrics };
+        *state.services.storage.recorded_centrally.lock() = Arc::new(recorded);
         self.sources.changed.notify_one();
     }
 
@@ -138,10 +135,18 @@ impl Ruler {
                 // After a reload, the status is that of the former rules until the next evaluation.
                 let is_current = status.group.rules.len() == entry.group.rules.len();
                 let status = if is_current { status } else { GroupStatus::new(entry.group.clone()) };
-                let undivided = entry.undivided.clone().filter(|_| has_sites);
+                let undivided = if has_sites { entry.group.undivided().cloned() } else { None };
                 GroupStatus { group: entry.group.clone(), undivided, ..status }
             })
             .collect();
+        let Some(all_rules) = tenants.get(tenant).map(|tenant| tenant.configured.borrow().clone()) else {
+            return groups;
+        };
+        // The first call after a reload analyses all rules, which must not hold up the assignment of groups.
+        drop(tenants);
+        for status in &mut groups {
+            status.classes = all_rules.rules_beside(&status.group, &Part::Rest).reasons(&status.group);
+        }
         groups.sort_by(|a, b| (&a.group.file, &a.group.name).cmp(&(&b.group.file, &b.group.name)));
         groups
     }

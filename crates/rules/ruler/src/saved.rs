@@ -4,6 +4,7 @@ mod format;
 
 use std::time::Duration;
 
+use futures::future::try_join_all;
 use model::TenantId;
 use rules::{Alerts, Restoring, Rule};
 use shared_state::{Entry, Found, Key, SharedState, Space, StateError, Version};
@@ -53,6 +54,8 @@ pub(crate) struct Saved {
     essence: u64,
     /// The tick from which active alerts are saved again although their essence is the same.
     due_ms: i64,
+    /// The values of sites whose alerts have moved into this part. They are deleted once this part has saved those alerts.
+    moved: Vec<Saved>,
 }
 
 /// The hash in the key of a value, and its version.
@@ -68,6 +71,18 @@ pub(crate) struct Loaded {
     pub(crate) alerts: Alerts,
     /// The tick after which they were saved.
     pub(crate) tick_ms: i64,
+}
+
+impl Loaded {
+    /// Adds the alerts of a site to the saved alerts of the rest, if the rest has any.
+    pub(crate) fn moved_into(self, rest: Option<Self>) -> Self {
+        let without_alerts =
+            || Self { saved: Saved::of(&Part::Rest), alerts: Alerts::default(), tick_ms: self.tick_ms };
+        let mut rest = rest.unwrap_or_else(without_alerts);
+        rest.alerts.absorb(self.alerts);
+        rest.saved.moved.push(self.saved);
+        rest
+    }
 }
 
 /// Reads whatever is saved for these rules and parts.
@@ -170,7 +185,8 @@ impl Saved {
         };
         let Some(version) = writer.write(hash, current, (!is_empty).then_some(value)).await? else { return Ok(()) };
         let place = (version != Version::Absent).then_some(Place { hash, version });
-        *self = Self { place, essence, due_ms, part: self.part.clone() };
+        let moved = std::mem::replace(self, Self { place, essence, due_ms, ..Self::of(&self.part) }).moved;
+        try_join_all(moved.iter().map(|of_site| of_site.delete(store)).collect::<Vec<_>>()).await?;
         let Some(former) = former else { return Ok(()) };
         delete(former, &self.part, store).await
     }

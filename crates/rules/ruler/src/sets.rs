@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use engine::Repeated;
 use parking_lot::Mutex;
+use rules::Rule;
 use series::Restricted;
 use template::Sample;
 
@@ -24,7 +25,8 @@ pub(crate) struct SetQueries {
     pub(crate) whole: EngineQueries,
     pub(crate) division: Arc<Division>,
     repeated: Option<Arc<Repeated>>,
-    by_set: Mutex<BTreeMap<Vec<Part>, EngineQueries>>,
+    /// The key `None` stands for the series of all sites, which undivided rules read.
+    by_set: Mutex<BTreeMap<Option<Vec<Part>>, EngineQueries>>,
 }
 
 impl SetQueries {
@@ -33,20 +35,23 @@ impl SetQueries {
         Self { whole, division: division.clone(), repeated: repeated.cloned(), by_set: Mutex::default() }
     }
 
-    /// The storage with the series of some parts, which are sorted.
-    pub(crate) fn of(&self, set: &[Part]) -> Result<EngineQueries, Failure> {
+    /// The storage with the series that a rule reads in some parts, which are sorted.
+    pub(crate) fn of(&self, rule: &Rule, parts: &[Part]) -> Result<EngineQueries, Failure> {
+        let set = rule.undivided.is_none().then(|| parts.to_vec());
         let mut by_set = self.by_set.lock();
-        if let Some(known) = by_set.get(set) {
+        if let Some(known) = by_set.get(&set) {
             return Ok(known.clone());
         }
         let mut queries = self.whole.clone();
-        queries.is_spared |= set.iter().all(|part| queries.outage.spares(part.site()));
-        if let Some(matcher) = self.division.matcher(set)? {
-            queries.storage = Arc::new(Restricted::new(queries.storage, [matcher].into()));
+        if let Some(set) = &set {
+            queries.is_spared |= set.iter().all(|part| queries.outage.spares(part.site()));
+            if let Some(matcher) = self.division.matcher(set)? {
+                queries.storage = Arc::new(Restricted::new(queries.storage, [matcher].into()));
+            }
         }
         if by_set.len() < SHARING_SETS {
             queries = self.repeated.iter().fold(queries, EngineQueries::sharing);
-            by_set.insert(set.to_vec(), queries.clone());
+            by_set.insert(set, queries.clone());
         }
         Ok(queries)
     }

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rules::{Alert, AlertState, Group, Rule, Undivided};
+use rules::{Alert, AlertState, Group, Reason, Rule, Undivided};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::division::Part;
@@ -61,9 +61,11 @@ pub struct GroupStatus {
     pub last_evaluation_ms: Option<i64>,
     /// The status of each rule.
     pub rules: Vec<RuleStatus>,
-    /// The sites that this ruler evaluates; `None` unless the group is divided.
+    /// The sites that this ruler evaluates; `None` unless a rule of the group is divided.
     pub sites: Option<SitesStatus>,
-    /// Why the group is not divided although there are sites.
+    /// The reason for the class of each rule, while a whole site is late and has no other sender.
+    pub classes: Vec<Reason>,
+    /// Why no rule of the group is divided although there are sites.
     pub undivided: Option<Undivided>,
     pub(crate) findings: Arc<Findings>,
     /// The cost of its last evaluation here, in scraped samples.
@@ -115,6 +117,7 @@ impl GroupStatus {
             last_evaluation_ms: None,
             rules,
             sites: None,
+            classes: Vec::new(),
             undivided: None,
             findings: Arc::default(),
             cost: 0,

@@ -10,6 +10,7 @@ use yaml::Node;
 use crate::comparison::Comparison;
 use crate::file::{FileOptions, GroupSpec, RuleFile, RuleSpec};
 use crate::mistake::Mistake;
+use crate::settings::ChosenClass;
 
 const METRIC_TYPES: [&str; 8] =
     ["counter", "gauge", "histogram", "gaugehistogram", "summary", "info", "stateset", "unknown"];
@@ -86,6 +87,7 @@ fn mistakes_in(rule: &RuleSpec, options: &FileOptions) -> Vec<(&'static str, Str
         found.extend(
             rule.metadata.as_ref().map(|_| ("metadata", "invalid field 'metadata' in alerting rule".to_owned())),
         );
+        found.extend(ChosenClass::of(&rule.annotations).err().map(|why| ("annotations", why.to_string())));
         let templates = [("labels", "label", &rule.labels), ("annotations", "annotation", &rule.annotations)];
         for (key, what, texts) in templates {
             for (name, text) in texts {

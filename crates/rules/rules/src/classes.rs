@@ -1,5 +1,8 @@
 //! Which rules of a late site wait for its samples, and which are on time: docs/adr/0023-rules-by-site.md.
 
+mod reason;
+mod spreading;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,9 +11,12 @@ use model::{Labels, METRIC_NAME, Matcher, Selector};
 use promql::preserves;
 use xxhash_rust::xxh3::xxh3_64;
 
+pub use self::reason::Reason;
+use self::spreading::Spreading;
 use crate::alerts::{ALERTS, ALERTS_FOR_STATE, KEEP_FIRING_SINCE};
 use crate::graph::{Graph, RuleId, only_metric, reached};
 use crate::group::Group;
+use crate::settings::ChosenClass;
 use crate::silence::{Effect, Silence};
 
 /// What a rule does while its site is late.
@@ -43,7 +49,7 @@ pub struct Senders {
 pub struct InputGroup {
     /// That group.
     pub group: Arc<Group>,
-    /// Whether it has a part for each site.
+    /// Whether the rules that are read have a part for each site.
     pub is_divided: bool,
     /// Whether it depends on its reader in turn.
     pub is_mutual: bool,
@@ -55,39 +61,40 @@ pub struct SiteRules {
     graph: Graph,
     /// The position of each group, by its file and name.
     positions: BTreeMap<(String, String), usize>,
-    divided_groups: BTreeSet<usize>,
-    /// For each group, those whose results it reads.
-    input_groups: Vec<BTreeSet<usize>>,
+    /// For each [`section`], the sections whose results it reads.
+    input_sections: Vec<BTreeSet<usize>>,
     /// The alerts that the silence of the whole site can start.
     about_silence: BTreeSet<RuleId>,
-    /// The rules that read `ALERTS`, also through recordings.
+    /// The rules that wait because they read `ALERTS`, also through recordings.
     reading_alerts: BTreeSet<RuleId>,
-    /// The rules that read what an undivided group records for each site, whose gaps no replay fills.
+    /// The undivided recordings that have results for each site. No replay fills their gaps.
+    undivided_by_site: BTreeSet<RuleId>,
+    /// The rules that read these undivided recordings, also through other recordings.
     reading_undivided: BTreeSet<RuleId>,
+    spreading: Spreading,
+    /// The reason for the class of each rule while all rings of the site are late, and the site has no other sender.
+    usual_reasons: Vec<Reason>,
     /// See [`Self::input_delays`].
     input_delays: Vec<Duration>,
     /// See [`Self::recorded_past`].
     recorded_past: Vec<i64>,
-    /// For each rule; empty unless its group is divided.
+    /// For each rule; empty unless the rule is divided.
     sources: Vec<BTreeSet<Source>>,
     /// All of these by their metric, which is empty for those that allow several.
     selectors: BTreeMap<String, BTreeMap<Source, Arc<[Matcher]>>>,
 }
 
 impl SiteRules {
-    /// `label` names the site of a series, and `lookback` is that of instant selectors.
+    /// The groups have been [divided](Group::divided) by `label`, and `lookback` is that of instant selectors.
     pub fn new(groups: Vec<Arc<Group>>, label: &str, lookback: Duration) -> Self {
         let graph = Graph::new(groups);
-        let is_divided = |group: &Group| group.scope.is_empty() && group.check_divisible(label).is_ok();
-        let divided_groups: BTreeSet<usize> =
-            (0..graph.groups.len()).filter(|at| is_divided(&graph.groups[*at])).collect();
-        let mut input_groups = vec![BTreeSet::new(); graph.groups.len()];
-        for (inputs, group) in graph.inputs.iter().zip(&graph.owners) {
-            input_groups[*group].extend(inputs.iter().map(|input| graph.owners[*input]));
+        let mut input_sections = vec![BTreeSet::new(); 2 * graph.groups.len()];
+        for (id, inputs) in graph.inputs.iter().enumerate() {
+            input_sections[section(&graph, id)].extend(inputs.iter().map(|input| section(&graph, *input)));
         }
         let mut sources = vec![BTreeSet::new(); graph.ids().len()];
         let mut selectors: BTreeMap<String, BTreeMap<_, _>> = BTreeMap::new();
-        for id in divided_groups.iter().flat_map(|group| graph.members[*group].clone()) {
+        for id in graph.ids().filter(|id| graph.is_divided(*id)) {
             for matchers in graph.sources(id).into_iter().map(Arc::<[Matcher]>::from) {
                 let source = Source(xxh3_64(Selector(matchers.clone()).to_string().as_bytes()));
                 let metric = only_metric(&matchers).unwrap_or_default().to_owned();
@@ -95,33 +102,55 @@ impl SiteRules {
                 sources[id].insert(source);
             }
         }
-        let selects_alerts = |id: &RuleId| graph.inputs[*id].iter().any(|input| graph.is_alert(*input));
-        Self {
-            reading_undivided: reading_undivided(&graph, &divided_groups, label),
+        let effects = effects_of_silence(&graph, lookback);
+        let can_fire = |id: &RuleId| graph.rule(*id).alerting().is_some_and(|it| effects[*id].can_fire(it.hold));
+        let is_undivided = |id: &RuleId| graph.rule(*id).undivided.is_some();
+        let records_by_site = |id: &RuleId| !graph.is_alert(*id) && preserves(&graph.rule(*id).expr, label);
+        let undivided_by_site: BTreeSet<RuleId> = graph.ids().filter(is_undivided).filter(records_by_site).collect();
+        let mut reading_undivided = reached(undivided_by_site.iter().copied(), &graph.readers);
+        reading_undivided.retain(|id| !is_undivided(id));
+        let mut rules = Self {
             input_delays: graph.input_delays(lookback),
             recorded_past: graph.recorded_past(),
             positions: graph.groups.iter().map(|it| (it.file.clone(), it.name.clone())).zip(0..).collect(),
-            about_silence: about_silence(&graph, lookback),
-            reading_alerts: reached(graph.ids().filter(selects_alerts), &graph.readers),
-            divided_groups,
-            input_groups,
+            about_silence: graph.ids().filter(can_fire).collect(),
+            reading_alerts: reading_alerts(&graph),
+            spreading: Spreading::new(&graph, &effects),
+            usual_reasons: Vec::new(),
+            undivided_by_site,
+            reading_undivided,
+            input_sections,
             sources,
             selectors,
             graph,
-        }
+        };
+        rules.usual_reasons = rules.find_reasons(&Senders::default(), &|_| true);
+        rules
     }
 
     /// The class of each rule of a group. `is_late` tells whether the ring with some external labels is among the late ones.
+    ///
+    /// An undivided rule runs at the present in any case. Its class tells only whether it needs its recordings on time.
     pub fn classes(&self, group: &Group, senders: &Senders, is_late: &dyn Fn(&Labels) -> bool) -> Vec<Class> {
-        let class_of = |id: RuleId| {
-            let served = if self.graph.is_alert(id) { [id].into() } else { self.served_by(id) };
-            let is_needed = served.into_iter().any(|id| self.needs_present(id, senders, is_late));
-            match is_needed && !self.reading_alerts.contains(&id) {
-                true => Class::OnTime { keeps_alerts: !self.reads_only_others(id, senders) },
-                false => Class::Waits,
-            }
+        let are_all_late = self.graph.groups.iter().all(|group| group.scope.is_empty() || is_late(&group.scope));
+        let reasons = match are_all_late && senders.with_others.is_empty() {
+            true => &self.usual_reasons,
+            false => &self.find_reasons(senders, is_late),
+        };
+        let class_of = |id: RuleId| match reasons[id].is_on_time() {
+            true => Class::OnTime { keeps_alerts: !self.reads_only_others(id, senders) },
+            false => Class::Waits,
         };
         self.members(group).map(class_of).collect()
+    }
+
+    /// The reason for the class of each rule of a group, while the whole site is late and has no other sender.
+    pub fn reasons(&self, group: &Group) -> Vec<Reason> {
+        let reason_of = |id: RuleId| match &self.graph.rule(id).undivided {
+            Some(undivided) => Reason::Undivided(undivided.clone()),
+            None => self.usual_reasons[id].clone(),
+        };
+        self.members(group).map(reason_of).collect()
     }
 
     /// For each rule of a group, how long it takes until the recordings that it reads have had a tick, one after the other. Each counts
@@ -140,24 +169,30 @@ impl SiteRules {
         &self.recorded_past[self.members(group)]
     }
 
-    /// The other groups whose results a group reads.
+    /// The other groups whose results a group reads for one site. A group is listed twice if both its divided rules and its
+    /// undivided rules are read.
     pub fn inputs_of(&self, group: &Group) -> Vec<InputGroup> {
-        let Some(own) = self.position(group) else { return Vec::new() };
-        let input = |at: &usize| InputGroup {
-            group: self.graph.groups[*at].clone(),
-            is_divided: self.divided_groups.contains(at),
-            is_mutual: reached([*at], &self.input_groups).contains(&own),
+        let Some(first) = self.members(group).find(|id| self.graph.rule(*id).undivided.is_none()) else {
+            return Vec::new();
         };
-        self.input_groups[own].iter().filter(|at| **at != own).map(input).collect()
+        let own = section(&self.graph, first);
+        let input = |at: &usize| InputGroup {
+            group: self.graph.groups[at / 2].clone(),
+            is_divided: at % 2 == 1,
+            is_mutual: reached([*at], &self.input_sections).contains(&own),
+        };
+        self.input_sections[own].iter().filter(|at| **at != own).map(input).collect()
     }
 
     /// The positions of those rules of a group whose previous result is read at the time of their next one.
     pub fn read_before_their_turn(&self, group: &Group) -> BTreeSet<usize> {
-        let earlier_groups = reached(self.position(group), &self.input_groups);
-        let owners = &self.graph.owners;
-        let is_earlier = |reader: RuleId, id: RuleId| match owners[reader] == owners[id] {
+        let section_of = |id: RuleId| section(&self.graph, id);
+        let sections: BTreeSet<usize> = self.members(group).map(section_of).collect();
+        let earlier: BTreeMap<usize, BTreeSet<usize>> =
+            sections.into_iter().map(|own| (own, reached([own], &self.input_sections))).collect();
+        let is_earlier = |reader: RuleId, id: RuleId| match section_of(reader) == section_of(id) {
             true => reader <= id,
-            false => earlier_groups.contains(&owners[reader]),
+            false => earlier[&section_of(id)].contains(&section_of(reader)),
         };
         let is_read = |id: RuleId| self.graph.readers[id].iter().any(|reader| is_earlier(*reader, id));
         self.members(group).enumerate().filter(|(_, id)| is_read(*id)).map(|(at, _)| at).collect()
@@ -185,36 +220,47 @@ impl SiteRules {
         found
     }
 
-    /// Whether a rule is on time for a reason of its own, so that the recordings which it reads have to be.
-    fn needs_present(&self, id: RuleId, senders: &Senders, is_late: &dyn Fn(&Labels) -> bool) -> bool {
-        let scope = self.graph.scope(id);
-        if !scope.is_empty() {
-            return !is_late(scope);
+    /// The reason for the class of each rule of the graph: see [`Self::classes`].
+    fn find_reasons(&self, senders: &Senders, is_late: &dyn Fn(&Labels) -> bool) -> Vec<Reason> {
+        let mut reasons: Vec<Reason> = self.graph.ids().map(|id| self.own_reason(id, senders, is_late)).collect();
+        let stores_incomplete = |id: RuleId, reason: &Reason| match self.graph.rule(id).undivided {
+            Some(_) => self.undivided_by_site.contains(&id),
+            None => reason.is_on_time() && *reason != Reason::RingOnTime && !self.reads_only_others(id, senders),
+        };
+        self.spreading.spread(&self.graph, &mut reasons, stores_incomplete);
+        reasons
+    }
+
+    /// The reason that a rule has for its class, whatever the classes of other rules are.
+    fn own_reason(&self, id: RuleId, senders: &Senders, is_late: &dyn Fn(&Labels) -> bool) -> Reason {
+        let (rule, scope) = (self.graph.rule(id), self.graph.scope(id));
+        if !scope.is_empty() && !is_late(scope) {
+            return Reason::RingOnTime;
         }
-        if self.reading_alerts.contains(&id) && self.divided_groups.contains(&self.graph.owners[id]) {
-            return false;
+        let Some(alerting) = rule.alerting() else {
+            return if self.reading_alerts.contains(&id) {
+                Reason::ReadsAlerts
+            } else if self.reads_only_others(id, senders) {
+                Reason::OtherSender
+            } else {
+                Reason::NotNeeded
+            };
+        };
+        let can_wait = rule.undivided.is_none();
+        match alerting.chosen_class {
+            Some(ChosenClass::OnTime) => Reason::ChosenOnTime,
+            Some(ChosenClass::Waits) if can_wait => Reason::ChosenWaits,
+            _ if !scope.is_empty() => Reason::OwnAlert,
+            _ if can_wait && self.reading_alerts.contains(&id) => Reason::ReadsAlerts,
+            _ if self.about_silence.contains(&id) => Reason::Silence,
+            _ if self.reading_undivided.contains(&id) => Reason::UndividedInput,
+            _ if !self.sources[id].is_disjoint(&senders.with_others) => Reason::OtherSender,
+            _ => Reason::NotAboutSilence,
         }
-        if !self.graph.is_alert(id) {
-            return self.reads_only_others(id, senders);
-        }
-        let reads_others = !self.sources[id].is_disjoint(&senders.with_others);
-        reads_others || self.about_silence.contains(&id) || self.reading_undivided.contains(&id)
     }
 
     fn reads_only_others(&self, id: RuleId, senders: &Senders) -> bool {
         !self.sources[id].is_disjoint(&senders.with_others) && self.sources[id].is_subset(&senders.without_ring)
-    }
-
-    /// A recording, and the rules that read it directly or through other recordings.
-    fn served_by(&self, recording: RuleId) -> BTreeSet<RuleId> {
-        let mut served = BTreeSet::new();
-        let mut next = vec![recording];
-        while let Some(id) = next.pop() {
-            if served.insert(id) && !self.graph.is_alert(id) && !self.reading_alerts.contains(&id) {
-                next.extend(&self.graph.readers[id]);
-            }
-        }
-        served
     }
 
     fn position(&self, group: &Group) -> Option<usize> {
@@ -226,15 +272,24 @@ impl SiteRules {
     }
 }
 
-fn reading_undivided(graph: &Graph, divided_groups: &BTreeSet<usize>, label: &str) -> BTreeSet<RuleId> {
-    let is_undivided = |id: &RuleId| graph.scope(*id).is_empty() && !divided_groups.contains(&graph.owners[*id]);
-    let records_by_site = |id: &RuleId| !graph.is_alert(*id) && preserves(&graph.rule(*id).expr, label);
-    let mut readers = reached(graph.ids().filter(is_undivided).filter(records_by_site), &graph.readers);
-    readers.retain(|id| !is_undivided(id));
-    readers
+/// The number of a rule's section. A group has two sections, which progress independently and read nothing of each other: the rules
+/// that have a part for each site, with an odd number, and all other rules.
+fn section(graph: &Graph, id: RuleId) -> usize {
+    2 * graph.owners[id] + usize::from(graph.is_divided(id))
 }
 
-fn about_silence(graph: &Graph, lookback: Duration) -> BTreeSet<RuleId> {
+/// The rules that read `ALERTS`, also through recordings, except for the recordings that an annotation needs on time.
+fn reading_alerts(graph: &Graph) -> BTreeSet<RuleId> {
+    let selects_alerts = |id: &RuleId| graph.inputs[*id].iter().any(|input| graph.is_alert(*input));
+    let is_chosen =
+        |id: &RuleId| graph.rule(*id).alerting().is_some_and(|it| it.chosen_class == Some(ChosenClass::OnTime));
+    let recorded_inputs: Vec<BTreeSet<RuleId>> = graph.ids().map(|id| graph.recorded_inputs(id).collect()).collect();
+    &reached(graph.ids().filter(selects_alerts), &graph.readers)
+        - &reached(graph.ids().filter(is_chosen), &recorded_inputs)
+}
+
+/// The effect of the silence of the whole site on each rule.
+fn effects_of_silence(graph: &Graph, lookback: Duration) -> Vec<Effect> {
     let mut effects = vec![Effect::NONE; graph.ids().len()];
     for id in graph.inputs_first() {
         let recorded = |selector: &[Matcher]| {
@@ -242,5 +297,5 @@ fn about_silence(graph: &Graph, lookback: Duration) -> BTreeSet<RuleId> {
         };
         effects[id] = Silence { lookback, recorded: &recorded }.effect_on(&graph.rule(id).expr);
     }
-    graph.ids().filter(|id| graph.rule(*id).alerting().is_some_and(|it| effects[*id].can_fire(it.hold))).collect()
+    effects
 }

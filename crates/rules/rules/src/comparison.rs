@@ -5,10 +5,7 @@ use std::time::Duration;
 
 use promql::{Expr, ValueType};
 
-/// The annotation with the time for which an alert keeps firing while its series has no samples.
-const WITHOUT_DATA: &str = "ringwood_keep_firing_without_data";
-/// The annotation that asks for the value at the end of an alert.
-const RESOLVED_VALUE: &str = "ringwood_resolved_value";
+use crate::settings::{RESOLVED_VALUE, WITHOUT_DATA};
 
 /// The settings of a rule that has one of the annotations.
 #[derive(Clone, Debug)]
@@ -44,11 +41,6 @@ impl Comparison {
         let keep_without_data = Duration::from_millis(keep_ms.unsigned_abs());
         Ok(Some(Self { query: left.to_string(), keep_without_data, adds_resolved_value }))
     }
-}
-
-/// Whether an annotation is a setting, which is not sent with alerts.
-pub(crate) fn is_setting(annotation: &str) -> bool {
-    [WITHOUT_DATA, RESOLVED_VALUE].contains(&annotation)
 }
 
 /// The left side of a comparison whose results are series of that side.

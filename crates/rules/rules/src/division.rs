@@ -1,49 +1,66 @@
-//! Whether a group can be evaluated for some sites at a time: docs/adr/0023-rules-by-site.md.
+//! Which rules of a group can be evaluated for some sites at a time: docs/adr/0023-rules-by-site.md.
 
 use promql::{has_selector, mixing_part};
 
+use crate::graph::{neighbours, reached};
 use crate::group::{Group, Rule};
+use crate::undivided::Undivided;
 
-/// Why the results for one site may depend on the series of another.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Undivided {
-    /// The group has a limit.
-    #[error("its limit counts for all sites together")]
-    Limit,
-    /// A rule sets the label of the site.
-    #[error("rule {rule} sets the label {label}")]
-    SetsLabel {
-        /// The name of the rule.
-        rule: String,
-        /// The label.
-        label: String,
-    },
-    /// A part of an expression mixes sites, or has results of no site.
-    #[error("in rule {rule}, {part} does not preserve the label {label}")]
-    Expression {
-        /// The name of the rule.
-        rule: String,
-        /// The beginning of that part.
-        part: String,
-        /// The label.
-        label: String,
-    },
+/// What a rule that mixes sites keeps from being divided.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum DivisionUnit {
+    /// Only the rules of its group that share results with it stay undivided.
+    #[default]
+    Rule,
+    /// Its whole group stays undivided, as in the rulers of earlier releases.
+    Group,
 }
 
 /// How much of an expression is quoted.
 const PART_CHARS: usize = 80;
 
 impl Group {
-    /// Checks that the results with a value of `label` depend only on the series with that value, and that each result has the value
-    /// of its series.
+    /// Notes in each rule whether the rule is divided by the values of `label`.
     ///
-    /// # Errors
-    /// The first reason why that is not certain.
-    pub fn check_divisible(&self, label: &str) -> Result<(), Undivided> {
-        if self.limit > 0 {
-            return Err(Undivided::Limit);
+    /// A rule is divided if its results with a value of `label` depend only on the series with that value, and each result has the
+    /// value of its series.
+    #[must_use]
+    pub fn divided(mut self, label: &str, unit: DivisionUnit) -> Self {
+        let reasons = self.reasons_against_division(label, unit);
+        for (rule, reason) in self.rules.iter_mut().zip(reasons) {
+            rule.undivided = reason;
         }
-        self.rules.iter().try_for_each(|rule| check_rule(rule, label))
+        self
+    }
+
+    /// Why no rule of the group is divided; `None` if some rule is.
+    pub fn undivided(&self) -> Option<&Undivided> {
+        let reasons: Option<Vec<&Undivided>> = self.rules.iter().map(|rule| rule.undivided.as_ref()).collect();
+        reasons?.into_iter().find(|reason| !matches!(reason, Undivided::Neighbour { .. }))
+    }
+
+    fn reasons_against_division(&self, label: &str, unit: DivisionUnit) -> Vec<Option<Undivided>> {
+        let for_all = |reason| vec![reason; self.rules.len()];
+        if !self.scope.is_empty() {
+            return for_all(None);
+        }
+        if self.limit > 0 {
+            return for_all(Some(Undivided::Limit));
+        }
+        let mut reasons: Vec<_> = self.rules.iter().map(|rule| check_rule(rule, label).err()).collect();
+        let mixing: Vec<usize> = (0..reasons.len()).filter(|at| reasons[*at].is_some()).collect();
+        if mixing.is_empty() || unit == DivisionUnit::Group {
+            return for_all(reasons.into_iter().flatten().next());
+        }
+        // The sites of a group can have different rulers, and a rule must see what earlier rules of its group have stored in the
+        // same tick. So the rules that share results are evaluated by one ruler.
+        let neighbours = neighbours(self);
+        for at in mixing {
+            for neighbour in reached([at], &neighbours) {
+                reasons[neighbour].get_or_insert_with(|| Undivided::Neighbour { rule: self.rules[at].name.clone() });
+            }
+        }
+        reasons
     }
 }
 

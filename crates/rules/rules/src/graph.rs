@@ -69,6 +69,21 @@ impl Graph {
         self.rule(id).alerting().is_some()
     }
 
+    /// Whether a rule is evaluated for each site by itself. A ring's own rules are not: they see only one site.
+    pub(crate) fn is_divided(&self, id: RuleId) -> bool {
+        self.scope(id).is_empty() && self.rule(id).undivided.is_none()
+    }
+
+    /// The recordings that a rule selects.
+    pub(crate) fn recorded_inputs(&self, id: RuleId) -> impl Iterator<Item = RuleId> {
+        self.inputs[id].iter().copied().filter(|input| !self.is_alert(*input))
+    }
+
+    /// Whether a rule selects series that no rule records.
+    pub(crate) fn selects_unrecorded(&self, id: RuleId) -> bool {
+        selectors(self.rule(id)).into_iter().any(|it| !only_metric(it).is_some_and(|metric| self.is_recorded(metric)))
+    }
+
     pub(crate) fn is_recorded(&self, metric: &str) -> bool {
         self.by_metric.contains_key(metric)
     }
@@ -125,7 +140,7 @@ impl Graph {
                 ordered.push(id);
             } else if entered.insert(id) {
                 next.push((id, true));
-                next.extend(self.inputs[id].iter().filter(|it| !self.is_alert(**it)).map(|input| (*input, false)));
+                next.extend(self.recorded_inputs(id).map(|input| (input, false)));
             }
         }
         ordered
@@ -188,6 +203,12 @@ impl Graph {
         let written = self.scope(writer);
         written.is_empty() || self.scope(reader).iter().all(|(name, value)| written.value(name) == value)
     }
+}
+
+/// For each rule of a group, the positions of the rules that it reads or that read it.
+pub(crate) fn neighbours(group: &Group) -> Vec<BTreeSet<usize>> {
+    let graph = Graph::new(vec![Arc::new(group.clone())]);
+    graph.inputs.iter().zip(&graph.readers).map(|(inputs, readers)| inputs | readers).collect()
 }
 
 /// Some nodes, and all to which `edges` lead from them.

@@ -9,13 +9,15 @@ use promql::{Descend, Expr, ParseOptions};
 use re2::Allowance;
 use template::Template;
 
-use crate::comparison::{Comparison, is_setting};
+use crate::comparison::Comparison;
 use crate::dependencies::stages;
 use crate::exported::{self, Exported};
 use crate::file::{GroupSpec, RuleSpec};
 use crate::mistake::Mistake;
 use crate::restriction::Restriction;
+use crate::settings::{ChosenClass, is_setting};
 use crate::site_changes::SiteChanges;
+use crate::undivided::Undivided;
 
 /// The settings of groups that have none of their own.
 #[derive(Clone, Copy, Debug)]
@@ -76,6 +78,9 @@ pub struct Rule {
     pub gets_site_labels: bool,
     /// The labels of its ring whose original values it sees. The caller has to restore them in queries.
     pub exported: Exported,
+    /// Why the rule is evaluated for all sites together, as [`Group::divided`] has found. A ring's own rules see one site, and have
+    /// no such reason.
+    pub undivided: Option<Undivided>,
 }
 
 /// What is done with the results of a rule.
@@ -96,6 +101,8 @@ pub struct AlertingRule {
     pub keep_firing_for: Duration,
     /// The annotations, before templates are expanded.
     pub annotations: BTreeMap<String, String>,
+    /// The class that an annotation gives the rule; `None`: the class follows from what the rule reads.
+    pub chosen_class: Option<ChosenClass>,
     pub(crate) comparison: Option<Comparison>,
     pub(crate) site_changes: SiteChanges,
     pub(crate) label_templates: Vec<(String, Template)>,
@@ -218,6 +225,7 @@ impl Rule {
             sent.retain(|name, _| !is_setting(name));
             RuleKind::Alerting(Box::new(AlertingRule {
                 comparison: Comparison::of(&expr, &spec.annotations).map_err(|error| mistake(error.to_string()))?,
+                chosen_class: ChosenClass::of(&spec.annotations).map_err(|error| mistake(error.to_string()))?,
                 site_changes: SiteChanges::default(),
                 hold: spec.hold,
                 keep_firing_for: spec.keep_firing_for,
@@ -236,6 +244,7 @@ impl Rule {
             restriction: Restriction::default(),
             gets_site_labels: false,
             exported: Exported::default(),
+            undivided: None,
         })
     }
 

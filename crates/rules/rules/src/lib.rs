@@ -29,18 +29,20 @@ mod group;
 mod lint;
 mod mistake;
 mod restriction;
+mod settings;
 mod silence;
 mod single;
 mod site_changes;
 mod site_labels;
+mod undivided;
 
 pub use alerts::{
     ALERTNAME, ALERTS, ALERTS_FOR_STATE, Alert, AlertState, Alerts, KEEP_FIRING_SINCE, RESOLVED_RETENTION_MS,
     Restoring, SavedAlerts, StoredAlert, WRONG_CLOCK_MS,
 };
-pub use classes::{Class, InputGroup, Senders, SiteRules, Source};
+pub use classes::{Class, InputGroup, Reason, Senders, SiteRules, Source};
 pub use dependencies::{needs, selected_metrics};
-pub use division::Undivided;
+pub use division::DivisionUnit;
 pub use evaluate::{At, Context, Queries, QueryFailure, RuleError};
 pub use exported::Exported;
 pub use file::{FileOptions, GroupSpec, MetadataSpec, RuleFile, RuleSpec, read_file};
@@ -48,6 +50,8 @@ pub use group::{AlertingRule, Defaults, Group, Rule, RuleKind};
 pub use mistake::Mistake;
 pub use promql::mixing_part;
 pub use restriction::Restriction;
+pub use settings::ChosenClass;
 pub use single::SingleGroup;
 pub use site_changes::{AlertChange, Unchangeable};
 pub use site_labels::SiteLabeled;
+pub use undivided::Undivided;

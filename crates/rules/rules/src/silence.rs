@@ -53,6 +53,11 @@ impl Effect {
         self.appears.saturating_add(milliseconds(hold)) < self.reach
     }
 
+    /// Whether the expression can have results that it would not have with the missing samples.
+    pub(crate) fn adds_results(self) -> bool {
+        self.can_fire(Duration::ZERO)
+    }
+
     /// The effect on the results of two expressions together.
     pub(crate) fn union(self, other: Self) -> Self {
         Self {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use model::{Labels, NameScheme};
 use promql::ParseOptions;
-use rules::{Class, Defaults, FileOptions, Group, Senders, SiteRules, read_file};
+use rules::{Class, Defaults, DivisionUnit, FileOptions, Group, Senders, SiteRules, read_file};
 
 fn parse(file: &str, text: &str) -> Vec<Group> {
     let defaults = Defaults {
@@ -29,7 +29,14 @@ fn of_ring(zone: &str, rules: &str) -> Group {
 }
 
 fn site_rules(groups: &[Group]) -> SiteRules {
-    SiteRules::new(groups.iter().cloned().map(Arc::new).collect(), "cluster", Duration::from_secs(300))
+    let divided = groups.iter().map(|group| Arc::new(group.clone().divided("cluster", DivisionUnit::Rule)));
+    SiteRules::new(divided.collect(), "cluster", Duration::from_secs(300))
+}
+
+/// The names of the rules of a group that are divided.
+fn divided(group: Group, unit: DivisionUnit) -> Vec<String> {
+    let rules = group.divided("cluster", unit).rules.into_iter();
+    rules.filter(|rule| rule.undivided.is_none()).map(|rule| rule.name).collect()
 }
 
 /// The rules that are on time if the late ring sends `up{job="ring"}`, and another sender has these jobs. Those that keep no alerts
@@ -131,7 +138,7 @@ fn other_senders_count_by_selectors_also_through_recordings() {
 #[test]
 fn an_alert_is_on_time_if_an_undivided_group_records_its_input_for_each_site() {
     let groups = [
-        group("undivided", "{record: copy, expr: up}, {record: limit, expr: vector(1)}, {alert: Own, expr: copy}"),
+        group("undivided", "{record: copy, expr: up}, {record: limit, expr: vector(1)}, {alert: Own, expr: sum(copy)}"),
         group("g", "{record: twice, expr: 2 * copy}, {alert: Chain, expr: twice}, {alert: Limit, expr: up > limit}"),
     ];
     assert_eq!(on_time(&groups, &[]), ["copy", "twice", "Chain"]);
@@ -174,6 +181,109 @@ fn inputs_cross_rings_and_may_be_mutual() {
     let inputs: Vec<_> = inputs.iter().map(|it| (it.group.name.as_str(), it.is_mutual)).collect();
     assert_eq!(inputs, [("b", true), ("late", false)]);
     assert_eq!(rules.read_before_their_turn(&groups[0]), [0, 1].into());
+}
+
+const RATES: &str = "{record: requests, expr: 'rate(all[5m])'}, {record: errors, expr: 'rate(failed[5m])'}";
+const LOW_TRAFFIC: &str = "{alert: Low, expr: requests < 1}";
+
+#[test]
+fn a_rule_that_combines_incomplete_results_with_other_input_is_on_time() {
+    for (readers, expected) in [
+        ("{record: ratio, expr: errors / requests}, {alert: High, expr: ratio > 1}", &["errors", "ratio"][..]),
+        ("{alert: High, expr: 'rate(failed[5m]) / requests > 1'}", &["High"]),
+        ("{alert: High, expr: errors > 1 and requests > 1}", &["errors", "High"]),
+        // Incomplete results pass through a recording that waits.
+        ("{record: twice, expr: 2 * requests}, {record: ratio, expr: errors / twice}", &["errors", "twice", "ratio"]),
+        // A recording that the class has reached passes it on.
+        (
+            "{record: ratio, expr: errors / requests}, {record: cost, expr: errors * price}",
+            &["errors", "ratio", "cost"],
+        ),
+        ("{record: twice, expr: 2 * requests}, {alert: Busy, expr: twice > 9}", &[]),
+        // The replay adds the series that were missing, and does not remove those that were too many.
+        ("{alert: High, expr: errors > 1 and requests}", &[]),
+        ("{record: low, expr: requests < 1}, {record: both, expr: errors and low}", &["errors", "low", "both"]),
+    ] {
+        let groups = [group("g", &format!("{RATES}, {readers}")), group("low", LOW_TRAFFIC)];
+        assert_eq!(on_time(&groups, &[]), [&["requests"], expected, &["Low"]].concat(), "{readers}");
+    }
+}
+
+#[test]
+fn an_undivided_rule_mixes_no_input_either() {
+    let fleet = group("fleet", "{record: ratio, expr: sum(errors) / sum(requests)}");
+    assert_eq!(on_time(&[group("g", RATES), fleet.clone()], &[]), [""; 0]);
+    assert_eq!(
+        on_time(&[group("g", RATES), fleet, group("low", LOW_TRAFFIC)], &[]),
+        ["requests", "errors", "ratio", "Low"]
+    );
+    let undivided = Group { limit: 9, ..group("limited", "{record: speed, expr: 'rate(all[5m])'}") };
+    assert_eq!(on_time(&[undivided, group("g", "{record: ratio, expr: failed / speed}")], &[]), ["speed", "ratio"]);
+}
+
+#[test]
+fn the_complete_results_of_another_sender_put_no_reader_on_time() {
+    let rules = "{record: probes, expr: 'up{job=`probe`}'}, {record: both, expr: 'probes + up{job=`ring`}'}";
+    assert_eq!(on_time(&[group("g", rules)], &["probe"]), ["probes!"]);
+}
+
+#[test]
+fn an_annotation_overrides_the_class_of_an_alert() {
+    let alert =
+        |expr: &str, class: &str| format!("{{alert: A, expr: '{expr}', annotations: {{ringwood_class: {class}}}}}");
+    let on_time_with = |rules: &str| on_time(&[group("g", &format!("{RATES}, {rules}"))], &["probe"]);
+    assert_eq!(on_time_with(&alert("requests < 1", "waits")), [""; 0]);
+    assert_eq!(on_time_with(&alert("up == 0", "waits")), [""; 0]);
+    assert_eq!(on_time_with(&format!("{LOW_TRAFFIC}, {}", alert("errors / requests", "waits"))), ["requests", "Low"]);
+    assert_eq!(on_time_with(&alert("errors > 1", "on_time")), ["errors", "A"]);
+    let firing = "{alert: B, expr: errors > 1}, {record: firing, expr: 'ALERTS{alertname=`B`}'}";
+    assert_eq!(on_time_with(&format!("{firing}, {}", alert("firing", "on_time"))), ["firing", "A"]);
+    assert_eq!(on_time(&[group("g", RATES), of_ring("late", &alert("errors > 1", "on_time"))], &[]), ["errors", "A"]);
+    // An undivided alert can't wait, so it still needs its recording.
+    assert_eq!(on_time(&[group("g", RATES), group("all", &alert("absent(errors)", "waits"))], &[]), ["errors", "A"]);
+}
+
+#[test]
+fn each_rule_has_a_reason_for_its_class() {
+    let others =
+        "{record: ratio, expr: errors / requests}, {alert: High, expr: ratio > 1}, {alert: Gone, expr: absent(up)}";
+    let groups = [group("g", &format!("{RATES}, {LOW_TRAFFIC}, {others}"))];
+    let reasons = site_rules(&groups).reasons(&groups[0]);
+    assert_eq!(
+        reasons.iter().map(ToString::to_string).collect::<Vec<_>>(),
+        [
+            "the rule Low reads it, and is on time",
+            "the rule ratio reads it, and is on time",
+            "the silence of a site can start it",
+            "it combines other input with requests, which is on time",
+            "the silence of a site can't start it",
+            "it is evaluated for all sites together: in rule Gone, absent(up) does not preserve the label cluster",
+        ]
+    );
+}
+
+#[test]
+fn only_the_rules_that_share_results_with_a_rule_that_mixes_sites_stay_undivided() {
+    let rules = format!(
+        "{RATES}, {{record: ratio, expr: errors / requests}}, {{alert: Gone, expr: absent(requests)}}, \
+         {{record: free, expr: disk}}, {{alert: Full, expr: free < 1}}, {{alert: Unnamed, expr: 'absent({{job=`a`}})'}}, \
+         {{alert: Down, expr: up == 0}}, {{alert: Many, expr: 'count(ALERTS{{alertname=`Down`}}) > 9'}}"
+    );
+    assert_eq!(divided(group("g", &rules), DivisionUnit::Rule), ["free", "Full"]);
+    assert_eq!(divided(group("g", &rules), DivisionUnit::Group), [""; 0]);
+    assert_eq!(divided(Group { limit: 9, ..group("g", RATES) }, DivisionUnit::Rule), [""; 0]);
+}
+
+#[test]
+fn the_divided_rules_of_a_group_await_only_their_own_inputs() {
+    let groups = [
+        group("a", "{record: own, expr: by_site + copy}, {record: all, expr: sum(other)}"),
+        group("b", "{record: by_site, expr: up}, {record: copy, expr: up}, {alert: Both, expr: sum(copy) + all}"),
+        group("c", "{record: other, expr: up}"),
+    ];
+    let inputs = site_rules(&groups).inputs_of(&groups[0]);
+    let inputs: Vec<_> = inputs.iter().map(|it| (it.group.name.as_str(), it.is_divided, it.is_mutual)).collect();
+    assert_eq!(inputs, [("b", false, false), ("b", true, false)]);
 }
 
 #[test]

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 
 use api::{
     Alert, AlertState, AlertingRule, AlertmanagerError, AlertmanagerRequest, Alertmanagers, BackendError, Backfilled,
-    Rule, RuleConfigError, RuleConfigRequest, RuleGroup, RuleGroups, RuleHealth, RulesBackend, Scope, SiteSet,
-    WriteError,
+    Rule, RuleClass, RuleConfigError, RuleConfigRequest, RuleGroup, RuleGroups, RuleHealth, RulesBackend, Scope,
+    SiteSet, WriteError,
 };
 use bytes::Bytes;
 use cluster_state::ScraperId;
@@ -19,6 +19,7 @@ use futures::future::BoxFuture;
 use membership::WorkerRing;
 use model::{Matcher, TenantId, TimeRange, Timestamp};
 use ruler::{GroupStatus, Health, RuleStatus, SitesStatus};
+use rules::Reason;
 use series::QueryError;
 
 use super::ProcessBackend;
@@ -128,7 +129,8 @@ fn group_of(status: &GroupStatus, ruler: &str) -> RuleGroup {
             .rules
             .iter()
             .zip(&status.rules)
-            .map(|(rule, own)| rule_of(rule, own, status.findings_of(rule)))
+            .enumerate()
+            .map(|(at, (rule, own))| rule_of(rule, own, status.findings_of(rule), status.classes.get(at)))
             .collect(),
         interval: group.interval,
         limit: group.limit as u64,
@@ -139,7 +141,7 @@ fn group_of(status: &GroupStatus, ruler: &str) -> RuleGroup {
     }
 }
 
-fn rule_of(rule: &rules::Rule, status: &RuleStatus, findings: &[String]) -> Rule {
+fn rule_of(rule: &rules::Rule, status: &RuleStatus, findings: &[String], class: Option<&Reason>) -> Rule {
     let alerting = rule.alerting().map(|alerting| AlertingRule {
         state: status.state.map_or(AlertState::Unknown, state_of),
         hold: alerting.hold,
@@ -162,7 +164,7 @@ fn rule_of(rule: &rules::Rule, status: &RuleStatus, findings: &[String]) -> Rule
         evaluation_time: status.evaluation_time,
         last_evaluation: status.last_evaluation_ms.map(Timestamp),
         alerting,
-        class: None,
+        class: class.map(|reason| RuleClass { is_on_time: reason.is_on_time(), reason: reason.to_string() }),
     }
 }
 

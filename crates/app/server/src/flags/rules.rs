@@ -85,8 +85,8 @@ pub(crate) struct RuleFlags {
         value_parser = duration
     )]
     pub(crate) max_catch_up: Duration,
-    /// Label that names the site of a series. Groups whose rules preserve it are evaluated by site, and a new cluster places
-    /// series by it. Empty: no group is divided.
+    /// Label that names the site of a series. Rules that preserve it are evaluated by site, and a new cluster places
+    /// series by it. Empty: no rule is divided.
     #[arg(long = "rules.site-label", env = "RINGWOOD_RULES_SITE_LABEL", default_value = "cluster", value_parser = site_label)]
     pub(crate) site_label: String,
     /// How long the rules of a site that delivers nothing wait for its samples, and its firing alerts are kept. 0: rules never wait.

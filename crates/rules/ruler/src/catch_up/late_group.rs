@@ -139,7 +139,10 @@ impl LateGroup {
         let mut unknown: BTreeMap<usize, Vec<Part>> = BTreeMap::new();
         for (part, step) in steps {
             let late = self.parts.entry(part.clone()).or_insert_with(|| LatePart::new(group, part, tick_ms, services));
-            let is_evaluated = |at: &usize| step.evaluates(self.plan.ids[*at], &group.rules[*at], tick_ms);
+            let is_evaluated = |at: &usize| {
+                let rule = &group.rules[*at];
+                part.evaluates(rule) && step.evaluates(self.plan.ids[*at], rule, tick_ms)
+            };
             let on_time: Vec<_> = late.rules.extract_if(.., |at, _| !is_evaluated(at)).collect();
             for (_, mut rule) in on_time {
                 keep_permanent(rule.state.store(Vec::new(), tick, &services.writer).await, &mut late.refused)?;
@@ -181,9 +184,9 @@ impl LateGroup {
         let rule = &order.group.rules[position];
         let _permit = services.permits.late.acquire().await;
         if rule.alerting().is_some() {
-            let mut alerts = from_series::restore(rule, order, before, services, &queries.of(parts)?).await?;
+            let mut alerts = from_series::restore(rule, order, before, services, &queries.of(rule, parts)?).await?;
             for (part, late) in column(&mut self.parts, position, parts) {
-                let own = alerts.take_if(|labels| self.division.part_of(labels) == *part);
+                let own = alerts.take_if(|labels| self.division.part_of_alert(rule, labels) == *part);
                 late.state.begin_with(Alerts::from_iter(own));
             }
         }

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{ClusterState, WHOLE_GROUPS};
+use cluster_state::{ClusterState, DIVIDED_RULES, WHOLE_GROUPS};
 use membership::{Backlogs, Cluster, Deliveries, Identity, ItemWork, RingMember, WorkerRing};
 use model::{TargetId, TenantId};
 use parking_lot::Mutex;
+use rules::DivisionUnit;
 use stdx::{Instant, Tasks};
 use tokio::sync::{Notify, watch};
 use tracing::Instrument;
@@ -95,6 +96,9 @@ impl Assigning {
 
     fn assign(&self, member: &mut RingMember, feature_level: u32) {
         let mut tenants = self.tenants.lock();
+        // A ruler of an earlier release may take any group over, and would not find the alerts that are saved for its sites.
+        let unit = if feature_level < DIVIDED_RULES { DivisionUnit::Group } else { DivisionUnit::Rule };
+        tenants.values_mut().for_each(|tenant| tenant.divide_by(unit));
         let known: Vec<Option<Arc<Sites>>> = tenants.values().map(|tenant| tenant.services.sites.get()).collect();
         let division_of = |entry: &Entry, sites: &Option<Arc<Sites>>| match sites {
             Some(sites) if entry.is_divisible() => sites.division.clone(),

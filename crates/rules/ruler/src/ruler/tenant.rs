@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use model::TargetId;
 use parking_lot::Mutex;
-use rules::{Group, Undivided};
+use rules::{DivisionUnit, Group};
 use stdx::Tasks;
 use tokio::sync::watch;
 
@@ -22,6 +22,8 @@ pub(super) struct Tenant {
     /// By their ids in the ring.
     pub(super) entries: BTreeMap<TargetId, Entry>,
     pub(super) configured: watch::Sender<Arc<Configured>>,
+    /// The unit by which its groups are divided. It follows the feature level, so that all rulers agree.
+    pub(super) unit: DivisionUnit,
     /// The tasks that notice outages, and follow the sites.
     pub(super) watching: Tasks,
 }
@@ -35,7 +37,28 @@ impl Tenant {
             "sites",
             site_watch::follow(services.clone(), sources.clone(), configured.subscribe()),
         );
-        Self { services, entries: BTreeMap::new(), configured, watching }
+        Self { services, entries: BTreeMap::new(), configured, unit: DivisionUnit::default(), watching }
+    }
+
+    /// Divides the groups again if they were divided by another unit.
+    pub(super) fn divide_by(&mut self, unit: DivisionUnit) {
+        if std::mem::replace(&mut self.unit, unit) == unit {
+            return;
+        }
+        for entry in self.entries.values_mut().filter(|entry| entry.is_configured) {
+            entry.group = Arc::new(Group::clone(&entry.group).divided(&self.services.sites.label, unit));
+        }
+        let groups: Vec<Arc<Group>> = self.current().map(|(_, entry)| entry.group.clone()).collect();
+        self.publish(&groups);
+    }
+
+    /// Tells the loops and the watch of the sites which groups are configured.
+    pub(super) fn publish(&self, groups: &[Arc<Group>]) {
+        let Services { sites, storage, .. } = &*self.services;
+        self.configured.send_replace(Arc::new(Configured::new(groups, &sites.label, storage.lookback())));
+        let divisible = self.current().filter(|(_, entry)| entry.is_divisible());
+        let interval = divisible.map(|(_, entry)| entry.group.interval).min();
+        sites.interval.send_if_modified(|known| std::mem::replace(known, interval) != interval);
     }
 
     /// The groups that were not removed.
@@ -46,8 +69,6 @@ impl Tenant {
 
 pub(super) struct Entry {
     pub(super) group: Arc<Group>,
-    /// Why the results for one site may depend on another; `None` if they do not.
-    pub(super) undivided: Option<Undivided>,
     pub(super) is_configured: bool,
     pub(super) status: Arc<Mutex<GroupStatus>>,
     pub(super) orders: Option<watch::Sender<Order>>,
@@ -56,9 +77,9 @@ pub(super) struct Entry {
 }
 
 impl Entry {
-    /// The rules of a ring see only one site.
+    /// Whether some of its rules are evaluated for each site. The rules of a ring see only one site.
     pub(super) fn is_divisible(&self) -> bool {
-        self.group.scope.is_empty() && self.undivided.is_none()
+        self.group.scope.is_empty() && self.group.undivided().is_none()
     }
 
     /// The cost of each of its owned items, in samples per minute.

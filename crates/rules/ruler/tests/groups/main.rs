@@ -7,6 +7,7 @@ mod catch_up;
 mod cluster;
 mod divided;
 mod hand_over;
+mod mixed;
 mod on_call;
 mod order;
 mod outage;
