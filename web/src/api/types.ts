@@ -126,6 +126,10 @@ interface AnyRule {
   health: "ok" | "err" | "unknown";
   lastError?: string;
   warnings?: string[];
+  /** What the rule does while its site is late. */
+  class?: "waits" | "on_time";
+  /** Why the rule has its class, as a clause that can follow "because". */
+  classReason?: string;
   evaluationTime: number;
   lastEvaluation: string;
 }
@@ -155,7 +159,7 @@ export interface RuleGroup {
   lastEvaluation: string;
   /** One for each ruler that evaluates the group for some sites. */
   siteSets?: SiteSet[];
-  /** Why the group is not divided by site. */
+  /** Why no rule of the group is divided by site. */
   undivided?: string;
 }
 

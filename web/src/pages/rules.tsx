@@ -19,6 +19,7 @@ import { count, whole } from "../text/number.ts";
 
 const KINDS = { ok: "good", err: "bad", unknown: "quiet" } as const;
 const WORDS = { ok: "ok", err: "error", unknown: "not evaluated yet" } as const;
+const CLASSES = { waits: "Waits for a late site", on_time: "On time for a late site" } as const;
 const HEALTHS = ["ok", "err", "warning", "unknown"] as const;
 
 function has(rule: Rule, health: (typeof HEALTHS)[number]): boolean {
@@ -33,6 +34,8 @@ export default function RulesPage() {
   const [health, setHealth] = useListParameter("health", HEALTHS);
   const canBackfill = useAnswer<Record<string, string>>("status/flags").answer?.data["rules.enable-backfill"] === "true";
   const groups = useMemo(() => groupsOfSite(answer?.data.groups ?? [], site, fleet), [answer, site, fleet.sites]);
+  // Without sites, no rule ever waits.
+  const hasSites = answer?.data.groups.some((group) => group.siteSets !== undefined || group.undivided !== undefined) ?? false;
   const found = useMemo(() => {
     const wanted = groups.flatMap((group) => group.rules.filter((rule) => health.length === 0 || health.some((each) => has(rule, each))).map((rule) => ({ group, rule })));
     const passed = search(filter, wanted, ({ group, rule }) => ({
@@ -59,7 +62,7 @@ export default function RulesPage() {
       {site && <Remarks warnings={fleet.warnings} />}
       <SiteRemark site={fleet.sites.get(site)} />
       {shown.map((each) => (
-        <GroupView key={`${each.group.file};${each.group.name}`} {...each} canBackfill={canBackfill} />
+        <GroupView key={`${each.group.file};${each.group.name}`} {...each} canBackfill={canBackfill} hasSites={hasSites} />
       ))}
       {end}
       {answer && found.length === 0 && (answer.data.groups.length ? <NoMatch what="rule" /> : <Nothing what="rules">The configuration names them in rule_files.</Nothing>)}
@@ -67,7 +70,7 @@ export default function RulesPage() {
   );
 }
 
-function GroupView({ group, shown, canBackfill }: { group: RuleGroup; shown: Rule[]; canBackfill: boolean }) {
+function GroupView({ group, shown, canBackfill, hasSites }: { group: RuleGroup; shown: Rule[]; canBackfill: boolean; hasSites: boolean }) {
   const isSlow = group.evaluationTime > group.interval;
   const places = new Map(group.rules.map((rule, index) => [rule, index]));
   const remarks = (rule: Rule) => {
@@ -106,7 +109,7 @@ function GroupView({ group, shown, canBackfill }: { group: RuleGroup; shown: Rul
         name={(rule) => `${places.get(rule)} ${rule.name}`}
         below={remarks}
         columns={[
-          { title: "Rule", share: 32, cell: (rule) => <RuleName rule={rule} /> },
+          { title: "Rule", share: 32, cell: (rule) => <RuleName rule={rule} showsClass={hasSites && !group.undivided} /> },
           {
             title: "Expression",
             share: 52,
@@ -145,7 +148,7 @@ function Sites({ group }: { group: RuleGroup }) {
   );
 }
 
-function RuleName({ rule }: { rule: Rule }) {
+function RuleName({ rule, showsClass }: { rule: Rule; showsClass: boolean }) {
   const [site] = useParameter("site");
   return (
     <>
@@ -159,6 +162,11 @@ function RuleName({ rule }: { rule: Rule }) {
         )}
       </b>{" "}
       <LabelList labels={rule.labels} />
+      {showsClass && rule.class && (
+        <div class="quiet">
+          <Wrapped text={`${CLASSES[rule.class]}, because ${rule.classReason}.`} />
+        </div>
+      )}
     </>
   );
 }

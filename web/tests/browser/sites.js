@@ -19,7 +19,7 @@ async function mockFleet(page, refused = []) {
 
   const alerts = ["site-300", "site-400"].map((cluster) => ({ labels: { alertname: "Hot", cluster }, annotations: {}, state: "firing", activeAt: TIME, value: "42" }));
   const evaluated = { evaluationTime: 0.01, lastEvaluation: TIME };
-  const rule = { ...evaluated, type: "alerting", name: "Hot", query: "heat > 40", state: "firing", health: "ok", labels: {}, annotations: {}, alerts };
+  const rule = { ...evaluated, type: "alerting", name: "Hot", query: "heat > 40", state: "firing", health: "ok", labels: {}, annotations: {}, alerts, class: "waits", classReason: "it reads ALERTS" };
   const siteSets = [{ ruler: "ruler-1", sites: names, late: ["site-200", "site-300"], failing: [] }];
   await answer("alerts", { alerts });
   await answer("rules?*", { groups: [{ ...evaluated, name: "g", file: "f", interval: 30, rules: [rule], siteSets }] });
@@ -85,6 +85,7 @@ test("the alerts of a silent site have the age of its samples, and nothing is si
 
     await visit(page, "Rules");
     await sees(page, "Rules wait for the samples of site-200, site-300.");
+    await sees(page, "Waits for a late site, because it reads ALERTS.");
     await choose(page, "site-300");
     await sees(page, "Rules wait for the samples of site-300.");
 

@@ -107,7 +107,7 @@ pub struct RuleGroup {
     pub last_evaluation: Option<Timestamp>,
     /// One for each ruler that evaluates it for some sites; none unless it is divided.
     pub site_sets: Vec<SiteSet>,
-    /// Why it is not divided although there are sites; otherwise empty.
+    /// Why none of its rules is divided although there are sites; otherwise empty.
     pub undivided: String,
 }
 

@@ -1,6 +1,6 @@
 //! `/api/v1/rules`: filters and pages.
 
-use api::{Alert, AlertingRule, ApiConfig, Rule, RuleGroup};
+use api::{Alert, AlertingRule, ApiConfig, Rule, RuleClass, RuleGroup};
 use serde_json::Value;
 
 use crate::server::{Process, Server, block_on};
@@ -12,7 +12,8 @@ fn record(name: &str) -> Rule {
 fn alert(name: &str, severity: &str) -> Rule {
     let labels = [("severity".to_owned(), severity.to_owned())].into();
     let alerting = AlertingRule { alerts: Some(vec![Alert::default()]), ..AlertingRule::default() };
-    Rule { labels, alerting: Some(alerting), ..record(name) }
+    let class = RuleClass { is_on_time: severity == "page", reason: "it is so".to_owned() };
+    Rule { labels, alerting: Some(alerting), class: Some(class), ..record(name) }
 }
 
 fn server() -> Server {
@@ -61,6 +62,16 @@ fn rules_are_filtered() {
     let alerts = |query| data(&server, query)["groups"][0]["rules"][0]["alerts"].clone();
     assert_eq!(alerts("").as_array().unwrap().len(), 1);
     assert_eq!(alerts("exclude_alerts=true"), Value::Null);
+}
+
+#[test]
+fn classes_are_shown_only_on_request() {
+    let server = server();
+    let first_rule = |query, group: usize| data(&server, query)["groups"][group]["rules"][0].clone();
+    assert_eq!(first_rule("lint=true", 0)["class"], "on_time");
+    assert_eq!(first_rule("lint=true", 2)["class"], "waits");
+    assert_eq!(first_rule("lint=true", 2)["classReason"], "it is so");
+    assert_eq!(first_rule("", 0).get("class"), None);
 }
 
 #[test]
