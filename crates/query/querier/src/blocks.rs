@@ -27,7 +27,7 @@ pub use self::sizes::StoredSizes;
 use crate::timer::Timer;
 
 /// The time limit for reading from the bucket: enough for some retries if the store responds at all. After that the
-/// query fails with what is missing, and does not delay queries that need no blocks.
+/// query fails with what is missing. The circuit breaker ends reads earlier if the store answers none.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(10);
 /// How many blocks a query opens at once. More would only queue for the bucket, ahead of other queries.
 const CONCURRENCY: usize = 64;

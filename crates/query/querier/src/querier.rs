@@ -60,6 +60,7 @@ impl Querier {
     /// Creates a querier for the cluster that the client follows.
     pub fn new(env: QuerierEnv) -> Self {
         let QuerierEnv { client, nodes, local, bucket, cache, clock, rng, registry } = env;
+        let bucket = bucket.with_breaker();
         let manifests = Manifests::new(bucket.with_deadline(DEADLINE));
         let blocks = Blocks::new(bucket, cache, clock.clone(), &registry);
         Self {

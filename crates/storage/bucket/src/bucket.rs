@@ -19,6 +19,7 @@ use tokio::sync::Semaphore;
 use crate::error::Failure;
 use crate::folder::Folder;
 use crate::metrics::Metrics;
+use crate::outage::Breaker;
 use crate::{BucketConfig, BucketError, DiskCache, Fault, Faults, Operation, WriteGuard, store};
 
 const SHORTEST_PAUSE: Duration = Duration::from_millis(100);
@@ -44,6 +45,7 @@ pub struct Bucket {
     /// The time after which operations are not retried.
     deadline: Duration,
     faults: Option<Arc<dyn Faults>>,
+    breaker: Option<Arc<Breaker>>,
     pub(crate) disk_cache: Option<DiskCache>,
     pub(crate) guard: Option<Arc<dyn WriteGuard>>,
 }
@@ -95,7 +97,7 @@ impl Bucket {
         let unconditional = OnceLock::new();
         let core = Core { url, config, clock, rng: rng.fork(), metrics, permits, folder, unconditional };
         let core = Arc::new(core);
-        Ok(Self { store, core, deadline, faults: None, disk_cache: None, guard: None })
+        Ok(Self { store, core, deadline, faults: None, breaker: None, disk_cache: None, guard: None })
     }
 
     /// The same bucket, with injected faults.
@@ -111,6 +113,16 @@ impl Bucket {
     /// The same bucket, with another deadline for retries.
     pub fn with_deadline(&self, deadline: Duration) -> Self {
         Self { deadline, ..self.clone() }
+    }
+
+    /// The same bucket, whose reads fail within a moment once the store has answered none for five seconds, until it answers again.
+    /// Clones of the result share that knowledge.
+    pub fn with_breaker(&self) -> Self {
+        Self { breaker: Some(Arc::default()), ..self.clone() }
+    }
+
+    pub(crate) fn without_breaker(&self) -> Self {
+        Self { breaker: None, ..self.clone() }
     }
 
     /// The URL of the bucket.
@@ -147,7 +159,7 @@ impl Bucket {
                 }
                 whole(fault.apply(object.bytes().await?), expected)
             };
-            let bytes = self.run(Operation::Read, key, self.timeouts(), read).await?;
+            let bytes = self.run_read(key, read).await?;
             self.core.metrics.read(bytes.len());
             Ok(bytes)
         })
@@ -167,7 +179,7 @@ impl Bucket {
                 let range = range.clone();
                 async move { whole(fault.apply(self.store.get_range(&path, range).await?), length) }
             };
-            let bytes = self.run(Operation::Read, key, self.timeouts(), read).await?;
+            let bytes = self.run_read(key, read).await?;
             self.core.metrics.read(bytes.len());
             Ok(bytes)
         })
@@ -284,6 +296,31 @@ impl Bucket {
     /// The timeouts of most operations.
     pub(crate) fn timeouts(&self) -> Timeouts {
         Timeouts { attempt: self.core.config.attempt_timeout, total: self.deadline }
+    }
+
+    /// Retries a read like [`Self::run`], unless the circuit breaker ends it.
+    async fn run_read<F>(&self, key: &str, attempt: impl Fn(Path, Fault) -> F) -> Result<Bytes, BucketError>
+    where
+        F: Future<Output = Result<Bytes, Failure>>,
+    {
+        let read = self.run(Operation::Read, key, self.timeouts(), attempt);
+        match &self.breaker {
+            Some(breaker) => breaker.run(self, key, read).await,
+            None => read.await,
+        }
+    }
+
+    /// Makes one attempt to read the first byte of an object. It does not queue behind other operations, which may all hang.
+    pub(crate) async fn read_first_byte(&self, key: &str, limit: Duration) -> Result<Bytes, BucketError> {
+        let read = |_| async {
+            let path = Path::parse(key).map_err(object_store::Error::from)?;
+            Ok(self.store.get_range(&path, 0..1).await?)
+        };
+        let tried = self.core.clock.timeout(limit, self.attempt(Operation::Read, key, limit, read)).await;
+        let result = tried.unwrap_or(Err(Failure::TimedOut(limit)));
+        result
+            .map_err(|failure| self.error(Operation::Read, key, failure))
+            .inspect_err(|error| self.core.metrics.failed(Operation::Read, error.kind()))
     }
 
     /// Retries an operation until it succeeds, fails permanently, or reaches its deadline.

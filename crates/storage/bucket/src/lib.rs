@@ -38,6 +38,7 @@ mod key_files;
 mod keys;
 mod memory;
 mod metrics;
+mod outage;
 mod probe;
 mod query_trace;
 mod ranges;

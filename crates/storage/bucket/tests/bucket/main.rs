@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
 mod check;
+mod outage;
 mod quirks;
 mod ranges;
 mod s3;
