@@ -33,8 +33,6 @@ struct Stage<'a> {
     tick: Tick,
     services: &'a Arc<Services>,
     places: &'a Semaphore,
-    /// The parts for which storage was unavailable in an earlier stage.
-    incomplete: &'a BTreeSet<Part>,
 }
 
 /// Returns the parts for which storage was unavailable.
@@ -59,7 +57,8 @@ pub(crate) async fn evaluate(
     let bounded = queries_of(Consistency::Bounded, plan.metrics.clone());
     // Only a few rules of a group queue for the tenant's permits, so that a small group does not wait for all of a large one.
     let places = Semaphore::new(services.permits.present.count);
-    let mut incomplete = BTreeSet::new();
+    // For each rule, the parts for which storage was unavailable.
+    let mut incomplete = vec![Vec::new(); group.rules.len()];
     for (number, members) in plan.stages.iter().enumerate() {
         // The next stage waits for these results.
         let is_last = number + 1 == plan.stages.len();
@@ -70,29 +69,39 @@ pub(crate) async fn evaluate(
             members.iter().copied().filter(|at| plan.inputs[*at].iter().any(has_results)).collect();
         let strong =
             queries_of(Consistency::Strong, rules::selected_metrics(readers.iter().map(|at| &group.rules[*at])));
-        let stage = Stage { order, tick, services, places: &places, incomplete: &incomplete };
+        let stage = Stage { order, tick, services, places: &places };
         let work = columns.iter_mut().enumerate().filter(|(at, _)| members.binary_search(at).is_ok());
         let work = work.map(|(at, column)| {
             let queries = if readers.contains(&at) { &strong } else { &bounded };
             let rule = &group.rules[at];
             let span = Span::root("rule", None).with("name", &rule.name).with("group", &group.name);
-            span.with("tenant", &services.storage.tenant).run(column.evaluate(rule, stage, queries))
+            // A failure holds up only the rules that depend on it: a rule over a month fails without the bucket, and others need none.
+            let blocked = plan.prerequisites[at].iter().flat_map(|earlier| &incomplete[*earlier]).cloned().collect();
+            span.with("tenant", &services.storage.tenant).run(column.evaluate(rule, stage, queries, blocked))
         });
         let failed = join_all(work.collect::<Vec<_>>()).await;
-        incomplete.extend(failed.into_iter().flatten());
+        for (at, parts) in members.iter().zip(failed) {
+            incomplete[*at] = parts;
+        }
     }
-    incomplete
+    incomplete.into_iter().flatten().collect()
 }
 
 impl Column<'_> {
-    /// Returns the parts for which storage was unavailable.
-    async fn evaluate(&mut self, rule: &Rule, stage: Stage<'_>, queries: &SetQueries) -> Vec<Part> {
-        let Stage { order, tick, services, places, incomplete } = stage;
+    /// Returns the parts for which storage was unavailable. For the `blocked` parts, it was unavailable to a prerequisite of the rule.
+    async fn evaluate(
+        &mut self,
+        rule: &Rule,
+        stage: Stage<'_>,
+        queries: &SetQueries,
+        blocked: BTreeSet<Part>,
+    ) -> Vec<Part> {
+        let Stage { order, tick, services, places } = stage;
         let started = services.clock.now();
         let asking = self.states.iter().filter(|state| state.needs_result(tick));
         // These would store results that are based on those of the previous tick.
         let is_skipped = |part: &Part| {
-            incomplete.contains(part)
+            blocked.contains(part)
                 && (services.storage.outage.cause().is_none() || services.storage.outage.spares(part.site()))
         };
         let (skipped, asking): (Vec<Part>, Vec<Part>) = asking.map(|state| state.part().clone()).partition(is_skipped);

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::storage::UNREADABLE;
 use crate::{START, World};
 
 #[tokio::test(start_paused = true)]
@@ -16,4 +17,18 @@ async fn a_rule_sees_this_tick_of_earlier_rules_and_the_previous_tick_of_later_o
     let running = world.start(&rules, Duration::ZERO);
     world.sleep(3).await;
     assert_eq!(world.at_ticks(&running, "age", 5).await, [None, Some(15.0), Some(15.0), Some(15.0), Some(15.0)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rule_that_cannot_read_storage_holds_up_only_the_rules_that_depend_on_it() {
+    let world = World::new();
+    let rules = format!(
+        "{{record: monthly, expr: 'rate({UNREADABLE}[30d])'}}, {{record: fresh, expr: vector(1)}}, \
+         {{record: of_fresh, expr: fresh}}, {{record: of_monthly, expr: monthly or vector(1)}}, \
+         {{record: of_both, expr: of_monthly or of_fresh}}"
+    );
+    let running = world.start(&rules, Duration::ZERO);
+    world.sleep(3).await;
+    assert_eq!(world.at_ticks(&running, "of_fresh", 3).await, [Some(1.0); 3]);
+    assert_eq!(world.at_ticks(&running, "of_monthly or of_both", 3).await, [None; 3]);
 }

@@ -20,6 +20,8 @@ use shard::ShardMachine;
 pub(crate) const SLOW: &str = "slow";
 /// A tenant whose reads fail.
 pub(crate) const AWAY: &str = "away";
+/// A metric whose reads fail, as those of old samples do without the bucket.
+pub(crate) const UNREADABLE: &str = "unreadable";
 
 /// A shard that stores what rulers send, and answers their queries.
 pub(crate) struct FakeStorage {
@@ -138,6 +140,9 @@ impl SeriesSource for FakeStorage {
             }
             if *self.is_away.lock() || self.tenant.as_str() == AWAY {
                 return Err(QueryError::Unavailable("no replica of shard 1 answers".to_owned()));
+            }
+            if select.matchers.iter().any(|matcher| matcher.value() == UNREADABLE) {
+                return Err(QueryError::Unavailable("the bucket does not answer".to_owned()));
             }
             let mut selection = self.shard.lock().view().select(&self.tenant, &select.matchers, select.range);
             let series: Vec<Series> = selection.next_batch(usize::MAX).unwrap();
