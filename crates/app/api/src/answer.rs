@@ -47,6 +47,11 @@ impl Annotations {
         self.warnings.push(warning.into());
     }
 
+    /// Adds an info before the others, so that it is not among those that a long list omits.
+    pub(crate) fn inform_first(&mut self, info: String) {
+        self.infos.insert(0, info);
+    }
+
     /// Warns that the results are truncated.
     pub(crate) fn warn_truncated(&mut self) {
         self.warn("results truncated due to limit");

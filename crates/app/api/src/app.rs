@@ -1,6 +1,7 @@
 //! State shared by all requests.
 
 pub(crate) mod gate;
+pub(crate) mod late_sites;
 pub(crate) mod metrics;
 pub(crate) mod receiving;
 pub(crate) mod running;
@@ -16,6 +17,7 @@ use stdx::{Clock, CpuPool};
 use usage::Usage;
 
 use self::gate::Gate;
+use self::late_sites::LateSites;
 use self::metrics::{EngineMetrics, Metrics};
 use self::receiving::Receiving;
 use self::running::Queries;
@@ -46,6 +48,7 @@ pub(crate) struct App {
     pub(crate) own_list_gate: Gate,
     pub(crate) queries: Queries,
     pub(crate) usage: Usage,
+    pub(crate) late_sites: LateSites,
     pub(crate) receiving: Receiving,
     pub(crate) delta_totals: receiver::DeltaTotals,
     pub(crate) metrics: Metrics,

@@ -3,6 +3,7 @@
 pub(crate) mod metadata;
 pub(crate) mod rules;
 pub(crate) mod silences;
+pub(crate) mod sites;
 pub(crate) mod targets;
 pub(crate) mod writes;
 

@@ -29,6 +29,7 @@ use self::layers::router_of;
 use self::methods::methods;
 use crate::app::App;
 use crate::app::gate::Gate;
+use crate::app::late_sites::LateSites;
 use crate::app::metrics::{EngineMetrics, Metrics};
 use crate::app::receiving::Receiving;
 use crate::app::running::Queries;
@@ -106,6 +107,7 @@ pub fn routers(
     let lists = usize::try_from(engine.options().memory.limit() / LIST_BYTES).unwrap_or(usize::MAX);
     let lists = lists.max(2).min(config.max_concurrent_queries);
     let app = Arc::new(App {
+        late_sites: LateSites::default(),
         endpoints: routes::all().map(|route| route.endpoint).collect(),
         metrics: Metrics::register(registry),
         engine_metrics: EngineMetrics::register(registry, config.max_concurrent_queries, &clock),

@@ -9,6 +9,7 @@ mod request;
 mod result;
 pub(crate) mod slice;
 mod statistics;
+mod undelivered;
 mod usage;
 
 use std::sync::Arc;
@@ -34,6 +35,7 @@ use log::{LoggedQuery, Sender};
 use request::{EXECUTION, instant_request, range_request, set_options, warn_of_statistics};
 use result::QueryData;
 use statistics::Shown;
+use undelivered::DeliveryCheck;
 
 /// The phase in the error if a query ends during its evaluation, worded as in Prometheus.
 const EVALUATION: &str = "expression evaluation";
@@ -157,9 +159,15 @@ async fn answer(
     let start = app.clock.now();
     let estimate = if compares_costs { Some(cost::estimate(app, caller, &query, longest).await) } else { None };
     let left = longest.saturating_sub(app.clock.now().saturating_duration_since(start));
+    let delivery = DeliveryCheck::begin(app, caller, &query);
     let mut result = evaluate(app, caller, query, left, is_unlisted).await?;
     let mut annotations = Annotations::new(std::mem::take(&mut result.annotations));
     app.backend.storage_warnings(&trace).into_iter().for_each(|warning| annotations.warn(warning));
+    if let Some(delivery) = delivery
+        && let Some(info) = delivery.info(app, caller).await
+    {
+        annotations.inform_first(info);
+    }
     if limit > 0 && truncate(&mut result.value, limit) {
         annotations.warn_truncated();
     }

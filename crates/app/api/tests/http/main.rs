@@ -8,6 +8,7 @@ mod costs;
 mod documents;
 mod federation;
 mod labels;
+mod late_sites;
 mod pages;
 mod protobuf;
 mod protocol;

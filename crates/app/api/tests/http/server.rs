@@ -51,6 +51,9 @@ pub(crate) struct Process {
     pub(crate) target_metadata: Vec<TargetMetadata>,
     pub(crate) rule_groups: Vec<RuleGroup>,
     pub(crate) site_reports: api::SiteReports,
+    /// How long a request for the reports of sites takes.
+    pub(crate) site_report_time: std::time::Duration,
+    pub(crate) site_report_requests: Arc<AtomicUsize>,
     /// The relabelling rules of the scrape pool `p`.
     pub(crate) relabel_rules: Vec<relabel::Rule>,
     pub(crate) not_ready: Option<NotReady>,
@@ -337,7 +340,11 @@ impl RulesBackend for Process {
 
 impl api::SitesBackend for Process {
     fn site_reports(&self) -> BoxFuture<'_, Result<api::SiteReports, BackendError>> {
-        Box::pin(async { Ok(self.site_reports.clone()) })
+        self.site_report_requests.fetch_add(1, Ordering::Relaxed);
+        Box::pin(async {
+            Clock::system().sleep(self.site_report_time).await;
+            Ok(self.site_reports.clone())
+        })
     }
 }
 

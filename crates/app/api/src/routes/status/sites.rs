@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use model::{Labels, TenantId};
 
 use crate::answer::{Annotations, success_with};
 use crate::app::App;
@@ -13,7 +12,7 @@ use crate::backend::{SiteReports, SiteRing, SiteSender};
 use crate::caller::Caller;
 use crate::error::ApiError;
 use crate::json::{Json, ToJson};
-use crate::restriction;
+use crate::restriction::sites::is_visible;
 use crate::route::Route;
 
 const UNKNOWN: &str = "the reports of rings are not available";
@@ -44,15 +43,6 @@ async fn sites(State(app): State<Arc<App>>, caller: Caller) -> Result<Response, 
         Err(_) => annotations.warn(UNKNOWN.to_owned()),
     }
     Ok(success_with(shown, &annotations))
-}
-
-/// Whether the caller may see a figure about all series with these labels. The labels alone must pass the caller's matchers.
-fn is_visible(caller: &Caller, tenant: Option<&TenantId>, labels: &Labels) -> bool {
-    let has_tenant = match tenant {
-        Some(tenant) => caller.tenants().any(|own| own == tenant),
-        None => caller.is_operator,
-    };
-    has_tenant && restriction::targets::is_visible(caller.matchers(), &Labels::empty(), labels)
 }
 
 /// The sites with refused series that the caller may see, by name. Ingesters and rings both report the scraped series that were

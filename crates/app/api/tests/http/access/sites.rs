@@ -40,3 +40,15 @@ async fn refused_series_count_once_and_only_for_those_who_may_read_them_all() {
         assert_eq!(found, expected.iter().copied().collect(), "{user}");
     }
 }
+
+#[tokio::test]
+async fn a_query_names_only_the_late_sites_that_its_user_may_read() {
+    let fixture = Fixture::new().await;
+    for (user, expected) in [("team", &[OWN, HIDDEN][..]), ("part", &[OWN]), ("stranger", &[]), ("operator", &[])] {
+        let answer = fixture.send_as(user, "GET", "/api/v1/query?query=up", "").await;
+        let body: Value = serde_json::from_str(&answer.body).unwrap();
+        assert_eq!(body["status"], "success", "{user}");
+        let info = body["infos"][0].as_str().unwrap_or_default();
+        assert_eq!(Vec::from_iter([OWN, HIDDEN].into_iter().filter(|site| info.contains(site))), expected, "{user}");
+    }
+}
