@@ -17,7 +17,7 @@ use template::Sample;
 use crate::failure::Failure;
 use crate::queries::EngineQueries;
 use crate::rule_queries::RuleQueries;
-use crate::schedule::{Schedule, at};
+use crate::schedule::{Schedule, at, milliseconds};
 use crate::services::Services;
 
 /// The number of evaluations in a slice, of the rule with the shortest interval.
@@ -109,7 +109,8 @@ impl Backfill {
         let schedule = Schedule::of(&of.0);
         let schedule = Schedule { phase_ms: at(group, schedule.phase_ms).time_ms, ..schedule };
         // The evaluation before the range tells which series end at its start.
-        let end_ms = range.end().as_ms().min(at(group, self.services.clock.wall_ms()).time_ms);
+        let due_ms = self.services.clock.wall_ms() - milliseconds(schedule.wait);
+        let end_ms = range.end().as_ms().min(at(group, due_ms).time_ms);
         let first_ms = schedule.at_or_before(range.start().as_ms() - 1);
         let last_ms = schedule.at_or_before(end_ms - 1);
         let mut batch = PushedBatch::default();

@@ -10,6 +10,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::division::Part;
 use crate::ids::{add, add_restriction};
+use crate::schedule::Schedule;
 
 /// The rules of all groups.
 #[derive(Debug, Default)]
@@ -18,8 +19,8 @@ pub(crate) struct Configured {
     /// The label that names the site of a series.
     site_label: String,
     lookback: Duration,
-    /// See [`Self::longest_offset`].
-    longest_offset: Duration,
+    /// See [`Self::longest_read_delay`].
+    longest_read_delay: Duration,
     central: Groups,
     /// The groups of rings, by their site; empty: they have none.
     of_sites: BTreeMap<String, Groups>,
@@ -91,7 +92,7 @@ impl Configured {
             let is_chosen =
                 |rule: &Rule| rule.alerting().is_some_and(|it| it.chosen_class == Some(ChosenClass::OnTime));
             if group.scope.is_empty() || group.rules.iter().any(is_chosen) {
-                all.longest_offset = all.longest_offset.max(group.query_offset);
+                all.longest_read_delay = all.longest_read_delay.max(group.query_offset + Schedule::of(group).wait);
             }
             let owner = match group.scope.is_empty() {
                 true => &mut all.central,
@@ -102,9 +103,9 @@ impl Configured {
         all
     }
 
-    /// The longest query offset of a group that can have alerts which are on time.
-    pub(crate) fn longest_offset(&self) -> Duration {
-        self.longest_offset
+    /// The longest query offset plus wait of a group that can have alerts which are on time.
+    pub(crate) fn longest_read_delay(&self) -> Duration {
+        self.longest_read_delay
     }
 
     /// The rules that see the series of a site.

@@ -16,7 +16,7 @@ use crate::ids::group_id;
 use crate::lint::{self, OptionalMetrics};
 use crate::order::{Order, Work};
 use crate::parts::Parts;
-use crate::predecessor::{self, Replays};
+use crate::predecessor::{self, FirstTick, Replays};
 use crate::progress::Progress;
 use crate::requests::{Requests, Wanted};
 use crate::restore::Continuity;
@@ -66,10 +66,13 @@ impl GroupLoop {
         let clock = self.services.clock.clone();
         let mut order = self.orders.borrow_and_update().clone();
         let schedule = Schedule::of(&order.group);
-        let last = schedule.at_or_before(clock.wall_ms());
-        // The former owner may have ended before it evaluated the last tick.
-        let takes_over = order.takes_over || predecessor::has_stopped_at(last, &order, &self.services).await;
-        let mut last_tick = if takes_over { last - schedule.interval_ms } else { last };
+        let began_ms = clock.wall_ms();
+        let last = schedule.last_due(began_ms);
+        let mut last_tick = match self.first_tick(&order, &order.parts, last).await {
+            FirstTick::LastDue => last - schedule.interval_ms,
+            FirstTick::NextDue => last,
+            FirstTick::NextNew => schedule.at_or_before(began_ms),
+        };
         let progress = Progress::new(&self.services.writer, group_id(&order.group));
         let mut state =
             State { parts: Parts::new(&order), progress, requests, replays: Replays::default(), slow_in_a_row: 0 };
@@ -121,14 +124,27 @@ impl GroupLoop {
         }
     }
 
+    /// Decides with which tick some new parts begin. `last_ms` is the last tick that is due.
+    async fn first_tick(&self, order: &Order, new: &BTreeSet<Part>, last_ms: i64) -> FirstTick {
+        if order.takes_over {
+            // The former owner may have ended before it evaluated the last tick.
+            return FirstTick::LastDue;
+        }
+        predecessor::first_tick(new, last_ms, &order.group, &self.services).await
+    }
+
     /// Evaluates the last tick for the parts that are new to this ruler, as a loop does that has just begun.
     async fn take_over(&self, before: &Order, order: &Order, state: &mut State<'_>, last_ms: i64) {
-        let was_missable = self.services.clock.wall_ms() - last_ms < NEW_SITE_MS && !before.parts.contains(&Part::Rest);
+        let since_start_ms = self.services.clock.wall_ms() - Schedule::of(&order.group).start_of(last_ms);
+        let was_missable = since_start_ms < NEW_SITE_MS && !before.parts.contains(&Part::Rest);
         let new = order.parts.difference(&before.parts).filter(|part| was_missable || before.division.has(part));
         let new: BTreeSet<Part> = new.cloned().collect();
         // The series of a former site end at the next tick.
         let has_former_site = state.parts.states.keys().any(|part| !order.division.has(part));
-        if order.takes_over && order.work == Work::Evaluate && !new.is_empty() && !has_former_site {
+        if order.work != Work::Evaluate || new.is_empty() || has_former_site {
+            return;
+        }
+        if self.first_tick(order, &new, last_ms).await == FirstTick::LastDue {
             self.evaluate(order, state, &new, Tick { may_be_repeated: true, ..order.tick(last_ms) }).await;
         }
     }

@@ -10,6 +10,7 @@ use rules::{Alert, Alerts, Context, Group, Rule};
 
 use crate::division::Part;
 use crate::links::graph_link;
+use crate::schedule::{Schedule, milliseconds};
 use crate::sites::KnownSites;
 
 /// More alerts than this are sent from another one on each time, so that a full queue does not always drop the same ones.
@@ -38,6 +39,11 @@ impl Notifications {
     /// Sends the alerts that are due at a tick.
     pub(crate) fn send_due(&self, alerts: &mut Alerts, rule: &Rule, group: &Group, tick_ms: i64) {
         let mut due = alerts.take_due(tick_ms, self.resend_delay, group.interval);
+        // The time for which an alert is valid begins when it is sent, which is after the wait of its tick.
+        let wait_ms = milliseconds(Schedule::of(group).wait);
+        for alert in &mut due {
+            alert.valid_until_ms = alert.valid_until_ms.saturating_add(wait_ms);
+        }
         if due.len() > MANY_ALERTS {
             let first = stdx::Rng::from_seed(tick_ms.unsigned_abs()).below(due.len() as u64);
             due.rotate_left(first as usize);

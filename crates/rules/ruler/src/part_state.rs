@@ -15,7 +15,7 @@ use crate::order::Order;
 use crate::plan::Plan;
 use crate::requests::{Finding, OnTime, PastRule, PastTick};
 use crate::rule_state::RuleState;
-use crate::schedule::{Tick, milliseconds};
+use crate::schedule::{Schedule, Tick, milliseconds};
 use crate::services::Services;
 use crate::site_state::{Action, Event, Outage, SiteState};
 use crate::sites::{LateRings, Lateness, Sites};
@@ -51,7 +51,9 @@ impl PartState {
         let rings = sites.late_rings(&order.group, part);
         let has_replay = !services.max_catch_up.is_zero();
         let covered_ms = self.covered_lateness(rings);
-        let until_now = |since_ms: i64| (since_ms, tick.at.tick_ms);
+        // The ticks that are evaluated after an outage has ended are those from one wait before its end on.
+        let wait_ms = milliseconds(Schedule::of(&order.group).wait);
+        let until_now = |since_ms: i64| (since_ms, tick.at.tick_ms + wait_ms);
         let ended = covered_ms.map(until_now).or(rings.ended.map(|it| (it.since_ms, it.until_ms)));
         let ended = ended.or(unfinished_ms.map(until_now)).filter(|_| has_replay);
         let are_inputs_back = || {
@@ -62,7 +64,7 @@ impl PartState {
             tick_ms: tick.at.tick_ms,
             limit_ms: milliseconds(services.sites.late_limit),
             late: outage_of(&rings.awaited, tick),
-            ended: ended.map(|(since_ms, until_ms)| (outage(since_ms, since_ms, tick), until_ms)),
+            ended: ended.map(|(since_ms, until_ms)| (outage(since_ms, since_ms, tick), until_ms - wait_ms)),
             expired: outage_of(&rings.expired, tick).zip(rings.expired.values().map(|ring| ring.expires_ms).max()),
             is_replayed: !has_replay || self.is_replayed(tick) && are_inputs_back(),
         });

@@ -46,14 +46,41 @@ impl Replays {
     }
 }
 
-/// Whether some site has had all ticks except this one. If storage does not tell, the catch-up fills it in.
-pub(crate) async fn has_stopped_at(last_ms: i64, order: &Order, services: &Services) -> bool {
-    let group = &order.group;
+/// The tick with which a ruler begins to evaluate some parts of a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum FirstTick {
+    /// The last tick that is due. A former owner has evaluated it, or has ended just before it.
+    LastDue,
+    /// The first tick that is not due yet. It may have been waiting in a former owner.
+    NextDue,
+    /// The first tick after the present. No ruler has run of late, so scrapers may not have run either, and an earlier tick would
+    /// start the alerts about missing samples.
+    NextNew,
+}
+
+/// Decides where a ruler that has just started begins. `last_ms` is the last tick that is due. The catch-up fills in earlier ticks.
+pub(crate) async fn first_tick(parts: &BTreeSet<Part>, last_ms: i64, group: &Group, services: &Services) -> FirstTick {
+    if services.max_catch_up.is_zero() {
+        // No progress is stored.
+        return FirstTick::NextDue;
+    }
     let range = (last_ms - Schedule::of(group).interval_ms, last_ms + 1);
-    let ranges = able_to_wait(order.parts.iter(), group, services).into_iter().map(|part| (part, range)).collect();
+    let ranges = parts.iter().map(|part| (part.clone(), range)).collect();
     let finding = Box::pin(find_gaps(group, &ranges, services));
-    let Some(Ok(gaps)) = services.clock.timeout(group.interval / 4, finding).await else { return false };
-    gaps.values().any(|gaps| *gaps == [Gap { first_ms: last_ms, last_ms }])
+    let Some(Ok(gaps)) = services.clock.timeout(group.interval / 4, finding).await else { return FirstTick::NextDue };
+    let with_ring = able_to_wait(parts.iter(), group, services);
+    let sites = services.sites.now();
+    let of_part = |(part, gaps): (&Part, &Vec<Gap>)| match gaps.last() {
+        None => FirstTick::LastDue,
+        Some(gap) if gap.last_ms < last_ms => FirstTick::LastDue,
+        // A ring has gone on scraping without the former owner.
+        Some(gap) if gap.first_ms == last_ms && with_ring.contains(part) => FirstTick::LastDue,
+        Some(gap) if gap.first_ms == last_ms => FirstTick::NextDue,
+        // The ticks of a late site leave no trace until they are replayed.
+        Some(_) if sites.is_late(group, part) => FirstTick::NextDue,
+        Some(_) => FirstTick::NextNew,
+    };
+    gaps.iter().map(of_part).min().unwrap_or(FirstTick::NextNew)
 }
 
 /// Those of some parts for which a former ruler has finished a tick. If storage does not tell, there are none.

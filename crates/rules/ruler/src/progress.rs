@@ -335,7 +335,7 @@ mod tests {
 
     #[track_caller]
     fn check(evaluated: &[(i64, f64)], expected: &[(i64, i64)]) {
-        let schedule = Schedule { interval_ms: 10_000, phase_ms: 2_500 };
+        let schedule = Schedule { interval_ms: 10_000, phase_ms: 2_500, wait: Duration::ZERO };
         let found = gaps(schedule, evaluated, 20_000, 82_500);
         let found: Vec<(i64, i64)> = found.iter().map(|gap| (gap.first_ms, gap.last_ms)).collect();
         assert_eq!(found, expected);

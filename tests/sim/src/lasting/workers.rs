@@ -46,7 +46,7 @@ impl Workers {
         let (metric, longest_age) = match self {
             Self::Scrapers { .. } => (METRIC, INTERVAL + LIMIT),
             // An evaluation is a read and a write.
-            Self::Rulers(_) => ("recorded", rulers::INTERVAL + 2 * LIMIT),
+            Self::Rulers(_) => ("recorded", rulers::INTERVAL + rulers::WAIT + 2 * LIMIT),
             Self::Compactors(_) => return Ok(()),
         };
         let matchers = [Matcher::equal(METRIC_NAME, metric), Matcher::equal("job", JOB)];

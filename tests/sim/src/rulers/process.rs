@@ -23,6 +23,8 @@ use crate::{Outsider, World};
 
 /// The interval of all groups.
 pub(crate) const INTERVAL: Duration = Duration::from_secs(5);
+/// How long each tick of these groups waits for its samples.
+pub(crate) const WAIT: Duration = INTERVAL;
 
 /// Keeps the alerts that it receives.
 #[derive(Debug)]

@@ -24,8 +24,9 @@ pub(super) const PRESENT: &str = "seen";
 pub(super) const SCRAPE_INTERVAL: Duration = Duration::from_secs(2);
 /// The `for` of the alerts, in ticks.
 const HOLD_TICKS: i64 = 2;
-/// A tick without an offset may lack the scrapes of this many ms before it, while its site does not count as late yet.
-const UNNOTICED_MS: i64 = 7_000;
+/// A tick without an offset may lack the scrapes of this many ms before it: a site counts as late after seven seconds, and the tick waits
+/// for five.
+const UNNOTICED_MS: i64 = 2_000;
 const INTERVAL_MS: i64 = INTERVAL.as_millis() as i64;
 
 type Stored = [(Labels, Vec<(i64, f64)>)];

@@ -15,7 +15,7 @@ use serde_json::Value;
 use stdx::{Clock, Instant};
 
 use super::fleet::{Fleet, GATEWAY, SiteScraper, Storage, behind_gateway};
-use super::process::{INTERVAL, config, parse};
+use super::process::{INTERVAL, WAIT, config, parse};
 use super::site_model::{self, RULES, Troubles};
 use crate::scrapers::Host;
 use crate::time::block_on;
@@ -40,8 +40,8 @@ const TAKE_OVER: Duration = Duration::from_secs(5);
 const LONGEST_DELAY: Duration = Duration::from_secs(8);
 /// The line that is cut needs seconds for a backlog.
 const THIN_BYTES_PER_SECOND: u64 = 3_000;
-/// How long after the end of its condition an alert may still be sent first, in ms: a scrape, a tick, and a change of rulers.
-const STARTS_WITHIN_MS: i64 = 12_000;
+/// How long after the end of its condition an alert may still be sent first, in ms: a scrape, a tick with its wait, and a change of rulers.
+const STARTS_WITHIN_MS: i64 = 17_000;
 
 /// The page of a site.
 #[derive(Debug)]
@@ -151,7 +151,7 @@ impl Sites {
             for site in [TWICE, HEALTHY] {
                 let of_site = recorded.iter().filter(|(labels, _)| labels.value("cluster") == site);
                 let newest_ms = of_site.filter_map(|(_, samples)| Some(samples.last()?.0)).max().unwrap_or(0);
-                let is_on_time = now_ms - newest_ms <= (INTERVAL + TAKE_OVER).as_millis() as i64;
+                let is_on_time = now_ms - newest_ms <= (INTERVAL + WAIT + TAKE_OVER).as_millis() as i64;
                 ensure!(is_on_time, "at {now_ms}, the last result of site {site} is that of {newest_ms}");
             }
         }

@@ -124,10 +124,13 @@ fn needs(
                 Part::Site(_) => part.clone(),
             };
             let shift_ms = shift_ms(group, &input);
-            let interval_ms = Schedule::of(&input.group).interval_ms;
-            // The first tick of a gap reads the last tick of the input before it, and no tick waits for a future one.
-            let since_ms = first.first_ms + shift_ms.min(0) - (interval_ms - 1);
-            let last_ms = (last.last_ms + shift_ms).min(last.last_ms.max(now_ms));
+            let Schedule { interval_ms, wait: input_wait, .. } = Schedule::of(&input.group);
+            // The ticks of the input up to this much after a tick of the reader are due when that tick is.
+            let due_shift_ms = milliseconds(Schedule::of(group).wait) - milliseconds(input_wait);
+            // The first tick of a gap reads the last tick of the input before it, and no tick waits for one that is not due yet.
+            let since_ms = first.first_ms + shift_ms.min(due_shift_ms).min(0) - (interval_ms - 1);
+            let due_ms = (last.last_ms + due_shift_ms).max(now_ms - milliseconds(input_wait));
+            let last_ms = (last.last_ms + shift_ms).min(due_ms);
             let until_ms = (last_ms + 1).min(awaited_until_ms(&input.group, sites.late_rings(&input.group, &there)));
             let need = Need { reader: part.clone(), there, since_ms, until_ms, shift_ms };
             all.entry(group_id(&input.group)).or_insert((input.group, Vec::new())).1.push(need);

@@ -13,7 +13,7 @@ use crate::order::Order;
 use crate::requests::PastRule;
 use crate::results::{ending, marker};
 use crate::rule_state::RuleState;
-use crate::schedule::{Schedule, Tick, milliseconds};
+use crate::schedule::{LONGEST_WAIT, Schedule, Tick, milliseconds};
 use crate::services::Services;
 
 type Series = Vec<(Labels, Value)>;
@@ -150,9 +150,9 @@ impl LateRule {
         order: &Order,
         services: &Services,
     ) -> Result<(), Failure> {
-        // A reader with a query offset would not see a fence at the present.
+        // A reader with a query offset or a longer wait would not see a fence at the present tick.
         let is_on_time = step.on_time.is_some() && !step.has_waited(self.id);
-        let offset_ms = if is_on_time { milliseconds(order.configured.longest_offset()) } else { 0 };
+        let offset_ms = if is_on_time { milliseconds(order.configured.longest_read_delay()) } else { 0 };
         let read_ms = services.clock.wall_ms() - offset_ms;
         let schedule = Schedule::of(&order.group);
         let fence_ms = match offset_ms == 0 || self.is_read_before_its_turn {
@@ -160,7 +160,8 @@ impl LateRule {
             false => schedule.at_or_before(read_ms).max(tick_ms + schedule.interval_ms).min(step.fence_ms),
         };
         let oldest_seen_ms = read_ms - milliseconds(services.storage.lookback());
-        if tick_ms < oldest_seen_ms && !step.is_newest {
+        // The ticks that still wait look back from an earlier time than present queries do.
+        if tick_ms < oldest_seen_ms - milliseconds(LONGEST_WAIT) && !step.is_newest {
             return Ok(());
         }
         self.fenced.retain(|_, until_ms| *until_ms > tick_ms);

@@ -56,7 +56,7 @@ async fn older_evaluations_than_the_limit_stay_missing() {
         let caught_up = ruler.metric("rule_group_iterations_caught_up") as i64;
         assert!((expected - 1..=expected).contains(&caught_up), "{caught_up}");
         let evaluated = world.at_ticks(&ruler, "count_over_time(now[4h])", 1).await[0].unwrap() as i64;
-        assert!((caught_up + 4..=caught_up + 5).contains(&evaluated), "{evaluated}");
+        assert!((caught_up + 3..=caught_up + 4).contains(&evaluated), "{evaluated}");
     }
 }
 

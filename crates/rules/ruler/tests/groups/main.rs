@@ -20,6 +20,7 @@ mod site_labels;
 mod sites;
 mod storage;
 mod tenants;
+mod wait;
 mod writers;
 
 use std::sync::Arc;
@@ -43,6 +44,8 @@ use storage::FakeStorage;
 
 /// The interval of all groups.
 const INTERVAL: Duration = Duration::from_secs(15);
+/// How long the ticks of these groups wait.
+const WAIT: Duration = Duration::from_secs(8);
 /// The time at which tests begin, in seconds.
 const START: i64 = 1_700_000_000;
 
@@ -174,10 +177,10 @@ impl World {
         self.clock.sleep(Duration::from_secs(minutes * 60)).await;
     }
 
-    /// The time of a group's newest tick, in ms.
+    /// The time of a group's newest tick whose wait is over, in ms.
     fn newest_tick(&self, running: &Running) -> i64 {
         let interval = INTERVAL.as_millis() as i64;
-        let now = self.clock.wall_ms();
+        let now = self.clock.wall_ms() - WAIT.as_millis() as i64;
         let phase = running.groups()[0].group.phase().as_millis() as i64;
         now - (now - phase).rem_euclid(interval)
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::storage::UNREADABLE;
-use crate::{START, World};
+use crate::{START, WAIT, World};
 
 #[tokio::test(start_paused = true)]
 async fn a_rule_sees_this_tick_of_earlier_rules_and_the_previous_tick_of_later_ones() {
@@ -16,6 +16,7 @@ async fn a_rule_sees_this_tick_of_earlier_rules_and_the_previous_tick_of_later_o
     );
     let running = world.start(&rules, Duration::ZERO);
     world.sleep(3).await;
+    world.clock.sleep(WAIT).await;
     assert_eq!(world.at_ticks(&running, "age", 5).await, [None, Some(15.0), Some(15.0), Some(15.0), Some(15.0)]);
 }
 

@@ -70,12 +70,14 @@ async fn rules_about_a_probe_go_on_through_an_outage_and_its_backlog() {
     let (east, _ruler) =
         start(&world, "{record: probed, expr: probe_success}, {alert: Down, expr: probe_success == 0}");
     start_sender(&world, "east", "probe_success", |_| 0.0);
-    let is_current =
-        async |metric| world.at(&format!("last_over_time({metric}[2s])"), world.clock.wall_ms()).await.is_some();
+    // The newest tick waits for its interval of a second.
+    let is_current = async |metric| {
+        world.at(&format!("last_over_time({metric}[2s])"), world.clock.wall_ms() - 1_000).await.is_some()
+    };
     sleep_until(&world, 61_000).await;
     east.set_link(Link::Cut);
     // The probe of second 75 is the first one that is too new to be a scrape of the ring.
-    sleep_until(&world, 80_000).await;
+    sleep_until(&world, 81_000).await;
     assert!(is_current("probed").await);
     sleep_until(&world, 121_000).await;
     east.set_link(Link::Behind(50));

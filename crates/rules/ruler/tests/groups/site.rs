@@ -21,6 +21,8 @@ pub(crate) enum Link {
     Behind(i64),
     /// Scrapes arrive, but meta hears nothing: the site pushes, or its leases are held up.
     Pushing,
+    /// Scrapes arrive after five seconds, which is too short for meta to report the ring as late.
+    Batching,
 }
 
 /// Sends `up`, the counter `requests`, `age` (the seconds since the start of the test), and `owner`.
@@ -51,6 +53,7 @@ impl Site {
                 let until_ms = match link {
                     Link::Up | Link::Pushing => tick_ms,
                     Link::Cut => 0,
+                    Link::Batching => tick_ms - SCRAPE_MS,
                     Link::Behind(seconds) => tick_ms - seconds * 1000,
                 };
                 while let Some((tick_ms, page)) = buffer.pop_front_if(|(tick_ms, _)| *tick_ms <= until_ms) {
@@ -64,7 +67,7 @@ impl Site {
                     newest_ms: Some(*delivered_ms),
                 });
                 if link != Link::Pushing {
-                    cluster.report(ring, labels.clone(), late);
+                    cluster.report(ring, labels.clone(), if link == Link::Batching { None } else { late });
                 }
             }
         };

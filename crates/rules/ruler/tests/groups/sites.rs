@@ -426,6 +426,7 @@ async fn the_changes_of_a_site_concern_only_its_alerts_and_survive_a_restart() {
     };
     let ruler = world.start(busy, HOUR);
     world.sleep(5).await;
+    world.clock.sleep(crate::WAIT).await;
     load(&ruler);
     world.sleep(5).await;
     assert_eq!(alerts(&ruler), ["north info pending 5", "west page firing 0"]);

@@ -113,7 +113,7 @@ async fn slow_rules_and_unreadable_storage_of_a_tenant_delay_no_other() {
     load(&running, "quiet", group(quick));
     world.sleep(6).await;
     for name in ["anonymous", "quiet"] {
-        assert_eq!(ask(&world, name, "count_over_time(r[5m])").await, ["{} 20"], "{name}");
+        assert_eq!(ask(&world, name, "count_over_time(r[5m] offset 8s)").await, ["{} 20"], "{name}");
     }
     assert!(running.ruler.groups(&tenant(AWAY))[0].rules[0].last_error.contains("no replica"));
     let slow = running.ruler.groups(&tenant(SLOW));

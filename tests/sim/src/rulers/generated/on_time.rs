@@ -57,19 +57,20 @@ impl OnTime<'_> {
         let Self { rule, timeline, .. } = *self;
         let is_searching = |time_ms: i64| searches.iter().any(|search| search.contains(&time_ms));
         let starts = sent.0.iter().filter(|(_, starts_ms)| starts_ms.is_some());
-        let is_in_order = starts.is_sorted_by(|a, b| a.1 < b.1 || is_searching(b.0));
+        let is_in_order = starts.is_sorted_by(|a, b| a.1 < b.1 || is_searching(b.0 - rule.schedule.wait_ms()));
         ensure!(is_in_order, "has ended, and then fired again without a later start");
         let mut possible = BTreeSet::from([State::Inactive]);
         // The states of its replay at the last tick, and at all ticks. A new ruler replays it from where its group stands.
         let (mut replay, mut replayed) = (BTreeSet::new(), BTreeSet::new());
         for &tick_ms in self.filled.keys() {
+            let start_ms = rule.schedule.start_ms(tick_ms);
             let conditions = self.conditions(id, tick_ms, searches);
             let mut next: BTreeSet<_> =
                 possible.iter().flat_map(|it| self.next(*it, id, tick_ms, &conditions)).collect();
             if is_searching(tick_ms - rule.schedule.interval_ms) || is_searching(tick_ms) {
                 next.extend(replayed.iter().flat_map(|it| self.next(*it, id, tick_ms, &conditions)));
             }
-            if timeline.may_wait(rule, tick_ms) || is_searching(tick_ms) {
+            if timeline.may_wait(rule, start_ms) || is_searching(tick_ms) {
                 let filled = self.holds_filled(id, tick_ms);
                 replay = replay.union(&possible).flat_map(|state| self.advance(*state, tick_ms, &filled)).collect();
                 replayed.extend(replay.union(&possible).copied());
@@ -78,15 +79,15 @@ impl OnTime<'_> {
                 replay.clear();
                 replayed.clear();
             }
-            if timeline.take_over_at(tick_ms).is_some() {
+            if Timeline::is_start_up(tick_ms) || timeline.take_over_at(start_ms).is_some() {
                 // The tick may be evaluated later, or not at all.
                 possible.extend(next);
                 continue;
             }
-            let found = sent.at(tick_ms + UNDER_WAY_MS);
+            let found = sent.at(start_ms + UNDER_WAY_MS);
             possible = next.iter().copied().filter(|state| state.starts_ms() == found).collect();
             ensure!(!possible.is_empty(), "is {} after the tick {tick_ms}, instead of {next:?}", describe(found));
-            if possible == next && found != sent.at(tick_ms - 1) && timeline.is_known_late(rule, tick_ms) {
+            if possible == next && found != sent.at(start_ms - 1) && timeline.is_known_late(rule, start_ms) {
                 let is_silence = rule.class == Class::Silence;
                 self.coverage.note(if is_silence {
                     Event::SilenceChangeJudged
@@ -124,9 +125,10 @@ impl OnTime<'_> {
 
     fn kept(&self, fired_ms: i64, tick_ms: i64, period: &Range<i64>) -> Kept {
         let Self { rule, timeline, .. } = *self;
+        let start_ms = rule.schedule.start_ms(tick_ms);
         let known_ms = steps(period.clone()).find(|time_ms| timeline.is_known_late(rule, *time_ms));
         let can_be_kept = rule.expression.senders.contains(&Sender::Ring) && !rule.is_undivided;
-        let is_in_period = (period.start..timeline.replayed_ms(rule, period)).contains(&tick_ms);
+        let is_in_period = (period.start..timeline.replayed_ms(rule, period)).contains(&start_ms);
         if !can_be_kept || !is_in_period {
             return Kept::No;
         }
@@ -138,12 +140,13 @@ impl OnTime<'_> {
             return if reads_time_before || is_late_again { Kept::Maybe } else { Kept::No };
         }
         // A period that begins during a replay may continue the one before.
-        let is_continued = timeline.may_wait(rule, period.start - 1) && timeline.may_wait(rule, fired_ms);
+        let is_continued =
+            timeline.may_wait(rule, period.start - 1) && timeline.may_wait(rule, rule.schedule.start_ms(fired_ms));
         if fired_ms >= period.start || is_continued || known_ms.is_none() {
             Kept::Maybe
-        } else if timeline.is_known_late(rule, tick_ms) {
+        } else if timeline.is_known_late(rule, start_ms) {
             Kept::Yes
-        } else if tick_ms >= period.end {
+        } else if start_ms >= period.end {
             Kept::UntilFilled
         } else {
             Kept::Maybe
@@ -154,13 +157,15 @@ impl OnTime<'_> {
     fn conditions(&self, id: &str, tick_ms: i64, searches: &[Range<i64>]) -> BTreeSet<bool> {
         let Self { rule, timeline, .. } = *self;
         let past_ms = rule.expression.past_ms;
-        let is_reached_by = |range: &Range<i64>| (range.start..range.end + past_ms + rule.chain_ms).contains(&tick_ms);
-        if past_ms > 0 && searches.iter().any(is_reached_by) {
+        let start_ms = rule.schedule.start_ms(tick_ms);
+        let after = |range: &Range<i64>| range.start..range.end + past_ms + rule.chain_ms;
+        let is_reached_by = |range: &Range<i64>| after(range).contains(&start_ms);
+        if past_ms > 0 && searches.iter().any(|search| after(search).contains(&tick_ms)) {
             // It reads ticks that its recordings have skipped until the other sender was confirmed.
             return [false, true].into();
         }
         let mut conditions = BTreeSet::from([self.holds_undivided(id, tick_ms)]);
-        let is_late = timeline.is_known_late(rule, tick_ms);
+        let is_late = timeline.is_known_late(rule, start_ms);
         if timeline.take_overs().any(|range| is_reached_by(&range)) {
             // Its groups and their twins resume in any order.
             let near = self.filled.range(tick_ms - rule.chain_ms..=tick_ms + rule.chain_ms);
@@ -173,11 +178,11 @@ impl OnTime<'_> {
             let delivers_ms = timeline.plan.cut_at(period.start).map_or(period.start, |cut| cut.end);
             is_reached_by(&(if past_ms > 0 { delivers_ms } else { period.end }..timeline.replayed_ms(rule, period)))
         });
-        let was_back = || steps(tick_ms - rule.chain_ms..tick_ms + 1).any(|it| !timeline.is_known_late(rule, it));
-        let is_behind = timeline.late.iter().any(|period| period.contains(&tick_ms));
+        let was_back = || steps(start_ms - rule.chain_ms..start_ms + 1).any(|it| !timeline.is_known_late(rule, it));
+        let is_behind = timeline.late.iter().any(|period| period.contains(&start_ms));
         // A new owner of its twin repeats the last tick, and stores a result for it if the former owner had none.
         let is_repeated =
-            timeline.take_overs().any(|it| (it.start - rule.schedule.interval_ms..it.start).contains(&tick_ms));
+            timeline.take_overs().any(|it| (it.start - rule.schedule.interval_ms..it.start).contains(&start_ms));
         if sees_catch_up && (past_ms > 0 || was_back())
             || is_behind && self.reads_delivered_tick(tick_ms)
             || is_repeated
@@ -195,11 +200,13 @@ impl OnTime<'_> {
     /// replay stores there is the whole result, which no fence can hide.
     fn reads_delivered_tick(&self, tick_ms: i64) -> bool {
         let time_ms = tick_ms - self.rule.schedule.offset_ms;
+        let start_ms = self.rule.schedule.start_ms(tick_ms);
         let mut inputs = self.rules.rules.iter().filter(|it| self.rule.expression.inputs.contains(&it.source()));
         inputs.any(|input| {
-            // A recording with a longer query offset has not evaluated the time that this rule reads.
-            let newest_ms = input.schedule.ticks(tick_ms.min(time_ms + input.schedule.offset_ms) + 1).last();
-            newest_ms.is_some_and(|it| it - input.schedule.offset_ms < self.timeline.delivered_at(tick_ms))
+            // A recording with a longer query offset or wait has not evaluated the time that this rule reads.
+            let due_ms = start_ms - input.schedule.wait_ms();
+            let newest_ms = input.schedule.ticks(due_ms.min(time_ms + input.schedule.offset_ms) + 1).last();
+            newest_ms.is_some_and(|it| it - input.schedule.offset_ms < self.timeline.delivered_at(start_ms))
         })
     }
 

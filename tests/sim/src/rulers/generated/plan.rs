@@ -14,7 +14,7 @@ pub(super) const RULERS_START_MS: i64 = 6_000;
 /// After this time, only a short return is followed by another fault of the link.
 const LAST_FAULT_MS: i64 = 105_000;
 /// How long a run continues after the last fault of the link.
-const RECOVERY_MS: i64 = 50_000;
+const RECOVERY_MS: i64 = 58_000;
 /// The longest return that is followed by another cut at once.
 pub(super) const SHORT_RETURN_MS: i64 = 6_000;
 /// The lookback with right clocks: longer than each interval, and shorter than most outages.

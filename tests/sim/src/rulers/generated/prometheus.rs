@@ -44,7 +44,7 @@ impl<'a> Prometheus<'a> {
         for tick_ms in rule.schedule.ticks(self.timeline.end_ms()) {
             let time_ms = tick_ms - rule.schedule.offset_ms;
             let mut results = self.results(rule, tick_ms).await;
-            if rule.class != Class::Waits && self.timeline.may_wait(rule, tick_ms) {
+            if rule.class != Class::Waits && self.timeline.may_wait(rule, rule.schedule.start_ms(tick_ms)) {
                 // It keeps what it got from incomplete input, staleness markers too. The catch-up adds the rest.
                 let has_sample = |labels| stored.0.get(labels).is_some_and(|samples| samples.contains_key(&time_ms));
                 if !results.iter().any(|result| result.keys().all(has_sample)) {
@@ -105,7 +105,8 @@ impl<'a> Prometheus<'a> {
             result.keys().eq(found.keys()) && result.values().zip(found.values()).all(|(a, b)| (a - b).abs() < 1e-9)
         };
         let at = results.iter().position(is_same).ok_or_else(|| difference(time_ms, &found, results))?;
-        self.coverage.add(Event::LateTickCompared, self.timeline.is_known_late(rule, tick_ms).into());
+        self.coverage
+            .add(Event::LateTickCompared, self.timeline.is_known_late(rule, rule.schedule.start_ms(tick_ms)).into());
         self.coverage.add(Event::IncompleteTickAccepted, (at > 0 && !Timeline::is_start_up(tick_ms)).into());
         Ok(at)
     }

@@ -4,13 +4,15 @@ use std::fmt;
 use std::ops::Range;
 
 use super::plan::{LinkFault, OtherSender, Plan, RULERS_START_MS, RulerFault, SHORT_RETURN_MS, Sender};
-use super::rule_set::Rule;
+use super::rule_set::{Rule, Schedule};
 use crate::{Coverage, Event};
 
 /// The time between two measurements of the delivered time.
 pub(super) const STEP_MS: i64 = 250;
 /// A scrape, a result or an alert is under way for at most this long if nothing is late.
 pub(super) const UNDER_WAY_MS: i64 = 1_000;
+/// How long after the time that a tick reads it is evaluated, unless the interval of its group is shorter.
+const WAIT_MS: i64 = 8_000;
 /// A site is late after five seconds. Leases carry that to the rulers, so these see it begin somewhere in this range of lateness.
 const LATE_MS: Range<i64> = 3_500..7_000;
 /// How long a ring stays late after its backlog has arrived: three seconds, and the leases.
@@ -31,6 +33,23 @@ const NEWER_THAN_SILENT_MS: i64 = 3_000;
 const NEWER_THAN_DELIVERED_MS: i64 = 7_000;
 /// How long a ruler takes to confirm another sender.
 const CONFIRMED_MS: i64 = 13_000;
+
+impl Schedule {
+    /// The time from a tick to its evaluation.
+    pub(super) fn wait_ms(self) -> i64 {
+        (WAIT_MS - self.offset_ms).clamp(0, self.interval_ms)
+    }
+
+    /// When a tick is evaluated if nothing is late.
+    pub(super) fn start_ms(self, tick_ms: i64) -> i64 {
+        tick_ms + self.wait_ms()
+    }
+
+    /// How far before the present its evaluations read.
+    fn read_delay_ms(self) -> i64 {
+        self.offset_ms + self.wait_ms()
+    }
+}
 
 pub(super) struct Timeline<'a> {
     pub(super) plan: &'a Plan,
@@ -55,16 +74,16 @@ impl<'a> Timeline<'a> {
 
     /// The end of the ticks whose results have arrived when the run ends.
     pub(super) fn end_ms(&self) -> i64 {
-        self.plan.end_ms - 2 * UNDER_WAY_MS
+        self.plan.end_ms - WAIT_MS - 2 * UNDER_WAY_MS
     }
 
     pub(super) fn delivered_at(&self, time_ms: i64) -> i64 {
         self.delivered_ms[(time_ms.clamp(0, self.plan.end_ms) / STEP_MS) as usize]
     }
 
-    /// Whether rulers must know that the site is late for a rule.
+    /// Whether rulers must know that the site is late for an evaluation of a rule that starts at a time.
     pub(super) fn is_known_late(&self, rule: &Rule, time_ms: i64) -> bool {
-        time_ms - self.delivered_at(time_ms + STEP_MS) > LATE_MS.end.max(rule.schedule.offset_ms + UNDER_WAY_MS)
+        time_ms - self.delivered_at(time_ms + STEP_MS) > LATE_MS.end.max(rule.schedule.read_delay_ms() + UNDER_WAY_MS)
     }
 
     /// When the replay of a rule must have reached the present after a late period. A new ruler begins it again.
@@ -101,10 +120,14 @@ impl<'a> Timeline<'a> {
 
     /// The timestamp up to which a tick that waits must see the samples of a sender.
     pub(super) fn scraped_until(&self, sender: Sender, rule: &Rule, tick_ms: i64) -> i64 {
+        let start_ms = rule.schedule.start_ms(tick_ms);
+        let delivered_ms = self.delivered_at(start_ms) - STEP_MS;
         let arrived_ms = match sender {
-            Sender::Other => tick_ms - UNDER_WAY_MS,
-            Sender::Ring if self.is_known_late(rule, tick_ms) => tick_ms - rule.schedule.offset_ms - UNDER_WAY_MS,
-            Sender::Ring => self.delivered_at(tick_ms) - STEP_MS,
+            Sender::Other => start_ms - UNDER_WAY_MS,
+            Sender::Ring if start_ms - self.delivered_at(start_ms + STEP_MS) > LATE_MS.end => {
+                delivered_ms.max(tick_ms - rule.schedule.offset_ms - UNDER_WAY_MS)
+            }
+            Sender::Ring => delivered_ms,
         };
         arrived_ms + self.plan.ahead_ms(sender)
     }
@@ -114,23 +137,25 @@ impl<'a> Timeline<'a> {
         if input.schedule == rule.schedule {
             return tick_ms;
         }
-        let finished_ms = match self.take_over_at(tick_ms) {
-            _ if self.is_known_late(rule, tick_ms) => tick_ms,
+        let start_ms = rule.schedule.start_ms(tick_ms);
+        let finished_ms = match self.take_over_at(start_ms) {
+            _ if self.is_known_late(rule, start_ms) => start_ms,
             Some(take_over) => take_over.start,
             // The input may still evaluate its newest tick in its replay.
-            None if self.may_wait(input, tick_ms) => tick_ms - UNDER_WAY_MS - POLL_MS,
-            None => tick_ms,
+            None if self.may_wait(input, start_ms) => start_ms - UNDER_WAY_MS - POLL_MS,
+            None => start_ms,
         };
-        finished_ms - input.schedule.offset_ms
+        finished_ms - input.schedule.read_delay_ms()
     }
 
     /// The time up to which the ticks of a waiting alert must have been sent; `None` while it may stand still.
     pub(super) fn due_at(&self, rule: &Rule, now_ms: i64) -> Option<i64> {
         if !self.may_wait(rule, now_ms) {
-            return self.take_over_at(now_ms).is_none().then_some(now_ms - UNDER_WAY_MS);
+            return self.take_over_at(now_ms).is_none().then_some(now_ms - rule.schedule.wait_ms() - UNDER_WAY_MS);
         }
         let before_ms = now_ms - delay_ms(rule);
-        self.is_speed_known(before_ms..now_ms).then(|| self.delivered_at(before_ms))
+        self.is_speed_known(before_ms..now_ms)
+            .then(|| self.delivered_at(before_ms).min(before_ms - rule.schedule.wait_ms()))
     }
 
     /// Whether the ring delivers throughout a time, and its rulers have had the time to measure its speed.
@@ -144,10 +169,10 @@ impl<'a> Timeline<'a> {
         let before_ms = now_ms - delay_ms(rule);
         let mut trailing = self.plan.link_faults.iter().filter(|(_, fault)| *fault != LinkFault::Cut);
         let has_trailed = trailing.any(|(range, _)| range.start < now_ms && before_ms < range.end + SPEED_KNOWN_MS);
-        if has_trailed { i64::MIN } else { before_ms }
+        if has_trailed { i64::MIN } else { before_ms - rule.schedule.wait_ms() }
     }
 
-    /// When a rule may wait because its ruler has not confirmed the other sender, or its recordings have had no tick since.
+    /// The ticks at which a rule may wait because its ruler has not confirmed the other sender, or its recordings have had no tick since.
     pub(super) fn searches(&self, rule: &Rule) -> Vec<Range<i64>> {
         let reads_other_groups = rule.chain_ms > rule.schedule.interval_ms + rule.schedule.offset_ms;
         let inputs_ms = if reads_other_groups { rule.chain_ms - rule.schedule.interval_ms } else { 0 };
@@ -159,7 +184,10 @@ impl<'a> Timeline<'a> {
                 let is_confirmed =
                     |time_ms: &i64| steps(time_ms - CONFIRMED_MS..*time_ms).all(|it| self.shows_other_sender(it));
                 let confirmed_ms = steps(begin.end + CONFIRMED_MS..period.end).find(is_confirmed);
-                searches.push(begin.start..confirmed_ms.map_or(replayed_ms, |time_ms| time_ms + inputs_ms));
+                searches.push(
+                    begin.start - rule.schedule.wait_ms()
+                        ..confirmed_ms.map_or(replayed_ms, |time_ms| time_ms + inputs_ms),
+                );
             }
         }
         searches

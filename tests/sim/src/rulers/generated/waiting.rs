@@ -39,12 +39,16 @@ fn check_changes(
     let mut reached = 0;
     for &(now_ms, state) in sent.0.iter().filter(|(now_ms, _)| *now_ms < timeline.end_ms()) {
         let first = expected.count_until(timeline.oldest_news_at(rule, now_ms)).max(reached + 1);
-        let Some(count) = (first..=expected.count_until(now_ms)).find(|count| expected.after(*count) == state) else {
+        let last = expected.count_until(now_ms - rule.schedule.wait_ms());
+        let Some(count) = (first..=last).find(|count| expected.after(*count) == state) else {
             bail!("must not change to {} at {now_ms}", describe(state));
         };
         reached = count;
         coverage.note(Event::WaitingChangeJudged);
-        coverage.add(Event::DelayedChangeJudged, timeline.is_known_late(rule, expected.0[count - 1].0).into());
+        coverage.add(
+            Event::DelayedChangeJudged,
+            timeline.is_known_late(rule, rule.schedule.start_ms(expected.0[count - 1].0)).into(),
+        );
         coverage.add(Event::OwnChangeJudged, rule.schedule.is_own.into());
         coverage.add(Event::AlertsReaderChangeJudged, rule.expression.reads_alerts.into());
     }
