@@ -259,6 +259,8 @@ querier:
   extraConfig: {}
   # Each client of the queriers may delete series and make snapshots. prometheusSpec.enableAdminAPI does not allow that.
   enableAdminAPI: false
+  # Selectors for the series `up` of pushing sites that rules never wait for: ['{cluster=~"laptop-.*"}'].
+  neverWaitFor: []
   tenantRules:
     # Clients of the queriers may store rule groups through the API of Mimir's ruler, as Grafana's editor and mimirtool do.
     configAPI: false

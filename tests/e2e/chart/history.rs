@@ -120,6 +120,12 @@ fn rules_of_tenants_are_flags_of_the_queriers() {
 }
 
 #[test]
+fn the_sites_that_rules_never_wait_for_are_flags_of_the_queriers() {
+    let Some(release) = Release::new("querier: {neverWaitFor: ['{env=~`dev|test`}']}") else { return };
+    assert!(flags(&release, "").contains(&"--rules.never-wait-for={env=~`dev|test`}"));
+}
+
+#[test]
 fn the_approximate_mode_turns_on_downsampling() {
     let Some(exact) = Release::new("downsampling: {enabled: true}") else { return };
     assert!(flags(&exact, "-ingester").contains(&"--compaction.downsample"));

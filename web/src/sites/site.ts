@@ -13,7 +13,7 @@ export interface SiteRing {
   versions: string[];
 }
 
-/** A ring, or a client that has stopped pushing. */
+/** A ring, or a pushing site that is late or has stopped. */
 export interface Sender {
   labels: Labels;
   state: SiteState;

@@ -40,6 +40,7 @@ pub(crate) struct ProcessBackend {
     pub(crate) agreed_settings: tokio::sync::watch::Receiver<ownership::Settings>,
     pub(crate) standing: tokio::sync::watch::Receiver<ownership::Standing>,
     pub(crate) client: cluster_state::Client,
+    pub(crate) shared_state: shared_state::SharedState,
     pub(crate) tenants: tenant_settings::Tenants,
     pub(crate) ingester: Option<Arc<Ingester>>,
     pub(crate) import: ImportNotice,

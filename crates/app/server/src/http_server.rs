@@ -119,6 +119,7 @@ fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Re
         agreed_settings: process.agreed_settings.subscribe(),
         standing: process.standing.subscribe(),
         client: services.client.clone(),
+        shared_state: process.shared_state(&services.client),
         tenants: services.tenants.clone(),
         ingester: roles.ingester.as_ref().map(|role| role.ingester.clone()),
         import: roles.ingester.as_ref().map(|role| role.import.clone()).unwrap_or_default(),

@@ -6,7 +6,7 @@ mod events;
 mod joining;
 mod leases;
 mod relays;
-mod shared_state;
+pub(crate) mod shared_state;
 mod site_hints;
 mod source;
 mod watch;

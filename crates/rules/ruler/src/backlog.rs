@@ -1,4 +1,4 @@
-//! After an outage of storage, rules wait until scrapers and receivers have delivered their backlogs.
+//! After an outage of storage, rules wait until scrapers, receivers and pushing sites have delivered their backlogs.
 //!
 //! Until then the newest samples are missing: results would be wrong, and `absent()` would fire. Queries first wait for a few
 //! seconds, which is usually enough. Then they fail as during the outage, so that firing alerts are still sent and the evaluations are
@@ -16,7 +16,7 @@ use crate::failure::Failure;
 /// How long queries wait for the backlog, ...
 const WAIT_LIMIT: Duration = Duration::from_secs(8);
 /// ... and until when they fail afterwards, so that a scraper that is stuck does not stop all rules.
-const LIMIT: Duration = Duration::from_secs(60);
+pub(crate) const LIMIT: Duration = Duration::from_secs(60);
 /// How long missed evaluations wait for the backlog. No alert is late because of that.
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(300);
 /// How long queries wait for a lease that was just lost: if this process was paused, the outage is over before it is noticed.
@@ -28,6 +28,8 @@ const SLOW: Duration = Duration::from_secs(2);
 #[derive(Debug)]
 pub(crate) struct BacklogWait {
     backlog: watch::Receiver<Backlog>,
+    /// Whether pushing sites of the tenant have not delivered what an outage of the centre has kept in their senders.
+    pushes_pending: watch::Sender<bool>,
     clock: Clock,
     /// `None` if the backlogs were delivered.
     wait: Mutex<Option<Wait>>,
@@ -52,14 +54,20 @@ impl BacklogWait {
     /// A wait that has begun, because the process may be starting after an outage.
     pub(crate) fn new(backlog: watch::Receiver<Backlog>, clock: Clock) -> Self {
         let wait = Mutex::new(Some(Wait { since: clock.now(), is_certain: false }));
-        Self { backlog, wait, lease_lost: Mutex::default(), clock }
+        Self { backlog, pushes_pending: watch::Sender::default(), wait, lease_lost: Mutex::default(), clock }
     }
 
     /// A wait in the same state, for another tenant: slow queries of one tenant must not make the others wait.
     pub(crate) fn sibling(&self) -> Self {
         let wait = Mutex::new(*self.wait.lock());
         let lease_lost = Mutex::new(*self.lease_lost.lock());
-        Self { backlog: self.backlog.clone(), clock: self.clock.clone(), wait, lease_lost }
+        Self {
+            backlog: self.backlog.clone(),
+            pushes_pending: watch::Sender::default(),
+            clock: self.clock.clone(),
+            wait,
+            lease_lost,
+        }
     }
 
     /// Follows the reports of meta. Calls `lost` when this process loses its lease, which may be the only sign of an outage.
@@ -74,10 +82,29 @@ impl BacklogWait {
                 }
                 Backlog::Returning => self.begin(),
                 Backlog::Pending | Backlog::PendingAtSites | Backlog::Delivered => {
-                    self.wait.lock().take_if(|wait| wait.is_ended_by(now));
+                    self.wait.lock().take_if(|wait| wait.is_ended_by(now) && !*self.pushes_pending.borrow());
                 }
             }
         }
+    }
+
+    /// Reports whether the backlogs of pushing sites are missing. That prolongs a wait, and begins none.
+    pub(crate) fn set_pushes_pending(&self, are_pending: bool) {
+        if self.pushes_pending.send_if_modified(|known| std::mem::replace(known, are_pending) != are_pending) {
+            self.wait.lock().take_if(|wait| self.has_ended(*wait));
+        }
+    }
+
+    /// Whether queries wait after an outage that this process has seen.
+    pub(crate) fn follows_outage(&self) -> bool {
+        self.running_wait().is_some_and(|wait| wait.is_certain)
+    }
+
+    /// Whether meta's first or present report lacks the samples of the centre's own processes, as it does after their restart.
+    pub(crate) async fn is_pending_centrally(&self) -> bool {
+        let mut backlog = self.backlog.clone();
+        let known = backlog.wait_for(|backlog| *backlog != Backlog::Unknown).await;
+        known.is_ok_and(|backlog| matches!(*backlog, Backlog::Returning | Backlog::Pending))
     }
 
     /// Reports that storage has returned.
@@ -145,13 +172,17 @@ impl BacklogWait {
     }
 
     fn has_ended(&self, wait: Wait) -> bool {
-        wait.is_ended_by(*self.backlog.borrow())
+        wait.is_ended_by(*self.backlog.borrow()) && !*self.pushes_pending.borrow()
     }
 
     /// `limit` counts from the beginning of the wait.
     async fn ends_within(&self, wait: Wait, limit: Duration) -> bool {
         let mut backlog = self.backlog.clone();
-        let ended = async { backlog.wait_for(|backlog| wait.is_ended_by(*backlog)).await.is_ok() };
+        let mut pushes_pending = self.pushes_pending.subscribe();
+        let ended = async {
+            let is_delivered = backlog.wait_for(|backlog| wait.is_ended_by(*backlog)).await.is_ok();
+            is_delivered && pushes_pending.wait_for(|are_pending| !are_pending).await.is_ok()
+        };
         self.clock.timeout((wait.since + limit).saturating_duration_since(self.clock.now()), ended).await == Some(true)
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use engine::Engine;
 use frontend::PastDays;
 use membership::Cluster;
-use model::{Matcher, TenantId};
+use model::{Matcher, Selector, TenantId};
 use notifier::Notifiers;
 use row_writer::Sink;
 use shared_state::SharedState;
@@ -55,6 +55,8 @@ pub struct Config {
     pub site_label: String,
     /// How long the rules of a site that delivers nothing wait for its samples.
     pub late_site_limit: Duration,
+    /// Select the series `up` of the pushed targets that rules do not wait for.
+    pub never_waited_for: Vec<Selector>,
 }
 
 impl Config {

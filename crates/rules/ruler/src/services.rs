@@ -118,7 +118,7 @@ impl Common {
             isolates_templates: config.has_other_tenants,
             recorded_centrally: Mutex::default(),
             site_labeled: Mutex::default(),
-            sites: Arc::new(KnownSites::new(&config.site_label, config.late_site_limit)),
+            sites: Arc::new(KnownSites::new(&config.site_label, config.late_site_limit, &config.never_waited_for)),
         }
     }
 }

@@ -1,8 +1,9 @@
 //! Keeps the [`Sites`] of a tenant current.
 
 mod findings;
+mod listing;
 mod other_senders;
-mod pushed;
+mod pushing;
 mod sender_search;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,6 +19,8 @@ use proto::meta::AllRingLabels;
 use tokio::sync::{Notify, watch};
 
 use self::findings::Findings;
+use self::listing::Listed;
+use self::pushing::{Pushing, site_of_ring};
 use crate::configured::Configured;
 use crate::division::{Division, Part};
 use crate::services::Services;
@@ -47,14 +50,16 @@ pub(crate) async fn follow(services: Arc<Services>, sources: Sources, configured
         sources.changed.notify_one();
         return std::future::pending().await;
     }
-    let (pushed, listed) = watch::channel(None);
-    let listing = pushed::follow(&services, sources.states.clone(), pushed);
+    let (list, listed) = watch::channel(None);
+    let (reports, pushing) = watch::channel(None);
+    let listing = listing::follow(&services, sources.states.clone(), pushing.clone(), list);
+    let watching = Box::pin(pushing::follow(&services, sources.states.clone(), listed.clone(), reports));
     let following = async {
         let (findings, found) = watch::channel(first_findings(&services, sources.states.clone()).await);
         let searching = other_senders::follow(&services, configured, findings);
-        tokio::join!(combine(&services, sources, listed, found), searching);
+        tokio::join!(combine(&services, sources, listed, pushing, found), searching);
     };
-    tokio::join!(listing, following);
+    tokio::join!(listing, watching, following);
 }
 
 async fn first_findings(services: &Services, mut states: watch::Receiver<Arc<ClusterState>>) -> Findings {
@@ -66,7 +71,8 @@ async fn first_findings(services: &Services, mut states: watch::Receiver<Arc<Clu
 async fn combine(
     services: &Services,
     sources: Sources,
-    mut pushed: watch::Receiver<Option<BTreeSet<Arc<str>>>>,
+    mut listed: watch::Receiver<Option<Listed>>,
+    mut pushing: watch::Receiver<Option<Pushing>>,
     mut findings: watch::Receiver<Findings>,
 ) {
     let Sources { mut rings, mut states, changed } = sources;
@@ -74,8 +80,9 @@ async fn combine(
     let mut parsed = RingLabels::default();
     loop {
         let can_divide = states.borrow_and_update().feature_level >= SITES;
-        let known = rings.borrow_and_update().clone().zip(pushed.borrow_and_update().clone());
-        if let Some((Rings { labels, mut late, late_before }, pushed)) = known {
+        let of_pushes = listed.borrow_and_update().clone().zip(pushing.borrow_and_update().clone());
+        let known = rings.borrow_and_update().clone().zip(of_pushes);
+        if let Some((Rings { labels, mut late, late_before }, (listed, pushing))) = known {
             if !Arc::ptr_eq(&parsed.reported, &labels) {
                 let of_rings = Arc::new(labels_of_rings(&labels, &services.storage.tenant));
                 let of_sites = Arc::new(labels_of_sites(&of_rings, &services.sites.label));
@@ -83,9 +90,15 @@ async fn combine(
             }
             let found = findings.borrow_and_update();
             late.retain(|ring| !found.is_replaced(ring));
-            let tracker = tracker.get_or_insert_with(|| Tracker::new(&late_before, services.sites.late_limit));
+            late.extend(pushing.late);
+            let tracker = tracker.get_or_insert_with(|| {
+                let mut periods = pushing.periods;
+                periods.extend(BTreeMap::clone(&late_before));
+                Tracker::new(&periods, services.sites.late_limit)
+            });
             tracker.update(&late, services.clock.wall_ms());
-            let mut sites = named_sites(services, &parsed.of_sites, pushed, can_divide);
+            let mut sites = named_sites(services, &parsed.of_sites, listed.into_names(), can_divide);
+            sites.pushing = pushing.waited_for;
             sites.rings = parsed.of_rings.clone();
             add_late_rings(&mut sites, tracker);
             sites.senders = found.senders_of(&sites);
@@ -100,7 +113,8 @@ async fn combine(
         tokio::select! {
             biased;
             Ok(()) = rings.changed() => {}
-            Ok(()) = pushed.changed() => {}
+            Ok(()) = listed.changed() => {}
+            Ok(()) = pushing.changed() => {}
             Ok(()) = findings.changed() => {}
             true = async { states.wait_for(|it| (it.feature_level >= SITES) != can_divide).await.is_ok() } => {}
             Some(()) = OptionFuture::from(pause_ms.map(|ms| services.clock.sleep(Duration::from_millis(ms)))) => {}
@@ -135,6 +149,13 @@ fn named_sites(
 
 fn add_late_rings(sites: &mut Sites, tracker: &Tracker) {
     for ring in tracker.rings() {
+        if let Some(site) = site_of_ring(ring) {
+            // A ring of scrapers that has replaced the pushes of a site speaks for it.
+            if let (Part::Site(site), None) = (sites.division.part_named(site), sites.labels_of(site)) {
+                tracker.add_to(sites.late.entry(site).or_default(), ring);
+            }
+            continue;
+        }
         let Some(labels) = sites.rings.get(ring).filter(|labels| !labels.is_empty()) else { continue };
         tracker.add_to(sites.late_scopes.entry(labels.clone()).or_default(), ring);
         if let Part::Site(site) = sites.division.part_of(labels) {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::{Labels, LabelsBuilder};
+use model::{Labels, LabelsBuilder, Selector};
 use parking_lot::Mutex;
 use rules::{Group, Senders};
 use tokio::sync::watch;
@@ -29,6 +29,8 @@ pub(crate) struct KnownSites {
     pub(crate) label: String,
     /// See [`crate::Config::late_site_limit`].
     pub(crate) late_limit: Duration,
+    /// See [`crate::Config::never_waited_for`].
+    pub(crate) never_waited_for: Vec<Selector>,
     /// `None` until they are known.
     pub(crate) current: watch::Sender<Option<Arc<Sites>>>,
     /// The shortest interval of the divisible groups; `None`: there are none.
@@ -50,6 +52,8 @@ pub(crate) struct Sites {
     pub(crate) recorded_labels: Arc<LabelHistory>,
     /// ... and their names, apart from the one that names the site.
     pub(crate) label_names: Arc<BTreeSet<String>>,
+    /// The pushing sites that are waited for. The senders of each count as one ring.
+    pub(crate) pushing: Arc<BTreeSet<Arc<str>>>,
     /// The rings that are late or were a short time ago: by their site, ...
     pub(crate) late: BTreeMap<Arc<str>, LateRings>,
     /// ... and by their external labels, which are the scope of their own rules.
@@ -59,8 +63,8 @@ pub(crate) struct Sites {
 }
 
 impl KnownSites {
-    pub(crate) fn new(label: &str, late_limit: Duration) -> Self {
-        Self { label: label.to_owned(), late_limit, ..Self::default() }
+    pub(crate) fn new(label: &str, late_limit: Duration, never_waited_for: &[Selector]) -> Self {
+        Self { label: label.to_owned(), late_limit, never_waited_for: never_waited_for.to_vec(), ..Self::default() }
     }
 
     /// `None` until they are known.
@@ -90,10 +94,10 @@ impl Sites {
         found.unwrap_or(&NONE)
     }
 
-    /// Whether a part of a group reads the samples of a ring, and so can be late.
+    /// Whether a part of a group reads the samples of a ring or of a pushing site that is waited for, and so can be late.
     pub(crate) fn has_ring(&self, group: &Group, part: &Part) -> bool {
         match part {
-            Part::Site(site) => self.labels_of(site).is_some(),
+            Part::Site(site) => self.labels_of(site).is_some() || self.pushing.contains(site),
             Part::Rest => !group.scope.is_empty() && self.rings.values().any(|labels| *labels == group.scope),
         }
     }

@@ -36,6 +36,7 @@
 {{- if $own.enableAdminAPI }}
 {{- $args = append $args "--web.enable-admin-api" }}
 {{- end }}
+{{- range $own.neverWaitFor }}{{ $args = append $args (printf "--rules.never-wait-for=%s" .) }}{{ end }}
 {{- with $own.tenantRules }}
 {{- if .configAPI }}{{ $args = append $args "--rules.enable-config-api" }}{{ end }}
 {{- if .ofRings }}{{ $args = append $args "--rules.rings-of-all-tenants" }}{{ end }}

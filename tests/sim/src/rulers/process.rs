@@ -129,6 +129,7 @@ pub(crate) fn config(number: u64, tenant: &TenantId) -> ruler::Config {
         optional_metrics_in: None,
         site_label: "cluster".to_owned(),
         late_site_limit: hour,
+        never_waited_for: Vec::new(),
     }
 }
 

@@ -96,7 +96,7 @@ impl Lookup {
 }
 
 async fn ask(backend: Arc<dyn Backend>, tenants: Vec<TenantId>, known: watch::Sender<Known>, clock: Clock) {
-    let reports = backend.site_reports().await;
+    let reports = backend.site_reports(tenants.clone()).await;
     let now = Timestamp(clock.wall_ms());
     let is_wanted = |sender: &SiteSender| {
         sender.state != SenderState::OnTime && sender.tenant.as_ref().is_none_or(|tenant| tenants.contains(tenant))

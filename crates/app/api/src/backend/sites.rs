@@ -14,8 +14,8 @@ pub trait SitesBackend {
         "cluster"
     }
 
-    /// The reports about the sites of all tenants.
-    fn site_reports(&self) -> BoxFuture<'_, Result<SiteReports, BackendError>> {
+    /// The reports about the sites of all tenants. Late pushing sites are looked up only for the given tenants.
+    fn site_reports(&self, _tenants: Vec<TenantId>) -> BoxFuture<'_, Result<SiteReports, BackendError>> {
         Box::pin(async { Ok(SiteReports::default()) })
     }
 }
@@ -23,7 +23,7 @@ pub trait SitesBackend {
 /// What the cluster knows about sites.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SiteReports {
-    /// The named rings, and the clients that have stopped pushing.
+    /// The named rings, and the pushing sites that are late or have stopped.
     pub senders: Vec<SiteSender>,
     /// The series that ingesters have refused for lack of memory during the last five minutes, whether scraped, pushed or recorded.
     pub refused_by_ingesters: Vec<SiteRefusal>,
@@ -43,7 +43,7 @@ pub struct SiteRefusal {
     pub series: u64,
 }
 
-/// A named ring, or a client that has stopped pushing.
+/// A named ring, or a pushing site that is late or has stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SiteSender {
     /// Its tenant; `None` if it has not reported one.

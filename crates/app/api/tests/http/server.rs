@@ -339,7 +339,7 @@ impl RulesBackend for Process {
 }
 
 impl api::SitesBackend for Process {
-    fn site_reports(&self) -> BoxFuture<'_, Result<api::SiteReports, BackendError>> {
+    fn site_reports(&self, _: Vec<model::TenantId>) -> BoxFuture<'_, Result<api::SiteReports, BackendError>> {
         self.site_report_requests.fetch_add(1, Ordering::Relaxed);
         Box::pin(async {
             Clock::system().sleep(self.site_report_time).await;

@@ -1,13 +1,13 @@
-//! The senders and the refused series of sites, as the leader of meta knows them. No site is asked.
+//! The senders and the refused series of sites, as the leader of meta and the rulers know them. No site is asked.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use api::{BackendError, SenderState, SiteRefusal, SiteReports, SiteRing, SiteSender, SitesBackend};
 use cluster_state::LATE_AFTER_MS;
-use cluster_status::ClusterStatus;
+use cluster_status::{ClusterStatus, LATE_PUSHES, PUSHING_SITES, PushOutage, PushingSites};
 use futures::FutureExt;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use membership::WorkerRing;
 use model::{Labels, TenantId};
 use promql::ParseOptions;
@@ -15,6 +15,7 @@ use proto::health::{Activity, ActivityKind};
 use proto::meta::RingReport;
 use proto::pressure::RefusedSeries;
 use ring::{SITE_LABEL, SiteLabel};
+use shared_state::{Key, Space};
 
 use super::ProcessBackend;
 use super::status::LEADER_LIMIT;
@@ -28,8 +29,8 @@ impl SitesBackend for ProcessBackend {
         }
     }
 
-    fn site_reports(&self) -> BoxFuture<'_, Result<SiteReports, BackendError>> {
-        async {
+    fn site_reports(&self, tenants: Vec<TenantId>) -> BoxFuture<'_, Result<SiteReports, BackendError>> {
+        async move {
             let status = self.client.status(LEADER_LIMIT).await.map_err(BackendError::of)?;
             let now_ms = self.clock.wall_ms();
             let state = self.client.state();
@@ -46,11 +47,59 @@ impl SitesBackend for ProcessBackend {
                 .into_iter()
                 .filter_map(|(name, report)| of_ring(&name, report, leased.contains(&*name), now_ms));
             let missing = status.findings.unwrap_or_default().missing;
-            let senders = rings.chain(missing.iter().filter_map(|activity| of_missing(activity, &label))).collect();
+            let mut senders: Vec<SiteSender> = rings.collect();
+            let late_pushes = join_all(tenants.into_iter().map(|tenant| self.late_pushing_sites(tenant))).await;
+            senders.extend(late_pushes.into_iter().flatten());
+            // Rulers know up to when a site has delivered, and the doctor only when it last pushed.
+            for stopped in missing.iter().filter_map(|activity| of_missing(activity, &label)) {
+                let is_same = |it: &SiteSender| it.tenant == stopped.tenant && it.labels == stopped.labels;
+                if !senders.iter().any(|sender| sender.ring.is_none() && is_same(sender)) {
+                    senders.push(stopped);
+                }
+            }
             Ok(SiteReports { senders, refused_by_ingesters, refused_in_rings })
         }
         .boxed()
     }
+}
+
+impl ProcessBackend {
+    /// The pushing sites of a tenant that its rulers have found late. If these are unknown, the other reports are still of use.
+    async fn late_pushing_sites(&self, tenant: TenantId) -> Vec<SiteSender> {
+        if self.client.state().feature_level < LATE_PUSHES {
+            return Vec::new();
+        }
+        let key = Key { space: Space::Alerts, tenant, name: PUSHING_SITES.to_owned() };
+        let read = async {
+            let entry = self.shared_state.with_limit(LEADER_LIMIT).get(&key).await?;
+            anyhow::Ok(entry.map(|entry| serde_json::from_slice(&entry.value)).transpose()?.unwrap_or_default())
+        };
+        match read.await {
+            Ok(saved) => of_pushing_sites(&saved, &key.tenant, self.site_label(), self.clock.wall_ms()),
+            Err(error) => {
+                tracing::warn!(tenant = %key.tenant, %error, "can't read which pushing sites are late");
+                Vec::new()
+            }
+        }
+    }
+}
+
+/// The late ones among the pushing sites of a tenant.
+fn of_pushing_sites(saved: &PushingSites, tenant: &TenantId, label: &str, now_ms: i64) -> Vec<SiteSender> {
+    if !saved.is_maintained(now_ms) {
+        return Vec::new();
+    }
+    let sender = |(name, outage): (&String, &Option<PushOutage>)| {
+        let Some(PushOutage::Late { delivered_ms, is_silent, .. }) = *outage else { return None };
+        Some(SiteSender {
+            tenant: Some(tenant.clone()),
+            labels: Labels::from_pairs([(label, name.as_str())]),
+            state: if is_silent { SenderState::Silent } else { SenderState::Late },
+            lateness: Some(Duration::from_millis(now_ms.saturating_sub(delivered_ms).max(0).unsigned_abs())),
+            ring: None,
+        })
+    };
+    saved.sites.iter().filter_map(sender).collect()
 }
 
 /// `None` if the series belong to no site.
@@ -162,6 +211,23 @@ mod tests {
         let labels = Labels::from_pairs([("dc", "eu")]);
         assert_eq!(refusal("eu"), Some(SiteRefusal { tenant: TenantId::new("team"), labels, series: 7 }));
         assert_eq!(refusal(""), None);
+    }
+
+    #[test]
+    fn a_late_pushing_site_is_a_sender_while_rulers_maintain_its_state() {
+        let late = |is_silent| Some(PushOutage::Late { since_ms: 0, delivered_ms: 5_000, is_silent });
+        let ended = Some(PushOutage::Ended { since_ms: 0, until_ms: 5_000 });
+        let sites = [("back", ended), ("behind", late(false)), ("cut", late(true)), ("well", None)];
+        let sites = sites.map(|(name, outage)| (name.to_owned(), outage)).into();
+        let saved = PushingSites { saved_ms: 20_000, sites, ..PushingSites::default() };
+        let senders = |now_ms| of_pushing_sites(&saved, &TenantId::default(), "dc", now_ms);
+        let shown = senders(30_000).into_iter().map(|it| (it.labels.value("dc").to_owned(), it.state, it.lateness));
+        let lateness = Some(Duration::from_secs(25));
+        assert_eq!(
+            Vec::from_iter(shown),
+            [("behind".to_owned(), SenderState::Late, lateness), ("cut".to_owned(), SenderState::Silent, lateness)]
+        );
+        assert_eq!(senders(300_000), []);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
-use model::{METRIC_NAME, MatchOp, Matcher, TenantId};
+use model::{METRIC_NAME, MatchOp, Matcher, Selector, TenantId};
 use ruler::AlertChanges;
 use shared_flags::duration;
 
@@ -97,6 +97,10 @@ pub(crate) struct RuleFlags {
         value_parser = duration
     )]
     pub(crate) late_site_limit: Duration,
+    /// Selector for the series `up` of pushing sites or targets that rules never wait for, such as {cluster=~"laptop-.*"}. May be
+    /// repeated.
+    #[arg(long = "rules.never-wait-for", env = "RINGWOOD_RULES_NEVER_WAIT_FOR", value_name = "SELECTOR", value_parser = selector)]
+    pub(crate) never_waited_for: Vec<Selector>,
     /// Maximum number of alerts that wait for an Alertmanager. Above it, the oldest are dropped.
     #[arg(
         long = "alertmanager.notification-queue-capacity",
@@ -171,6 +175,10 @@ impl NamespaceTenant {
 
 fn names(pattern: &str) -> Result<Matcher> {
     Ok(Matcher::new(MatchOp::Regex, METRIC_NAME, pattern)?)
+}
+
+fn selector(text: &str) -> Result<Selector> {
+    Ok(Selector(promql::parse_selector(text, &promql::ParseOptions::default())?.into()))
 }
 
 fn site_label(name: &str) -> Result<String> {

@@ -98,6 +98,7 @@ impl RulerRole {
             optional_metrics_in: rules.optional_metrics_in.clone(),
             site_label: rules.site_label.clone(),
             late_site_limit: rules.late_site_limit,
+            never_waited_for: rules.never_waited_for.clone(),
         };
         let notifiers = Notifiers::new(Notifier::new(clock.clone(), registry, tasks), own.clone());
         let state = process.shared_state(client);

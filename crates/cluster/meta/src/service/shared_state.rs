@@ -10,6 +10,9 @@ use transport::{ErrorKind, QUERIERS, RECEIVERS, RpcError, is_ingester_or_operato
 
 use super::{MetaService, Replica, audit};
 
+/// The name of the value in the space of alerts that has the pushing sites of a tenant. Queriers may read it, to show late sites.
+pub const PUSHING_SITES: &str = "pushing";
+
 /// Reduces a document with the settings of tenants to what a receiver needs. It is told which tenants the receiver may write.
 pub(super) type SettingsFilter = fn(&[u8], &dyn Fn(&str) -> bool) -> Vec<u8>;
 
@@ -41,6 +44,12 @@ impl MetaService {
             };
             return Err(RpcError::new(ErrorKind::Rejected, message));
         }
+        self.ready_table(space).await
+    }
+
+    /// The leader and its table, if a space is ready.
+    async fn ready_table(&self, space: Space) -> Result<(&Replica, Table), RpcError> {
+        let what = purpose(space);
         let replica = self.leading().await?;
         let view = replica.group.view().await.1;
         // Replicas of an earlier release would refuse a change that the others apply.
@@ -67,7 +76,12 @@ fn may_read(client: &Extensions, space: Space, tenant: &str) -> bool {
 impl SharedState for StateService {
     async fn get(&self, request: Request<GetRequest>) -> Result<Response<GetReply>, Status> {
         let (_, client, request) = request.into_parts();
-        let (replica, table) = self.meta.table(&client, request.space(), &request.tenant).await?;
+        let is_for_queriers = request.space() == Space::Alerts && request.names == [PUSHING_SITES];
+        let (replica, table) = if is_for_queriers && may_share_state(&client, QUERIERS, "") {
+            self.meta.ready_table(request.space()).await?
+        } else {
+            self.meta.table(&client, request.space(), &request.tenant).await?
+        };
         let mut reply = table.get(&request, replica.leader.time_for_shared_state());
         if request.space() == Space::TenantSettings && !may_share_state(&client, QUERIERS, "") {
             let may_write = |tenant: &str| may_share_state(&client, RECEIVERS, tenant);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{ClusterState, FEATURE_LEVEL, ScraperId, ScraperMember};
+use cluster_state::{ClusterState, FEATURE_LEVEL, Node, NodeState, ScraperId, ScraperMember};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use membership::{Cluster, WorkerRing};
@@ -16,6 +16,7 @@ use transport::{ErrorKind, RpcError};
 pub(crate) struct FakeCluster {
     state: watch::Sender<Arc<ClusterState>>,
     is_away: Mutex<bool>,
+    is_backlog_pending: Mutex<bool>,
     /// The external labels of each named ring, and its report while it is late.
     rings: Mutex<BTreeMap<String, (String, Option<LateRing>)>>,
     late_periods: Mutex<BTreeMap<String, LatePeriod>>,
@@ -27,6 +28,7 @@ impl FakeCluster {
         Arc::new(Self {
             state: watch::channel(Arc::new(state)).0,
             is_away: Mutex::default(),
+            is_backlog_pending: Mutex::default(),
             rings: Mutex::default(),
             late_periods: Mutex::default(),
         })
@@ -37,6 +39,11 @@ impl FakeCluster {
         *self.is_away.lock() = is_away;
     }
 
+    /// Sets whether meta waits for the leases of some scrapers, as a new leader does.
+    pub(crate) fn set_backlog_pending(&self, is_pending: bool) {
+        *self.is_backlog_pending.lock() = is_pending;
+    }
+
     pub(crate) fn report(&self, ring: &str, external_labels: String, late: Option<LateRing>) {
         self.rings.lock().insert(ring.to_owned(), (external_labels, late));
     }
@@ -44,6 +51,15 @@ impl FakeCluster {
     /// Tells rulers that start later when a ring was late.
     pub(crate) fn remember(&self, ring: &str, period: LatePeriod) {
         self.late_periods.lock().insert(ring.to_owned(), period);
+    }
+
+    /// Starts or restarts the only ingester.
+    pub(crate) fn start_ingester(&self, incarnation: u64) {
+        let node = Node { address: String::new(), zone: String::new(), incarnation, state: NodeState::Up, nonce: 0 };
+        let nodes = Arc::new([(model::NodeId(1), node)].into());
+        self.state.send_modify(|state| {
+            *state = Arc::new(ClusterState { nodes, version: state.version + 1, ..ClusterState::clone(state) });
+        });
     }
 
     pub(crate) fn remove_ring(&self, ring: &str) {
@@ -67,6 +83,7 @@ impl FakeCluster {
         let rings: Vec<RingLabels> = rings.collect();
         let digest = xxhash_rust::xxh3::xxh3_64(format!("{rings:?}").as_bytes());
         LeaseReply {
+            backlog_is_pending: *self.is_backlog_pending.lock(),
             ring_labels: Some(AllRingLabels { digest, rings }),
             late_rings: known.values().filter_map(|(_, late)| late.clone()).collect(),
             late_periods: self.late_periods.lock().clone().into_iter().collect(),

@@ -11,6 +11,7 @@ mod mixed;
 mod on_call;
 mod order;
 mod outage;
+mod pushing;
 mod renames;
 mod replay;
 mod restore;
@@ -144,6 +145,7 @@ impl World {
             optional_metrics_in: Some(model::Matcher::equal("", "defaults.yml")),
             site_label: "cluster".to_owned(),
             late_site_limit: Duration::from_secs(3600),
+            never_waited_for: vec![model::Selector([model::Matcher::equal("cluster", "laptop")].into())],
         };
         let storage = self.storage.clone();
         let engine = self.engine();

@@ -21,7 +21,7 @@ async fn cut(world: &World, groups: &str) -> (Site, Running) {
 }
 
 /// Waits for some minutes. Returns how the messages about the alerts of `east` have changed, with the minute of the test.
-async fn changes(world: &World, known: &mut Vec<String>, minutes: u64) -> Vec<String> {
+pub(crate) async fn changes(world: &World, known: &mut Vec<String>, minutes: u64) -> Vec<String> {
     let mut changes = Vec::new();
     for _ in 0..minutes {
         let minute = (world.clock.wall_ms() / 1000 - START) / 60;

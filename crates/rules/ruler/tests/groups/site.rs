@@ -37,7 +37,16 @@ impl Site {
         Self::start_ring(world, name, name, link)
     }
 
+    /// A site that has no ring, whatever its link does.
+    pub(crate) fn start_pushing(world: &World, name: &'static str) -> Self {
+        Self::start_sender(world, name, name, Link::Up, false)
+    }
+
     pub(crate) fn start_ring(world: &World, ring: &'static str, name: &'static str, link: Link) -> Self {
+        Self::start_sender(world, ring, name, link, true)
+    }
+
+    fn start_sender(world: &World, ring: &'static str, name: &'static str, link: Link, has_lease: bool) -> Self {
         let site = Self { link: Arc::new(Mutex::new(link)), owners: Arc::new(Mutex::new(1)) };
         let (this, clock, cluster) = (site.clone(), world.clock.clone(), world.cluster.clone());
         let sink: Arc<dyn Sink> = world.storage.clone();
@@ -66,7 +75,7 @@ impl Site {
                     is_silent: link == Link::Cut,
                     newest_ms: Some(*delivered_ms),
                 });
-                if link != Link::Pushing {
+                if has_lease && link != Link::Pushing {
                     cluster.report(ring, labels.clone(), if link == Link::Batching { None } else { late });
                 }
             }

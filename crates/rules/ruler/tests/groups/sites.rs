@@ -227,6 +227,8 @@ async fn rulers_share_the_sites_until_one_owns_the_group_and_hand_alerts_over() 
 #[tokio::test(start_paused = true)]
 async fn an_alert_keeps_its_start_when_its_site_becomes_known_and_gets_its_labels() {
     let world = World::new();
+    // At this level, a lone pushing site is not listed.
+    world.cluster.set_feature_level(cluster_status::LATE_PUSHES - 1);
     let site = Site::start(&world, "east", Link::Pushing);
     let ruler = world.start(RULES, HOUR);
     world.sleep(5).await;

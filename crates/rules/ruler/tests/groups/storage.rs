@@ -29,6 +29,7 @@ pub(crate) struct FakeStorage {
     /// Whose series are read.
     tenant: TenantId,
     is_away: Arc<Mutex<bool>>,
+    is_unreadable: Arc<Mutex<bool>>,
     copies: Mutex<Option<CopyOf>>,
     write_time: Mutex<Duration>,
     refusal: Mutex<String>,
@@ -49,6 +50,7 @@ impl FakeStorage {
             shard,
             tenant: TenantId::default(),
             is_away: Arc::default(),
+            is_unreadable: Arc::default(),
             copies: Mutex::default(),
             write_time: Mutex::default(),
             refusal: Mutex::default(),
@@ -74,6 +76,11 @@ impl FakeStorage {
         *self.is_away.lock() = is_away;
     }
 
+    /// Lets only reads fail, or ends that.
+    pub(crate) fn set_readable(&self, is_readable: bool) {
+        *self.is_unreadable.lock() = !is_readable;
+    }
+
     /// The storage for a reader. Only strong reads see what is written afterwards.
     pub(crate) fn read(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable> {
         let shard = match consistency {
@@ -84,6 +91,7 @@ impl FakeStorage {
             shard,
             tenant: tenant.clone(),
             is_away: self.is_away.clone(),
+            is_unreadable: self.is_unreadable.clone(),
             copies: Mutex::default(),
             write_time: Mutex::default(),
             refusal: Mutex::default(),
@@ -138,7 +146,7 @@ impl SeriesSource for FakeStorage {
             if self.tenant.as_str() == SLOW {
                 stdx::Clock::system().sleep(Duration::from_secs(15)).await;
             }
-            if *self.is_away.lock() || self.tenant.as_str() == AWAY {
+            if *self.is_away.lock() || *self.is_unreadable.lock() || self.tenant.as_str() == AWAY {
                 return Err(QueryError::Unavailable("no replica of shard 1 answers".to_owned()));
             }
             if select.matchers.iter().any(|matcher| matcher.value() == UNREADABLE) {

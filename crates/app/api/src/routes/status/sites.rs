@@ -18,7 +18,7 @@ use crate::route::Route;
 const UNKNOWN: &str = "the reports of rings are not available";
 
 pub(crate) fn routes() -> Vec<Route> {
-    let summary = "List the named rings, the sites that have stopped pushing, and the sites with refused series.";
+    let summary = "List the named rings, the pushing sites that are late, and the sites with refused series.";
     vec![
         Route::of_tenant("/api/v1/status/sites", summary).applying_matchers().get(sites).returns_json(
             "The label that names sites, each sender with its state, and the refused series of each site.",
@@ -32,7 +32,7 @@ async fn sites(State(app): State<Arc<App>>, caller: Caller) -> Result<Response, 
     let label = app.backend.site_label();
     let mut shown = Shown { label, senders: Vec::new(), refused: Vec::new() };
     let mut annotations = Annotations::default();
-    match app.backend.site_reports().await {
+    match app.backend.site_reports(caller.tenants().cloned().collect()).await {
         Ok(reports) => {
             shown.refused = refused_sites(&caller, label, &reports);
             shown.senders = reports.senders;
