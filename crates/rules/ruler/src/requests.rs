@@ -101,10 +101,11 @@ impl Wanted {
 }
 
 impl Requests {
-    /// A newer request for a part includes the one before.
+    /// A newer request for a part includes the one before, as far back as shards take a backlog.
     pub(crate) fn add(&self, part: &Part, new: Wanted) {
         let mut wanted = self.wanted.lock();
-        let since_ms = wanted.get(part).map_or(new.since_ms, |earlier| earlier.since_ms.min(new.since_ms));
+        let earlier_ms = wanted.get(part).map(|earlier| earlier.since_ms.max(new.until_ms - LONGEST_BACKLOG_MS));
+        let since_ms = earlier_ms.map_or(new.since_ms, |earlier_ms| earlier_ms.min(new.since_ms));
         wanted.insert(part.clone(), Wanted { since_ms, ..new });
         self.added.notify_one();
     }

@@ -106,9 +106,6 @@ impl Tracker {
         for ring in late {
             let lasting = self.ended.remove(&ring.ring).filter(|_| is_first);
             let known = before.remove(&ring.ring);
-            if ring.is_silent && now_ms - ring.delivered_ms >= LONGEST_BACKLOG_MS {
-                continue;
-            }
             let mut tracked = known.unwrap_or_else(|| Tracked::new(ring, lasting, now_ms, self.limit_ms));
             if ring.is_silent || !tracked.hold(now_ms) {
                 tracked.follow(ring, now_ms, self.limit_ms);
@@ -127,9 +124,7 @@ impl Tracker {
 
     /// When the same report will give other states.
     pub(crate) fn next_change_ms(&self) -> Option<i64> {
-        let of_late = self.late.values().flat_map(|Tracked { lateness, held_until_ms, .. }| {
-            [*held_until_ms, lateness.expires_ms, lateness.delivered_ms + LONGEST_BACKLOG_MS]
-        });
+        let of_late = self.late.values().flat_map(|it| [it.held_until_ms, it.lateness.expires_ms]);
         let of_ended = self.ended.values().map(|period| period.until_ms + LONGEST_REPLAY_MS);
         of_late.chain(of_ended).filter(|time_ms| Some(*time_ms) > self.now_ms).min()
     }
@@ -250,8 +245,8 @@ mod tests {
     }
 
     #[test]
-    fn a_ring_expires_when_it_stands_still_and_is_forgotten_after_a_week() {
-        check(60, &[(106, Some(-100), "silent"), (160, Some(-100), "expired"), (604_900, Some(-100), "on time")]);
+    fn a_ring_expires_when_it_stands_still_and_stays_expired() {
+        check(60, &[(106, Some(-100), "silent"), (160, Some(-100), "expired"), (604_900, Some(-100), "expired")]);
         check(60, &[(106, Some(100), "trailing"), (166, Some(100), "expired"), (170, Some(105), "trailing")]);
         check(0, &[(106, Some(100), "expired"), (110, None, "on time")]);
     }
