@@ -119,7 +119,7 @@ pub(crate) enum CtlCommand {
     },
     /// Tell the doctor that a role, a job, a site or a former cluster is gone on purpose. It is expected again once it works.
     Forget {
-        /// What the doctor names, such as role/ruler or job/RING/NAME.
+        /// What the doctor names, such as role/ruler or job/RING/NAME. A star stands for any text: 'site/TENANT/ci-*'.
         #[arg(required = true)]
         ids: Vec<String>,
     },

@@ -36,7 +36,7 @@ pub(crate) async fn run(place: &Place, bundle: Option<&Path>) -> Result<CommandO
     Ok(output)
 }
 
-/// Removes activities from those that the doctor expects.
+/// Removes activities, given by their ids or by patterns, from those that the doctor expects.
 pub(crate) async fn forget(cluster: &Cluster, ids: &[String]) -> Result<CommandOutput> {
     // It names the cause if meta can't be reached.
     cluster.state().await?;
@@ -46,17 +46,20 @@ pub(crate) async fn forget(cluster: &Cluster, ids: &[String]) -> Result<CommandO
     let saved = state.get(&key).await.context("read what is expected")?;
     let (version, value) = saved.map(|saved| (saved.version, saved.value)).unwrap_or_default();
     let mut expected = Expected::decode(value).context("the list of what is expected is damaged")?;
+    let mut forgotten = Vec::new();
     for id in ids {
-        if !cluster_status::forget(&mut expected, id) {
+        let removed = cluster_status::forget(&mut expected, id);
+        if removed.is_empty() {
             let known =
                 Vec::from_iter(expected.activities.iter().map(|activity| format!("\n  {}", activity_id(activity))))
                     .concat();
             bail!("{id} is not expected. The doctor expects:{}", if known.is_empty() { " nothing" } else { &known });
         }
+        forgotten.extend(removed);
     }
     let value = (expected != Expected::default()).then(|| expected.encode_to_vec().into());
     state.swap(&key, version, value).await.context("change what is expected")?;
-    Ok(CommandOutput::good(json!({"forgotten": ids}), format!("no longer expected: {}\n", ids.join(", "))))
+    Ok(CommandOutput::good(json!({"forgotten": forgotten}), format!("no longer expected: {}\n", forgotten.join(", "))))
 }
 
 fn text_of(problems: &[Problem], status: &ClusterStatus) -> String {

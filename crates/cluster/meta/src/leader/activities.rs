@@ -20,6 +20,10 @@ use crate::expected::{EXPECTED, activity_id};
 const REMOVED_AFTER: Duration = Duration::from_secs(3600);
 /// A tenant or a pushing site is expected once it has worked for this long. Tests and trials end sooner.
 const ESTABLISHED_AFTER: Duration = Duration::from_secs(3600);
+/// A pushing site is no longer expected once it has been silent for this long.
+const CLOSED_AFTER: Duration = Duration::from_secs(7 * 86_400);
+/// The silence of a pushing site is saved in steps of this many seconds, because each change is a write.
+const SILENCE_STEP_SECONDS: u64 = 3600;
 /// For how long a ring may deliver nothing to its tenant, as while its scrapers read their monitors.
 const TENANT_TIMEOUT_SECONDS: u64 = 30;
 /// For how long the scrapers without a ring name may go on after a named ring has begun their jobs, as in a rolling update.
@@ -33,6 +37,10 @@ pub(super) struct Observed {
     by_id: BTreeMap<String, Reported>,
     /// Since when reports can arrive.
     since: Option<Instant>,
+    /// When the reports were last compared with the saved list; `None` if the time since then does not count as silence.
+    compared_at: Option<Instant>,
+    /// For how long each expected pushing site had been silent then, also under earlier leaders.
+    silences: BTreeMap<String, Duration>,
     /// The clusters that are adopted or unrelated; `None` until the saved list was read.
     settled_clusters: Option<BTreeSet<String>>,
     missing: Vec<Activity>,
@@ -204,6 +212,7 @@ impl Observed {
     /// Lets the time until now not count as silence.
     pub(super) fn restart(&mut self) {
         self.since = None;
+        self.compared_at = None;
     }
 
     /// Finds what is missing. Returns the list to save.
@@ -255,11 +264,34 @@ impl Observed {
             kind => !is_configured(kind) || self.by_id.contains_key(id) || now.duration_since(since) < REMOVED_AFTER,
         });
         self.settled_clusters = Some(settled);
+        self.count_silences(&mut activities, now);
         self.missing = activities
             .iter()
-            .filter_map(|(id, activity)| if_missing(activity, self.by_id.get(id), since, now))
+            .filter_map(|(id, activity)| {
+                let missing = if_missing(activity, self.by_id.get(id), since, now)?;
+                let idle_seconds = self.silences.get(id).map_or(missing.idle_seconds, Duration::as_secs);
+                Some(Activity { idle_seconds, ..missing })
+            })
             .collect();
         Expected { activities: activities.into_values().collect(), unrelated_clusters: unrelated.into_iter().collect() }
+    }
+
+    /// Writes the silence of each pushing site into the list, where the next leader finds it, and removes the closed sites.
+    fn count_silences(&mut self, activities: &mut BTreeMap<String, Activity>, now: Instant) {
+        let elapsed = self.compared_at.replace(now).map_or(Duration::ZERO, |before| now.duration_since(before));
+        let before = std::mem::take(&mut self.silences);
+        activities.retain(|id, activity| {
+            if activity.kind() != ActivityKind::Site {
+                return true;
+            }
+            let silence = match self.by_id.get(id).and_then(|known| known.alive_at) {
+                Some(alive_at) => now.duration_since(alive_at),
+                None => before.get(id).map_or(Duration::from_secs(activity.idle_seconds), |known| *known + elapsed),
+            };
+            activity.idle_seconds = silence.as_secs() / SILENCE_STEP_SECONDS * SILENCE_STEP_SECONDS;
+            self.silences.insert(id.clone(), silence);
+            silence < CLOSED_AFTER
+        });
     }
 
     /// Stops expecting the missing senders whose work another one does. `rings` has the tenant and the external labels of each named
@@ -404,8 +436,22 @@ mod tests {
         scene.observed = Observed::default();
         assert_eq!(scene.missing_after(10, &[]), [""; 0]);
         assert_eq!(scene.missing_after(7200, &[]), ["role/ruler", "site/east"]);
-        assert!(forget(&mut scene.saved, "site/east"));
+        assert_eq!(forget(&mut scene.saved, "site/east").len(), 1);
         assert_eq!(scene.missing_after(5, &[(Role, "ruler", Pending)]), [""; 0]);
+    }
+
+    #[test]
+    fn a_pushing_site_is_forgotten_after_seven_silent_days_under_any_leaders() {
+        const DAY: u64 = 86_400;
+        let mut scene = Scene::new();
+        let [closed, open] = ["home/closed", "home/open"].map(|site| (Site, site, Working));
+        scene.missing_after(3700, &[closed, open]);
+        assert_eq!(scene.missing_after(4 * DAY, &[open]), ["site/home/closed"]);
+        scene.observed = Observed::default();
+        assert_eq!(scene.missing_after(3 * DAY - 60, &[open]), ["site/home/closed"]);
+        assert!(scene.observed.missing[0].idle_seconds > 6 * DAY);
+        assert_eq!(scene.missing_after(3700, &[open]), [""; 0]);
+        assert_eq!(scene.missing_after(60, &[]), ["site/home/open"], "the age of a leader is no silence");
     }
 
     #[test]
@@ -437,7 +483,7 @@ mod tests {
         assert!(scene.observed.full_kinds.is_empty());
         scene.missing_after(5, &[(Job, "further", Working), (Role, "ruler", Working)]);
         assert_eq!(scene.observed.full_kinds, [Job].into());
-        assert!(forget(&mut scene.saved, "job/0"));
+        assert_eq!(forget(&mut scene.saved, "job/0").len(), 1);
         scene.missing_after(5, &[(Job, "further", Working)]);
         assert!(scene.observed.full_kinds.is_empty());
         assert_eq!(scene.saved.activities.len(), MOST_OF_KIND + 1);
@@ -454,7 +500,7 @@ mod tests {
         assert_eq!(scene.missing_after(5, &stopped), ["cluster/lost"]);
         assert_eq!(scene.missing_after(60, &[]), ["cluster/lost"]);
         assert_eq!(scene.observed.lacks_history(scene.now), Some(true));
-        assert!(forget(&mut scene.saved, "cluster/lost"));
+        assert_eq!(forget(&mut scene.saved, "cluster/lost").len(), 1);
         assert_eq!(scene.missing_after(5, &stopped), [""; 0]);
         assert_eq!(scene.observed.lacks_history(scene.now), Some(false));
     }
