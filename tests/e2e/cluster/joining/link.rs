@@ -1,4 +1,4 @@
-//! The link of a site to the gateway, which can be slowed and cut.
+//! The link of a site to the gateway or a receiver, which can be slowed and cut.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};

@@ -2,6 +2,7 @@
 //!
 //! All durations of the rules are divided by `RULES_SPEED`. Both systems load the same files, so their ticks are the same.
 
+mod agents;
 mod comparison;
 mod exporters;
 
@@ -13,6 +14,7 @@ use std::time::Duration;
 use processes::free_ports;
 use serde_json::{Value, json};
 
+use self::agents::{Agent, start_receiver};
 use self::comparison::{Results, Span};
 use self::exporters::{Exporters, JOBS, Time};
 use super::HOUR_S;
@@ -23,13 +25,16 @@ use crate::http::{get, get_json};
 use crate::receiver::Receiver;
 use crate::running::Running;
 
-const SITES: [&str; 3] = ["cut", "slow", "twice"];
-/// The minutes of the rules in which the link of the site `cut` is cut, and the last one.
+const SITES: [&str; 5] = ["cut", "slow", "twice", "agent", "vmagent"];
+/// The sites with a ring. The others push.
+const SCRAPED_SITES: [&str; 3] = ["cut", "slow", "twice"];
+const CUT_SITES: [&str; 3] = ["cut", "agent", "vmagent"];
+/// The minutes of the rules in which the links of [`CUT_SITES`] are cut, and the last one.
 const OUTAGE: (i64, i64) = (11, 19);
 const END: i64 = 31;
 /// Ticks before a site is known to be late keep the values of the samples that had arrived, unless they look back so far: the time
-/// until meta reports the site, and that until a stamped sample is scraped.
-const QUERY_OFFSET_MS: i64 = 10_000;
+/// until a pushing site is late, and that until a stamped sample is scraped.
+const QUERY_OFFSET_MS: i64 = 14_000;
 const CATCH_UP_LIMIT_MS: i64 = 75_000;
 /// `KubeClusterSilent` needs this series on time, so it keeps the values that it had during an outage.
 const READ_BY_SILENCE_ALERTS: &str = "cluster_job:up:last_success_timestamp_seconds";
@@ -104,10 +109,22 @@ fn start_ruler(centre: &Centre, name: &str) -> Running {
     centre.spawn(name, &flags)
 }
 
+/// Starts a Prometheus agent and a vmagent, which push to a port.
+fn start_agents(centre: &Centre, exporters: &Exporters, programs: [&Path; 2], port: u16) -> [Running; 2] {
+    let start = |site: &str, start: &dyn Fn(Agent<'_>) -> Running| {
+        let scrape_configs = scrape_configs(exporters, site, &json!({}));
+        start(Agent { folder: &centre.folder_of(site), site, scrape_configs, port })
+    };
+    [
+        start("agent", &|agent| agent.start_prometheus(programs[0])),
+        start("vmagent", &|agent| agent.start_vmagent(programs[1])),
+    ]
+}
+
 #[test]
 fn each_site_gets_the_results_of_its_own_prometheus() {
-    let Some(program) = testkit::tool("prometheus") else {
-        return testkit::skip("the rules of sites", "there is no prometheus: `make tools` builds it");
+    let Some((program, vmagent)) = testkit::tool("prometheus").zip(testkit::tool("vmagent")) else {
+        return testkit::skip("the rules of sites", "prometheus or vmagent is missing: `make site-rules` gets them");
     };
     let speed = std::env::var("RULES_SPEED").map_or(20, |speed| speed.parse().unwrap());
     let exporters = Exporters::start(speed);
@@ -127,11 +144,15 @@ fn each_site_gets_the_results_of_its_own_prometheus() {
     centre.more_flags = lookback;
     centre.restart_store(|centre| centre.write("store.yml", &config.to_string()));
     let first_ruler = start_ruler(&centre, "ruler-1");
-    for site in SITES {
+    let (_receiver, receiver_port) = start_receiver(&centre);
+    let push_port = free_ports(1)[0];
+    let pushes = Link::open(push_port, receiver_port);
+    let _agents = start_agents(&centre, &exporters, [&program, &vmagent], push_port);
+    for site in SCRAPED_SITES {
         succeeded(centre.join(site, &centre.invite(site), &format!("--ring={site}")));
     }
     let gateway = centre.gateway;
-    let [(cut, cut_port, _cut), (slow, _, _slow), _twice] = SITES.map(|site| {
+    let [(cut, cut_port, _cut), (slow, _, _slow), _twice] = SCRAPED_SITES.map(|site| {
         let port = free_ports(1)[0];
         let link = Link::open(port, gateway);
         let config =
@@ -161,7 +182,7 @@ fn each_site_gets_the_results_of_its_own_prometheus() {
     };
     let results = |port: u16, site: &str, span: Span| Results::read(port, site, span, time.minute_ms());
     wait_for(time.at(OUTAGE.0));
-    drop(cut);
+    drop((cut, pushes));
     wait_for(time.at(OUTAGE.0 + 4));
     drop(first_ruler);
     wait_for(time.at(OUTAGE.0 + 6));
@@ -170,7 +191,7 @@ fn each_site_gets_the_results_of_its_own_prometheus() {
     // Nothing has been filled in for the other sites: their ticks were on time.
     let meanwhile = Span { start_ms: time.at(3), end_ms: time.at(OUTAGE.1 - 3) - QUERY_OFFSET_MS };
     let on_time = SITES.map(|site| results(centre.web, site, meanwhile));
-    let _cut = Link::open(cut_port, gateway);
+    let _restored = [Link::open(cut_port, gateway), Link::open(push_port, receiver_port)];
     slow.slow_to(Duration::from_millis(400));
     wait_for(time.at(OUTAGE.1 + 6));
     slow.slow_to(Duration::ZERO);
@@ -180,7 +201,8 @@ fn each_site_gets_the_results_of_its_own_prometheus() {
     let outage = Span { start_ms: time.at(OUTAGE.0), end_ms: time.at(OUTAGE.1 + 2) };
     let differences_of = |site: &str, expected: &Results| {
         let is_exempt = |name: &str, time_ms: i64| {
-            site == "cut" && (name == "KubeClusterSilent" || name == READ_BY_SILENCE_ALERTS && outage.contains(time_ms))
+            CUT_SITES.contains(&site)
+                && (name == "KubeClusterSilent" || name == READ_BY_SILENCE_ALERTS && outage.contains(time_ms))
         };
         let mut differences = results(centre.web, site, whole).differences(expected, whole, &is_exempt);
         differences.extend(expected.differences_of_notifications(
@@ -194,7 +216,7 @@ fn each_site_gets_the_results_of_its_own_prometheus() {
     for ((site, (_, port)), on_time) in SITES.into_iter().zip(&prometheuses).zip(on_time) {
         let expected = results(*port, site, Span { start_ms: time.at(0), end_ms: time.at(END + 2) });
         assert_is_eventful(&expected, site);
-        if site != "cut" {
+        if !CUT_SITES.contains(&site) {
             let late = on_time.differences(&expected, meanwhile, &|_, _| false);
             differences.extend(late.into_iter().map(|it| format!("on time: {it}")));
         }
