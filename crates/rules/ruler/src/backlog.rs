@@ -133,10 +133,7 @@ impl BacklogWait {
     /// A temporary failure if the result may lack samples of the backlog.
     pub(crate) async fn run<T>(&self, query: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
         let missing = || Failure::temporary("scrapers are delivering the samples that they have kept during an outage");
-        self.wait_for_lease().await;
-        if let Some(wait) = self.running_wait()
-            && !self.ends_within(wait, WAIT_LIMIT).await
-        {
+        if !self.wait_for_delivery().await {
             return Err(missing());
         }
         let began = self.clock.now();
@@ -144,6 +141,15 @@ impl BacklogWait {
         self.note_answer(began);
         let has_lost_lease = self.lease_lost.lock().is_some_and(|lost| lost > began);
         if has_lost_lease || self.is_waiting() { Err(missing()) } else { Ok(result) }
+    }
+
+    /// Waits for as long as a query would. Returns whether queries may run.
+    pub(crate) async fn wait_for_delivery(&self) -> bool {
+        self.wait_for_lease().await;
+        match self.running_wait() {
+            Some(wait) => self.ends_within(wait, WAIT_LIMIT).await,
+            None => true,
+        }
     }
 
     async fn wait_for_lease(&self) {

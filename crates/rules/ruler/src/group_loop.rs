@@ -194,6 +194,10 @@ impl GroupLoop {
     ) -> BTreeSet<Part> {
         let services = &self.services;
         state.parts.prepare(order, tick, services).await;
+        // The wait for backlogs also ends when a ring that has not returned becomes late. The states of the sites must show that.
+        if services.storage.outage.backlog.wait_for_delivery().await {
+            services.sites.wait_for_last_report().await;
+        }
         self.follow_catch_up(state);
         self.wait_for_inputs(order, state, tick).await;
         let unfinished = state.replays.unfinished(order, chosen, tick, services).await;

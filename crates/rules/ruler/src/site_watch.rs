@@ -50,6 +50,7 @@ pub(crate) async fn follow(services: Arc<Services>, sources: Sources, configured
         sources.changed.notify_one();
         return std::future::pending().await;
     }
+    services.sites.reports.get_or_init(|| sources.rings.clone());
     let (list, listed) = watch::channel(None);
     let (reports, pushing) = watch::channel(None);
     let listing = listing::follow(&services, sources.states.clone(), pushing.clone(), list);
@@ -89,6 +90,7 @@ async fn combine(
                 parsed = RingLabels { reported: labels, of_rings, of_sites };
             }
             let found = findings.borrow_and_update();
+            let reported_late = late.clone();
             late.retain(|ring| !found.is_replaced(ring));
             late.extend(pushing.late);
             let tracker = tracker.get_or_insert_with(|| {
@@ -98,6 +100,7 @@ async fn combine(
             });
             tracker.update(&late, services.clock.wall_ms());
             let mut sites = named_sites(services, &parsed.of_sites, listed.into_names(), can_divide);
+            sites.reported_late = reported_late;
             sites.pushing = pushing.waited_for;
             sites.rings = parsed.of_rings.clone();
             add_late_rings(&mut sites, tracker);

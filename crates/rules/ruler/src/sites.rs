@@ -4,11 +4,13 @@ mod label_history;
 mod lateness;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use membership::Rings;
 use model::{Labels, LabelsBuilder, Selector};
 use parking_lot::Mutex;
+use proto::meta::LateRing;
 use rules::{Group, Senders};
 use tokio::sync::watch;
 
@@ -33,6 +35,8 @@ pub(crate) struct KnownSites {
     pub(crate) never_waited_for: Vec<Selector>,
     /// `None` until they are known.
     pub(crate) current: watch::Sender<Option<Arc<Sites>>>,
+    /// The reports of meta from which `current` is derived; not set if no site can be late.
+    pub(crate) reports: OnceLock<watch::Receiver<Option<Rings>>>,
     /// The shortest interval of the divisible groups; `None`: there are none.
     pub(crate) interval: watch::Sender<Option<Duration>>,
     /// The metrics of rules that have failed for the series of no known site.
@@ -58,6 +62,8 @@ pub(crate) struct Sites {
     pub(crate) late: BTreeMap<Arc<str>, LateRings>,
     /// ... and by their external labels, which are the scope of their own rules.
     pub(crate) late_scopes: BTreeMap<Labels, LateRings>,
+    /// The late rings in the report of meta from which these sites were derived.
+    pub(crate) reported_late: Vec<LateRing>,
     /// Who has delivered the series of these sites during their last outage.
     pub(crate) senders: BTreeMap<Arc<str>, Arc<SenderHistory>>,
 }
@@ -75,6 +81,16 @@ impl KnownSites {
     /// There are none until they are known.
     pub(crate) fn now(&self) -> Arc<Sites> {
         self.get().unwrap_or_default()
+    }
+
+    /// Waits until the sites show the late rings of meta's last report, which another task takes over.
+    pub(crate) async fn wait_for_last_report(&self) {
+        let Some(reports) = self.reports.get() else { return };
+        let is_current = |sites: &Option<Arc<Sites>>| match (sites, &*reports.borrow()) {
+            (Some(sites), Some(report)) => sites.reported_late == report.late,
+            _ => true,
+        };
+        drop(self.current.subscribe().wait_for(is_current).await);
     }
 
     /// Asks for a search for further sites among the series of these metrics.

@@ -114,3 +114,32 @@ async fn a_ruler_ends_the_series_of_a_gap_that_another_one_has_left_open() {
     let count = "count(brief)";
     assert_eq!([world.at(count, tick_ms - interval_ms).await, world.at(count, tick_ms).await], [Some(2.0), None]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_centre_that_returns_before_its_gateway_resolves_no_alert() {
+    const RULE: &str = "{alert: Busy, expr: 'rate(requests[20s]) > 1'}";
+    let world = World::new();
+    // Meta's reports are set by hand.
+    let east = Site::start_pushing(&world, "east");
+    let report = |late| world.cluster.report("east", r#"{cluster="east"}"#.to_owned(), late);
+    let start = || {
+        let ruler = world.start("", Duration::from_secs(3600));
+        ruler.load(&format!("{{name: g, interval: 2s, rules: [{RULE}]}}"));
+        ruler
+    };
+    report(None);
+    let ruler = start();
+    let firing = &mut Vec::new();
+    assert_eq!(crate::replay::changes(&world, firing, 2).await, ["0: Busy fires"]);
+    ruler.kill().await;
+    east.set_link(Link::Cut);
+    world.sleep(1).await;
+    // A new leader of meta calls the ring silent only when its leases have expired.
+    world.cluster.set_backlog_pending(true);
+    let _ruler = start();
+    world.clock.sleep(Duration::from_secs(6)).await;
+    let delivered_ms = (START + 120) * 1000;
+    report(Some(LateRing { ring: "east".to_owned(), delivered_ms, is_silent: true, newest_ms: None }));
+    world.cluster.set_backlog_pending(false);
+    assert_eq!(crate::replay::changes(&world, firing, 2).await, [""; 0]);
+}
