@@ -1,5 +1,7 @@
 //! Generates rules. The class of each follows from how it is built, so the ruler's classification is tested too.
 
+use std::collections::BTreeMap;
+
 use super::alert_state::Durations;
 use super::dice::Dice;
 use super::page::THRESHOLD;
@@ -35,6 +37,9 @@ pub(super) fn generate(dice: &Dice, plan: &Plan) -> RuleSet {
     let mut generator = Generator { dice, plan, set, recorded: Vec::new() };
     generator.add_alert_on_values(RING);
     generator.add_alert_on_silence();
+    if dice.one_in(2) {
+        generator.add_combining_rule();
+    }
     if plan.other.is_some() {
         generator.add_alert_on_values(dice.pick(&[BOTH, &[Sender::Other]]));
         generator.record(wrap("sum by (cluster) ($)", generator.scraped(BOTH)));
@@ -46,7 +51,13 @@ pub(super) fn generate(dice: &Dice, plan: &Plan) -> RuleSet {
     } else {
         generator.add_alert_on_values(RING);
     }
-    pass_classes_to_inputs(&mut generator.set.rules);
+    if dice.one_in(2) {
+        generator.add_undivided_neighbours();
+    }
+    if dice.one_in(3) {
+        generator.override_class();
+    }
+    spread_classes(&mut generator.set.rules);
     note_awaited_groups(&mut generator.set);
     generator.set
 }
@@ -102,11 +113,54 @@ impl Generator<'_> {
 
     fn add_undivided_alert(&mut self) {
         let seen = self.record(self.scraped(RING));
-        // With the ticks of its input, it would race with it.
+        // In the group of its input, it would keep that recording from being divided.
         let taken = self.set.rules.last().unwrap().schedule;
         let schedule = self.schedule(|it| !it.is_own && *it != taken);
         let condition = wrap(&format!("absent(${{cluster=\"{SITE}\"}})"), seen);
         self.add(condition, Some(self.durations()), Class::Silence, schedule).is_undivided = true;
+    }
+
+    /// Adds an alert that mixes sites to a central group, and sometimes a recording that has to stay undivided with the alert.
+    fn add_undivided_neighbours(&mut self) {
+        let schedule = self.schedule(|it| !it.is_own);
+        let mut input = is_high(self.scraped(RING));
+        let condition = if self.dice.one_in(2) {
+            let recording = self.add(input, None, Class::Silence, schedule);
+            recording.is_undivided = true;
+            input = recording.selector();
+            format!("absent(${{cluster=\"{SITE}\"}})")
+        } else {
+            format!("absent(level{{cluster=\"{SITE}\", job=\"{}\"}})", Sender::Ring.name())
+        };
+        self.add(wrap(&condition, input), Some(self.durations()), Class::Silence, schedule).is_undivided = true;
+    }
+
+    /// Adds a rule that combines other input with a recording of the last alert, if that alert reads one.
+    fn add_combining_rule(&mut self) {
+        let rules = &self.set.rules;
+        let inputs = &rules.last().unwrap().expression.inputs;
+        let read: Vec<_> = rules.iter().filter(|it| inputs.contains(&it.source())).map(Rule::selector).collect();
+        if read.is_empty() {
+            return;
+        }
+        let half = wrap("$ / 2", self.dice.pick(&read.iter().collect::<Vec<_>>()).clone());
+        let mean = join(half, "+ on (cluster, id)", wrap("$ / 2", self.chain(RING)));
+        let condition = is_high(self.maybe_record(mean));
+        self.alert(condition, Class::Waits);
+    }
+
+    /// Gives an alert on the ring's series the opposite class by an annotation.
+    fn override_class(&mut self) {
+        let can_change = |it: &Rule| {
+            it.alert.is_some()
+                && !it.is_undivided
+                && !it.expression.reads_alerts
+                && it.expression.senders.iter().eq(RING)
+        };
+        let rules = &mut self.set.rules;
+        let at = self.dice.pick(&(0..rules.len()).filter(|at| can_change(&rules[*at])).collect::<Vec<_>>());
+        rules[at].class = if rules[at].class == Class::Waits { Class::Silence } else { Class::Waits };
+        rules[at].has_class_annotation = true;
     }
 
     fn add_reader_of_alerts(&mut self) {
@@ -189,8 +243,7 @@ impl Generator<'_> {
     fn record(&mut self, expression: Expression) -> Expression {
         let waits = expression.reads_alerts || expression.senders.contains(&Sender::Ring);
         let schedule = self.schedule_for(&expression);
-        let rule = self.add(expression.clone(), None, if waits { Class::Waits } else { Class::OtherSender }, schedule);
-        Expression { text: rule.name.clone(), inputs: [rule.source()].into(), ..expression }
+        self.add(expression, None, if waits { Class::Waits } else { Class::OtherSender }, schedule).selector()
     }
 
     /// Adds an alert that has this class unless it becomes one of the ring's own.
@@ -229,11 +282,42 @@ impl Generator<'_> {
             class,
             schedule,
             is_undivided: false,
+            has_class_annotation: false,
             chain_ms,
             awaited: Vec::new(),
             awaits_cycle: false,
         });
         rules.last_mut().unwrap()
+    }
+}
+
+/// Passes the classes on in both directions until none changes.
+fn spread_classes(rules: &mut [Rule]) {
+    loop {
+        let before: Vec<Class> = rules.iter().map(|rule| rule.class).collect();
+        pass_classes_to_inputs(rules);
+        pass_classes_to_readers(rules);
+        if rules.iter().map(|rule| rule.class).eq(before) {
+            return;
+        }
+    }
+}
+
+/// A rule is on time if it combines other input with a recording that has stored results without the ring's samples.
+fn pass_classes_to_readers(rules: &mut [Rule]) {
+    // For each recording, the class that it passes on: its own, or that of an input.
+    let mut passed: BTreeMap<Source, Class> = BTreeMap::new();
+    for rule in rules.iter_mut().filter(|rule| rule.expression.senders.contains(&Sender::Ring)) {
+        let inputs = &rule.expression.inputs;
+        let of_inputs = inputs.iter().filter_map(|input| passed.get(input).copied()).max().unwrap_or(Class::Waits);
+        let is_own_alert = rule.alert.is_some() && rule.schedule.is_own;
+        let has_fixed_class = rule.has_class_annotation || rule.expression.reads_alerts || is_own_alert;
+        if inputs.len() > 1 && !has_fixed_class {
+            rule.class = rule.class.max(of_inputs);
+        }
+        if rule.alert.is_none() {
+            passed.insert(rule.source(), rule.class.max(of_inputs));
+        }
     }
 }
 

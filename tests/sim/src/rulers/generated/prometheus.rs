@@ -45,9 +45,10 @@ impl<'a> Prometheus<'a> {
             let time_ms = tick_ms - rule.schedule.offset_ms;
             let mut results = self.results(rule, tick_ms).await;
             if rule.class != Class::Waits && self.timeline.may_wait(rule, rule.schedule.start_ms(tick_ms)) {
-                // It keeps what it got from incomplete input, staleness markers too. The catch-up adds the rest.
+                // It keeps what it got from incomplete input, staleness markers too. The catch-up adds the rest, unless the
+                // recording is undivided.
                 let has_sample = |labels| stored.0.get(labels).is_some_and(|samples| samples.contains_key(&time_ms));
-                if !results.iter().any(|result| result.keys().all(has_sample)) {
+                if !rule.is_undivided && !results.iter().any(|result| result.keys().all(has_sample)) {
                     outcome = outcome.and(Err(difference(time_ms, &stored.at(time_ms), &results).context("gap")));
                 }
                 continue;

@@ -37,7 +37,7 @@ pub(super) enum Class {
     Waits,
     /// It is on time once the other sender is found.
     OtherSender,
-    /// It is on time, for an alert that the silence of the site can start.
+    /// It is on time from the start of an outage, as for an alert that the silence of the site can start.
     Silence,
 }
 
@@ -69,8 +69,10 @@ pub(super) struct Rule {
     pub(super) alert: Option<Durations>,
     pub(super) class: Class,
     pub(super) schedule: Schedule,
-    /// Whether it is in the undivided group of its schedule.
+    /// Whether it mixes sites, or shares a recording with a rule of its group that does.
     pub(super) is_undivided: bool,
+    /// Whether an annotation gives the alert its class.
+    pub(super) has_class_annotation: bool,
     /// The longest time that a sample takes to reach it: the interval and the offset of each group on the way.
     pub(super) chain_ms: i64,
     /// The groups that its group reads, also through others. Its replay waits for them.
@@ -107,14 +109,13 @@ impl RuleSet {
         let mut groups = Vec::new();
         for schedule in &self.schedules {
             let rules = || self.rules.iter().filter(|rule| rule.schedule == *schedule);
-            let divided = rules().filter(|rule| !rule.is_undivided).map(Rule::to_string);
             let scope = Labels::from_pairs(schedule.is_own.then_some(("cluster", SITE)));
-            groups.extend(schedule.group("group", divided.collect()).map(|group| group.within(&scope)));
+            groups.extend(
+                schedule.group("group", rules().map(Rule::to_string).collect()).map(|group| group.within(&scope)),
+            );
             let twins = rules().filter(|rule| rule.class != Class::Waits).map(Rule::twin);
-            let undivided = twins.chain(rules().filter(|rule| rule.is_undivided).map(Rule::to_string));
             // A group with a limit is not divided.
-            groups
-                .extend(schedule.group("undivided", undivided.collect()).map(|group| Group { limit: 1_000, ..group }));
+            groups.extend(schedule.group("undivided", twins.collect()).map(|group| Group { limit: 1_000, ..group }));
         }
         groups
     }
@@ -163,6 +164,11 @@ impl Rule {
         Source::Rule(self.name.clone())
     }
 
+    /// The selector of a recording's results.
+    pub(super) fn selector(&self) -> Expression {
+        Expression { text: self.name.clone(), inputs: [self.source()].into(), ..self.expression.clone() }
+    }
+
     pub(super) fn twin_name(&self) -> String {
         format!("twin:{}", self.name)
     }
@@ -180,7 +186,12 @@ impl fmt::Display for Rule {
         match self.alert {
             None => write!(f, "{{record: '{name}', expr: '{text}'}}"),
             Some(Durations { hold_ms, keep_ms }) => {
-                write!(f, "{{alert: {name}, expr: '{text}', for: {hold_ms}ms, keep_firing_for: {keep_ms}ms}}")
+                write!(f, "{{alert: {name}, expr: '{text}', for: {hold_ms}ms, keep_firing_for: {keep_ms}ms")?;
+                if self.has_class_annotation {
+                    let class = if self.class == Class::Waits { "waits" } else { "on_time" };
+                    write!(f, ", annotations: {{ringwood_class: {class}}}")?;
+                }
+                f.write_str("}")
             }
         }
     }
