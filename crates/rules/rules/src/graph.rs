@@ -228,10 +228,16 @@ pub(crate) fn only_metric(selector: &[Matcher]) -> Option<&str> {
     selector.iter().find(|it| it.name() == METRIC_NAME && it.op() == MatchOp::Equal).map(Matcher::value)
 }
 
-/// Whether a selector asks for a metric, by its name or by a regular expression.
+/// Whether a selector asks for a metric, by its name or by a regular expression. An expression for all metrics, as in a rule
+/// about cardinality, asks for none: it would tie the class and the division of all other rules to that rule.
 fn names(selector: &[Matcher], metric: &str) -> bool {
     let of_name = || selector.iter().filter(|it| it.name() == METRIC_NAME);
-    of_name().any(|it| matches!(it.op(), MatchOp::Equal | MatchOp::Regex)) && of_name().all(|it| it.matches(metric))
+    let asks = |it: &Matcher| match it.op() {
+        MatchOp::Equal => true,
+        MatchOp::Regex => ![".*", ".+"].contains(&it.value()),
+        _ => false,
+    };
+    of_name().any(asks) && of_name().all(|it| it.matches(metric))
 }
 
 /// Those matchers for the results of a recording that also hold for the series that these come from.

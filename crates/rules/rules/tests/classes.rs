@@ -275,6 +275,15 @@ fn only_the_rules_that_share_results_with_a_rule_that_mixes_sites_stay_undivided
 }
 
 #[test]
+fn a_rule_about_all_metrics_affects_no_other_rule() {
+    let cardinality = "{alert: Many, expr: 'count by (__name__) ({__name__=~`.+`}) > 9'}";
+    let rules =
+        group("g", &format!("{RATES}, {{record: low, expr: requests < 1}}, {{alert: Low, expr: low}}, {cardinality}"));
+    assert_eq!(divided(rules.clone(), DivisionUnit::Rule), ["requests", "errors", "low", "Low"]);
+    assert_eq!(on_time(&[rules], &[]), ["requests", "low", "Low"]);
+}
+
+#[test]
 fn the_divided_rules_of_a_group_await_only_their_own_inputs() {
     let groups = [
         group("a", "{record: own, expr: by_site + copy}, {record: all, expr: sum(other)}"),
