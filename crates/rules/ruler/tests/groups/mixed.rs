@@ -194,3 +194,37 @@ async fn an_alert_that_has_ended_while_undivided_does_not_return_with_the_divisi
     world.sleep(1).await;
     assert_eq!(firing(&ruler), second);
 }
+
+#[tokio::test(start_paused = true)]
+async fn rulers_that_share_the_sites_of_a_group_evaluate_its_undivided_rules_once() {
+    const SITES: usize = 64;
+    let world = World::new();
+    for number in 0..SITES {
+        Site::start(&world, format!("site-{number}").leak(), Link::Up);
+    }
+    let rulers = ["a", "b", "c", "d"].map(|name| world.start_named(name, BUSY, HOUR));
+    world.sleep(1).await;
+    // A rule of these rulers may have two results, so the rules select one site of each owner.
+    let chosen: Vec<String> = rulers.iter().filter_map(|ruler| ruler.groups().remove(0).sites?.owned.pop()).collect();
+    let busy = BUSY.replace("requests", &format!("requests{{cluster=~`{}`}}", chosen.join("|")));
+    let load = |neighbours: &str| {
+        let group = format!("{{name: g, rules: [{busy}, {{record: sites, expr: count(up)}}, {neighbours}]}}");
+        rulers.iter().for_each(|ruler| ruler.load(&group));
+    };
+    load("");
+    world.sleep(2).await;
+    let all_firing = || rulers.iter().flat_map(firing).collect::<BTreeSet<_>>();
+    let owners_of =
+        |rule: usize| rulers.iter().filter(|ruler| ruler.groups()[0].rules[rule].last_evaluation_ms.is_some()).count();
+    let before = all_firing();
+    assert_eq!((before.len(), owners_of(1), owners_of(2)), (2, 2, 1));
+    for (neighbour, owners) in [("{record: total, expr: sum(speed)}, {record: copy, expr: up}", 1), ("", 2)] {
+        load(neighbour);
+        world.sleep(1).await;
+        assert_eq!((&all_firing(), owners_of(1)), (&before, owners));
+    }
+    for (expression, value) in [("last_over_time(sites[1s])", SITES as f64), ("count(last_over_time(speed[1s]))", 2.0)]
+    {
+        assert_eq!(world.at_ticks(&rulers[0], expression, 10).await[..9], [Some(value); 9], "{expression}");
+    }
+}
