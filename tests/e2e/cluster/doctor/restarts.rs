@@ -83,6 +83,15 @@ impl Site {
         let series = encode_series(&labels, &[(1.0, stdx::Clock::system().wall_ms())], &[]);
         assert_eq!(post_with(self.port, "/api/v1/write", &[], &compress(&series)).unwrap().0, 204);
     }
+
+    /// Pushes one series as two senders, of which the second is a moment behind.
+    fn push_twins(&self) {
+        let now_ms = stdx::Clock::system().wall_ms();
+        for time_ms in [now_ms, now_ms - 1] {
+            let series = encode_series(&[("__name__", "interleaved"), ("cluster", "east")], &[(1.0, time_ms)], &[]);
+            assert_eq!(post_with(self.port, "/api/v1/write", &[], &compress(&series)).unwrap().0, 204);
+        }
+    }
 }
 
 fn stop(running: Running) {
@@ -143,6 +152,7 @@ fn what_has_worked_is_missed_after_a_restart_and_what_was_removed_is_not() {
     let expected = [
         "rules of tenant pay as they are written",
         "two sites push with the same label",
+        "keeps receiving the same series out of order",
         "Job emptied of the ring without a name delivers no samples any more: its pages are empty",
         "ctl forget job/slow",
         "no target is discovered",
@@ -153,6 +163,7 @@ fn what_has_worked_is_missed_after_a_restart_and_what_was_removed_is_not() {
     let problems = site.wait_for(&expected, || {
         site.push("east", "a", "east");
         site.push("east", "c", "north");
+        site.push_twins();
         // The first exceeds query_max_series once all jobs have been scraped.
         query(site.port, "up");
         assert!(query(site.port, "vector(1)[1h:1s]").is_null());
