@@ -62,6 +62,19 @@ impl Change {
         let rollout = (2 * before.alive - before.ended).clamp(0, before.alive.max(0));
         now.alive - before.alive + (now.ended - before.ended - rollout).max(0)
     }
+
+    /// Whether the scope has grown at more than [`RATE_FACTOR`] times a rate.
+    fn outgrows(self, rate: Rate) -> bool {
+        i128::from(self.growth()) * i128::from(rate.before)
+            > RATE_FACTOR * i128::from(rate.growth) * i128::from(self.before.alive)
+    }
+}
+
+/// By how many series some scopes have grown, and how many live series they had before.
+#[derive(Clone, Copy)]
+struct Rate {
+    growth: i64,
+    before: i64,
 }
 
 /// The culprits among the leaves: none, one, or two that share the growth. A scope must have grown by `notable` series to be one.
@@ -101,33 +114,38 @@ impl Search {
         self.by_shape.values().flat_map(of_shape).max_by_key(|(_, growth)| *growth)
     }
 
-    /// Whether a scope grows much faster than the quiet scopes of its shape.
+    /// Whether a scope grows much faster than the quiet scopes that it can be compared with.
     fn stands_out(&self, scope: Scope, change: Change) -> bool {
         let shape = scope.shape();
-        let mut quiet = self.quiet_beside(scope, shape);
+        // An explosion may be most of the heads before growth is measured, and then has a lower rate than a small job that starts a
+        // few pods. So a scope with nearly all growth only has to outgrow its own job, whose `up` grows too if the job gets targets.
+        if shape.has_job && 100 * change.growth() >= CLEAR_PERCENT * self.total {
+            let job = Scope { metric: None, ..scope };
+            if self.quiet_rate(LEAF, |leaf| job.contains(leaf)).map_or(shape.has_metric, |it| change.outgrows(it)) {
+                return true;
+            }
+        }
+        // A tenant is compared with other tenants, and any other scope with the scopes of its own tenant.
+        let is_comparable = |other: Scope| TIERS[3].contains(&shape) || other.tenant == scope.tenant;
+        let mut quiet = self.quiet_rate(shape, is_comparable);
         if quiet.is_none() && (shape.has_job || shape.has_metric) {
             // An only job that gets more targets grows in all its metrics, `up` included.
-            quiet = self.quiet_beside(scope, LEAF);
+            quiet = self.quiet_rate(LEAF, is_comparable);
         }
         match quiet {
-            Some((growth, before)) => {
-                i128::from(change.growth()) * i128::from(before)
-                    > RATE_FACTOR * i128::from(growth) * i128::from(change.before.alive)
-            }
-            // A reserve would protect nobody from an only site or tenant.
+            Some(rate) => change.outgrows(rate),
+            // An only site or tenant has no neighbour that a reserve could protect.
             None => shape.has_metric && 2 * change.growth() > self.total,
         }
     }
 
-    /// The growth and the former size of all scopes of a shape that have grown little; `None` if there are none. A tenant is compared
-    /// with other tenants, and any other scope with those of its own tenant.
-    fn quiet_beside(&self, scope: Scope, shape: Shape) -> Option<(i64, i64)> {
-        let is_tenant = TIERS[3].contains(&shape);
-        let others = self.by_shape[&shape].iter().filter(|(other, _)| is_tenant || other.tenant == scope.tenant);
-        let quiet = others.map(|(_, change)| change).filter(|it| it.before.alive > 0 && it.growth() < self.notable);
+    /// The common rate of the wanted scopes of a shape that have grown little; `None` if there are no such scopes.
+    fn quiet_rate(&self, shape: Shape, is_wanted: impl Fn(Scope) -> bool) -> Option<Rate> {
+        let wanted = self.by_shape[&shape].iter().filter(|(scope, _)| is_wanted(**scope));
+        let quiet = wanted.map(|(_, change)| change).filter(|it| it.before.alive > 0 && it.growth() < self.notable);
         let (growth, before) =
             quiet.fold((0, 0), |(growth, before), it| (growth + it.growth(), before + it.before.alive));
-        (before > 0).then_some((growth.max(0), before))
+        (before > 0).then_some(Rate { growth: growth.max(0), before })
     }
 
     /// The narrowest scopes within a wide one that have most of its growth.

@@ -113,6 +113,24 @@ fn even_growth_has_no_culprit() {
 }
 
 #[test]
+fn an_explosion_that_fills_the_heads_stands_out_although_a_small_job_grows_at_a_higher_rate() {
+    let change =
+        |before, now| Change { before: Count { alive: before, ended: 0 }, now: Count { alive: now, ended: 0 } };
+    let fleet = |app_targets: Option<i64>| {
+        let mut leaves = BTreeMap::from([
+            (Scope::leaf("t", "", "app", "logins"), change(80_000, 88_000)),
+            (Scope::leaf("t", "", "db", "up"), change(100, 150)),
+        ]);
+        leaves.extend(app_targets.map(|now| (Scope::leaf("t", "", "app", "up"), change(100, now))));
+        Fleet(leaves)
+    };
+    let logins = Scope::leaf("t", "", "app", "logins");
+    assert_eq!(fleet(None).culprits(), [logins].into());
+    assert_eq!(fleet(Some(100)).culprits(), [logins].into());
+    assert_eq!(fleet(Some(110)).culprits(), [].into(), "the job has got a tenth more targets");
+}
+
+#[test]
 fn a_rollout_is_no_explosion_but_series_that_end_at_once_are() {
     let fleet = || Fleet::new(&["eu", "us", "asia", "africa"]);
     assert_eq!(fleet().scale(scope("", "app", ""), 0, 100).culprits(), [].into());
