@@ -10,6 +10,7 @@ mod level;
 mod lifecycle;
 mod orders;
 mod ownership;
+mod pressure;
 mod processes;
 mod quarantine;
 mod reshard;
@@ -49,6 +50,7 @@ use crate::placement::{self, Trend};
 use heartbeats::Heartbeat;
 
 pub(crate) use extension::Extension;
+pub use pressure::SERIES_BYTES;
 pub(crate) use site_hints::HINTS_LEASE;
 pub use slots::GiveSlot;
 pub use tenants::{GiveTenant, TenantSizing};

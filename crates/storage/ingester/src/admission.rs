@@ -157,7 +157,7 @@ async fn admit_each(
     if let Some(memory) = budget.reserve_below(Line::Pressure, &nodes, series.len() as u64, bytes) {
         return Some(Reserved { memory, _pending: None });
     }
-    tracker.follow_neighbours(&reports.culprits_of_neighbours());
+    tracker.follow_neighbours(&budget.culprits_of_neighbours());
     let site_label = replicas.client().state().site_label();
     let now = replicas.clock().now();
     let offer = Offer { tenant: &tenant, series: &series, view: &view, site_label: &site_label, now };

@@ -6,16 +6,13 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+pub(crate) use meta::SERIES_BYTES;
 use model::{NodeId, Timestamp};
 use parking_lot::Mutex;
-use proto::pressure::HeadPressure;
+use proto::pressure::{Culprit, HeadPressure};
 use shard::SeriesCounts;
 use stdx::{Clock, Instant, event};
 
-/// The estimated memory of a series: its labels, its index entry, and its samples until they are in a file.
-///
-/// A new series takes less at first. Counted by that, more series would be admitted than have room for their samples.
-pub(crate) const SERIES_BYTES: u64 = 600;
 /// Refused series count as needed for this time, which outlasts the usual intervals of scrapes.
 const REFUSAL_MEMORY: Duration = Duration::from_secs(120);
 /// For how long entries tell the shards that there is room again. Slower targets ask again after four of their intervals.
@@ -155,6 +152,7 @@ struct State {
 struct Neighbour {
     fill: Fill,
     split_off_bytes: u64,
+    culprits: Vec<Culprit>,
     received_at: Instant,
     /// What this node has needed at that time. The neighbour gets many of the same series before it reports again.
     own_needed_bytes: u64,
@@ -227,16 +225,23 @@ impl MemoryBudget {
         self.state.lock().copies = shards.div_ceil(led.max(1)).max(1) as u64;
     }
 
-    /// Sets what the nodes have reported that share a shard with this one.
-    pub(crate) fn set_neighbours(&self, reports: &[HeadPressure]) {
+    /// Notes what the nodes have reported that share a shard with this one.
+    pub(crate) fn set_neighbours(&self, reports: Vec<HeadPressure>) {
         let mut state = self.state.lock();
         let (received_at, own_needed_bytes) = (self.clock.now(), state.own_fill().needed_bytes);
-        let neighbour = |report: &HeadPressure| {
+        let neighbour = |report: HeadPressure| {
             let fill = Fill { needed_bytes: report.needed_bytes, limit_bytes: report.limit_bytes };
-            let split_off_bytes = report.split_off_bytes;
-            (NodeId(report.node_id), Neighbour { fill, split_off_bytes, received_at, own_needed_bytes })
+            let HeadPressure { node_id, split_off_bytes, culprits, .. } = report;
+            (NodeId(node_id), Neighbour { fill, split_off_bytes, culprits, received_at, own_needed_bytes })
         };
-        state.neighbours = reports.iter().map(neighbour).collect();
+        // A new leader of meta has no report of a neighbour until the neighbour has reached it.
+        state.neighbours.retain(|_, former| received_at < former.received_at + NEIGHBOUR_MEMORY);
+        state.neighbours.extend(reports.into_iter().map(neighbour));
+    }
+
+    /// The culprits that the nodes have found which share a shard with this one.
+    pub(crate) fn culprits_of_neighbours(&self) -> Vec<Culprit> {
+        self.state.lock().neighbours.values().flat_map(|neighbour| neighbour.culprits.clone()).collect()
     }
 
     /// The estimate that a measurement which begins now will replace.

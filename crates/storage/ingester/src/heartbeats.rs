@@ -126,8 +126,7 @@ impl Heartbeats {
             match self.client.heartbeat(request, HEARTBEAT_LIMIT).await {
                 Ok(reply) => {
                     self.time.observe(asked, reply.wall_ms);
-                    budget.set_neighbours(&reply.neighbours);
-                    growth.set_neighbours(reply.neighbours);
+                    budget.set_neighbours(reply.neighbours);
                 }
                 Err(error) if error.kind == ErrorKind::Rejected => return error.message,
                 Err(error) => tracing::debug!(%error, "heartbeat failed"),

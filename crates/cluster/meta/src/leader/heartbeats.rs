@@ -1,13 +1,12 @@
 //! The heartbeats of ingesters, and what follows from them: the leaders of shards and the cluster's time.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_state::{ClusterState, NodeState};
 use model::{NodeId, ShardId};
 use proto::meta;
-use proto::pressure::HeadPressure;
 use tokio::time::Instant;
 use transport::{ErrorKind, RpcError};
 
@@ -53,20 +52,6 @@ impl Leader {
         }
         observed.heartbeats.insert(node, new);
         Ok(())
-    }
-
-    /// How full the heads of the ingesters are that share a shard with the sender of a heartbeat. An ingester that has stopped
-    /// reporting is left out, so that its last report does not keep the others from admitting series.
-    pub(crate) fn pressure_of_neighbours(&self, request: &meta::HeartbeatRequest) -> Vec<HeadPressure> {
-        let shards = request.replicas.iter().filter(|report| report.shard != ShardId::META.0);
-        let mut nodes: BTreeSet<u64> = shards.flat_map(|it| it.voters.iter().chain(&it.learners)).copied().collect();
-        nodes.remove(&request.node_id);
-        let now = self.clock.now();
-        let observed = self.observed.lock();
-        let heartbeats = nodes.into_iter().filter_map(|node| observed.heartbeats.get(&NodeId(node)));
-        let recent = heartbeats.filter(|heartbeat| now.duration_since(heartbeat.at) < LEASE);
-        let pressures = recent.filter_map(|heartbeat| heartbeat.request.pressure.as_ref());
-        pressures.map(|it| HeadPressure { culprits: it.culprits.clone(), refused: Vec::new(), ..*it }).collect()
     }
 
     /// Drops the heartbeats of nodes whose identities have ended.

@@ -146,18 +146,6 @@ impl Leader {
         full.is_none()
     }
 
-    /// How many more series the fullest node can take before its heads reach their reserve; `None` if no node tells.
-    pub(super) fn free_series(&self, observed: &LeaderObservations) -> Option<u64> {
-        let of_node = |node: &NodeId| {
-            let heartbeat = self.fresh_heartbeat(observed, *node)?;
-            let pressure = heartbeat.pressure.as_ref()?;
-            let series: u64 = heartbeat.replicas.iter().map(|replica| replica.series_count).sum();
-            let series_bytes = pressure.needed_bytes.checked_div(series)?;
-            (pressure.limit_bytes / 10 * 9).saturating_sub(pressure.needed_bytes).checked_div(series_bytes)
-        };
-        observed.heartbeats.keys().filter_map(of_node).min()
-    }
-
     /// The number of shards that the nodes and the series need, if it has differed enough for long enough.
     fn due_count(&self, state: &ClusterState, map: &ShardMap) -> Option<u32> {
         let series = self.series();
@@ -184,7 +172,7 @@ impl Leader {
         (now.duration_since(since) >= delay).then_some(needed)
     }
 
-    fn fresh_heartbeat<'a>(
+    pub(super) fn fresh_heartbeat<'a>(
         &self,
         observed: &'a LeaderObservations,
         node: NodeId,

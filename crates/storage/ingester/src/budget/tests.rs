@@ -66,10 +66,12 @@ async fn the_fullest_replica_of_a_shard_decides_for_as_long_as_it_reports() {
         limit_bytes: 200 * SERIES_BYTES,
         ..Default::default()
     };
-    budget.set_neighbours(&[report]);
+    budget.set_neighbours(vec![report]);
     assert_eq!([&NEIGHBOUR[..], &[]].map(|nodes| fitting(&budget, Line::Limit, nodes)), [50, 1000]);
     series.all.store(30, Ordering::Relaxed);
     assert_eq!(fitting(&budget, Line::Limit, &NEIGHBOUR), 20, "the neighbour has got these series, too");
+    budget.set_neighbours(Vec::new());
+    assert_eq!(fitting(&budget, Line::Limit, &NEIGHBOUR), 20, "a new leader of meta does not know the neighbour yet");
     tokio::time::advance(NEIGHBOUR_MEMORY).await;
     assert_eq!(fitting(&budget, Line::Limit, &NEIGHBOUR), 970);
 }
@@ -107,7 +109,7 @@ async fn the_copies_of_split_series_leave_the_reserve_to_others() {
 async fn the_copies_of_split_series_on_a_neighbour_leave_the_reserve_to_others() {
     let (budget, series) = budget(0);
     let [needed_bytes, limit_bytes, split_off_bytes] = [1300, 1000, 400].map(|series| series * SERIES_BYTES);
-    budget.set_neighbours(&[HeadPressure {
+    budget.set_neighbours(vec![HeadPressure {
         node_id: 2,
         needed_bytes,
         limit_bytes,

@@ -1,4 +1,4 @@
-//! What a node tells others about the growth of its heads, and what it has learned from them.
+//! What a node tells others about the growth of its heads.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,8 +30,6 @@ struct State {
     refused: Vec<RefusedSeries>,
     shards: BTreeMap<ShardId, ShardCount>,
     last_culprit_offer: Option<Instant>,
-    /// The culprits that other nodes have found.
-    of_neighbours: Arc<[Culprit]>,
 }
 
 impl Reports {
@@ -104,15 +102,6 @@ impl Reports {
     /// Whether a culprit has lately offered series.
     pub(crate) fn is_exploding(&self, now: Instant) -> bool {
         self.0.lock().last_culprit_offer.is_some_and(|at| now < at + EXPLOSION_MEMORY)
-    }
-
-    /// Sets what the nodes have reported that share a shard with this one.
-    pub(crate) fn set_neighbours(&self, reports: Vec<HeadPressure>) {
-        self.0.lock().of_neighbours = reports.into_iter().flat_map(|report| report.culprits).collect();
-    }
-
-    pub(crate) fn culprits_of_neighbours(&self) -> Arc<[Culprit]> {
-        self.0.lock().of_neighbours.clone()
     }
 }
 

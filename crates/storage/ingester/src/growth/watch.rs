@@ -21,7 +21,7 @@ pub(crate) async fn watch(replicas: Arc<Replicas>, mut file: PressureFile) {
         let room = admission.budget.least_room();
         let is_pressed = room.fill.free_bytes(Line::Pressure) == 0 || admission.budget.lacks(Resource::Memory);
         let mut tracker = admission.tracker.clone().lock_owned().await;
-        tracker.follow_neighbours(&admission.reports.culprits_of_neighbours());
+        tracker.follow_neighbours(&admission.budget.culprits_of_neighbours());
         if tracker.is_calm() && !is_pressed {
             if file.saved().is_none() {
                 continue;
