@@ -25,7 +25,7 @@ impl Leader {
         let of_node = |node| {
             let heartbeat = observed.heartbeats.get(&NodeId(node))?;
             let has_stopped = now.duration_since(heartbeat.at) >= LEASE;
-            pressure_when_caught_up(&heartbeat.request, has_stopped, report_of_leader)
+            corrected_pressure(&heartbeat.request, has_stopped, report_of_leader)
         };
         nodes.into_iter().filter_map(of_node).collect()
     }
@@ -45,11 +45,11 @@ fn members(report: &ReplicaStatus) -> impl Iterator<Item = u64> {
     report.voters.iter().chain(&report.learners).copied()
 }
 
-/// The pressure of a node once the node has all series that the leaders of its shards have.
+/// The pressure of a node, corrected by the series that the leaders of its shards have.
 ///
-/// A node that is down or lags will get these series, whether they fit or not. So its own report says too little during an explosion,
-/// and the last report of a node that has stopped says too much after an early drop.
-fn pressure_when_caught_up<'a>(
+/// A node that lags or is down will get these series whether they fit or not, and it may still have series that the leaders have
+/// dropped. So a culprit is judged by the larger of the two sizes, and all other senders by the smaller one.
+fn corrected_pressure<'a>(
     heartbeat: &'a HeartbeatRequest,
     has_stopped: bool,
     report_of_leader: impl Fn(ShardId) -> Option<&'a ReplicaStatus>,
@@ -58,10 +58,24 @@ fn pressure_when_caught_up<'a>(
     let newest = data_replicas(heartbeat).map(|own| report_of_leader(ShardId(own.shard)).unwrap_or(own));
     let kept = newest.filter(|report| members(report).any(|node| node == heartbeat.node_id));
     let due_bytes = kept.map(|report| report.series_count).sum::<u64>() * SERIES_BYTES;
+    if has_stopped {
+        // A node that has stopped can't take its culprits back, and does not tell which of its series are copies.
+        let (culprits, refused) = Default::default();
+        return Some(HeadPressure {
+            needed_bytes: due_bytes,
+            split_off_bytes: due_bytes,
+            culprits,
+            refused,
+            ..*reported
+        });
+    }
+    let own_bytes = data_replicas(heartbeat).map(|own| own.series_count).sum::<u64>() * SERIES_BYTES;
+    let needed_bytes = reported.needed_bytes.max(due_bytes);
+    let least_bytes = reported.needed_bytes.saturating_sub(own_bytes.saturating_sub(due_bytes));
     Some(HeadPressure {
-        needed_bytes: if has_stopped { due_bytes } else { reported.needed_bytes.max(due_bytes) },
-        // A node that has stopped can't take its culprits back.
-        culprits: if has_stopped { Vec::new() } else { reported.culprits.clone() },
+        needed_bytes,
+        split_off_bytes: reported.split_off_bytes + (needed_bytes - least_bytes),
+        culprits: reported.culprits.clone(),
         refused: Vec::new(),
         ..*reported
     })
@@ -101,15 +115,19 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_lags_or_has_stopped_is_as_full_as_the_leaders_of_its_shards_make_it() {
+    fn a_node_that_lags_or_has_stopped_holds_back_only_culprits() {
         let heartbeat = heartbeat(Vec::new());
+        // The series that count for a culprit, and those that count for other senders.
         let series = |has_stopped, leader: ReplicaStatus| {
             let report_of_leader = |shard: ShardId| (shard.0 == leader.shard).then_some(&leader);
-            pressure_when_caught_up(&heartbeat, has_stopped, report_of_leader).unwrap().needed_bytes / SERIES_BYTES
+            let pressure = corrected_pressure(&heartbeat, has_stopped, report_of_leader).unwrap();
+            [pressure.needed_bytes, pressure.needed_bytes - pressure.split_off_bytes].map(|bytes| bytes / SERIES_BYTES)
         };
-        assert_eq!([false, true].map(|has_stopped| series(has_stopped, replica(1, 700, &[1, 2]))), [800, 800]);
-        assert_eq!([false, true].map(|has_stopped| series(has_stopped, replica(1, 10, &[1, 2]))), [200, 110]);
-        assert_eq!(series(true, replica(1, 700, &[2, 3])), 100, "the replica has moved to another node");
+        assert_eq!(series(false, replica(1, 700, &[1, 2])), [800, 200]);
+        assert_eq!(series(false, replica(1, 10, &[1, 2])), [200, 110]);
+        assert_eq!(series(true, replica(1, 700, &[1, 2])), [800, 0]);
+        assert_eq!(series(true, replica(1, 10, &[1, 2])), [110, 0]);
+        assert_eq!(series(true, replica(1, 700, &[2, 3])), [100, 0], "the replica has moved to another node");
     }
 
     #[test]
