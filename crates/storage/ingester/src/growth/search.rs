@@ -59,7 +59,7 @@ impl Change {
     /// count as soon as a scope has replaced all its series.
     pub(super) fn growth(self) -> i64 {
         let Self { before, now } = self;
-        let rollout = (2 * before.alive - before.ended).clamp(0, before.alive.max(0));
+        let rollout = (before.alive - before.ended).max(0);
         now.alive - before.alive + (now.ended - before.ended - rollout).max(0)
     }
 

@@ -138,6 +138,12 @@ fn a_rollout_is_no_explosion_but_series_that_end_at_once_are() {
 }
 
 #[test]
+fn series_that_were_replaced_once_before_the_baseline_are_no_rollout_again() {
+    let change = Change { before: Count { alive: 30_000, ended: 30_000 }, now: Count { alive: 30_000, ended: 36_000 } };
+    assert_eq!(change.growth(), 6000);
+}
+
+#[test]
 fn small_growth_has_no_culprit() {
     assert_eq!(Fleet::new(&["eu", "us"]).grow("us", "app", "new", NOTABLE - 1, 0).culprits(), [].into());
 }
