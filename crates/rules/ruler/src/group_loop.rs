@@ -130,6 +130,13 @@ impl GroupLoop {
             // The former owner may have ended before it evaluated the last tick.
             return FirstTick::LastDue;
         }
+        if order.group.rules.iter().any(|rule| rule.alerting().is_some()) {
+            // The first evaluation may be an interval away. It reads the saved alerts again, because the former owner may still
+            // change them.
+            let mut saved = Parts::new(order);
+            saved.prepare(order, order.tick(last_ms), &self.services).await;
+            self.show_restored(&mut saved);
+        }
         predecessor::first_tick(new, last_ms, &order.group, &self.services).await
     }
 
@@ -194,6 +201,10 @@ impl GroupLoop {
     ) -> BTreeSet<Part> {
         let services = &self.services;
         state.parts.prepare(order, tick, services).await;
+        if tick.may_be_repeated {
+            // The former owner stops showing the alerts, however long this evaluation takes.
+            self.show_restored(&mut state.parts);
+        }
         // The wait for backlogs also ends when a ring that has not returned becomes late. The states of the sites must show that.
         if services.storage.outage.backlog.wait_for_delivery().await {
             services.sites.wait_for_last_report().await;
@@ -302,6 +313,23 @@ impl GroupLoop {
                 tracing::warn!(file = group.file, group = group.name, %error, "can't record the evaluation of a rule group");
                 state.progress.note_gaps(|_| true);
             }
+        }
+    }
+
+    /// Shows the alerts of parts that this ruler has not evaluated yet.
+    fn show_restored(&self, parts: &mut Parts) {
+        let Some(saved_ms) = parts.show_alerts() else { return };
+        let restored = parts.status(&self.services.sites.now(), saved_ms, Duration::ZERO);
+        let mut status = self.status.lock();
+        if status.last_evaluation_ms.is_none() || !Arc::ptr_eq(&status.group, &restored.group) {
+            *status = GroupStatus { findings: status.findings.clone(), ..restored };
+            return;
+        }
+        // The health of the other parts is still that of their last evaluation.
+        status.sites = restored.sites;
+        for (shown, restored) in status.rules.iter_mut().zip(restored.rules) {
+            shown.state = restored.state;
+            shown.alerts = restored.alerts;
         }
     }
 

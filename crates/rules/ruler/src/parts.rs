@@ -149,6 +149,18 @@ impl Parts {
         (self.plan.ids.len() * QUERY_COST + rules().count() * PART_COST + results * RESULT_COST) as u64
     }
 
+    /// Puts the active alerts of the rules into their status. Returns the newest tick of these alerts; `None` if there are none.
+    pub(crate) fn show_alerts(&mut self) -> Option<i64> {
+        let mut newest_ms = None;
+        for (id, state) in self.states.values_mut().flat_map(|part| &mut part.rules) {
+            let Some(active_ms) = state.alerts().active().map(|alert| alert.active_at_ms).max() else { continue };
+            state.show_alerts(&self.plan.group.rules[self.plan.positions[id]]);
+            // Alerts that were restored from their series are of no known tick.
+            newest_ms = newest_ms.max(Some(state.alerts_tick_ms().max(active_ms)));
+        }
+        newest_ms
+    }
+
     /// The status of each rule in all parts together.
     pub(crate) fn rule_statuses(&self) -> Vec<RuleStatus> {
         let of_rule =

@@ -244,7 +244,7 @@ impl RuleState {
 
     /// Whether [`Self::evaluate`] needs the result of the expression.
     pub(crate) fn needs_result(&self, tick: Tick) -> bool {
-        !self.waits() && !self.needs_restoring() && !self.skips(tick)
+        !self.waits() && !self.needs_restoring() && (!self.skips(tick) || self.status.health == Health::Unknown)
     }
 
     fn skips(&self, tick: Tick) -> bool {
@@ -286,6 +286,9 @@ impl RuleState {
         let Turn { tick, started, places } = turn;
         if self.waits() || self.skips(tick) {
             self.keep_alerts(rule, group, tick, services);
+            if self.needs_result(tick) {
+                Box::pin(self.find_health(rule, group, turn, services, input)).await;
+            }
             return true;
         }
         let replayed = std::mem::take(&mut self.replayed);
@@ -338,6 +341,17 @@ impl RuleState {
         !outcome.is_err_and(|error| error.is_temporary)
     }
 
+    /// Evaluates a tick that the former owner has finished only to learn the health of the rule, which is not saved.
+    async fn find_health(&mut self, rule: &Rule, group: &Group, turn: Turn<'_>, services: &Services, input: Input<'_>) {
+        let _place = turn.places.acquire().await.expect("the semaphore is never closed");
+        let _permit = services.permits.present.acquire().await;
+        let alerts = self.alerts.clone();
+        let outcome = self.results(rule, group, turn.tick.at, services, input).await;
+        self.alerts = alerts;
+        self.status.last_evaluation_ms = Some(services.clock.wall_ms());
+        self.show_health(outcome.as_ref().err());
+    }
+
     /// Takes the state of the replay after a tick. If the rule waits, it sends these alerts instead of the frozen ones.
     pub(crate) fn follow(
         &mut self,
@@ -380,7 +394,8 @@ impl RuleState {
         self.status.last_error = failure.map_or_else(String::new, ToString::to_string);
     }
 
-    fn show_alerts(&mut self, rule: &Rule) {
+    /// Puts the active alerts into the status.
+    pub(crate) fn show_alerts(&mut self, rule: &Rule) {
         self.status.state = rule.alerting().map(|_| self.alerts.state());
         self.status.alerts = self.alerts.active().cloned().collect();
     }

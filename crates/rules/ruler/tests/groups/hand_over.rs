@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use futures::TryStreamExt;
 use model::{Matcher, TimeRange};
+use ruler::Health;
 use series::{Budget, Hints, Queryable, Samples, Select, Series};
 use shared_state::{Key, Listing, SharedState, Space};
 use stdx::CpuPool;
 
 use crate::site::{Link, Site};
-use crate::{Running, World, parse};
+use crate::{INTERVAL, Running, WAIT, World, parse};
 
 const RULES: &str = "{alert: Busy, expr: up, for: 1h}";
 
@@ -79,6 +80,27 @@ async fn a_ruler_that_repeats_the_first_tick_of_a_group_records_the_same_progres
     };
     let firsts: Vec<_> = chunks.into_iter().map(first_sample).collect();
     assert_eq!(firsts, [(firsts[0].0, 3615.0); 2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_ruler_that_has_just_started_shows_the_alerts_that_it_takes_over() {
+    // Without stored progress, the ruler can't tell that the last tick is one to repeat.
+    for (max_catch_up, health) in [(Duration::from_secs(3600), Health::Good), (Duration::ZERO, Health::Unknown)] {
+        let world = World::new();
+        let _site = Site::start(&world, "a", Link::Up);
+        let former = world.start_named("first", RULES, max_catch_up);
+        world.sleep(1).await;
+        let after_evaluation_ms = world.newest_tick(&former) + (2 * INTERVAL + WAIT).as_millis() as i64 + 2_000;
+        world.clock.sleep(Duration::from_millis((after_evaluation_ms - world.clock.wall_ms()).unsigned_abs())).await;
+        let former = [("first", former)];
+        let before = starts(&former);
+        assert_eq!(before.len(), 1);
+        let next = [("second", world.start_named("second", RULES, max_catch_up))];
+        former[0].1.ruler.drain(Duration::from_secs(2)).await;
+        world.clock.sleep(Duration::from_secs(1)).await;
+        assert_eq!(starts(&next), before);
+        assert_eq!(next[0].1.groups()[0].rules[0].health, health);
+    }
 }
 
 /// When the alert of each site began.
