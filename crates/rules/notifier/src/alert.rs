@@ -18,6 +18,8 @@ pub struct Alert {
     pub ends_at_ms: i64,
     /// Whether it still fires. Such an alert is not sent after `ends_at_ms`, when it would count as resolved.
     pub is_firing: bool,
+    /// Whether it fires only because its rule lacks present samples. It is not sent to an Alertmanager that has resolved it since.
+    pub is_kept: bool,
     /// The page that shows the alert's expression.
     pub generator_url: String,
 }
@@ -61,6 +63,7 @@ mod tests {
             starts_at_ms: 0,
             ends_at_ms: 0,
             is_firing: false,
+            is_kept: false,
             generator_url: String::new(),
         })
     }

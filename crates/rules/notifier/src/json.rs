@@ -91,6 +91,7 @@ mod tests {
             starts_at_ms,
             ends_at_ms,
             is_firing: false,
+            is_kept: false,
             generator_url: generator_url.to_owned(),
         })
     }

@@ -30,6 +30,7 @@
 
 mod alert;
 mod alertmanagers;
+mod deliveries;
 mod json;
 mod metrics;
 mod notifier;

@@ -114,6 +114,7 @@ mod tests {
             starts_at_ms: 0,
             ends_at_ms: 0,
             is_firing: false,
+            is_kept: false,
             generator_url: String::new(),
         };
         times.into_iter().map(|starts_at_ms| Arc::new(Alert { starts_at_ms, ..plain.clone() })).collect()

@@ -5,14 +5,16 @@ use std::time::Duration;
 
 use http::header::{CONTENT_TYPE, HeaderValue, USER_AGENT};
 use http_client::{HeaderMap, HttpClient, HttpError, Method, Request, parse_url};
+use model::Labels;
 use parking_lot::Mutex;
 use stdx::{Clock, Instant};
 
 use crate::alert::Alert;
+use crate::deliveries::Deliveries;
 use crate::json;
 use crate::metrics::AlertmanagerMetrics;
 use crate::queue::Queue;
-use crate::request::RequestError;
+use crate::request::{Endpoint, RequestError};
 use crate::warnings::Warnings;
 
 /// How much of an answer is read. Alertmanager's own are empty or one line; those of proxies are pages.
@@ -95,6 +97,7 @@ impl Sender {
 
     /// Sends alerts until the queue is closed and empty. There is no retry: rules send alerts again while they fire.
     pub(crate) async fn run(&self) {
+        let mut deliveries = Deliveries::new(self.clock.clone());
         while self.queue.has_more().await {
             let connection = self.connection.lock().clone();
             let mut alerts = self.queue.take(connection.batch_size);
@@ -109,8 +112,9 @@ impl Sender {
                     "dropped alerts that expired before they were sent"
                 );
             }
+            deliveries.remove_resolved(&mut alerts, &self.endpoint(&connection)).await;
             if !alerts.is_empty() {
-                self.deliver(&alerts, connection).await;
+                self.deliver(&alerts, connection, &mut deliveries).await;
             }
         }
     }
@@ -129,16 +133,29 @@ impl Sender {
             .then(|| format!("Alertmanager {} did not accept alerts: {error}", self.url))
     }
 
-    async fn deliver(&self, alerts: &[Arc<Alert>], connection: Connection) {
+    /// This Alertmanager for requests about alerts that are relabelled already.
+    fn endpoint(&self, connection: &Connection) -> Endpoint {
+        Endpoint {
+            url: self.url.clone(),
+            client: connection.client.clone(),
+            timeout: connection.timeout,
+            external_labels: Labels::empty(),
+            relabel: Vec::new(),
+        }
+    }
+
+    async fn deliver(&self, alerts: &[Arc<Alert>], connection: Connection, deliveries: &mut Deliveries) {
         let began = self.clock.now();
         let outcome = self.post(json::body(alerts), connection).await;
         *self.last_failure.lock() = outcome.as_ref().err().map(|error| (began, error.to_string()));
         match outcome {
             Ok(()) => {
+                deliveries.note_accepted(alerts);
                 self.metrics.latency.observe((self.clock.now() - began).as_secs_f64());
                 self.metrics.sent.inc_by(alerts.len() as u64);
             }
             Err(error) => {
+                deliveries.note_failed(alerts);
                 self.metrics.errors.inc_by(alerts.len() as u64);
                 self.metrics.dropped.inc_by(alerts.len() as u64);
                 if let Some(alerts) = self.failures.count(alerts.len(), &self.clock) {

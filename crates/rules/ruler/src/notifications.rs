@@ -36,8 +36,17 @@ impl Notifications {
         Context { external_labels: with_scope(context.external_labels, own), ..context }
     }
 
-    /// Sends the alerts that are due at a tick.
+    /// Sends the alerts that are due after an evaluation.
     pub(crate) fn send_due(&self, alerts: &mut Alerts, rule: &Rule, group: &Group, tick_ms: i64) {
+        self.send(self.take_due(alerts, group, tick_ms), rule, alerts.kept_ms());
+    }
+
+    /// Sends the alerts that are due at a tick without an evaluation. All firing ones count as kept.
+    pub(crate) fn send_kept(&self, alerts: &mut Alerts, rule: &Rule, group: &Group, tick_ms: i64) {
+        self.send(self.take_due(alerts, group, tick_ms), rule, Some(i64::MAX));
+    }
+
+    fn take_due(&self, alerts: &mut Alerts, group: &Group, tick_ms: i64) -> Vec<Alert> {
         let mut due = alerts.take_due(tick_ms, self.resend_delay, group.interval);
         // The time for which an alert is valid begins when it is sent, which is after the wait of its tick.
         let wait_ms = milliseconds(Schedule::of(group).wait);
@@ -48,10 +57,11 @@ impl Notifications {
             let first = stdx::Rng::from_seed(tick_ms.unsigned_abs()).below(due.len() as u64);
             due.rotate_left(first as usize);
         }
-        self.send(due, rule);
+        due
     }
 
-    pub(crate) fn send(&self, mut due: Vec<Alert>, rule: &Rule) {
+    /// Sends alerts. Those that have fired by `kept_ms` are kept, so they do not revive what an Alertmanager has resolved.
+    pub(crate) fn send(&self, mut due: Vec<Alert>, rule: &Rule, kept_ms: Option<i64>) {
         if due.is_empty() {
             return;
         }
@@ -65,6 +75,8 @@ impl Notifications {
             starts_at_ms: alert.fired_at_ms.unwrap_or(alert.active_at_ms),
             ends_at_ms: alert.resolved_at_ms.unwrap_or(alert.valid_until_ms),
             is_firing: alert.resolved_at_ms.is_none(),
+            is_kept: alert.resolved_at_ms.is_none()
+                && alert.fired_at_ms.is_some_and(|time_ms| Some(time_ms) <= kept_ms),
             generator_url: generator_url.clone(),
             // Only the notifier says whose alert it is.
             labels: if self.has_other_tenants { alert.labels.without(&[notifier::TENANT_LABEL]) } else { alert.labels },

@@ -266,7 +266,7 @@ impl RuleState {
             self.notified = Notified::AtNextTick;
         } else if !self.skips(tick) || self.alerts_tick_ms == tick_ms {
             // The former owner may have ended before it sent the alerts of this tick. Older ones may lack a change that it has not saved.
-            services.notifications.send_due(&mut self.alerts, rule, group, tick_ms);
+            services.notifications.send_kept(&mut self.alerts, rule, group, tick_ms);
         }
         if self.waits() && !self.is_ahead_of(tick) {
             self.alerts_tick_ms = tick_ms;
@@ -323,7 +323,7 @@ impl RuleState {
             Err(error) => {
                 // What has fired goes on, as far as anyone knows: its Alertmanagers would otherwise resolve it.
                 if error.is_temporary && rule.alerting().is_some() {
-                    services.notifications.send_due(&mut self.alerts, rule, group, tick.at.tick_ms);
+                    services.notifications.send_kept(&mut self.alerts, rule, group, tick.at.tick_ms);
                 }
                 Err(error)
             }
@@ -368,7 +368,7 @@ impl RuleState {
             return;
         }
         let paused = self.alerts.replace(&replayed.alerts, tick_ms);
-        services.notifications.send(paused, rule);
+        services.notifications.send(paused, rule, None);
         services.notifications.send_due(&mut self.alerts, rule, group, now_ms);
         self.knowledge = Knowledge::Complete;
         self.notified = Notified::Before;

@@ -1,5 +1,6 @@
 //! A ruler's process, and its Alertmanager.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use notifier::{Notifier, Notifiers};
 use parking_lot::Mutex;
 use ruler::Ruler;
 use rules::{Defaults, FileOptions, Group};
-use serde_json::Value;
+use serde_json::{Value, json};
 use shared_state::SharedState;
 use stdx::{ByteSize, Clock, CpuPool};
 use telemetry::Registry;
@@ -31,24 +32,40 @@ pub(crate) const WAIT: Duration = INTERVAL;
 pub(crate) struct Alertmanager {
     clock: Clock,
     received: Mutex<Vec<(i64, Value)>>,
+    /// The last message about each alert, by its labels.
+    newest: Mutex<BTreeMap<String, Value>>,
 }
 
 impl Alertmanager {
     pub(crate) fn new(clock: &Clock) -> Arc<Self> {
-        Arc::new(Self { clock: clock.clone(), received: Mutex::default() })
+        Arc::new(Self { clock: clock.clone(), received: Mutex::default(), newest: Mutex::default() })
     }
 
     /// The alerts so far, each with the time of its arrival in ms.
     pub(super) fn take(&self) -> Vec<(i64, Value)> {
         std::mem::take(&mut *self.received.lock())
     }
+
+    /// The answer to a request for its status or its active alerts.
+    fn answer(&self, path: &str) -> Value {
+        if path.ends_with("status") {
+            return json!({"uptime": "2020-01-01T00:00:00.000Z"});
+        }
+        let ends_ms = |alert: &Value| go_compat::parse_rfc3339(alert["endsAt"].as_str().unwrap()).unwrap();
+        self.newest.lock().values().filter(|alert| ends_ms(alert) > self.clock.wall_ms()).cloned().collect()
+    }
 }
 
 impl Transport for Alertmanager {
     fn round_trip(&self, outgoing: Outgoing) -> BoxFuture<'_, Result<http::Response<Body>, HttpError>> {
         async move {
+            if outgoing.request.method() == http::Method::GET {
+                let answer = self.answer(outgoing.request.uri().path());
+                return crate::scrapers::respond("application/json", answer.to_string()).await;
+            }
             let body = outgoing.request.into_body().collect().await.unwrap().to_bytes();
             let alerts = serde_json::from_slice::<Vec<Value>>(&body).unwrap();
+            self.newest.lock().extend(alerts.iter().map(|alert| (alert["labels"].to_string(), alert.clone())));
             self.received.lock().extend(alerts.into_iter().map(|alert| (self.clock.wall_ms(), alert)));
             crate::scrapers::respond("text/plain", String::new()).await
         }

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
 mod alertmanager;
+mod kept;
 mod queues;
 mod reload;
 mod requests;
@@ -22,6 +23,7 @@ fn alert(name: &str) -> Alert {
         starts_at_ms: 1_783_944_000_123,
         ends_at_ms: 1_783_944_240_000,
         is_firing: false,
+        is_kept: false,
         generator_url: "http://localhost:9090/graph?g0.expr=up&g0.tab=1".to_owned(),
     }
 }

@@ -21,6 +21,7 @@ mod site_labels;
 mod sites;
 mod storage;
 mod tenants;
+mod two_centres;
 mod wait;
 mod writers;
 

@@ -11,6 +11,11 @@ impl Alerts {
         self.kept_ms = time_ms;
     }
 
+    /// The time that [`Self::keep_those_fired_by`] has set.
+    pub fn kept_ms(&self) -> Option<i64> {
+        self.kept_ms
+    }
+
     /// Lets the pending alerts begin again.
     pub fn forget_pending(&mut self) {
         self.alerts.retain(|_, alert| alert.state != AlertState::Pending);

@@ -1,0 +1,190 @@
+//! Finds the kept alerts that an Alertmanager has resolved, so that they are not revived.
+//!
+//! Two centres can share Alertmanagers. One that has lost its samples repeats the alerts that fired before, while the other one
+//! sees them end. Alertmanager does not list resolved alerts. So an alert counts as resolved if it is missing although the same
+//! Alertmanager process has accepted it, and it has not expired. In any doubt the alert is sent.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::Labels;
+use serde::Deserialize;
+use serde_json::Value;
+use stdx::{Clock, Instant};
+
+use crate::alert::Alert;
+use crate::request::{Endpoint, RequestError};
+
+/// How long the alerts in the queue wait for a listing.
+const LISTING_LIMIT: Duration = Duration::from_secs(2);
+/// A listing is used for this long, ...
+const SHORTEST_REUSE: Duration = Duration::from_secs(1);
+/// ... or for this many times as long as it took, so that a large or slow Alertmanager is asked less often.
+const REUSE_FACTOR: u32 = 10;
+/// How far the clock of an Alertmanager may be behind.
+const CLOCK_TOLERANCE: Duration = Duration::from_secs(60);
+/// The time between two removals of expired alerts.
+const CLEANING_PAUSE: Duration = Duration::from_secs(60);
+
+/// The firing alerts that one Alertmanager has accepted.
+pub(crate) struct Deliveries {
+    clock: Clock,
+    /// By the hash of their labels.
+    alerts: HashMap<u64, Delivery>,
+    /// `None` if the last request for it has failed.
+    listing: Option<Listing>,
+    next_listing: Instant,
+    next_cleaning: Instant,
+}
+
+/// The last time that an alert was accepted.
+struct Delivery {
+    starts_at_ms: i64,
+    /// Until when the alert is valid. That goes on while its rule keeps a resolved alert.
+    ends_at_ms: i64,
+    accepted: Instant,
+    /// The process that is known to have had the alert.
+    holder: Option<Process>,
+    is_resolved: bool,
+}
+
+/// The active alerts of an Alertmanager.
+struct Listing {
+    asked: Instant,
+    process: Process,
+    /// The hashes of their labels.
+    alerts: HashSet<u64>,
+}
+
+/// One run of an Alertmanager, which loses its alerts when it ends.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Process {
+    /// By its own clock; `None` if it does not tell.
+    started_ms: Option<i64>,
+}
+
+#[derive(Deserialize)]
+struct ListedAlert {
+    labels: BTreeMap<String, String>,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum ListingError {
+    #[error(transparent)]
+    Request(#[from] RequestError),
+    #[error("bad response status {0}")]
+    Status(u16),
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    #[error("no answer within {LISTING_LIMIT:?}")]
+    Timeout,
+}
+
+impl Deliveries {
+    pub(crate) fn new(clock: Clock) -> Self {
+        let now = clock.now();
+        Self { clock, alerts: HashMap::new(), listing: None, next_listing: now, next_cleaning: now }
+    }
+
+    /// Removes the kept alerts that the Alertmanager has resolved. The Alertmanager is asked only if there are kept alerts.
+    pub(crate) async fn remove_resolved(&mut self, alerts: &mut Vec<Arc<Alert>>, endpoint: &Endpoint) {
+        if !alerts.iter().any(|alert| alert.is_kept && self.alerts.contains_key(&key_of(&alert.labels))) {
+            return;
+        }
+        self.update_listing(endpoint).await;
+        let Some(listing) = &self.listing else { return };
+        let (now, now_ms) = (self.clock.now(), self.clock.wall_ms());
+        let mut newly_resolved = 0;
+        alerts.retain(|alert| {
+            let Some(delivery) = self.alerts.get_mut(&key_of(&alert.labels)) else { return true };
+            let is_same = alert.starts_at_ms == delivery.starts_at_ms;
+            if !alert.is_kept || !is_same || delivery.ends_at_ms <= now_ms || listing.asked <= delivery.accepted {
+                return true;
+            }
+            let is_listed = listing.alerts.contains(&key_of(&alert.labels));
+            let accepted_ms = now_ms - (now - delivery.accepted + CLOCK_TOLERANCE).as_millis() as i64;
+            let was_running = listing.process.started_ms.is_some_and(|started_ms| started_ms < accepted_ms);
+            if !is_listed && (was_running || delivery.holder == Some(listing.process)) {
+                newly_resolved += usize::from(!std::mem::replace(&mut delivery.is_resolved, true));
+                delivery.ends_at_ms = alert.ends_at_ms;
+                return false;
+            }
+            // A receiver that tells neither its alerts nor its start may not keep alerts at all.
+            if is_listed || listing.process.started_ms.is_some() {
+                delivery.holder = Some(listing.process);
+            }
+            true
+        });
+        if newly_resolved > 0 {
+            tracing::info!(
+                alertmanager = endpoint.url,
+                alerts = newly_resolved,
+                "another sender has resolved kept alerts, so they are not sent again"
+            );
+        }
+    }
+
+    /// Notes that the Alertmanager has accepted alerts.
+    pub(crate) fn note_accepted(&mut self, alerts: &[Arc<Alert>]) {
+        let accepted = self.clock.now();
+        for alert in alerts {
+            let key = key_of(&alert.labels);
+            let holder = self.alerts.remove(&key).and_then(|before| before.holder);
+            if alert.is_firing {
+                let Alert { starts_at_ms, ends_at_ms, .. } = **alert;
+                self.alerts.insert(key, Delivery { starts_at_ms, ends_at_ms, accepted, holder, is_resolved: false });
+            }
+        }
+        if accepted >= self.next_cleaning {
+            self.next_cleaning = accepted + CLEANING_PAUSE;
+            let now_ms = self.clock.wall_ms();
+            self.alerts.retain(|_, delivery| delivery.ends_at_ms > now_ms);
+        }
+    }
+
+    /// Notes that a request with alerts has failed, so that their absence proves nothing.
+    pub(crate) fn note_failed(&mut self, alerts: &[Arc<Alert>]) {
+        for alert in alerts {
+            self.alerts.remove(&key_of(&alert.labels));
+        }
+    }
+
+    async fn update_listing(&mut self, endpoint: &Endpoint) {
+        let asked = self.clock.now();
+        if asked < self.next_listing {
+            return;
+        }
+        let listing = self.clock.timeout(LISTING_LIMIT, Listing::of(endpoint, asked)).await;
+        self.next_listing = asked + SHORTEST_REUSE.max((self.clock.now() - asked) * REUSE_FACTOR);
+        self.listing = match listing.unwrap_or(Err(ListingError::Timeout)) {
+            Ok(listing) => Some(listing),
+            Err(error) => {
+                tracing::debug!(alertmanager = endpoint.url, %error, "can't list alerts, so all kept alerts are sent");
+                None
+            }
+        };
+    }
+}
+
+impl Listing {
+    async fn of(endpoint: &Endpoint, asked: Instant) -> Result<Self, ListingError> {
+        let get = async |path| match endpoint.get(path).await? {
+            answer if answer.status == 200 => Ok(answer.body),
+            answer => Err(ListingError::Status(answer.status)),
+        };
+        let listed: Vec<ListedAlert> = serde_json::from_slice(&get("alerts").await?)?;
+        // In this order, a restart between the two requests is noticed.
+        let status: Value = serde_json::from_slice(&get("status").await?)?;
+        // Despite its name, this field has the time of the start.
+        let started_ms = status["uptime"].as_str().and_then(go_compat::parse_rfc3339);
+        let key = |alert: &ListedAlert| {
+            key_of(&Labels::from_pairs(alert.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()))))
+        };
+        Ok(Self { asked, process: Process { started_ms }, alerts: listed.iter().map(key).collect() })
+    }
+}
+
+fn key_of(labels: &Labels) -> u64 {
+    labels.series_hash().0
+}

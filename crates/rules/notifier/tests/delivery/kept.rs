@@ -1,0 +1,155 @@
+//! Kept alerts are not sent to an Alertmanager that has resolved them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use go_compat::{Decimals, format_rfc3339};
+use http_body_util::{BodyExt, Full};
+use http_client::{Body, HttpError, Outgoing, Transport};
+use notifier::{Alert, Notifier};
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+use stdx::{Clock, Instant, Tasks, TimeSource};
+use telemetry::Registry;
+
+use crate::{alert, connect};
+
+const START_MS: i64 = 1_783_944_000_000;
+const MINUTE: Duration = Duration::from_secs(60);
+
+/// A wall clock that runs like tokio's.
+struct Wall(Instant);
+
+impl TimeSource for Wall {
+    fn wall_ms(&self) -> i64 {
+        START_MS + Clock::system().now().duration_since(self.0).as_millis() as i64
+    }
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// The alerts of the last request, until the test resolves them.
+    active: Vec<Value>,
+    started_ms: Option<i64>,
+    /// The method of the requests that fail.
+    failing: Option<http::Method>,
+}
+
+#[derive(Debug, Default)]
+struct Alertmanager(Mutex<State>);
+
+impl Transport for Alertmanager {
+    fn round_trip(&self, outgoing: Outgoing) -> BoxFuture<'_, Result<http::Response<Body>, HttpError>> {
+        async move {
+            let (head, body) = outgoing.request.into_parts();
+            let body = body.collect().await.unwrap().to_bytes();
+            let mut state = self.0.lock();
+            let (status, answer) = if state.failing.as_ref() == Some(&head.method) {
+                (503, Value::Null)
+            } else if head.method == http::Method::POST {
+                state.active = serde_json::from_slice(&body).unwrap();
+                (200, Value::Null)
+            } else if head.uri.path().ends_with("status") {
+                (200, json!({"uptime": state.started_ms.map(|time_ms| format_rfc3339(time_ms, Decimals::Shortest))}))
+            } else {
+                (200, json!(state.active))
+            };
+            let body = Full::new(Bytes::from(answer.to_string())).map_err(|never| match never {}).boxed_unsync();
+            Ok(http::Response::builder().status(status).body(body).unwrap())
+        }
+        .boxed()
+    }
+}
+
+struct Test {
+    clock: Clock,
+    notifier: Notifier,
+    alertmanager: Arc<Alertmanager>,
+}
+
+impl Test {
+    /// Sends a firing alert to an Alertmanager that has started at a time, if it tells that.
+    async fn new(started_ms: Option<i64>) -> Self {
+        let clock = Clock::new(Wall(Clock::system().now()));
+        let alertmanager = Arc::new(Alertmanager(Mutex::new(State { started_ms, ..State::default() })));
+        let notifier = Notifier::with_transport(clock.clone(), &Registry::new(), &Tasks::new(), alertmanager.clone());
+        connect(&notifier, &["a"]);
+        let test = Self { clock, notifier, alertmanager };
+        assert!(test.fires_after(test.firing()).await);
+        test
+    }
+
+    fn firing(&self) -> Alert {
+        Alert { is_firing: true, starts_at_ms: START_MS, ends_at_ms: self.clock.wall_ms() + 240_000, ..alert("Hot") }
+    }
+
+    fn kept(&self) -> Alert {
+        Alert { is_kept: true, ..self.firing() }
+    }
+
+    /// Whether Alertmanager has the alert a minute after it was queued.
+    async fn fires_after(&self, alert: Alert) -> bool {
+        self.notifier.send(vec![alert]);
+        self.clock.sleep(MINUTE).await;
+        !self.alertmanager.0.lock().active.is_empty()
+    }
+
+    /// Whether a kept alert fires again after Alertmanager has dropped it.
+    async fn is_revived(&self) -> bool {
+        self.alertmanager.0.lock().active.clear();
+        self.fires_after(self.kept()).await
+    }
+}
+
+const LONG_AGO_MS: Option<i64> = Some(START_MS - 3_600_000);
+
+#[tokio::test(start_paused = true)]
+async fn a_resolved_alert_stays_resolved_until_an_evaluation_finds_it_again() {
+    let test = Test::new(LONG_AGO_MS).await;
+    for minute in 0..10 {
+        assert!(!test.is_revived().await, "minute {minute}");
+    }
+    assert!(test.fires_after(test.firing()).await);
+    assert!(!test.is_revived().await);
+    assert!(test.fires_after(Alert { starts_at_ms: START_MS + 1, ..test.kept() }).await, "it has started again");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_alertmanager_that_has_restarted_gets_the_alert_again() {
+    let test = Test::new(LONG_AGO_MS).await;
+    // Its clock is behind, so it seems to have started before it accepted the alert.
+    test.alertmanager.0.lock().started_ms = Some(START_MS - 30_000);
+    assert!(test.is_revived().await);
+    assert!(!test.is_revived().await, "the new process has resolved it");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_alertmanager_that_cannot_be_asked_gets_the_alert_again() {
+    let test = Test::new(LONG_AGO_MS).await;
+    test.alertmanager.0.lock().failing = Some(http::Method::GET);
+    assert!(test.is_revived().await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_alert_that_has_expired_or_was_refused_is_not_resolved() {
+    let test = Test::new(LONG_AGO_MS).await;
+    test.clock.sleep(4 * MINUTE).await;
+    assert!(test.is_revived().await);
+
+    *test.alertmanager.0.lock() =
+        State { started_ms: Some(test.clock.wall_ms()), failing: Some(http::Method::POST), active: Vec::new() };
+    assert!(!test.is_revived().await);
+    test.alertmanager.0.lock().failing = None;
+    assert!(test.is_revived().await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_receiver_without_a_start_time_has_resolved_only_what_it_has_listed() {
+    let test = Test::new(None).await;
+    assert!(test.is_revived().await && test.is_revived().await);
+    assert!(test.fires_after(test.kept()).await);
+    assert!(!test.is_revived().await);
+}
