@@ -53,6 +53,8 @@ pub(crate) struct Process {
     pub(crate) tenants: Tenants,
     /// The rules that a scraper offers to rulers.
     pub(crate) offering: Arc<ruler::Offering>,
+    /// How far the ingester has imported the history of Prometheus, for which rules wait.
+    pub(crate) import: ruler::ImportProgress,
 }
 
 impl Process {
@@ -86,6 +88,7 @@ impl Process {
         Ok(Self {
             bucket: open_bucket(&flags, &clock, &rng, &registry)?,
             peers: Peers::new(web_port.clone(), http, clock.clone()),
+            import: ruler::ImportProgress::default(),
             nodes,
             web_port,
             pools,

@@ -2,6 +2,7 @@
 
 mod state;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,11 +13,12 @@ use api::Notice;
 use bucket::Bucket;
 use cluster_state::{Client, day_range};
 use compactor::Destination;
-use import::{Context, Estimate, Event, Importer, Options, Plan, Source, Summary, Target};
+use import::{Context, DayOutcome, Estimate, Event, Importer, Options, Plan, Source, Summary, Target};
 use ingester::Ingester;
 use model::{TenantId, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use querier::{CacheLimits, Querier, QuerierEnv};
+use ruler::ImportProgress;
 use stdx::{Backoff, CpuPool, Disk, RealDisk, error_chain};
 use telemetry::Registry;
 
@@ -29,6 +31,12 @@ const RESERVE_BYTES: u64 = 256 << 20;
 /// The pauses after failed attempts.
 const SHORTEST_PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(600);
+/// After this many failed attempts, rules do not wait for the import any longer: a missed alert is worse than a false one.
+const AWAITED_ATTEMPTS: u32 = 3;
+/// The time before the start that is imported first. It has the states of alerts, and covers ranges of an hour.
+const NEWEST: Duration = Duration::from_secs(2 * 3600);
+/// The days of this time before the start are imported next. They cover ranges of a day.
+const RECENT: Duration = Duration::from_secs(26 * 3600);
 /// The pause between two log lines about the progress.
 const LOG_PAUSE: Duration = Duration::from_secs(30);
 /// How long the web pages say that the import has succeeded.
@@ -135,8 +143,10 @@ pub(crate) fn start(process: &Process, ingester: &Ingester, decision: Decision) 
         client: client.clone(),
         bucket: process.guarded_bucket(client),
         notice: notice.clone(),
+        progress: process.import.clone(),
         started: process.started,
     };
+    import.progress.begin();
     import.show("The history of Prometheus is being imported. Older samples are missing until then.".to_owned());
     process.tasks.spawn_until_stopped("prometheus-import", import.run());
     notice
@@ -151,13 +161,25 @@ struct Import {
     querier: Querier,
     bucket: Bucket,
     notice: ImportNotice,
+    /// Tells the rules of this process which samples are stored.
+    progress: ImportProgress,
     started: Timestamp,
+}
+
+/// What the periods of an attempt have imported together. Two periods can share a day.
+#[derive(Default)]
+struct Totals {
+    days: BTreeSet<i64>,
+    /// The days that are older than the retention.
+    expired_days: BTreeSet<i64>,
+    samples: u64,
 }
 
 impl Import {
     async fn run(self) {
         tracing::info!(folder = %self.folder.display(), tenant = %self.tenant, "importing the history of Prometheus in the background");
         let mut backoff = Backoff::new(SHORTEST_PAUSE, LONGEST_PAUSE, self.context.rng.fork());
+        let mut failed_attempts = 0;
         let summary = loop {
             let outcome = self.attempt().await;
             if let Err(error) = self.on_disk(remove_scratch).await {
@@ -174,6 +196,11 @@ impl Import {
                     self.show(format!(
                         "The import of the history of Prometheus has stopped, and will be tried again: {error}."
                     ));
+                    failed_attempts += 1;
+                    if failed_attempts == AWAITED_ATTEMPTS {
+                        tracing::warn!("rules go on without the history of Prometheus that is not imported yet");
+                        self.progress.end(Timestamp(self.context.clock.wall_ms()));
+                    }
                     self.context.clock.sleep(backoff.next_pause()).await;
                 }
             }
@@ -208,25 +235,72 @@ impl Import {
         let target = Target { destination, querier: self.querier.clone(), clock: clock.clone() };
         self.on_disk(|folder| remove_scratch(folder).and_then(|()| fs::create_dir(folder.join(SCRATCH_FOLDER))))
             .await?;
-        let mut options = Options { tenant: Some(self.tenant.clone()), ..Options::default() };
         let is_pending = self.on_disk(State::read).await? == Some(State::Pending);
         let mut resumed = if is_pending { Resumed::default() } else { self.on_disk(Resumed::read).await? };
-        if let Some(day) = resumed.last_day {
-            options.range = TimeRange::new(day_range(day).end(), Timestamp::MAX);
-        }
-        let plan = Plan::of(Source::Path(self.folder.clone()), options, &self.context).await?;
         // The estimate counts the days that are imported already, so it holds only before the first of them.
         if is_pending {
-            self.check_room(plan.estimate().unwrap_or_default())?;
+            self.check_room(self.plan(TimeRange::ALL).await?.estimate().unwrap_or_default())?;
             self.on_disk(|folder| State::Started.write(folder)).await?;
         }
+        let mut totals = Totals::default();
+        for start in self.period_starts() {
+            let first = resumed.last_day.map_or(start, |day| day_range(day).end().max(start));
+            let end = resumed.since.unwrap_or(Timestamp::MAX);
+            let is_oldest = start == Timestamp::MIN;
+            if first < end {
+                let plan = self.plan(TimeRange::new(first, end)).await?;
+                self.import_period(plan, is_oldest, &target, &mut resumed, &mut totals).await?;
+                if !is_oldest {
+                    resumed.since = Some(start);
+                    let reached = resumed.clone();
+                    self.on_disk(move |folder| reached.write(folder)).await?;
+                }
+            }
+            self.progress.reach(start, Timestamp(clock.wall_ms()));
+        }
+        let failures = resumed.failures;
+        let state = if failures.is_empty() { State::Complete } else { State::Incomplete(failures.clone()) };
+        self.on_disk(move |folder| state.write(folder)).await?;
+        let Totals { days, expired_days, samples } = totals;
+        Ok(Summary {
+            days: days.len(),
+            beyond_retention: expired_days.len(),
+            stored: samples,
+            failures,
+            ..Summary::default()
+        })
+    }
+
+    /// The starts of the periods that are imported one after the other. The newest samples come first, because rules wait for them.
+    fn period_starts(&self) -> [Timestamp; 3] {
+        let before = |time: Duration| self.started.as_ms() - time.as_millis() as i64;
+        let first_recent_day = before(RECENT).div_euclid(day_range(0).end().as_ms());
+        [Timestamp(before(NEWEST)), day_range(first_recent_day).start(), Timestamp::MIN]
+    }
+
+    async fn plan(&self, range: TimeRange) -> Result<Plan> {
+        let options = Options { tenant: Some(self.tenant.clone()), range, ..Options::default() };
+        Ok(Plan::of(Source::Path(self.folder.clone()), options, &self.context).await?)
+    }
+
+    /// Imports one period, oldest day first. Only the oldest period is long enough to be resumed by days.
+    async fn import_period(
+        &self,
+        plan: Plan,
+        is_oldest: bool,
+        target: &Target,
+        resumed: &mut Resumed,
+        totals: &mut Totals,
+    ) -> Result<()> {
+        let clock = &self.context.clock;
+        let history = if is_oldest { "history" } else { "recent history" };
         let mut logged = clock.now();
         let mut is_reading = false;
         let mut observe = |event| match event {
             Event::Progress(progress) => {
                 is_reading = true;
                 self.show(format!(
-                    "The history of Prometheus is being imported: {progress}. Older samples are missing until then."
+                    "The {history} of Prometheus is being imported: {progress}. Older samples are missing until then."
                 ));
                 if clock.now() - logged >= LOG_PAUSE {
                     logged = clock.now();
@@ -236,11 +310,16 @@ impl Import {
             Event::Day(day) => {
                 // Days are read in ascending order, and none is read again: its samples may have been deleted since. Those that
                 // need not be read are reported before the first progress.
-                if is_reading {
+                if is_reading && is_oldest {
                     resumed.last_day = Some(day.day);
                     if let Err(error) = resumed.write(&self.folder) {
                         tracing::warn!(%error, "can't record the progress of the import");
                     }
+                }
+                match day.outcome {
+                    DayOutcome::Stored(_) | DayOutcome::Incomplete { .. } => totals.days.extend([day.day]),
+                    DayOutcome::BeyondRetention => totals.expired_days.extend([day.day]),
+                    DayOutcome::AlreadyImported | DayOutcome::Planned(_) => {}
                 }
                 tracing::info!("import of Prometheus: {day}");
             }
@@ -255,12 +334,9 @@ impl Import {
                 }
             }
         };
-        let summary = Importer::new(&self.context, &mut observe).run(plan, &target).await?;
-        let summary = Summary { failures: resumed.failures, ..summary };
-        let state =
-            if summary.failures.is_empty() { State::Complete } else { State::Incomplete(summary.failures.clone()) };
-        self.on_disk(move |folder| state.write(folder)).await?;
-        Ok(summary)
+        let summary = Importer::new(&self.context, &mut observe).run(plan, target).await?;
+        totals.samples += summary.stored;
+        Ok(())
     }
 
     fn check_room(&self, estimate: Estimate) -> Result<()> {

@@ -106,7 +106,7 @@ impl CatchUp<'_> {
             work.next_ms().is_some() && wanted.get(part).is_some_and(|it| it.kind == work.wanted.kind)
         });
         let sites = services.sites.now();
-        let may_fill_gaps = services.storage.outage.backlog.allows_catch_up();
+        let may_fill_gaps = services.storage.outage.backlog.allows_catch_up() && !services.import.is_running();
         let is_due =
             |it: &Wanted| it.due <= services.clock.now() && (may_fill_gaps || matches!(it.kind, Kind::Replay { .. }));
         let mut new = BTreeMap::new();

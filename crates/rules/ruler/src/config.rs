@@ -14,6 +14,7 @@ use stdx::{ByteSize, Clock, Tasks};
 use telemetry::Registry;
 use tokio::sync::watch;
 
+use crate::import_wait::ImportProgress;
 use crate::query_log::QueryLog;
 use crate::storage::SeriesOf;
 
@@ -88,6 +89,8 @@ pub struct Environment {
     pub settings: tenant_settings::Tenants,
     /// Has the series.
     pub storage: SeriesOf,
+    /// The import into its own tenant for which rules wait, if this process runs one.
+    pub import: ImportProgress,
     /// Send alerts.
     pub notifiers: Notifiers,
     /// The clock.

@@ -97,6 +97,10 @@ impl Column<'_> {
         blocked: BTreeSet<Part>,
     ) -> Vec<Part> {
         let Stage { order, tick, services, places } = stage;
+        if services.import.holds_back(rule, &order.group, tick) {
+            self.states.iter_mut().for_each(|state| state.wait_for_import(rule, &order.group, tick, services));
+            return Vec::new();
+        }
         let started = services.clock.now();
         let asking = self.states.iter().filter(|state| state.needs_result(tick));
         // These would store results that are based on those of the previous tick.

@@ -23,7 +23,7 @@ use crate::restore::Continuity;
 use crate::schedule::{Schedule, Tick};
 use crate::services::Services;
 use crate::site_state::Action;
-use crate::status::GroupStatus;
+use crate::status::{GroupStatus, Health};
 
 /// Rulers learn of a new site within this time of each other, in ms. At a tick in between, none may have evaluated it.
 const NEW_SITE_MS: i64 = 3_000;
@@ -340,7 +340,7 @@ impl GroupLoop {
         let took = ended.map_or(Duration::ZERO, |ended| ended.saturating_duration_since(started));
         let evaluated = parts.status(&self.services.sites.now(), started_ms, took);
         let labels = metrics.labels_of(&order.group);
-        let failures = evaluated.rules.iter().filter(|rule| !rule.last_error.is_empty()).count();
+        let failures = evaluated.rules.iter().filter(|rule| rule.health == Health::Bad).count();
         metrics.evaluations.get_or_create(&labels).inc_by(evaluated.rules.len() as u64);
         metrics.failures.get_or_create(&labels).inc_by(failures as u64);
         metrics.evaluated(&order.group, started_ms, took);

@@ -16,7 +16,7 @@
 //! | `catch_up` | evaluates past ticks. `requests` connects it with the loop, and `progress` tells which ticks are missing |
 //! | `site_watch`, `outage_watch` | keep `sites` and `outage` current |
 //! | `services` | reads series (`storage`), stores them (`results`), sends alerts (`notifications`) and saves them (`saved`) |
-//! | `site_state`, `schedule`, `plan`, `division` | decide without I/O |
+//! | `site_state`, `schedule`, `import_wait`, `plan`, `division` | decide without I/O |
 
 mod backfill;
 mod backlog;
@@ -30,6 +30,7 @@ mod failure;
 mod from_series;
 mod group_loop;
 mod ids;
+mod import_wait;
 mod limits;
 mod links;
 mod lint;
@@ -71,6 +72,7 @@ mod unrecorded;
 
 pub use backfill::Backfill;
 pub use config::{Config, EngineOf, Environment};
+pub use import_wait::ImportProgress;
 pub use limits::{LimitError, Limits};
 pub use links::graph_link;
 pub use query_log::{EndedQuery, QueryLog};

@@ -10,6 +10,7 @@ use shared_state::{Found, SharedState, StateError};
 
 use crate::division::Part;
 use crate::failure::Failure;
+use crate::import_wait::ImportedAlerts;
 use crate::order::Order;
 use crate::part_state::PartState;
 use crate::plan::Plan;
@@ -112,6 +113,7 @@ impl<'a> Continuity<'a> {
             alerts.take_if(|labels| order.division.part_of(labels) != part);
             Some(Loaded { saved: Saved::of(&part), alerts, tick_ms })
         };
+        let imported = services.import.alerts(tick, services.alert_store.outage_tolerance);
         if let Some(mut loaded) = self.load_all(found, rule, &part).or_else(of_rest) {
             if loaded.alerts.has_unnamed() {
                 match from_series().await {
@@ -124,10 +126,13 @@ impl<'a> Continuity<'a> {
                 }
             }
             state.resume(loaded);
-        } else if found.upgraded_ago.is_some_and(|ago| ago <= services.alert_store.outage_tolerance)
+        } else if imported == ImportedAlerts::Pending {
+            // The rule waits for the import, and tries again at the next tick.
+        } else if imported == ImportedAlerts::Stored
+            || found.upgraded_ago.is_some_and(|ago| ago <= services.alert_store.outage_tolerance)
             || order.configured.has_twin(rule)
         {
-            // Earlier releases have left only series, and the key of a rule with a twin changes with its expression.
+            // Prometheus and earlier releases have left only series, and the key of a rule with a twin changes with its expression.
             state.begin_with(from_series().await?);
         } else {
             state.begin_with(Alerts::default());

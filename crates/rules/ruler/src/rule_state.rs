@@ -274,6 +274,14 @@ impl RuleState {
         self.show_alerts(rule);
     }
 
+    /// Passes a tick without an evaluation, because the history that the rule reads is not imported yet.
+    pub(crate) fn wait_for_import(&mut self, rule: &Rule, group: &Group, tick: Tick, services: &Services) {
+        services.notifications.send_kept(&mut self.alerts, rule, group, tick.at.tick_ms);
+        self.show_alerts(rule);
+        self.status.waits_for_import = true;
+        "the rule is not evaluated until the history that it reads is imported".clone_into(&mut self.status.last_error);
+    }
+
     /// Evaluates the rule, stores the result, and notifies Alertmanagers. Returns false if storage was unavailable.
     pub(crate) async fn evaluate(
         &mut self,
@@ -390,6 +398,7 @@ impl RuleState {
     }
 
     fn show_health(&mut self, failure: Option<&Failure>) {
+        self.status.waits_for_import = false;
         self.status.health = if failure.is_none() { Health::Good } else { Health::Bad };
         self.status.last_error = failure.map_or_else(String::new, ToString::to_string);
     }

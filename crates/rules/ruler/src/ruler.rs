@@ -116,6 +116,7 @@ impl Ruler {
             entry.group = group.clone();
             entry.is_configured = true;
         }
+        state.services.import.set_groups(&groups);
         state.publish(&groups);
         let metrics = state.configured.borrow().recorded_centrally();
         let recorded = series::PartlyLabeled { label: site_label.clone(), metrics };

@@ -11,6 +11,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::backlog::BacklogWait;
 use crate::config::{Config, Environment};
+use crate::import_wait::{ImportProgress, ImportWait};
 use crate::metrics::Metrics;
 use crate::notifications::Notifications;
 use crate::outage::Outage;
@@ -29,6 +30,7 @@ pub(crate) struct Services {
     pub(crate) unrecorded: Unrecorded,
     pub(crate) notifications: Notifications,
     pub(crate) alert_store: AlertStore,
+    pub(crate) import: ImportWait,
     pub(crate) sites: Arc<KnownSites>,
     pub(crate) permits: TenantPermits,
     pub(crate) metrics: Metrics,
@@ -76,6 +78,10 @@ impl Common {
                 clock: environment.clock.clone(),
             },
             unrecorded: Unrecorded::default(),
+            import: ImportWait::new(
+                if is_own { environment.import.clone() } else { ImportProgress::default() },
+                storage.lookback(),
+            ),
             notifications: Notifications {
                 tenant: tenant.clone(),
                 has_other_tenants: config.has_other_tenants,

@@ -40,6 +40,8 @@ pub struct RuleStatus {
     pub health: Health,
     /// Why the last evaluation failed; empty if it did not.
     pub last_error: String,
+    /// Whether the rule is not evaluated because the history that it reads is being imported. `last_error` says so, too.
+    pub waits_for_import: bool,
     /// How long the last evaluation took.
     pub evaluation_time: Duration,
     /// When the last evaluation began, in ms.
@@ -90,6 +92,7 @@ impl RuleStatus {
         let mut errors = Vec::new();
         for (part, status) in parts {
             all.health = all.health.max(status.health);
+            all.waits_for_import |= status.waits_for_import;
             all.evaluation_time = all.evaluation_time.max(status.evaluation_time);
             all.last_evaluation_ms = all.last_evaluation_ms.max(status.last_evaluation_ms);
             all.state = all.state.max(status.state);

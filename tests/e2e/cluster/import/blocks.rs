@@ -64,7 +64,8 @@ fn toggle_damage(block: &Path) {
 fn a_first_start_waits_for_room_resumes_and_names_damaged_blocks() {
     let Some(promtool) = tool("promtool") else { return };
     let folder = tempfile::tempdir().unwrap();
-    let end_day = now() / DAY - 1;
+    // Newer days would be imported first.
+    let end_day = now() / DAY - 2;
     let data = folder.path().join("data");
     let end = end_day * DAY;
     fs::create_dir(&data).unwrap();

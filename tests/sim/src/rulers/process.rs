@@ -106,6 +106,7 @@ pub(crate) fn start(
             Some(metrics) => querier.storage_for(tenant, consistency, metrics),
             None => querier.storage(tenant, consistency),
         }),
+        import: ruler::ImportProgress::default(),
         notifiers: Notifiers::new(notifier, config.tenant.clone()),
         clock: clock.clone(),
         registry,

@@ -3,11 +3,13 @@
 use std::path::Path;
 use std::{fs, io};
 
+use model::Timestamp;
 use stdx::{Disk, RealDisk};
 
 pub(super) const FILE: &str = "prometheus-import";
 const NEW_FILE: &str = "prometheus-import.new";
 const DAY_FILE: &str = "prometheus-import.day";
+const SINCE_FILE: &str = "prometheus-import.since";
 
 /// What has become of the data of Prometheus. The first line of the file is one word.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,9 +53,10 @@ impl State {
 
     /// Replaces the file durably.
     pub(super) fn write(self, folder: &Path) -> io::Result<Self> {
-        // The last day belongs to the import that ends or starts again.
+        // The progress belongs to the import that ends or starts again.
         if !matches!(self, Self::Complete | Self::Incomplete(_)) {
             RealDisk.remove(&folder.join(DAY_FILE))?;
+            RealDisk.remove(&folder.join(SINCE_FILE))?;
         }
         let text = match &self {
             Self::Incomplete(failures) => format!("{}\n{}", self.word(), failures.join("\n")),
@@ -64,9 +67,11 @@ impl State {
 }
 
 /// How far an import has come that has started. The cluster can't tell that: its samples may have been deleted since.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Resumed {
-    /// The UTC day up to which it has read the source.
+    /// The time from which on it has read the source, because the newest samples come first.
+    pub(super) since: Option<Timestamp>,
+    /// The UTC day up to which it has read the older samples.
     pub(super) last_day: Option<i64>,
     /// Why it has left samples out.
     pub(super) failures: Vec<String>,
@@ -78,15 +83,24 @@ impl Resumed {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             text => text.map(Some),
         };
-        let last_day = read(DAY_FILE)?.map(|text| text.trim().parse()).transpose();
-        let last_day = last_day.map_err(|error| io::Error::other(format!("the file {DAY_FILE}: {error}")))?;
-        Ok(Self { last_day, failures: read(FILE)?.unwrap_or_default().lines().skip(1).map(str::to_owned).collect() })
+        let read_number = |name| {
+            let number = read(name)?.map(|text| text.trim().parse::<i64>()).transpose();
+            number.map_err(|error| io::Error::other(format!("the file {name}: {error}")))
+        };
+        Ok(Self {
+            since: read_number(SINCE_FILE)?.map(Timestamp),
+            last_day: read_number(DAY_FILE)?,
+            failures: read(FILE)?.unwrap_or_default().lines().skip(1).map(str::to_owned).collect(),
+        })
     }
 
     /// Writes the failures first, so that no day is passed over without them.
     pub(super) fn write(&self, folder: &Path) -> io::Result<()> {
         if !self.failures.is_empty() {
             replace(folder, FILE, &format!("{}\n{}", State::Started.word(), self.failures.join("\n")))?;
+        }
+        if let Some(since) = self.since {
+            replace(folder, SINCE_FILE, &since.as_ms().to_string())?;
         }
         self.last_day.map_or(Ok(()), |day| replace(folder, DAY_FILE, &day.to_string()))
     }

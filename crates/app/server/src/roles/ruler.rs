@@ -124,6 +124,7 @@ impl RulerRole {
                 Some(metrics) => querier.storage_for(tenant, consistency, metrics),
                 None => querier.storage(tenant, consistency),
             }),
+            import: process.import.clone(),
             notifiers: notifiers.clone(),
             clock: clock.clone(),
             registry: registry.clone(),

@@ -7,6 +7,7 @@ mod catch_up;
 mod cluster;
 mod divided;
 mod hand_over;
+mod import;
 mod mixed;
 mod on_call;
 mod order;
@@ -72,6 +73,7 @@ struct World {
     storage: Arc<FakeStorage>,
     alertmanager: Arc<FakeAlertmanager>,
     scrapers: Tasks,
+    import: ruler::ImportProgress,
 }
 
 /// A running ruler.
@@ -101,6 +103,7 @@ impl World {
             storage: FakeStorage::new(),
             alertmanager: Arc::default(),
             scrapers: Tasks::new(),
+            import: ruler::ImportProgress::default(),
         }
     }
 
@@ -162,6 +165,7 @@ impl World {
             result_memory: ByteSize::mib(10),
             settings: settings.clone(),
             storage: Arc::new(move |tenant, consistency, _| storage.read(tenant, consistency)),
+            import: self.import.clone(),
             notifiers: Notifiers::new(notifier, TenantId::default()),
             clock,
             registry: registry.clone(),
