@@ -23,7 +23,7 @@ use crate::restore::Continuity;
 use crate::schedule::{Schedule, Tick};
 use crate::services::Services;
 use crate::site_state::Action;
-use crate::status::GroupStatus;
+use crate::status::{GroupStatus, Health};
 
 /// Rulers learn of a new site within this time of each other, in ms. At a tick in between, none may have evaluated it.
 const NEW_SITE_MS: i64 = 3_000;
@@ -130,6 +130,13 @@ impl GroupLoop {
             // The former owner may have ended before it evaluated the last tick.
             return FirstTick::LastDue;
         }
+        if order.group.rules.iter().any(|rule| rule.alerting().is_some()) {
+            // The first evaluation may be an interval away. It reads the saved alerts again, because the former owner may still
+            // change them.
+            let mut saved = Parts::new(order);
+            saved.prepare(order, order.tick(last_ms), &self.services).await;
+            self.show_restored(&mut saved);
+        }
         predecessor::first_tick(new, last_ms, &order.group, &self.services).await
     }
 
@@ -194,6 +201,10 @@ impl GroupLoop {
     ) -> BTreeSet<Part> {
         let services = &self.services;
         state.parts.prepare(order, tick, services).await;
+        if tick.may_be_repeated {
+            // The former owner stops showing the alerts, however long this evaluation takes.
+            self.show_restored(&mut state.parts);
+        }
         // The wait for backlogs also ends when a ring that has not returned becomes late. The states of the sites must show that.
         if services.storage.outage.backlog.wait_for_delivery().await {
             services.sites.wait_for_last_report().await;
@@ -305,6 +316,23 @@ impl GroupLoop {
         }
     }
 
+    /// Shows the alerts of parts that this ruler has not evaluated yet.
+    fn show_restored(&self, parts: &mut Parts) {
+        let Some(saved_ms) = parts.show_alerts() else { return };
+        let restored = parts.status(&self.services.sites.now(), saved_ms, Duration::ZERO);
+        let mut status = self.status.lock();
+        if status.last_evaluation_ms.is_none() || !Arc::ptr_eq(&status.group, &restored.group) {
+            *status = GroupStatus { findings: status.findings.clone(), ..restored };
+            return;
+        }
+        // The health of the other parts is still that of their last evaluation.
+        status.sites = restored.sites;
+        for (shown, restored) in status.rules.iter_mut().zip(restored.rules) {
+            shown.state = restored.state;
+            shown.alerts = restored.alerts;
+        }
+    }
+
     /// Updates the metrics and the status after an evaluation.
     fn show(&self, order: &Order, parts: &Parts, started: Instant, started_ms: i64) {
         let metrics = &self.services.metrics;
@@ -312,7 +340,7 @@ impl GroupLoop {
         let took = ended.map_or(Duration::ZERO, |ended| ended.saturating_duration_since(started));
         let evaluated = parts.status(&self.services.sites.now(), started_ms, took);
         let labels = metrics.labels_of(&order.group);
-        let failures = evaluated.rules.iter().filter(|rule| !rule.last_error.is_empty()).count();
+        let failures = evaluated.rules.iter().filter(|rule| rule.health == Health::Bad).count();
         metrics.evaluations.get_or_create(&labels).inc_by(evaluated.rules.len() as u64);
         metrics.failures.get_or_create(&labels).inc_by(failures as u64);
         metrics.evaluated(&order.group, started_ms, took);

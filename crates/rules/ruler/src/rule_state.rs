@@ -244,7 +244,7 @@ impl RuleState {
 
     /// Whether [`Self::evaluate`] needs the result of the expression.
     pub(crate) fn needs_result(&self, tick: Tick) -> bool {
-        !self.waits() && !self.needs_restoring() && !self.skips(tick)
+        !self.waits() && !self.needs_restoring() && (!self.skips(tick) || self.status.health == Health::Unknown)
     }
 
     fn skips(&self, tick: Tick) -> bool {
@@ -266,12 +266,20 @@ impl RuleState {
             self.notified = Notified::AtNextTick;
         } else if !self.skips(tick) || self.alerts_tick_ms == tick_ms {
             // The former owner may have ended before it sent the alerts of this tick. Older ones may lack a change that it has not saved.
-            services.notifications.send_due(&mut self.alerts, rule, group, tick_ms);
+            services.notifications.send_kept(&mut self.alerts, rule, group, tick_ms);
         }
         if self.waits() && !self.is_ahead_of(tick) {
             self.alerts_tick_ms = tick_ms;
         }
         self.show_alerts(rule);
+    }
+
+    /// Passes a tick without an evaluation, because the history that the rule reads is not imported yet.
+    pub(crate) fn wait_for_import(&mut self, rule: &Rule, group: &Group, tick: Tick, services: &Services) {
+        services.notifications.send_kept(&mut self.alerts, rule, group, tick.at.tick_ms);
+        self.show_alerts(rule);
+        self.status.waits_for_import = true;
+        "the rule is not evaluated until the history that it reads is imported".clone_into(&mut self.status.last_error);
     }
 
     /// Evaluates the rule, stores the result, and notifies Alertmanagers. Returns false if storage was unavailable.
@@ -286,6 +294,9 @@ impl RuleState {
         let Turn { tick, started, places } = turn;
         if self.waits() || self.skips(tick) {
             self.keep_alerts(rule, group, tick, services);
+            if self.needs_result(tick) {
+                Box::pin(self.find_health(rule, group, turn, services, input)).await;
+            }
             return true;
         }
         let replayed = std::mem::take(&mut self.replayed);
@@ -320,7 +331,7 @@ impl RuleState {
             Err(error) => {
                 // What has fired goes on, as far as anyone knows: its Alertmanagers would otherwise resolve it.
                 if error.is_temporary && rule.alerting().is_some() {
-                    services.notifications.send_due(&mut self.alerts, rule, group, tick.at.tick_ms);
+                    services.notifications.send_kept(&mut self.alerts, rule, group, tick.at.tick_ms);
                 }
                 Err(error)
             }
@@ -336,6 +347,17 @@ impl RuleState {
             self.report(error, rule, group, &services.storage.outage);
         }
         !outcome.is_err_and(|error| error.is_temporary)
+    }
+
+    /// Evaluates a tick that the former owner has finished only to learn the health of the rule, which is not saved.
+    async fn find_health(&mut self, rule: &Rule, group: &Group, turn: Turn<'_>, services: &Services, input: Input<'_>) {
+        let _place = turn.places.acquire().await.expect("the semaphore is never closed");
+        let _permit = services.permits.present.acquire().await;
+        let alerts = self.alerts.clone();
+        let outcome = self.results(rule, group, turn.tick.at, services, input).await;
+        self.alerts = alerts;
+        self.status.last_evaluation_ms = Some(services.clock.wall_ms());
+        self.show_health(outcome.as_ref().err());
     }
 
     /// Takes the state of the replay after a tick. If the rule waits, it sends these alerts instead of the frozen ones.
@@ -354,7 +376,7 @@ impl RuleState {
             return;
         }
         let paused = self.alerts.replace(&replayed.alerts, tick_ms);
-        services.notifications.send(paused, rule);
+        services.notifications.send(paused, rule, None);
         services.notifications.send_due(&mut self.alerts, rule, group, now_ms);
         self.knowledge = Knowledge::Complete;
         self.notified = Notified::Before;
@@ -376,11 +398,13 @@ impl RuleState {
     }
 
     fn show_health(&mut self, failure: Option<&Failure>) {
+        self.status.waits_for_import = false;
         self.status.health = if failure.is_none() { Health::Good } else { Health::Bad };
         self.status.last_error = failure.map_or_else(String::new, ToString::to_string);
     }
 
-    fn show_alerts(&mut self, rule: &Rule) {
+    /// Puts the active alerts into the status.
+    pub(crate) fn show_alerts(&mut self, rule: &Rule) {
         self.status.state = rule.alerting().map(|_| self.alerts.state());
         self.status.alerts = self.alerts.active().cloned().collect();
     }
