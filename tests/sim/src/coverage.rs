@@ -150,6 +150,10 @@ pub enum Event {
     ScraperClockBehind,
     /// A site had a second ring.
     SecondRing,
+    /// A ring with two scrapers was late.
+    TwoScrapersLate,
+    /// A site that pushes with parallel queues was late.
+    PushingSiteLate,
     /// A scraper of the centre sent series of a site.
     CentralSender,
     /// A ruler handed its groups over to a new one.

@@ -7,6 +7,7 @@ use anyhow::Result;
 use cluster_state::ClusterParams;
 use consensus::Timing;
 use discovery::{Discovered, TargetGroup};
+use distributor::Distributor;
 use engine::EngineOptions;
 use http_client::Transport;
 use model::{Labels, Matcher, RingName, TenantId, TimeRange};
@@ -15,6 +16,7 @@ use rules::Group;
 use scraper::Job;
 use series::Consistency;
 use stdx::Rng;
+use telemetry::Registry;
 use tokio::sync::watch;
 
 use super::process::{Alertmanager, start};
@@ -44,7 +46,7 @@ pub(super) enum Storage {
     Minimal,
 }
 
-/// A scraper with one target.
+/// A scraper with the targets of one job.
 pub(super) struct SiteScraper {
     node: ScraperNode,
     _targets: watch::Sender<Discovered>,
@@ -84,16 +86,27 @@ impl Fleet {
         place: &Place,
         site: &str,
         job: &str,
+        targets: &[&str],
         page: Arc<dyn Transport>,
     ) -> SiteScraper {
         let of_site = Labels::from_pairs([("cluster", site)]);
         // The scrapers of the centre belong to no site, so their targets have the label.
         let (external_labels, of_target) =
             if place.gateway.is_some() { (of_site, Labels::empty()) } else { (Labels::empty(), of_site) };
-        let group = TargetGroup::new(site, ["target:80"], of_target);
+        let group = TargetGroup::new(site, targets.iter().copied(), of_target);
         let (targets, discovered) = watch::channel(Discovered { groups: [Arc::new(group)].into(), is_complete: true });
         let job = Job { interval: SCRAPE_INTERVAL, timeout: SCRAPE_INTERVAL, external_labels, ..Job::new(job) };
         SiteScraper { node: self.world.run_scraper_on(host, place, job, discovered, None, page), _targets: targets }
+    }
+
+    /// A process of the centre that receives pushed samples.
+    pub(super) fn start_receiver(&self) -> (Outsider, Distributor) {
+        let World { clock, rng, .. } = &self.world;
+        let process = self.storage.client(&self.world, &self.ingesters[0]);
+        let (nodes, routes) = (process.nodes().clone(), Arc::new(process.client.clone()));
+        let (config, registry) = (distributor::Config::default(), Registry::new());
+        let distributor = Distributor::new(config, nodes, routes, clock.clone(), rng.fork(), &registry, &process.tasks);
+        (process, distributor)
     }
 
     pub(super) fn start_ruler(

@@ -3,6 +3,7 @@
 //!
 //! All times are in ms since the start of the run.
 
+mod agent;
 mod alert_state;
 mod dice;
 mod generator;

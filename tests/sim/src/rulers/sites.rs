@@ -94,7 +94,7 @@ impl Sites {
     fn start_scraper(&self, site: &'static str) -> SiteScraper {
         let clock = self.fleet.world.clock.clone();
         let page = Arc::new(Page { clock: clock.clone(), site });
-        self.fleet.start_scraper(Host::new(site, clock), &behind_gateway(site), site, "job", page)
+        self.fleet.start_scraper(Host::new(site, clock), &behind_gateway(site), site, "job", &["target:80"], page)
     }
 
     fn start_ruler(&self, number: u64) -> (Outsider, Ruler) {

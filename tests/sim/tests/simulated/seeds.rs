@@ -169,6 +169,8 @@ fn generated_rules_of_late_sites_send_the_alerts_of_their_oracles() {
         Event::ScraperClockBehind,
         Event::SecondRing,
         Event::CentralSender,
+        Event::TwoScrapersLate,
+        Event::PushingSiteLate,
         Event::RulerReplaced,
         Event::RulerChangedWhileLate,
     ];

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::alert_state::Durations;
 use super::dice::Dice;
 use super::page::THRESHOLD;
-use super::plan::{Plan, SITE, Sender};
+use super::plan::{Plan, SITE, Sender, SiteKind};
 use super::rule_set::{Class, Expression, RECORDED, Rule, RuleSet, Schedule, Source};
 
 /// Intervals and query offsets are multiples of this, and each group has its own second in it. So no two groups race.
@@ -27,7 +27,7 @@ pub(super) fn generate(dice: &Dice, plan: &Plan) -> RuleSet {
         let steps = dice.pick(&[1, 1, 2, 2, 3]);
         Schedule {
             number,
-            is_own: number == 2,
+            is_own: number == 2 && plan.site != SiteKind::Pushing,
             interval_ms: steps * GRID_MS,
             phase_ms: dice.between(0, steps - 1) * GRID_MS + (first_second + number) % 4 * 1_000 + 300,
             offset_ms: if dice.one_in(6) { dice.between(1, 3) * GRID_MS } else { 0 },

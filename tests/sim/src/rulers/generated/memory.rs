@@ -34,6 +34,15 @@ impl Written {
         samples.filter(|(_, value)| !value.is_nan()).collect()
     }
 
+    /// The series of each target. They arrive independently of those of other targets.
+    pub(super) fn by_target(&self) -> Vec<Arc<Self>> {
+        let mut targets: BTreeMap<&str, Self> = BTreeMap::new();
+        for (labels, samples) in &self.0 {
+            targets.entry(labels.value("instance")).or_default().0.insert(labels.clone(), samples.clone());
+        }
+        targets.into_values().map(Arc::new).collect()
+    }
+
     /// These series before the catch-up has replaced the staleness markers after a time, which their twins still have.
     pub(super) fn unfilled_after(&self, after_ms: i64, twins: &Self) -> Self {
         let mut unfilled = self.clone();

@@ -1,4 +1,5 @@
-//! Judges the alerts that are on time, by the condition that their undivided twin has recorded at the same ticks.
+//! Judges the alerts that are on time, by the site's Prometheus. While samples are missing, their undivided twin has the condition
+//! of each tick.
 //!
 //! It follows all states that an alert may have. Usually that is one, and an allowance adds others. After each tick, only those remain
 //! that agree with Alertmanager, and there must be one.
@@ -132,12 +133,11 @@ impl OnTime<'_> {
         if !can_be_kept || !is_in_period {
             return Kept::No;
         }
-        if fired_ms > known_ms.unwrap_or(period.end) {
-            let reads_time_before = fired_ms - rule.schedule.offset_ms <= timeline.delivered_at(period.start);
+        if fired_ms > timeline.kept_until_ms(rule, period).unwrap_or(period.end) {
             // Rulers may have seen the site on time in between.
             let mut later = steps(fired_ms..period.end).map(|time_ms| timeline.is_known_late(rule, time_ms));
             let is_late_again = later.any(|is_late| !is_late) && later.any(|is_late| is_late);
-            return if reads_time_before || is_late_again { Kept::Maybe } else { Kept::No };
+            return if is_late_again { Kept::Maybe } else { Kept::No };
         }
         // A period that begins during a replay may continue the one before.
         let is_continued =
@@ -163,6 +163,15 @@ impl OnTime<'_> {
         if past_ms > 0 && searches.iter().any(|search| after(search).contains(&tick_ms)) {
             // It reads ticks that its recordings have skipped until the other sender was confirmed.
             return [false, true].into();
+        }
+        // A site that is behind by less than the wait of the ticks changes no result.
+        let covered_ms = self.rules.schedules.iter().map(|it| it.read_delay_ms()).min().unwrap() - UNDER_WAY_MS;
+        let mut outages = timeline
+            .late
+            .iter()
+            .filter_map(|it| Some(timeline.first_behind(it, covered_ms)?..timeline.replayed_ms(rule, it)));
+        if !outages.any(|range| is_reached_by(&range)) && !timeline.take_overs().any(|range| is_reached_by(&range)) {
+            return self.holds_filled(id, tick_ms);
         }
         let mut conditions = BTreeSet::from([self.holds_undivided(id, tick_ms)]);
         let is_late = timeline.is_known_late(rule, start_ms);

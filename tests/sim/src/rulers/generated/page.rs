@@ -1,4 +1,4 @@
-//! The target of a sender: a few series of the metric `level`, which alternate between low and high values.
+//! The targets of a sender: a few series of the metric `level`, which alternate between low and high values.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use http_client::{Body, HttpError, Outgoing, Transport};
 use stdx::Clock;
 
 use super::dice::Dice;
-use super::plan::Sender;
+use super::plan::{Plan, Sender};
 use crate::rulers::fleet::START_MS;
 
 /// Lies between the low and the high values. No average equals it, so rounding decides no comparison.
@@ -20,26 +20,35 @@ const GAPS: &str = "gaps";
 #[derive(Debug)]
 pub(super) struct Page {
     clock: Clock,
+    /// The addresses of the targets, to which the series belong in turn.
+    targets: &'static [&'static str],
     /// For each value of the label `id`, the values by the time from which they hold.
     series: Vec<(&'static str, BTreeMap<i64, Option<i64>>)>,
 }
 
 impl Page {
-    pub(super) fn generate(dice: &Dice, sender: Sender, end_ms: i64, clock: Clock) -> Self {
+    pub(super) fn generate(dice: &Dice, sender: Sender, plan: &Plan, clock: Clock) -> Self {
         let ids: &[&str] = match sender {
             Sender::Ring => &["a", GAPS, STEADY],
             Sender::Other => &["x", "y", "z"],
         };
-        Self { clock, series: ids.iter().map(|id| (*id, values(dice, id, end_ms))).collect() }
+        let series = ids.iter().map(|id| (*id, values(dice, id, plan.end_ms))).collect();
+        Self { clock, targets: plan.targets(sender), series }
+    }
+
+    /// The label `id` of each series of a target, with its value at a time unless it is missing then.
+    pub(super) fn of(&self, target: &str, time_ms: i64) -> Vec<(&'static str, Option<i64>)> {
+        let own = self.series.iter().zip(self.targets.iter().cycle()).filter(|(_, owner)| **owner == target);
+        own.map(|((id, values), _)| (*id, values.range(..=time_ms).next_back().and_then(|(_, value)| *value))).collect()
     }
 }
 
 impl Transport for Page {
-    fn round_trip(&self, _: Outgoing) -> BoxFuture<'_, Result<http::Response<Body>, HttpError>> {
+    fn round_trip(&self, outgoing: Outgoing) -> BoxFuture<'_, Result<http::Response<Body>, HttpError>> {
         let now_ms = self.clock.wall_ms() - START_MS;
-        let lines = self.series.iter().filter_map(|(id, values)| {
-            values.range(..=now_ms).next_back()?.1.map(|value| format!("level{{id=\"{id}\"}} {value}\n"))
-        });
+        let target = format!("{}:80", outgoing.request.uri().host().unwrap());
+        let series = self.of(&target, now_ms).into_iter();
+        let lines = series.filter_map(|(id, value)| Some(format!("level{{id=\"{id}\"}} {}\n", value?)));
         crate::scrapers::respond("text/plain", lines.collect())
     }
 }

@@ -17,6 +17,8 @@ const LAST_FAULT_MS: i64 = 105_000;
 const RECOVERY_MS: i64 = 58_000;
 /// The longest return that is followed by another cut at once.
 pub(super) const SHORT_RETURN_MS: i64 = 6_000;
+/// How long after the return of its link a queue of an agent may go on pausing.
+pub(super) const LONGEST_QUEUE_PAUSE_MS: i64 = 25_000;
 /// The lookback with right clocks: longer than each interval, and shorter than most outages.
 const LOOKBACK_MS: i64 = 16_000;
 
@@ -26,6 +28,16 @@ pub(super) enum Sender {
     Ring,
     /// A sender that is always on time.
     Other,
+}
+
+/// What stands behind [`Sender::Ring`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SiteKind {
+    OneScraper,
+    /// They share the targets and the link.
+    TwoScrapers,
+    /// An agent with parallel queues. The site has no ring, and so no rules of its own.
+    Pushing,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,6 +66,7 @@ pub(super) enum RulerFault {
 }
 
 pub(super) struct Plan {
+    pub(super) site: SiteKind,
     pub(super) other: Option<OtherSender>,
     /// A sender, and by how much its clock is ahead.
     pub(super) wrong_clock: Option<(Sender, i64)>,
@@ -78,10 +91,13 @@ impl Sender {
 
 impl Plan {
     pub(super) fn generate(dice: &Dice) -> Self {
-        let other = dice.one_in(2).then(|| dice.pick(&[OtherSender::SecondRing, OtherSender::Centre]));
+        let site = dice.pick(&[SiteKind::OneScraper, SiteKind::OneScraper, SiteKind::TwoScrapers, SiteKind::Pushing]);
+        // Rulers take the `up` of another sender, or that of a wrong clock, for the lease of a pushing site.
+        let has_ring = site != SiteKind::Pushing;
+        let other = (has_ring && dice.one_in(2)).then(|| dice.pick(&[OtherSender::SecondRing, OtherSender::Centre]));
         let sender = if other.is_some() && dice.one_in(3) { Sender::Other } else { Sender::Ring };
         let ahead_ms = dice.pick(&[-1, 1]) * dice.pick(&[15_000, dice.between(1_000, 15_000)]);
-        let link_faults = link_faults(dice);
+        let link_faults = link_faults(dice, site);
         let back_ms = link_faults.last().unwrap().0.end;
         let kinds = [RulerFault::Restart, RulerFault::Loss, RulerFault::HandOver];
         let ruler_fault = |_| (dice.between(30_000, back_ms + 10_000), dice.pick(&kinds));
@@ -89,13 +105,23 @@ impl Plan {
         ruler_faults.sort_by_key(|(time_ms, _)| *time_ms);
         ruler_faults.dedup_by(|later, earlier| later.0 - earlier.0 < 15_000);
         Self {
+            site,
             other,
-            wrong_clock: dice.one_in(2).then_some((sender, ahead_ms)),
+            wrong_clock: (has_ring && dice.one_in(2)).then_some((sender, ahead_ms)),
             latency: Duration::from_millis(dice.pick(&[10, 60, 200])),
             ruler_count: dice.pick(&[1, 1, 2]),
             link_faults,
             ruler_faults,
-            end_ms: back_ms + RECOVERY_MS,
+            end_ms: back_ms + RECOVERY_MS + if has_ring { 0 } else { LONGEST_QUEUE_PAUSE_MS },
+        }
+    }
+
+    /// The addresses of a sender's targets.
+    pub(super) fn targets(&self, sender: Sender) -> &'static [&'static str] {
+        if sender == Sender::Ring && self.site != SiteKind::OneScraper {
+            &["t0:80", "t1:80", "t2:80"]
+        } else {
+            &["t0:80"]
         }
     }
 
@@ -131,22 +157,25 @@ impl Plan {
 
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { other, wrong_clock, latency, ruler_count, link_faults, ruler_faults, end_ms } = self;
+        let Self { site, other, wrong_clock, latency, ruler_count, link_faults, ruler_faults, end_ms } = self;
         writeln!(
             f,
-            "other sender: {other:?}; clock ahead: {wrong_clock:?}; lookback: {}; end: {end_ms}",
+            "{site:?}; other sender: {other:?}; clock ahead: {wrong_clock:?}; lookback: {}; end: {end_ms}",
             self.lookback_ms()
         )?;
         writeln!(f, "link with {latency:?}: {link_faults:?}\n{ruler_count} rulers: {ruler_faults:?}")
     }
 }
 
-fn link_faults(dice: &Dice) -> Vec<(Range<i64>, LinkFault)> {
+fn link_faults(dice: &Dice, site: SiteKind) -> Vec<(Range<i64>, LinkFault)> {
     let mut faults = Vec::new();
     let mut start_ms = dice.between(40_000, 55_000);
     while start_ms < LAST_FAULT_MS {
         let (fault, length_ms) = match dice.between(0, 3) {
-            0 => (LinkFault::Trailing { by_ms: dice.between(6_000, 20_000) }, dice.between(40_000, 70_000)),
+            // The delay of the link keeps a steady distance only for a scraper with one target.
+            0 if site == SiteKind::OneScraper => {
+                (LinkFault::Trailing { by_ms: dice.between(6_000, 20_000) }, dice.between(40_000, 70_000))
+            }
             1 => (LinkFault::Cut, dice.between(3_000, 25_000)),
             _ => (LinkFault::Cut, dice.between(25_000, 65_000)),
         };

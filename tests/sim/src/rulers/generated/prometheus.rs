@@ -14,6 +14,7 @@ use stdx::{Clock, CpuPool};
 
 use super::alert_state::{Durations, State};
 use super::memory::{Stored, Vector, View, Written, id_of};
+use super::plan::Sender;
 use super::rule_set::{Class, Rule, RuleSet, Source};
 use super::sent::Histories;
 use super::timeline::Timeline;
@@ -30,12 +31,15 @@ pub(super) struct Prometheus<'a> {
     engine: Engine,
     /// The series of the cluster, in which it replaces those of each rule that waits by its own.
     series: Stored,
+    /// The scraped series of each sender, by target.
+    targets: BTreeMap<Sender, Vec<Arc<Written>>>,
 }
 
 impl<'a> Prometheus<'a> {
     pub(super) fn new(rules: &'a RuleSet, timeline: &'a Timeline<'a>, stored: &Stored, coverage: &'a Coverage) -> Self {
         let engine = Engine::new(timeline.plan.engine_options(), Clock::system(), CpuPool::inline());
-        Self { rules, timeline, coverage, engine, series: stored.clone() }
+        let targets = [Sender::Ring, Sender::Other].map(|it| (it, stored.of(&Source::Scraped(it)).by_target())).into();
+        Self { rules, timeline, coverage, engine, series: stored.clone(), targets }
     }
 
     /// Evaluates a recording, and returns the first difference from its stored series.
@@ -126,8 +130,12 @@ impl<'a> Prometheus<'a> {
     fn views(&self, rule: &Rule, tick_ms: i64) -> Vec<View> {
         let time_ms = tick_ms - rule.schedule.offset_ms;
         let mut views = vec![View::default()];
-        for source in &rule.expression.inputs {
-            let written = self.series.of(source);
+        let parts_of = |source| match source {
+            &Source::Scraped(sender) => self.targets[&sender].clone(),
+            Source::Rule(_) => vec![self.series.of(source)],
+        };
+        let inputs = rule.expression.inputs.iter();
+        for (source, written) in inputs.flat_map(|source| parts_of(source).into_iter().map(move |it| (source, it))) {
             let certain_ms = time_ms.min(match source {
                 Source::Scraped(sender) => self.timeline.scraped_until(*sender, rule, tick_ms),
                 Source::Rule(name) => self.timeline.recorded_until(self.rules.named(name), rule, tick_ms),

@@ -8,10 +8,11 @@ use ruler::Ruler;
 use rules::Group;
 use stdx::ByteSize;
 
+use super::agent::Agent;
 use super::dice::Dice;
 use super::memory::Stored;
 use super::page::Page;
-use super::plan::{LinkFault, OtherSender, Plan, RULERS_START_MS, RulerFault, SITE, Sender};
+use super::plan::{LinkFault, OtherSender, Plan, RULERS_START_MS, RulerFault, SITE, Sender, SiteKind};
 use super::rule_set::RuleSet;
 use super::sent::Sent;
 use super::timeline::{STEP_MS, Timeline, UNDER_WAY_MS};
@@ -23,6 +24,8 @@ use crate::{Line, Outsider, Place, virtual_clock};
 
 /// The machine that sends the samples of a ring that trails at some time.
 const SAMPLES: &str = "ring-samples";
+/// The machine of the second scraper of a ring.
+const SECOND: &str = "ring-second";
 const BYTES_PER_SECOND: u64 = 1_000_000;
 /// How long a ring may take to connect again. That fails while its link is slower than its scrapes.
 const CONNECT_MS: i64 = 4_000;
@@ -47,10 +50,23 @@ pub(super) async fn run<'a>(fleet: Fleet, plan: &'a Plan, rules: &RuleSet, dice:
     let run = Run { fleet: &fleet, plan };
     let line = Line::new(BYTES_PER_SECOND, plan.latency);
     fleet.world.wires.lay(if plan.has_trailing() { SAMPLES } else { Sender::Ring.name() }, GATEWAY, &line);
-    let senders = [Sender::Ring].into_iter().chain(plan.other.map(|_| Sender::Other));
-    let scrapers: Vec<_> = senders.map(|sender| run.start_scraper(sender, dice)).collect();
-    let (delivered_ms, rulers, ()) =
-        tokio::join!(run.watch_delivery(), run.run_rulers(rules.groups()), run.disturb_link(&line));
+    fleet.world.wires.lay(SECOND, GATEWAY, &line);
+    let page_of = |sender| Arc::new(Page::generate(dice, sender, plan, fleet.world.clock.clone()));
+    let page = page_of(Sender::Ring);
+    let machines: &[&str] = match plan.site {
+        SiteKind::OneScraper => &[Sender::Ring.name()],
+        SiteKind::TwoScrapers => &[Sender::Ring.name(), SECOND],
+        SiteKind::Pushing => &[],
+    };
+    let mut scrapers: Vec<_> =
+        machines.iter().map(|name| run.start_scraper(Sender::Ring, name, page.clone())).collect();
+    scrapers.extend(plan.other.map(|_| run.start_scraper(Sender::Other, Sender::Other.name(), page_of(Sender::Other))));
+    let (delivered_ms, rulers, (), ()) = tokio::join!(
+        run.watch_delivery(),
+        run.run_rulers(rules.groups()),
+        run.disturb_link(&line),
+        run.push(&page, dice)
+    );
     let stored = Stored::new(fleet.read(Matcher::equal("cluster", SITE)).await.unwrap());
     let sent = Sent::new(&fleet.alertmanager.take());
     fleet.stop(rulers, scrapers).await;
@@ -58,16 +74,30 @@ pub(super) async fn run<'a>(fleet: Fleet, plan: &'a Plan, rules: &RuleSet, dice:
 }
 
 impl Run<'_> {
-    fn start_scraper(&self, sender: Sender, dice: &Dice) -> SiteScraper {
+    fn start_scraper(&self, sender: Sender, machine: &str, page: Arc<Page>) -> SiteScraper {
         let (clock, name) = (&self.fleet.world.clock, sender.name());
         let is_central = sender == Sender::Other && self.plan.other == Some(OtherSender::Centre);
         let place = if is_central { Place::default() } else { behind_gateway(name) };
         let samples_from = (sender == Sender::Ring && self.plan.has_trailing()).then_some(SAMPLES);
         let delivery = distributor::Config { batch: ByteSize(1), ..distributor::Config::default() };
-        let host =
-            Host { name, clock: virtual_clock(clock.wall_ms() + self.plan.ahead_ms(sender)), samples_from, delivery };
-        let page = Arc::new(Page::generate(dice, sender, self.plan.end_ms, clock.clone()));
-        self.fleet.start_scraper(host, &place, SITE, name, page)
+        let host = Host {
+            name: machine,
+            clock: virtual_clock(clock.wall_ms() + self.plan.ahead_ms(sender)),
+            samples_from,
+            delivery,
+        };
+        self.fleet.start_scraper(host, &place, SITE, name, self.plan.targets(sender), page)
+    }
+
+    /// Runs the agent of a pushing site.
+    async fn push(&self, page: &Page, dice: &Dice) {
+        if self.plan.site == SiteKind::Pushing {
+            let (process, receiver) = self.fleet.start_receiver();
+            // A receiver refuses pushes until it knows the shards.
+            process.client.reached(1).await;
+            Agent::generate(dice, self.plan, page).run(&receiver, self.plan, &self.fleet.world.clock).await;
+            process.stop().await;
+        }
     }
 
     async fn sleep_until(&self, time_ms: i64) {
@@ -86,21 +116,28 @@ impl Run<'_> {
             }
             delivered_ms.push(contact_ms.min(missing_ms));
         }
-        assert!(self.plan.end_ms - missing_ms < UNDER_WAY_MS, "the scrape of {missing_ms} has not arrived");
+        let current_ms = SCRAPE_INTERVAL.as_millis() as i64 + UNDER_WAY_MS;
+        assert!(self.plan.end_ms - missing_ms < current_ms, "the scrape of {missing_ms} has not arrived");
         delivered_ms
     }
 
     async fn first_missing_scrape_ms(&self) -> i64 {
         let interval_ms = SCRAPE_INTERVAL.as_millis() as i64;
         let up = self.fleet.read(Matcher::equal("__name__", "up")).await.unwrap();
-        let (_, scrapes) = up.iter().find(|(labels, _)| labels.value("job") == Sender::Ring.name()).unwrap();
-        let before_gap = scrapes.chunk_by(|a, b| b.0 - a.0 < interval_ms * 3 / 2).next().unwrap();
-        before_gap.last().unwrap().0 + interval_ms - START_MS - self.plan.ahead_ms(Sender::Ring)
+        let of_ring = up.iter().filter(|(labels, _)| labels.value("job") == Sender::Ring.name());
+        let last_before_gap = |scrapes: &[(i64, f64)]| {
+            scrapes.chunk_by(|a, b| b.0 - a.0 < interval_ms * 3 / 2).next()?.last().map(|it| it.0)
+        };
+        let delivered_ms = of_ring.filter_map(|(_, scrapes)| last_before_gap(scrapes)).min().unwrap();
+        // The queue of an agent may stop between the `up` of its own target and an earlier sample of another one.
+        let exact_ms = if self.plan.site == SiteKind::Pushing { delivered_ms } else { delivered_ms + interval_ms };
+        exact_ms - START_MS - self.plan.ahead_ms(Sender::Ring)
     }
 
     async fn disturb_link(&self, line: &Line) {
         let wires = &self.fleet.world.wires;
-        let links = [Sender::Ring.name(), SAMPLES].map(|machine| [(machine, GATEWAY), (GATEWAY, machine)]).concat();
+        let links =
+            [Sender::Ring.name(), SECOND, SAMPLES].map(|machine| [(machine, GATEWAY), (GATEWAY, machine)]).concat();
         for (range, fault) in &self.plan.link_faults {
             self.sleep_until(range.start).await;
             match fault {

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::ops::Range;
 
-use super::plan::{LinkFault, OtherSender, Plan, RULERS_START_MS, RulerFault, SHORT_RETURN_MS, Sender};
+use super::plan::{LinkFault, OtherSender, Plan, RULERS_START_MS, RulerFault, SHORT_RETURN_MS, Sender, SiteKind};
 use super::rule_set::{Rule, Schedule};
 use crate::{Coverage, Event};
 
@@ -15,6 +15,9 @@ pub(super) const UNDER_WAY_MS: i64 = 1_000;
 const WAIT_MS: i64 = 8_000;
 /// A site is late after five seconds. Leases carry that to the rulers, so these see it begin somewhere in this range of lateness.
 const LATE_MS: Range<i64> = 3_500..7_000;
+/// A pushing site is late when its newest `up` is older than its interval and ten seconds. Rulers know it at this lateness, which counts
+/// from the oldest of the last scrapes of its targets.
+const PUSHES_LATE_MS: i64 = 15_000;
 /// How long a ring stays late after its backlog has arrived: three seconds, and the leases.
 const RETURN_MS: i64 = 5_000;
 /// How long a replay takes to notice that an input has advanced: at first, and while groups take turns at each tick.
@@ -46,7 +49,7 @@ impl Schedule {
     }
 
     /// How far before the present its evaluations read.
-    fn read_delay_ms(self) -> i64 {
+    pub(super) fn read_delay_ms(self) -> i64 {
         self.offset_ms + self.wait_ms()
     }
 }
@@ -81,9 +84,25 @@ impl<'a> Timeline<'a> {
         self.delivered_ms[(time_ms.clamp(0, self.plan.end_ms) / STEP_MS) as usize]
     }
 
+    /// The lateness at which rulers must know that the site is late.
+    fn known_late_ms(&self) -> i64 {
+        if self.plan.site == SiteKind::Pushing { PUSHES_LATE_MS } else { LATE_MS.end }
+    }
+
+    /// The first time of a period at which the site is more than some ms behind.
+    pub(super) fn first_behind(&self, period: &Range<i64>, by_ms: i64) -> Option<i64> {
+        steps(period.clone()).find(|time_ms| time_ms - self.delivered_at(time_ms + STEP_MS) > by_ms)
+    }
+
+    /// The last tick of a period whose new alerts may count as having fired before the outage.
+    pub(super) fn kept_until_ms(&self, rule: &Rule, period: &Range<i64>) -> Option<i64> {
+        self.first_behind(period, self.known_late_ms().max(rule.schedule.offset_ms + UNDER_WAY_MS))
+    }
+
     /// Whether rulers must know that the site is late for an evaluation of a rule that starts at a time.
     pub(super) fn is_known_late(&self, rule: &Rule, time_ms: i64) -> bool {
-        time_ms - self.delivered_at(time_ms + STEP_MS) > LATE_MS.end.max(rule.schedule.read_delay_ms() + UNDER_WAY_MS)
+        time_ms - self.delivered_at(time_ms + STEP_MS)
+            > self.known_late_ms().max(rule.schedule.read_delay_ms() + UNDER_WAY_MS)
     }
 
     /// When the replay of a rule must have reached the present after a late period. A new ruler begins it again.
@@ -124,7 +143,7 @@ impl<'a> Timeline<'a> {
         let delivered_ms = self.delivered_at(start_ms) - STEP_MS;
         let arrived_ms = match sender {
             Sender::Other => start_ms - UNDER_WAY_MS,
-            Sender::Ring if start_ms - self.delivered_at(start_ms + STEP_MS) > LATE_MS.end => {
+            Sender::Ring if start_ms - self.delivered_at(start_ms + STEP_MS) > self.known_late_ms() => {
                 delivered_ms.max(tick_ms - rule.schedule.offset_ms - UNDER_WAY_MS)
             }
             Sender::Ring => delivered_ms,
@@ -210,7 +229,8 @@ impl<'a> Timeline<'a> {
     pub(super) fn count_faults(&self, coverage: &Coverage) {
         let plan = self.plan;
         let ahead_ms = plan.wrong_clock.map_or(0, |(_, ahead_ms)| ahead_ms);
-        let is_late = |time_ms: i64| time_ms - self.delivered_at(time_ms) > LATE_MS.end;
+        let is_late = |time_ms: i64| time_ms - self.delivered_at(time_ms) > self.known_late_ms();
+        let was_late = plan.cuts().any(|cut| is_late(cut.end - STEP_MS));
         let is_cut_again =
             plan.cuts().zip(plan.cuts().skip(1)).any(|(cut, next)| next.start - cut.end <= SHORT_RETURN_MS);
         let events = [
@@ -218,6 +238,8 @@ impl<'a> Timeline<'a> {
             (Event::CentralSender, plan.other == Some(OtherSender::Centre)),
             (Event::ScraperClockAhead, ahead_ms > 0),
             (Event::ScraperClockBehind, ahead_ms < 0),
+            (Event::TwoScrapersLate, was_late && plan.site == SiteKind::TwoScrapers),
+            (Event::PushingSiteLate, was_late && plan.site == SiteKind::Pushing),
             (Event::RingCutAgain, is_cut_again),
         ];
         events.into_iter().for_each(|(event, has_happened)| coverage.add(event, has_happened.into()));
