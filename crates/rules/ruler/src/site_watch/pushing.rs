@@ -139,7 +139,8 @@ impl Watcher<'_> {
             while let Some(reading) = self.next_reading(readings.len(), now) {
                 readings.push(reading.run(services));
             }
-            let has_unknown = self.sites.values().any(Site::is_unknown);
+            // A site whose reading was put off after a lasting error must not prolong the wait after each later outage.
+            let has_unknown = self.sites.values().any(|site| site.is_unknown() && site.due() <= now);
             self.start_deadline.take_if(|deadline| !has_unknown || now >= *deadline);
             if self.start_deadline.is_none() {
                 let report = Some(self.report(now));
