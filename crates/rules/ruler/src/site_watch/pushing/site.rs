@@ -10,7 +10,9 @@ use model::{SeriesHash, Timestamp};
 use super::target::{Scrape, Target, between};
 use crate::sites::LONGEST_BACKLOG_MS;
 
-/// How long a scrape may take to arrive: twice the default `batch_send_deadline` of Prometheus.
+/// The default `batch_send_deadline` of Prometheus.
+const BATCH: Duration = Duration::from_secs(5);
+/// How long a scrape may take to arrive: the time of two batches.
 const TRANSIT: Duration = Duration::from_secs(10);
 /// How long a hole is waited for once its site has caught up. A queue of vmagent pauses for up to a minute.
 const HOLE_PATIENCE: Duration = Duration::from_secs(70);
@@ -206,11 +208,10 @@ impl Site {
             let is_recent = now.as_ms() - until.as_ms() < LONGEST_REPLAY_MS;
             return is_recent.then_some(PushOutage::Ended { since_ms: since.as_ms(), until_ms: until.as_ms() });
         };
-        let delivered = match self.shortest_interval() {
-            // The queue with the missing scrape may stand anywhere after the scrape before it.
-            Some(interval) if !late.is_silent => late.first_missing.saturating_sub(interval),
-            _ => late.first_missing,
-        };
+        // The queue with the missing scrape may stand anywhere after the scrape before it. When a link is cut, the queues are only
+        // one batch apart.
+        let interval = self.shortest_interval().unwrap_or_default();
+        let delivered = late.first_missing.saturating_sub(if late.is_silent { interval.min(BATCH) } else { interval });
         let is_silent = late.is_silent;
         Some(PushOutage::Late { since_ms: late.since.as_ms(), delivered_ms: delivered.as_ms(), is_silent })
     }

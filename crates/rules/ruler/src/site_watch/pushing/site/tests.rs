@@ -65,13 +65,13 @@ fn changes(targets: &[Vec<Push>]) -> Vec<String> {
 #[test]
 fn a_site_is_late_after_its_shortest_interval_and_ten_seconds() {
     let targets = [scrapes(1, 0, 15, cut_until(400)), scrapes(2, 7, 60, cut_until(400))];
-    assert_eq!(changes(&targets), ["310: silent at 300", "400: on time"]);
+    assert_eq!(changes(&targets), ["310: silent at 295", "400: on time"]);
 }
 
 #[test]
 fn a_site_is_waited_for_once_ten_regular_scrapes_have_been_seen_to_arrive() {
     assert_eq!(changes(&[scrapes(1, 0, 15, vanishing_at(130))]), [""; 0], "nine scrapes");
-    assert_eq!(changes(&[scrapes(1, 0, 15, vanishing_at(140))]), ["160: silent at 150"]);
+    assert_eq!(changes(&[scrapes(1, 0, 15, vanishing_at(140))]), ["160: silent at 145"]);
     assert_eq!(changes_of(Site::new(), 300..700, &[scrapes(1, 0, 15, vanishing_at(300))]), [""; 0], "one push");
     let irregular = (1..25).map(|it: i64| (1, it * 20 + it % 2 * 12, it * 20 + 12, false)).collect();
     assert_eq!(changes(&[irregular]), [""; 0]);
@@ -81,7 +81,7 @@ fn a_site_is_waited_for_once_ten_regular_scrapes_have_been_seen_to_arrive() {
 fn a_site_has_delivered_up_to_the_earliest_hole() {
     let with_paused_queue = |time| if time == 335 { 455 } else { cut_until(400)(time) };
     let targets = [scrapes(1, 0, 15, cut_until(400)), scrapes(2, 5, 15, with_paused_queue)];
-    assert_eq!(changes(&targets), ["315: silent at 300", "400: delivering at 320", "455: on time"]);
+    assert_eq!(changes(&targets), ["315: silent at 295", "400: delivering at 320", "455: on time"]);
 }
 
 #[test]
@@ -89,7 +89,7 @@ fn a_hole_that_stays_is_given_up_after_70_seconds() {
     let restarted = |time| if (300..400).contains(&time) { NEVER } else { time };
     assert_eq!(
         changes(&[scrapes(1, 0, 10, restarted)]),
-        ["310: silent at 300", "400: delivering at 290", "470: on time"]
+        ["310: silent at 295", "400: delivering at 290", "470: on time"]
     );
 }
 
@@ -104,13 +104,13 @@ fn a_longer_interval_is_learned() {
 #[test]
 fn a_target_that_vanishes_neither_makes_its_site_late_nor_prolongs_a_later_outage() {
     let targets = [scrapes(1, 0, 15, cut_until(400)), scrapes(2, 5, 15, vanishing_at(250))];
-    assert_eq!(changes(&targets), ["310: silent at 300", "400: on time"]);
+    assert_eq!(changes(&targets), ["310: silent at 295", "400: on time"]);
 }
 
 #[test]
 fn the_next_scrape_of_a_slow_target_shows_that_a_quick_one_has_only_vanished() {
     let targets = [scrapes(1, 0, 5, vanishing_at(305)), scrapes(2, 0, 60, |time| time)];
-    assert_eq!(changes(&targets), ["315: silent at 305", "360: on time"]);
+    assert_eq!(changes(&targets), ["315: silent at 300", "360: on time"]);
 }
 
 #[test]
@@ -118,7 +118,7 @@ fn a_target_that_ends_during_the_outage_leaves_no_hole() {
     let mut ending = scrapes(2, 5, 15, cut_until(400));
     ending.retain(|(_, time, ..)| *time < 350);
     ending.push((2, 350, 400, true));
-    assert_eq!(changes(&[scrapes(1, 0, 15, cut_until(400)), ending]), ["315: silent at 300", "400: on time"]);
+    assert_eq!(changes(&[scrapes(1, 0, 15, cut_until(400)), ending]), ["315: silent at 295", "400: on time"]);
 }
 
 #[test]
@@ -134,13 +134,13 @@ fn the_failover_of_a_pair_leaves_no_hole() {
     let mut pair = scrapes(1, 0, 15, |time| time);
     pair.retain(|(_, time, ..)| *time < 300);
     pair.extend(scrapes(1, 314, 15, cut_until(400)));
-    assert_eq!(changes(&[pair]), ["310: silent at 300", "400: on time"]);
+    assert_eq!(changes(&[pair]), ["310: silent at 295", "400: on time"]);
 }
 
 #[test]
 fn a_clock_that_is_ahead_does_not_hide_the_outage_of_another_sender() {
     let ahead = scrapes(2, 200, 15, |time| cut_until(400)(time - 200));
-    assert_eq!(changes(&[scrapes(1, 0, 15, cut_until(400)), ahead]), ["312: silent at 300", "400: on time"]);
+    assert_eq!(changes(&[scrapes(1, 0, 15, cut_until(400)), ahead]), ["312: silent at 295", "400: on time"]);
 }
 
 #[test]
@@ -166,5 +166,5 @@ fn a_new_ruler_continues_an_outage_with_its_holes() {
 #[test]
 fn a_new_ruler_finds_an_outage_that_began_hours_before() {
     let site = Site::restored(None, at(20_000));
-    assert_eq!(changes_of(site, 20_000..20_005, &[scrapes(1, 0, 15, vanishing_at(300))]), ["20000: silent at 300"]);
+    assert_eq!(changes_of(site, 20_000..20_005, &[scrapes(1, 0, 15, vanishing_at(300))]), ["20000: silent at 295"]);
 }
