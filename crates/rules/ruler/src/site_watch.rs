@@ -4,6 +4,7 @@ mod findings;
 mod listing;
 mod other_senders;
 mod pushing;
+mod report;
 mod sender_search;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +21,8 @@ use tokio::sync::{Notify, watch};
 
 use self::findings::Findings;
 use self::listing::Listed;
-use self::pushing::{Pushing, site_of_ring};
+use self::pushing::site_of_ring;
+use self::report::Pushing;
 use crate::configured::Configured;
 use crate::division::{Division, Part};
 use crate::services::Services;

@@ -11,7 +11,7 @@ use series::{Budget, Consistency, LabelQuery, QueryError};
 use shared_state::{Key, Space, StateError, Version};
 use tokio::sync::watch;
 
-use super::pushing::Pushing;
+use super::report::{Names, Pushing};
 use crate::services::Services;
 use crate::sites::is_site;
 
@@ -28,8 +28,6 @@ const MOST_SITES: usize = 1000;
 const MOST_SUSPECTS: usize = 200;
 /// How long the first reading may delay the start of groups.
 const READ_LIMIT: Duration = Duration::from_secs(2);
-
-pub(super) type Names = BTreeSet<Arc<str>>;
 
 /// What a ruler knows of the list.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -23,7 +23,8 @@ use tokio::sync::watch;
 use self::reading::{ReadError, Reading};
 use self::site::Site;
 use self::target::between;
-use super::listing::{Listed, Names, is_scraped_centrally};
+use super::listing::{Listed, is_scraped_centrally};
+use super::report::{Names, Pushing};
 use crate::backlog;
 use crate::services::Services;
 
@@ -45,18 +46,6 @@ const READING_SPREAD: Duration = Duration::from_secs(300);
 /// The most readings at a time. Those that go back further than `RECENT` get half of them, because they may wait for the bucket.
 const MOST_READINGS: usize = 4;
 const RECENT: Duration = Duration::from_secs(3600);
-
-/// The pushing sites, in the terms in which meta reports rings.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Pushing {
-    /// The sites that are waited for.
-    pub(super) waited_for: Arc<Names>,
-    /// The sites that have been silent for so long that they can't return with their backlog.
-    pub(super) abandoned: Names,
-    pub(super) late: Vec<LateRing>,
-    /// The present and recent outages, by ring.
-    pub(super) periods: BTreeMap<String, LatePeriod>,
-}
 
 /// The site of a ring in [`Pushing`]; `None` for a ring of scrapers.
 pub(super) fn site_of_ring(ring: &str) -> Option<&str> {
@@ -322,12 +311,5 @@ impl Watcher<'_> {
             self.waited_for().map(|(name, site)| (name.to_string(), site.outage(now))).collect();
         let ingesters = if sites.is_empty() { BTreeSet::new() } else { self.ingesters() };
         PushingSites { sites, ingesters, ..PushingSites::default() }
-    }
-}
-
-impl Pushing {
-    /// The part of a report whose changes matter. Only the first report needs the periods.
-    fn states(&self) -> (&Names, &Names, &[LateRing]) {
-        (&self.waited_for, &self.abandoned, &self.late)
     }
 }
