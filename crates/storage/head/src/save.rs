@@ -177,6 +177,8 @@ fn from_proto(saved: head::Head, segments: Vec<Arc<Segment>>, mut granules: Numb
     }
     let limits = saved.limits.ok_or_else(|| damaged("it has no limits"))?;
     let site_fence = SiteFence::from_proto(saved.site_fence.unwrap_or_default());
+    let targets = tenants.values().flat_map(|tenant| tenant.targets.iter().flatten());
+    let split_off_series = targets.map(|target| u64::from(target.split_off)).sum();
     Ok(Head {
         limits: HeadLimits {
             window_ms: limits.block_window_ms,
@@ -201,7 +203,7 @@ fn from_proto(saved: head::Head, segments: Vec<Arc<Segment>>, mut granules: Numb
         resizes: saved.resizes.iter().map(resizes::from_proto).collect::<Result<_, _>>()?,
         resizes_over: saved.resizes_over,
         removed_series: 0,
-        split_off_series: 0,
+        split_off_series,
         position: Default::default(),
     })
 }

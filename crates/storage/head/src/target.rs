@@ -41,7 +41,7 @@ pub(crate) struct Target {
     pub(crate) parts: u32,
     /// The tick since which all ticks are stored in this many parts; `None`: unknown.
     pub(crate) parts_since: Option<i64>,
-    /// About how many members have gone to other parts at a split, and are still here. It is not saved, so only leaders may act on it.
+    /// About how many members have gone to other parts at a split, and are still here. A load counts them again, so replicas may differ, and only leaders may act on the number.
     pub(crate) split_off: u32,
     /// The newest version of the scrapers' membership under which a scrape was accepted.
     pub(crate) owner_epoch: u64,

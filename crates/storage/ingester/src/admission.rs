@@ -45,15 +45,11 @@ impl Admission {
         registry: &Registry,
     ) -> Self {
         let saved = saved.cloned().unwrap_or_default();
+        let budget = MemoryBudget::new(limit_bytes, &saved, clock.clone());
         let tracker = Tracker::new(saved.culprits, clock.now());
         let reports = Reports::register(registry);
         reports.update_culprits(&tracker);
-        Self {
-            budget: MemoryBudget::new(limit_bytes, saved.needed_bytes, clock.clone()),
-            tracker: Arc::new(tracker.into()),
-            reports,
-            pool: pool.sibling("admission"),
-        }
+        Self { budget, tracker: Arc::new(tracker.into()), reports, pool: pool.sibling("admission") }
     }
 }
 

@@ -131,6 +131,8 @@ struct State {
     unmeasured_bytes: u64,
     /// What the heads have needed before a restart. It counts until the replicas have loaded their series again.
     former_bytes: u64,
+    /// The part of `former_bytes` for the copies of split series.
+    former_split_off_bytes: u64,
     reserved_bytes: u64,
     excess_bytes: u64,
     /// When admitted series were lately applied, the oldest first, each time with their memory; and the sum of that memory.
@@ -199,9 +201,11 @@ impl Reservation {
 }
 
 impl MemoryBudget {
-    /// `former_bytes` is what the heads have needed before the node was restarted, if that is known.
-    pub(crate) fn new(limit_bytes: u64, former_bytes: u64, clock: Clock) -> Self {
-        Self { state: Arc::new(Mutex::new(State { limit_bytes, former_bytes, copies: 1, ..State::default() })), clock }
+    /// `former` is the pressure before the node was restarted, and is empty if that is not known.
+    pub(crate) fn new(limit_bytes: u64, former: &HeadPressure, clock: Clock) -> Self {
+        let (former_bytes, former_split_off_bytes) = (former.needed_bytes, former.split_off_bytes);
+        let state = State { limit_bytes, former_bytes, former_split_off_bytes, copies: 1, ..State::default() };
+        Self { state: Arc::new(Mutex::new(state)), clock }
     }
 
     pub(crate) fn set_limit(&self, limit_bytes: u64) {
@@ -217,7 +221,8 @@ impl MemoryBudget {
 
     /// Notes that all replicas have loaded their series since the start.
     pub(crate) fn forget_former_heads(&self) {
-        self.state.lock().former_bytes = 0;
+        let mut state = self.state.lock();
+        (state.former_bytes, state.former_split_off_bytes) = (0, 0);
     }
 
     /// Sets how many shards the ingester with the most shards has, and how many this node leads.
@@ -390,7 +395,8 @@ impl State {
 
     fn split_off_bytes(&self) -> u64 {
         let counters = self.counters.iter().filter_map(Weak::upgrade);
-        counters.map(|counter| counter.split_off.load(Ordering::Relaxed)).sum::<u64>() * self.series_bytes()
+        let series: u64 = counters.map(|counter| counter.split_off.load(Ordering::Relaxed)).sum();
+        (series * self.series_bytes()).max(self.former_split_off_bytes)
     }
 
     fn room(&mut self, nodes: &[NodeId], now: Instant) -> Room {

@@ -152,10 +152,13 @@ pub(super) fn from_proto(saved: head::Tenant, granules: &Numbered) -> Result<(Te
 
 fn load_target(tenant: &mut TenantHead, saved: head::Target, loaded: &Loaded<'_>) -> Result<(), SegmentError> {
     let at = saved.place;
-    let target = target::from_proto(saved, loaded)?;
+    let mut target = target::from_proto(saved, loaded)?;
     for (member, series) in (0u32..).zip(target.members.series.iter().copied()).filter(|(_, series)| *series != NONE) {
         take_id(tenant, series, Place::Member { target: at, member })?;
         add_to_index(&mut tenant.index, series, target.members.pairs(member))?;
+        if target.parts > 1 && target.is_of_other_part(member, &tenant.index) {
+            target.split_off += 1;
+        }
     }
     tenant.by_target.insert((target.id, target.part), at);
     *tenant.targets.get_mut(at as usize).ok_or_else(|| damaged("a target without a place"))? = Some(Arc::new(target));

@@ -4,7 +4,8 @@ const NEIGHBOUR: [NodeId; 1] = [NodeId(2)];
 
 /// A budget for 1,000 series, and the counter of its only replica.
 fn budget(former_series: u64) -> (MemoryBudget, Arc<SeriesCounts>) {
-    let budget = MemoryBudget::new(1000 * SERIES_BYTES, former_series * SERIES_BYTES, Clock::system());
+    let former = HeadPressure { needed_bytes: former_series * SERIES_BYTES, ..HeadPressure::default() };
+    let budget = MemoryBudget::new(1000 * SERIES_BYTES, &former, Clock::system());
     let series = Arc::default();
     budget.count(&series);
     (budget, series)
@@ -46,6 +47,15 @@ async fn the_heads_are_as_full_after_a_restart_as_before_it() {
     assert_eq!(fitting(&budget, Line::Limit, &[]), 50);
     budget.forget_former_heads();
     assert_eq!(fitting(&budget, Line::Limit, &[]), 900);
+}
+
+#[tokio::test]
+async fn the_copies_of_split_series_leave_the_reserve_to_others_after_a_restart() {
+    let limit_bytes = 1000 * SERIES_BYTES;
+    let former =
+        HeadPressure { needed_bytes: limit_bytes, split_off_bytes: limit_bytes / 5, ..HeadPressure::default() };
+    let budget = MemoryBudget::new(limit_bytes, &former, Clock::system());
+    assert_eq!(budget.room(&[]).usable_bytes(Line::Limit), 100 * SERIES_BYTES);
 }
 
 #[tokio::test]
