@@ -60,6 +60,7 @@ mod peers;
 mod permissions;
 mod prometheus_metrics;
 mod pushgateway;
+mod pushing_sites;
 mod queries;
 mod receiver;
 mod reference;

@@ -95,6 +95,7 @@ impl Heads {
             keys: select.hints.keys.clone(),
             labels_only: select.hints.labels_only,
             newest_only: select.hints.newest_only,
+            pushed_only: select.hints.pushed_only,
             consistency: self.consistency,
             budget: budget.clone(),
         }

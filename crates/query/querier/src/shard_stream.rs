@@ -25,6 +25,7 @@ pub(crate) struct ShardSelection {
     pub(crate) keys: KeyRange,
     pub(crate) labels_only: bool,
     pub(crate) newest_only: bool,
+    pub(crate) pushed_only: bool,
     pub(crate) consistency: Consistency,
     pub(crate) budget: Budget,
 }
@@ -211,6 +212,7 @@ impl ShardSelection {
             limit_bytes: self.budget.limit().saturating_sub(self.budget.used()),
             push_down: None,
             newest_only: self.newest_only,
+            pushed_only: self.pushed_only,
             takes_joined: true,
             takes_dictionary: true,
             takes_group_dictionary: true,

@@ -239,6 +239,9 @@ impl Storage {
         budget: &Budget,
     ) -> Result<SeriesStream, QueryError> {
         let Select { matchers, range, hints } = select;
+        if hints.pushed_only {
+            return Ok(merge(opened.streams));
+        }
         let need = Need { tenant: &self.heads.tenant, matchers, range: *range, is_hourly: hints.hourly };
         let mut blocks = self.heads.querier.needed_blocks(need, &opened.held, mask).await?;
         let _turn = match &self.bucket_only {

@@ -20,7 +20,7 @@ pub struct Select {
     /// The time range of the samples.
     pub range: TimeRange,
     /// What the samples are used for. Storage may use the hints to read less, but they never change the result of a
-    /// query.
+    /// PromQL query.
     pub hints: Hints,
 }
 
@@ -37,6 +37,8 @@ pub struct Hints {
     pub labels_only: bool,
     /// Whether only the newest sample in the range, which may be a staleness marker, is needed of each series.
     pub newest_only: bool,
+    /// Whether only pushed series are wanted. Only heads know which series are scraped, so the bucket is not read.
+    pub pushed_only: bool,
     /// Whether the series are read with [`Series::read_hours`], so that storage may return aggregates instead of floats.
     pub hourly: bool,
     /// Whether days without raw floats return their aggregates instead of an error. Other days return raw samples.

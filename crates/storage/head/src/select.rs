@@ -73,6 +73,12 @@ impl Selection {
         self
     }
 
+    /// Skips the series of targets, which scrapers and rulers write as rows.
+    pub fn pushed_only(mut self) -> Self {
+        self.reading = self.reading.map(Reading::pushed_only);
+        self
+    }
+
     /// Skips the series outside of a key range, without reading their samples.
     pub fn within(self, keys: KeyRange) -> Self {
         Self { keys, ..self }

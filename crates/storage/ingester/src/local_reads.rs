@@ -159,6 +159,7 @@ impl Found {
             return Some(Self::Projected(Box::new(view.project(tenant, select, needed, is_wanted)?)));
         }
         let selection = view.select_while(tenant, matchers, *range, is_wanted)?;
+        let selection = if hints.pushed_only { selection.pushed_only() } else { selection };
         Some(Self::Series(Box::new(if hints.newest_only { selection.newest_only() } else { selection })))
     }
 

@@ -166,7 +166,7 @@ impl Watcher<'_> {
                 self.sites.entry(name.clone()).or_insert_with(Site::new);
             }
         }
-        // The holes of the cluster's own scrapers stay, so it would be useless to wait for them.
+        // The site of the cluster's own scrapers is no pushing site, even if some jobs push series with its label.
         self.sites.retain(|name, _| !is_scraped_centrally(self.services, name));
         self.retries.retain(|name, _| self.sites.contains_key(name));
     }
@@ -195,7 +195,8 @@ impl Watcher<'_> {
         readings.chain(unread).chain(waits).chain(self.start_deadline).filter(|time| *time > now).min()
     }
 
-    /// The due sites with the shortest ranges, unless too many readings are `running`.
+    /// The due sites with the shortest ranges, unless too many readings are `running`. Either all of these sites are waited for,
+    /// or none is, because the two kinds select different series.
     fn next_reading(&mut self, running: usize, now: Timestamp) -> Option<Reading> {
         let outage = &self.services.storage.outage;
         if outage.cause().is_some() {
@@ -206,7 +207,7 @@ impl Watcher<'_> {
             self.retries.extend(retries);
         }
         let due = self.idle_sites().filter(|(_, _, due)| *due <= now);
-        let newest_from = due.map(|(_, site, _)| site.read_from(now)).max()?;
+        let (newest_from, is_waited_for) = due.map(|(_, site, _)| (site.read_from(now), site.is_waited_for())).max()?;
         let is_recent = between(newest_from, now) < RECENT;
         if running >= if is_recent { MOST_READINGS } else { MOST_READINGS / 2 } {
             return None;
@@ -215,7 +216,7 @@ impl Watcher<'_> {
         let mut chosen: Vec<_> = self
             .idle_sites()
             .filter(|(name, _, due)| *due <= now || !self.retries.contains_key(*name) && between(now, *due) <= EARLY)
-            .filter(|(_, site, _)| starts.contains(&site.read_from(now)))
+            .filter(|(_, site, _)| starts.contains(&site.read_from(now)) && site.is_waited_for() == is_waited_for)
             .collect();
         chosen.sort_by_key(|(_, _, due)| *due);
         let chosen = chosen.into_iter().take(READING_SITES).map(|(name, site, _)| (name.clone(), site.clone()));

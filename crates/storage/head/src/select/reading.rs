@@ -35,6 +35,8 @@ pub(super) struct Reading {
     next_times_id: u64,
     /// Whether the newest sample of each series is enough.
     newest_only: bool,
+    /// Whether the series of targets are skipped.
+    pushed_only: bool,
     /// The timestamp columns of single raw rows, by time.
     row_times: HashMap<i64, Column, FixedState>,
     /// The open floats of the standalone series that was read last, and the times of the last one that had some.
@@ -262,6 +264,7 @@ impl Reading {
             sources: HashMap::default(),
             next_times_id: 0,
             newest_only: false,
+            pushed_only: false,
             row_times: HashMap::default(),
             open_times: Vec::new(),
             open_values: Vec::new(),
@@ -274,6 +277,11 @@ impl Reading {
         Self { newest_only: true, ..self }
     }
 
+    /// Reads no chunks for the series of targets.
+    pub(super) fn pushed_only(self) -> Self {
+        Self { pushed_only: true, ..self }
+    }
+
     /// Adds the chunks that a series has in the range.
     ///
     /// # Errors
@@ -281,6 +289,7 @@ impl Reading {
     pub(super) fn read<C: ChunkForm>(&mut self, series: u32, chunks: &mut Vec<C>) -> Result<(), SegmentError> {
         let head = self.head.clone();
         match head.series.get(series) {
+            Some(Place::Member { .. }) if self.pushed_only => {}
             Some(Place::Member { target: at, member }) => {
                 let Some(target) = head.targets[at as usize].as_ref() else { return Ok(()) };
                 self.read_target(at, target, series, member, chunks)?;

@@ -79,6 +79,8 @@ enum What {
     Labels,
     /// The newest sample of each, at least.
     Newest,
+    /// The samples of the series that no scraper has written.
+    Pushed,
     Samples,
 }
 
@@ -91,6 +93,7 @@ impl ReplyFormat {
     pub(super) fn of(request: &select::SelectRequest) -> Self {
         let what = match (request.labels_only, request.newest_only) {
             (true, _) => What::Labels,
+            (false, _) if request.pushed_only => What::Pushed,
             (false, true) => What::Newest,
             (false, false) => What::Samples,
         };
@@ -118,6 +121,7 @@ impl Batches {
             let found = match form.what {
                 What::Labels => Found::Labels(view.select_labels(tenant, matchers, *range, is_wanted)?.into_iter()),
                 What::Newest => Found::Series(Box::new(series()?.newest_only())),
+                What::Pushed => Found::Series(Box::new(series()?.pushed_only())),
                 What::Samples => Found::Series(Box::new(series()?)),
             };
             Some(Source { replica, found, times: BTreeMap::new(), left_bytes: form.limit_bytes })

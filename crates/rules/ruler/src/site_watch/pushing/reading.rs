@@ -58,7 +58,10 @@ impl Reading {
         // Rules read at least as much as a strong read has seen before them.
         let queries = services.storage.queries(Consistency::Strong);
         let budget = queries.engine.budget(queries.memory.bytes(), Trace::default());
-        let mut batches = queries.storage.select(Select { matchers, range, hints: Hints::default() }, &budget).await?;
+        // The cluster's own scrapers may set the site's label on their targets. Their holes stay, so waiting for them is useless.
+        // Once a site is known to push, its samples are also needed from the bucket, which can't tell pushes from scrapes.
+        let hints = Hints { pushed_only: !self.sites.values().any(Site::is_waited_for), ..Hints::default() };
+        let mut batches = queries.storage.select(Select { matchers, range, hints }, &budget).await?;
         let mut samples = Samples::new();
         while let Some(batch) = batches.try_next().await? {
             for series in batch {
@@ -69,7 +72,7 @@ impl Reading {
                 samples.clear();
                 series.read(range, &mut samples)?;
                 let scrapes = samples.iter().map(|it| Scrape { time: it.timestamp, is_stale: it.value.is_stale() });
-                site.add(series.labels.series_hash(), scrapes, self.began);
+                site.add(series.labels.series_hash(), &Vec::from_iter(scrapes), self.began);
             }
             tokio::task::yield_now().await;
         }

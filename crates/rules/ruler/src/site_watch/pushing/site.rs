@@ -145,11 +145,12 @@ impl Site {
     }
 
     /// Takes the samples of a target from a reading that began at `now`.
-    pub(super) fn add(&mut self, target: SeriesHash, scrapes: impl Iterator<Item = Scrape>, now: Timestamp) {
+    pub(super) fn add(&mut self, target: SeriesHash, scrapes: &[Scrape], now: Timestamp) {
         // A target of a site that is on time may vanish without a staleness marker, so its holes mean nothing.
         let holes_from = self.late.as_ref().map_or(Timestamp::MAX, |late| late.holes_from);
         let target = self.targets.entry(target).or_insert_with(Target::new);
         if let Some(oldest) = target.add(scrapes, holes_from) {
+            target.learn_longer_interval(scrapes, now.saturating_sub(TRANSIT));
             self.current_at = self.current_at.max(target.newest().min(now));
             self.oldest_new = Some(self.oldest_new.map_or(oldest, |known| known.min(oldest)));
         }

@@ -45,10 +45,10 @@ impl Target {
 
     /// Takes samples in the order of their times, of which some may be known. Holes from `holes_from` on are waited for, and
     /// earlier ones are skipped. Returns the oldest of the scrapes that are newer than all known ones.
-    pub(super) fn add(&mut self, scrapes: impl Iterator<Item = Scrape>, holes_from: Timestamp) -> Option<Timestamp> {
+    pub(super) fn add(&mut self, scrapes: &[Scrape], holes_from: Timestamp) -> Option<Timestamp> {
         let mut oldest_new = None;
         let mut is_beyond_hole = false;
-        for scrape in scrapes {
+        for &scrape in scrapes {
             if !scrape.is_stale && scrape.time > self.newest {
                 self.newest = scrape.time;
                 oldest_new.get_or_insert(scrape.time);
@@ -56,12 +56,34 @@ impl Target {
             if is_beyond_hole || scrape.time <= self.delivered {
                 continue;
             }
-            is_beyond_hole = self.has_hole_before(scrape.time) && self.next_scrape() >= Some(holes_from);
+            is_beyond_hole =
+                self.is_hole(between(self.delivered, scrape.time)) && self.next_scrape() >= Some(holes_from);
             if !is_beyond_hole {
                 self.advance_to(scrape);
             }
         }
         oldest_new
+    }
+
+    /// Tells a longer interval from a backlog. For example, a target that was scraped every 15 seconds delivers two scrapes that
+    /// are a minute apart, and the second one is fresh. A backlog would have brought the scrapes between them first.
+    ///
+    /// `scrapes` are the samples from before the first hole on. A scrape from `fresh_from` on has arrived without delay.
+    pub(super) fn learn_longer_interval(&mut self, scrapes: &[Scrape], fresh_from: Timestamp) {
+        let (mut previous, mut last_gap, mut count) = (self.delivered, Duration::ZERO, 0);
+        for scrape in scrapes.iter().filter(|scrape| scrape.time > self.delivered) {
+            last_gap = between(previous, scrape.time);
+            if scrape.is_stale || !self.is_hole(last_gap) {
+                return;
+            }
+            previous = scrape.time;
+            count += 1;
+        }
+        if count >= 2 && previous >= fresh_from {
+            self.delivered = previous;
+            self.gaps = vec![last_gap; FEWEST_GAPS];
+            self.interval = Some(last_gap);
+        }
     }
 
     /// The time of the first scrape that has not arrived; `None` if no scrape is expected.
@@ -82,9 +104,8 @@ impl Target {
         self.regular_scrapes >= REGULAR_SCRAPES
     }
 
-    /// Whether a whole scrape is missing before a time. The failover of an HA pair leaves a gap of less than two intervals.
-    fn has_hole_before(&self, time: Timestamp) -> bool {
-        let gap = between(self.delivered, time);
+    /// Whether a whole scrape is missing in a gap. The failover of an HA pair leaves a gap of less than two intervals.
+    fn is_hole(&self, gap: Duration) -> bool {
         self.interval().is_some_and(|interval| gap + JITTER.max(interval / 100).min(interval / 2) >= 2 * interval)
     }
 

@@ -36,11 +36,8 @@ fn changes_of(mut site: Site, seconds: std::ops::Range<i64>, targets: &[Vec<Push
             let from = site.read_from(now);
             for pushes in targets {
                 let stored = pushes.iter().filter(|(_, time, arrival, _)| at(*time) >= from && *arrival <= second);
-                site.add(
-                    SeriesHash(pushes[0].0),
-                    stored.map(|&(_, time, _, is_stale)| Scrape { time: at(time), is_stale }),
-                    now,
-                );
+                let scrapes = stored.map(|&(_, time, _, is_stale)| Scrape { time: at(time), is_stale });
+                site.add(SeriesHash(pushes[0].0), &Vec::from_iter(scrapes), now);
             }
             site.conclude(now, HOUR);
         }
@@ -94,11 +91,11 @@ fn a_hole_that_stays_is_given_up_after_70_seconds() {
 }
 
 #[test]
-fn a_longer_interval_is_learned() {
+fn a_longer_interval_is_learned_from_two_scrapes() {
     let mut slower = scrapes(1, 0, 15, |time| time);
     slower.retain(|(_, time, ..)| *time < 300 || time % 60 == 0);
     let found = changes_of(Site::new(), 0..990, &[slower]);
-    assert_eq!(found.last().unwrap(), "550: on time");
+    assert_eq!(found.last().unwrap(), "420: on time");
 }
 
 #[test]
