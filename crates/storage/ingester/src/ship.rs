@@ -138,8 +138,8 @@ impl Shipper {
         self.handle_future(replica, rewinds).await?;
         let (_, view) = replica.group.view().await;
         let (wall_ms, now) = (self.clock.wall_ms(), self.clock.now());
-        if let Some(cut) =
-            schedule.due(&view, wall_ms, now).filter(|cut| !schedule.awaits_backlogs(cut, &view, wall_ms, now))
+        if let Some(cut) = schedule.due(&view, wall_ms, now)
+            && !schedule.awaits_backlogs(now)
         {
             let shares_granules = self.client.state().feature_level >= record::SHARED_GRANULES;
             propose(replica, Command::Cut(entry::Cut { shares_granules, ..cut })).await?;

@@ -62,13 +62,10 @@ impl CutSchedule {
         Some(Cut { cut, end_ms: ends.find(|end| view.has_open_before(*end)).unwrap_or(latest), ..Cut::default() })
     }
 
-    /// Whether a cut that an outage has delayed waits a moment longer. It drops the targets without newer samples, and a buffered
-    /// final record finds nothing to end after that.
-    pub(super) fn awaits_backlogs(&self, cut: &Cut, view: &HeadView, wall_ms: i64, now: Instant) -> bool {
-        let limits = view.limits();
-        let first_end_ms = view.cut_end_ms().map_or(cut.end_ms, |last_ms| last_ms.saturating_add(limits.window_ms));
-        let is_overdue = wall_ms.saturating_sub(first_end_ms) > limits.window_ms + limits.tick_window_ms;
-        is_overdue && self.first_check.is_some_and(|first| now < first + FINDING_TIME)
+    /// Whether this node has led for so short a time that senders may still have backlogs for it. A cut waits for them, because it
+    /// makes the targets without newer samples dormant, and their buffered scrapes would then write no staleness markers.
+    pub(super) fn awaits_backlogs(&self, now: Instant) -> bool {
+        self.first_check.is_some_and(|first| now < first + FINDING_TIME)
     }
 
     pub(super) fn note_follower(&mut self) {
