@@ -82,7 +82,7 @@ impl Io {
         &self.peer
     }
 
-    /// The same connection, on which reading fails once `severed` is canceled. It keeps `guard` until it is dropped.
+    /// The same connection, on which reading and writing fail once `severed` is canceled. It keeps `guard` until it is dropped.
     pub(crate) fn severable(self, severed: CancellationToken, guard: impl Send + 'static) -> Self {
         let peer = self.peer.clone();
         let severed = Box::pin(severed.cancelled_owned());
@@ -181,26 +181,33 @@ struct Severable {
     _guard: Box<dyn Send>,
 }
 
+impl Severable {
+    /// The connection, unless it is severed. Writes must fail too: while a write waits for a peer that is gone, h2 does not read.
+    fn io(&mut self, cx: &mut Context<'_>) -> io::Result<Pin<&mut Io>> {
+        match self.severed.as_mut().poll(cx) {
+            Poll::Ready(()) => Err(io::ErrorKind::ConnectionAborted.into()),
+            Poll::Pending => Ok(Pin::new(&mut self.io)),
+        }
+    }
+}
+
 impl AsyncRead for Severable {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        if self.severed.as_mut().poll(cx).is_ready() {
-            return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
-        }
-        Pin::new(&mut self.io).poll_read(cx, buffer)
+        self.io(cx)?.poll_read(cx, buffer)
     }
 }
 
 impl AsyncWrite for Severable {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.io).poll_write(cx, bytes)
+        self.io(cx)?.poll_write(cx, bytes)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.io).poll_flush(cx)
+        self.io(cx)?.poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.io).poll_shutdown(cx)
+        self.io(cx)?.poll_shutdown(cx)
     }
 
     fn poll_write_vectored(
@@ -208,7 +215,7 @@ impl AsyncWrite for Severable {
         cx: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.io).poll_write_vectored(cx, slices)
+        self.io(cx)?.poll_write_vectored(cx, slices)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -262,5 +269,23 @@ impl Listener for MemoryListener {
     fn accept(&mut self) -> BoxFuture<'_, io::Result<Io>> {
         let connection = self.connections.recv();
         async { connection.await.ok_or_else(|| io::Error::from(io::ErrorKind::BrokenPipe)) }.boxed()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncWriteExt;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_write_that_waits_for_its_peer_fails_when_the_connection_is_severed() {
+        let (here, _peer) = tokio::io::duplex(1);
+        let severed = CancellationToken::new();
+        let mut io = Io::new(here).severable(severed.clone(), ());
+        let mut writing = std::pin::pin!(io.write_all(b"ab"));
+        assert!(futures::poll!(&mut writing).is_pending());
+        severed.cancel();
+        assert_eq!(writing.now_or_never().unwrap().unwrap_err().kind(), io::ErrorKind::ConnectionAborted);
     }
 }
