@@ -14,6 +14,7 @@ use proto::site::{LeaseRequest, ShardSites, Table};
 use ring::{SiteId, SiteLabel};
 use series::QueryError;
 use stdx::Instant;
+use transport::{ErrorKind, RpcError};
 
 use crate::shard_stream::Held;
 use crate::shards::Shards;
@@ -224,7 +225,11 @@ impl Shards {
             return None;
         }
         let known = last.map(|last| last.table.clone()).unwrap_or_default();
-        let reply = match self.client.lease_sites(LeaseRequest { known_version: known.version }, LEASE_LIMIT).await {
+        // The query gives up before the client does. Otherwise the client would take a distant leader of meta for unresponsive, and
+        // the next renewal of a ruler's lease would lose its time with a follower.
+        let asking = self.client.lease_sites(LeaseRequest { known_version: known.version }, 2 * LEASE_LIMIT);
+        let too_slow = || RpcError::new(ErrorKind::Unknown, format!("no reply within {LEASE_LIMIT:?}"));
+        let reply = match self.clock.timeout(LEASE_LIMIT, asking).await.unwrap_or_else(|| Err(too_slow())) {
             Ok(reply) => reply,
             Err(error) => {
                 tracing::debug!(%error, "queries ask all shards, because their sites are not known");
