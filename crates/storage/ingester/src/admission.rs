@@ -155,8 +155,8 @@ async fn admit_each(
     }
     tracker.follow_neighbours(&budget.culprits_of_neighbours());
     let site_label = replicas.client().state().site_label();
-    let now = replicas.clock().now();
-    let offer = Offer { tenant: &tenant, series: &series, view: &view, site_label: &site_label, now };
+    let (now, is_pushed) = (replicas.clock().now(), matches!(record.record, Some(Body::Samples(_))));
+    let offer = Offer { tenant: &tenant, series: &series, is_pushed, view: &view, site_label: &site_label, now };
     let heads =
         if tracker.needs_count(&offer, budget.room(&nodes)) { Some(growth::view_heads(replicas).await) } else { None };
     let (budget, reports) = (budget.clone(), reports.clone());
@@ -164,7 +164,7 @@ async fn admit_each(
         if let Some(heads) = heads {
             tracker.count(&heads, budget.room(&nodes));
         }
-        let offer = Offer { tenant: &tenant, series: &series, view: &view, site_label: &site_label, now };
+        let offer = Offer { tenant: &tenant, series: &series, is_pushed, view: &view, site_label: &site_label, now };
         let room = budget.room(&nodes);
         let decision = tracker.decide(&offer, room);
         // This must happen before the tracker is unlocked, or the next record would get the same memory.

@@ -33,6 +33,8 @@ const BASELINE_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 pub(crate) struct Offer<'a> {
     pub(crate) tenant: &'a TenantId,
     pub(crate) series: &'a [NewSeries],
+    /// Whether the record is part of a push, whose other parts reach the leaders of other shards at the same time.
+    pub(crate) is_pushed: bool,
     /// The head that the record is for.
     pub(crate) view: &'a HeadView,
     pub(crate) site_label: &'a SiteLabel,
@@ -271,7 +273,9 @@ impl Tracker {
     fn search(&mut self, offer: &Offer<'_>, wanted: &[Wanted<'_>], room: Room) {
         let Some(episode) = &self.episode else { return };
         let notable = episode.notable;
-        let mut leaves = self.changes(episode, wanted);
+        // Otherwise each leader would find its own part of a large push harmless, and together they would use up the reserve.
+        let offered_weight = if offer.is_pushed { room.copies.cast_signed() } else { 1 };
+        let mut leaves = self.changes(episode, wanted, offered_weight);
         let mut has_found = false;
         for _ in 0..SEARCH_ROUNDS {
             leaves.retain(|leaf, _| self.culprit_of(*leaf).is_none());
@@ -298,15 +302,16 @@ impl Tracker {
         }
     }
 
-    /// The changes of the leaves, with the series that no census has found: those that are admitted, refused or offered.
-    fn changes(&self, episode: &Episode, wanted: &[Wanted<'_>]) -> BTreeMap<Scope, Change> {
+    /// The changes of the leaves, with the series that no census has found: those that are admitted, refused or offered. Each
+    /// offered series stands for `offered_weight` series.
+    fn changes(&self, episode: &Episode, wanted: &[Wanted<'_>], offered_weight: i64) -> BTreeMap<Scope, Change> {
         let mut leaves = episode.census.leaves();
         let offered: BTreeSet<u64> = wanted.iter().map(|series| series.hash).collect();
         let refused = self.refused.examples().iter().filter(|(hash, _)| !offered.contains(hash));
         let refused = refused.map(|(_, example)| (example.leaf, self.refused.weight().cast_signed()));
         let admitted =
             episode.admitted.iter().filter(|(hash, _)| !offered.contains(hash)).map(|(_, (leaf, _))| (*leaf, 1));
-        for (leaf, count) in refused.chain(admitted).chain(wanted.iter().map(|series| (series.leaf, 1))) {
+        for (leaf, count) in refused.chain(admitted).chain(wanted.iter().map(|series| (series.leaf, offered_weight))) {
             leaves.entry(leaf).or_default().now.alive += count;
         }
         leaves

@@ -15,6 +15,8 @@ struct Node {
     head: Head,
     tracker: Tracker,
     is_loaded: bool,
+    /// See [`Room::copies`].
+    copies: u64,
     now: Instant,
 }
 
@@ -22,7 +24,8 @@ impl Node {
     /// A node with two sites of 500 series each.
     fn new() -> Self {
         let head = Head::new(HeadLimits::default());
-        let mut node = Self { head, tracker: Tracker::default(), is_loaded: true, now: Clock::system().now() };
+        let mut node =
+            Self { head, tracker: Tracker::default(), is_loaded: true, copies: 1, now: Clock::system().now() };
         for site in ["eu", "us"] {
             node.offer(&[series(site, "up", "old", 1), series(site, "orders", "old", 499)].concat());
         }
@@ -37,7 +40,7 @@ impl Node {
             reserved_bytes: 0,
             excess_bytes: 0,
             recent_bytes: 0,
-            copies: 1,
+            copies: self.copies,
             series_bytes: SERIES_BYTES,
         }
     }
@@ -63,7 +66,14 @@ impl Node {
         }
         let (tenant, view, site_label) = (TenantId::default(), self.head.view(), SiteLabel::default());
         let series = view.new_pushed_series(&tenant, &batch);
-        let offer = Offer { tenant: &tenant, series: &series, view: &view, site_label: &site_label, now: self.now };
+        let offer = Offer {
+            tenant: &tenant,
+            series: &series,
+            is_pushed: true,
+            view: &view,
+            site_label: &site_label,
+            now: self.now,
+        };
         let mut limits = RecordLimits::default();
         if series.len() as u64 * SERIES_BYTES > self.room().share_bytes(Line::Pressure) {
             if self.tracker.needs_count(&offer, self.room()) {
@@ -118,7 +128,14 @@ async fn a_backlog_that_repeats_its_new_series_is_no_growth() {
     }
     let (tenant, view, site_label) = (TenantId::default(), node.head.view(), SiteLabel::default());
     let series = view.new_pushed_series(&tenant, &batch);
-    let offer = Offer { tenant: &tenant, series: &series, view: &view, site_label: &site_label, now: node.now };
+    let offer = Offer {
+        tenant: &tenant,
+        series: &series,
+        is_pushed: true,
+        view: &view,
+        site_label: &site_label,
+        now: node.now,
+    };
     let room = node.room();
     let unapplied: Vec<Decision> = (0..20).map(|_| node.tracker.decide(&offer, room)).collect();
     assert!(unapplied.iter().all(|decision| decision.refusals.is_empty()));
@@ -229,4 +246,19 @@ async fn a_site_that_grows_evenly_gets_the_whole_limit() {
     assert!(reason.contains("--storage.memory-limit"), "{reason}");
     node.wait(Duration::from_secs(5));
     assert!(node.tracker.culprits.is_empty() && node.tracker.refused.count() > 1000);
+}
+
+#[tokio::test]
+async fn a_push_counts_with_its_parts_for_other_leaders() {
+    for (copies, culprit_count) in [(1, 0), (3, 1)] {
+        let mut node = Node::new();
+        node.offer(&series("us", "orders", "more", 6900));
+        node.offer(&series("us", "orders", "under pressure", 200));
+        node.offer(&series("us", "orders", "near the reserve", 700));
+        node.count();
+        node.tracker.episode.as_mut().unwrap().census.renew_baseline();
+        node.copies = copies;
+        node.offer(&series("eu", "logins", "new", 400));
+        assert_eq!(node.tracker.culprits.len(), culprit_count, "{copies} leaders");
+    }
 }
