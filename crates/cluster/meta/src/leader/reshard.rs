@@ -21,8 +21,9 @@ const SHRINK_AFTER: Duration = Duration::from_secs(3600);
 const SHRINK_RATIO: u32 = 4;
 /// For how long a series that has moved is assumed to be in its old shard too: the default local retention and a window.
 const COPIES_STAY_MS: i64 = 8 * 3_600_000;
-/// No slots move while the heads of a node take more of their memory limit, because new series are refused at the limit.
-const MOST_MEMORY: f64 = 0.75;
+/// No slots move while the heads of a node take more of their memory limit, because new series are refused at the limit. From the same
+/// share on, shards free their ended series early, so a move never waits for the end of the local retention.
+const MOST_MEMORY: f64 = 0.8;
 
 impl Leader {
     /// Accepts an order for a number of shards. Returns the version that has it.
