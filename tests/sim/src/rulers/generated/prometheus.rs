@@ -45,7 +45,7 @@ impl<'a> Prometheus<'a> {
     /// Evaluates a recording, and returns the first difference from its stored series.
     pub(super) async fn record(&mut self, rule: &Rule) -> Result<()> {
         let (stored, mut own, mut outcome) = (self.series.of_rule(&rule.name), Written::default(), Ok(()));
-        for tick_ms in rule.schedule.ticks(self.timeline.end_ms()) {
+        for tick_ms in rule.schedule.ticks(self.timeline.end_of_ticks_ms(rule)) {
             let time_ms = tick_ms - rule.schedule.offset_ms;
             let mut results = self.results(rule, tick_ms).await;
             if rule.class != Class::Waits && self.timeline.may_wait(rule, rule.schedule.start_ms(tick_ms)) {
@@ -73,7 +73,7 @@ impl<'a> Prometheus<'a> {
         let mut histories = Histories::new();
         // `ALERTS` does not show when `keep_firing_for` began, so several states may fit it.
         let mut possible = BTreeSet::from([Alerts::new()]);
-        for tick_ms in rule.schedule.ticks(self.timeline.end_ms()) {
+        for tick_ms in rule.schedule.ticks(self.timeline.end_of_ticks_ms(rule)) {
             let mut next = Vec::new();
             for result in self.results(rule, tick_ms).await {
                 next.extend(possible.iter().map(|alerts| advance(alerts, &result, tick_ms, durations)));

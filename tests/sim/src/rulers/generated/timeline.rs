@@ -80,6 +80,11 @@ impl<'a> Timeline<'a> {
         self.plan.end_ms - WAIT_MS - 2 * UNDER_WAY_MS
     }
 
+    /// The end of the ticks of one rule whose results have arrived. The last tick of a reader with a longer wait can see them.
+    pub(super) fn end_of_ticks_ms(&self, rule: &Rule) -> i64 {
+        self.end_ms() + WAIT_MS - rule.schedule.wait_ms()
+    }
+
     pub(super) fn delivered_at(&self, time_ms: i64) -> i64 {
         self.delivered_ms[(time_ms.clamp(0, self.plan.end_ms) / STEP_MS) as usize]
     }
