@@ -67,7 +67,7 @@ impl Explosions {
             Sender::start(shared, Source::Rules, stream("quiet", "", "quiet-rules", trickle())),
         ];
         let stream = stream(tenant, site, "app", Phase::explosion(&explosion, &shared.rng));
-        let reserve = ReserveWatcher::new(shared, &explosion, &stream);
+        let reserve = ReserveWatcher::new(shared, &explosion);
         let exploding = Sender::start(shared, explosion.source, stream);
         let tasks = Tasks::new();
         tasks.spawn_until_stopped("reserve", async move { reserve.watch().await });
@@ -145,9 +145,6 @@ impl Explosions {
                 Some("it can't be read".to_owned())
             } else if missing > 0 {
                 Some(format!("{missing} of its present series are not stored"))
-            } else if self.shared.reserve.is_used_up_by_moves() {
-                // A series is new in the shard to which it has moved, so full heads may have refused it there.
-                None
             } else {
                 sender.ledger.first_gap(end_ms)
             };

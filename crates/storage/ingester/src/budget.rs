@@ -65,11 +65,15 @@ impl Fill {
         self.free_bytes(line) < (self.limit_bytes / 100).max(SERIES_BYTES)
     }
 
-    /// The fill without the second copies of split series. Each split of an exploding target copies half of its series, and no limit
-    /// refuses those. They must not take the reserve from other senders.
-    fn without_split_off(self, split_off_bytes: u64) -> Self {
-        let in_reserve_bytes = self.needed_bytes.saturating_sub(self.limit_bytes / 10 * 9);
-        Self { needed_bytes: self.needed_bytes - split_off_bytes.min(in_reserve_bytes), ..self }
+    /// The memory above [`Line::Reserve`].
+    fn in_reserve_bytes(self) -> u64 {
+        self.needed_bytes.saturating_sub(self.limit_bytes / 10 * 9)
+    }
+
+    /// The fill without the second copies of series. Each split of an exploding target copies half of its series, a move copies all of
+    /// them, and no limit refuses those copies. They must not take the reserve from other senders.
+    fn without_copies(self, copied_bytes: u64) -> Self {
+        Self { needed_bytes: self.needed_bytes - copied_bytes.min(self.in_reserve_bytes()), ..self }
     }
 }
 
@@ -78,7 +82,7 @@ impl Fill {
 pub(crate) struct Room {
     /// The fullest node among the replicas of the shard.
     pub(crate) fill: Fill,
-    /// The fullest node among the replicas of the shard, if the copies of split series are left out.
+    /// The fullest node among the replicas of the shard, if the copies of split and moved series are left out.
     pub(crate) lasting_fill: Fill,
     /// The memory of the series that this node has admitted, and not applied yet.
     pub(crate) reserved_bytes: u64,
@@ -131,8 +135,10 @@ struct State {
     unmeasured_bytes: u64,
     /// What the heads have needed before a restart. It counts until the replicas have loaded their series again.
     former_bytes: u64,
-    /// The part of `former_bytes` for the copies of split series.
-    former_split_off_bytes: u64,
+    /// The part of `former_bytes` for the copies of split and moved series.
+    former_copied_bytes: u64,
+    /// The memory in the reserve that is taken by series which have moved here from other shards.
+    adopted_bytes: u64,
     reserved_bytes: u64,
     excess_bytes: u64,
     /// When admitted series were lately applied, the oldest first, each time with their memory; and the sum of that memory.
@@ -153,7 +159,7 @@ struct State {
 /// The last report of a node that shares a shard with this one.
 struct Neighbour {
     fill: Fill,
-    split_off_bytes: u64,
+    copied_bytes: u64,
     culprits: Vec<Culprit>,
     received_at: Instant,
     /// What this node has needed at that time. The neighbour gets many of the same series before it reports again.
@@ -203,8 +209,8 @@ impl Reservation {
 impl MemoryBudget {
     /// `former` is the pressure before the node was restarted, and is empty if that is not known.
     pub(crate) fn new(limit_bytes: u64, former: &HeadPressure, clock: Clock) -> Self {
-        let (former_bytes, former_split_off_bytes) = (former.needed_bytes, former.split_off_bytes);
-        let state = State { limit_bytes, former_bytes, former_split_off_bytes, copies: 1, ..State::default() };
+        let (former_bytes, former_copied_bytes) = (former.needed_bytes, former.copied_bytes);
+        let state = State { limit_bytes, former_bytes, former_copied_bytes, copies: 1, ..State::default() };
         Self { state: Arc::new(Mutex::new(state)), clock }
     }
 
@@ -222,7 +228,9 @@ impl MemoryBudget {
     /// Notes that all replicas have loaded their series since the start.
     pub(crate) fn forget_former_heads(&self) {
         let mut state = self.state.lock();
-        (state.former_bytes, state.former_split_off_bytes) = (0, 0);
+        // Heads know their split series again, but not which series have moved.
+        state.adopted_bytes = state.copied_bytes() - state.split_off_bytes();
+        (state.former_bytes, state.former_copied_bytes) = (0, 0);
     }
 
     /// Sets how many shards the ingester with the most shards has, and how many this node leads.
@@ -236,8 +244,8 @@ impl MemoryBudget {
         let (received_at, own_needed_bytes) = (self.clock.now(), state.own_fill().needed_bytes);
         let neighbour = |report: HeadPressure| {
             let fill = Fill { needed_bytes: report.needed_bytes, limit_bytes: report.limit_bytes };
-            let HeadPressure { node_id, split_off_bytes, culprits, .. } = report;
-            (NodeId(node_id), Neighbour { fill, split_off_bytes, culprits, received_at, own_needed_bytes })
+            let HeadPressure { node_id, copied_bytes, culprits, .. } = report;
+            (NodeId(node_id), Neighbour { fill, copied_bytes, culprits, received_at, own_needed_bytes })
         };
         // A new leader of meta has no report of a neighbour until the neighbour has reached it.
         state.neighbours.retain(|_, former| received_at < former.received_at + NEIGHBOUR_MEMORY);
@@ -267,9 +275,9 @@ impl MemoryBudget {
         self.state.lock().own_fill()
     }
 
-    /// The memory of the series that this node only keeps for their samples from before the split of their targets.
-    pub(crate) fn split_off_bytes(&self) -> u64 {
-        self.state.lock().split_off_bytes()
+    /// The memory of the series that a split or a move has put into a second head.
+    pub(crate) fn copied_bytes(&self) -> u64 {
+        self.state.lock().copied_bytes()
     }
 
     /// The number that is compared with the limit. Refused series raise it to the limit at most.
@@ -396,15 +404,26 @@ impl State {
     fn split_off_bytes(&self) -> u64 {
         let counters = self.counters.iter().filter_map(Weak::upgrade);
         let series: u64 = counters.map(|counter| counter.split_off.load(Ordering::Relaxed)).sum();
-        (series * self.series_bytes()).max(self.former_split_off_bytes)
+        series * self.series_bytes()
+    }
+
+    fn copied_bytes(&mut self) -> u64 {
+        let counters = self.counters.iter().filter_map(Weak::upgrade);
+        let adopted_series: u64 = counters.map(|counter| counter.adopted.swap(0, Ordering::Acquire)).sum();
+        let adopted_bytes = self.adopted_bytes + adopted_series * self.series_bytes();
+        // The first copy of a moved series may be on another node, so this node does not learn when that copy is dropped. The
+        // allowance for moved series therefore ends as the heads leave the reserve.
+        self.adopted_bytes = adopted_bytes.min(self.own_fill().in_reserve_bytes());
+        (self.split_off_bytes() + self.adopted_bytes).max(self.former_copied_bytes)
     }
 
     fn room(&mut self, nodes: &[NodeId], now: Instant) -> Room {
         while let Some((_, bytes)) = self.recent.pop_front_if(|(at, _)| now >= *at + REPLICATION_DELAY) {
             self.recent_bytes -= bytes;
         }
+        let copied_bytes = self.copied_bytes();
         let own = self.own_fill();
-        let (mut fill, mut lasting_fill) = (own, own.without_split_off(self.split_off_bytes()));
+        let (mut fill, mut lasting_fill) = (own, own.without_copies(copied_bytes));
         // A large node that is in its reserve may still have more free memory than a small one, so the lines count first.
         let spare = |fill: &Fill| [Line::Pressure, Line::Reserve, Line::Limit].map(|line| fill.free_bytes(line));
         let neighbours = nodes.iter().filter_map(|node| self.neighbours.get(node));
@@ -413,8 +432,8 @@ impl State {
             let grown_by =
                 |bytes| Fill { needed_bytes: neighbour.fill.needed_bytes.saturating_add(bytes), ..neighbour.fill };
             fill = min_by_key(grown_by(grown_bytes), fill, spare);
-            // Growth that this node has not admitted itself may be the copies of a split, which the neighbour has yet to report.
-            let lasting = grown_by(grown_bytes.min(self.recent_bytes)).without_split_off(neighbour.split_off_bytes);
+            // Growth that this node has not admitted itself may be the copies of a split or a move, which the neighbour has yet to report.
+            let lasting = grown_by(grown_bytes.min(self.recent_bytes)).without_copies(neighbour.copied_bytes);
             lasting_fill = min_by_key(lasting, lasting_fill, spare);
         }
         Room {

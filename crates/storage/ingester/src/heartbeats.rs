@@ -118,7 +118,7 @@ impl Heartbeats {
                     node_id: self.own.0,
                     needed_bytes,
                     limit_bytes,
-                    split_off_bytes: budget.split_off_bytes(),
+                    copied_bytes: budget.copied_bytes(),
                     ..growth.pressure()
                 }),
             };

@@ -38,6 +38,8 @@ pub struct SeriesCounts {
     pub all: AtomicU64,
     /// See [`Head::split_off_series`].
     pub split_off: AtomicU64,
+    /// The series that have moved here from other shards since a reader has last reset this number. [`Self::all`] has them already.
+    pub adopted: AtomicU64,
 }
 
 /// The state as of an entry that requested a digest.
@@ -195,6 +197,7 @@ impl StateMachine for ShardMachine {
     fn apply(&mut self, log_index: u64, command: Bytes) -> Result<Bytes, TooNew> {
         let records = match entry::Entry::decode(command) {
             Ok(entry::Entry { entry: Some(command) }) => {
+                let series_before = self.counts.all.load(Ordering::Relaxed);
                 let answers = self.command(log_index, &command);
                 // Counting visits each tenant, so a batch without new series is spared.
                 let has_split = self.head.split_off_series() != self.counts.split_off.load(Ordering::Relaxed);
@@ -203,6 +206,10 @@ impl StateMachine for ShardMachine {
                     || answers.iter().any(|answer| answer.new_series > 0)
                 {
                     self.count_series();
+                }
+                if matches!(command, Command::Adopt(_) | Command::ResizeTenant(_) | Command::PlaceSites(_)) {
+                    let adopted = self.head.series_count().saturating_sub(series_before);
+                    self.counts.adopted.fetch_add(adopted, Ordering::Release);
                 }
                 answers
             }

@@ -1,18 +1,17 @@
-//! Finds out whether moves have used up the reserve of an ingester.
+//! Finds out whether the moves of replicas have used up the reserve of an ingester.
 //!
-//! A series that moves to another shard is in both heads until its old samples are dropped, and a replica that moves brings all its
-//! series. Neither can be refused, so they can fill the heads although the culprit is refused in time.
+//! A replica that moves or is rebuilt brings all its series. They can't be refused, so they can fill the heads although the culprit is
+//! refused in time.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use model::{NodeId, ShardId, TenantId};
+use model::{NodeId, ShardId};
 use proto::meta::NodeStatus;
-use ring::{SiteId, SiteSlots};
 
 use super::Explosion;
-use super::sender::Stream;
 use crate::simulation::Shared;
 
 const PAUSE: Duration = Duration::from_millis(500);
@@ -24,7 +23,7 @@ const FULL_PERCENT: u64 = 97;
 pub(crate) struct ReserveState(Arc<AtomicBool>);
 
 impl ReserveState {
-    /// Whether the heads of an ingester have been full after exploding series had moved. The new series of any sender may have been
+    /// Whether the heads of an ingester have been full after a replica had moved. The new series of any sender may have been
     /// refused then.
     pub(crate) fn is_used_up_by_moves(&self) -> bool {
         self.0.load(Ordering::Relaxed)
@@ -35,36 +34,26 @@ impl ReserveState {
 pub(super) struct ReserveWatcher {
     shared: Shared,
     explosion: Explosion,
-    tenant: TenantId,
-    site: Option<SiteId>,
-}
-
-/// What decides which ingesters have the exploding series.
-#[derive(PartialEq)]
-struct Placement {
-    replicas: Vec<(ShardId, NodeId)>,
-    site_slots: Option<SiteSlots>,
-    is_resharding: bool,
 }
 
 impl ReserveWatcher {
-    pub(super) fn new(shared: &Shared, explosion: &Explosion, stream: &Stream) -> Self {
-        Self {
-            shared: shared.clone(),
-            explosion: *explosion,
-            tenant: stream.tenant.clone(),
-            site: SiteId::of(stream.tenant.as_str(), stream.site),
-        }
+    pub(super) fn new(shared: &Shared, explosion: &Explosion) -> Self {
+        Self { shared: shared.clone(), explosion: *explosion }
     }
 
     pub(super) async fn watch(&self) {
         let Shared { clock, trace, .. } = &self.shared;
         clock.sleep(self.explosion.at).await;
-        let before = self.placement();
-        while !before.is_resharding && self.placement() == before {
+        let mut before = self.replicas();
+        loop {
             clock.sleep(PAUSE).await;
+            let now = self.replicas();
+            if now.iter().any(|(shard, nodes)| before.get(shard).is_some_and(|former| !nodes.is_subset(former))) {
+                break;
+            }
+            before = now;
         }
-        trace.note(format!("exploding series of tenant {} move", self.tenant));
+        trace.note("an ingester gets a further replica");
         while !self.has_full_heads().await {
             clock.sleep(PAUSE).await;
         }
@@ -72,17 +61,12 @@ impl ReserveWatcher {
         self.shared.reserve.0.store(true, Ordering::Relaxed);
     }
 
-    fn placement(&self) -> Placement {
+    /// The ingesters that have a replica of each shard, or are getting one.
+    fn replicas(&self) -> BTreeMap<ShardId, BTreeSet<NodeId>> {
         let state = self.shared.outsider.client.state();
         let map = state.shard_map.as_ref().expect("a cluster that was written to has a map");
-        let mut replicas = Vec::new();
-        for (id, shard) in map.shards.iter().filter(|(id, _)| **id != ShardId::META) {
-            replicas.extend(shard.replicas.iter().chain(&shard.joining).map(|node| (*id, *node)));
-        }
-        // The order of replicas only says which one should lead.
-        replicas.sort();
-        let site_slots = self.site.map(|site| map.sites.slots_of(site));
-        Placement { replicas, site_slots, is_resharding: map.scaling.is_balancing }
+        let shards = map.shards.iter().filter(|(id, _)| **id != ShardId::META);
+        shards.map(|(id, shard)| (*id, shard.replicas.iter().chain(&shard.joining).copied().collect())).collect()
     }
 
     async fn has_full_heads(&self) -> bool {

@@ -61,20 +61,14 @@ fn corrected_pressure<'a>(
     if has_stopped {
         // A node that has stopped can't take its culprits back, and does not tell which of its series are copies.
         let (culprits, refused) = Default::default();
-        return Some(HeadPressure {
-            needed_bytes: due_bytes,
-            split_off_bytes: due_bytes,
-            culprits,
-            refused,
-            ..*reported
-        });
+        return Some(HeadPressure { needed_bytes: due_bytes, copied_bytes: due_bytes, culprits, refused, ..*reported });
     }
     let own_bytes = data_replicas(heartbeat).map(|own| own.series_count).sum::<u64>() * SERIES_BYTES;
     let needed_bytes = reported.needed_bytes.max(due_bytes);
     let least_bytes = reported.needed_bytes.saturating_sub(own_bytes.saturating_sub(due_bytes));
     Some(HeadPressure {
         needed_bytes,
-        split_off_bytes: reported.split_off_bytes + (needed_bytes - least_bytes),
+        copied_bytes: reported.copied_bytes + (needed_bytes - least_bytes),
         culprits: reported.culprits.clone(),
         refused: Vec::new(),
         ..*reported
@@ -121,7 +115,7 @@ mod tests {
         let series = |has_stopped, leader: ReplicaStatus| {
             let report_of_leader = |shard: ShardId| (shard.0 == leader.shard).then_some(&leader);
             let pressure = corrected_pressure(&heartbeat, has_stopped, report_of_leader).unwrap();
-            [pressure.needed_bytes, pressure.needed_bytes - pressure.split_off_bytes].map(|bytes| bytes / SERIES_BYTES)
+            [pressure.needed_bytes, pressure.needed_bytes - pressure.copied_bytes].map(|bytes| bytes / SERIES_BYTES)
         };
         assert_eq!(series(false, replica(1, 700, &[1, 2])), [800, 200]);
         assert_eq!(series(false, replica(1, 10, &[1, 2])), [200, 110]);

@@ -52,8 +52,7 @@ async fn the_heads_are_as_full_after_a_restart_as_before_it() {
 #[tokio::test]
 async fn the_copies_of_split_series_leave_the_reserve_to_others_after_a_restart() {
     let limit_bytes = 1000 * SERIES_BYTES;
-    let former =
-        HeadPressure { needed_bytes: limit_bytes, split_off_bytes: limit_bytes / 5, ..HeadPressure::default() };
+    let former = HeadPressure { needed_bytes: limit_bytes, copied_bytes: limit_bytes / 5, ..HeadPressure::default() };
     let budget = MemoryBudget::new(limit_bytes, &former, Clock::system());
     assert_eq!(budget.room(&[]).usable_bytes(Line::Limit), 100 * SERIES_BYTES);
 }
@@ -116,14 +115,25 @@ async fn the_copies_of_split_series_leave_the_reserve_to_others() {
 }
 
 #[tokio::test]
+async fn moved_series_leave_the_reserve_to_others_until_the_heads_have_left_it() {
+    let (budget, series) = budget(0);
+    let usable = || budget.room(&[]).usable_bytes(Line::Limit) / SERIES_BYTES;
+    series.adopted.store(400, Ordering::Relaxed);
+    for (all, expected) in [(1200, 100), (1260, 40), (1300, 0), (800, 200), (960, 40), (1000, 0)] {
+        series.all.store(all, Ordering::Relaxed);
+        assert_eq!(usable(), expected, "{all}");
+    }
+}
+
+#[tokio::test]
 async fn the_copies_of_split_series_on_a_neighbour_leave_the_reserve_to_others() {
     let (budget, series) = budget(0);
-    let [needed_bytes, limit_bytes, split_off_bytes] = [1300, 1000, 400].map(|series| series * SERIES_BYTES);
+    let [needed_bytes, limit_bytes, copied_bytes] = [1300, 1000, 400].map(|series| series * SERIES_BYTES);
     budget.set_neighbours(vec![HeadPressure {
         node_id: 2,
         needed_bytes,
         limit_bytes,
-        split_off_bytes,
+        copied_bytes,
         ..HeadPressure::default()
     }]);
     assert_eq!(budget.room(&NEIGHBOUR).usable_bytes(Line::Limit), 100 * SERIES_BYTES);

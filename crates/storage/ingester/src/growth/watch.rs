@@ -43,7 +43,7 @@ pub(crate) async fn watch(replicas: Arc<Replicas>, mut file: PressureFile) {
         let pressure = HeadPressure {
             needed_bytes: fill.needed_bytes,
             limit_bytes: fill.limit_bytes,
-            split_off_bytes: admission.budget.split_off_bytes(),
+            copied_bytes: admission.budget.copied_bytes(),
             culprits,
             ..Default::default()
         };
