@@ -33,6 +33,7 @@ fn assert_passed(tally: &Tally) {
 }
 
 /// h2 forgets canceled streams by the real clock, and tonic has no setting for that. So that clock all but stands still here.
+/// It also starts at a fixed time, because hyper sends the date with each response, and the length of that header takes time on slow lines.
 #[test]
 fn a_seed_is_reproduced_exactly() {
     let library = format!("/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1", std::env::consts::ARCH);
@@ -43,7 +44,10 @@ fn a_seed_is_reproduced_exactly() {
     let simulator = test.parent().and_then(Path::parent).unwrap().join("sim");
     for seed in [1, 2, 3] {
         let mut command = Command::new(&simulator);
-        command.arg(format!("--seed={seed}")).env("LD_PRELOAD", &library).env("FAKETIME", "+0 x0.0001");
+        command
+            .arg(format!("--seed={seed}"))
+            .env("LD_PRELOAD", &library)
+            .env("FAKETIME", "@2027-01-01 00:00:00 x0.0001");
         let [first, second] = [(); 2].map(|()| String::from_utf8(command.output().unwrap().stdout).unwrap());
         assert!(first.lines().any(|line| line.starts_with("trace ")), "seed {seed}: {first}");
         let difference = first.lines().zip(second.lines()).find(|(one, other)| one != other);
