@@ -280,7 +280,11 @@ impl GroupLoop {
             let kept = &state.parts.states[part];
             let wanted = match *action {
                 // An open gap ends once a complete tick is recorded after it.
-                Action::Evaluate | Action::Resume => continue,
+                Action::Evaluate => continue,
+                Action::Resume => {
+                    state.requests.forget_handed_over(part);
+                    continue;
+                }
                 Action::Wait { since_ms, is_first, .. } => {
                     if is_first {
                         state.requests.hand_over(part, kept.waiting_rules());

@@ -135,8 +135,16 @@ impl Requests {
         wanted.since_ms = time_ms;
         if time_ms >= wanted.until_ms {
             all.remove(part);
-            self.handed_over.lock().remove(part);
+            // The first request of a new ruler's replay may lack no tick. The replay then needs the alerts for its next request.
+            if done.kind == Kind::Gap {
+                self.forget_handed_over(part);
+            }
         }
+    }
+
+    /// Frees the alerts that the rules of a part have handed over.
+    pub(crate) fn forget_handed_over(&self, part: &Part) {
+        self.handed_over.lock().remove(part);
     }
 
     /// Gives the replay the alerts of the rules that begin to wait.

@@ -149,6 +149,8 @@ fn generated_rules_that_have_failed_before_pass() {
         (110114, "a new ruler sent an alert as of the tick at which it was saved, so that it had expired"),
         (120077, "a replay gave an alert that had fired late an earlier start"),
         (130356, "the oracle took a tick for read that a recording with a query offset had not evaluated"),
+        (20008446, "the oracle expected the result of a twin that had read a backlog which arrived during the tick"),
+        (20008469, "the replay of a new ruler lost the saved alerts, because its first request lacked no tick"),
     ] {
         assert_eq!(simulate_rules(seed, RuleFaults::All).violations, [""; 0], "{fault}");
     }
