@@ -158,6 +158,10 @@ impl OnTime<'_> {
         let Self { rule, timeline, .. } = *self;
         let past_ms = rule.expression.past_ms;
         let start_ms = rule.schedule.start_ms(tick_ms);
+        if timeline.plan.cuts().any(|cut| (start_ms..start_ms + UNDER_WAY_MS).contains(&cut.end)) {
+            // The backlog arrives while the tick is evaluated, so the alert and its twin may read different samples.
+            return [false, true].into();
+        }
         let after = |range: &Range<i64>| range.start..range.end + past_ms + rule.chain_ms;
         let is_reached_by = |range: &Range<i64>| after(range).contains(&start_ms);
         if past_ms > 0 && searches.iter().any(|search| after(search).contains(&tick_ms)) {
