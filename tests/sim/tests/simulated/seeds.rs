@@ -151,6 +151,9 @@ fn generated_rules_that_have_failed_before_pass() {
         (130356, "the oracle took a tick for read that a recording with a query offset had not evaluated"),
         (20008446, "the oracle expected the result of a twin that had read a backlog which arrived during the tick"),
         (20008469, "the replay of a new ruler lost the saved alerts, because its first request lacked no tick"),
+        (20011008, "the oracle did not let a pending alert begin again after a long search for its sender"),
+        (20011210, "the oracle expected the result of a twin whose tick a new ruler had repeated over a backlog"),
+        (20011341, "the oracle did not know that a pushing site trails while one of its queues pauses"),
     ] {
         assert_eq!(simulate_rules(seed, RuleFaults::All).violations, [""; 0], "{fault}");
     }

@@ -71,6 +71,14 @@ impl OnTime<'_> {
             if is_searching(tick_ms - rule.schedule.interval_ms) || is_searching(tick_ms) {
                 next.extend(replayed.iter().flat_map(|it| self.next(*it, id, tick_ms, &conditions)));
             }
+            let lookback_ms = timeline.plan.lookback_ms();
+            let has_waited_long = |search: &Range<i64>| {
+                (search.start + lookback_ms..search.end + rule.schedule.interval_ms).contains(&tick_ms)
+            };
+            if searches.iter().any(has_waited_long) && possible.iter().any(|state| state.starts_ms().is_none()) {
+                // A pending alert begins again if its rule has waited for longer than the lookback.
+                next.extend(self.advance(State::Inactive, tick_ms, &conditions));
+            }
             if timeline.may_wait(rule, start_ms) || is_searching(tick_ms) {
                 let filled = self.holds_filled(id, tick_ms);
                 replay = replay.union(&possible).flat_map(|state| self.advance(*state, tick_ms, &filled)).collect();
@@ -201,6 +209,10 @@ impl OnTime<'_> {
             || is_repeated
         {
             conditions.extend(self.holds_filled(id, tick_ms));
+        }
+        if is_repeated && is_late {
+            // The result of the twin may be from that repetition, over a backlog that the first evaluation has not seen.
+            conditions.insert(false);
         }
         // `count_over_time(…) < 3` has no result for an empty range or a full one, and has one while the range is partly filled.
         if sees_catch_up && past_ms > 0 && rule.class == Class::Silence {

@@ -23,8 +23,10 @@ const RETURN_MS: i64 = 5_000;
 /// How long a replay takes to notice that an input has advanced: at first, and while groups take turns at each tick.
 const POLL_MS: i64 = 1_000;
 const TURN_MS: i64 = 150;
-/// How long a ring counts as catching up until its speed is known: ten seconds, and the leases.
-const SPEED_KNOWN_MS: i64 = 12_000;
+/// How long rulers measure the speed of a ring that has returned.
+const SPEED_MEASURED_MS: i64 = 10_000;
+/// How long a ring counts as catching up until its speed is known: that measurement, and the leases.
+const SPEED_KNOWN_MS: i64 = SPEED_MEASURED_MS + 2_000;
 /// How long rulers take to learn that a ring is silent: its lease, and theirs.
 const SILENCE_KNOWN_MS: i64 = 3_000;
 /// How long groups may have no ruler when one starts or ends.
@@ -193,7 +195,14 @@ impl<'a> Timeline<'a> {
         let before_ms = now_ms - delay_ms(rule);
         let mut trailing = self.plan.link_faults.iter().filter(|(_, fault)| *fault != LinkFault::Cut);
         let has_trailed = trailing.any(|(range, _)| range.start < now_ms && before_ms < range.end + SPEED_KNOWN_MS);
-        if has_trailed { i64::MIN } else { before_ms - rule.schedule.wait_ms() }
+        let has_paused = steps(before_ms - SPEED_KNOWN_MS..now_ms).any(|time_ms| self.trails_by_paused_queue(time_ms));
+        if has_trailed || has_paused { i64::MIN } else { before_ms - rule.schedule.wait_ms() }
+    }
+
+    /// Whether a pushing site is still late although its link has been up for as long as rulers measure its speed.
+    fn trails_by_paused_queue(&self, time_ms: i64) -> bool {
+        let was_cut = self.plan.cuts().any(|cut| (cut.start..cut.end + SPEED_MEASURED_MS).contains(&time_ms));
+        self.plan.site == SiteKind::Pushing && !was_cut && time_ms - self.delivered_at(time_ms) > PUSHES_LATE_MS
     }
 
     /// The ticks at which a rule may wait because its ruler has not confirmed the other sender, or its recordings have had no tick since.
