@@ -154,6 +154,7 @@ fn generated_rules_that_have_failed_before_pass() {
         (20011008, "the oracle did not let a pending alert begin again after a long search for its sender"),
         (20011210, "the oracle expected the result of a twin whose tick a new ruler had repeated over a backlog"),
         (20011341, "the oracle did not know that a pushing site trails while one of its queues pauses"),
+        (20012264, "the oracle expected the result of a twin whose recording had read more of an arriving backlog"),
     ] {
         assert_eq!(simulate_rules(seed, RuleFaults::All).violations, [""; 0], "{fault}");
     }

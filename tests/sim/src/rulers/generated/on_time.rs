@@ -210,6 +210,15 @@ impl OnTime<'_> {
         {
             conditions.extend(self.holds_filled(id, tick_ms));
         }
+        let reads_recordings = rule.chain_ms > rule.schedule.interval_ms + rule.schedule.offset_ms;
+        let has_backlog = |time_ms| {
+            !timeline.plan.link_faults.iter().any(|(fault, _)| fault.contains(&time_ms))
+                && timeline.is_known_late(rule, time_ms)
+        };
+        if reads_recordings && steps(start_ms - rule.chain_ms..start_ms).any(has_backlog) {
+            // While a backlog arrives, the twin of a recording may read a sample that the recording gets only at its next tick.
+            conditions.insert(self.holds_undivided(id, tick_ms - rule.schedule.interval_ms));
+        }
         if is_repeated && is_late {
             // The result of the twin may be from that repetition, over a backlog that the first evaluation has not seen.
             conditions.insert(false);
