@@ -155,6 +155,7 @@ fn generated_rules_that_have_failed_before_pass() {
         (20011210, "the oracle expected the result of a twin whose tick a new ruler had repeated over a backlog"),
         (20011341, "the oracle did not know that a pushing site trails while one of its queues pauses"),
         (20012264, "the oracle expected the result of a twin whose recording had read more of an arriving backlog"),
+        (20013458, "the oracle let an alert read what a new ruler had added to a tick that the alert skipped"),
     ] {
         assert_eq!(simulate_rules(seed, RuleFaults::All).violations, [""; 0], "{fault}");
     }

@@ -160,10 +160,14 @@ impl<'a> Timeline<'a> {
 
     /// The same for the results of another rule. Groups of a site that is on time do not wait for each other.
     pub(super) fn recorded_until(&self, input: &Rule, rule: &Rule, tick_ms: i64) -> i64 {
-        if input.schedule == rule.schedule {
-            return tick_ms;
-        }
         let start_ms = rule.schedule.start_ms(tick_ms);
+        if input.schedule == rule.schedule {
+            // A new ruler may add a result of a recording to the tick that it repeats, while the alerts skip that tick.
+            let is_repeated = self
+                .take_overs()
+                .any(|it| (it.start - rule.schedule.interval_ms..it.start + UNDER_WAY_MS).contains(&start_ms));
+            return tick_ms - i64::from(is_repeated && rule.alert.is_some());
+        }
         let finished_ms = match self.take_over_at(start_ms) {
             _ if self.is_known_late(rule, start_ms) => start_ms,
             Some(take_over) => take_over.start,
