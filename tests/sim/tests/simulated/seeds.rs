@@ -156,6 +156,8 @@ fn generated_rules_that_have_failed_before_pass() {
         (20011341, "the oracle did not know that a pushing site trails while one of its queues pauses"),
         (20012264, "the oracle expected the result of a twin whose recording had read more of an arriving backlog"),
         (20013458, "the oracle let an alert read what a new ruler had added to a tick that the alert skipped"),
+        (20014224, "a new ruler keeps an alert whose end the former one has sent, and not saved"),
+        (20014246, "the oracle did not know that a pushing site catches up when a paused queue goes on"),
     ] {
         assert_eq!(simulate_rules(seed, RuleFaults::All).violations, [""; 0], "{fault}");
     }

@@ -191,7 +191,13 @@ impl<'a> Timeline<'a> {
     /// Whether the ring delivers throughout a time, and its rulers have had the time to measure its speed.
     fn is_speed_known(&self, range: Range<i64>) -> bool {
         let mut pauses = self.plan.cuts().cloned().chain(self.take_overs());
-        !pauses.any(|pause| pause.start <= range.end && range.start < pause.end + SPEED_KNOWN_MS)
+        // When a paused queue of an agent goes on, the site catches up for a moment, and its speed is measured again.
+        let has_leapt = |time_ms: i64| {
+            self.delivered_at(time_ms) - self.delivered_at(time_ms - SPEED_MEASURED_MS) >= 2 * SPEED_MEASURED_MS
+        };
+        let has_caught_up =
+            self.plan.site == SiteKind::Pushing && steps(range.start - SPEED_MEASURED_MS..range.end).any(has_leapt);
+        !has_caught_up && !pauses.any(|pause| pause.start <= range.end && range.start < pause.end + SPEED_KNOWN_MS)
     }
 
     /// The oldest state to which a waiting alert may change. A quick replay sends only its last state.
