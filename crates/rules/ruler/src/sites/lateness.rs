@@ -112,6 +112,12 @@ impl Tracker {
             }
             self.late.insert(ring.ring.clone(), tracked);
         }
+        if is_first {
+            // A ruler that had seen these rings late would not trust their first reports either.
+            let has_just_returned = |_: &String, period: &mut LatePeriod| now_ms < period.until_ms + RETURN_MS;
+            let returned = self.ended.extract_if(.., has_just_returned);
+            before.extend(returned.map(|(name, period)| (name, Tracked::just_returned(period, now_ms, self.limit_ms))));
+        }
         for (name, mut tracked) in before {
             if tracked.hold(now_ms) {
                 self.late.insert(name, tracked);
@@ -165,6 +171,24 @@ impl Tracked {
             pace,
         };
         Self { lateness, held_until_ms: i64::MIN, advanced_to_ms: delivered_ms, measured_since: (now_ms, delivered_ms) }
+    }
+
+    /// A ring whose late period has ended just before the start of this process. How much it has delivered since is not known.
+    fn just_returned(period: LatePeriod, now_ms: i64, limit_ms: i64) -> Self {
+        let since_ms = period.since_ms;
+        let expires_ms = now_ms + limit_ms;
+        Self {
+            lateness: Lateness {
+                since_ms,
+                delivered_ms: since_ms,
+                newest_ms: now_ms,
+                expires_ms,
+                pace: Pace::CatchingUp,
+            },
+            held_until_ms: period.until_ms.min(now_ms) + RETURN_MS,
+            advanced_to_ms: since_ms,
+            measured_since: (now_ms, since_ms),
+        }
     }
 
     /// Notes that the ring has a lease. Returns whether it has only just returned.
@@ -236,6 +260,22 @@ mod tests {
             60,
             &[(106, Some(-100), "silent"), (130, None, "catching up"), (133, None, "back"), (733, None, "on time")],
         );
+    }
+
+    #[test]
+    fn a_new_ruler_waits_for_a_ring_that_has_just_returned() {
+        let periods = BTreeMap::from([("a".to_owned(), LatePeriod { since_ms: 100_000, until_ms: 130_000 })]);
+        let delivered_at = |times_ms: &[i64]| {
+            let mut tracker = Tracker::new(&periods, Duration::from_secs(60));
+            times_ms.iter().for_each(|now_ms| tracker.update(&[], *now_ms));
+            let mut rings = LateRings::default();
+            tracker.add_to(&mut rings, "a");
+            assert!(rings.was_awaited_after(130_000));
+            rings.slowest().map(|ring| ring.delivered_ms)
+        };
+        assert_eq!(delivered_at(&[131_000]), Some(100_000));
+        assert_eq!(delivered_at(&[131_000, 133_000]), None);
+        assert_eq!(delivered_at(&[133_000]), None);
     }
 
     #[test]
