@@ -32,9 +32,6 @@ pub enum InvalidText {
     /// An unknown scheme of names.
     #[error("unrecognized ValidationScheme: {}", quote(.0))]
     NameScheme(String),
-    /// An invalid name of a label.
-    #[error("{} is not a valid label name", quote(.0))]
-    LabelName(String),
     /// A size without a valid number.
     #[error("units: invalid {0}")]
     Size(String),

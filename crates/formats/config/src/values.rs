@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::{Component, Path, PathBuf};
 
 use model::NameScheme;
+pub use relabel_config::LabelName;
 use yaml::{Node, Output, Reader, Text, Value, as_text};
 
 use crate::InvalidText;
@@ -184,31 +185,6 @@ impl Text for Bytes {
 }
 
 as_text!(Bytes);
-
-/// The name of a label. Any non-empty string, whatever the validation scheme: rules may need to name invalid labels.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct LabelName(pub String);
-
-impl Text for LabelName {
-    type Error = InvalidText;
-
-    const GO_TYPE: &'static str = "model.LabelName";
-    const NOUN: &'static str = "label name";
-
-    fn parse(text: &str) -> Result<Self, Self::Error> {
-        if text.is_empty() { Err(InvalidText::LabelName(text.to_owned())) } else { Ok(Self(text.to_owned())) }
-    }
-
-    fn print(&self) -> String {
-        self.0.clone()
-    }
-
-    fn empty() -> Self {
-        Self::default()
-    }
-}
-
-as_text!(LabelName);
 
 /// The validation scheme for names of metrics and labels; `None` if inherited.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -1,10 +1,12 @@
-//! Relabelling rules as users write them.
+//! Relabelling rules as users write them in YAML, in the configuration of Prometheus and in the settings of tenants.
+
+mod label_name;
 
 use model::NameScheme;
 use relabel::{Error, Rule, RuleConfig};
 use yaml::{At, Node, Output, Reader, Text, Value, as_text, record};
 
-use crate::values::LabelName;
+pub use crate::label_name::{InvalidLabelName, LabelName};
 
 record! {
     /// A relabelling rule. Missing settings have their defaults; those that the action requires are present.
@@ -114,7 +116,7 @@ as_text!(Action);
 
 /// Checks a list of rules under `key`: deferred, because the validation scheme is elsewhere in the document. `null_message` is
 /// the error for a null entry.
-pub(crate) fn validate_rules(rules: &[RelabelRule], key: &str, names: NameScheme, null_message: &str, at: &mut At<'_>) {
+pub fn validate_rules(rules: &[RelabelRule], key: &str, names: NameScheme, null_message: &str, at: &mut At<'_>) {
     at.in_key(key, |at| {
         for (index, rule) in rules.iter().enumerate() {
             at.in_item(index, |at| {
