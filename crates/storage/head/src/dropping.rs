@@ -219,9 +219,12 @@ impl TenantHead {
         let over: Vec<u32> = dormant.filter(|(member, last)| is_over(**member, **last)).map(|(at, _)| *at).collect();
         if !over.is_empty() {
             target.split_off = target.split_off.saturating_sub(over.len() as u32);
-            // Their ids may be reused by series with other start timestamps.
+            // Their ids may be reused by series with other start timestamps and totals.
             let gone: BTreeSet<u32> = over.iter().map(|member| target.members.series[*member as usize]).collect();
             target.starts = target.starts.without(&gone);
+            if let Some(totals) = &mut target.totals {
+                totals.remove(&gone);
+            }
             let members = Arc::make_mut(&mut target.members);
             for member in &over {
                 let series = members.series[*member as usize];

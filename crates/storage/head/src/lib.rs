@@ -41,6 +41,7 @@ mod target;
 mod tenant;
 mod ticks;
 mod time_group;
+mod totals;
 mod values;
 mod view;
 mod writes;

@@ -17,6 +17,7 @@ use crate::row::{Row, States, encode_frame};
 use crate::starts::Starts;
 use crate::ticks::Ticks;
 use crate::time_group::TimeGroups;
+use crate::totals::Totals;
 use crate::values::Values;
 
 /// The number of rows in a frame. Fewer raw rows take less memory, more rows compress better.
@@ -69,6 +70,8 @@ pub(crate) struct Target {
     pub(crate) starts: Starts,
     /// ... and the tick that reported them.
     pub(crate) starts_tick: Option<i64>,
+    /// `None` unless the target has sent increases.
+    pub(crate) totals: Option<Box<Totals>>,
     /// The time of the newest in-order row.
     pub(crate) last_time: Option<i64>,
     /// Rows that are not encoded yet, ascending, all of one window.
@@ -161,6 +164,7 @@ impl Target {
             time_groups: TimeGroups::default(),
             starts: Starts::default(),
             starts_tick: None,
+            totals: None,
             writer: 0,
             last_time: None,
             rows: Vec::new(),
@@ -462,6 +466,7 @@ impl Target {
     pub(crate) fn add_memory(&self, used: &mut MemoryUse) {
         let columns = self.columns.len() * 4 + self.alive.size_bytes();
         used.series += size_of::<Self>() + self.members.size_bytes() + columns + self.starts_bytes();
+        used.series += self.totals.as_deref().map_or(0, Totals::size_bytes);
         for layout in &self.layouts {
             let references: usize = layout.references.iter().map(|reference| reference.values.len() * 8 + 32).sum();
             used.layouts += layout.slots.len() * 4 + references + size_of::<Layout>() + 32;

@@ -78,6 +78,10 @@ pub fn decode_scrape<'a>(
         histograms: histograms(scrape)?,
         starts: starts(scrape)?,
         start_use: scrape.start_use(),
+        increases: match feature_level >= crate::INCREASES {
+            true => crate::Increases { slots: scrape.increase_slots.clone(), since_tick_ms: scrape.increases_since_ms },
+            false => crate::Increases::default(),
+        },
         exemplars: exemplars(&scrape.exemplars)?,
         refuse_new_series,
         limits: RecordLimits::default(),

@@ -58,6 +58,8 @@ pub const SINGLE_REFUSALS: u32 = 9;
 pub const EARLY_CUTS: u32 = 9;
 /// From this feature level on, shards give the reason [`COLLIDING_SAMPLE`].
 pub const COLLISIONS: u32 = 9;
+/// From this feature level on, a scrape may have [`Increases`].
+pub const INCREASES: u32 = 9;
 
 /// How much older than the newest sample of its tenant a backlog may be, in ms: an outage over a long weekend fits.
 pub const BACKLOG_MS: i64 = 7 * 24 * 3_600_000;
@@ -131,6 +133,8 @@ pub struct ScrapeRow<'a> {
     pub starts: Vec<(u32, i64)>,
     /// What the shard does with them.
     pub start_use: StartUse,
+    /// The slots whose samples are increases.
+    pub increases: Increases,
     /// Exemplars of slots, in any order.
     pub exemplars: Vec<(u32, SentExemplar)>,
     /// Why new series are refused; `None` if they are accepted.
@@ -149,6 +153,16 @@ pub struct ScrapeRow<'a> {
     pub failed_without_lease: bool,
     /// Identifies the ruler that has computed the row; 0: another sender.
     pub writer: u64,
+}
+
+/// The samples of a scrape that are increases, of which the shard stores running totals. Scrapers send the counters that they
+/// have summed in this form, because the next scraper of the target would not know a total.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Increases {
+    /// The slots of these samples, ascending.
+    pub slots: Vec<u32>,
+    /// The tick in ms since which the increases have accrued.
+    pub since_tick_ms: i64,
 }
 
 /// How a record refers to its layout.

@@ -41,7 +41,7 @@ pub use computed::{BufferedSeries, ComputedSeries, ComputedTick, NotStored, Stor
 pub use disk_buffer::DiskBufferConfig;
 pub use families::{Families, KnownFamilies};
 pub use metrics::DeliveryMetrics;
-pub use numbers::{NumberedExemplar, Numbers, Stamp};
+pub use numbers::{IncreaseSamples, NumberedExemplar, Numbers, Stamp};
 pub use outbox::Outbox;
 pub use pacing::Pacing;
 pub use row::{PartRow, Scratch};

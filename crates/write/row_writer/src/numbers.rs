@@ -43,8 +43,19 @@ pub struct Numbers<'a> {
     pub exemplars: &'a [NumberedExemplar],
     /// Series with several samples, by the number of the first one.
     pub several: Option<&'a BTreeMap<u32, Several>>,
+    /// The samples that are increases.
+    pub increases: Option<IncreaseSamples>,
     /// The values of the [report series](crate::ResultSeries::report), in their order.
     pub report: &'a [f64],
+}
+
+/// The samples at the end of a result that are increases, of which shards store running totals.
+#[derive(Clone, Copy, Debug)]
+pub struct IncreaseSamples {
+    /// The number of the first of these samples.
+    pub first_sample: u32,
+    /// The tick in ms since which the increases have accrued.
+    pub since_tick_ms: i64,
 }
 
 /// An exemplar and the number of its sample.

@@ -6,7 +6,7 @@ use model::{Labels, Timestamp};
 
 pub(crate) use self::slots::{PartChange, Placing};
 use crate::handshake::Handshake;
-use crate::numbers::{MAX_AHEAD_MS, Numbers, Stamp};
+use crate::numbers::{IncreaseSamples, MAX_AHEAD_MS, Numbers, Stamp};
 use crate::row::{Extras, PartRow, Scratch, SentExemplars, all_present, is_set, set};
 use crate::shipment::{ReportedParts, Shipped};
 
@@ -94,6 +94,11 @@ impl Part {
             out_of_bounds = self.put_timestamps(numbers, stamp, &mut present, &mut extras);
         }
         self.put_histograms(numbers, present.as_deref(), &mut extras);
+        if let Some(IncreaseSamples { first_sample, since_tick_ms }) = numbers.increases {
+            let of_increases =
+                (0u32..).zip(&self.sources).filter(|(_, source)| (first_sample..ABSENT).contains(source));
+            extras.increases = record::Increases { slots: of_increases.map(|(slot, _)| slot).collect(), since_tick_ms };
+        }
         if let Some(starts) = numbers.starts {
             self.note_starts(starts);
         }

@@ -67,6 +67,7 @@ pub(crate) struct Extras {
     pub(crate) track_timestamps_staleness: bool,
     pub(crate) out_of_order_ms: i64,
     pub(crate) start_use: entry::StartUse,
+    pub(crate) increases: record::Increases,
 }
 
 /// The bitmap of a row whose slots all have samples.

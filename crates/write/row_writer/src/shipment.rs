@@ -380,6 +380,8 @@ fn scrape_of_row(header: &Header, part: u32, parts: u32, row: &PartRow) -> entry
         track_timestamps_staleness: extras.track_timestamps_staleness,
         out_of_order_window_ms: extras.out_of_order_ms,
         start_use: extras.start_use.into(),
+        increase_slots: extras.increases.slots.clone(),
+        increases_since_ms: extras.increases.since_tick_ms,
         histogram_slots: extras.histogram_slots.clone(),
         histograms: histograms.into(),
         exemplars: extras.exemplars.clone(),

@@ -39,11 +39,13 @@ fn are_alike(total: &Histogram, more: &Histogram) -> bool {
         && total.zero_threshold == more.zero_threshold
 }
 
+/// Whether a histogram from a sender is safe to add to another one.
+pub(crate) fn can_be_added(histogram: &Histogram) -> bool {
+    histogram.validate().is_ok() && sides(histogram).into_iter().flat_map(edges).all(|at| at.abs() <= MAX_INDEX)
+}
+
 fn sum(total: &Histogram, more: &Histogram) -> Option<Histogram> {
-    let is_usable = |histogram: &Histogram| {
-        histogram.validate().is_ok() && sides(histogram).into_iter().flat_map(edges).all(|at| at.abs() <= MAX_INDEX)
-    };
-    if !is_usable(total) || !is_usable(more) {
+    if !can_be_added(total) || !can_be_added(more) {
         return None;
     }
     let mut sum = more.clone();

@@ -16,6 +16,7 @@ use crate::starts::Starts;
 use crate::target::{Frame, Layout, Reference, Target};
 use crate::ticks::{Run, Ticks};
 use crate::time_group::{TimeGroup, TimeGroups};
+use crate::totals::Totals;
 use crate::values::Values;
 
 pub(super) fn to_proto(at: u32, target: &Target, names: &Names, numbers: &Numbers) -> head::Target {
@@ -49,6 +50,7 @@ pub(super) fn to_proto(at: u32, target: &Target, names: &Names, numbers: &Number
         starts_in_force,
         starts_tick_ms: target.starts_tick,
         parts_since_ms: target.parts_since,
+        totals: target.totals.as_deref().map(totals_to_proto),
     }
 }
 
@@ -89,6 +91,7 @@ pub(super) fn from_proto(saved: head::Target, loaded: &Loaded<'_>) -> Result<Tar
         starts: starts.get(saved.starts_in_force)?,
         starts_tick: saved.starts_tick_ms,
         parts_since: saved.parts_since_ms,
+        totals: saved.totals.map(totals_from_proto).transpose()?,
         last_time: saved.last_ms,
         rows,
         frames,
@@ -97,6 +100,22 @@ pub(super) fn from_proto(saved: head::Target, loaded: &Loaded<'_>) -> Result<Tar
         sample_bytes: raw + encoded,
         ..Target::new(TargetId(id_from(&saved.id)?), saved.part, saved.parts)
     })
+}
+
+fn totals_to_proto(totals: &Totals) -> head::Totals {
+    let samples =
+        Vec::from_iter(totals.by_series.values().map(|value| Timed { time: 0, value: value.clone(), start: 0 }));
+    let series = totals.by_series.keys().copied().collect();
+    head::Totals { series, values: Some(timed_to_proto(&samples)), tick_ms: totals.tick_ms }
+}
+
+fn totals_from_proto(saved: head::Totals) -> Result<Box<Totals>, SegmentError> {
+    let samples = timed_from_proto(saved.values)?;
+    if samples.len() != saved.series.len() {
+        return Err(damaged("the totals of a target"));
+    }
+    let by_series = saved.series.into_iter().zip(samples.into_iter().map(|sample| sample.value)).collect();
+    Ok(Box::new(Totals { by_series, tick_ms: saved.tick_ms }))
 }
 
 fn group_to_proto(group: &TimeGroup, numbers: &Numbers) -> head::TimeGroup {

@@ -44,6 +44,8 @@ impl TenantHead {
         target.layouts.clear();
         target.starts = Starts::default();
         target.starts_tick = None;
+        // The totals of an earlier ownership may be far above those of the last owner, which would look like a huge increase.
+        target.totals = None;
         if incoming.parts < target.parts {
             // The last owner had dropped the target's state: from here on, ticks are stored in as many parts as this head has.
             target.parts_since = incoming.ticks.newest().map(|newest| newest + 1);

@@ -2,6 +2,7 @@
 
 mod admission;
 mod end;
+mod increases;
 mod layout;
 mod reserve;
 mod timed;
@@ -60,6 +61,7 @@ impl Scrape<'_, '_, '_> {
         }
         let mut present = present.map_or_else(|| Bits::below(count), |words| Bits::from_words(&words));
         self.check_slots(count)?;
+        self.check_increases(count)?;
         self.claim_tick();
         answer.lacks_series = self.loses_values(&layout);
         answer.needs_room |= answer.lacks_series && self.tenant.quota.has_expired_refusal(&self.row.limits);
@@ -170,12 +172,14 @@ impl Scrape<'_, '_, '_> {
     ) {
         let time = self.row.timestamp_ms;
         if self.target.last_time.is_some_and(|last| time <= last) {
-            self.store_late(layout, &values, present, starts, answer);
+            let present = self.without_increases(layout, present, answer);
+            self.store_late(layout, &values, &present, starts, answer);
             self.store_timed(timed, answer);
             return;
         }
         self.close_other_window(time);
-        let sorted = self.sort(layout, values, present);
+        let mut sorted = self.sort(layout, values, present);
+        self.add_increases(layout, &mut sorted);
         answer.stored += (sorted.present.len() + sorted.histograms.len()) as u32;
         let mine = self.update_parts(layout);
         let index = &self.tenant.index;

@@ -72,6 +72,7 @@ fn scrape(head: &mut Head, target: u128, tick: i64, is_gone: bool) {
         routing: ring::Routing::default(),
         site: None,
         start_use: Default::default(),
+        increases: Default::default(),
         is_buffered: false,
         failed_without_lease: false,
         writer: 0,

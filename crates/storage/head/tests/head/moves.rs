@@ -165,6 +165,7 @@ impl World {
             routing: ring::Routing::default(),
             site: None,
             start_use: Default::default(),
+            increases: Default::default(),
             is_buffered: false,
             failed_without_lease: false,
             writer: 0,

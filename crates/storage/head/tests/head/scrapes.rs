@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
 mod early_drops;
+mod increases;
 mod refusals;
 mod rewind;
 mod support;

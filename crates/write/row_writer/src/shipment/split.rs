@@ -16,6 +16,7 @@ struct Sample {
     offset: Option<i64>,
     histogram: Option<Arc<Histogram>>,
     start: Option<i64>,
+    is_increase: bool,
     exemplars: Vec<entry::Exemplar>,
 }
 
@@ -42,14 +43,22 @@ fn samples_of(scrape: &Scrape, row: &PartRow) -> Vec<Sample> {
     let column = chunk::histograms::decode(&scrape.histograms, scrape.histogram_slots.len(), &mut histograms);
     column.expect("they were encoded by this process");
 
-    let new =
-        |(labels, value)| Sample { labels, value, offset: None, histogram: None, start: None, exemplars: Vec::new() };
+    let new = |(labels, value)| Sample {
+        labels,
+        value,
+        offset: None,
+        histogram: None,
+        start: None,
+        is_increase: false,
+        exemplars: Vec::new(),
+    };
     let mut samples: Vec<Sample> = labels.into_iter().zip(values).map(new).collect();
     let offsets = record::decode_times(scrape, record::TIME_GROUPS).expect("they were encoded by this process");
     offsets.iter().for_each(|(slot, offset)| samples[*slot as usize].offset = Some(*offset));
     let histograms = scrape.histogram_slots.iter().zip(histograms);
     histograms.for_each(|(slot, histogram)| samples[*slot as usize].histogram = Some(Arc::new(histogram)));
     row.starts.all.iter().for_each(|(slot, start)| samples[*slot as usize].start = Some(*start));
+    scrape.increase_slots.iter().for_each(|slot| samples[*slot as usize].is_increase = true);
     for exemplar in &scrape.exemplars {
         samples[exemplar.series as usize].exemplars.push(exemplar.clone());
     }
@@ -70,6 +79,7 @@ fn row_of(samples: Vec<Sample>, families: &[(Box<str>, Metadata)], whole: &Scrap
         track_timestamps_staleness: whole.track_timestamps_staleness,
         out_of_order_ms: whole.out_of_order_window_ms,
         start_use: whole.start_use(),
+        increases: record::Increases { slots: Vec::new(), since_tick_ms: whole.increases_since_ms },
         ..Extras::default()
     };
     let mut starts = Vec::new();
@@ -81,6 +91,9 @@ fn row_of(samples: Vec<Sample>, families: &[(Box<str>, Metadata)], whole: &Scrap
         if let Some(histogram) = sample.histogram {
             extras.histogram_slots.push(slot);
             extras.histograms.push(histogram);
+        }
+        if sample.is_increase {
+            extras.increases.slots.push(slot);
         }
         starts.extend(sample.start.map(|start| (slot, start)));
         let exemplars = sample.exemplars.into_iter();

@@ -39,6 +39,7 @@ pub(crate) fn row_of(time_ms: i64, definition: LayoutDefinition, row: &[u8]) -> 
         routing: Default::default(),
         site: None,
         start_use: Default::default(),
+        increases: Default::default(),
         is_buffered: false,
         failed_without_lease: false,
         writer: 0,
