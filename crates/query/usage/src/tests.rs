@@ -93,3 +93,14 @@ fn forgetting_a_metric_moves_the_start_past_its_last_query() {
     counts.shrink_to(counts.size_bytes() - 1);
     assert_eq!((counts.since, counts.metrics.into_keys().collect::<String>()), (Timestamp(10), "ac".to_owned()));
 }
+
+#[tokio::test]
+async fn a_pattern_for_all_names_is_not_counted() {
+    let usage = Usage::new(None, Clock::system(), Rng::from_seed(1));
+    let owner = Owner::One(TenantId::default());
+    for pattern in [".+", ".*", "..*", "[a-z].*", "node_.*", ".*_total"] {
+        let matcher = model::Matcher::new(model::MatchOp::Regex, model::METRIC_NAME, pattern).unwrap();
+        usage.count(&owner, [&[matcher][..]]);
+    }
+    assert_eq!(Vec::from_iter(usage.of(&owner).await.unwrap().patterns.into_keys()), [".*_total", "node_.*"]);
+}

@@ -63,13 +63,17 @@ impl Usage {
     }
 
     /// Counts a query once for each metric that its selectors name, and for each regular expression by which they match names.
+    /// An expression that matches all names says nothing about any metric, and is left out.
     pub fn count<'a>(&self, owner: &Owner, selectors: impl IntoIterator<Item = &'a [Matcher]>) {
         let mut names = BTreeSet::new();
         let mut patterns = BTreeSet::new();
         for matchers in selectors {
             let values = |op| {
                 let of_name = matchers.iter().filter(move |it| it.name() == METRIC_NAME && it.op() == op);
-                of_name.map(Matcher::value).filter(|text| (1..=MAX_TEXT_BYTES).contains(&text.len()))
+                of_name
+                    .filter(|it| !matches_any_name(it))
+                    .map(Matcher::value)
+                    .filter(|text| (1..=MAX_TEXT_BYTES).contains(&text.len()))
             };
             match values(MatchOp::Equal).next() {
                 Some(name) => drop(names.insert(name)),
@@ -185,6 +189,11 @@ impl Usage {
         let Some(shared) = &self.0.shared else { return Ok(None) };
         Ok(shared.is_replicated().await?.then_some(shared))
     }
+}
+
+/// Whether a matcher is one of the many spellings of `__name__=~".+"`, judged by two names that have nothing in common.
+fn matches_any_name(matcher: &Matcher) -> bool {
+    ["q", "zx_y9"].iter().all(|name| matcher.matches(name))
 }
 
 impl Saved {
