@@ -2,6 +2,7 @@
 
 mod alert_changes;
 mod centre;
+mod drops;
 mod enforced_labels;
 mod link;
 mod own_prometheus;

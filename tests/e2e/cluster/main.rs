@@ -24,6 +24,7 @@ mod cut_off;
 mod diagnostics;
 mod dist;
 mod doctor;
+mod drops;
 mod elastic;
 mod export;
 mod flags;

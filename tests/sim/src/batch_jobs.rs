@@ -62,6 +62,7 @@ impl BatchJobs {
             interval: tokio::sync::watch::channel(INTERVAL).1,
         };
         let environment = pushgateway::Environment {
+            tenants: tenant_settings::Tenants::default(),
             state: SharedState::new(client.clone(), &world.bucket, CpuPool::inline(), clock.clone()),
             cluster: client,
             client: process.client.clone(),

@@ -144,6 +144,11 @@ pub(crate) enum CtlCommand {
         #[command(subcommand)]
         command: DeletionsCommand,
     },
+    /// Stop storing some series in the whole fleet, or sum some of their labels away.
+    Drop {
+        #[command(subcommand)]
+        command: crate::commands::drops::DropCommand,
+    },
     /// Manage how long samples are kept.
     Retention {
         #[command(subcommand)]

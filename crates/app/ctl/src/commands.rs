@@ -4,6 +4,7 @@ pub(crate) mod backups;
 pub(crate) mod catalog;
 pub(crate) mod deletions;
 pub(crate) mod doctor;
+pub(crate) mod drops;
 pub(crate) mod edge_clusters;
 pub(crate) mod events;
 pub(crate) mod orders;

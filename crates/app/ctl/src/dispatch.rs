@@ -12,8 +12,8 @@ use crate::cluster::{self, Cluster};
 use crate::command_line::{CatalogCommand, Ctl, CtlCommand, RecoverCommand, RetentionCommand};
 use crate::commands::policy::Update;
 use crate::commands::{
-    backups, catalog, deletions, doctor, edge_clusters, events, orders, policy, recover, reshard, restore, slots,
-    status, tenant, undo, verify,
+    backups, catalog, deletions, doctor, drops, edge_clusters, events, orders, policy, recover, reshard, restore,
+    slots, status, tenant, undo, verify,
 };
 use crate::output::{CommandOutput, Output, print, staleness_text};
 
@@ -94,6 +94,7 @@ async fn execute(ctl: Ctl) -> Result<CommandOutput> {
             deletions::delete_series(&Cluster::with_catalog(&place).await?, options, output).await
         }
         CtlCommand::Deletions { command } => deletions::run(&Cluster::with_catalog(&place).await?, command).await,
+        CtlCommand::Drop { command } => drops::run(&place, command, output).await,
         CtlCommand::Retention { command } => retention(&Cluster::with_catalog(&place).await?, command, output).await,
         CtlCommand::Recover { command: RecoverCommand::Bucket { bucket, cluster, consent } } => {
             recover::bucket(&Cluster::with_catalog(&place).await?, &bucket, cluster, consent, output).await

@@ -6,9 +6,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster_status::{ClusterStatus, Event};
 use config::RealFiles;
-use http::{StatusCode, Uri};
+use http::{HeaderValue, StatusCode, Uri};
 use http_body_util::{BodyExt, Limited};
 use http_client::{HttpClient, HttpClientConfig, Request};
+use model::TenantId;
 use serde::Deserialize;
 use serde_json::Value;
 use stdx::Clock;
@@ -66,6 +67,18 @@ impl ApiClient {
     /// If the request fails, or the response is invalid.
     pub async fn events(&self, address: &str) -> Result<Vec<Event>, PeerError> {
         Ok(serde_json::from_value(self.status(address, "events").await?)?)
+    }
+
+    /// The rule groups of a tenant, from all rulers of the cluster that a process belongs to.
+    ///
+    /// # Errors
+    /// If the request fails, or the response is invalid.
+    pub async fn rule_groups(&self, address: &str, tenant: &TenantId) -> Result<api::RuleGroups, PeerError> {
+        // The process waits for rulers that do not answer, and then names them.
+        let mut request = Request::get(url_of(address, "/api/v1/rules")?, 3 * LIMIT);
+        let tenant = HeaderValue::from_str(tenant.as_str()).expect("the name of a tenant is printable ASCII");
+        request.headers.insert("x-scope-orgid", tenant);
+        crate::legacy::json::rule_groups(&self.send(request).await?)
     }
 
     /// The content at a path of a process.

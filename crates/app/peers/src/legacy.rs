@@ -2,7 +2,7 @@
 //!
 //! They are for processes of older releases, and for the other cases in SECURITY.md in which a process takes no gRPC calls.
 
-mod json;
+pub(crate) mod json;
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -112,6 +112,15 @@ impl Wire for ActiveTarget {
             health: self.health.into_wire(),
             scrape_interval: self.scrape_interval,
             scrape_timeout: self.scrape_timeout,
+            drops: self
+                .drops
+                .into_iter()
+                .map(|api::TargetDrop { entry, series, description }| peer::active_target::Drop {
+                    entry,
+                    series,
+                    description,
+                })
+                .collect(),
             owner: self.owner.map(|TargetOwner { ring, scraper }| Owner { ring, scraper }),
         }
     }
@@ -125,6 +134,15 @@ impl Wire for ActiveTarget {
             scrape_url: message.scrape_url,
             global_url: message.global_url,
             last_error: message.last_error,
+            drops: message
+                .drops
+                .into_iter()
+                .map(|peer::active_target::Drop { entry, series, description }| api::TargetDrop {
+                    entry,
+                    series,
+                    description,
+                })
+                .collect(),
             last_scrape: message.last_scrape_ms.map(Timestamp),
             last_scrape_duration: Duration::from_nanos(message.last_scrape_duration_ns),
             health: Wire::from_wire(message.health).unwrap_or_default(),

@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use cluster_state::{PROTECTED_HISTORY, SITES};
 use cluster_status::add_events;
-use model::NodeId;
+use model::{NodeId, Timestamp};
 use ownership::Reporter;
 use parking_lot::Mutex;
 use proto::health::{self as wire, ActivityKind, Check, Event};
@@ -75,6 +75,7 @@ impl Health {
         let end = Arc::new(OnceLock::new());
         let ending = end.clone();
         let (pushing_sites, clock) = (services.pushing_sites.clone(), process.clock.clone());
+        let dropped_pushes = services.tenants.dropped_pushes().clone();
         let lease_problems = services.lease_problems.clone();
         let states = client.watch();
         let standing = process.standing.subscribe();
@@ -87,6 +88,10 @@ impl Health {
             // The alert about a ring reads its leases.
             lease_problems.send_replace(report.problems.extract_if(.., |it| it.check() == Check::RingSilent).collect());
             report.activities.extend(pushing_sites.activities(clock.now()));
+            let dropped = dropped_pushes.samples(Timestamp(clock.wall_ms())).into_iter();
+            report.dropped_pushes = dropped
+                .map(|(entry, hashes)| wire::DroppedPushes { entry: entry.0, hashes: Vec::from_iter(hashes) })
+                .collect();
             // A leader of an earlier release refuses large reports.
             if states.borrow().feature_level < SITES {
                 report.activities.retain(|activity| activity.kind() == ActivityKind::Role);

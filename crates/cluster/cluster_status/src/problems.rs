@@ -37,6 +37,9 @@ pub struct Problem {
     /// The address of the web page that `next` names, relative to the root of the pages.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub page: Option<String>,
+    /// A command that stops the problem, and is ready to run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<String>,
 }
 
 /// A process of any role, as it has reported last.
@@ -63,7 +66,7 @@ impl Problem {
     /// A failure of a check.
     pub fn new(check: Check, text: String) -> Self {
         let advice = &CHECKS[rank(check)];
-        Self { check, id: advice.id.to_owned(), text, next: advice.next.to_owned(), page: None }
+        Self { check, id: advice.id.to_owned(), text, next: advice.next.to_owned(), page: None, remedy: None }
     }
 
     /// Makes a web page the next step.

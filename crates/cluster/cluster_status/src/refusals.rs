@@ -5,10 +5,11 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use model::{METRIC_NAME, TenantId};
+use model::{METRIC_NAME, MatchOp, Matcher, Selector, TenantId};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use proto::health::Check;
 use proto::pressure::{Culprit, RefusedSeries};
+use ring::SiteLabel;
 
 use crate::{ClusterStatus, NodeState, Problem};
 
@@ -47,7 +48,11 @@ pub(crate) fn problems_of(status: &ClusterStatus) -> Vec<Problem> {
         }
     }
     explosions.sort_by_key(|explosion| Reverse(explosion.series_count()));
-    explosions.iter().map(Explosion::problem).chain(problems_of_full_heads(others)).collect()
+    explosions
+        .iter()
+        .map(|explosion| explosion.problem(&SiteLabel::new(&status.site_label)))
+        .chain(problems_of_full_heads(others))
+        .collect()
 }
 
 /// The reports of all ingesters about one culprit.
@@ -63,7 +68,7 @@ impl Explosion<'_> {
         self.series_by_site.values().sum()
     }
 
-    fn problem(&self) -> Problem {
+    fn problem(&self, site_label: &SiteLabel) -> Problem {
         let Culprit { tenant, job, metric, largest_metric, label, .. } = self.culprit;
         let sites: Vec<&str> = largest_first(&self.series_by_site).into_iter().map(|(site, _)| site).collect();
         let job = job.as_ref().filter(|job| !job.is_empty()).map_or_else(String::new, |job| format!(" of job {job:?}"));
@@ -80,8 +85,44 @@ impl Explosion<'_> {
         let count = self.series_count();
         let text = format!("{what}{cause}: about {count} of these series were refused in the last five minutes.");
         let only_site = if let [site] = sites[..] { site } else { "" };
-        leading_to_cardinality(Problem::new(Check::SeriesExploding, text), tenant, only_site)
+        let remedy = self.drop_command(site_label, only_site);
+        leading_to_cardinality(Problem { remedy, ..Problem::new(Check::SeriesExploding, text) }, tenant, only_site)
     }
+
+    /// The command that drops the exploding series for a day; `None` if rules record them. An empty `site` stands for all sites.
+    fn drop_command(&self, site_label: &SiteLabel, site: &str) -> Option<String> {
+        let Culprit { tenant, job, metric, largest_metric, label, .. } = self.culprit;
+        // By convention, only the names of recorded series have a colon.
+        if largest_metric.contains(':') || largest_metric.starts_with("ALERTS") {
+            return None;
+        }
+        let job = job.as_deref().unwrap_or_default();
+        let of_metric = match metric {
+            // The series of a histogram or a summary explode together.
+            Some(family) if family != largest_metric && model::is_legacy_metric_name(family) => {
+                Matcher::new(MatchOp::Regex, METRIC_NAME, &format!("{family}(_bucket|_sum|_count|_created)?")).ok()
+            }
+            None if label == METRIC_NAME && !job.is_empty() => None,
+            _ => Some(Matcher::equal(METRIC_NAME, largest_metric)),
+        };
+        let of_place = [(site_label.as_str(), site), ("job", job)].into_iter().filter(|(_, value)| !value.is_empty());
+        let matchers: Vec<Matcher> =
+            of_place.map(|(name, value)| Matcher::equal(name, value)).chain(of_metric).collect();
+        let reason = if model::is_legacy_label_name(label) {
+            format!("the label {label} explodes")
+        } else {
+            "too many series".to_owned()
+        };
+        let [selector, reason] = [Selector::from(matchers).to_string(), reason].map(|text| shell_word(&text));
+        let tenant =
+            if tenant == TenantId::DEFAULT { String::new() } else { format!(" --tenant={}", shell_word(tenant)) };
+        Some(format!("ringwood ctl drop add {selector}{tenant} --for=24h --reason={reason}"))
+    }
+}
+
+/// Quotes a text as one word for a POSIX shell.
+fn shell_word(text: &str) -> String {
+    format!("'{}'", text.replace('\'', r"'\''"))
 }
 
 /// Whether two ingesters describe the same explosion. Each ingester sees only the series of its own shards, so one may blame a
@@ -201,6 +242,11 @@ mod tests {
                 .to_owned(),
             next: "open the web page /cardinality?site=eu".to_owned(),
             page: Some("cardinality?site=eu".to_owned()),
+            remedy: Some(
+                "ringwood ctl drop add '{cluster=\"eu\",job=\"app\",__name__=\"logins_total\"}' --for=24h \
+                 --reason='the label user_id explodes'"
+                    .to_owned(),
+            ),
         };
         assert_eq!(problems, [expected]);
     }
@@ -215,6 +261,23 @@ mod tests {
         assert!(problems[0].text.contains("at site \"eu\" in tenant team fills"), "{}", problems[0].text);
         assert!(problems[0].next.ends_with("?site=eu, and choose the tenant team under Settings"));
         assert!(problems[1].text.contains("of job \"shop\""), "{}", problems[1].text);
+    }
+
+    #[test]
+    fn the_command_for_a_culprit_has_all_its_series_and_survives_a_shell() {
+        let remedy = |culprit| examine(vec![ingester(vec![refused("it's", 1, Some(culprit))])]).remove(0).remedy;
+        let named = |metric: &str, largest: &str| Culprit {
+            metric: Some(metric.to_owned()),
+            largest_metric: largest.to_owned(),
+            ..logins()
+        };
+        let of_histogram = remedy(Culprit { tenant: "team".to_owned(), ..named("took", "took_bucket") }).unwrap();
+        let expected =
+            r#"'{cluster="it'\''s",job="app",__name__=~"took(_bucket|_sum|_count|_created)?"}' --tenant='team' "#;
+        assert!(of_histogram.contains(expected), "{of_histogram}");
+        let of_names = remedy(Culprit { metric: None, label: METRIC_NAME.to_owned(), ..logins() }).unwrap();
+        assert!(of_names.contains(r#",job="app"}' "#), "{of_names}");
+        assert_eq!(remedy(named("user:logins:rate5m", "user:logins:rate5m")), None);
     }
 
     #[test]

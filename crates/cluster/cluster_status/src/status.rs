@@ -63,6 +63,9 @@ pub struct ClusterStatus {
     /// For a stale state: the HTTP addresses of the processes that meta knew last.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub last_addresses: Vec<String>,
+    /// The label that names sites; empty: the default. The JSON does not have it.
+    #[serde(skip)]
+    pub site_label: String,
     /// The ingesters.
     pub nodes: Vec<NodeStatus>,
     /// The shards; shard 0 is meta.
@@ -290,6 +293,7 @@ impl From<&StatusReply> for ClusterStatus {
             processes: findings.processes.into_iter().map(Into::into).collect(),
             last_addresses: findings.last_addresses,
             settings: findings.settings,
+            site_label: map.and_then(|map| map.sites.as_ref()).map(|sites| sites.label.clone()).unwrap_or_default(),
             nodes: reply.nodes.iter().filter_map(|node| node_of(node, &memory)).collect(),
             shards: shards.collect(),
             // Meta has checked the number.

@@ -74,6 +74,10 @@ impl MetaView {
         self.0.shared_state
     }
 
+    pub(crate) fn shared_state(&self) -> Option<&Table> {
+        self.0.shared_state.as_ref()
+    }
+
     pub(crate) fn into_site_hints(self) -> SiteHints {
         self.0.site_hints
     }

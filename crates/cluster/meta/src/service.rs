@@ -3,6 +3,7 @@
 mod audit;
 mod contact;
 mod events;
+mod filters;
 mod joining;
 mod leases;
 mod relays;
@@ -32,9 +33,10 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
-use transport::{ErrorKind, RpcError, check_writer, is_operator};
+use transport::{ErrorKind, RpcError, check_writer, is_operator, writable_tenants};
 
 use self::audit::{audit, lifecycle_text, placement_text};
+use self::filters::{FilterCache, ReduceForScraper};
 use self::shared_state::SettingsFilter;
 use crate::bootstrap::{Belonging, Bootstrap, BootstrapError, Formation, identity_to_proto};
 use crate::identity::{Founding, Identity};
@@ -68,6 +70,7 @@ struct Inner {
     relay_turns: AtomicUsize,
     watchers: Watchers,
     map_changes: watch::MapChanges,
+    filters: FilterCache,
     clock: Clock,
     tasks: Tasks,
 }
@@ -99,6 +102,7 @@ impl MetaService {
             relay_turns: AtomicUsize::new(0),
             watchers: Watchers::default(),
             map_changes: watch::MapChanges::default(),
+            filters: FilterCache::default(),
             clock: bootstrap.clock.clone(),
             tasks,
         }))
@@ -109,8 +113,16 @@ impl MetaService {
         MetaServer::new(self)
     }
 
-    /// Adds all services of the metadata group to the routes of a server.
-    pub fn add_to(&self, routes: Routes, for_receiver: SettingsFilter, authority: Option<Authority>) -> Routes {
+    /// Adds all services of the metadata group to the routes of a server. Meta does not know the format of the settings of
+    /// tenants, so two functions reduce these settings for receivers and for scrapers.
+    pub fn add_to(
+        &self,
+        routes: Routes,
+        for_receiver: SettingsFilter,
+        for_scraper: ReduceForScraper,
+        authority: Option<Authority>,
+    ) -> Routes {
+        self.0.filters.reduce.get_or_init(|| for_scraper);
         routes
             .add_service(self.clone().into_server())
             .add_service(self.event_server())
@@ -302,7 +314,12 @@ impl Meta for MetaService {
 
     async fn lease(&self, request: Request<meta::LeaseRequest>) -> Result<Response<meta::LeaseReply>, Status> {
         check_writer(request.extensions(), &request.get_ref().ring, "")?;
-        Ok(Response::new(self.renew_lease(request.into_inner()).await?))
+        let (_, sender, mut request) = request.into_parts();
+        // A gateway may write all tenants, and has set the field by the certificate of its scraper.
+        if let Some(tenants) = writable_tenants(&sender, &request.ring) {
+            request.writable_tenants = tenants;
+        }
+        Ok(Response::new(self.renew_lease(request).await?))
     }
 
     async fn renew_leases(

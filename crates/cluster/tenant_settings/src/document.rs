@@ -19,7 +19,7 @@ yaml::record! {
     }
 }
 
-/// Some settings, as they were written. Each replaces that of an earlier layer as a whole.
+/// Some settings, as they were written. Each replaces the setting of an earlier layer as a whole, except for `drop_series`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Layer(BTreeMap<String, Written>);
 
@@ -106,6 +106,7 @@ impl Document {
         for layer in self.overrides.values_mut().chain([&mut self.defaults]) {
             layer.0.retain(|key, _| keeps_key(key));
         }
+        self.overrides.retain(|_, layer| !layer.0.is_empty());
     }
 
     /// The tenants with overrides.
@@ -131,6 +132,17 @@ impl Layer {
     /// Removes a setting. Returns whether it was there.
     pub fn remove(&mut self, key: &str) -> bool {
         self.0.remove(key).is_some()
+    }
+
+    /// A copy with only some settings.
+    pub(crate) fn only(&self, keys: &[&str]) -> Self {
+        Self(keys.iter().filter_map(|key| Some(((*key).to_owned(), self.0.get(*key)?.clone()))).collect())
+    }
+
+    /// Sets a setting to a value that [`yaml::to_text`] has written.
+    pub(crate) fn set_yaml(&mut self, key: &str, text: &str) {
+        let node = yaml::parse(text).expect("the writer of YAML writes valid YAML");
+        self.0.insert(key.to_owned(), Written(node));
     }
 
     /// Its limits of Mimir that have no effect.

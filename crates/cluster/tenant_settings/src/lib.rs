@@ -8,6 +8,7 @@
 
 mod accounts;
 mod document;
+mod drops;
 mod mimir;
 mod policy;
 mod settings;
@@ -19,11 +20,12 @@ mod values;
 
 pub use accounts::{Accounts, Activity};
 pub use document::{Document, InvalidSettings, Layer};
+pub use drops::{DROP_SERIES, DropEntry, MAX_DROP_ENTRIES, StoredEntry};
 pub use policy::{InvalidEntry, PolicyEntry, WrittenEntry};
 pub use settings::{AttributedLabel, BlockedQuery, Settings};
-pub use store::{Source, Stored, change, for_receiver};
+pub use store::{Source, Stored, change, for_receiver, for_scraper};
 pub use tenants::Tenants;
-pub use values::{Bytes, InvalidValue, SelectorKey};
+pub use values::{Bytes, InvalidValue, SelectorKey, Time};
 
 /// Begins the last clause in the message of a series limit, which names what has grown most.
 pub const GROWTH_CLAUSE: &str = "; the metric ";

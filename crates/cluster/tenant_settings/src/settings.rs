@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster_state::{FOREVER_MS, Policy};
+use relabel_config::RelabelRule;
 use yaml::{At, Node};
 
+use crate::drops::DropEntry;
 use crate::policy::{InvalidEntry, PolicyEntry, WrittenEntry};
 use crate::values::{Bytes, SelectorKey};
 
@@ -33,6 +35,15 @@ yaml::record! {
         pub ingestion_rate: f64,
         /// How many samples may come at once above that rate; 0: those of ten seconds.
         pub ingestion_burst_size: u64,
+        /// The series that are dropped, or summed without some labels. [`Tenants::filter`](crate::Tenants::filter) has the entries
+        /// of all layers.
+        pub drop_series: Vec<DropEntry>,
+        /// The relabelling rules for scraped and pushed series.
+        pub metric_relabel_configs: Vec<RelabelRule>,
+        /// Whether these rules apply; `None`: they do.
+        pub metric_relabeling_enabled: Option<bool>,
+        /// The labels that are removed from scraped and pushed series.
+        pub drop_labels: Vec<String>,
         /// The most memory of a query.
         pub max_estimated_memory_consumption_per_query: Bytes,
         /// The most series that a query reads.
@@ -131,6 +142,7 @@ impl Settings {
     }
 
     fn check_all(&mut self, at: &mut At<'_>) {
+        self.check_filter(at);
         if !(self.ingestion_rate.is_finite() && self.ingestion_rate >= 0.0) {
             at.invalid_key("ingestion_rate", "the rate must be a number of samples per second, or 0 for no limit");
         }

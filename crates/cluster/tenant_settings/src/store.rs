@@ -1,9 +1,13 @@
 //! The documents in meta: docs/formats/tenant-settings.md.
 
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
 use model::TenantId;
-use shared_state::{Key, SharedState, Space, StateError, Version};
+use shared_state::{Key, SharedState, Space, StateError, Table, Version, compress, decompress};
 
 use crate::document::{Document, Layer};
+use crate::drops::FILTER_KEYS;
 
 /// How often a change is repeated while others change the same document.
 const ATTEMPTS: usize = 50;
@@ -52,6 +56,15 @@ impl Stored {
         Ok(Self { file: of(Source::File).unwrap_or_default(), command: of(Source::Command).unwrap_or_default() })
     }
 
+    /// Reads what [`for_scraper`] has returned; `None` if a document is damaged.
+    pub fn from_scraper_documents(documents: &BTreeMap<String, Bytes>) -> Option<Self> {
+        let read = |source: Source| match documents.get(source.name()) {
+            Some(compressed) => Some(Document::parse_stored(&decompress(compressed)?)),
+            None => Some(Document::default()),
+        };
+        Some(Self { file: read(Source::File)?, command: read(Source::Command)? })
+    }
+
     /// The layers of a tenant, the one with the highest precedence last: each with its source, and whether it has defaults.
     /// `None`: a tenant without overrides.
     pub fn layers<'a>(&'a self, tenant: Option<&'a TenantId>) -> impl Iterator<Item = (Source, bool, &'a Layer)> {
@@ -63,12 +76,26 @@ impl Stored {
     }
 }
 
-/// What a receiver gets of a stored document: the limits of writes, for the tenants that it may write.
+/// What a receiver gets of a stored document: the limits and filters of writes, for the tenants that it may write.
 pub fn for_receiver(stored: &[u8], may_write: &dyn Fn(&str) -> bool) -> Vec<u8> {
     let prefixes = ["ingestion_", "max_global_series_", "max_label_", "active_series_idle_"];
     let mut document = Document::parse_stored(stored);
-    document.retain(|key| prefixes.iter().any(|prefix| key.starts_with(prefix)), may_write);
+    let is_needed = |key: &str| FILTER_KEYS.contains(&key) || prefixes.iter().any(|prefix| key.starts_with(prefix));
+    document.retain(is_needed, may_write);
     yaml::to_text(&document).into_bytes()
+}
+
+/// What a scraper gets with its lease: the settings that drop, relabel and sum the series of the tenants that it may write. The
+/// result has a compressed document for each source with such settings, by the name of the source.
+pub fn for_scraper(table: &Table, may_write: &dyn Fn(&str) -> bool) -> BTreeMap<String, Bytes> {
+    let reduce = |source: Source| {
+        let (_, stored) = table.value(&source.key())?;
+        let mut document = Document::parse_stored(&decompress(stored)?);
+        document.retain(|key| FILTER_KEYS.contains(&key), may_write);
+        let has_settings = document != Document::default();
+        has_settings.then(|| (source.name().to_owned(), compress(yaml::to_text(&document).as_bytes())))
+    };
+    [Source::File, Source::Command].into_iter().filter_map(reduce).collect()
 }
 
 /// Changes the document of a source. `edit` may be called several times. Returns whether the document has changed.

@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use model::TenantId;
 use parking_lot::RwLock;
+use series_filter::{DroppedPushes, SeriesFilter};
 use shared_state::{Listing, SharedState, Space, StateError};
 use stdx::Clock;
 use tokio::sync::watch;
 
 use crate::accounts::Accounts;
 use crate::document::Layer;
+use crate::drops::DROP_SERIES;
 use crate::settings::Settings;
 use crate::store::{Source, Stored};
 
@@ -31,12 +33,16 @@ struct Inner {
     built_in: Arc<Settings>,
     changes: watch::Sender<()>,
     accounts: Arc<Accounts>,
+    dropped_pushes: DroppedPushes,
 }
 
 #[derive(Debug)]
 struct Resolved {
     defaults: Arc<Settings>,
     overrides: BTreeMap<TenantId, Arc<Settings>>,
+    default_filter: Option<Arc<SeriesFilter>>,
+    /// The filters of the tenants that have settings of their own for them.
+    filters: BTreeMap<TenantId, Option<Arc<SeriesFilter>>>,
 }
 
 impl Tenants {
@@ -49,6 +55,17 @@ impl Tenants {
     pub fn if_loaded(&self, tenant: &str) -> Option<Arc<Settings>> {
         let resolved = self.0.resolved.read();
         resolved.as_ref().map(|resolved| resolved.overrides.get(tenant).unwrap_or(&resolved.defaults).clone())
+    }
+
+    /// What drops, relabels and sums the series of a tenant; `None` if the tenant has no such settings.
+    pub fn filter(&self, tenant: &TenantId) -> Option<Arc<SeriesFilter>> {
+        let resolved = self.0.resolved.read();
+        resolved.as_ref().and_then(|resolved| resolved.filters.get(tenant).unwrap_or(&resolved.default_filter).clone())
+    }
+
+    /// The pushed series that the filters have dropped in this process.
+    pub fn dropped_pushes(&self) -> &DroppedPushes {
+        &self.0.dropped_pushes
     }
 
     /// The accounts of tenants in this process.
@@ -75,11 +92,17 @@ impl Tenants {
         let resolve = |tenant: Option<&TenantId>| {
             let mut all = Layer::default();
             stored.layers(tenant).for_each(|(.., layer)| all.extend(layer));
+            // The entries of all layers are in the filter.
+            all.remove(DROP_SERIES);
             Arc::new(all.settings())
         };
         let tenants = stored.file.tenants().chain(stored.command.tenants());
-        let overrides = tenants.map(|tenant| (tenant.clone(), resolve(Some(tenant)))).collect();
-        *self.0.resolved.write() = Some(Resolved { defaults: resolve(None), overrides });
+        let overrides: BTreeMap<_, _> = tenants.map(|tenant| (tenant.clone(), resolve(Some(tenant)))).collect();
+        let with_own_filter = overrides.iter().filter(|(tenant, _)| stored.overrides_filter(tenant));
+        let filters = with_own_filter.map(|(tenant, it)| (tenant.clone(), stored.filter(Some(tenant), it))).collect();
+        let defaults = resolve(None);
+        let default_filter = stored.filter(None, &defaults);
+        *self.0.resolved.write() = Some(Resolved { defaults, overrides, default_filter, filters });
         self.0.changes.send_replace(());
     }
 

@@ -156,3 +156,62 @@ fn a_receiver_gets_only_the_limits_of_its_writes() {
     let shown = crate::for_receiver(file.as_bytes(), &|tenant| tenant == "a");
     assert_eq!(String::from_utf8(shown).unwrap(), "overrides:\n  a:\n    ingestion_rate: 5\n");
 }
+
+fn stored(file: &str, command: &str) -> crate::Stored {
+    let [file, command] = [file, command].map(|text| Document::parse(text.as_bytes()).unwrap());
+    crate::Stored { file, command }
+}
+
+#[test]
+fn entries_to_drop_add_up_over_all_layers() {
+    let tenants = Tenants::default();
+    tenants.set(&stored(
+        "defaults: {drop_series: [{selector: a}]}\noverrides: {x: {drop_series: [{selector: b}]}, y: {ingestion_rate: 1}}",
+        "defaults: {drop_series: [{selector: c}]}\noverrides: {x: {drop_series: [{selector: d, without: [user]}]}}",
+    ));
+    let metrics = |name| {
+        let filter = tenants.filter(&tenant(name)).unwrap();
+        String::from_iter(filter.active_entries(model::Timestamp(0)).map(|entry| entry.selector.0[0].value()))
+    };
+    assert_eq!(["x", "y", "z"].map(metrics), ["acbd", "ac", "ac"]);
+}
+
+#[test]
+fn a_tenant_can_turn_the_default_relabelling_off() {
+    let tenants = Tenants::default();
+    let file = "defaults: {metric_relabel_configs: [{action: labeldrop, regex: pod}]}\n\
+                overrides: {a: {metric_relabeling_enabled: false}}";
+    tenants.set(&stored(file, "{}"));
+    assert_eq!(["a", "b"].map(|name| tenants.filter(&tenant(name)).is_some()), [false, true]);
+}
+
+#[test]
+fn mistakes_in_entries_and_relabelling_rules_are_named_with_their_line() {
+    for (setting, expected) in [
+        ("drop_series:\n  - selector: '{a='", "is no series selector"),
+        ("drop_series:\n  - reason: none", "needs a selector"),
+        ("drop_series:\n  - selector: '{__name__=~\".+\"}'", "all_series: true"),
+        ("drop_series:\n  - {selector: a, without: [le]}", "\"le\" can't be summed away"),
+        ("drop_series:\n  - {selector: a, until: tomorrow}", "is no time"),
+        ("metric_relabel_configs:\n  - {action: replace}", "requires 'target_label'"),
+        ("metric_relabel_configs:\n  - {action: drop, regex: '('}", "missing closing )"),
+        ("drop_labels:\n  - __name__", "can't be dropped"),
+    ] {
+        let mistake = Document::parse(format!("defaults:\n  {setting}").as_bytes()).unwrap_err().to_string();
+        assert!(mistake.starts_with("line 3") && mistake.contains(expected), "{setting}: {mistake}");
+        assert_eq!(mistake.lines().count(), 1, "{mistake}");
+    }
+    let many = Vec::from_iter((0..=crate::MAX_DROP_ENTRIES).map(|n| format!("{{selector: m{n}}}"))).join(",");
+    assert!(Layer::parse(&format!("drop_series: [{many}]")).unwrap_err().to_string().contains("more than 200"));
+}
+
+#[test]
+fn the_texts_of_entries_stay_as_they_are() {
+    let text = r#"drop_series: [{selector: '{a="x: #y"}', reason: "no: 'é' #1", added_by: 'yes', until: 2027-01-31T12:00:00Z}]"#;
+    let entries = Layer::parse(text).unwrap().drop_entries();
+    let mut document = Document::default();
+    document.edit(None, |layer| layer.set_drop_entries(&entries));
+    let read = Document::parse(yaml::to_text(&document).as_bytes()).unwrap().layer(None).unwrap().drop_entries();
+    assert_eq!((read[0].reason.as_str(), read[0].added_by.as_str()), ("no: 'é' #1", "yes"));
+    assert_eq!(read, entries);
+}

@@ -2,7 +2,8 @@
 
 use std::cmp::Ordering;
 
-use model::{Selector, TenantId};
+use go_compat::{Decimals, format_rfc3339, parse_rfc3339};
+use model::{Selector, TenantId, Timestamp};
 use promql::ParseOptions;
 use stdx::ByteSize;
 use yaml::Text;
@@ -19,6 +20,9 @@ pub enum InvalidValue {
     /// No tenant can have this name.
     #[error("{0:?} is not a valid tenant name")]
     Tenant(String),
+    /// The text is no time.
+    #[error("{0:?} is no time such as 2027-01-31T12:00:00Z")]
+    Time(String),
 }
 
 /// A size: a number of bytes as in Mimir, or with a unit.
@@ -44,7 +48,29 @@ impl Text for Bytes {
 
 yaml::as_text!(Bytes);
 
-/// A series selector as the key of a mapping, such as `{namespace="x"}`. Keys are compared by their texts.
+/// A time in the notation of RFC 3339.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Time(pub Timestamp);
+
+impl Text for Time {
+    type Error = InvalidValue;
+
+    fn parse(text: &str) -> Result<Self, Self::Error> {
+        parse_rfc3339(text).map(|ms| Self(Timestamp(ms))).ok_or_else(|| InvalidValue::Time(text.to_owned()))
+    }
+
+    fn print(&self) -> String {
+        format_rfc3339(self.0.as_ms(), Decimals::Shortest)
+    }
+
+    fn empty() -> Self {
+        Self::default()
+    }
+}
+
+yaml::as_text!(Time);
+
+/// A series selector, such as `{namespace="x"}`. It can be the key of a mapping, so selectors are compared by their texts.
 #[derive(Clone, Debug, Default)]
 pub struct SelectorKey {
     /// The key as it was written, by which messages and metrics name it.
@@ -73,6 +99,8 @@ impl Text for SelectorKey {
         Self::default()
     }
 }
+
+yaml::as_text!(SelectorKey);
 
 impl PartialEq for SelectorKey {
     fn eq(&self, other: &Self) -> bool {

@@ -233,6 +233,16 @@ pub fn check_writer(extensions: &Extensions, ring: &str, tenant: &str) -> Result
     }
 }
 
+/// The tenants for which the sender of a request may write the records of a ring; `None`: all tenants.
+pub fn writable_tenants(extensions: &Extensions, ring: &str) -> Option<Vec<String>> {
+    let Some(Peer::Certified(certified)) = extensions.get::<Peer>() else { return None };
+    let of_ring = || certified.writes.iter().filter(|writes| writes.ring == ring);
+    if certified.is_any(&[Role::Gateway, Role::Ingester]) || of_ring().any(|writes| writes.tenants.is_empty()) {
+        return None;
+    }
+    Some(of_ring().flat_map(|writes| writes.tenants.clone()).collect())
+}
+
 /// Refuses a request for the targets or rules of a tenant, unless its sender may read all samples or needs no certificate.
 /// `ring` is given for the targets of that ring, which its scrapers discover anyway, and so may read for their tenants.
 ///

@@ -7,6 +7,7 @@ use divan::Bencher;
 use divan::counter::ItemsCount;
 use prost::Message;
 use scraper::bench::Pipeline;
+use tenant_settings::{Document, Stored, Tenants};
 
 const SAMPLES: usize = 800;
 const PAGES: usize = 64;
@@ -52,10 +53,25 @@ fn print_sizes() {
     println!("first record {} bytes, others {:.2} bytes a sample", sizes[0], steady / SAMPLES as f64);
 }
 
-#[divan::bench]
-fn steady(bencher: Bencher<'_, '_>) {
-    let pages = pages();
+/// A pipeline whose tenant has some entries in `drop_series`, of which every second one has a pattern. None matches the page.
+#[expect(clippy::unwrap_used, reason = "a benchmark stops where something fails")]
+fn pipeline_with(entry_count: usize) -> Pipeline {
+    let entry = |n| match n % 2 {
+        0 => format!("{{selector: 'node_other_{n}_total{{job=\"node\"}}'}}"),
+        _ => format!("{{selector: '{{__name__=~\"node_other_{n}_.+\"}}'}}"),
+    };
+    let file = format!("defaults: {{drop_series: [{}]}}", Vec::from_iter((0..entry_count).map(entry)).join(","));
+    let tenants = Tenants::default();
+    tenants.set(&Stored { file: Document::parse(file.as_bytes()).unwrap(), ..Stored::default() });
     let mut pipeline = Pipeline::new();
+    pipeline.set_filter(tenants.filter(&model::TenantId::default()));
+    pipeline
+}
+
+#[divan::bench(args = [0, 100])]
+fn steady(bencher: Bencher<'_, '_>, entry_count: usize) {
+    let pages = pages();
+    let mut pipeline = pipeline_with(entry_count);
     pipeline.records(pages[0].as_bytes());
     let mut round = 0;
     bencher.counter(ItemsCount::new(SAMPLES)).bench_local(|| {
@@ -65,10 +81,10 @@ fn steady(bencher: Bencher<'_, '_>) {
     });
 }
 
-#[divan::bench]
-fn parsed(bencher: Bencher<'_, '_>) {
+#[divan::bench(args = [0, 100])]
+fn parsed(bencher: Bencher<'_, '_>, entry_count: usize) {
     let pages = pages();
-    let mut pipeline = Pipeline::new();
+    let mut pipeline = pipeline_with(entry_count);
     let mut round = 0;
     bencher.counter(ItemsCount::new(SAMPLES)).bench_local(|| {
         round += 1;

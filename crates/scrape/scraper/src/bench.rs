@@ -1,12 +1,15 @@
 //! Access to internals for benchmarks. Nothing else may use it.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use exposition::{Format, Options};
-use model::{Labels, RingName, TargetId, TenantId};
+use model::{Labels, RingName, TargetId, TenantId, Timestamp};
 use proto::entry::Record;
 use row_writer::{Header, Shipment, Stamp};
+use series_filter::SeriesFilter;
 
+use crate::filters::TargetFilter;
 use crate::job::Job;
 use crate::memory::Charge;
 use crate::page::{Page, Pages, Report, Tools};
@@ -63,6 +66,15 @@ impl Pipeline {
     pub fn kept_bytes(&mut self) -> usize {
         self.tools = Tools::new(1);
         self.pages.size_bytes()
+    }
+
+    /// Sets the filter of the target's tenant.
+    pub fn set_filter(&mut self, filter: Option<Arc<SeriesFilter>>) {
+        self.pages.set_filter(filter.map(|filter| TargetFilter {
+            filter,
+            site_label: "cluster".into(),
+            now: Timestamp(0),
+        }));
     }
 
     /// Sets the format of the following pages.

@@ -9,11 +9,14 @@
 //! A target's planned times depend only on its ID and interval, and identify its scrapes: so no sample is stored twice when the
 //! target moves to another scraper, or has two owners for a moment.
 //!
+//! After a job's own relabelling, the filter of the target's tenant drops, relabels and sums series. Its settings come with the lease.
+//!
 //! Pages and their series are charged to a [`ScrapeMemory`] before they are allocated. When that is full, the targets that have grown fail.
 
 #[doc(hidden)]
 pub mod bench;
 mod fetch;
+mod filters;
 mod job;
 mod journal;
 mod largest_metric;
@@ -34,5 +37,7 @@ mod url;
 pub use job::{Histograms, Job, Limits};
 pub use memory::{MemoryLimits, Resident, ScrapeMemory};
 pub use scraper::{Config, Environment, MakeClient, Scraper};
-pub use status::{ActiveTarget, Health, Overrides, PoolTargets, RefusedSeries, RejectedSamples, ScrapeStatus};
+pub use status::{
+    ActiveTarget, FilteredSeries, Health, Overrides, PoolTargets, RefusedSeries, RejectedSamples, ScrapeStatus,
+};
 pub use target::{Populated, Target, TargetError};

@@ -10,18 +10,22 @@ mod cost;
 mod known;
 mod parse;
 mod report;
+mod sum_plan;
+mod sums;
 mod synthesis;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use distributor::PushedSeries;
-use exposition::{Format, Lines, PageReader, ParseError};
+use exposition::{Format, PageReader, ParseError};
 use model::Labels;
 use row_writer::{KnownFamilies, Numbers, PartRow, ResultSeries, Scratch, Stamp, TargetRows};
+use series_filter::EntryId;
 
 pub(crate) use report::Report;
 
+use crate::filters::{SeriesByEntry, TargetFilter};
 use crate::job::Job;
 use crate::memory::{Charge, MemoryError};
 use crate::status::{Health, Overrides};
@@ -29,6 +33,8 @@ use crate::target::Target;
 use known::{Known, exemplars_of, numbers_of};
 use parse::{Parsed, parse};
 use report::report_series;
+use sum_plan::SumPlan;
+use sums::Sums;
 
 /// The largest buffer that is kept for the next page. New memory costs about as much as filling it.
 const KEPT_BUFFER_BYTES: usize = 4 << 20;
@@ -117,6 +123,11 @@ pub(crate) struct Pages {
     pub(crate) overrides: Overrides,
     pub(crate) examples: Examples,
     synthesis: synthesis::Synthesis,
+    /// The filter of the target's tenant.
+    pub(crate) filter: Option<TargetFilter>,
+    /// How many series of the last valid page each entry of that filter has dropped or summed.
+    pub(crate) filtered_series: SeriesByEntry,
+    sums: Sums,
     /// The memory of the metadata of the last valid page, in bytes.
     families_bytes: usize,
 }
@@ -168,6 +179,20 @@ impl Pages {
     pub(crate) fn reconfigure(&mut self) {
         self.forget_shape();
         self.has_report_series = false;
+        self.sums.note_new_settings();
+    }
+
+    /// Sets the filter for the next page.
+    pub(crate) fn set_filter(&mut self, filter: Option<TargetFilter>) {
+        let is_as_before = match (&filter, &self.filter) {
+            (Some(new), Some(earlier)) => new.decides_like(earlier),
+            (new, earlier) => new.is_none() && earlier.is_none(),
+        };
+        if !is_as_before {
+            self.forget_shape();
+            self.sums.note_new_settings();
+        }
+        self.filter = filter;
     }
 
     /// Makes the next page be parsed fully.
@@ -177,7 +202,7 @@ impl Pages {
 
     /// The memory that the target keeps between scrapes, in bytes.
     pub(crate) fn size_bytes(&self) -> usize {
-        let of_lines = self.known.as_ref().and_then(|known| known.lines.as_ref()).map_or(0, Lines::size_bytes);
+        let of_lines = self.known.as_ref().map_or(0, Known::size_bytes) + self.sums.size_bytes();
         // The targets with the same metadata share one copy. The status of each target has another reference to the copy.
         let sharing_targets = (Arc::strong_count(self.layouts.families()) / 2).max(1);
         self.layouts.size_bytes() + of_lines + self.synthesis.size_bytes() + self.families_bytes / sharing_targets
@@ -205,6 +230,10 @@ impl Pages {
     ) -> PageRows {
         if page.body.is_empty() {
             self.read_method = ReadMethod::Empty;
+            // The counts of a filter are those of the last page that was parsed or changed.
+            if !std::mem::take(&mut self.filtered_series).is_empty() {
+                self.forget_shape();
+            }
             let counts = Counts::default();
             let report = report(counts, Health::Up);
             let parts = self.empty_rows(page.job, page.target, &report, tools);
@@ -215,13 +244,17 @@ impl Pages {
             self.examples.repeated = self.known.as_ref().and_then(|known| known.repeated.clone());
             let columns = reader.columns(page.body);
             let numbers = Numbers { exemplars: &exemplars_of(columns), ..numbers_of(columns, page.job) };
+            let plan = self.known.as_ref().map(|known| &known.sums);
+            let summed = plan.and_then(|plan| self.sums.add_up(plan, &numbers, stamp.tick_ms, page.target.interval));
+            let numbers = summed.as_ref().map_or(numbers, |summed| summed.extend(numbers));
             return self.full_rows(page.job, numbers, counts, stamp, &report(counts, Health::Up), scratch);
         }
         match self.parse(page, charge) {
             Ok(mut parsed) => {
                 self.read_method = ReadMethod::Parsed;
                 self.synthesis.apply(&mut parsed, page.job, stamp.timestamp_ms);
-                self.known = Known::of(page, &parsed, reader);
+                self.known = Known::of(page, self.filter.as_ref(), &parsed, reader);
+                self.filtered_series = series_by_entry(&parsed.dropped, &parsed.sums);
                 self.overrides.clone_from(&parsed.overrides);
                 let series = &parsed.series;
                 let families = &parsed.families;
@@ -236,6 +269,8 @@ impl Pages {
                 self.layouts.share_families(known_families);
                 let mut counts = Counts { added, ..parsed.counts };
                 let numbers = parsed.numbers();
+                let summed = self.sums.add_up(&parsed.sums, &numbers, stamp.tick_ms, page.target.interval);
+                let numbers = summed.as_ref().map_or(numbers, |summed| summed.extend(numbers));
                 let (separate, out_of_bounds) = numbers.separate(stamp);
                 counts.out_of_bounds += out_of_bounds;
                 let report = report(counts, Health::Up);
@@ -252,7 +287,7 @@ impl Pages {
 
     /// Parses a whole page, and reserves the memory for its layouts.
     fn parse(&self, page: Page<'_>, charge: &mut Charge) -> Result<Parsed, (Counts, PageError)> {
-        let parsed = parse(page, charge)?;
+        let parsed = parse(page, self.filter.as_ref(), charge)?;
         match charge.set_series(parsed.cost.in_parts(self.layouts.parts_for(parsed.series.len()))) {
             Ok(()) => Ok(parsed),
             Err(error) => Err((parsed.counts, error.with_metric_of_series(&parsed.series).into())),
@@ -284,6 +319,7 @@ impl Pages {
             if changes.shape != known.shape {
                 let added = known.follow(page, changes, columns, &mut self.layouts, &mut self.overrides, charge)?;
                 let counts = Counts { added, ..known.counts };
+                self.filtered_series = series_by_entry(&known.dropped, &known.sums);
                 self.note_families();
                 self.layouts.share_families(families);
                 self.read_method = ReadMethod::Changed;
@@ -336,6 +372,12 @@ impl Pages {
         }
         PageRows { parts, separate: Vec::new(), counts, result: Ok(()) }
     }
+}
+
+fn series_by_entry(dropped: &[(u32, EntryId)], sums: &SumPlan) -> SeriesByEntry {
+    let mut counts = sums.inputs_by_entry.clone();
+    dropped.iter().for_each(|(_, entry)| *counts.entry(*entry).or_default() += 1);
+    counts
 }
 
 #[cfg(test)]

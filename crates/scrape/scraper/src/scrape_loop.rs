@@ -24,6 +24,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::fetch::{History, fetch};
+use crate::filters::{DroppedCount, Filters};
 use crate::job::Job;
 use crate::journal::Journal;
 use crate::memory::{ScrapeMemory, TargetMemory};
@@ -51,6 +52,7 @@ pub(crate) struct Shared {
     pub(crate) pacing: Pacing,
     pub(crate) pools: Pools,
     pub(crate) progress: Arc<Progress>,
+    pub(crate) filters: Arc<Filters>,
     pub(crate) clock: Clock,
     pub(crate) cpu: CpuPool,
     pub(crate) memory: ScrapeMemory,
@@ -119,6 +121,7 @@ pub(crate) struct ScrapeLoop {
     /// The size of the body of the last successful scrape as it was received, in bytes.
     last_body_bytes: usize,
     refused_count: RefusedCount,
+    dropped_count: DroppedCount,
     /// The order with the settings for the last page.
     read_by: Option<Arc<Settings>>,
     last_start: Option<Instant>,
@@ -138,6 +141,7 @@ impl ScrapeLoop {
             memory: TargetMemory::new(&shared.memory),
             last_body_bytes: 0,
             refused_count: RefusedCount::new(shared.progress.clone()),
+            dropped_count: DroppedCount::new(shared.filters.clone()),
             shared,
             orders,
             status,

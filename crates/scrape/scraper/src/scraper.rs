@@ -17,6 +17,7 @@ use stdx::{ByteSize, Clock, CpuPool, Rng, Tasks};
 use telemetry::Registry;
 use tokio::sync::watch;
 
+use crate::filters::{FilterFile, FilteringCluster, Filters};
 use crate::job::Job;
 use crate::journal::Journal;
 use crate::memory::ScrapeMemory;
@@ -118,6 +119,13 @@ impl Scraper {
             folder: config.folder.clone(),
         });
         let last = last_membership.as_ref().map(LastMembership::load).transpose()?.flatten();
+        let filters = Arc::new(Filters::default());
+        if let Some(config) = &disk_buffer {
+            let file = FilterFile { disk: config.disk.clone(), folder: config.folder.clone() };
+            file.load_into(&filters)?;
+            tasks.spawn_until_stopped("scraper-filters", file.keep(&filters, cpu.clone()));
+        }
+        let cluster = Arc::new(FilteringCluster { cluster, filters: filters.clone() });
         let mut outbox = Outbox::new(sink, clock.clone());
         let buffering = tasks.child();
         if let Some(config) = disk_buffer {
@@ -153,6 +161,7 @@ impl Scraper {
             outbox,
             pools: Pools::default(),
             progress: progress.clone(),
+            filters,
             clock,
             cpu,
             memory,

@@ -11,6 +11,7 @@ use model::Labels;
 use parking_lot::Mutex;
 use proto::entry::{Outcome, RecordAnswer};
 use row_writer::Families;
+use series_filter::EntryId;
 
 use crate::target::Target;
 pub use losses::{RefusedSeries, RejectedSamples};
@@ -69,6 +70,19 @@ pub struct ScrapeStatus {
     pub families: Families,
     /// The metrics that have overridden an external label since the page was last parsed as a whole.
     pub overrides: Overrides,
+    /// The series of the last valid page that the settings of the tenant have dropped or summed.
+    pub filtered_series: Vec<FilteredSeries>,
+}
+
+/// The series of a target that one entry of `drop_series` drops or sums.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FilteredSeries {
+    /// The entry.
+    pub entry: EntryId,
+    /// What the entry does, and why.
+    pub description: String,
+    /// The number of series.
+    pub count: u64,
 }
 
 /// Some of the metrics whose series have their own value for an external label, each with the name of that label.

@@ -200,7 +200,7 @@ impl Ingester {
         let select_server = Deferred::new();
         let routes = Routes::new(RaftService::new(groups.clone(), losses));
         let routes = service
-            .add_to(routes, tenant_settings::for_receiver, config.authority.clone())
+            .add_to(routes, tenant_settings::for_receiver, tenant_settings::for_scraper, config.authority.clone())
             .add_service(compaction_server.clone())
             .add_service(ingest_server.clone())
             .add_service(owner_server.clone())

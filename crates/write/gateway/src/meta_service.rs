@@ -13,7 +13,7 @@ use stdx::{Clock, Tasks};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
-use transport::{ErrorKind, RpcError, certificate_expiry_s, check_writer};
+use transport::{ErrorKind, RpcError, certificate_expiry_s, check_writer, writable_tenants};
 
 use crate::leases::{LIMIT, Leases};
 use crate::pages::page_address;
@@ -66,6 +66,7 @@ impl Meta for MetaService {
             // A scraper of an earlier release does not report its certificate.
             let of_connection = certificate_expiry_s(&scraper).map(|expiry_s| expiry_s * 1000);
             request.certificate_expires_ms = request.certificate_expires_ms.or(of_connection);
+            request.writable_tenants = writable_tenants(&scraper, &request.ring).unwrap_or_default();
             let address = page_address(&self.http_address, &request.ring, &request.name);
             let request = LeaseRequest { address, behind_gateway: true, ..request };
             Ok(Response::new(self.leases.lease(request).await?))

@@ -7,6 +7,7 @@
 
 mod aggregated;
 mod collisions;
+mod filtering;
 mod interleaving;
 mod members;
 mod metadata;
@@ -16,5 +17,6 @@ mod reordering;
 mod undecided;
 mod writer;
 
+pub use filtering::filter_pushed;
 pub use members::PairLabels;
 pub use writer::{WriteOptions, Writer};

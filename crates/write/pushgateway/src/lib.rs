@@ -4,6 +4,7 @@
 //! it survives every process. The receivers share the groups as members of a ring: each group has one owner, which stores its last
 //! values in every interval until it is deleted. A push is answered only after the shards have admitted its series.
 
+mod filtering;
 mod format;
 mod pushgateway;
 mod repeating;

@@ -11,8 +11,10 @@ use row_writer::Sink;
 use shared_state::{Listing, SharedState, StateError};
 use stdx::{Clock, CpuPool, Rng, Tasks};
 use telemetry::{Counter, Gauge, Registry};
+use tenant_settings::Tenants;
 use tokio::sync::watch;
 
+use crate::filtering::Filtering;
 use crate::repeating::{Repeating, whole_ms};
 use crate::reserving::Reserving;
 use crate::store::Store;
@@ -39,6 +41,8 @@ pub struct Environment {
     pub cluster: Arc<dyn Cluster>,
     /// Has the feature level.
     pub client: Client,
+    /// Has the settings that drop and relabel series.
+    pub tenants: Tenants,
     /// The destination of samples.
     pub sink: Arc<dyn Sink>,
     /// Has the groups.
@@ -67,7 +71,7 @@ pub struct Pushgateway {
 impl Pushgateway {
     /// Joins the other receivers at once.
     pub fn start(config: Config, environment: Environment) -> Self {
-        let Environment { cluster, client, sink, state, cpu, rng, clock, registry, tasks } = environment;
+        let Environment { cluster, client, tenants, sink, state, cpu, rng, clock, registry, tasks } = environment;
         let ring = WorkerRing::Receivers.name();
         let Config { name, incarnation, address, interval } = config;
         let identity = Identity { ring: ring.clone(), name, incarnation, address };
@@ -80,7 +84,9 @@ impl Pushgateway {
         let groups = registry.register("pushgateway_groups", help, Gauge::default());
         let running = tasks.child();
         running.spawn_until_stopped("pushed-groups", follow(store.clone(), interval.clone(), clock.clone(), groups));
+        let filtering = Filtering { tenants, client: client.clone(), clock: clock.clone() };
         let reserving = Reserving {
+            filtering: filtering.clone(),
             ring: ring.clone(),
             known: store.known.clone(),
             client,
@@ -88,6 +94,7 @@ impl Pushgateway {
             clock: clock.clone(),
         };
         let repeating = Repeating {
+            filtering,
             ring,
             interval_ms: whole_ms(&interval),
             known: store.known.clone(),

@@ -11,6 +11,7 @@ use stdx::{Clock, Tasks};
 use telemetry::Counter;
 use tokio::sync::watch;
 
+use crate::filtering::Filtering;
 use crate::store::{Known, Versioned, site_of};
 
 /// The task that stores the last values of the groups that this process owns.
@@ -21,6 +22,7 @@ pub(crate) struct Repeating {
     pub(crate) sink: Arc<dyn Sink>,
     pub(crate) clock: Clock,
     pub(crate) failures: Counter,
+    pub(crate) filtering: Filtering,
 }
 
 pub(crate) fn whole_ms(interval: &watch::Receiver<Duration>) -> i64 {
@@ -112,7 +114,8 @@ impl Repeating {
     /// Sends the last values of a group, and reports earlier ones that were not stored.
     fn store_group(&self, known: &Versioned, series: &mut BufferedSeries, at: ComputedTick, tasks: &Tasks) {
         let outcomes = series.take_outcomes();
-        let invalid = series.send(&self.sink, tasks, at, known.group.series()).err();
+        let invalid =
+            series.send(&self.sink, tasks, at, self.filtering.apply(&known.tenant, known.group.series())).err();
         let faults = outcomes.into_iter().chain(invalid.map(Err)).filter_map(|outcome| match outcome {
             Ok(stored) => stored.refused.map(|(count, why)| format!("{count} series were refused: {why}")),
             Err(fault) => Some(fault.to_string()),

@@ -14,6 +14,7 @@ use row_writer::{ComputedSeries, Sink};
 use shared_state::StateError;
 use stdx::Clock;
 
+use crate::filtering::Filtering;
 use crate::store::{Known, id_of, site_of};
 
 /// How long a push with new series waits for the shards.
@@ -30,6 +31,7 @@ pub(crate) struct Reserving {
     pub(crate) client: Client,
     pub(crate) sink: Arc<dyn Sink>,
     pub(crate) clock: Clock,
+    pub(crate) filtering: Filtering,
 }
 
 impl Reserving {
@@ -50,7 +52,12 @@ impl Reserving {
         }
         let id = id_of(tenant, labels);
         let times = PushedGroup { labels: labels.clone(), ..PushedGroup::default() }.times();
-        let series: Vec<Labels> = labels_of(pushed).cloned().chain(times.map(|(labels, _)| labels)).collect();
+        let all = labels_of(pushed).cloned().chain(times.map(|(labels, _)| labels)).map(|labels| (labels, ()));
+        let series: Vec<Labels> =
+            self.filtering.apply(tenant, all.collect()).into_iter().map(|(labels, ())| labels).collect();
+        if series.is_empty() {
+            return Ok(());
+        }
         let is_known = self.has_all(id, pushed);
         if is_known && self.sink.has_backlog() {
             return Ok(());

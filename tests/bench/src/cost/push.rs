@@ -13,6 +13,8 @@ use super::targets::{Targets, Workload};
 use crate::harness::{Layout, Programs, RECEIVER, Setup, System, Table};
 
 const CLUSTER: Layout = Layout::Cluster(&["receiver", "ingester", "ingester", "ingester"]);
+/// The name of the system whose tenant has entries in `drop_series`.
+const WITH_ENTRIES: &str = "one process, 100 entries to drop";
 /// For how long empty systems settle, and are then measured.
 const IDLE: Duration = Duration::from_secs(15);
 /// The counters of stored samples. Ringwood also has that of Prometheus, so its own is first.
@@ -67,13 +69,19 @@ pub(crate) async fn run(programs: &Programs, flags: &Flags) -> anyhow::Result<()
     contenders.extend(programs.victoria.is_some().then_some(("VictoriaMetrics", Layout::Victoria, Sending::Version1)));
     contenders.extend([
         ("one process", Layout::OneProcess, Sending::Version1),
+        (WITH_ENTRIES, Layout::OneProcess, Sending::Version1),
         ("cluster", CLUSTER, Sending::Version1),
         ("cluster, remote write 2.0", CLUSTER, Sending::Version2),
         ("cluster behind an HA pair", CLUSTER, Sending::Pair),
     ]);
     let mut systems = Vec::new();
+    let tenants_file = tempfile::NamedTempFile::new()?;
+    std::fs::write(&tenants_file, entries_to_drop().to_string())?;
+    let tenants_flag = format!("--tenants.file={}", tenants_file.path().display());
     for (name, layout, _) in &contenders {
-        let setup = Setup { prometheus_flags: &[RECEIVER], querier_flags: &[RECEIVER], ..Setup::default() };
+        let ringwood_flags: &[&str] = if *name == WITH_ENTRIES { &[&tenants_flag] } else { &[] };
+        let setup =
+            Setup { ringwood_flags, prometheus_flags: &[RECEIVER], querier_flags: &[RECEIVER], ..Setup::default() };
         systems.push(System::start(programs, *layout, setup).await.context(*name)?);
     }
     let idle = measure(&systems, IDLE, IDLE).await?;
@@ -99,6 +107,16 @@ pub(crate) async fn run(programs: &Programs, flags: &Flags) -> anyhow::Result<()
         table.row(name, cells.into_iter().map(|cell| format!("{cell:.1}")));
     }
     Ok(())
+}
+
+/// A tenants' file with 100 entries by name, by pattern and by another label. None matches, so all systems store the same samples.
+fn entries_to_drop() -> Value {
+    let selector = |number: u32| match number % 4 {
+        0 | 1 => format!("container_unused_{number}_total{{job=\"kubelet\"}}"),
+        2 => format!("{{__name__=~\"container_.+_unused_{number}\"}}"),
+        _ => format!("{{namespace=\"unused-{number}\"}}"),
+    };
+    json!({"defaults": {"drop_series": Vec::from_iter((0..100).map(|number| json!({"selector": selector(number)})))}})
 }
 
 impl Flags {

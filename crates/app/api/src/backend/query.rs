@@ -8,6 +8,7 @@ use futures::future::BoxFuture;
 use model::{Metadata, TenantId};
 use proto::peer::{QueriesReply, QueriesRequest};
 use series::{Consistency, QueryError, Queryable};
+use series_filter::SeriesFilter;
 use stdx::{Account, Classified, ErrorClass};
 use tenant_settings::{Activity, Settings};
 use usage::Usage;
@@ -47,6 +48,11 @@ pub trait QueryBackend {
     /// The limits and other settings of a tenant.
     fn tenant_settings(&self, _tenant: &TenantId) -> Arc<Settings> {
         Arc::default()
+    }
+
+    /// What drops, relabels and sums the series of a tenant.
+    fn series_filter(&self, _tenant: &TenantId) -> Option<Arc<SeriesFilter>> {
+        None
     }
 
     /// The account for the CPU time of a tenant's requests.

@@ -113,6 +113,19 @@ pub struct ActiveTarget {
     pub scrape_timeout: String,
     /// Its scraper; `None` if that has an older version.
     pub owner: Option<TargetOwner>,
+    /// The series of its last page that the settings of its tenant have dropped or summed.
+    pub drops: Vec<TargetDrop>,
+}
+
+/// The series of a target that one entry of `drop_series` drops or sums.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+pub struct TargetDrop {
+    /// The id of the entry.
+    pub entry: String,
+    /// The number of series.
+    pub series: u64,
+    /// What the entry does, and why; empty for a user with matchers.
+    pub description: String,
 }
 
 /// The scraper of a target.

@@ -16,5 +16,7 @@ pub(crate) fn visible(matchers: &[Matcher], mut all: Targets) -> Targets {
     }
     all.active.retain(|target| is_visible(matchers, &target.labels, &target.ring_labels));
     all.active.iter_mut().for_each(|target| hide_growth(matchers, &mut target.last_error));
+    // The selector of an entry may name the series of other teams.
+    all.active.iter_mut().flat_map(|target| &mut target.drops).for_each(|it| it.description.clear());
     Targets { active: all.active, silent_scrapers: all.silent_scrapers, ..Targets::default() }
 }

@@ -1,6 +1,7 @@
 //! Instant and range queries.
 
 mod cost;
+mod dropped;
 pub(super) mod exemplars;
 pub(super) mod expression;
 pub(crate) mod list;
@@ -160,11 +161,17 @@ async fn answer(
     let estimate = if compares_costs { Some(cost::estimate(app, caller, &query, longest).await) } else { None };
     let left = longest.saturating_sub(app.clock.now().saturating_duration_since(start));
     let delivery = DeliveryCheck::begin(app, caller, &query);
+    let of_dropped = dropped::info(app, caller, &query);
     let mut result = evaluate(app, caller, query, left, is_unlisted).await?;
     let mut annotations = Annotations::new(std::mem::take(&mut result.annotations));
     app.backend.storage_warnings(&trace).into_iter().for_each(|warning| annotations.warn(warning));
     if let Some(delivery) = delivery
         && let Some(info) = delivery.info(app, caller).await
+    {
+        annotations.inform_first(info);
+    }
+    if let Some(info) = of_dropped
+        && dropped::is_empty(&result.value)
     {
         annotations.inform_first(info);
     }

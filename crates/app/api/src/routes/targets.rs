@@ -192,6 +192,17 @@ impl ToJson for ActiveTarget {
             json.member("health", self.health.as_str());
             json.member("scrapeInterval", &self.scrape_interval);
             json.member("scrapeTimeout", &self.scrape_timeout);
+            if !self.drops.is_empty() {
+                json.key("drops").open_array();
+                for it in &self.drops {
+                    json.object(|json| {
+                        json.member("entry", &it.entry);
+                        json.member("series", it.series);
+                        json.member("description", &it.description);
+                    });
+                }
+                json.close_array();
+            }
             if let Some(TargetOwner { ring, scraper }) = &self.owner {
                 json.member("ring", ring);
                 json.member("scraper", scraper);

@@ -11,6 +11,7 @@ use crate::server::{Process, Server, block_on};
 
 fn server() -> Server {
     let scraped = ActiveTarget {
+        drops: Vec::new(),
         ring_labels: Labels::empty(),
         discovered_labels: Labels::from_pairs([("__address__", "h:1")]),
         labels: Labels::from_pairs([("job", "a<b")]),

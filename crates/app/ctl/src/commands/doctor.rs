@@ -64,9 +64,10 @@ pub(crate) async fn forget(cluster: &Cluster, ids: &[String]) -> Result<CommandO
 
 fn text_of(problems: &[Problem], status: &ClusterStatus) -> String {
     let mut lines = Vec::new();
-    for alike in problems.chunk_by(|a, b| a.id == b.id && a.next == b.next) {
-        let Problem { id, next, .. } = &alike[0];
+    for alike in problems.chunk_by(|a, b| (&a.id, &a.next, &a.remedy) == (&b.id, &b.next, &b.remedy)) {
+        let Problem { id, next, remedy, .. } = &alike[0];
         lines.extend(alike.iter().map(|problem| format!("{id}: {}", problem.text)));
+        lines.extend(remedy.iter().map(|command| format!("  stop it: {command}")));
         lines.push(format!("  next:    {next}\n  runbook: docs/runbooks/{id}.md\n"));
     }
     if problems.is_empty() {

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, anyhow, bail};
 use clap::Subcommand;
 use model::TenantId;
 use serde_json::json;
-use tenant_settings::{Layer, Source, Stored};
+use tenant_settings::{DROP_SERIES, Layer, Source, Stored};
 
 use crate::cluster::Cluster;
 use crate::events::note_change;
@@ -48,6 +48,9 @@ fn setting(text: &str) -> Result<Layer> {
     let layer = Layer::parse(text).map_err(|mistakes| anyhow!("{mistakes}; a setting is written as 'key: value'"))?;
     if layer.entries().any(|(key, _)| tenant_settings::Settings::RETENTION_KEYS.contains(&key)) {
         bail!("`ringwood ctl retention set` changes the retention, and shows first what that removes");
+    }
+    if layer.entries().any(|(key, _)| key == DROP_SERIES) {
+        bail!("`ringwood ctl drop add` adds an entry to {DROP_SERIES}, and shows first what that drops");
     }
     if let Some(key) = layer.ignored_keys().next() {
         bail!("{key} is a limit of Mimir that has no effect in Ringwood");
@@ -115,13 +118,15 @@ fn show(stored: &Stored, only: Option<&TenantId>) -> CommandOutput {
         let mut settings = BTreeMap::new();
         for (source, is_default, layer) in stored.layers(tenant) {
             if only.is_some() || is_default == tenant.is_none() {
-                settings.extend(
-                    layer.entries().map(|(key, value)| (key, (without_passwords(key, &value), source, is_default))),
-                );
+                for (key, value) in layer.entries() {
+                    // The entries to drop add up, so those of each layer are shown.
+                    let of_layer = (key == DROP_SERIES).then_some((!is_default, source == Source::Command));
+                    settings.insert((key, of_layer), (without_passwords(key, &value), source, is_default));
+                }
             }
         }
         let name = tenant.map(TenantId::as_str);
-        for (key, (value, source, is_default)) in settings {
+        for ((key, _), (value, source, is_default)) in settings {
             data.push(json!({"tenant": name, "setting": key, "value": value, "source": source.name(), "isDefault": is_default}));
             let from = if is_default { format!("defaults of {}", source.name()) } else { source.name().to_owned() };
             let mut first = vec![name.unwrap_or("(defaults)").to_owned(), key.to_owned(), from];

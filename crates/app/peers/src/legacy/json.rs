@@ -43,7 +43,7 @@ pub(super) fn target_metadata(body: &[u8]) -> Result<Vec<TargetMetadata>, PeerEr
     response.data.into_iter().map(convert).collect::<Option<_>>().ok_or(PeerError::Malformed)
 }
 
-pub(super) fn rule_groups(body: &[u8]) -> Result<RuleGroups, PeerError> {
+pub(crate) fn rule_groups(body: &[u8]) -> Result<RuleGroups, PeerError> {
     let Response::<RuleGroupsJson> { data, warnings } = serde_json::from_slice(body)?;
     Ok(RuleGroups { groups: data.groups, warnings })
 }
@@ -80,6 +80,8 @@ struct ActiveTargetJson {
     scrape_timeout: String,
     #[serde(flatten)]
     owner: Option<TargetOwner>,
+    #[serde(default)]
+    drops: Vec<api::TargetDrop>,
 }
 
 #[derive(Deserialize)]

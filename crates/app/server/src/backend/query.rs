@@ -36,6 +36,10 @@ impl QueryBackend for ProcessBackend {
         lacks_history.then(|| warning.to_owned()).into_iter().chain(trace.warnings()).collect()
     }
 
+    fn series_filter(&self, tenant: &TenantId) -> Option<Arc<series_filter::SeriesFilter>> {
+        self.tenants.filter(tenant)
+    }
+
     fn tenant_settings(&self, tenant: &TenantId) -> Arc<tenant_settings::Settings> {
         self.tenants.of(tenant)
     }

@@ -3,7 +3,8 @@
 mod pools;
 
 use api::{
-    ActiveTarget, Health, Scope, ScraperPageError, TargetMetadata, TargetOwner, TargetStates, Targets, TargetsBackend,
+    ActiveTarget, Health, Scope, ScraperPageError, TargetDrop, TargetMetadata, TargetOwner, TargetStates, Targets,
+    TargetsBackend,
 };
 use bytes::Bytes;
 use cluster_state::ScraperId;
@@ -170,6 +171,15 @@ fn active_of<'a>(
             scrape_url: target.url.clone(),
             global_url: external_url.global_url(&target.url),
             last_error: status.problem(),
+            drops: status
+                .filtered_series
+                .iter()
+                .map(|it| TargetDrop {
+                    entry: it.entry.to_string(),
+                    series: it.count,
+                    description: it.description.clone(),
+                })
+                .collect(),
             last_scrape: status.last_scrape_ms.map(Timestamp),
             last_scrape_duration: status.last_duration,
             health: match status.health {

@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api::{WriteBackend, WriteError};
+use cluster_state::SERIES_FILTERS;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use model::TenantId;
-use push_writer::{PairLabels, WriteOptions};
+use model::{TenantId, Timestamp};
+use push_writer::{PairLabels, WriteOptions, filter_pushed};
 use receiver::{Deltas, GroupChange, GroupLabels, OtlpSettings, Promoted, PushedGroup, Rejection, Written};
+use series_filter::Context;
 use shared_state::StateError;
 
 use super::ProcessBackend;
@@ -17,7 +19,7 @@ impl WriteBackend for ProcessBackend {
     fn write<'a>(
         &'a self,
         tenant: &'a TenantId,
-        written: Written,
+        mut written: Written,
     ) -> BoxFuture<'a, Result<Vec<Rejection>, WriteError>> {
         async move {
             let absent = || WriteError::Unavailable("this process does not store samples".to_owned());
@@ -29,6 +31,15 @@ impl WriteBackend for ProcessBackend {
             let out_of_order_window = self.settings.current().config.storage.out_of_order_window();
             let pairs =
                 PairLabels { cluster: &self.flags.receiver.cluster_label, replica: &self.flags.receiver.replica_label };
+            // Scrapers get their filters from the same level on, so an upgrade changes scraped and pushed series at once.
+            if let Some(filter) = self.tenants.filter(tenant)
+                && self.client.state().feature_level >= SERIES_FILTERS
+            {
+                let pair_labels = Some([pairs.cluster, pairs.replica]);
+                let context =
+                    Context { tenant, site_label: label.as_str(), pair_labels, now: Timestamp(self.clock.wall_ms()) };
+                written.series = filter_pushed(written.series, &filter, &context, self.tenants.dropped_pushes());
+            }
             let rate = self.tenants.of(tenant).ingestion_rate;
             let start_use = self.flags.start_use().unwrap_or_default();
             let options = WriteOptions { out_of_order_window, pairs, rate, start_use };

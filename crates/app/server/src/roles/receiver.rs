@@ -48,6 +48,7 @@ fn pushgateway(process: &Process, services: &Services, interval: watch::Receiver
     let environment = Environment {
         cluster: Arc::new(client.clone()),
         client: client.clone(),
+        tenants: services.tenants.clone(),
         sink: distributor.clone(),
         state: process.shared_state(client),
         cpu: process.pools.scraping.clone(),

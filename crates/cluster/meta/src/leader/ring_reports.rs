@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cluster_state::{JOIN_TOKENS, SITES};
+use cluster_state::{JOIN_TOKENS, SERIES_FILTERS, SITES};
 use proto::health::Problem;
 use proto::meta::command::Command;
 use proto::meta::{LeaseRequest, RingReport, RingReports};
@@ -22,6 +22,8 @@ const PROBLEMS_OF_CHECK: usize = 10;
 const PROBLEM_LENGTH: usize = 300;
 /// Longer external labels are not kept, so that one ring can't fill the log of meta.
 const LABELS_BYTES: usize = 4 << 10;
+/// The most entries of `drop_series` for which the dropped series of a ring are summed.
+const MOST_COUNTED_ENTRIES: usize = 10_000;
 /// A ring that has joined renews its certificate each hour. One of this age, or of half its lifetime, is overdue.
 const OVERDUE_AGE: Duration = Duration::from_secs(6 * 3600);
 /// The certificate of another ring is overdue this long before its end.
@@ -92,6 +94,7 @@ impl Leader {
                 report.shortfall = None;
                 report.problems.clear();
                 report.refused_series = 0;
+                report.dropped_series.clear();
             } else if is_named(name) && seen.is_some() {
                 report.is_renewal_overdue = self.is_overdue(&report, edges.joined.contains_key(name), now_ms);
             }
@@ -159,7 +162,8 @@ impl Leader {
             let before = before.or_else(|| saved.rings.get(name));
             // A scraper that has just started has no jobs, and reports no labels.
             let external_labels = before.map(|report| report.external_labels.clone()).unwrap_or_default();
-            let empty = RingReport { series_count: Some(0), external_labels, ..RingReport::default() };
+            let empty =
+                RingReport { series_count: Some(0), applies_filters: true, external_labels, ..RingReport::default() };
             let first = Sum { newest: lease.at, end: lease.at, report: empty };
             let Sum { newest, end, report: sum } = sums.entry(name).or_insert(first);
             let extension = Extension::of(&lease.request);
@@ -210,8 +214,15 @@ pub(super) fn is_named(ring: &str) -> bool {
 
 /// The fields that are saved at a feature level. Replicas of an earlier release would drop the others.
 fn to_save(report: RingReport, level: u32) -> RingReport {
-    let report =
-        RingReport { is_renewal_overdue: false, is_awaited: false, problems: Vec::new(), refused_series: 0, ..report };
+    let report = RingReport {
+        is_renewal_overdue: false,
+        is_awaited: false,
+        problems: Vec::new(),
+        refused_series: 0,
+        dropped_series: BTreeMap::new(),
+        applies_filters: report.applies_filters && level >= SERIES_FILTERS,
+        ..report
+    };
     if level >= SITES {
         return report;
     }
@@ -231,6 +242,11 @@ fn add(sum: &mut RingReport, lease: &LeaseRequest) {
     sum.targets = sum.targets.saturating_add(lease.targets);
     sum.series_count = sum.series_count.zip(lease.series_count).map(|(sum, own)| sum.saturating_add(own));
     sum.refused_series = sum.refused_series.saturating_add(lease.refused_series);
+    sum.applies_filters &= lease.filters_digest.is_some();
+    for (entry, series) in lease.dropped_series.iter().take(MOST_COUNTED_ENTRIES) {
+        let count = sum.dropped_series.entry(*entry).or_default();
+        *count = count.saturating_add(*series);
+    }
     sum.has_backlog |= lease.has_backlog;
     sum.backlog_bytes = sum.backlog_bytes.saturating_add(lease.backlog_bytes);
     sum.certificate_expires_ms = sum.certificate_expires_ms.into_iter().chain(lease.certificate_expires_ms).min();

@@ -26,8 +26,9 @@ impl MetaService {
     pub(super) async fn renew_all(&self, leases: Vec<meta::LeaseRequest>) -> Result<meta::RenewLeasesReply, RpcError> {
         self.confirm_leadership().await?;
         let outcomes = join_all(leases.into_iter().map(|request| self.grant(request))).await;
-        // The gateway repeats the others one by one, and gets their errors then.
+        // The gateway repeats the others one by one, and gets their errors then. New filters for all would not fit into one reply.
         let replies = (0..).zip(outcomes).filter_map(|(index, outcome)| Some((index, outcome.ok()?)));
+        let replies = replies.filter(|(_, reply)| reply.filters.is_none());
         Ok(meta::RenewLeasesReply { replies: replies.collect() })
     }
 
@@ -49,6 +50,7 @@ impl MetaService {
         let limit_ms = if may_be_extended { Uplink::LONGEST_EXTENSION.as_millis() as u32 } else { 0 };
         request.longest_extension_ms = request.longest_extension_ms.min(limit_ms);
         let extension = Extension::of(&request).length;
+        let filters = self.0.filters.changed_for(&request, &view);
         // Until then, the revocations and the rights of rings are not known.
         if request.behind_gateway && view.into_shared_state().is_some_and(|it| it.is_pending(Space::EdgeClusters)) {
             return Err(RpcError::new(
@@ -91,6 +93,7 @@ impl MetaService {
         let (targets_differ, stand_in_targets) = replica.leader.stand_in_targets(&state, &id, has_targets);
         let bytes = |targets: Vec<TargetId>| targets.iter().flat_map(|target| target.0.to_be_bytes()).collect();
         Ok(meta::LeaseReply {
+            filters,
             targets_differ,
             mean_load: replica.leader.mean_load(&state, &id.ring),
             stand_in_targets: stand_in_targets.map(bytes),

@@ -13,6 +13,10 @@ const EXEMPLAR_BYTES: usize = 400;
 const SERIES_BYTES: usize = 150;
 /// A series with a synthetic start timestamp is in another hash table, and a series with several samples is sent separately.
 pub(super) const TRACKED_SERIES_BYTES: usize = 300;
+/// An input of a sum is in the plan of its page and in two hash tables, of which one outlasts the page.
+pub(super) const SUM_INPUT_BYTES: usize = 250;
+/// A sample that an entry drops is in a list, which exists twice while the page changes.
+pub(super) const DROPPED_SAMPLE_BYTES: usize = 32;
 /// Beyond its text, a line of metadata has an element in each list of families.
 const METADATA_BYTES: usize = 200;
 /// The text of metadata is in the parser's list and its index, in the target's list, and twice in the layout that is being encoded.

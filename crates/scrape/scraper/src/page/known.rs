@@ -3,10 +3,13 @@
 use exposition::{Changes, Columns, Format, Lines, PageReader, Shape};
 use model::Labels;
 use row_writer::{NumberedExemplar, Numbers, TargetRows};
+use series_filter::EntryId;
 
 use super::cost::Cost;
 use super::parse::{Parsed, parse};
+use super::sum_plan::SumPlan;
 use super::{Counts, Page};
+use crate::filters::TargetFilter;
 use crate::job::Job;
 use crate::memory::Charge;
 use crate::status::Overrides;
@@ -24,11 +27,22 @@ pub(super) struct Known {
     pub(super) repeated: Option<Labels>,
     /// The memory that the full parser would need for the page.
     pub(super) cost: Cost,
+    /// The filter of the tenant by which the page was read.
+    filter: Option<TargetFilter>,
+    /// The samples that this filter drops, each with the entry that does so.
+    pub(super) dropped: Vec<(u32, EntryId)>,
+    /// The samples that this filter adds up.
+    pub(super) sums: SumPlan,
 }
 
 impl Known {
     /// `None` if pages like this one need the full parser.
-    pub(super) fn of(page: Page<'_>, parsed: &Parsed, reader: &mut PageReader) -> Option<Self> {
+    pub(super) fn of(
+        page: Page<'_>,
+        filter: Option<&TargetFilter>,
+        parsed: &Parsed,
+        reader: &mut PageReader,
+    ) -> Option<Self> {
         // Only the parser assigns several samples to one series, and knows the type of each sample.
         if !parsed.several.is_empty() || page.job.synthesizes_starts {
             return None;
@@ -43,7 +57,16 @@ impl Known {
             lines,
             repeated: parsed.repeated.clone(),
             cost: parsed.cost,
+            filter: filter.cloned(),
+            dropped: parsed.dropped.clone(),
+            sums: parsed.sums.clone(),
         })
+    }
+
+    /// The memory that is kept between scrapes, in bytes.
+    pub(super) fn size_bytes(&self) -> usize {
+        let of_filter = size_of_val(&self.dropped[..]) + size_of_val(&self.sums.inputs[..]);
+        self.lines.as_ref().map_or(0, Lines::size_bytes) + of_filter
     }
 
     /// Parses the new lines of a page, and changes the series of `layouts` by them. Returns how many were added. `None`, without any
@@ -58,8 +81,16 @@ impl Known {
         charge: &mut Charge,
     ) -> Option<u32> {
         let Changes { shape, lines, moved, new_samples, excerpt } = changes;
-        let Parsed { mut series, mut duplicates, families, several, overrides, repeated, mut cost, .. } =
-            parse(Page { body: &excerpt, ..page }, charge).ok()?;
+        // A result depends on lines that have not changed, so only the full parser can plan sums.
+        if !self.sums.is_empty() {
+            return None;
+        }
+        let Parsed {
+            mut series, mut duplicates, families, several, overrides, repeated, mut cost, dropped, sums, ..
+        } = parse(Page { body: &excerpt, ..page }, self.filter.as_ref(), charge).ok()?;
+        if !sums.is_empty() {
+            return None;
+        }
         let continued_count = (shape.sample_count() - new_samples.len()) as u64;
         cost.samples += (self.cost.samples as u64 * continued_count / self.shape.sample_count().max(1) as u64) as usize;
         charge.set_series(cost.in_parts(layouts.part_count() as usize)).ok()?;
@@ -76,6 +107,8 @@ impl Known {
             return None;
         }
         overrides.iter().for_each(|(metric, label)| known_overrides.add(metric, label));
+        let continued = self.dropped.iter().filter_map(|(sample, entry)| Some((moved[*sample as usize]?, *entry)));
+        self.dropped = continued.chain(dropped.iter().map(|(at, entry)| (new_samples[*at as usize], *entry))).collect();
         self.shape = shape;
         self.cost = cost;
         self.repeated = repeated.or_else(|| change.repeated_series().cloned());

@@ -8,10 +8,13 @@ use exposition::{Item, Parser, Sample};
 use foldhash::fast::RandomState;
 use model::{Histogram, Labels, Metadata, MetricType, Timestamp, Value};
 use row_writer::{NumberedExemplar, Numbers, Several};
+use series_filter::{EntryId, Verdict};
 
 use super::attach::{attach, overridden};
-use super::cost::{Cost, TRACKED_SERIES_BYTES};
+use super::cost::{Cost, DROPPED_SAMPLE_BYTES, SUM_INPUT_BYTES, TRACKED_SERIES_BYTES};
+use super::sum_plan::{Addition, Planned, SumPlan, SumPlanner};
 use super::{Counts, Page, PageError, buckets};
+use crate::filters::TargetFilter;
 use crate::memory::Charge;
 use crate::status::Overrides;
 
@@ -41,6 +44,10 @@ pub(super) struct Parsed {
     exemplars: Vec<NumberedExemplar>,
     /// Series with several samples, by the number of the first one.
     pub(super) several: BTreeMap<u32, Several>,
+    /// The samples that the filter of the tenant drops, each with the entry that does so.
+    pub(super) dropped: Vec<(u32, EntryId)>,
+    /// The samples that the filter adds up. Their results are among `series`.
+    pub(super) sums: SumPlan,
 }
 
 impl Parsed {
@@ -91,9 +98,15 @@ fn push_sparse<T: Clone>(list: &mut Vec<Option<T>>, number: u32, item: Option<T>
 ///
 /// # Errors
 /// If the page is rejected. The counts are those up to the error.
-pub(super) fn parse(page: Page<'_>, charge: &mut Charge) -> Result<Parsed, (Counts, PageError)> {
+pub(super) fn parse(
+    page: Page<'_>,
+    filter: Option<&TargetFilter>,
+    charge: &mut Charge,
+) -> Result<Parsed, (Counts, PageError)> {
     let mut reading = Reading {
         page,
+        filter,
+        sums: SumPlanner::default(),
         parsed: Parsed::default(),
         families: HashMap::new(),
         last_family: None,
@@ -134,13 +147,15 @@ pub(super) fn parse(page: Page<'_>, charge: &mut Charge) -> Result<Parsed, (Coun
         }
     }
     match reading.exceeded {
-        None => Ok(reading.parsed),
+        None => Ok(reading.finish()),
         Some(error) => Err((reading.parsed.counts, error)),
     }
 }
 
 struct Reading<'a> {
     page: Page<'a>,
+    filter: Option<&'a TargetFilter>,
+    sums: SumPlanner,
     parsed: Parsed,
     /// Indices of families by name.
     families: HashMap<Box<str>, usize>,
@@ -162,12 +177,24 @@ impl Reading<'_> {
         self.parsed.counts.scraped += 1;
         if self.exceeded == Some(PageError::SampleLimit) {
             // Nothing of the page will be stored, so its other samples are only counted and take no memory.
-            self.parsed.counts.post_relabel += u32::from(attach(&sample.series, job, target)?.is_some());
+            let labels = attach(&sample.series, job, target)?;
+            self.parsed.counts.post_relabel += u32::from(labels.is_some_and(|labels| self.filtered(labels).is_ok()));
             return Ok(());
         }
         self.parsed.cost.add_sample(sample);
         self.parsed.push_numbers(sample, job.honor_timestamps);
         let Some(labels) = attach(&sample.series, job, target)? else { return Ok(()) };
+        let labels = match self.filtered(labels) {
+            Ok(labels) => labels,
+            Err(entry) => {
+                self.parsed.dropped.push((number, entry));
+                self.parsed.cost.samples += DROPPED_SAMPLE_BYTES;
+                return Ok(());
+            }
+        };
+        if let Some(result) = self.summed_labels(sample, &labels) {
+            return self.add_input(sample, number, labels, result);
+        }
         self.parsed.counts.post_relabel += 1;
         for (label, _) in overridden(&labels, job, target) {
             self.parsed.overrides.add(labels.metric(), label);
@@ -188,11 +215,7 @@ impl Reading<'_> {
         }
         self.check_histogram(number)?;
         sample.check_histogram().map_err(|error| PageError::Histogram(error.to_string()))?;
-        self.stored += 1;
-        if job.limits.samples > 0 && self.stored > job.limits.samples {
-            // This error takes precedence over that of a single histogram.
-            self.exceeded = Some(PageError::SampleLimit);
-        }
+        self.count_stored();
         if job.synthesizes_starts && sample.start_timestamp.is_none() && self.is_cumulative(labels.metric()) {
             self.parsed.cumulative.push(number);
             self.parsed.cost.samples += TRACKED_SERIES_BYTES;
@@ -205,6 +228,81 @@ impl Reading<'_> {
             None => self.parsed.series.push((labels, number)),
         }
         Ok(())
+    }
+
+    /// Counts a sample for the sample limit.
+    fn count_stored(&mut self) {
+        self.stored += 1;
+        if (1..self.stored).contains(&self.page.job.limits.samples) {
+            // This error takes precedence over that of a single histogram.
+            self.exceeded = Some(PageError::SampleLimit);
+        }
+    }
+
+    /// The labels of a series after the relabelling of its tenant. The error is the entry that drops the series.
+    fn filtered(&self, labels: Labels) -> Result<Labels, EntryId> {
+        let Some(it) = self.filter else { return Ok(labels) };
+        match it.filter.decide(labels.borrowed(), &it.context(&self.page.target.tenant)) {
+            Verdict::Keep => Ok(labels),
+            Verdict::Relabel(labels) => Ok(labels),
+            Verdict::Drop(entry) => Err(entry),
+        }
+    }
+
+    /// The labels of the result to which a sample is added; `None` if no entry removes any of its labels.
+    fn summed_labels(&mut self, sample: &Sample<'_>, labels: &Labels) -> Option<Labels> {
+        let it = self.filter?;
+        let mut removed: Vec<&str> = Vec::new();
+        for entry in it.filter.sums_for(labels.borrowed(), &it.context(&self.page.target.tenant)) {
+            // A series with `user=""` has the labels of the result. It is an input also while it is the only one, because
+            // changing between its own value and a total would look like a reset or a spike.
+            let has = |name: &&str| {
+                *name != &*it.site_label && (labels.get(name).is_some() || sample.series.names_label(name))
+            };
+            let count_before = removed.len();
+            removed.extend(entry.without.iter().map(String::as_str).filter(has));
+            if removed.len() > count_before {
+                self.sums.count_for(entry.id);
+            }
+        }
+        (!removed.is_empty()).then(|| labels.without(&removed))
+    }
+
+    /// Makes a sample an input of a result, unless samples of its kind can't be added.
+    fn add_input(&mut self, sample: &Sample<'_>, number: u32, labels: Labels, result: Labels) -> Result<(), PageError> {
+        let family = self.last_family.map(|at| &self.parsed.families[at]);
+        // The type belongs to the name on the page, which relabelling may have changed.
+        let addition = Addition::of_metric(sample.series.labels().metric(), labels.get("quantile").is_some(), family);
+        let Some(addition) = addition else { return Ok(()) };
+        self.check_histogram(number)?;
+        sample.check_histogram().map_err(|error| PageError::Histogram(error.to_string()))?;
+        self.parsed.cost.samples += SUM_INPUT_BYTES;
+        if let Value::Histogram(histogram) = &sample.value {
+            self.parsed.cost.samples += histogram.size_bytes();
+        }
+        match self.sums.add(number, &labels, result.clone(), addition) {
+            Planned::NewResult => {
+                self.parsed.counts.post_relabel += 1;
+                self.parsed.cost.add_series(&result);
+                self.count_stored();
+            }
+            Planned::KnownResult => {}
+            Planned::Duplicate => {
+                self.parsed.counts.duplicates += 1;
+                self.parsed.repeated.get_or_insert(labels);
+            }
+        }
+        Ok(())
+    }
+
+    fn finish(self) -> Parsed {
+        let mut parsed = self.parsed;
+        let (sums, colliding) = self.sums.finish(&mut parsed.series, parsed.values.len() as u32);
+        for sample in colliding {
+            parsed.several.remove(&sample);
+            parsed.counts.post_relabel -= 1;
+        }
+        Parsed { sums, ..parsed }
     }
 
     /// Whether a metric is of the present family, and only increases by the type of that.

@@ -1,5 +1,7 @@
+mod filters;
 mod properties;
 mod starts;
+mod sums;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

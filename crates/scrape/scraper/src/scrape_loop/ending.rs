@@ -34,6 +34,7 @@ impl ScrapeLoop {
         let target = &order.settings.target;
         let varying = varying_labels(&target.labels, self.pages.layouts.series());
         self.refused_count.set(0);
+        self.dropped_count.clear();
         if !is_leaving && !self.wait_until(tick_ms).await {
             return false;
         }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use distributor::PushedSeries;
+use model::Timestamp;
 use row_writer::{PartRow, Stamp};
 use tokio::time::Instant;
 
@@ -71,6 +72,7 @@ impl Shared {
     ) -> Outcomes {
         let Settings { job, target, .. } = settings;
         let Fetched { response, mut charge } = fetched;
+        pages.set_filter(self.filters.of_tenant(&target.tenant, Timestamp(stamp.wall_ms)));
         let taken = self.tools.lock().pop();
         let mut tools = taken.unwrap_or_else(|| Tools::new(self.seed));
         let mut duration = Duration::ZERO;

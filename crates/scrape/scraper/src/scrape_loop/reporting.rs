@@ -9,12 +9,12 @@ use super::ScrapeLoop;
 use crate::fetch::ScrapeError;
 use crate::job::Job;
 use crate::page::{Counts, PageError};
-use crate::status::{Health, StoredRow, rejected_count};
+use crate::status::{FilteredSeries, Health, StoredRow, rejected_count};
 
 impl ScrapeLoop {
     /// Notes a scrape that began at `wall_ms`.
     pub(super) fn report(
-        &self,
+        &mut self,
         job: &Job,
         counts: &Counts,
         error: Option<&ScrapeError>,
@@ -30,8 +30,18 @@ impl ScrapeLoop {
         status.has_samples = counts.post_relabel > 0;
         status.families = self.pages.layouts.families().clone();
         status.overrides.clone_from(&self.pages.overrides);
+        let filter = self.pages.filter.as_ref().map(|it| &it.filter);
+        // The counts of an earlier page stay while scrapes fail, but their entries may be gone.
+        let described = self.pages.filtered_series.iter().filter_map(|(entry, count)| {
+            Some(FilteredSeries { entry: *entry, description: filter?.describe(*entry)?, count: *count })
+        });
+        status.filtered_series = described.collect();
+        match error {
+            None => self.dropped_count.set(&self.pages.filtered_series),
+            Some(_) => self.dropped_count.clear(),
+        }
         let examples = &self.pages.examples;
-        let is_relabelled = !job.metric_relabel_rules.is_empty();
+        let is_relabelled = !job.metric_relabel_rules.is_empty() || filter.is_some_and(|it| it.changes_labels());
         status.rejected_samples.note_page(examples.repeated.as_ref(), examples.in_future.as_ref(), is_relabelled);
         drop(status);
         let metrics = &self.shared.metrics;

@@ -1,0 +1,89 @@
+//! `ctl drop list`.
+
+use std::collections::BTreeSet;
+
+use anyhow::Result;
+use model::{TenantId, Timestamp};
+use proto::meta::StatusReply;
+use serde_json::json;
+use series_filter::{EntryId, estimate_series};
+use tenant_settings::{Stored, StoredEntry};
+use yaml::Text;
+
+use super::rings::{LaggingRings, load_reports};
+use crate::cluster::Cluster;
+use crate::output::CommandOutput;
+use crate::table::Table;
+
+/// The entries of the defaults, followed by those of each tenant.
+pub(super) fn all_entries(stored: &Stored) -> Vec<StoredEntry> {
+    let tenants: BTreeSet<&TenantId> = stored.file.tenants().chain(stored.command.tenants()).collect();
+    let own = tenants.into_iter().flat_map(|tenant| stored.drop_entries(Some(tenant))).filter(|it| it.tenant.is_some());
+    stored.drop_entries(None).into_iter().chain(own).collect()
+}
+
+pub(super) async fn list(cluster: &Cluster, stored: &Stored, only: Option<&TenantId>) -> Result<CommandOutput> {
+    let status = load_reports(cluster).await?;
+    let state = cluster.client.state();
+    let now = Timestamp(cluster.clock.wall_ms());
+    let entries = if only.is_some() { stored.drop_entries(only) } else { all_entries(stored) };
+    let mut table = Table::new(&["ID", "TENANT", "SELECTOR", "WITHOUT", "SERIES", "UNTIL", "ADDED BY", "REASON"]);
+    let mut data = Vec::new();
+    let mut warnings = Vec::new();
+    for StoredEntry { source, tenant, written } in &entries {
+        let id = written.compile(tenant.as_ref()).id;
+        let has_expired = written.has_expired(now);
+        let [scraped, pushed] = if has_expired { [0, 0] } else { series_of(id, &status) };
+        let until = written.until.map(|time| time.print());
+        let author =
+            if written.added_by.is_empty() { format!("({})", source.name()) } else { written.added_by.clone() };
+        let or_dash = |text: String| if text.is_empty() { "-".to_owned() } else { text };
+        table.row(vec![
+            id.to_string(),
+            tenant.as_ref().map_or("(all)", TenantId::as_str).to_owned(),
+            written.selector.parsed.to_string(),
+            or_dash(written.without.join(",")),
+            scraped.saturating_add(pushed).to_string(),
+            if has_expired { "expired".to_owned() } else { or_dash(until.clone().unwrap_or_default()) },
+            author,
+            written.reason.clone(),
+        ]);
+        data.push(json!({
+            "id": id.to_string(), "tenant": tenant.as_ref().map(TenantId::as_str), "source": source.name(),
+            "selector": written.selector.text, "without": written.without, "scrapedSeries": scraped, "pushedSeries": pushed,
+            "until": until, "hasExpired": has_expired, "addedBy": written.added_by,
+            "addedAt": written.added_at.map(|time| time.print()), "reason": written.reason,
+        }));
+        if written.without.iter().any(|label| label == state.site_label().as_str()) {
+            warnings
+                .push(format!("Warning: entry {id} keeps the label {}, because that names sites.", state.site_label()));
+        }
+    }
+    let relabelled: u64 = series_of(EntryId::RELABELLING, &status).into_iter().fold(0, u64::saturating_add);
+    let mut lines = vec![if entries.is_empty() {
+        "there are no entries".to_owned()
+    } else {
+        table.to_text().trim_end().to_owned()
+    }];
+    if relabelled > 0 {
+        lines.push(format!("The metric_relabel_configs of all tenants together drop {relabelled} series."));
+    }
+    let lagging = LaggingRings::find(&state, &status);
+    if !entries.is_empty() {
+        lines.extend(warnings.into_iter().chain(lagging.warnings()));
+    }
+    let report = json!({
+        "entries": data, "seriesDroppedByRelabelling": relabelled, "outdatedSites": lagging.outdated, "silentSites": lagging.silent,
+    });
+    Ok(CommandOutput::good(report, lines.join("\n") + "\n"))
+}
+
+/// The numbers of scraped and of pushed series that an entry drops or sums now.
+fn series_of(id: EntryId, status: &StatusReply) -> [u64; 2] {
+    let rings = status.ring_reports.iter().flat_map(|reports| reports.rings.values());
+    let scraped = rings.filter_map(|report| report.dropped_series.get(&id.0).copied()).fold(0, u64::saturating_add);
+    let processes =
+        status.findings.iter().flat_map(|findings| &findings.processes).filter(|process| !process.is_silent);
+    let samples = processes.flat_map(|process| &process.dropped_pushes).filter(|dropped| dropped.entry == id.0);
+    [scraped, estimate_series(samples.flat_map(|sample| sample.hashes.iter().copied()))]
+}

@@ -1,0 +1,64 @@
+//! Hands scrapers the settings of tenants that drop, relabel and sum series, with the replies to their leases.
+
+use std::collections::BTreeMap;
+use std::sync::OnceLock;
+
+use bytes::Bytes;
+use cluster_state::SERIES_FILTERS;
+use parking_lot::Mutex;
+use prost::Message;
+use proto::meta::{Filters, LeaseRequest};
+use ring::SiteLabel;
+use shared_state::{Space, Table};
+
+use crate::machine::MetaView;
+
+/// Reduces the settings of tenants to the documents of [`Filters`]. It is told which tenants the scraper may write.
+pub(super) type ReduceForScraper = fn(&Table, &dyn Fn(&str) -> bool) -> BTreeMap<String, Bytes>;
+
+/// The filters that scrapers have asked for since the settings last changed. Every lease needs their digest.
+#[derive(Default)]
+pub(super) struct FilterCache {
+    pub(super) reduce: OnceLock<ReduceForScraper>,
+    cached: Mutex<Cached>,
+}
+
+#[derive(Default)]
+struct Cached {
+    settings_version: u64,
+    site_label: SiteLabel,
+    /// By the tenants that a scraper may write. The empty list stands for all tenants.
+    by_tenants: BTreeMap<Vec<String>, Filters>,
+}
+
+impl FilterCache {
+    /// The filters for the reply to a lease; `None` if the scraper has to keep those that it has.
+    pub(super) fn changed_for(&self, request: &LeaseRequest, view: &MetaView) -> Option<Filters> {
+        let known_digest = request.filters_digest?;
+        let reduce = self.reduce.get()?;
+        if view.state().feature_level < SERIES_FILTERS {
+            return (known_digest != 0).then(Filters::default);
+        }
+        // Settings that are still being taken over from the bucket must not look like settings that were removed.
+        let table = view.shared_state().filter(|table| !table.is_pending(Space::TenantSettings))?;
+        let settings_version = table.version_of(Space::TenantSettings);
+        let site_label = view.state().site_label();
+        let mut cached = self.cached.lock();
+        if cached.settings_version != settings_version || cached.site_label != site_label {
+            *cached = Cached { settings_version, site_label: site_label.clone(), by_tenants: BTreeMap::new() };
+        }
+        let tenants = &request.writable_tenants;
+        let filters = cached.by_tenants.entry(tenants.clone()).or_insert_with(|| {
+            let documents = reduce(table, &|tenant| tenants.is_empty() || tenants.iter().any(|it| it == tenant));
+            with_digest(Filters { digest: 0, documents, site_label: site_label.as_str().to_owned() })
+        });
+        (filters.digest != known_digest).then(|| filters.clone())
+    }
+}
+
+fn with_digest(filters: Filters) -> Filters {
+    if filters.documents.is_empty() {
+        return Filters::default();
+    }
+    Filters { digest: xxhash_rust::xxh3::xxh3_64(&filters.encode_to_vec()), ..filters }
+}

@@ -1,0 +1,14 @@
+//! Decides which series of a tenant are dropped, relabelled or summed before they are stored.
+//!
+//! An operator runs `ringwood ctl drop add '{__name__="logins_total"}'`, which adds an [`Entry`] to the settings of a tenant. Each
+//! scraper and receiver compiles these settings into a [`SeriesFilter`], and asks the filter about each series.
+//! `docs/adr/0028-dropping-from-the-centre.md` has the design.
+
+mod dropped_pushes;
+mod entry;
+mod filter;
+mod index;
+
+pub use dropped_pushes::{DroppedPushes, SeriesSample, estimate_series};
+pub use entry::{Entry, EntryId, UNREMOVABLE_LABELS, matches_everything};
+pub use filter::{Context, Relabelling, SeriesFilter, Verdict};

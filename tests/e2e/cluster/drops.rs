@@ -1,0 +1,133 @@
+//! `ctl drop` stops scraped and pushed series of one tenant, in a single process.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use crate::backup::{ctl, order};
+use crate::cluster::{TIMEOUT, wait_until};
+use crate::http::{get_json, post_with, query};
+use crate::pages::Pages;
+use crate::running::Running;
+
+const FLAGS: [&str; 4] = [
+    "--config.file=prometheus.yml",
+    "--tenants.file=tenants.yml",
+    "--web.enable-influx-receiver",
+    "--web.enable-pushgateway",
+];
+
+fn start(folder: &Path, pages: &Pages, tenants: &str) -> (Running, u16) {
+    let targets = json!([{"targets": [format!("127.0.0.1:{}", pages.port)], "labels": {"cluster": "eu"}}]);
+    let config = json!({
+        "global": {"scrape_interval": "1s", "evaluation_interval": "1s"}, "rule_files": ["rules.yml"],
+        "scrape_configs": [{"job_name": "app", "static_configs": targets}],
+    });
+    let rules = "[{alert: Busy, expr: 'sum by (n) (page_total) < 0'}, {alert: Down, expr: up == 0}]";
+    fs::write(folder.join("prometheus.yml"), config.to_string()).unwrap();
+    fs::write(folder.join("rules.yml"), format!("groups: [{{name: a, rules: {rules}}}]")).unwrap();
+    fs::write(folder.join("tenants.yml"), tenants).unwrap();
+    Running::single(folder, &FLAGS)
+}
+
+#[track_caller]
+fn wait_for(port: u16, expression: &str) {
+    wait_until(expression, TIMEOUT, || query(port, expression)["data"]["result"].get(0).cloned());
+}
+
+fn entries(folder: &Path, port: u16) -> Value {
+    order(folder, port, &["drop", "list"])["entries"].clone()
+}
+
+#[test]
+fn an_entry_stops_scraped_series_and_is_named_where_they_are_missed() {
+    let (folder, pages) = (tempfile::tempdir().unwrap(), Pages::start(1, 30));
+    let folder = folder.path();
+    let (_process, port) = start(folder, &pages, "");
+    wait_for(port, "count(page_total) == 30");
+
+    let add = ["drop", "add", r#"page_total{cluster="eu"}"#, "--reason=too many", "--by=ann"];
+    let (is_good, refusal) = ctl(folder, port, &add);
+    assert!(!is_good && refusal["error"].as_str().unwrap().contains("--yes"), "{refusal}");
+    assert_eq!(entries(folder, port), json!([]));
+    let added = order(folder, port, &[&add[..], &["--yes"]].concat());
+    assert_eq!(added["seriesBySite"], json!({"eu": 30}));
+    assert_eq!(added["rules"], json!([{"group": "a", "name": "Busy", "usesRemovedLabel": false}]), "{added}");
+    let id = added["id"].as_str().unwrap();
+
+    wait_for(port, "absent(page_total) and on () up == 1 and on () count(count_over_time(page_total[1h])) == 30");
+    wait_until("the list counts the series", TIMEOUT, || {
+        (entries(folder, port)[0]["scrapedSeries"] == 30).then_some(())
+    });
+    let listed = &entries(folder, port)[0];
+    assert_eq!([&listed["id"], &listed["addedBy"], &listed["reason"]], [id, "ann", "too many"]);
+    let drops = &get_json(port, "/api/v1/targets").unwrap()["data"]["activeTargets"][0]["drops"][0];
+    assert_eq!((&drops["entry"], &drops["series"]), (&json!(id), &json!(30)));
+    assert!(query(port, "page_total")["infos"][0].as_str().unwrap().contains(id));
+    assert_eq!(query(port, "other_total")["infos"], Value::Null);
+
+    order(folder, port, &["drop", "remove", id]);
+    wait_for(port, "count(page_total) == 30");
+    order(folder, port, &[&add[..], &["--yes", "--for=5s"]].concat());
+    wait_for(port, "absent(page_total)");
+    wait_for(port, "count(page_total) == 30");
+}
+
+#[test]
+fn a_summed_counter_keeps_its_rate_through_a_restart() {
+    let (folder, pages) = (tempfile::tempdir().unwrap(), Pages::start(1, 30));
+    let folder = folder.path();
+    let (process, port) = start(folder, &pages, "");
+    wait_for(port, "count(page_total) == 30");
+    let added = order(folder, port, &["drop", "add", "page_total", "--without=n", "--yes"]);
+    assert_eq!((&added["remainingSeries"], &added["rules"][0]["usesRemovedLabel"]), (&json!(1), &json!(true)));
+    // Each input rises by one with each scrape.
+    let rises_evenly = r#"idelta(page_total{n=""}[3s]) == 30 and page_total > 90 and on () count(page_total) == 1"#;
+    wait_for(port, rises_evenly);
+
+    drop(process);
+    let (_process, port) = Running::single(folder, &FLAGS);
+    let before = query(port, r#"max_over_time(page_total{n=""}[1h])"#)["data"]["result"][0]["value"][1].clone();
+    wait_for(port, &format!("{rises_evenly} and on () page_total > {} + 60", before.as_str().unwrap()));
+    wait_for(port, r#"resets(page_total{n=""}[1h]) == 0"#);
+}
+
+#[test]
+fn pushes_are_filtered_by_the_settings_of_their_own_tenant() {
+    let (folder, pages) = (tempfile::tempdir().unwrap(), Pages::start(1, 1));
+    let folder = folder.path();
+    let settings = "overrides: {anonymous: {drop_labels: [pod, cluster], drop_series: [{selector: queue}]}}";
+    let (_process, port) = start(folder, &pages, settings);
+    wait_until("the file is applied", TIMEOUT, || entries(folder, port).get(0).cloned());
+    order(folder, port, &["drop", "add", "batch_seconds", "--yes"]);
+    // The hint shows that the process has both entries.
+    wait_until("the entries apply", TIMEOUT, || query(port, "batch_seconds")["infos"].get(0).cloned());
+
+    let lines = "queue,cluster=eu,n=1 value=1\nqueue,cluster=eu,n=2 value=1\ndepth,cluster=eu,pod=x value=7\n";
+    for tenant in ["anonymous", "team"] {
+        assert_eq!(post_with(port, "/write", &[("X-Scope-OrgID", tenant)], lines.as_bytes()).unwrap().0, 204);
+    }
+    assert_eq!(post_with(port, "/metrics/job/batch", &[], b"batch_seconds 3\nbatch_rows 4\n").unwrap().0, 200);
+    wait_for(
+        port,
+        r#"depth{cluster="eu", pod=""} and on () batch_rows and on () absent(queue) and on () absent(batch_seconds)"#,
+    );
+    let of_team = order(folder, port, &["drop", "add", "queue", "--tenant=team", "--without=n", "--dry-run"]);
+    assert_eq!([&of_team["series"], &of_team["unscrapedSeries"], &of_team["remainingSeries"]], [2, 2, 2]);
+    wait_until("the list counts the pushed series", TIMEOUT, || {
+        let listed = entries(folder, port);
+        (listed[0]["pushedSeries"] == 2 && listed[1]["pushedSeries"] == 1).then_some(())
+    });
+
+    let in_file = entries(folder, port)[0]["id"].as_str().unwrap().to_owned();
+    for (arguments, reason) in [
+        (&["drop", "remove", &in_file][..], "is in --tenants.file"),
+        (&["drop", "add", r#"{__name__=~".+"}"#, "--yes"], "--all-series"),
+        (&["drop", "add", "a", "--without=cluster", "--yes"], "names sites"),
+        (&["tenant", "set", "metric_relabel_configs: [{action: hashmod}]"], "modulus"),
+    ] {
+        let (is_good, said) = ctl(folder, port, arguments);
+        assert!(!is_good && said["error"].as_str().unwrap().contains(reason), "{arguments:?}: {said}");
+    }
+}
