@@ -91,6 +91,8 @@ export interface ActiveTarget {
   scraper?: string;
   /** The external labels that its ring stores with its series. */
   ringLabels?: Labels;
+  /** The entries of `drop_series` that drop or sum series of the target. */
+  drops?: { entry: string; series: number; description: string }[];
 }
 
 export interface DroppedTarget {

@@ -13,6 +13,7 @@ import { SiteChoice } from "../sites/parts.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { useParameter } from "../state/location.ts";
 import { AtRest } from "../storage/at-rest.tsx";
+import { Explosions } from "../storage/explosions.tsx";
 import { LastUse } from "../storage/last-use.tsx";
 import { readUses, type Usage } from "../storage/usage.ts";
 import { bytes, count, whole } from "../text/number.ts";
@@ -103,6 +104,7 @@ export default function CardinalityPage() {
         </label>
         {selected && !date && <PageLink page="query" parameters={queryParameters(`count by (__name__) (${selected})`, "table")}>Query these series</PageLink>}
       </div>
+      <Explosions />
       <Failure error={today.error} again={today.again} />
       {path === null && <Remarks warnings={fleet.warnings} />}
       <Remarks warnings={today.answer?.warnings} infos={today.answer?.infos} />

@@ -14,7 +14,7 @@ import { usePublishedCount } from "../state/counts.ts";
 import { useListParameter, useParameter } from "../state/location.ts";
 import { roughDuration } from "../text/duration.ts";
 import { search } from "../text/filter.ts";
-import { whole } from "../text/number.ts";
+import { count, whole } from "../text/number.ts";
 
 const KINDS = { up: "good", down: "bad", unknown: "quiet" } as const;
 const HEALTHS = ["down", "unknown", "up"] as const;
@@ -102,7 +102,7 @@ function Pool({ name, all, up, shown, reset }: { name: string; all: number; up: 
         rows={shown}
         reset={reset}
         name={(target) => `${target.ring} ${target.scrapeUrl} ${JSON.stringify(target.labels)}`}
-        below={({ lastError }) => lastError && <div class="bad"><Wrapped text={lastError} /></div>}
+        below={(target) => (target.lastError || target.drops) && <TargetNotes target={target} />}
         columns={[
           {
             title: "Endpoint",
@@ -139,5 +139,19 @@ function Pool({ name, all, up, shown, reset }: { name: string; all: number; up: 
         ]}
       />
     </details>
+  );
+}
+
+/** The error of a target, and the entries that keep some of its series from being stored. */
+function TargetNotes({ target: { lastError, drops = [] } }: { target: ActiveTarget }) {
+  return (
+    <>
+      {lastError && <div class="bad"><Wrapped text={lastError} /></div>}
+      {drops.map(({ entry, series, description }) => (
+        <div key={entry} class="quiet">
+          <Wrapped text={`${count(series, "series", "series")} not stored as scraped: entry ${entry} of ringwood ctl drop list ${description}`} />
+        </div>
+      ))}
+    </>
   );
 }

@@ -11,6 +11,8 @@ export interface Problem {
   next: string;
   /** The address of the page that `next` names, relative to the root of the pages. */
   page?: string;
+  /** A command that stops the problem, and is ready to run. */
+  remedy?: string;
 }
 
 interface ClusterEvent {

@@ -8,10 +8,9 @@ export function retentionCommand(tenant: string, names: readonly string[], days:
   return `ringwood ctl retention add --tenant=${shellWord(tenant)} ${shellWord(`{__name__=~${quote(anyOf(names))}}: ${days}d`)}`;
 }
 
-/** The part of a scrape configuration, or of the endpoint of a monitor, that drops these metrics. */
-export function relabelling(names: readonly string[], place: "job" | "monitor"): string {
-  const [list, source] = place === "job" ? ["metric_relabel_configs", "source_labels"] : ["metricRelabelings", "sourceLabels"];
-  return `${list}:\n  - ${source}: [__name__]\n    regex: '${anyOf(names).replaceAll("'", "''")}'\n    action: drop`;
+/** The command that drops these metrics at all sites. */
+export function dropCommand(tenant: string, names: readonly string[]): string {
+  return `ringwood ctl drop add --tenant=${shellWord(tenant)} ${shellWord(`{__name__=~${quote(anyOf(names))}}`)} --reason=unused`;
 }
 
 /** The part of `bytes` that is older than `keptDays`, if each of the stored days has the same share. */

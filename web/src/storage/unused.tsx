@@ -1,4 +1,4 @@
-/** The large metrics that nothing has read, with the retention rule or the relabelling that would save them. */
+/** The large metrics that nothing has read for 30 days, with the command that drops them or keeps less of them. */
 
 import { useState } from "preact/hooks";
 
@@ -7,20 +7,24 @@ import { DEFAULT_TENANT, useSettings } from "../state/settings.ts";
 import { roughDuration } from "../text/duration.ts";
 import { bytes, count } from "../text/number.ts";
 import type { Storage } from "./at-rest.tsx";
-import { freedBytes, relabelling, retentionCommand } from "./savings.ts";
+import { dropCommand, freedBytes, retentionCommand } from "./savings.ts";
 import type { Uses } from "./usage.ts";
 
 /** The pages read these with queries that are not counted. */
 const READ_BY_PAGES = ["ALERTS", "ALERTS_FOR_STATE", "up"];
 /** Many dashboards are opened less often than once in so many seconds. */
 const SHORT_COUNT = 7 * 86400;
+/** A metric is offered if nothing has read it for so many seconds. */
+const UNUSED_AFTER = 30 * 86400;
 
 export function Unused({ storage, since, uses }: { storage: Storage; since: number; uses: Uses }) {
   const { tenant } = useSettings();
   const [spared, setSpared] = useState<readonly string[]>([]);
-  const unused = storage.metrics.filter(({ name }) => !uses.of(name) && !READ_BY_PAGES.includes(name));
+  const now = Date.now() / 1000;
+  const isRead = (name: string) => (uses.of(name)?.lastQuery ?? -Infinity) > now - UNUSED_AFTER || READ_BY_PAGES.includes(name);
+  const unused = storage.metrics.filter(({ name }) => !isRead(name));
   const chosen = unused.filter(({ name }) => !spared.includes(name));
-  const counted = Math.max(0, Math.round(Date.now() / 1000 - since));
+  const counted = Math.min(UNUSED_AFTER, Math.max(0, Math.round(now - since)));
   const heading = <h2>Metrics that nothing has read</h2>;
   if (tenant.includes("|") || unused.length === 0) {
     return (
@@ -42,7 +46,7 @@ export function Unused({ storage, since, uses }: { storage: Storage; since: numb
       <p>
         In the last {roughDuration(counted)}, no query or rule has read these of the {count(storage.metrics.length, "largest metric")}:
       </p>
-      <p class="quiet">Reads by the autoscalers of Kubernetes, by remote write, and by selectors without a metric name are not counted.</p>
+      <p class="quiet">Reads by the autoscalers of Kubernetes, by remote write, and by selectors without a metric name or for all names are not counted.</p>
       <div class="unused" role="group" aria-label="Metrics to keep less of">
         {unused.map(({ name, bytes: size }) => (
           <label key={name}>
@@ -59,20 +63,19 @@ export function Unused({ storage, since, uses }: { storage: Storage; since: numb
 }
 
 const WAYS = [
+  ["drop", "Drop"],
   ["retention", "Retention rule"],
-  ["job", "Drop in a job"],
-  ["monitor", "Drop in a monitor"],
 ] as const;
 
 function Offer({ tenant, metrics, storedDays }: { tenant: string; metrics: Storage["metrics"]; storedDays: number }) {
-  const [way, setWay] = useState<(typeof WAYS)[number][0]>("retention");
+  const [way, setWay] = useState<(typeof WAYS)[number][0]>("drop");
   const [days, setDays] = useState(7);
   if (metrics.length === 0) return <p class="quiet">Choose at least one metric.</p>;
   const names = metrics.map(({ name }) => name);
   const size = metrics.reduce((sum, metric) => sum + metric.bytes, 0);
   const daily = bytes(Math.round(size / Math.max(1, storedDays)));
   const freed = freedBytes(size, storedDays, days);
-  const text = way === "retention" ? retentionCommand(tenant, names, days) : relabelling(names, way);
+  const text = way === "retention" ? retentionCommand(tenant, names, days) : dropCommand(tenant, names);
   return (
     <>
       <div class="controls">
@@ -96,8 +99,8 @@ function Offer({ tenant, metrics, storedDays }: { tenant: string; metrics: Stora
       </pre>
       {way !== "retention" ? (
         <p>
-          This saves about <b>{daily} a day</b>, if you add it to each {way === "job" ? "scrape configuration" : "endpoint of a ServiceMonitor or PodMonitor"} that has these metrics. The {bytes(size)} that
-          are stored stay, and so do pushed samples and the results of rules.
+          This saves about <b>{daily} a day</b>. The command shows what it would drop, and needs a confirmation. The {bytes(size)} that are stored stay, and so do
+          the results of rules.
         </p>
       ) : freed > 0 ? (
         <p>

@@ -18,7 +18,7 @@ function refresh(page) {
   return page.evaluate(() => dispatchEvent(new Event("ready")));
 }
 
-test("metrics that nothing has read get a retention rule or a relabelling", () =>
+test("metrics that nothing has read get a command that drops them, or a retention rule", () =>
   open("cardinality?limit=10", async (page) => {
     const sizes = { apiserver_request_sli_duration_seconds_bucket: 30, node_cpu_seconds_total: 20, "http.server.duration": 10, go_goroutines: 5, up: 1 };
     const metrics = Object.entries(sizes).map(([name, size]) => ({ name, bytes: size * GIB, samples: size * 2e9 }));
@@ -30,6 +30,8 @@ test("metrics that nothing has read get a retention rule or a relabelling", () =
     await page.reload();
 
     await sees(page, "100 GiB in the bucket, for 28 days. The figures of metrics are estimated from 4 days.");
+    await sees(page, `ringwood ctl drop add --tenant=anonymous '{__name__=~"apiserver_request_sli_duration_seconds_bucket|http\\\\.server\\\\.duration"}'`);
+    await page.getByRole("button", { name: "Retention rule" }).click();
     await sees(page, `ringwood ctl retention add --tenant=anonymous '{__name__=~"apiserver_request_sli_duration_seconds_bucket|http\\\\.server\\\\.duration"}: 7d'`);
     await sees(page, "This frees about 30 GiB of 40 GiB.");
     await sees(page, 'by {__name__=~"node_cpu_.*"}');
@@ -45,9 +47,16 @@ test("metrics that nothing has read get a retention rule or a relabelling", () =
     await page.getByLabel("Keep for").selectOption("30");
     await sees(page, `_bucket"}: 30d'`);
     await sees(page, "This frees nothing yet.");
-    await page.getByRole("button", { name: "Drop in a monitor" }).click();
-    await sees(page, "regex: 'apiserver_request_sli_duration_seconds_bucket' action: drop");
+    await page.getByRole("button", { name: "Drop", exact: true }).click();
+    await sees(page, `drop add --tenant=team-b '{__name__=~"apiserver_request_sli_duration_seconds_bucket"}'`);
     await sees(page, "This saves about 1.07 GiB a day");
+
+    // A query counts for 30 days.
+    const queried = (name, days) => ({ name, queries: 1, lastQuery: now - days * 86400 });
+    await answer(page, "metric_usage", () => ({ since: now - 90 * 86400, metrics: [queried("go_goroutines", 31), queried("node_cpu_seconds_total", 29)], patterns: [] }));
+    await page.reload();
+    await sees(page, `server\\\\.duration|go_goroutines"}' --reason=unused`);
+    assert.equal(await page.getByRole("checkbox", { name: "node_cpu_seconds_total" }).count(), 0);
 
     // Without the usage, no metric is called unused.
     await page.route("**/api/v1/status/metric_usage*", (route) => route.fulfill({ status: 503, body: "meta has no leader" }));

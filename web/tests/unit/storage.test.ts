@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 
-import { freedBytes, relabelling, retentionCommand } from "../../src/storage/savings.ts";
+import { dropCommand, freedBytes, retentionCommand } from "../../src/storage/savings.ts";
 import { readUses } from "../../src/storage/usage.ts";
 
 function uses(regexes: string[], named: Record<string, number> = {}) {
@@ -43,8 +43,7 @@ test("a shell passes on the tenant and the rule unchanged", () => {
 });
 
 test("a relabelling has the names of its place", () => {
-  assert.equal(relabelling(["a.b", "it's"], "job"), "metric_relabel_configs:\n  - source_labels: [__name__]\n    regex: 'a\\.b|it''s'\n    action: drop");
-  assert.match(relabelling(["a"], "monitor"), /^metricRelabelings:\n {2}- sourceLabels: /);
+  assert.equal(dropCommand("team", ["a.b", "it's"]), `ringwood ctl drop add --tenant=team '{__name__=~"a\\\\.b|it'\\''s"}' --reason=unused`);
 });
 
 test("a rule frees the days beyond its period", () => {
