@@ -38,7 +38,7 @@ cluster: build s3-server any-alertmanager ## Start three ingesters, two scrapers
 cluster-down: ## Stop the cluster that `make cluster` started.
 	deploy/cluster down
 
-.PHONY: fleet-packages fleet fleet-cut fleet-restore fleet-down
+.PHONY: fleet-packages fleet fleet-cut fleet-restore fleet-explode fleet-down
 fleet-packages: build-packages
 	@xtask/toolchain/packages fleet
 
@@ -50,6 +50,9 @@ fleet-cut: ## Cut the link of one of these sites: make fleet-cut SITE=eu-west-1.
 
 fleet-restore: ## Restore that link: make fleet-restore SITE=eu-west-1.
 	@deploy/fleet restore "$$SITE"
+
+fleet-explode: ## Let a label of one of these sites explode: make fleet-explode SITE=eu-west-1.
+	@deploy/fleet explode "$$SITE"
 
 fleet-down: ## Stop the fleet that `make fleet` started.
 	@deploy/fleet down
@@ -157,7 +160,7 @@ test-manual: $(if $(BINARY),,test-binaries) ## Run the manual's commands for los
 
 # The other scenarios wait for half a minute, or need seven processes.
 manual-short:
-	@if command -v python3 >/dev/null; then $(MAKE) --no-print-directory test-manual ONLY='one_ingester blocks bucket fleet'; \
+	@if command -v python3 >/dev/null; then $(MAKE) --no-print-directory test-manual ONLY='one_ingester blocks bucket fleet explosion'; \
 		else $(call skip,it needs Python); fi
 
 tools: $(addprefix $(TOOLS)/,prometheus promtool oracle read-chunks operator-config versitygw alertmanager helm) ## Build Prometheus, promtool, its PromQL engine, prometheus-operator, Alertmanager and an S3 server for tests into target/tools (needs Go).

@@ -3,12 +3,18 @@
 import argparse
 import math
 import random
+import signal
 import time
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 # The load is 1 plus these sine waves. Each has an amplitude, and a period in seconds.
 WAVES = ((0.3, 140), (0.2, 53), (0.1, 11))
+# After a bad release, each user has a series. These many users come in each second, until all have come.
+USERS_PER_SECOND = 2000
+ALL_USERS = 30_000
+# Each user logs in once in this many seconds.
+LOGIN_PERIOD = 100
 
 
 class Shop:
@@ -18,6 +24,22 @@ class Shop:
         self.opened = time.monotonic()
         # Shifts the waves, so that each shop has its own curve.
         self.shift = random.uniform(0, 3600)
+        # When a release has added the label `user`.
+        self.exploded: float | None = None
+
+    def explode(self) -> None:
+        self.exploded = self.exploded or time.monotonic()
+
+    def logins(self) -> str:
+        if self.exploded is None:
+            return ""
+        seconds = time.monotonic() - self.exploded
+        users = range(min(ALL_USERS, int(seconds * USERS_PER_SECOND)))
+        lines = (
+            f'shop_logins_total{{user="{user}"}} {1 + int((seconds + user % LOGIN_PERIOD) / LOGIN_PERIOD)}\n'
+            for user in users
+        )
+        return "# HELP shop_logins_total Logins.\n# TYPE shop_logins_total counter\n" + "".join(lines)
 
     def orders(self, start: float, end: float) -> float:
         """The number of orders between two times, which are seconds since the shop has opened."""
@@ -45,7 +67,7 @@ def integral_of_load(seconds: float) -> float:
 def serve(shop: Shop, port: int) -> None:
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
-            body = shop.metrics().encode()
+            body = (shop.metrics() + shop.logins()).encode()
             # send_response would log each scrape.
             self.send_response_only(HTTPStatus.OK)
             self.send_header("Content-Type", "text/plain; version=0.0.4")
@@ -53,6 +75,7 @@ def serve(shop: Shop, port: int) -> None:
             self.end_headers()
             self.wfile.write(body)
 
+    signal.signal(signal.SIGUSR1, lambda _signal, _frame: shop.explode())
     ThreadingHTTPServer(("127.0.0.1", port), Handler).serve_forever()
 
 

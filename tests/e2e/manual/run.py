@@ -12,10 +12,11 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import recovery
+from explosion import explosion
 from fleet import fleet
 from installation import Installation
 
-SCENARIOS: list[Callable[[Installation], None]] = [*recovery.SCENARIOS, fleet]
+SCENARIOS: list[Callable[[Installation], None]] = [*recovery.SCENARIOS, fleet, explosion]
 
 
 def passes(scenario: Callable[[Installation], None], binary: Path) -> bool:
