@@ -119,11 +119,13 @@ fn retries(config: &BucketConfig) -> RetryConfig {
 
 /// The common interface of the builders of `object_store`.
 trait Builder: Sized + 'static {
-    type Key: FromStr + AsRef<str> + 'static;
+    type Key: Copy + FromStr + AsRef<str> + 'static;
     /// The prefix of its environment variables.
     const ENVIRONMENT: &'static str;
     /// The settings for endpoints. The first one that is set counts.
     const ENDPOINTS: &'static [Self::Key];
+    /// The settings whose defaults differ from those of `object_store`.
+    const DEFAULTS: &'static [(Self::Key, &'static str)];
 
     fn of_bucket(name: &str, retries: RetryConfig, connector: Connector) -> Self;
     fn set(self, key: Self::Key, value: String) -> Self;
@@ -141,11 +143,12 @@ trait Builder: Sized + 'static {
 }
 
 macro_rules! builder {
-    ($builder:ty, $key:ident, $cloud:ident, $environment:literal, $with_name:ident, $($endpoint:ident),+) => {
+    ($builder:ty, $key:ident, $cloud:ident, $environment:literal, $with_name:ident, $defaults:expr, $($endpoint:ident),+) => {
         impl Builder for $builder {
             type Key = $key;
             const ENVIRONMENT: &'static str = $environment;
             const ENDPOINTS: &'static [$key] = &[$($key::$endpoint),+];
+            const DEFAULTS: &'static [($key, &'static str)] = $defaults;
 
             fn of_bucket(name: &str, retries: RetryConfig, connector: Connector) -> Self {
                 Self::new().$with_name(name).with_retry(retries).with_http_connector(connector)
@@ -183,9 +186,23 @@ macro_rules! builder {
     };
 }
 
-builder!(AmazonS3Builder, AmazonS3ConfigKey, aws, "AWS_", with_bucket_name, S3Endpoint, Endpoint, StsEndpoint);
-builder!(GoogleCloudStorageBuilder, GoogleConfigKey, google, "GOOGLE_", with_bucket_name, BaseUrl);
-builder!(MicrosoftAzureBuilder, AzureConfigKey, azure, "AZURE_", with_container_name, Endpoint);
+/// `object_store` would delete each object with the request DeleteObjects, which some compatible stores lack, such as Google Cloud
+/// Storage. A bucket deletes one object at a time, so a plain `DELETE` costs no further request.
+const S3_DEFAULTS: &[(AmazonS3ConfigKey, &str)] = &[(AmazonS3ConfigKey::DisableBulkDelete, "true")];
+
+builder!(
+    AmazonS3Builder,
+    AmazonS3ConfigKey,
+    aws,
+    "AWS_",
+    with_bucket_name,
+    S3_DEFAULTS,
+    S3Endpoint,
+    Endpoint,
+    StsEndpoint
+);
+builder!(GoogleCloudStorageBuilder, GoogleConfigKey, google, "GOOGLE_", with_bucket_name, &[], BaseUrl);
+builder!(MicrosoftAzureBuilder, AzureConfigKey, azure, "AZURE_", with_container_name, &[], Endpoint);
 
 /// The builder for a bucket, with its credentials.
 fn builder_for<B: Builder>(config: &BucketConfig, variables: Vec<(String, String)>) -> Result<B, Failure> {
@@ -246,7 +263,8 @@ fn configured<B: Builder>(config: &BucketConfig, variables: &[(String, String)],
     let has_timeout = own.iter().any(|(key, _)| key.as_ref() == timeout.as_ref());
     let connector = Connector { stall_limit: if has_timeout { NO_TIMEOUT } else { config.attempt_timeout } };
     let timeout = (timeout, format!("{}s", NO_TIMEOUT.as_secs()));
-    let values = inherited.into_iter().chain([timeout]).chain(own);
+    let defaults = B::DEFAULTS.iter().map(|(key, value)| (*key, (*value).to_owned()));
+    let values = defaults.chain(inherited).chain([timeout]).chain(own);
     let builder =
         values.fold(B::of_bucket(bucket, retries(config), connector), |builder, (key, value)| builder.set(key, value));
     let is_plain = B::ENDPOINTS.iter().any(|key| builder.get(key).is_some_and(|url| url.starts_with("http://")));

@@ -29,6 +29,7 @@ async fn stores_without_conditional_writes_pass_the_contract() {
 async fn a_probe_reports_the_capabilities_of_a_store() {
     for (quirk, expected) in [
         (Quirk::None, "blocks can be written, read and deleted"),
+        (Quirk::LacksBulkDeletion, "blocks can be written, read and deleted"),
         (Quirk::RefusesConditions, "501 Not Implemented: NotImplemented: If-None-Match is not implemented."),
         (Quirk::IgnoresConditions, "which upload is a block: it overwrites the object"),
     ] {
@@ -61,6 +62,17 @@ async fn a_probe_finds_each_missing_permission() {
         assert_eq!(probe.is_usable(), usability == Usability::Limited, "{probe:?}");
         // Earlier releases read only the message.
         assert_eq!(probe.message.starts_with("blocks can be written"), usability == Usability::Limited, "{probe:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_setting_turns_bulk_deletion_on() {
+    let in_bulk = |config: &mut BucketConfig| {
+        config.settings.insert("aws_disable_bulk_delete".to_owned(), "false".to_owned());
+    };
+    for quirk in [Quirk::LacksBulkDeletion, Quirk::DeniesDeleteObject] {
+        let (_folder, _server, bucket) = start(quirk, in_bulk).await;
+        assert_eq!(bucket.delete("x").await.unwrap_err().kind(), ErrorKind::Rejected, "{quirk:?}");
     }
 }
 

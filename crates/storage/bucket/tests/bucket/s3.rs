@@ -35,6 +35,8 @@ pub(crate) enum Quirk {
     DeniesListBucket,
     /// The client lacks `s3:DeleteObject`: a bulk deletion has the status 200, and an error for its object.
     DeniesDeleteObject,
+    /// The request DeleteObjects is not implemented.
+    LacksBulkDeletion,
     /// Requests with this method, and this text in their query, are denied.
     Denies(&'static str, &'static str),
 }
@@ -87,6 +89,10 @@ async fn answer(
     match quirk {
         Quirk::DeniesListBucket if query.contains("list-type") => return denied(),
         Quirk::Denies(method, text) if request.method() == method && query.contains(text) => return denied(),
+        Quirk::LacksBulkDeletion if query.starts_with("delete") => {
+            return Ok(refusal(StatusCode::NOT_IMPLEMENTED, "NotImplemented", "POST ?delete is not implemented."));
+        }
+        Quirk::DeniesDeleteObject if request.method() == Method::DELETE && query.is_empty() => return denied(),
         Quirk::DeniesDeleteObject if query.starts_with("delete") => {
             let body = request.into_body().collect().await.unwrap().to_bytes();
             let body = String::from_utf8_lossy(&body);
