@@ -238,6 +238,7 @@ impl Failure {
             Self::Store(error) if response::is_refusal(error) || response::is_misconfigured(error) => {
                 ErrorKind::Rejected
             }
+            Self::Store(error) if response::is_unsupported_by_file_system(error) => ErrorKind::Rejected,
             Self::Store(error) if operation == Operation::Delete && response::is_denied_deletion(error) => {
                 ErrorKind::Rejected
             }
@@ -282,6 +283,14 @@ mod tests {
             failed(Operation::Delete, io::Error::from(io::ErrorKind::PermissionDenied)).class(),
             ErrorClass::Setup
         );
+    }
+
+    #[test]
+    fn a_file_system_without_hard_links_rejects_a_conditional_write() {
+        use rustix::io::Errno;
+        for (code, is_rejected) in [(Errno::OPNOTSUPP, true), (Errno::PERM, true), (Errno::IO, false)] {
+            assert_eq!(failed(Operation::Upload, io::Error::from(code)).is_rejected_by_store(), is_rejected, "{code}");
+        }
     }
 
     #[test]

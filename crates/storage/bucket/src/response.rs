@@ -8,6 +8,7 @@ use cloud_auth::AuthError;
 use http_client::{causes, is_tls_refusal};
 use object_store::Error;
 use object_store::client::HttpError;
+use rustix::io::Errno;
 use stdx::{Classified, ErrorClass};
 
 /// Precedes the status and the body of a response.
@@ -78,6 +79,14 @@ pub(crate) fn is_full(error: &Error) -> bool {
     status.starts_with("507")
         || element(body, "Code").is_some_and(|code| FULL.iter().any(|ending| code.ends_with(ending)))
         || body.to_lowercase().contains(NO_SPACE)
+}
+
+/// Whether the file system of a local directory lacks an operation. A conditional write to a directory is a hard link, which many
+/// file shares do not have. Linux reports that as "not supported" or as "not permitted".
+pub(crate) fn is_unsupported_by_file_system(error: &Error) -> bool {
+    let is_unsupported =
+        |cause: &io::Error| matches!(Errno::from_io_error(cause), Some(Errno::OPNOTSUPP | Errno::NOSYS | Errno::PERM));
+    !is_lost(error) && causes(error).filter_map(|cause| cause.downcast_ref::<io::Error>()).any(is_unsupported)
 }
 
 /// Whether there was no response: the store may have applied the request, or may still be doing so.

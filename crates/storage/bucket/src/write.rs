@@ -1,9 +1,9 @@
 //! Writes objects, in one request or as a multipart upload.
 //!
 //! An object is created only if it does not exist, by a conditional write (`If-None-Match: *`). Some stores reject such
-//! requests, or ignore the condition. For them, the bucket checks for the object before it writes: of two concurrent writers,
-//! the later one wins. For blocks that is harmless: each upload has a file of its own, and the catalog decides which one is
-//! read.
+//! requests, as does a directory without hard links, or ignore the condition. For them, the bucket checks for the object before it
+//! writes: of two concurrent writers, the later one wins. For blocks that is harmless: each upload has a file of its own, and the
+//! catalog decides which one is read.
 
 use std::time::Duration;
 
