@@ -22,6 +22,7 @@ mod compaction;
 mod costs;
 mod cut_off;
 mod diagnostics;
+mod disk_space;
 mod dist;
 mod doctor;
 mod drops;

@@ -75,4 +75,5 @@ pub use limits::limits_of;
 pub use meta::TenantSizing;
 pub use node::{Ingester, IngesterConfig, IngesterEnv};
 pub use ownership::Directory;
+pub use scrub::scrub_interval;
 pub use ship::build_block;

@@ -32,8 +32,6 @@ use crate::prometheus_import::{self, ImportNotice};
 
 /// How often the replicas of a shard compare hashes of their state, which walks over all heads.
 const DIGEST_EVERY: Duration = Duration::from_secs(300);
-/// The interval in which all files are verified once.
-const SCRUB_EVERY: Duration = Duration::from_secs(24 * 3600);
 /// The ingester address of a single-process cluster, which is connected in memory.
 const IN_MEMORY_ADDRESS: &str = "self";
 /// How many snapshots are built concurrently, and likewise blocks built, snapshots received, and reads of the log.
@@ -128,7 +126,7 @@ async fn join_cluster(
         snapshot_bytes: flags.storage.max_replay_bytes.map(|size| size.bytes()),
         log_tail: LOG_TAIL,
         digest_every: DIGEST_EVERY,
-        scrub_every: SCRUB_EVERY,
+        scrub_every: ingester::scrub_interval(flags.storage.local_retention),
         max_exemplars: process.max_exemplars.subscribe(),
         retention: process.retention.subscribe(),
         retention_policies: process.retention_policies.subscribe(),

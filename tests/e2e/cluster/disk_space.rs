@@ -1,0 +1,51 @@
+//! A process gives back the disk space of data that it no longer needs.
+
+use std::fs;
+use std::path::PathBuf;
+
+use stdx::{Clock, Rng};
+
+use crate::cluster::{TIMEOUT, wait_until};
+use crate::http::post_with;
+use crate::remote_write::{compress, encode_series};
+use crate::running::Running;
+
+/// Pushes ten random samples for each of 500 series. The process may refuse them while it starts.
+fn push(port: u16) {
+    let (now_ms, rng) = (Clock::system().wall_ms(), Rng::from_entropy());
+    let series = |number: u32| {
+        let samples = Vec::from_iter((0..10).map(|step| (rng.u64() as f64, now_ms - 10 + step)));
+        encode_series(&[("__name__", "load"), ("n", &number.to_string())], &samples, &[])
+    };
+    post_with(port, "/api/v1/write", &[], &compress(&Vec::from_iter((0..500).flat_map(series))));
+}
+
+/// The files of the segments that a process has mapped, also those that are deleted.
+fn mapped_segments(running: &Running) -> Vec<PathBuf> {
+    let maps = fs::read_to_string(format!("/proc/{}/maps", running.process.id())).unwrap();
+    let paths = maps.lines().filter_map(|line| line.split_whitespace().nth(5)).map(PathBuf::from);
+    paths.filter(|path| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with("seg"))).collect()
+}
+
+/// The scrub lists the segments that a process finds at its start, and takes hours to go through them.
+#[test]
+fn dropped_segments_do_not_stay_mapped() {
+    let folder = tempfile::tempdir().unwrap();
+    let flags = "--web.enable-remote-write-receiver --shards=1 --block.duration=4s --storage.local-retention=12s \
+                 --storage.max-replay-bytes=256KiB";
+    let flags = Vec::from_iter(flags.split_whitespace());
+    let (running, port) = Running::single(folder.path(), &flags);
+    wait_until("three segments are saved", TIMEOUT, || {
+        push(port);
+        (mapped_segments(&running).len() >= 3).then_some(())
+    });
+    drop(running);
+
+    let (running, port) = Running::single(folder.path(), &flags);
+    let at_start = mapped_segments(&running);
+    assert!(!at_start.is_empty());
+    wait_until("the first segments are unmapped", TIMEOUT, || {
+        push(port);
+        mapped_segments(&running).iter().all(|path| !at_start.contains(path)).then_some(())
+    });
+}
