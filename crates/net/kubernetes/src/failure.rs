@@ -42,6 +42,11 @@ impl Failure {
         matches!(self.status, Some(StatusCode::GONE | StatusCode::GATEWAY_TIMEOUT))
     }
 
+    /// Whether the server is busy or can't be reached. A new list of all objects would not help then, and would add to its load.
+    pub(crate) fn is_busy_or_away(&self) -> bool {
+        self.status.map_or(self.class != ErrorClass::Protocol, |status| status == StatusCode::TOO_MANY_REQUESTS)
+    }
+
     /// A failure without a status. `message` quotes `source`.
     pub(crate) fn new(class: ErrorClass, message: String, source: impl Error + Send + Sync + 'static) -> Self {
         Self { status: None, message, retry_after: None, class, source: Some(Arc::new(source)) }

@@ -82,13 +82,16 @@ impl Reflector {
             next = page.next;
             if next.is_empty() {
                 self.store.replace(objects, &undecodable);
-                self.succeed();
+                self.store.set_failure(None);
                 return Ok(page.version);
             }
         }
     }
 
-    /// Watches from a version, with as many requests as it takes, until the server has forgotten the last known version.
+    /// Watches from a version, with as many requests as it takes, until the objects have to be listed again.
+    ///
+    /// As in client-go, a failed watch is followed by a new list. So the objects also stay up to date, with a delay, for an account that
+    /// may list them but not watch them.
     async fn follow(&mut self, mut version: String) {
         loop {
             let started = self.clock.now();
@@ -102,7 +105,8 @@ impl Reflector {
                 Ok(()) if was_steady => {}
                 Ok(()) => self.pause(None).await,
                 Err(failure) if failure.is_expired() => return self.pause(None).await,
-                Err(failure) => self.fail(failure).await,
+                Err(failure) if failure.is_busy_or_away() => self.fail(failure).await,
+                Err(failure) => return self.fail(failure).await,
             }
         }
     }

@@ -29,6 +29,9 @@ pub(crate) fn respond(shared: &Arc<Shared>, wanted: Wanted) -> Response<Body> {
             Err(refusal) => refuse(&refusal),
         };
     }
+    if let Some(refusal) = &*shared.watch_refusal.lock() {
+        return refuse(refusal);
+    }
     if wanted.parameter("sendInitialEvents") == "true" {
         // As servers without this feature do: clients list instead.
         return refuse(&Refusal::new(422, "sendInitialEvents is forbidden for watch"));

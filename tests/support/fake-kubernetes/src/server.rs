@@ -48,6 +48,8 @@ pub(crate) struct Shared {
     /// Wakes watches.
     pub(crate) changed: watch::Sender<()>,
     refusals: Mutex<BTreeMap<String, Refusal>>,
+    /// The refusal of all new watches.
+    pub(crate) watch_refusal: Mutex<Option<Refusal>>,
     requests: Mutex<Vec<(String, String)>>,
     answers: Mutex<BTreeMap<String, Answer>>,
 }
@@ -89,6 +91,7 @@ impl FakeKubernetes {
             clock: Clock::system(),
             changed: watch::Sender::new(()),
             refusals: Mutex::default(),
+            watch_refusal: Mutex::default(),
             requests: Mutex::default(),
             answers: Mutex::default(),
         };
@@ -175,6 +178,11 @@ impl FakeKubernetes {
             Some(refusal) => refusals.insert(resource.to_owned(), refusal),
             None => refusals.remove(resource),
         };
+    }
+
+    /// Refuses all new watches while lists are still answered, or accepts watches again.
+    pub fn refuse_watches(&self, refusal: Option<Refusal>) {
+        *self.shared.watch_refusal.lock() = refusal;
     }
 
     /// Breaks all connections and stops listening.

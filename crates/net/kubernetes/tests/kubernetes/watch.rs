@@ -192,6 +192,22 @@ async fn refusals_are_reported_with_the_servers_words() {
 }
 
 #[tokio::test]
+async fn a_failed_watch_is_followed_by_a_list_unless_the_server_is_busy() {
+    for (status, lists_again) in [(403, true), (500, true), (429, false)] {
+        let process = Process::start().await;
+        process.server.refuse_watches(Some(Refusal::new(status, "no watch")));
+        let watch = process.watch_all();
+        until(&watch, |watch| watch.status().is_complete && watch.status().failure.is_some()).await;
+        process.server.put(WIDGETS, widget("a", "new", 1));
+        if !lists_again {
+            process.server.refuse_watches(None);
+        }
+        until(&watch, |watch| watch.get("a/new").is_some()).await;
+        assert_eq!(process.lists() > 1, lists_again, "status {status}");
+    }
+}
+
+#[tokio::test]
 async fn an_object_that_cannot_be_decoded_is_skipped_alone() {
     let process = Process::start().await;
     process.server.put(WIDGETS, widget("a", "bad", "large"));
