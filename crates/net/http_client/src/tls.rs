@@ -10,8 +10,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rustls::client::danger::ServerCertVerifier;
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::ServerName;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{AlertDescription, ClientConfig, SupportedProtocolVersion};
+use x509_parser::certificate::X509Certificate;
+use x509_parser::prelude::FromDer;
 
 use crate::config::{TlsConfig, TlsVersion};
 use crate::error::HttpError;
@@ -63,19 +67,36 @@ pub(crate) fn client_config(settings: &TlsConfig, pem: &Pem, enable_http2: bool)
     let verifier: Arc<dyn ServerCertVerifier> = if settings.insecure_skip_verify {
         Arc::new(TrustAll)
     } else {
-        Arc::new(Authorities::new(pem.ca.as_deref(), provider)?)
+        Arc::new(Authorities::new(pem.ca.as_deref(), provider.clone())?)
     };
     let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
     let mut config = match &pem.identity {
-        Some((cert, key)) => builder
-            .with_client_auth_cert(pem::certificates(cert, "client cert")?, pem::private_key(key)?)
-            .map_err(fail)?,
+        Some((cert, key)) => {
+            let identity = client_identity(cert, key, &provider)?;
+            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)))
+        }
         None => builder.with_no_client_auth(),
     };
     if enable_http2 {
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     }
     Ok(config)
+}
+
+/// The certificates and the key of a client, from their PEM texts.
+///
+/// The library would compare them with a parser that knows only version 3 of X.509. But `openssl x509 -req` of OpenSSL 3.0 makes
+/// certificates of version 1, and a client only has to send its certificate.
+fn client_identity(cert: &[u8], key: &[u8], provider: &CryptoProvider) -> Result<CertifiedKey, HttpError> {
+    let fail = |why: String| HttpError::TlsSettings(format!("unable to use client cert and key: {why}"));
+    let chain = pem::certificates(cert, "client cert")?;
+    let key =
+        provider.key_provider.load_private_key(pem::private_key(key)?).map_err(|error| fail(error.to_string()))?;
+    let (_, own) = X509Certificate::from_der(&chain[0]).map_err(|error| fail(error.to_string()))?;
+    if key.public_key().is_some_and(|public| *public != *own.public_key().raw) {
+        return Err(fail("private key does not match public key".to_owned()));
+    }
+    Ok(CertifiedKey::new(chain, key))
 }
 
 /// The versions that the settings allow: at least one.

@@ -311,6 +311,28 @@ async fn clients_send_their_certificates() {
     echoed(&client(with_tls(unknown)), get(&url)).await.unwrap_err();
 }
 
+#[tokio::test]
+async fn a_client_certificate_of_version_1_is_used_with_its_own_key() {
+    let tasks = Tasks::new();
+    let authority = authority("localhost");
+    let (cert, key) = authority.issue("client");
+    let mut der = CertificateDer::from_pem_slice(cert.as_bytes()).unwrap().to_vec();
+    // RFC 5280, 4.1: the field [0] has an INTEGER of one byte, which is 2 for version 3.
+    let version = der.windows(5).position(|bytes| bytes == [0xa0, 3, 2, 1, 2]).unwrap() + 4;
+    der[version] = 0;
+    let encoded = base64::Engine::encode(&base64::prelude::BASE64_STANDARD, der);
+    let cert = format!("-----BEGIN CERTIFICATE-----\n{encoded}\n-----END CERTIFICATE-----\n");
+    let url = format!("https://{}/", serve(&tasks, Some(authority.server())).await);
+    let settings = |key: &KeyPair| {
+        let identity = Some((Source::Text(cert.clone()), Source::Text(key.serialize_pem())));
+        with_tls(TlsConfig { insecure_skip_verify: true, identity, ..TlsConfig::default() })
+    };
+    let ask = async |key| echoed(&HttpClient::new(settings(key), Clock::system())?, get(&url)).await;
+    ask(&key).await.unwrap();
+    let error = ask(&authority.key).await.unwrap_err().to_string();
+    assert!(error.contains("private key does not match public key"), "{error}");
+}
+
 /// A server that answers with the HTTP version of the request.
 async fn serve_versions(tasks: &Tasks, authority: &Authority) -> String {
     let mut config = ServerConfig::clone(&authority.server());

@@ -1,12 +1,9 @@
 //! Certificates and keys in Secrets and ConfigMaps.
 
-use std::sync::Arc;
-
 use rustls::crypto::ring::sign::any_supported_type;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::sign::CertifiedKey;
-use rustls::{Error, InconsistentKeys};
+use x509_parser::parse_x509_certificate;
 use x509_parser::pem::parse_x509_pem;
 
 use crate::invalid::Invalid;
@@ -19,17 +16,18 @@ pub(super) fn check_authority(text: &str) -> Result<(), Invalid> {
 
 /// Checks that a key belongs to the first of some certificates.
 pub(super) fn check_pair(certificates: &str, key: &str) -> Result<(), Invalid> {
-    let chain: Vec<_> = CertificateDer::pem_slice_iter(certificates.as_bytes()).filter_map(Result::ok).collect();
-    if chain.is_empty() {
-        return Err(Invalid::new("has no certificate in PEM format"));
-    }
+    let first = CertificateDer::pem_slice_iter(certificates.as_bytes()).find_map(Result::ok);
+    let first = first.ok_or_else(|| Invalid::new("has no certificate in PEM format"))?;
     let key = PrivateKeyDer::from_pem_slice(key.as_bytes())
         .map_err(|error| Invalid::new(format!("its key can't be read: {error}")))?;
     let key = any_supported_type(&key).map_err(|error| Invalid::new(format!("its key can't be used: {error}")))?;
-    match CertifiedKey::new(chain, Arc::clone(&key)).keys_match() {
-        Ok(()) | Err(Error::InconsistentKeys(InconsistentKeys::Unknown)) => Ok(()),
-        Err(error) => Err(Invalid::new(format!("does not fit its key: {error}"))),
+    // The comparison of rustls refuses certificates of X.509 version 1, which clients may have.
+    let (_, parsed) =
+        parse_x509_certificate(&first).map_err(|error| Invalid::new(format!("is no certificate: {error}")))?;
+    if key.public_key().is_some_and(|public| *public != *parsed.public_key().raw) {
+        return Err(Invalid::new("does not fit its key: their public keys differ"));
     }
+    Ok(())
 }
 
 #[cfg(test)]
