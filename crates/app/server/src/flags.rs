@@ -43,6 +43,9 @@ use self::shards::ShardFlags;
 use self::storage::StorageFlags;
 use self::web::WebFlags;
 
+/// The default of `--shutdown.deadline` for a process without targets.
+pub(crate) const SHUTDOWN_DEADLINE: Duration = Duration::from_secs(30);
+
 /// Server flags. Each can also be set by an environment variable: `--storage.path` by `RINGWOOD_STORAGE_PATH`.
 #[derive(Clone, Debug, Parser)]
 #[command(next_help_heading = "General")]
@@ -73,14 +76,9 @@ pub struct ServerFlags {
     /// its container or control group, or else the memory of the machine.
     #[arg(id = "process_memory_limit", long = "memory.limit", env = "RINGWOOD_MEMORY_LIMIT", value_name = "SIZE")]
     pub(crate) memory_limit: Option<stdx::ByteSize>,
-    /// Maximum time for an orderly shutdown after SIGTERM.
-    #[arg(
-        long = "shutdown.deadline",
-        env = "RINGWOOD_SHUTDOWN_DEADLINE",
-        default_value = "30s",
-        value_parser = duration
-    )]
-    pub(crate) shutdown_deadline: Duration,
+    /// Maximum time for an orderly shutdown after SIGTERM. Default: 30s, plus the longest scrape timeout of a scraper's targets.
+    #[arg(long = "shutdown.deadline", env = "RINGWOOD_SHUTDOWN_DEADLINE", value_parser = duration)]
+    pub(crate) shutdown_deadline: Option<Duration>,
     #[command(flatten, next_help_heading = "HTTP server")]
     pub(crate) web: WebFlags,
     #[command(flatten, next_help_heading = "Scraping")]

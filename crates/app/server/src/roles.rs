@@ -97,10 +97,12 @@ impl Roles {
     }
 
     /// Stops each role before what it depends on: those that produce and send samples, the distributor, the ingester.
-    /// Each of these three steps may take `limit`.
-    pub(crate) async fn stop(&self, limit: Duration) {
+    /// Each of these three steps may take `limit`. A scraper that hands its targets over may take `for_running_scrapes` longer.
+    pub(crate) async fn stop(&self, limit: Duration, for_running_scrapes: Duration) {
         let (has_handed_over, ..) = tokio::join!(
-            OptionFuture::from(self.scraper.as_ref().map(|role| role.scraper.drain_unless_away(limit))),
+            OptionFuture::from(
+                self.scraper.as_ref().map(|role| role.scraper.drain_unless_away(limit, for_running_scrapes))
+            ),
             OptionFuture::from(self.ruler.as_ref().map(|role| role.ruler.drain(limit))),
             OptionFuture::from(self.receiver.as_ref().map(|role| role.drain(limit))),
             OptionFuture::from(self.querier.as_ref().map(|role| role.drain(limit))),

@@ -62,6 +62,11 @@ impl Ownership {
         self.ring.as_ref().is_some_and(|ring| !ring.members().any(|member| member == &*self.me))
     }
 
+    /// Whether this worker is handing all its items over, and there are other workers to take them.
+    pub fn has_successors(&self) -> bool {
+        self.is_leaving() && !self.is_cut_off && self.ring.as_ref().is_some_and(|ring| ring.members().next().is_some())
+    }
+
     /// Whether this worker keeps its items without a lease.
     pub fn is_cut_off(&self) -> bool {
         self.is_cut_off

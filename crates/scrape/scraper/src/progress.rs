@@ -30,7 +30,7 @@ impl ScrapeWorker {
     /// See [`ScraperReport::idle`].
     fn idle(&self) -> Duration {
         // In this order, because a scrape is in the outbox before it is no longer planned.
-        let planned_ms = self.progress.planned.lock().keys().next().copied().unwrap_or(i64::MAX);
+        let planned_ms = self.progress.first_planned_ms().unwrap_or(i64::MAX);
         let idle_ms = if self.outbox.is_empty() { planned_ms.saturating_sub(self.clock.wall_ms()) } else { 0 };
         Duration::from_millis(idle_ms.max(0).unsigned_abs())
     }
@@ -104,8 +104,8 @@ pub(crate) struct Progress {
     jobs: Mutex<Jobs>,
     /// The page of each target at its last successful scrape.
     pages: Mutex<BTreeMap<TargetId, PageSize>>,
-    /// The number of scrapes that are planned for each time in ms, and have not ended.
-    planned: Mutex<BTreeMap<i64, u32>>,
+    /// The number of scrapes that are planned and have not ended, by their time in ms and their timeout.
+    planned: Mutex<BTreeMap<(i64, Duration), u32>>,
     /// Is notified when the targets or their intervals change.
     changed: Notify,
 }
@@ -114,11 +114,12 @@ pub(crate) struct Progress {
 pub(crate) struct PlannedScrape {
     progress: Arc<Progress>,
     tick_ms: i64,
+    timeout: Duration,
 }
 
 impl Drop for PlannedScrape {
     fn drop(&mut self) {
-        if let Entry::Occupied(mut count) = self.progress.planned.lock().entry(self.tick_ms) {
+        if let Entry::Occupied(mut count) = self.progress.planned.lock().entry((self.tick_ms, self.timeout)) {
             *count.get_mut() -= 1;
             if *count.get() == 0 {
                 count.remove();
@@ -195,9 +196,19 @@ impl Progress {
     }
 
     /// Records that a target will be scraped at a time.
-    pub(crate) fn plan(self: &Arc<Self>, tick_ms: i64) -> PlannedScrape {
-        *self.planned.lock().entry(tick_ms).or_default() += 1;
-        PlannedScrape { progress: self.clone(), tick_ms }
+    pub(crate) fn plan(self: &Arc<Self>, tick_ms: i64, timeout: Duration) -> PlannedScrape {
+        *self.planned.lock().entry((tick_ms, timeout)).or_default() += 1;
+        PlannedScrape { progress: self.clone(), tick_ms, timeout }
+    }
+
+    /// The time of the earliest scrape that has not ended, in ms. That time is in the past while a scrape is running.
+    pub(crate) fn first_planned_ms(&self) -> Option<i64> {
+        self.planned.lock().keys().next().map(|(tick_ms, _)| *tick_ms)
+    }
+
+    /// The longest timeout of the scrapes that are planned or running.
+    pub(crate) fn longest_timeout(&self) -> Duration {
+        self.planned.lock().keys().map(|(_, timeout)| *timeout).max().unwrap_or_default()
     }
 
     /// Records the size of a target's page.

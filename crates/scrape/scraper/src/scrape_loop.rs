@@ -170,7 +170,7 @@ impl ScrapeLoop {
                 Work::Scrape | Work::HandOver => {
                     has_ended = false;
                     let (tick, skipped) = schedule.next(last_tick, clock.wall_ms());
-                    let _planned = self.shared.progress.plan(tick);
+                    let _planned = self.shared.progress.plan(tick, order.settings.target.timeout);
                     if self.wait_until(tick).await {
                         if tick <= last_tick {
                             // The clock was set back. Staleness markers need not follow the samples in the future.

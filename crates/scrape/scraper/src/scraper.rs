@@ -260,21 +260,35 @@ impl Scraper {
     }
 
     /// Hands over all targets to the other scrapers: continues until these scrape them and all sent samples are acknowledged,
-    /// but for at most `limit`.
+    /// but for at most `limit`. Running scrapes whose targets other scrapers have taken over get their timeout in addition.
     ///
     /// No staleness markers are written. The distributor is drained afterwards.
     pub async fn drain(&self, limit: Duration) {
-        if !self.drain_unless_away(limit).await {
+        if !self.drain_unless_away(limit, self.longest_timeout()).await {
             self.stop().await;
         }
     }
 
-    /// Like [`Self::drain`]. But if the cluster is away and there is a disk buffer, this returns false, and the scraper goes on until
-    /// [`Self::stop`]: no other one takes its targets while the rest of the process shuts down.
-    pub async fn drain_unless_away(&self, limit: Duration) -> bool {
+    /// The longest timeout of this scraper's targets.
+    pub fn longest_timeout(&self) -> Duration {
+        self.progress.longest_timeout()
+    }
+
+    /// Like [`Self::drain`], with `for_running_scrapes` as the additional time. But if the cluster is away and there is a disk buffer,
+    /// this returns false, and the scraper goes on until [`Self::stop`]: no other one takes its targets while the rest of the process
+    /// shuts down.
+    pub async fn drain_unless_away(&self, limit: Duration, for_running_scrapes: Duration) -> bool {
         self.shared.pacing.stop_delaying();
         self.membership.stop();
-        if self.shared.clock.timeout(limit, self.membership.wait()).await.is_some() {
+        let clock = &self.shared.clock;
+        let mut has_left = clock.timeout(limit, self.membership.wait()).await.is_some();
+        // A successor begins with the next planned time, so it does not repeat a running scrape. Without successors, no other
+        // target would be scraped during the wait.
+        let is_scraping = self.progress.first_planned_ms().is_some_and(|tick_ms| tick_ms <= clock.wall_ms());
+        if !has_left && is_scraping && self.ownership.borrow().has_successors() {
+            has_left = clock.timeout(for_running_scrapes, self.membership.wait()).await.is_some();
+        }
+        if has_left {
             self.shared.outbox.drain(limit).await;
         } else if self.shared.outbox.is_on_disk() {
             return false;

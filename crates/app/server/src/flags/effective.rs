@@ -9,7 +9,7 @@ use retention::Limits;
 use yaml::Text;
 
 use super::prometheus::values_without_effect;
-use super::{ServerFlags, span};
+use super::{SHUTDOWN_DEADLINE, ServerFlags, span};
 
 /// Stands for a retention without a limit, and is the longest one of Prometheus. Tools take 0 for its default of 15 days.
 const FOR_EVER: &str = "100y";
@@ -51,6 +51,7 @@ impl ServerFlags {
             ("storage.tsdb.max-block-duration", span(longest_block)),
             ("compaction.deletion-delay", span(self.compaction.deletion_delay())),
             ("compaction.undo-period", span(self.compaction.undo_period())),
+            ("shutdown.deadline", span(self.shutdown_deadline.unwrap_or(SHUTDOWN_DEADLINE))),
             ("storage.agent.path", self.storage.path.display().to_string()),
             ("web.read-timeout", span(self.query.timeout)),
             ("web.route-prefix", format!("/{}", self.web.route_prefix.trim_matches('/'))),

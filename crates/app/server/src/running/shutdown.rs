@@ -10,6 +10,7 @@ use tokio::signal::unix::SignalKind;
 
 use super::Running;
 use super::signals::{StopSignals, on};
+use crate::flags::SHUTDOWN_DEADLINE;
 
 impl Running {
     /// Runs until a signal or a fatal error of the ingester, and then shuts down gracefully.
@@ -55,9 +56,13 @@ impl Running {
     /// Shuts down gracefully, within the deadline.
     pub async fn end(self) {
         self.is_stopping.store(true, Ordering::Relaxed);
-        let deadline = self.process.flags.shutdown_deadline;
+        let longest_scrape = self.roles.scraper.as_ref().map(|role| role.scraper.longest_timeout()).unwrap_or_default();
+        let (deadline, step, for_running_scrapes) = match self.process.flags.shutdown_deadline {
+            Some(deadline) => (deadline, deadline / 3, deadline / 3),
+            None => (SHUTDOWN_DEADLINE + longest_scrape, SHUTDOWN_DEADLINE / 3, longest_scrape),
+        };
         let stopping = async {
-            self.roles.stop(deadline / 3).await;
+            self.roles.stop(step, for_running_scrapes).await;
             self.process.tasks.stop();
             self.process.tasks.wait().await;
         };

@@ -526,6 +526,25 @@ async fn no_tick_is_missed_when_scrapers_join_and_leave() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_leaving_scraper_finishes_slow_scrapes_if_it_has_a_successor() {
+    let world = World::new("").await;
+    world.server.set(TestResponse { delay: Duration::from_secs(7), ..TestResponse::page("a 1\n") });
+    let slow = || vec![Job { timeout: Duration::from_millis(7_900), ..job("j", 8_000) }];
+    let limit = Duration::from_secs(4);
+    let first = world.scraper("one", slow(), vec![many(&world, 20)]);
+    let second = world.scraper("two", slow(), vec![many(&world, 20)]);
+    world.until("they share", || owned(&first) > 0 && owned(&second) > 0).await;
+    until_scraped(&world, 20).await;
+    world.clock.sleep(Duration::from_secs(8)).await;
+    first.scraper.drain(limit).await;
+    world.clock.sleep(Duration::from_secs(16)).await;
+    nothing_is_missed(&world, 20, 8_000).await;
+    let began = world.clock.now();
+    second.scraper.drain(limit).await;
+    assert!(world.clock.now() - began < limit + Duration::from_millis(500), "the last scraper does not wait longer");
+}
+
+#[tokio::test(start_paused = true)]
 async fn targets_are_kept_until_their_new_owner_has_discovered_them() {
     let world = World::new("a 1\n").await;
     let first = world.scraper("one", vec![job("j", 100)], vec![many(&world, 20)]);

@@ -2,6 +2,7 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Request, Response};
@@ -12,7 +13,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
-use stdx::Tasks;
+use stdx::{Clock, Tasks};
 use tokio::net::TcpListener;
 
 /// The response of a server.
@@ -23,6 +24,8 @@ pub(crate) struct TestResponse {
     pub(crate) body: Bytes,
     /// No response is sent.
     pub(crate) is_silent: bool,
+    /// How long the server takes to answer.
+    pub(crate) delay: Duration,
     /// The body is repeated without end, and has no `Content-Length`.
     pub(crate) is_endless: bool,
 }
@@ -30,7 +33,7 @@ pub(crate) struct TestResponse {
 impl TestResponse {
     pub(crate) fn page(body: impl Into<Bytes>) -> Self {
         let headers = vec![("content-type", "text/plain; version=0.0.4".to_owned())];
-        Self { status: 200, headers, body: body.into(), is_silent: false, is_endless: false }
+        Self { status: 200, headers, body: body.into(), is_silent: false, delay: Duration::ZERO, is_endless: false }
     }
 }
 
@@ -68,6 +71,9 @@ impl Server {
         let answer = self.answer.lock().clone();
         if answer.is_silent {
             std::future::pending::<()>().await;
+        }
+        if !answer.delay.is_zero() {
+            Clock::system().sleep(answer.delay).await;
         }
         let mut response = Response::builder().status(answer.status);
         for (name, value) in &answer.headers {
