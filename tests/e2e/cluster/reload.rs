@@ -371,3 +371,29 @@ fn a_reload_is_like_a_start() {
         process.wait_until_it_shows(reloaded, "a reload");
     }
 }
+
+#[test]
+fn changed_files_are_reloaded_automatically() {
+    let folder = tempfile::tempdir().unwrap();
+    let put = |name: &str, text: &str| fs::write(folder.path().join(name), text).unwrap();
+    let recording = |name: &str| format!("groups: [{{name: g, rules: [{{record: {name}, expr: 'vector(1)'}}]}}]");
+    let configuration = "global: {evaluation_interval: 1s}\nrule_files: ['*.rules']\n";
+    put("prometheus.yml", configuration);
+    let flags = ["--config.file=prometheus.yml", "--config.auto-reload", "--config.auto-reload-interval=0s"];
+    let (_running, port) = Running::single(folder.path(), &flags);
+    let shows = |path: &str, text: &str| wait_until(text, TIMEOUT, || get(port, path)?.1.contains(text).then_some(()));
+
+    put("new.rules", &recording("first"));
+    shows("/api/v1/rules", "first");
+    put("new.rules", "groups: [");
+    shows("/metrics", "config_last_reload_successful 0");
+    // The files are again those that were loaded.
+    put("new.rules", &recording("first"));
+    shows("/metrics", "config_last_reload_successful 1");
+
+    put("jobs.yml", "scrape_configs: [{job_name: second}]");
+    put("prometheus.yml", &format!("{configuration}scrape_config_files: [jobs.yml]"));
+    shows("/api/v1/scrape_pools", "second");
+    put("jobs.yml", "scrape_configs: [{job_name: third}]");
+    shows("/api/v1/scrape_pools", "third");
+}

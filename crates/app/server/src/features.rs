@@ -18,7 +18,12 @@ pub(crate) fn features(flags: &ServerFlags) -> Features {
         category(
             "prometheus",
             // `stringlabels` is a memory layout of the Go implementation.
-            [("agent_mode", false), ("auto_reload_config", false), ("server_mode", true), ("stringlabels", false)],
+            [
+                ("agent_mode", false),
+                ("auto_reload_config", flags.reloads_automatically()),
+                ("server_mode", true),
+                ("stringlabels", false),
+            ],
         ),
         category("rules", [("concurrent_rule_eval", true), ("keep_firing_for", true), ("query_offset", true)]),
         category(

@@ -57,6 +57,17 @@ pub struct ServerFlags {
     /// running.
     #[arg(long = "config.file", env = "RINGWOOD_CONFIG_FILE")]
     pub(crate) config_file: Option<PathBuf>,
+    /// Reload the configuration when its file, a rule file or a file of scrape configurations changes.
+    #[arg(long = "config.auto-reload", env = "RINGWOOD_CONFIG_AUTO_RELOAD")]
+    pub(crate) auto_reload: bool,
+    /// How often --config.auto-reload compares the files: at least 1s.
+    #[arg(
+        long = "config.auto-reload-interval",
+        env = "RINGWOOD_CONFIG_AUTO_RELOAD_INTERVAL",
+        default_value = "30s",
+        value_parser = duration
+    )]
+    pub(crate) auto_reload_interval: Duration,
     /// Comma separated feature names to enable, as in Prometheus: those for queries, exemplar-storage (ingesters), st-storage and
     /// created-timestamp-zero-ingestion (scrapers and receivers), st-synthesis, extra-scrape-metrics, openmetrics2 and zstd-scrape
     /// (scrapers), otlp-deltatocumulative or otlp-native-delta-ingestion (receivers).
@@ -144,6 +155,11 @@ impl ServerFlags {
     /// Whether a feature flag of Prometheus is set.
     pub(crate) fn enables(&self, feature: &str) -> bool {
         self.enable_feature.iter().any(|enabled| enabled == feature)
+    }
+
+    /// Whether the process reloads changed files. Earlier versions of Prometheus have a feature flag for that.
+    pub(crate) fn reloads_automatically(&self) -> bool {
+        self.auto_reload || self.enables("auto-reload-config")
     }
 
     /// What shards do with the start timestamps of scraped and pushed samples; `None`: they get none.

@@ -11,6 +11,7 @@ mod active_config;
 mod addresses;
 mod agreement;
 mod api_object;
+mod auto_reload;
 mod backend;
 mod build;
 mod certificates;

@@ -14,6 +14,7 @@ use stdx::{Clock, event};
 use telemetry::init_logging;
 use transport::{Listener, Net, Role, TcpNet};
 
+use crate::auto_reload::AutoReload;
 use crate::build::Build;
 use crate::flags::{RoleFlag, ServerFlags};
 use crate::process::Process;
@@ -77,11 +78,15 @@ async fn serve(flags: ServerFlags) -> Result<ExitCode> {
     let http = http.with_context(|| format!("listen on {}", flags.web.listen_address()))?;
     // An ingester can wait long for its cluster, and process 1 of a container gets no signal without a handler.
     let mut stop = signals::StopSignals::listen()?;
+    let auto_reload = AutoReload::new(&flags);
     let running = tokio::select! {
         running = Running::start(flags, Clock::system().aligned(), http) => running?,
         () = stop.next() => return Ok(ExitCode::SUCCESS),
     };
     node_exporter::watch(&running.process, &running.roles.settings);
+    if let Some(auto_reload) = auto_reload {
+        auto_reload.watch(&running.process, running.roles.settings.clone());
+    }
     let flags = &running.process.flags;
     tracing::info!(name: event::NODE, address = %flags.web.listen_address(), roles = flags.shown.get("role"), version = flags.build.version(), "serving");
     running.run_until_stopped(stop).await

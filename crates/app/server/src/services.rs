@@ -280,7 +280,6 @@ pub(crate) fn features_of(names: &[String]) -> Features {
             | "metadata-default-time-range"
             | "metadata-relabeling"
             | "promql-native-histograms-as-classic"
-            | "auto-reload-config"
             | "native-histograms"
             | "memory-snapshot-on-shutdown"
             | "delayed-compaction"
@@ -293,6 +292,7 @@ pub(crate) fn features_of(names: &[String]) -> Features {
             }
             // Other parts of the process check these flags.
             "promql-per-step-stats"
+            | "auto-reload-config"
             | "query-cost"
             | "search-api"
             | "exemplar-storage"

@@ -9,14 +9,13 @@ use clap::{Arg, ArgAction, Command};
 const NO_TSDB: &str = "samples are stored in shards and a bucket, not in Prometheus' TSDB";
 const NO_GO: &str = "it is a setting of Go's runtime";
 const NO_CONSOLES: &str = "there are no console templates or user assets";
-const NO_RELOAD: &str = "the configuration is read again on SIGHUP or /-/reload only";
 const ON_TICKS: &str = "scrapes are planned by ticks, which have their own tolerance";
 /// The only switch without effect whose feature is always on.
 const DRAINS_QUEUE: &str = "alertmanager.drain-notification-queue-on-shutdown";
 
 /// The flags of Prometheus that have no effect here, with the reason. Those with `=` take a value, and behind it is the one that
 /// `/api/v1/status/flags` shows. Debian's package has `use-lockfile` and `web.local-assets` in addition.
-const WITHOUT_EFFECT: [(&[&str], &str); 17] = [
+const WITHOUT_EFFECT: [(&[&str], &str); 16] = [
     (
         &[
             "storage.tsdb.max-block-chunk-segment-size=0B",
@@ -51,7 +50,6 @@ const WITHOUT_EFFECT: [(&[&str], &str); 17] = [
     ),
     (&["auto-gomaxprocs", "auto-gomemlimit", "auto-gomemlimit.ratio=0", "auto-gomemlimit.refresh-interval=0s"], NO_GO),
     (&["web.console.templates=", "web.console.libraries=", "web.user-assets=", "web.local-assets="], NO_CONSOLES),
-    (&["config.auto-reload", "config.auto-reload-interval=0s"], NO_RELOAD),
     (&["scrape.adjust-timestamps", "scrape.timestamp-tolerance=0s"], ON_TICKS),
     (&["scrape.discovery-reload-interval=0s"], "discovered targets are applied as they come"),
     (&["web.page-title="], "the pages have their own titles"),
