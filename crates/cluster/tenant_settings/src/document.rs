@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use cluster_state::Policies;
 use model::TenantId;
-use yaml::{Mistakes, Node, Output, Reader, Record, Value};
+use yaml::{Library, Mistakes, Node, Output, Reader, Record, Value};
 
 use crate::mimir;
 use crate::settings::Settings;
@@ -172,9 +172,12 @@ impl Layer {
 
 impl Value for Layer {
     fn read(&mut self, node: &Node, reader: &mut Reader) {
-        Settings::default().read(&mimir::without_ignored(node), reader);
-        // A key beside a merge replaces the merged one, as it does in a record.
-        self.add_entries(node);
+        let node = Library::V3.resolve(&Arc::new(node.clone()));
+        Settings::default().read(&mimir::without_ignored(&node), reader);
+        for (key, value) in node.entries() {
+            let value = Written((!value.is_null()).then(|| Arc::new(value.clone())));
+            self.0.extend(key.text().map(|key| (key.to_owned(), value)));
+        }
     }
 
     fn clear(&mut self) {
@@ -191,21 +194,6 @@ impl Value for Layer {
 
     fn go_type(&self) -> String {
         Settings::default().go_type()
-    }
-}
-
-impl Layer {
-    fn add_entries(&mut self, mapping: &Node) {
-        let (merges, own): (Vec<_>, Vec<_>) = mapping.entries().partition(|(key, _)| key.text() == Some("<<"));
-        for (_, merged) in merges {
-            // The first mapping of a list has precedence.
-            let all: Vec<&Node> = merged.items().chain([merged]).collect();
-            all.into_iter().rev().for_each(|merged| self.add_entries(merged));
-        }
-        for (key, value) in own {
-            let value = Written((!value.is_null()).then(|| Arc::new(value.clone())));
-            self.0.extend(key.text().map(|key| (key.to_owned(), value)));
-        }
     }
 }
 

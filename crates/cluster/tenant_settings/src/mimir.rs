@@ -1,6 +1,6 @@
 //! The limits of Mimir that have no effect here. They get a warning, so that a file of Mimir can be used as it is.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 
 use yaml::{Content, Node};
 
@@ -66,18 +66,10 @@ pub(crate) fn is_ignored(key: &str) -> bool {
 }
 
 /// A mapping of settings without these limits, also in the mappings that are merged into it.
-pub(crate) fn without_ignored(node: &Node) -> Arc<Node> {
-    let content = match &node.content {
-        Content::Mapping(entries) => {
-            let kept = entries.iter().filter_map(|(key, value)| match key.text() {
-                Some("<<") => Some((key.clone(), without_ignored(value))),
-                Some(key) if is_ignored(key) => None,
-                _ => Some((key.clone(), value.clone())),
-            });
-            Content::Mapping(kept.collect())
-        }
-        Content::Sequence(merged) => Content::Sequence(merged.iter().map(|item| without_ignored(item)).collect()),
-        scalar @ Content::Scalar { .. } => scalar.clone(),
-    };
-    Arc::new(Node { content, tag: node.tag.clone(), ..*node })
+pub(crate) fn without_ignored(node: &Node) -> Node {
+    let mut node = node.clone();
+    if let Content::Mapping(entries) = &mut node.content {
+        entries.retain(|(key, _)| !key.text().is_some_and(is_ignored));
+    }
+    node
 }

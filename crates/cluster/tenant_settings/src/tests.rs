@@ -150,6 +150,14 @@ fn limits_of_mimir_get_a_warning_and_misspelled_ones_an_error() {
 }
 
 #[test]
+fn an_own_map_replaces_the_merged_one_as_in_mimir() {
+    let file = "defaults: &all {max_global_series_per_selector: {a: 1, b: 2}}\n\
+                overrides: {team: {<<: *all, max_global_series_per_selector: {a: 3}}}";
+    let settings = Document::parse(file.as_bytes()).unwrap().layer(Some(&tenant("team"))).unwrap().settings();
+    assert_eq!(Vec::from_iter(settings.max_global_series_per_selector.into_values()), [3]);
+}
+
+#[test]
 fn a_receiver_gets_only_the_limits_of_its_writes() {
     let file = "defaults: {ruler_alertmanager_client_config: {alertmanager_url: 'http://u:p@a'}}\n\
                 overrides: {a: {ingestion_rate: 5}, b: {ingestion_rate: 6}}";

@@ -1,9 +1,10 @@
 //! YAML as Prometheus reads and writes it.
 //!
-//! Prometheus reads its files with Go's `yaml.v2`, strictly: an unknown or repeated key is a mistake, `yes` is true, `010`
+//! Prometheus reads its configuration with Go's `yaml.v2`, strictly: an unknown or repeated key is a mistake, `yes` is true, `010`
 //! is eight, and a value that is null is not the default but empty. Users' files rely on this, so this crate does the same, on
 //! top of a standard YAML parser. It goes further in one thing: [`Reader`] collects *every* mistake with its line and its path,
-//! where Go often stops at the first.
+//! where Go often stops at the first. Rule files and the manifests of Kubernetes are read by other libraries, which merge mappings
+//! differently: see [`Library`].
 //!
 //! ```
 //! use std::time::Duration;
@@ -31,6 +32,7 @@
 mod collections;
 mod compose;
 mod encoding;
+mod merging;
 mod mistake;
 mod node;
 mod output;
@@ -44,6 +46,7 @@ mod writer;
 
 pub use compose::{SyntaxError, parse, parse_all, parse_single};
 pub use encoding::{decode, has_byte_order_mark};
+pub use merging::Library;
 pub use mistake::{Mistake, MistakeKind, Mistakes};
 pub use node::{Content, Node};
 pub use output::Output;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use model::NameScheme;
 use promql::ParseOptions;
-use yaml::{MistakeKind, Mistakes, Reader, record};
+use yaml::{Library, MistakeKind, Mistakes, Reader, record};
 
 use crate::check::check;
 use crate::mistake::Mistake;
@@ -87,6 +87,7 @@ pub struct FileOptions {
 /// Everything that is wrong with it.
 pub fn read_file(text: &str, options: &FileOptions) -> Result<RuleFile, Vec<Mistake>> {
     let Some(root) = yaml::parse(text).map_err(|error| misread(error.into()))? else { return Ok(RuleFile::default()) };
+    let root = Library::V3.resolve(&root);
     let mut reader = Reader::default();
     let mut file = RuleFile::default();
     reader.read(&root, &mut file);
@@ -131,6 +132,15 @@ mod tests {
                 .ends_with("invalid metric type \"rate\" in recording rule")
         );
         assert!(read("alert: A, metadata: {}").unwrap().ends_with("invalid field 'metadata' in alerting rule"));
+    }
+
+    #[test]
+    fn the_own_labels_of_a_rule_replace_the_inherited_ones() {
+        let text = "groups:\n- name: g\n  rules:\n  - &warning {alert: A, expr: up, labels: {severity: warning, route: ticket}}\n  \
+                    -\n  - {labels: {severity: critical}, <<: *warning, alert: B}\n";
+        let rules = read_file(text, &FileOptions::default()).unwrap().groups.remove(0).rules;
+        let labels = BTreeMap::from([("severity".to_owned(), "critical".to_owned())]);
+        assert_eq!(rules[1..], [RuleSpec { alert: "B".to_owned(), labels, ..rules[0].clone() }]);
     }
 
     #[test]

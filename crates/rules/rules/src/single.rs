@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use yaml::{At, Mistakes, Reader, record};
+use yaml::{At, Library, Mistakes, Reader, record};
 
 use crate::check::check_group;
 use crate::file::{FileOptions, GroupSpec, misread};
@@ -33,6 +33,7 @@ impl SingleGroup {
         let text = yaml::decode(bytes).map_err(|error| misread(error.into()))?;
         let empty = || vec![Mistake { line: 0, column: 0, message: "the rule group is empty".to_owned() }];
         let root = yaml::parse_single(&text).map_err(|error| misread(error.into()))?.ok_or_else(empty)?;
+        let root = Library::V3.resolve(&root);
         let mut reader = Reader::default();
         let mut group = Self::default();
         let mut mistakes = Vec::new();

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
-use yaml::Output;
+use yaml::{Library, Output};
 
 use crate::error::ReadError;
 
@@ -21,7 +21,7 @@ pub(crate) fn read(path: &Path) -> Result<Vec<Value>, ReadError> {
         let Some(root) = yaml::parse(&document).map_err(fail)?.filter(|root| !root.is_null()) else {
             continue;
         };
-        let object = json(&Output::from_node(&root));
+        let object = json(&Output::from_node(&Library::Kubernetes.resolve(&root)));
         match &object["items"] {
             Value::Array(items) => objects.extend(items.iter().cloned()),
             _ => objects.push(object),
