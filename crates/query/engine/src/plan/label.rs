@@ -42,12 +42,20 @@ pub(super) fn text_of(arg: &Expr) -> &str {
 
 /// The labels of the series that `absent` returns: those that a matching series would certainly have.
 ///
-/// Labels with several matchers, or with one other than `=`, are omitted.
+/// A label is omitted unless its only matcher with `=` is its last one. Prometheus' storage moves the matchers that only exclude series
+/// to the end before `absent` sees them. So `job!="a", job="b"` gives no label, and neither does `job="b", job!="a"`.
 pub(super) fn labels_of_absent(args: &[Expr]) -> Labels {
     let mut labels = LabelsBuilder::new();
     let Some(selector) = args.first().and_then(|arg| arg.without_parens().selector()) else { return Labels::empty() };
     let mut seen: Vec<&str> = Vec::new();
-    for matcher in selector.matchers.iter().filter(|matcher| !METADATA_LABELS.contains(&matcher.name())) {
+    let mut matchers =
+        Vec::from_iter(selector.matchers.iter().filter(|matcher| !METADATA_LABELS.contains(&matcher.name())));
+    let is_required = |name: &str| selector.matchers.iter().any(|it| it.name() == name && !it.matches_empty());
+    matchers.sort_by_key(|matcher| {
+        let is_negative = matches!(matcher.op(), MatchOp::NotEqual | MatchOp::NotRegex);
+        !is_required(matcher.name()) || is_negative && matcher.matches_empty()
+    });
+    for matcher in matchers {
         if matcher.op() == MatchOp::Equal && !seen.contains(&matcher.name()) {
             labels.set(matcher.name(), matcher.value());
             seen.push(matcher.name());
