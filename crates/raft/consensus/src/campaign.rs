@@ -8,7 +8,7 @@ use std::time::Duration;
 use model::{NodeId, ShardId};
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::Fatal;
-use openraft::raft::{TransferLeaderRequest, VoteRequest};
+use openraft::raft::{TransferLeaderRequest, VoteRequest, VoteResponse};
 use parking_lot::Mutex;
 use raftlog::{TypeConfig, Vote};
 use stdx::{Clock, Instant};
@@ -105,9 +105,23 @@ impl RaftGroup {
         self.status().voters.into_iter().filter(|voter| *voter != node).collect()
     }
 
-    /// Ends the leader lease, so that this replica can grant votes at once. The leader's next heartbeat renews the lease.
+    /// The refusal of a pre-vote, if the leader whose lease this replica has ended serves this replica again.
+    pub(crate) fn refusal_for_returned_leader(
+        &self,
+        request: &VoteRequest<TypeConfig>,
+    ) -> Option<VoteResponse<TypeConfig>> {
+        let leader = self.pace().returned_leader()?;
+        let is_present_leader = leader.committed && self.raft().metrics().borrow_watched().vote == leader;
+        // A leader that campaigns itself has given up its leadership.
+        let is_of_other_node = request.vote.leader_id.voted_for != leader.leader_id.voted_for;
+        (is_present_leader && is_of_other_node).then(|| VoteResponse::new(leader, None, false))
+    }
+
+    /// Ends the leader lease, so that this replica can grant votes at once. openraft never renews such a lease during the same
+    /// term, so [`Self::refusal_for_returned_leader`] takes its place.
     pub(crate) async fn end_lease(&self, leader: NodeId) {
         let vote = self.raft().metrics().borrow_watched().vote;
+        self.pace().note_end_of_lease(vote);
         // A leader sends the same message to its followers when it resigns. The target is no node, so no replica campaigns.
         let resigns = TransferLeaderRequest::new(vote, NO_NODE, None);
         if let Err(error) = self.raft().handle_transfer_leader(resigns).await {

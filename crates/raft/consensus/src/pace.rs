@@ -7,8 +7,10 @@ use futures::future::join_all;
 use model::NodeId;
 use openraft::Instant;
 use openraft::async_runtime::watch::WatchReceiver;
+use parking_lot::Mutex;
 use proto::raft::AppendReply;
 use proto::raft::append_reply::Result as Outcome;
+use raftlog::Vote;
 
 use crate::{Groups, RaftGroup, RaftRole};
 
@@ -52,12 +54,20 @@ impl Groups {
 pub(crate) struct Pace {
     has_contact: AtomicBool,
     silent_steps: AtomicU32,
+    /// The vote of the leader whose lease this replica has ended last.
+    ended_lease: Mutex<Option<Vote>>,
+    has_contact_since_lease_ended: AtomicBool,
 }
 
 impl Default for Pace {
     fn default() -> Self {
         let silent_steps = AtomicU32::new(SILENT_STEPS - STEPS_AT_FIRST);
-        Self { has_contact: AtomicBool::new(false), silent_steps }
+        Self {
+            has_contact: AtomicBool::new(false),
+            silent_steps,
+            ended_lease: Mutex::default(),
+            has_contact_since_lease_ended: AtomicBool::new(false),
+        }
     }
 }
 
@@ -72,6 +82,23 @@ impl Pace {
     /// Records contact to the leader.
     pub(crate) fn note_contact(&self) {
         self.has_contact.store(true, Ordering::Relaxed);
+        self.has_contact_since_lease_ended.store(true, Ordering::Relaxed);
+    }
+
+    /// Records that this replica has ended the lease of the leader with a vote.
+    pub(crate) fn note_end_of_lease(&self, leader: Vote) {
+        *self.ended_lease.lock() = Some(leader);
+        self.has_contact_since_lease_ended.store(false, Ordering::Relaxed);
+    }
+
+    /// The vote of a leader whose lease this replica has ended, if that leader has been in contact since, and still is.
+    pub(crate) fn returned_leader(&self) -> Option<Vote> {
+        let is_in_contact = self.has_contact.load(Ordering::Relaxed) || self.silent_steps() < SILENT_STEPS;
+        if is_in_contact && self.has_contact_since_lease_ended.load(Ordering::Relaxed) {
+            *self.ended_lease.lock()
+        } else {
+            None
+        }
     }
 
     /// Takes a step. Returns whether there was contact to the leader recently.

@@ -38,7 +38,9 @@ impl RaftGroup {
                     {
                         return Err(Refusal("this replica is the better candidate".to_owned()));
                     }
-                    let reply = match self.withheld_vote(&request).await? {
+                    let for_leader =
+                        if slow_leader.is_none() { self.refusal_for_returned_leader(&request) } else { None };
+                    let reply = match self.withheld_vote(&request).await?.or(for_leader) {
                         Some(withheld) => withheld,
                         None => self.raft().pre_vote(request).await?,
                     };

@@ -77,15 +77,19 @@ async fn a_leader_whose_connections_broke_is_replaced_before_the_election_timeou
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_survives_the_loss_of_its_connection_to_one_follower() {
+async fn a_leader_survives_the_loss_of_its_connection_to_each_follower_in_turn() {
     let cluster = Cluster::new(3).await;
     cluster.propose(&["a"], None).await;
     let leader = cluster.leader(None).await;
     let term = leader.group.status().term;
-    let follower = cluster.nodes.iter().find(|node| node.id != leader.id).unwrap();
-    follower.group.campaign_against(leader.id, &stdx::Clock::system()).await;
-    tokio::time::sleep(Timing::default().election_timeout * 4).await;
-    assert_eq!((leader.group.status().role, leader.group.status().term), (RaftRole::Leader, term));
+    for follower in cluster.nodes.iter().filter(|node| node.id != leader.id).cycle().take(4) {
+        follower.group.campaign_against(leader.id, &stdx::Clock::system()).await;
+        tokio::time::sleep(Timing::default().election_timeout * 4).await;
+        assert_eq!((leader.group.status().role, leader.group.status().term), (RaftRole::Leader, term));
+    }
+    // The followers protect only a leader that serves them.
+    cluster.wires.set_down(leader.id, true);
+    cluster.propose(&["b"], Some(leader.id)).await;
 }
 
 #[tokio::test(start_paused = true)]
