@@ -21,6 +21,10 @@ const STAGGER: Duration = Duration::from_millis(100);
 const TRIES: u32 = 3;
 /// How long the appends of a slow leader wait after a pre-vote: until the next campaign has reached this replica.
 const HOLD: Duration = Duration::from_secs(1);
+/// The candidate and the voter each sync their vote, and each may have to wait for another sync first.
+const SYNCS_PER_ELECTION: u32 = 4;
+/// How long an election may take on slow disks.
+pub(crate) const LONGEST_ELECTION: Duration = Duration::from_secs(10);
 
 /// Holds back the appends of a leader that is being replaced. If the log grew, each request for a vote would be outdated on arrival.
 pub(crate) struct AppendHold {
@@ -99,6 +103,23 @@ impl RaftGroup {
         let rank = |node| Reverse(rank_of(node, &candidates, self.id()));
         let can_win = self.promised().is_none() && request.vote.leader_id.term <= vote.leader_id.term + 1;
         Ok(!can_win || (request.last_log_id, rank(other)) > (own_last, rank(self.own_id())))
+    }
+
+    /// Whether this replica has voted in an election whose syncs may not have ended yet. `sync_time` is that of this node's disk.
+    ///
+    /// If syncs take as long as the election timeout, the timeouts of all replicas expire during each election. Without a pause, the
+    /// replicas would then campaign together again and again, and split each vote.
+    pub(crate) async fn awaits_election(&self, sync_time: Duration) -> bool {
+        let election_time = (sync_time * SYNCS_PER_ELECTION).min(LONGEST_ELECTION);
+        // On a quick disk, an election has ended before the next candidate's turn.
+        if election_time < STAGGER {
+            return false;
+        }
+        let voted_at = self
+            .raft()
+            .with_raft_state(|state| state.vote_last_modified().filter(|_| !state.vote_ref().committed))
+            .await;
+        voted_at.is_ok_and(|voted_at| voted_at.is_some_and(|time| openraft::Instant::elapsed(&time) < election_time))
     }
 
     fn voters_without(&self, node: NodeId) -> BTreeSet<NodeId> {

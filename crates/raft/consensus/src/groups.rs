@@ -58,6 +58,9 @@ impl Groups {
                 reply::Reply::Following(self.receive_heartbeat(&heartbeat))
             }
             (_, Some(Ask::Probe(probe))) => reply::Reply::Probe(self.receive_probe(probe)),
+            (Some(group), Some(Ask::PreVote(_))) if group.awaits_election(self.sync_time()).await => {
+                reply::Reply::Refused("the last election may still succeed".to_owned())
+            }
             (Some(group), Some(ask @ (Ask::PreVote(_) | Ask::Vote(_)))) => {
                 group.call(ask, self.slow_leader_of(&group)).await
             }

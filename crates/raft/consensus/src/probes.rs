@@ -136,7 +136,7 @@ impl Groups {
         !self.probes().complaints.lock().is_unreachable(node, self.clock().now())
     }
 
-    fn sync_time(&self) -> Duration {
+    pub(crate) fn sync_time(&self) -> Duration {
         self.probes().sync_times.lock().expected(self.clock().now())
     }
 }

@@ -23,6 +23,7 @@ use stdx::Clock;
 
 use super::{AppendStream, Network, Unreachable, send_snapshot};
 use crate::SnapshotFolder;
+use crate::campaign::LONGEST_ELECTION;
 use crate::retention::Retention;
 use crate::snapshot::SnapshotData;
 use crate::status::count_of;
@@ -64,8 +65,9 @@ impl Peer {
         }
     }
 
-    async fn ask_for_vote(&self, ask: Ask, option: &RPCOption) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        match self.call(ask, option.soft_ttl()).await? {
+    async fn ask_for_vote(&self, ask: Ask) -> Result<VoteResponse<TypeConfig>, RpcError> {
+        // openraft suggests a limit below the election timeout. But a voter syncs its vote before it replies, and a late reply counts.
+        match self.call(ask, LONGEST_ELECTION).await? {
             Told::Vote(reply) => wire::vote_reply_from_proto(&reply).map_err(malformed),
             _ => Err(malformed(WireError("the reply to a vote request has another type".to_owned()))),
         }
@@ -108,17 +110,17 @@ impl RaftNetworkV2<TypeConfig> for Peer {
     async fn vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.ask_for_vote(Ask::Vote(wire::vote_request_to_proto(&request)), &option).await
+        self.ask_for_vote(Ask::Vote(wire::vote_request_to_proto(&request))).await
     }
 
     async fn pre_vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.ask_for_vote(Ask::PreVote(wire::vote_request_to_proto(&request)), &option).await
+        self.ask_for_vote(Ask::PreVote(wire::vote_request_to_proto(&request))).await
     }
 
     async fn full_snapshot(

@@ -194,6 +194,8 @@ pub(crate) async fn open_replica(
 ) -> Group<Words> {
     let tasks = Tasks::new();
     let network = network(node, wires);
+    let groups = Groups::new(Clock::system());
+    let log = groups.timed_log(log);
     let mut env = GroupEnv {
         node,
         timing: Timing::default(),
@@ -209,7 +211,6 @@ pub(crate) async fn open_replica(
     };
     adjust(&mut env);
     let group = Group::open(SHARD, Words::default(), folder, env).await.unwrap();
-    let groups = Groups::new(Clock::system());
     groups.insert(&group);
     let paced = groups.clone();
     tasks.spawn_until_stopped("raft-pace", async move { paced.pace(Timing::default().heartbeat).await });

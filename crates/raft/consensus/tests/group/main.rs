@@ -9,6 +9,7 @@ mod lagging;
 mod long_links;
 mod overlaps;
 mod raft_over_grpc;
+mod slow_disks;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
