@@ -39,7 +39,7 @@ defaultClusterLabel: true
 
 # eks: kubeScheduler and kubeControllerManager are scraped through the API server, where Amazon EKS has their metrics.
 platform: ""
-# The family of the pods' first addresses: IPv4 or IPv6.
+# Not needed, and accepted for earlier values files: the chart works with the pod addresses of IPv4 and of IPv6.
 ipFamily: IPv4
 
 crds:

@@ -162,3 +162,12 @@ grafana:
         }
     }
 }
+
+#[test]
+fn pods_with_ipv6_addresses_need_no_value() {
+    let Some(release) = Release::new("") else { return };
+    assert!(release.manifest.contains("--cluster.listen-address=[$(POD_IP)]:9094"));
+    assert_eq!(release.manifest.matches("$(POD_IP)").count(), release.manifest.matches("[$(POD_IP)]").count());
+    assert_eq!(release.variable("-ingester", "RINGWOOD_GRPC_LISTEN_ADDRESS"), ":9095");
+    assert_eq!(release.variable("-scraper", "RINGWOOD_WEB_LISTEN_ADDRESS"), ":9090");
+}

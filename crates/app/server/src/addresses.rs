@@ -1,5 +1,6 @@
 //! The addresses and the name by which others know this process.
 
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result};
@@ -27,7 +28,16 @@ pub(crate) fn http_address(flags: &ServerFlags) -> String {
 }
 
 fn host_and_port(flags: &ServerFlags) -> String {
-    flags.web.advertise_address.clone().unwrap_or_else(|| reachable(flags.web.listen_address()))
+    flags.web.advertise_address.as_deref().map_or_else(|| reachable(flags.web.listen_address()), without_ipv4_brackets)
+}
+
+/// Turns `[10.0.0.1]:9090` into `10.0.0.1:9090`. A template that serves IPv4 and IPv6 always writes the brackets, but a URL may have
+/// them only around an IPv6 address.
+fn without_ipv4_brackets(address: &str) -> String {
+    match address.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
+        Some((host, rest)) if host.parse::<Ipv4Addr>().is_ok() => format!("{host}{rest}"),
+        _ => address.to_owned(),
+    }
 }
 
 /// The external URL of this process.
@@ -66,4 +76,15 @@ fn hostname() -> String {
 pub(crate) fn web_security(flags: &ServerFlags) -> Result<Option<WebSecurity>> {
     let load = |file: &PathBuf| WebSecurity::load(file, Clock::system()).context("--web.config.file");
     flags.web.config_file.as_ref().map(load).transpose()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_address_of_ipv6_keeps_its_brackets() {
+        let addresses = ["[10.0.0.1]:9090/prefix", "[fd00::1]:9090", "host:9090"];
+        assert_eq!(addresses.map(without_ipv4_brackets), ["10.0.0.1:9090/prefix", "[fd00::1]:9090", "host:9090"]);
+    }
 }

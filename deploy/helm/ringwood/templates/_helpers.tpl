@@ -129,9 +129,9 @@ annotations:
 http://{{ include "ringwood.fullname" . }}.{{ include "ringwood.namespace" . }}.svc:{{ .Values.prometheus.service.port }}{{ include "ringwood.routePrefix" . }}
 {{- end -}}
 
-{{/* The address of a pod as the host of a URL. */}}
+{{/* The address of a pod before a port. IPv6 needs the brackets, and all programs of the chart also accept them around IPv4. */}}
 {{- define "ringwood.podHost" -}}
-{{- eq (toString .Values.ipFamily) "IPv6" | ternary "[$(POD_IP)]" "$(POD_IP)" -}}
+[$(POD_IP)]
 {{- end -}}
 
 {{/* The security context of a container. */}}

@@ -22,7 +22,7 @@
 {{- $name := printf "%s-metrics-api" (include "ringwood.fullname" .) -}}
 {{- $port := int ($own.port | default 6443) -}}
 args:
-  - --metrics-api.listen-address={{ eq (toString .Values.ipFamily) "IPv6" | ternary "[::]" "" }}:{{ $port }}
+  - --metrics-api.listen-address=:{{ $port }}
   - --metrics-api.apis={{ include "ringwood.metricsApis" . }}
   - --metrics-api.tls-cert=/etc/metrics-api/tls/tls.crt
   - --metrics-api.tls-key=/etc/metrics-api/tls/tls.key

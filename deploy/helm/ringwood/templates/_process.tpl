@@ -46,9 +46,8 @@ spec:
         {{- /* These are variables, so that extraArgs and extraEnv can override them. */}}
         {{- $spec := $values.prometheus.prometheusSpec }}
         {{- $defaults := dict "LOG_LEVEL" $spec.logLevel "LOG_FORMAT" $spec.logFormat "ENABLE_FEATURE" (join "," ($spec.enableFeatures | default list)) }}
-        {{- if eq (toString $values.ipFamily) "IPv6" }}
-        {{- $defaults = merge $defaults (dict "WEB_LISTEN_ADDRESS" "[::]:9090" "GRPC_LISTEN_ADDRESS" "[::]:9095") }}
-        {{- end }}
+        {{- /* An address without a host stands for IPv4 and IPv6. */}}
+        {{- $defaults = merge $defaults (dict "WEB_LISTEN_ADDRESS" ":9090" "GRPC_LISTEN_ADDRESS" ":9095") }}
         {{- if $hasAccess }}
         {{- $defaults = merge $defaults (dict "ACCESS_FILE" (printf "/etc/access/%s" $accessFile) "HTTP_CONFIG_FILE" "/etc/access/client.yml") }}
         {{- end }}
