@@ -556,7 +556,7 @@ networkPolicy:
     # Further peers that may, such as an Ingress controller: entries of a NetworkPolicy's `from`.
     from: []
 openshift:
-  # OpenShift assigns user IDs.
+  # OpenShift assigns the user IDs of all pods. node-exporter takes the port 9110 in place of 9100, which OpenShift uses itself.
   enabled: false
 # Objects to install with the release.
 extraManifests: []

@@ -171,3 +171,12 @@ fn pods_with_ipv6_addresses_need_no_value() {
     assert_eq!(release.variable("-ingester", "RINGWOOD_GRPC_LISTEN_ADDRESS"), ":9095");
     assert_eq!(release.variable("-scraper", "RINGWOOD_WEB_LISTEN_ADDRESS"), ":9090");
 }
+
+#[test]
+fn on_openshift_node_exporter_has_no_fixed_user_and_a_free_port() {
+    for (values, port) in [("", 9110), ("nodeExporter: {port: 9200}", 9200)] {
+        let Some(release) = Release::new(&format!("openshift: {{enabled: true}}\n{values}")) else { return };
+        assert_eq!(release.pod("-node-exporter")["securityContext"], json!({"runAsNonRoot": true}));
+        assert_eq!(release.container("-node-exporter")["ports"][0]["containerPort"], port);
+    }
+}

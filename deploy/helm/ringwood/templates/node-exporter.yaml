@@ -9,6 +9,8 @@
 {{- $name := printf "%s-node-exporter" (include "ringwood.fullname" .) }}
 {{- $object := dict "root" . "component" "node-exporter" "name" $name "namespace" $theirs.namespaceOverride "own" $own "onAllNodes" true }}
 {{- $port := eq (int $own.port) 9100 | ternary (($theirs.service).port | default 9100) $own.port | int }}
+{{- /* The node-exporter of OpenShift has the ports 9100 and 9101 of each node. */}}
+{{- if and .Values.openshift.enabled (eq $port 9100) }}{{ $port = 9110 }}{{ end }}
 {{- $host := include "ringwood.isOn" ($theirs.service).listenOnAllInterfaces | empty | ternary (include "ringwood.podHost" .) "" }}
 {{- $hasRoot := include "ringwood.isOn" ($theirs.hostRootFsMount).enabled }}
 {{- $proxy := and ($theirs.kubeRBACProxy).enabled $theirs.kubeRBACProxy }}
@@ -68,7 +70,9 @@ spec:
       hostNetwork: {{ ne (toString $theirs.hostNetwork) "false" }}
       hostPID: {{ ne (toString $theirs.hostPID) "false" }}
       securityContext:
-        {{- mergeOverwrite (dict "runAsNonRoot" true "runAsUser" 65534 "runAsGroup" 65534) ($theirs.securityContext | default dict) | toYaml | nindent 8 }}
+        {{- $user := dict "runAsNonRoot" true }}
+        {{- if not .Values.openshift.enabled }}{{ $user = merge $user (dict "runAsUser" 65534 "runAsGroup" 65534) }}{{ end }}
+        {{- mergeOverwrite $user ($theirs.securityContext | default dict) | toYaml | nindent 8 }}
       {{- include "ringwood.scheduling" $object | indent 6 }}
       containers:
         - name: node-exporter
