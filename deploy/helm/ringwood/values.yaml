@@ -259,6 +259,8 @@ querier:
   extraConfig: {}
   # Each client of the queriers may delete series and make snapshots. prometheusSpec.enableAdminAPI does not allow that.
   enableAdminAPI: false
+  # Queriers accept metrics of OpenTelemetry by gRPC, on the port 4317 of their Service.
+  enableOTLPOverGRPC: false
   # Selectors for the series `up` of pushing sites that rules never wait for: ['{cluster=~"laptop-.*"}'].
   neverWaitFor: []
   tenantRules:

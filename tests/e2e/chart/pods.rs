@@ -180,3 +180,18 @@ fn on_openshift_node_exporter_has_no_fixed_user_and_a_free_port() {
         assert_eq!(release.container("-node-exporter")["ports"][0]["containerPort"], port);
     }
 }
+
+#[test]
+fn the_port_for_otlp_over_grpc_is_opened_on_the_whole_way() {
+    let Some(release) = Release::new("{querier: {enableOTLPOverGRPC: true}, networkPolicy: {enabled: true}}") else {
+        return;
+    };
+    let container = release.container("");
+    assert!(items(&container["args"]).any(|argument| argument == "--otlp.grpc.listen-address=:4317"));
+    assert_eq!(with(&container["ports"], "name", "otlp-grpc")["containerPort"], 4317);
+    assert_eq!(with(&release.object("Service", "")["spec"]["ports"], "targetPort", "otlp-grpc")["port"], 4317);
+    assert!(
+        items(&release.object("NetworkPolicy", "")["spec"]["ingress"])
+            .any(|rule| rule["ports"][0]["port"] == "otlp-grpc")
+    );
+}

@@ -1,6 +1,6 @@
 {{/* The ways to a component's HTTP port. */}}
 
-{{/* A Service. Arguments: root, component, name, service, port; optional: the default nodePort. */}}
+{{/* A Service. Arguments: root, component, name, service, port; optional: the default nodePort, otherPorts. */}}
 {{- define "ringwood.service" -}}
 {{- $service := .service | default dict -}}
 {{- $type := $service.type | default "ClusterIP" -}}
@@ -37,6 +37,9 @@ spec:
       {{- with and (ne $type "ClusterIP") ($service.nodePort | default (and (eq $type "NodePort") (not $isEarlier) .nodePort)) }}
       nodePort: {{ . }}
       {{- end }}
+    {{- range .otherPorts }}
+    - {{ toJson . }}
+    {{- end }}
 {{- end -}}
 
 {{/* Whether tools that search for a Prometheus find the queriers. A release with the operator's Service has taken its place. */}}

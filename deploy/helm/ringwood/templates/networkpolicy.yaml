@@ -12,6 +12,9 @@ spec:
       app.kubernetes.io/instance: {{ .Release.Name }}
   ingress:
     - ports: [{port: http-web}]
+    {{- if .Values.querier.enableOTLPOverGRPC }}
+    - ports: [{port: otlp-grpc}]
+    {{- end }}
     {{- if include "ringwood.metricsApis" . }}
     # No selector fits the API server. The port checks its certificate.
     - ports: [{port: metrics-api}]

@@ -33,6 +33,13 @@
 {{- if or $spec.enableRemoteWriteReceiver (has "remote-write-receiver" $features) }}
 {{- $args = append $args "--web.enable-remote-write-receiver" }}
 {{- end }}
+{{- $ports := list }}
+{{- $servicePorts := list }}
+{{- if $own.enableOTLPOverGRPC }}
+{{- $args = append $args "--otlp.grpc.listen-address=:4317" }}
+{{- $ports = list (dict "name" "otlp-grpc" "containerPort" 4317) }}
+{{- $servicePorts = list (dict "name" "otlp-grpc" "port" 4317 "targetPort" "otlp-grpc") }}
+{{- end }}
 {{- if $own.enableAdminAPI }}
 {{- $args = append $args "--web.enable-admin-api" }}
 {{- end }}
@@ -64,7 +71,7 @@
 {{- $_ := set $files "volumes" (append $files.volumes (set $rules "name" "default-rules")) }}
 {{- $_ := set $files "mounts" (append $files.mounts (dict "name" "default-rules" "mountPath" "/etc/ringwood-rules" "readOnly" true)) }}
 {{- end }}
-{{- $process := merge (dict "args" $args "defaults" $defaults "usesBucket" true "checksum" $checksum "prefix" $prefix) $files $object }}
+{{- $process := merge (dict "args" $args "ports" $ports "defaults" $defaults "usesBucket" true "checksum" $checksum "prefix" $prefix) $files $object }}
 {{- if include "ringwood.metricsApis" . }}
 {{- range $key, $items := include "ringwood.metricsApiPod" . | fromYaml }}{{ $_ := set $process $key (concat (get $process $key | default list) $items) }}{{ end }}
 {{- /* Invalid rules stop the rollout, instead of the next restart. */}}
@@ -77,7 +84,7 @@
 {{- $labels := dict "operated-prometheus" "true" "headlamp-prometheus" "true" "app" "prometheus-prometheus" }}
 {{- $_ := set $labelled "labels" (merge (dict) ($service.labels | default dict) $labels) }}
 {{- end }}
-{{ include "ringwood.service" (merge (dict "service" $labelled "port" 9090 "nodePort" 30090) $object) }}
+{{ include "ringwood.service" (merge (dict "service" $labelled "port" 9090 "nodePort" 30090 "otherPorts" $servicePorts) $object) }}
 ---
 {{- range $service.aliases }}
 {{ include "ringwood.service" (merge (dict "name" . "service" (pick $service "port" "annotations") "port" 9090) $object) }}
