@@ -2,11 +2,14 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::process::Command;
 
 use stdx::{Clock, Rng};
+use tempfile::TempDir;
 
 use crate::cluster::{TIMEOUT, wait_until};
-use crate::http::post_with;
+use crate::http::{get_json, post_with};
+use crate::net::{SmallDisk, enter};
 use crate::remote_write::{compress, encode_series};
 use crate::running::Running;
 
@@ -48,4 +51,27 @@ fn dropped_segments_do_not_stay_mapped() {
         push(port);
         mapped_segments(&running).iter().all(|path| !at_start.contains(path)).then_some(())
     });
+}
+
+#[test]
+fn a_percentage_of_the_disk_replaces_the_size_limit() {
+    if !enter("disk_space::a_percentage_of_the_disk_replaces_the_size_limit") {
+        return;
+    }
+    let (folder, disk) = small_disk();
+    fs::write(folder.path().join("prometheus.yml"), "storage: {tsdb: {retention: {size: 1TB, percentage: 75}}}")
+        .unwrap();
+    let (running, port) = Running::single(folder.path(), &["--config.file=prometheus.yml"]);
+    assert_eq!(get_json(port, "/api/v1/status/runtimeinfo").unwrap()["data"]["storageRetention"], "100y or 48MiB");
+    drop(running);
+    disk.remove();
+}
+
+/// A folder whose data directory is a disk of 64 MiB. Needs the namespaces of [`enter`].
+fn small_disk() -> (TempDir, SmallDisk) {
+    assert!(Command::new("ip").args(["link", "set", "lo", "up"]).status().unwrap().success());
+    let folder = tempfile::tempdir().unwrap();
+    fs::create_dir(folder.path().join("data")).unwrap();
+    let disk = SmallDisk::put_below(&folder.path().join("data"), "64m");
+    (folder, disk)
 }

@@ -50,12 +50,13 @@ const DEFAULTS_OF_JOBS: [&str; 14] = [
 const NOT_VARIED: [&str; 7] = [
     // The job changes with `global`.
     "/scrape_configs",
+    // A percentage would replace the size, so it has its own test in `disk_space`.
+    "/storage/tsdb/retention/percentage",
     // These have no effect.
     "/global/scrape_failure_log_file",
     "/runtime/gogc",
     "/storage/tsdb/chunk_encoding",
     "/storage/tsdb/out_of_order_time_window_ms",
-    "/storage/tsdb/retention/percentage",
     "/storage/tsdb/stale_series_compaction_threshold",
 ];
 

@@ -80,6 +80,8 @@ impl ExemplarStorage {
 struct RetentionSettings {
     /// The limits of the command line, which apply where the configuration has none.
     of_flags: Limits,
+    /// The folder of the bucket; `None` for an object store.
+    bucket_folder: Option<PathBuf>,
     /// The limits for the ingester of this process, if it has one.
     limits: watch::Sender<Option<Limits>>,
 }
@@ -89,8 +91,26 @@ impl RetentionSettings {
         let written = loaded.config.storage.tsdb.as_ref().and_then(|tsdb| tsdb.retention.as_ref());
         let time = written.map(|retention| retention.time).filter(|time| !time.is_zero());
         let size = written.and_then(|retention| u64::try_from(retention.size.0).ok()).filter(|size| *size > 0);
-        let limits = Limits { time: time.or(self.of_flags.time), size: size.map(ByteSize).or(self.of_flags.size) };
+        // As in Prometheus, a percentage takes precedence over a size.
+        let percentage = written.map(|retention| retention.percentage).filter(|percentage| *percentage > 0.0);
+        let size = percentage.and_then(|percentage| self.share_of_disk(percentage)).or(size.map(ByteSize));
+        let limits = Limits { time: time.or(self.of_flags.time), size: size.or(self.of_flags.size) };
         self.limits.send_if_modified(|known| known.replace(limits) != Some(limits));
+    }
+
+    /// A percentage of the disk that has the bucket; `None`, with a warning, if the size of that disk is not known.
+    fn share_of_disk(&self, percentage: f64) -> Option<ByteSize> {
+        let why = match self.bucket_folder.as_ref().map(rustix::fs::statvfs) {
+            Some(Ok(disk)) if disk.f_blocks > 0 => {
+                let disk_bytes = disk.f_blocks.saturating_mul(disk.f_frsize);
+                return Some(ByteSize((disk_bytes as f64 * percentage / 100.0) as u64));
+            }
+            Some(Ok(_)) => "the file system of the bucket reports no size".to_owned(),
+            Some(Err(error)) => format!("can't measure the disk of the bucket: {error}"),
+            None => "the bucket of this process is no folder, so it has no capacity".to_owned(),
+        };
+        tracing::warn!(why, "storage.tsdb.retention.percentage has no effect: set storage.tsdb.retention.size instead");
+        None
     }
 }
 
@@ -152,7 +172,11 @@ impl Settings {
                 is_on: flags.enables("exemplar-storage"),
                 limit: process.max_exemplars.clone(),
             },
-            retention: RetentionSettings { of_flags: flags.storage.retention(), limits: process.retention.clone() },
+            retention: RetentionSettings {
+                of_flags: flags.storage.retention(),
+                bucket_folder: bucket::folder_of(process.bucket.url()).map(PathBuf::from),
+                limits: process.retention.clone(),
+            },
             last_success,
             last_success_time,
         };

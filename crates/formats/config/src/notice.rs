@@ -37,7 +37,6 @@ const INACTIVE: &[&str] = &[
     "alerting.alertmanagers.*_sd_configs",
     "alerting.alertmanagers.sigv4",
     "storage.tsdb.chunk_encoding",
-    "storage.tsdb.retention.percentage",
     "storage.tsdb.stale_series_compaction_threshold",
     "scrape_configs.*_sd_configs",
     // References to secrets in a secret manager.
