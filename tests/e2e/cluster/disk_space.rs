@@ -8,9 +8,9 @@ use stdx::{Clock, Rng};
 use tempfile::TempDir;
 
 use crate::cluster::{TIMEOUT, wait_until};
-use crate::http::{get_json, post_with};
+use crate::http::{get_json, post_with, query};
 use crate::net::{SmallDisk, enter};
-use crate::remote_write::{compress, encode_series};
+use crate::remote_write::{compress, encode_series, write};
 use crate::running::Running;
 
 /// Pushes ten random samples for each of 500 series. The process may refuse them while it starts.
@@ -63,6 +63,36 @@ fn a_percentage_of_the_disk_replaces_the_size_limit() {
         .unwrap();
     let (running, port) = Running::single(folder.path(), &["--config.file=prometheus.yml"]);
     assert_eq!(get_json(port, "/api/v1/status/runtimeinfo").unwrap()["data"]["storageRetention"], "100y or 48MiB");
+    drop(running);
+    disk.remove();
+}
+
+#[test]
+fn a_single_process_starts_on_a_full_disk_and_stores_samples_once_there_is_room() {
+    if !enter("disk_space::a_single_process_starts_on_a_full_disk_and_stores_samples_once_there_is_room") {
+        return;
+    }
+    let (folder, disk) = small_disk();
+    let start = || Running::single(folder.path(), &["--web.enable-remote-write-receiver"]);
+    let push = |port, name| write(port, &[("__name__", name)], &[(1.0, Clock::system().wall_ms())], &[]);
+    let has_reserve = || folder.path().join("data/reserve").metadata().is_ok_and(|file| file.len() > 0).then_some(());
+    let (running, port) = start();
+    wait_until("a sample is stored", TIMEOUT, || (push(port, "before").0 == 204).then_some(()));
+    wait_until("the reserve is set aside", TIMEOUT, has_reserve);
+    drop(running);
+    disk.fill();
+
+    // A service manager restarts the process again and again.
+    for _ in 0..2 {
+        drop(start());
+    }
+    let (running, port) = start();
+    wait_until("the sample is read", TIMEOUT, || query(port, "before")["data"]["result"].get(0).cloned());
+    let (status, message) = push(port, "refused");
+    assert!(status == 503 && message.contains("no space left on the disk"), "{status}: {message}");
+    disk.make_room();
+    wait_until("a sample is stored again", TIMEOUT, || (push(port, "after").0 == 204).then_some(()));
+    wait_until("the reserve is set aside again", TIMEOUT, has_reserve);
     drop(running);
     disk.remove();
 }

@@ -175,9 +175,12 @@ async fn append_one(
     request: ingest::AppendRequest,
     forbidden: Forbidden,
 ) -> ingest::AppendReply {
-    if request.is_relayed
-        && let Some(busy) = refusal_of_edges(gate.admission().await)
-    {
+    let busy = match replicas.refusal_of_samples() {
+        Some(reason) => Some(ingest::Busy { reason, needs_operator: true }),
+        None if request.is_relayed => refusal_of_edges(gate.admission().await),
+        None => None,
+    };
+    if let Some(busy) = busy {
         return ingest::AppendReply {
             sequence: request.sequence,
             reply: Some(Reply::Busy(busy)),

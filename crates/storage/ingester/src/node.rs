@@ -352,6 +352,11 @@ impl Ingester {
         self.replicas.budget().set_refusal(resource, reason);
     }
 
+    /// Makes the shards that this node leads refuse all samples, with a message; `None` ends that. Senders keep and repeat them.
+    pub fn refuse_samples(&self, reason: Option<String>) {
+        self.replicas.set_refusal_of_samples(reason);
+    }
+
     /// Changes the memory of the heads above which new series are refused.
     pub fn set_memory_limit(&self, limit_bytes: u64) {
         self.replicas.budget().set_limit(limit_bytes);

@@ -82,11 +82,26 @@ pub(crate) struct Replicas {
     open: RwLock<BTreeMap<ShardId, Arc<Replica>>>,
     /// Shards that will be rebuilt on this node, and whose old data are removed.
     dropped: Mutex<BTreeSet<ShardId>>,
+    /// Why the node stores no samples.
+    refusal_of_samples: RwLock<Option<String>>,
 }
 
 impl Replicas {
     pub(crate) fn new(env: ReplicasEnv) -> Arc<Self> {
-        Arc::new(Self { env, open: RwLock::default(), dropped: Mutex::default() })
+        Arc::new(Self {
+            env,
+            open: RwLock::default(),
+            dropped: Mutex::default(),
+            refusal_of_samples: RwLock::default(),
+        })
+    }
+
+    pub(crate) fn refusal_of_samples(&self) -> Option<String> {
+        self.refusal_of_samples.read().clone()
+    }
+
+    pub(crate) fn set_refusal_of_samples(&self, reason: Option<String>) {
+        *self.refusal_of_samples.write() = reason;
     }
 
     pub(crate) fn get(&self, shard: ShardId) -> Option<Arc<Replica>> {

@@ -179,7 +179,14 @@ impl Writer {
         }
         // After the limit the samples may still be delivered. The client repeats them.
         let stored = self.clock.timeout(LIMIT, self.store(tenant, written, options)).await;
-        let mut rejections = stored.ok_or_else(|| unavailable("the shards did not answer in time"))??;
+        let mut rejections = stored.ok_or_else(|| {
+            let refusals = self.client.refusals();
+            unavailable(&if refusals.is_empty() {
+                "the shards did not answer in time".to_owned()
+            } else {
+                refusals.join(" ")
+            })
+        })??;
         // Clients get the words of Prometheus.
         reword(&mut rejections, COLLIDING_SAMPLE, OUT_OF_ORDER_SAMPLE);
         self.count_by_site(&self.expired_samples, tenant, expired(&rejections));

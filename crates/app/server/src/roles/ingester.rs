@@ -3,6 +3,7 @@
 //! Needs the data directory, the bucket and `--grpc.listen-address`. Starts the Raft log, the replicas of this node, the
 //! measurement of their files, and the import of a former Prometheus.
 
+mod disk_reserve;
 mod disk_usage;
 mod location;
 mod scaling;
@@ -49,6 +50,7 @@ pub(crate) struct IngesterRole {
 impl IngesterRole {
     /// Returns when the node belongs to a cluster.
     pub(super) async fn start(process: &Process) -> Result<Self> {
+        disk_reserve::release(process)?;
         let scaling = Scaling::of(process)?.map(Arc::new);
         let has_run = process.flags.storage.path.join("node").try_exists().context("--storage.path")?;
         let tenants_file =
@@ -71,6 +73,7 @@ impl IngesterRole {
             None => ingester.configure_shards(shards, true),
         }
         if process.flags.is_single_process() {
+            disk_reserve::keep(process, ingester.clone());
             let socket = Socket(process.flags.storage.path.clone());
             if let Err(error) = socket.forward(process.nodes.net().clone(), IN_MEMORY_ADDRESS, &process.tasks) {
                 tracing::warn!(%error, "can't create the socket in the data directory; imports, deletions and backups by command need it");
