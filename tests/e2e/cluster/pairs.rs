@@ -100,6 +100,40 @@ fn the_last_failed_scrape_of_a_pair_is_stored_when_its_receiver_stops() {
 }
 
 #[test]
+fn the_paths_of_a_kubelet_have_their_own_elections() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("empty.yml"), "scrape_configs: []\n").unwrap();
+    let flags = ["--config.file=empty.yml", "--storage.path=data", "--web.enable-remote-write-receiver"];
+    let (_receiver, port) = Running::single(folder.path(), &flags);
+    let start_ms = stdx::Clock::system().wall_ms() - 400_000;
+    for minute in 0..5 {
+        // The path `cadvisor` fails for both replicas from the third minute on.
+        let cadvisor = f64::from(u8::from(minute < 2));
+        for (replica, path, second, up) in [
+            ("a", "own", 0, 1.0),
+            ("a", "cadvisor", 10, cadvisor),
+            ("b", "own", 15, 1.0),
+            ("b", "cadvisor", 25, cadvisor),
+        ] {
+            let labels = [
+                ("__name__", "up"),
+                ("__replica__", replica),
+                ("cluster", "east"),
+                ("instance", "a"),
+                ("job", "kubelet"),
+                ("metrics_path", path),
+            ];
+            assert_eq!(write(port, &labels, &[(up, start_ms + (minute * 60 + second) * 1000)], &[]).0, 204);
+        }
+    }
+    let of_first_replica = Vec::from_iter((0..5).map(|minute| start_ms + minute * 60_000));
+    assert_eq!(times(port, "up%7Bmetrics_path=%22own%22%7D"), of_first_replica);
+    wait_until("the failure is stored", TIMEOUT, || {
+        query(port, "up{metrics_path='cadvisor'} == 0")["data"]["result"].get(0).cloned()
+    });
+}
+
+#[test]
 fn if_both_replicas_fail_a_killed_receiver_loses_neither_the_failure_nor_its_markers() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("empty.yml"), "scrape_configs: []\n").unwrap();

@@ -68,6 +68,8 @@ pub const EXTENDED_LEASES: u32 = 8;
 pub const DIVIDED_RULES: u32 = 9;
 /// The level from which scrapers and receivers drop, relabel and sum series by the settings of their tenants.
 pub const SERIES_FILTERS: u32 = 9;
+/// From this level on, the paths of one instance have their own elections in an HA pair.
+pub const ELECTIONS_BY_PATH: u32 = 9;
 /// Since this level a new cluster begins with the highest level that its founders support. Older founders can't read that.
 const LEVEL_AT_BIRTH: u32 = 3;
 /// The level of binaries and states that have no levels and report 0.

@@ -15,6 +15,10 @@ const REPORT_METRICS: [&str; 7] = [
     "scrape_timeout_seconds",
 ];
 
+/// The label by which kube-prometheus-stack tells the scrapes of a kubelet apart. Its three paths have one `job` and one `instance`,
+/// but their own intervals and failures.
+pub(crate) const PATH_LABEL: &str = "metrics_path";
+
 /// The names of the labels by which series belong to an HA pair. A series needs both.
 #[derive(Clone, Copy, Debug)]
 pub struct PairLabels<'a> {
@@ -65,6 +69,7 @@ pub(crate) struct Source<'a> {
     pub(crate) replica: &'a str,
     cluster: &'a str,
     origin: Origin<'a>,
+    path: &'a str,
 }
 
 /// A series of a pair.
@@ -90,7 +95,7 @@ impl<'a> Member<'a> {
     ) -> Option<(Self, Source<'a>)> {
         let initial = |name: &str| name.as_bytes().first().copied();
         let last_initial =
-            initial(names.cluster).max(initial(names.replica)).max(initial(site_label)).max(initial("job"));
+            initial(names.cluster).max(initial(names.replica)).max(initial(site_label)).max(initial(PATH_LABEL));
         let mut source = Source::default();
         let mut metric = "";
         for (name, value) in sent.labels.iter().take_while(|(name, _)| initial(name) <= last_initial) {
@@ -107,6 +112,7 @@ impl<'a> Member<'a> {
                 SITE_LABEL => source.cluster = value,
                 "instance" => source.origin.instance = value,
                 "job" => source.origin.job = value,
+                PATH_LABEL => source.path = value,
                 _ => {}
             }
         }

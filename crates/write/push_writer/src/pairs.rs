@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cluster_state::PUSHING_SITES;
+use cluster_state::{ELECTIONS_BY_PATH, PUSHING_SITES};
 use distributor::{PushSettings, samples_of_claim};
 use model::{Labels, LabelsList, LabelsRef, TenantId, Value};
 use proto::entry::record::Record as Body;
@@ -16,7 +16,7 @@ use ring::{SITE_LABEL, SiteId, SiteLabel, Sites};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 use crate::collisions::Sent;
-use crate::members::{Kind, Member, PairLabels};
+use crate::members::{Kind, Member, PATH_LABEL, PairLabels};
 
 /// How many timestamps a claim has for measuring the scrape interval.
 const PROBE_TIMES: usize = 3;
@@ -90,7 +90,8 @@ impl<'a> Paired<'a> {
             };
             // Senders have the series of a scrape one after the other.
             let known = last.filter(|(of, _)| member.is_of_target && *of == source).map(|(_, key)| key);
-            let new = || (election_of(&member, names.cluster, site_label.as_str()), xxh3_64(source.replica.as_bytes()));
+            let election = || election_of(&member, names.cluster, site_label.as_str(), feature_level);
+            let new = || (election(), xxh3_64(source.replica.as_bytes()));
             let key = known.unwrap_or_else(new);
             last = member.is_of_target.then_some((source, key));
             paired.entry(key).or_default().push(member);
@@ -214,14 +215,16 @@ fn end_times(series: &[Member<'_>], answer: &RecordAnswer) -> BTreeSet<i64> {
 }
 
 /// The hash of the series that share an election with this one.
-fn election_of(member: &Member<'_>, cluster: &str, site_label: &str) -> u128 {
+fn election_of(member: &Member<'_>, cluster: &str, site_label: &str, feature_level: u32) -> u128 {
     let labels = member.labels;
     if !member.is_of_target {
         return xxh3_128(labels.canonical_bytes());
     }
     // Pairs of different sites, or of a site's clusters, may have one name, and their targets one address.
     let names = [cluster, site_label, SITE_LABEL, "job", "instance"];
-    xxh3_128(Labels::from_sorted(labels.iter().filter(|(name, _)| names.contains(name))).canonical_bytes())
+    // All receivers must compute the same hash, so the path counts only once all of them know it.
+    let identifies = |name: &str| names.contains(&name) || name == PATH_LABEL && feature_level >= ELECTIONS_BY_PATH;
+    xxh3_128(Labels::from_sorted(labels.iter().filter(|(name, _)| identifies(name))).canonical_bytes())
 }
 
 fn claim(target: u128, replica: u64, series: &[Member<'_>], feature_level: u32) -> Claim {
