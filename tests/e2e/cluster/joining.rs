@@ -6,6 +6,7 @@ mod drops;
 mod enforced_labels;
 mod link;
 mod own_prometheus;
+mod pools;
 mod recovery;
 mod routes;
 mod site_labels;

@@ -98,6 +98,7 @@ export interface ActiveTarget {
 export interface DroppedTarget {
   discoveredLabels: Labels;
   scrapePool: string;
+  ring?: string;
 }
 
 export interface Targets {

@@ -6,6 +6,8 @@ import type { Labels, RelabelStep, Targets } from "../api/types.ts";
 import { Code, Failure, Filter, LabelList, PageLink, Remarks, State, Wrapped } from "../parts/basics.tsx";
 import { NoMatch, Nothing, PoolChoice, Toggles, usePool } from "../parts/filters.tsx";
 import { useGrowing } from "../parts/growing.tsx";
+import { useFleet } from "../sites/fleet.ts";
+import { SiteChoice } from "../sites/parts.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { useListParameter, useParameter } from "../state/location.ts";
 import { search } from "../text/filter.ts";
@@ -14,6 +16,8 @@ import { quote } from "../text/series.ts";
 
 interface Found {
   pool: string;
+  /** The ring of scrapers that has the pool. Different sites may have different pools with one name. */
+  ring: string | undefined;
   discovered: Labels;
   /** `null`: dropped. */
   labels: Labels | null;
@@ -21,27 +25,35 @@ interface Found {
 
 export default function DiscoveryPage() {
   const pool = usePool();
+  const fleet = useFleet();
+  const [site] = useParameter("site");
   const [filter, setFilter] = useParameter("search");
   const [state, setState] = useListParameter("state", ["active", "dropped"]);
-  const { answer, error, again } = useAnswer<Targets>("targets", { state: "any", scrapePool: pool || undefined }, 30);
+  const { answer, error, again } = useAnswer<Targets>("targets", { state: "any", owners: true, scrapePool: pool || undefined }, 30);
   const all = useMemo((): Found[] => {
     const { activeTargets = [], droppedTargets = [] } = answer?.data ?? {};
+    const active = activeTargets.filter((target) => !site || (target.labels[fleet.label] ?? target.ringLabels?.[fleet.label]) === site);
+    // A dropped target has no labels, so it belongs to the sites of its ring. A ring usually has the name of its site.
+    const rings = new Set([site, ...active.map((target) => target.ring)]);
+    const dropped = droppedTargets.filter((target) => !site || rings.has(target.ring));
     return [
-      ...droppedTargets.map((target) => ({ pool: target.scrapePool, discovered: target.discoveredLabels, labels: null })),
-      ...activeTargets.map((target) => ({ pool: target.scrapePool, discovered: target.discoveredLabels, labels: target.labels })),
+      ...dropped.map((target) => ({ pool: target.scrapePool, ring: target.ring, discovered: target.discoveredLabels, labels: null })),
+      ...active.map((target) => ({ pool: target.scrapePool, ring: target.ring, discovered: target.discoveredLabels, labels: target.labels })),
     ];
-  }, [answer]);
+  }, [answer, site, fleet.label]);
   const found = useMemo(() => {
     const wanted = all.filter((target) => state.length === 0 || state.includes(target.labels ? "active" : "dropped"));
     return search(filter, wanted, (target) => ({ texts: [target.pool], labels: { ...target.discovered, ...target.labels } }));
   }, [all, filter, state.join()]);
-  const { shown, end } = useGrowing(found, pool + filter + state, 50);
-  const counted = Object.values(answer?.data.droppedTargetCounts ?? {}).reduce((a, b) => a + b, 0);
+  const { shown, end } = useGrowing(found, site + pool + filter + state, 50);
   const dropped = all.filter((target) => target.labels === null).length;
+  // The counts are those of all sites together.
+  const counted = site ? dropped : Object.values(answer?.data.droppedTargetCounts ?? {}).reduce((a, b) => a + b, 0);
   return (
     <>
       <div class="controls">
         <h1>Service discovery</h1>
+        <SiteChoice fleet={fleet} />
         <PoolChoice />
         <Filter value={filter} change={setFilter} placeholder="Address, pod, or any label=value" />
         <Toggles label="State" values={state} options={[["active", `${whole(all.length - dropped)} scraped`], ["dropped", `${whole(counted)} dropped`]]} change={setState} />
@@ -50,11 +62,11 @@ export default function DiscoveryPage() {
       <Failure error={error} again={again} />
       <Remarks warnings={answer?.warnings} infos={answer?.infos} />
       {shown.map((target) => (
-        <Target key={`${target.pool} ${JSON.stringify(target.discovered)}`} target={target} />
+        <Target key={`${target.ring} ${target.pool} ${JSON.stringify(target.discovered)}`} target={target} />
       ))}
       {end}
       {counted > dropped && !pool && <p class="quiet">{whole(counted - dropped)} dropped targets are not listed. Choose a pool to see more.</p>}
-      {answer && found.length === 0 && (all.length || pool ? <NoMatch what="target" /> : <Nothing what="targets" />)}
+      {answer && found.length === 0 && (all.length || pool || site ? <NoMatch what="target" /> : <Nothing what="targets" />)}
     </>
   );
 }
@@ -71,7 +83,7 @@ function Target({ target }: { target: Found }) {
           <Wrapped text={address || about || "no address"} />
         </b>
         <span class="quiet">
-          <Wrapped text={target.pool} />
+          <Wrapped text={target.ring ? `${target.pool} of ring ${target.ring}` : target.pool} />
         </span>
         {target.labels ? <LabelList labels={target.labels} without={["job"]} /> : about && <span class="quiet">{about}</span>}
       </summary>
@@ -82,7 +94,7 @@ function Target({ target }: { target: Found }) {
 
 /** The labels after each relabelling rule. The rule that drops the target is the last one. */
 function Steps({ target }: { target: Found }) {
-  const { answer, error } = useAnswer<{ steps: RelabelStep[] }>("targets/relabel_steps", { scrapePool: target.pool, labels: JSON.stringify(target.discovered) });
+  const { answer, error } = useAnswer<{ steps: RelabelStep[] }>("targets/relabel_steps", { scrapePool: target.pool, ring: target.ring, labels: JSON.stringify(target.discovered) });
   const steps = answer?.data.steps ?? [];
   const inputs = [target.discovered, ...steps.map((step) => step.output)];
   return (

@@ -80,6 +80,7 @@ function labelsOf({ ringLabels, labels }: ActiveTarget): Labels {
 
 function Pool({ name, all, up, shown, reset }: { name: string; all: number; up: number; shown: ActiveTarget[]; reset: string }) {
   const [isShown, show] = useState(false);
+  const [site] = useParameter("site");
   return (
     <details class="rule" open>
       <summary>
@@ -89,14 +90,14 @@ function Pool({ name, all, up, shown, reset }: { name: string; all: number; up: 
         <State kind={up === all ? "good" : "bad"}>{`${up} of ${all} up`}</State>
       </summary>
       <div class="pool-links">
-        <PageLink page="service-discovery" parameters={{ pool: name }}>
+        <PageLink page="service-discovery" parameters={site ? { pool: name, site } : { pool: name }}>
           Discovered labels
         </PageLink>
         <button type="button" class="plain" onClick={() => show(true)}>
           Configuration
         </button>
       </div>
-      {isShown && <PoolConfiguration pool={name} close={() => show(false)} />}
+      {isShown && <PoolConfiguration pool={name} ring={shown[0]?.ring} close={() => show(false)} />}
       <GrowingTable
         label={`Targets of ${name}`}
         rows={shown}

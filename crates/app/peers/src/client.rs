@@ -84,6 +84,23 @@ impl Peers {
         })
     }
 
+    /// The configuration of a scraper's pool as YAML; `None` if the scraper has no such pool that the tenant may see. Without a
+    /// tenant, all pools may be seen.
+    pub fn scrape_pool<'a>(
+        &'a self,
+        scraper: Callee,
+        tenant: Option<&'a TenantId>,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Option<String>, PeerError>> {
+        Box::pin(async move {
+            let tenant = tenant.map_or("", TenantId::as_str);
+            match self.read(&scraper, tenant, Subject::ScrapePool(name.to_owned())).await? {
+                Attempt::Answered(reply) => Ok(reply.scrape_pool),
+                Attempt::OverHttp(_) => Err(PeerError::NoGrpc),
+            }
+        })
+    }
+
     /// The rule groups that a ruler has for a tenant.
     pub fn rule_groups<'a>(
         &'a self,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::{Backend, NotReady, QueryLists, Scope, Slices, TargetStates};
+use api::{Backend, NotReady, PoolSource, QueryLists, Scope, Slices, TargetStates};
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt};
 use gateway::{AnswerPage, PageError, ScraperPages};
@@ -80,6 +80,11 @@ impl PeerService {
                 let tenant = tenant_of(&request.tenant)?;
                 let metadata = self.backend.target_metadata(&tenant, asked.metric.as_deref(), Scope::Process);
                 reply.target_metadata = self.charge(&tenant, metadata).await.map_err(unavailable)?.into_wire();
+            }
+            Subject::ScrapePool(name) => {
+                let tenant = (!request.tenant.is_empty()).then(|| tenant_of(&request.tenant)).transpose()?;
+                let pool = self.backend.scrape_pool(tenant.as_ref(), &name, PoolSource::Process).await;
+                reply.scrape_pool = pool.map_err(unavailable)?.map(|pool| pool.yaml);
             }
             Subject::RuleGroups(_) => {
                 let tenant = tenant_of(&request.tenant)?;

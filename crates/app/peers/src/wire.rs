@@ -189,7 +189,11 @@ impl Wire for DroppedTarget {
     }
 
     fn from_wire(message: Self::Message) -> Option<Self> {
-        Some(Self { discovered_labels: Wire::from_wire(message.discovered_labels)?, scrape_pool: message.scrape_pool })
+        Some(Self {
+            discovered_labels: Wire::from_wire(message.discovered_labels)?,
+            scrape_pool: message.scrape_pool,
+            ring: None,
+        })
     }
 }
 

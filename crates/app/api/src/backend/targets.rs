@@ -36,15 +36,14 @@ pub trait TargetsBackend {
     /// The names of the scrape pools of a tenant, in any order.
     fn scrape_pools<'a>(&'a self, tenant: Option<&'a TenantId>) -> BoxFuture<'a, Result<Vec<String>, QueryError>>;
 
-    /// The configuration of a scrape pool as YAML, without secrets; `None` if there is no such pool, or if it is also
-    /// that of another tenant.
-    fn scrape_pool_config(&self, _tenant: Option<&TenantId>, _scrape_pool: &str) -> Option<String> {
-        None
-    }
-
-    /// The relabelling rules of a scrape pool; `None` as for [`Self::scrape_pool_config`].
-    fn relabel_rules(&self, _tenant: Option<&TenantId>, _scrape_pool: &str) -> Option<Vec<relabel::Rule>> {
-        None
+    /// The configuration of a scrape pool; `None` if there is no such pool, or if the pool also has targets of another tenant.
+    fn scrape_pool<'a>(
+        &'a self,
+        _tenant: Option<&'a TenantId>,
+        _name: &'a str,
+        _source: PoolSource<'a>,
+    ) -> BoxFuture<'a, Result<Option<ScrapePool>, QueryError>> {
+        Box::pin(async { Ok(None) })
     }
 
     /// The page of a scraper that other processes can't connect to: its status code and body. `key` is the name that this process,
@@ -56,6 +55,26 @@ pub trait TargetsBackend {
     ) -> BoxFuture<'a, Result<(u16, Bytes), ScraperPageError>> {
         Box::pin(async { Err(ScraperPageError::NoGateway) })
     }
+}
+
+/// Whose configuration has a scrape pool. Different sites may have different pools with one name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PoolSource<'a> {
+    /// The configuration of this process.
+    Process,
+    /// The configuration of the scrapers of the ring with this name. The name of the default ring is empty.
+    Ring(&'a str),
+    /// The configuration of this process if that has the pool, and otherwise that of the first ring that has the pool.
+    Any,
+}
+
+/// The configuration of a scrape pool.
+#[derive(Clone, Debug)]
+pub struct ScrapePool {
+    /// All its settings as YAML, without secrets.
+    pub yaml: String,
+    /// Its `relabel_configs`.
+    pub relabel_rules: Vec<relabel::Rule>,
 }
 
 /// The targets of a tenant.
@@ -144,6 +163,8 @@ pub struct DroppedTarget {
     pub discovered_labels: Labels,
     /// The name of its scrape pool.
     pub scrape_pool: String,
+    /// The ring whose scrapers have dropped it; `None` in the reply of a scraper, whose caller knows the ring.
+    pub ring: Option<String>,
 }
 
 /// The result of a target's last scrape.

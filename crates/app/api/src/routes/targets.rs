@@ -20,7 +20,7 @@ use crate::params::Params;
 use crate::restriction;
 use crate::route::Route;
 use crate::time::rfc3339_or_zero;
-use relabel_steps::{relabel_steps, unknown_pool};
+use relabel_steps::{find_pool, relabel_steps};
 
 /// The warning for tenants, who do not see the names and addresses of scrapers.
 const SILENT_SCRAPERS: &str = "some scrapers did not answer, so targets may be missing";
@@ -29,6 +29,9 @@ pub(crate) fn routes() -> Vec<Route> {
     let state = Parameter::text("state", "The target state: active, dropped or any.");
     let pool = Parameter::text("scrapePool", "The name of a scrape pool.");
     let owners = Parameter::boolean("owners", "Whether to include the ring and the scraper of each target.");
+    let ring =
+        Parameter::text("ring", "The ring of scrapers that has the pool; empty for the default ring. Without it: any.")
+            .extension();
     vec![
         Route::of_tenant("/api/v1/targets", "Targets.")
             .applying_matchers()
@@ -42,7 +45,7 @@ pub(crate) fn routes() -> Vec<Route> {
         )
         .get(relabel_steps)
         .origin(Origin::Prometheus)
-        .parameters([pool.required(), Parameter::text("labels", "The labels, as a JSON object.").required()])
+        .parameters([pool.required(), Parameter::text("labels", "The labels, as a JSON object.").required(), ring])
         .returns_json("The rules, each with the resulting labels."),
         Route::of_tenant("/api/v1/scrape_pools", "List the scrape pools.")
             .applying_matchers()
@@ -52,7 +55,7 @@ pub(crate) fn routes() -> Vec<Route> {
         Route::of_tenant("/api/v1/scrape_pools/config", "Get the configuration of a scrape pool.")
             .get(pool_config)
             .origin(Origin::Prometheus)
-            .parameters([pool.required()])
+            .parameters([pool.required(), ring])
             .returns_json("The configuration as YAML."),
     ]
 }
@@ -92,6 +95,7 @@ async fn list(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Re
         .await?;
     if !params.is_set("owners")? {
         targets.active.iter_mut().for_each(|target| target.owner = None);
+        targets.dropped.iter_mut().for_each(|target| target.ring = None);
     }
     let mut annotations = Annotations::default();
     warnings.into_iter().for_each(|warning| annotations.warn(warning));
@@ -143,8 +147,7 @@ async fn pool_config(State(app): State<Arc<App>>, caller: Caller, params: Params
     if pool.is_empty() {
         return Err(ApiError::bad_data("no scrapePool parameter provided"));
     }
-    let yaml = app.backend.scrape_pool_config(caller.limited_to(), pool).ok_or_else(|| unknown_pool(pool))?;
-    Ok(success(Yaml(yaml)))
+    Ok(success(Yaml(find_pool(&app, &caller, &params, pool).await?.yaml)))
 }
 
 struct Pools(Vec<String>);
@@ -219,6 +222,9 @@ impl ToJson for DroppedTarget {
         json.object(|json| {
             json.member("discoveredLabels", &self.discovered_labels);
             json.member("scrapePool", &self.scrape_pool);
+            if let Some(ring) = &self.ring {
+                json.member("ring", ring);
+            }
         });
     }
 }

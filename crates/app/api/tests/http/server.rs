@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use api::{
-    ApiConfig, BackendError, MetadataByMetric, NotReady, Notice, QueryBackend, QueryCeilings, QueryLog, RuleGroup,
-    RuleGroups, RulesBackend, RuntimeInfo, Scope, StatusBackend, TargetMetadata, TargetStates, Targets, TargetsBackend,
-    WriteBackend, WriteError,
+    ApiConfig, BackendError, MetadataByMetric, NotReady, Notice, PoolSource, QueryBackend, QueryCeilings, QueryLog,
+    RuleGroup, RuleGroups, RulesBackend, RuntimeInfo, Scope, ScrapePool, StatusBackend, TargetMetadata, TargetStates,
+    Targets, TargetsBackend, WriteBackend, WriteError,
 };
 use axum::Router;
 use axum::body::Body;
@@ -309,8 +309,14 @@ impl TargetsBackend for Process {
         Box::pin(async move { Ok(pools) })
     }
 
-    fn relabel_rules(&self, _: Option<&TenantId>, scrape_pool: &str) -> Option<Vec<relabel::Rule>> {
-        (scrape_pool == "p").then(|| self.relabel_rules.clone())
+    fn scrape_pool<'a>(
+        &'a self,
+        _: Option<&'a TenantId>,
+        name: &'a str,
+        _: PoolSource<'a>,
+    ) -> BoxFuture<'a, Result<Option<ScrapePool>, QueryError>> {
+        let pool = ScrapePool { yaml: String::new(), relabel_rules: self.relabel_rules.clone() };
+        Box::pin(async move { Ok((name == "p").then_some(pool)) })
     }
 }
 

@@ -27,7 +27,8 @@ fn server() -> Server {
         owner: Some(api::TargetOwner { ring: "east".to_owned(), scraper: "a".to_owned() }),
     };
     let new = ActiveTarget { scrape_pool: "q".to_owned(), ..ActiveTarget::default() };
-    let dropped = DroppedTarget { discovered_labels: Labels::from_pairs([("a", "b")]), scrape_pool: "p".to_owned() };
+    let dropped =
+        DroppedTarget { discovered_labels: Labels::from_pairs([("a", "b")]), scrape_pool: "p".to_owned(), ring: None };
     let metadata = |metric_type, help: &str| Metadata { metric_type, help: help.into(), unit: "".into() };
     let metadata = MetadataByMetric::from([
         ("a".into(), BTreeSet::from([metadata(MetricType::Counter, "A."), metadata(MetricType::Gauge, "B.")])),

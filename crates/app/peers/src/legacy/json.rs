@@ -90,6 +90,8 @@ struct DroppedTargetJson {
     #[serde(deserialize_with = "labels")]
     discovered_labels: Labels,
     scrape_pool: String,
+    #[serde(skip)]
+    ring: Option<String>,
 }
 
 #[derive(Deserialize)]

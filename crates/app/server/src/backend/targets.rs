@@ -2,16 +2,19 @@
 
 mod pools;
 
+use std::collections::BTreeSet;
+
 use api::{
-    ActiveTarget, Health, Scope, ScraperPageError, TargetDrop, TargetMetadata, TargetOwner, TargetStates, Targets,
-    TargetsBackend,
+    ActiveTarget, DroppedTarget, Health, PoolSource, Scope, ScrapePool, ScraperPageError, TargetDrop, TargetMetadata,
+    TargetOwner, TargetStates, Targets, TargetsBackend,
 };
 use bytes::Bytes;
 use cluster_state::ScraperId;
-use futures::FutureExt;
 use futures::future::BoxFuture;
+use futures::{FutureExt, TryFutureExt};
 use membership::WorkerRing;
 use model::{TenantId, Timestamp};
+use peers::Callee;
 use scraper::PoolTargets;
 use series::QueryError;
 
@@ -30,7 +33,10 @@ impl TargetsBackend for ProcessBackend {
         async move {
             let mut all = self.own_targets(tenant, states);
             if scope == Scope::Cluster {
-                let ask = |scraper| self.peers.targets(scraper, tenant, states);
+                let ask = |scraper: Callee| {
+                    let ring = scraper.ring.clone();
+                    self.peers.targets(scraper, tenant, states).map_ok(|targets| (ring, targets))
+                };
                 let (answers, silent) = self.ask_others(|id| self.is_other_scraper(id), ask).await;
                 all.silent_scrapers.extend(silent);
                 let state = self.client.state();
@@ -39,13 +45,18 @@ impl TargetsBackend for ProcessBackend {
                 let silent_rings = silent_rings.filter(|(name, _)| WorkerRing::of(name.as_str()).is_none());
                 all.silent_scrapers
                     .extend(silent_rings.map(|(name, _)| format!("ring {name} has no scraper in contact")));
-                for others in answers {
+                let own_ring = self.settings.scraper().map(|_| self.scraper.ring.clone());
+                let mut listed_rings = BTreeSet::from_iter(own_ring);
+                for (ring, others) in answers {
                     all.active.extend(others.active);
                     all.warnings.extend(others.warnings);
-                    // Every scraper discovers all targets, so all drop the same ones.
-                    if self.settings.scraper().is_none() && all.dropped_counts.is_empty() {
-                        all.dropped = others.dropped;
-                        all.dropped_counts = others.dropped_counts;
+                    // Every scraper discovers all targets of its ring, so the scrapers of a ring drop the same ones.
+                    if !others.dropped_counts.is_empty() && listed_rings.insert(ring.clone()) {
+                        let of_ring = |target| DroppedTarget { ring: Some(ring.as_str().to_owned()), ..target };
+                        all.dropped.extend(others.dropped.into_iter().map(of_ring));
+                        for (pool, count) in others.dropped_counts {
+                            *all.dropped_counts.entry(pool).or_default() += count;
+                        }
                     }
                 }
             }
@@ -57,6 +68,7 @@ impl TargetsBackend for ProcessBackend {
                 all.dropped.retain(|target| target.scrape_pool == pool);
             }
             all.active.sort_by(|a, b| (&a.scrape_pool, &a.labels).cmp(&(&b.scrape_pool, &b.labels)));
+            all.dropped.sort_by(|a, b| a.scrape_pool.cmp(&b.scrape_pool));
             Ok(all)
         }
         .boxed()
@@ -85,14 +97,13 @@ impl TargetsBackend for ProcessBackend {
         self.pool_names(tenant).boxed()
     }
 
-    fn scrape_pool_config(&self, tenant: Option<&TenantId>, scrape_pool: &str) -> Option<String> {
-        Some(self.pool_config(tenant, scrape_pool)?.to_yaml())
-    }
-
-    fn relabel_rules(&self, tenant: Option<&TenantId>, scrape_pool: &str) -> Option<Vec<relabel::Rule>> {
-        let config = self.pool_config(tenant, scrape_pool)?;
-        let rules = config::relabel::compile(&config.relabel_configs, config.names());
-        Some(rules.expect("the configuration was checked when it was loaded"))
+    fn scrape_pool<'a>(
+        &'a self,
+        tenant: Option<&'a TenantId>,
+        name: &'a str,
+        source: PoolSource<'a>,
+    ) -> BoxFuture<'a, Result<Option<ScrapePool>, QueryError>> {
+        self.find_pool(tenant, name, source).boxed()
     }
 
     fn scraper_page<'a>(
@@ -121,7 +132,7 @@ impl ProcessBackend {
                 targets.active.extend(active_of(&pool, tenant, &self.external_url, &self.scraper));
             }
             if states.has_dropped() {
-                pools::add_dropped(pool, tenant, &self.flags.scrape.tenant, &mut targets);
+                pools::add_dropped(pool, &self.scraper.ring, tenant, &self.flags.scrape.tenant, &mut targets);
             }
         }
         targets

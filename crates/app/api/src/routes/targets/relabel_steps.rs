@@ -11,6 +11,7 @@ use relabel::{Keep, RuleConfig, Step, steps};
 
 use crate::answer::success;
 use crate::app::App;
+use crate::backend::{PoolSource, ScrapePool};
 use crate::caller::Caller;
 use crate::error::ApiError;
 use crate::json::{Json, ToJson};
@@ -31,7 +32,7 @@ pub(super) async fn relabel_steps(
         return Err(ApiError::bad_data("no labels parameter provided"));
     }
     let labels = read_labels(labels).map_err(|error| ApiError::bad_data(format!("error parsing labels: {error}")))?;
-    let rules = app.backend.relabel_rules(caller.limited_to(), pool).ok_or_else(|| unknown_pool(pool))?;
+    let rules = find_pool(&app, &caller, &params, pool).await?.relabel_rules;
     Ok(success(Shown(steps(&rules, &labels))))
 }
 
@@ -82,8 +83,13 @@ impl ToJson for RuleConfig {
     }
 }
 
-pub(super) fn unknown_pool(pool: &str) -> ApiError {
-    ApiError::bad_data(format!("error retrieving scrape config: scrape pool {} not found", quote(pool)))
+/// The configuration of a scrape pool, in the ring that the request names.
+pub(super) async fn find_pool(app: &App, caller: &Caller, params: &Params, pool: &str) -> Result<ScrapePool, ApiError> {
+    let source = params.all("ring").next().map_or(PoolSource::Any, PoolSource::Ring);
+    let found = app.backend.scrape_pool(caller.limited_to(), pool, source).await?;
+    found.ok_or_else(|| {
+        ApiError::bad_data(format!("error retrieving scrape config: scrape pool {} not found", quote(pool)))
+    })
 }
 
 #[cfg(test)]

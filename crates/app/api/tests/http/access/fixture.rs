@@ -244,9 +244,11 @@ fn filled() -> Process {
     }
     // Its series may be of any namespace.
     targets.active.push(ActiveTarget { scrape_pool: HIDDEN.to_owned(), ..ActiveTarget::default() });
-    targets
-        .dropped
-        .push(DroppedTarget { discovered_labels: Labels::from_pairs([(HIDDEN, "1")]), scrape_pool: HIDDEN.to_owned() });
+    targets.dropped.push(DroppedTarget {
+        discovered_labels: Labels::from_pairs([(HIDDEN, "1")]),
+        scrape_pool: HIDDEN.to_owned(),
+        ring: None,
+    });
     targets.dropped_counts.insert(HIDDEN.to_owned(), 1);
     targets.warnings.push(HIDDEN.to_owned());
     let alerting = Some(AlertingRule { state: AlertState::Firing, alerts: Some(alerts), ..AlertingRule::default() });
