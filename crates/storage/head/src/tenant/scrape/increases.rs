@@ -26,14 +26,16 @@ impl Scrape<'_, '_, '_> {
     /// Adds the increases of a row that is newer than all others to their totals, and puts the totals into the row.
     pub(super) fn add_increases(&mut self, layout: &Layout, sorted: &mut Sorted) {
         let increases = &self.row.increases;
-        if increases.slots.is_empty() {
+        if increases.slots.is_empty() && self.target.totals.is_none() {
             return;
         }
         let totals = self.target.totals.get_or_insert_with(|| Box::new(Totals::new()));
         // Another scraper has stored ticks since this one last read the page, as after a pause of this scraper. The totals have
         // most of these increases already, so adding them would show a spike.
         let is_counted = increases.since_tick_ms < totals.tick_ms;
-        totals.tick_ms = self.row.tick_ms;
+        if !increases.slots.is_empty() {
+            totals.tick_ms = self.row.tick_ms;
+        }
         let members = &self.target.members;
         let of_slots = increases.slots.iter().map(|slot| layout.slots[*slot as usize]);
         let with_increases: Bits = of_slots.filter(|member| *member != NONE).map(|member| member as usize).collect();
@@ -50,6 +52,18 @@ impl Scrape<'_, '_, '_> {
                 *histogram = totals.add_histogram(members.series[*member as usize], increase);
             }
         }
+        // A series with a value of its own loses its total. If the series returned to that total later, `rate` would show a spike.
+        let has_own_value = |member: &u32| {
+            let column = members.columns[*member as usize];
+            let is_present = column != NONE && sorted.present.contains(column as usize);
+            is_present && !with_increases.contains(*member as usize)
+        };
+        let of_floats = layout.slots.iter().copied().filter(|member| *member != NONE).filter(has_own_value);
+        let of_histograms = sorted.histograms.iter().map(|(member, _)| *member);
+        for member in of_floats.chain(of_histograms.filter(|member| !with_increases.contains(*member as usize))) {
+            totals.by_series.remove(&members.series[member as usize]);
+        }
+        self.target.totals.take_if(|totals| totals.by_series.is_empty() && increases.slots.is_empty());
     }
 
     /// The slots of a late row that can be stored. Later totals lack the increases of the row, so these count as out of order.

@@ -45,6 +45,15 @@ fn a_total_goes_on_after_a_snapshot_and_has_each_increase_once() {
 }
 
 #[test]
+fn a_total_begins_again_after_its_series_had_a_value_of_its_own() {
+    let mut head = Head::new(HeadLimits::default());
+    append(&mut head, 1, 0, 5000.0, &[1]);
+    append(&mut head, 2, 1, 10.0, &[]);
+    append(&mut head, 3, 2, 1.0, &[1]);
+    assert_eq!(values_of(&head, "sum"), [5000.0, 10.0, 1.0]);
+}
+
+#[test]
 fn slots_of_increases_are_checked() {
     for slots in [&[2][..], &[1, 0], &[1, 1]] {
         assert_eq!(append(&mut Head::new(HeadLimits::default()), 1, 0, 5.0, slots).outcome, Outcome::Malformed);
