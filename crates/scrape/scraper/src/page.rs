@@ -287,7 +287,7 @@ impl Pages {
 
     /// Parses a whole page, and reserves the memory for its layouts.
     fn parse(&self, page: Page<'_>, charge: &mut Charge) -> Result<Parsed, (Counts, PageError)> {
-        let parsed = parse(page, self.filter.as_ref(), charge)?;
+        let parsed = parse(page, self.filter.as_ref(), &self.sums, charge)?;
         match charge.set_series(parsed.cost.in_parts(self.layouts.parts_for(parsed.series.len()))) {
             Ok(()) => Ok(parsed),
             Err(error) => Err((parsed.counts, error.with_metric_of_series(&parsed.series).into())),
@@ -317,6 +317,10 @@ impl Pages {
         if self.read_method == ReadMethod::Changed || reader.read(page.body, &known.shape).is_none() {
             let (changes, columns) = reader.read_changed(page.body, &known.shape, known.lines.as_ref()?)?;
             if changes.shape != known.shape {
+                // A result depends on lines that have not changed, and on earlier pages. So only the full parser can plan sums.
+                if !known.sums.is_empty() || self.sums.has_totals() {
+                    return None;
+                }
                 let added = known.follow(page, changes, columns, &mut self.layouts, &mut self.overrides, charge)?;
                 let counts = Counts { added, ..known.counts };
                 self.filtered_series = series_by_entry(&known.dropped, &known.sums);

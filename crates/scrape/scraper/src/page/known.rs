@@ -8,6 +8,7 @@ use series_filter::EntryId;
 use super::cost::Cost;
 use super::parse::{Parsed, parse};
 use super::sum_plan::SumPlan;
+use super::sums::Sums;
 use super::{Counts, Page};
 use crate::filters::TargetFilter;
 use crate::job::Job;
@@ -81,13 +82,9 @@ impl Known {
         charge: &mut Charge,
     ) -> Option<u32> {
         let Changes { shape, lines, moved, new_samples, excerpt } = changes;
-        // A result depends on lines that have not changed, so only the full parser can plan sums.
-        if !self.sums.is_empty() {
-            return None;
-        }
         let Parsed {
             mut series, mut duplicates, families, several, overrides, repeated, mut cost, dropped, sums, ..
-        } = parse(Page { body: &excerpt, ..page }, self.filter.as_ref(), charge).ok()?;
+        } = parse(Page { body: &excerpt, ..page }, self.filter.as_ref(), &Sums::default(), charge).ok()?;
         if !sums.is_empty() {
             return None;
         }

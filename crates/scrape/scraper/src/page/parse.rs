@@ -6,13 +6,14 @@ use std::sync::Arc;
 
 use exposition::{Item, Parser, Sample};
 use foldhash::fast::RandomState;
-use model::{Histogram, Labels, Metadata, MetricType, Timestamp, Value};
+use model::{Histogram, Labels, LabelsBuilder, Metadata, MetricType, Timestamp, Value};
 use row_writer::{NumberedExemplar, Numbers, Several};
 use series_filter::{EntryId, Verdict};
 
 use super::attach::{attach, overridden};
 use super::cost::{Cost, DROPPED_SAMPLE_BYTES, SUM_INPUT_BYTES, TRACKED_SERIES_BYTES};
 use super::sum_plan::{Addition, Planned, SumPlan, SumPlanner};
+use super::sums::Sums;
 use super::{Counts, Page, PageError, buckets};
 use crate::filters::TargetFilter;
 use crate::memory::Charge;
@@ -101,11 +102,13 @@ fn push_sparse<T: Clone>(list: &mut Vec<Option<T>>, number: u32, item: Option<T>
 pub(super) fn parse(
     page: Page<'_>,
     filter: Option<&TargetFilter>,
+    earlier_sums: &Sums,
     charge: &mut Charge,
 ) -> Result<Parsed, (Counts, PageError)> {
     let mut reading = Reading {
         page,
         filter,
+        earlier_sums,
         sums: SumPlanner::default(),
         parsed: Parsed::default(),
         families: HashMap::new(),
@@ -155,6 +158,7 @@ pub(super) fn parse(
 struct Reading<'a> {
     page: Page<'a>,
     filter: Option<&'a TargetFilter>,
+    earlier_sums: &'a Sums,
     sums: SumPlanner,
     parsed: Parsed,
     /// Indices of families by name.
@@ -249,30 +253,55 @@ impl Reading<'_> {
         }
     }
 
-    /// The labels of the result to which a sample is added; `None` if no entry removes any of its labels.
+    /// The labels of the result to which a sample is added; `None` if the sample is stored as it is.
     fn summed_labels(&mut self, sample: &Sample<'_>, labels: &Labels) -> Option<Labels> {
         let it = self.filter?;
-        let mut removed: Vec<&str> = Vec::new();
-        for entry in it.filter.sums_for(labels.borrowed(), &it.context(&self.page.target.tenant)) {
-            // A series with `user=""` has the labels of the result. It is an input also while it is the only one, because
-            // changing between its own value and a total would look like a reset or a spike.
-            let has = |name: &&str| {
-                *name != &*it.site_label && (labels.get(name).is_some() || sample.series.names_label(name))
+        let Page { job, target, .. } = self.page;
+        // Each target has its own totals, so a result keeps the labels that tell its target from others.
+        let of_target = |name: &str| target.labels.get(name).or_else(|| job.external_labels.get(name));
+        let mut result: Option<LabelsBuilder> = None;
+        for entry in it.filter.sums_for(labels.borrowed(), &it.context(&target.tenant)) {
+            // A series with `user=""` has the labels of the result, and is an input like those with other values.
+            let is_removed = |name: &&String| {
+                ***name != *it.site_label
+                    && (labels.get(name) != of_target(name)
+                        || sample.series.names_label(name) && labels.get(name).is_none())
             };
-            let count_before = removed.len();
-            removed.extend(entry.without.iter().map(String::as_str).filter(has));
-            if removed.len() > count_before {
+            let mut removed = entry.without.iter().filter(is_removed).peekable();
+            // A total stays one when only the series without the label is left. Its own value would look like a spike.
+            if removed.peek().is_some() || self.earlier_sums.is_total(labels) {
                 self.sums.count_for(entry.id);
+                let result = result.get_or_insert_with(|| LabelsBuilder::from(labels));
+                for name in removed {
+                    result.set(name.as_str(), of_target(name).unwrap_or_default());
+                }
             }
         }
-        (!removed.is_empty()).then(|| labels.without(&removed))
+        result.map(|result| result.build())
+    }
+
+    /// Whether a metric has the times of creation of an earlier family. The text format of Python's client gives these their own
+    /// family of gauges.
+    fn has_creation_times(&self, metric: &str) -> bool {
+        let Some(base) = metric.strip_suffix("_created") else { return false };
+        let is_cumulative = |at: &usize| {
+            matches!(
+                self.parsed.families[*at].1.metric_type,
+                MetricType::Counter | MetricType::Histogram | MetricType::Summary
+            )
+        };
+        [base, &format!("{base}_total")].into_iter().any(|name| self.families.get(name).is_some_and(is_cumulative))
     }
 
     /// Makes a sample an input of a result, unless samples of its kind can't be added.
     fn add_input(&mut self, sample: &Sample<'_>, number: u32, labels: Labels, result: Labels) -> Result<(), PageError> {
         let family = self.last_family.map(|at| &self.parsed.families[at]);
         // The type belongs to the name on the page, which relabelling may have changed.
-        let addition = Addition::of_metric(sample.series.labels().metric(), labels.get("quantile").is_some(), family);
+        let scraped = sample.series.labels();
+        if self.has_creation_times(scraped.metric()) {
+            return Ok(());
+        }
+        let addition = Addition::of_metric(scraped.metric(), labels.get("quantile").is_some(), family);
         let Some(addition) = addition else { return Ok(()) };
         self.check_histogram(number)?;
         sample.check_histogram().map_err(|error| PageError::Histogram(error.to_string()))?;

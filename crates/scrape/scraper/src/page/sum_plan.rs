@@ -42,6 +42,8 @@ pub(super) struct SumPlan {
     pub(super) result_count: u32,
     /// The position of the first result that adds increases. All later results do so, too.
     pub(super) first_of_increases: u32,
+    /// The keys of the results that add increases.
+    pub(super) total_keys: Vec<u128>,
     /// How many inputs each entry has, including those that are left out.
     pub(super) inputs_by_entry: SeriesByEntry,
 }
@@ -63,6 +65,11 @@ pub(super) enum Planned {
     KnownResult,
     /// The page has had a sample of the same series, so this one is left out.
     Duplicate,
+}
+
+/// Identifies a series from page to page.
+pub(super) fn key_of(labels: &Labels) -> u128 {
+    xxh3_128(labels.canonical_bytes())
 }
 
 impl Addition {
@@ -107,7 +114,7 @@ impl SumPlanner {
 
     /// Adds the sample with a number as an input of a result. The first input of a result decides on its addition.
     pub(super) fn add(&mut self, sample: u32, input: &Labels, result: Labels, addition: Addition) -> Planned {
-        let key = xxh3_128(input.canonical_bytes());
+        let key = key_of(input);
         if !self.keys.insert(key) {
             return Planned::Duplicate;
         }
@@ -134,6 +141,7 @@ impl SumPlanner {
         let mut results: Vec<(usize, (Labels, Addition))> = self.results.into_iter().enumerate().collect();
         results.sort_by_key(|(_, (_, addition))| *addition);
         let first_of_increases = results.partition_point(|(_, (_, addition))| *addition == Addition::Values) as u32;
+        let total_keys = results[first_of_increases as usize..].iter().map(|(_, (labels, _))| key_of(labels)).collect();
         let mut new_positions = vec![0; results.len()];
         for (position, (former, (labels, _))) in (0u32..).zip(results) {
             new_positions[former] = position;
@@ -141,8 +149,13 @@ impl SumPlanner {
         }
         self.inputs.iter_mut().for_each(|input| input.result = new_positions[input.result as usize]);
         let result_count = new_positions.len() as u32;
-        let plan =
-            SumPlan { inputs: self.inputs, result_count, first_of_increases, inputs_by_entry: self.inputs_by_entry };
+        let plan = SumPlan {
+            inputs: self.inputs,
+            result_count,
+            first_of_increases,
+            total_keys,
+            inputs_by_entry: self.inputs_by_entry,
+        };
         (plan, colliding.into_iter().map(|(_, sample)| sample).collect())
     }
 }

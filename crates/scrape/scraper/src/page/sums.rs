@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use foldhash::fast::RandomState;
-use model::{CounterReset, Histogram, NORMAL_NAN, Value};
+use model::{CounterReset, Histogram, Labels, NORMAL_NAN, Value};
 use row_writer::{IncreaseSamples, Numbers};
 
-use super::sum_plan::SumPlan;
+use super::sum_plan::{SumPlan, key_of};
 
 /// A vanished input is remembered for this long, or for this many intervals if that is longer.
 const MEMORY: Duration = Duration::from_secs(300);
@@ -23,6 +23,8 @@ const MEMORY_INTERVALS: u32 = 4;
 #[derive(Debug, Default)]
 pub(super) struct Sums {
     counters: HashMap<u128, Counter, RandomState>,
+    /// The results that add increases, by their keys, each with the watched time of the last page that had it.
+    totals: HashMap<u128, Duration, RandomState>,
     /// The watched time of the last page.
     watched: Duration,
     /// The watched time of the first page with the present settings; `None` until that page.
@@ -60,11 +62,22 @@ impl Sums {
         self.unchanged_since = None;
     }
 
+    /// Whether any series has lately been stored as a running total.
+    pub(super) fn has_totals(&self) -> bool {
+        !self.totals.is_empty()
+    }
+
+    /// Whether a series has lately been stored as a running total.
+    pub(super) fn is_total(&self, labels: &Labels) -> bool {
+        self.has_totals() && self.totals.contains_key(&key_of(labels))
+    }
+
     /// The memory of the counters, in bytes.
     pub(super) fn size_bytes(&self) -> usize {
         let of_value = |value: &Value| if let Value::Histogram(histogram) = value { histogram.size_bytes() } else { 0 };
         let of_histograms: usize = self.counters.values().map(|counter| of_value(&counter.last_value)).sum();
-        self.counters.capacity() * size_of::<(u128, Counter)>() + of_histograms
+        let of_totals = self.totals.capacity() * size_of::<(u128, Duration)>();
+        self.counters.capacity() * size_of::<(u128, Counter)>() + of_histograms + of_totals
     }
 
     /// Computes the results of a valid page that was scraped for a tick in ms; `None` if the page has no results.
@@ -93,8 +106,11 @@ impl Sums {
             add_to(&mut results[input.result as usize], term);
         }
         self.counters.retain(|_, counter| now - counter.last_seen <= memory);
+        self.totals.extend(plan.total_keys.iter().map(|key| (*key, now)));
+        self.totals.retain(|_, last_seen| now - *last_seen <= memory);
         if self.counters.len() < self.counters.capacity() / 4 {
             self.counters.shrink_to_fit();
+            self.totals.shrink_to_fit();
         }
         if results.is_empty() {
             return None;

@@ -47,7 +47,36 @@ async fn a_series_with_the_labels_of_the_result_is_an_input() {
         bench.scrape(&format!("{plain} 1000\nc_total{{user=\"x\"}} 5\n")).await;
         let scraped = bench.scrape(&format!("{plain} 1001\nc_total{{user=\"x\"}} 7\n")).await;
         assert_eq!((bench.value("c_total"), scraped.counts.post_relabel, scraped.counts.duplicates), (Some(3.0), 1, 0));
+        for step in 1..=2 * REMEMBERED {
+            bench.scrape(&format!("{plain} {}\nother_{} 1\n", 1001 + step, step % 2)).await;
+            assert_eq!(bench.value("c_total"), Some(3.0 + step as f64), "the only input is still an input");
+        }
     }
+}
+
+#[tokio::test]
+async fn a_result_keeps_the_labels_of_its_target() {
+    let mut bench = Bench::new(Job { honor_labels: true, ..Job::new("j") });
+    bench.target.labels = Labels::from_pairs([("instance", "i"), ("job", "j"), ("user", "own")]);
+    bench.pages.set_filter(filter(SETTINGS, 0));
+    bench.scrape("plain_total 1000\ng{user=\"x\"} 1\ng{user=\"y\"} 2\n").await;
+    let stored = ["plain_total", "g"]
+        .map(|name| bench.shard.newest(&format!("{name}{{instance=\"i\", job=\"j\", user=\"own\"}}")));
+    assert_eq!(stored, [Some(1000.0), Some(3.0)]);
+}
+
+#[tokio::test]
+async fn times_of_creation_are_dropped_also_as_a_family_of_gauges() {
+    let mut bench = summing();
+    let gauge = |name: &str| format!("# TYPE {name} gauge\n{name}{{user=\"x\"}} 17\n");
+    bench
+        .scrape(&format!(
+            "# TYPE c_total counter\nc_total{{user=\"x\"}} 1\n{}{}",
+            gauge("c_created"),
+            gauge("orders_created")
+        ))
+        .await;
+    assert_eq!(["c_created", "orders_created"].map(|name| bench.value(name)), [None, Some(17.0)]);
 }
 
 #[tokio::test]
