@@ -189,8 +189,7 @@ impl Pages {
             (new, earlier) => new.is_none() && earlier.is_none(),
         };
         if !is_as_before {
-            self.forget_shape();
-            self.sums.note_new_settings();
+            self.reconfigure();
         }
         self.filter = filter;
     }
@@ -261,7 +260,7 @@ impl Pages {
                 let added = self.layouts.set_series(ResultSeries {
                     series,
                     families,
-                    report: &report_series(page.job, page.target),
+                    report: &report_series(page.job, page.target, self.filter.as_ref()),
                 });
                 self.has_report_series = true;
                 self.note_families();
@@ -345,7 +344,10 @@ impl Pages {
         self.examples.repeated = None;
         self.examples.in_future = None;
         if !std::mem::replace(&mut self.has_report_series, true) {
-            self.layouts.set_series(ResultSeries { report: &report_series(job, target), ..ResultSeries::default() });
+            self.layouts.set_series(ResultSeries {
+                report: &report_series(job, target, self.filter.as_ref()),
+                ..ResultSeries::default()
+            });
         }
         self.layouts.report_rows(&report.values(), &mut tools.scratch)
     }

@@ -107,8 +107,9 @@ impl SeriesFilter {
         sums
     }
 
+    /// Applies only the relabelling, and no entry.
     #[inline]
-    fn relabel(&self, labels: LabelsRef<'_>, context: &Context<'_>) -> Verdict {
+    pub fn relabel(&self, labels: LabelsRef<'_>, context: &Context<'_>) -> Verdict {
         let Relabelling { rules, dropped_labels } = &self.relabelling;
         if rules.is_empty() && dropped_labels.iter().all(|name| labels.get(name).is_none()) {
             return Verdict::Keep;

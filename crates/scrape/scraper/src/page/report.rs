@@ -2,9 +2,11 @@
 
 use model::{Labels, LabelsBuilder, METRIC_NAME};
 use record::REPORT_SERIES;
+use series_filter::Verdict;
 
 use super::Counts;
 use super::attach::with_external;
+use crate::filters::TargetFilter;
 use crate::job::Job;
 use crate::status::Health;
 use crate::target::Target;
@@ -40,9 +42,15 @@ impl Report {
     }
 }
 
-/// The labels of a target's report series.
-pub(super) fn report_series(job: &Job, target: &Target) -> Vec<Labels> {
+/// The labels of a target's report series. The tenant's relabelling changes them like the other series of the target, so that joins
+/// with `up` go on matching. But that relabelling can neither drop nor rename them.
+pub(super) fn report_series(job: &Job, target: &Target, filter: Option<&TargetFilter>) -> Vec<Labels> {
     let names = if job.extra_scrape_metrics { &REPORT_SERIES[..] } else { &REPORT_SERIES[..BASIC_SERIES] };
     let labels = |name| LabelsBuilder::from(&target.labels).set(METRIC_NAME, name).build();
-    names.iter().map(|name| with_external(labels(*name), job, target)).collect()
+    let relabelled =
+        |labels: Labels| match filter.map(|it| it.filter.relabel(labels.borrowed(), &it.context(&target.tenant))) {
+            Some(Verdict::Relabel(changed)) if changed.metric() == labels.metric() => changed,
+            _ => labels,
+        };
+    names.iter().map(|name| relabelled(with_external(labels(*name), job, target))).collect()
 }

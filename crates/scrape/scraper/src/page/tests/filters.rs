@@ -65,3 +65,14 @@ async fn the_filter_sees_external_labels_and_lets_a_page_pass_its_sample_limit()
     assert_eq!(bench.scrape(page).await.error, None);
     assert_eq!(bench.series(), ["b{cluster=\"eu\", instance=\"i\", job=\"j\"}"]);
 }
+
+#[tokio::test]
+async fn report_series_lose_the_labels_that_the_tenant_drops_but_are_never_dropped() {
+    let mut bench = Bench::new(Job::new("j"));
+    bench.target.labels = Labels::from_pairs([("instance", "i"), ("job", "j"), ("pod", "x")]);
+    bench.scrape("a 1\n").await;
+    bench.pages.set_filter(filter("drop_labels: [pod], drop_series: [{selector: up}]", 0));
+    bench.scrape("a 1\n").await;
+    assert_eq!(["a", "up"].map(|name| bench.value(name)), [Some(1.0); 2]);
+    assert_eq!(bench.shard.newest("up{instance=\"i\", job=\"j\", pod=\"x\"}"), None);
+}
