@@ -25,7 +25,13 @@ pub fn filter_pushed(
         match verdict {
             Verdict::Keep => kept.add_series(series, |_| true),
             Verdict::Relabel(labels) => kept.add_series(PushedRef { labels: labels.borrowed(), ..series }, |_| true),
-            Verdict::Drop(entry) => dropped_series.push((entry, series.labels.series_hash())),
+            Verdict::Drop(entry) => {
+                // Both replicas of an HA pair send the series, and it counts once.
+                let of_pair =
+                    context.replica_label(series.labels).map(|name| series.labels.to_labels().without(&[name]));
+                dropped_series
+                    .push((entry, of_pair.map_or_else(|| series.labels.series_hash(), |it| it.series_hash())));
+            }
         }
     }
     dropped.note(&dropped_series, context.now);

@@ -137,8 +137,18 @@ impl SeriesFilter {
 }
 
 fn applies(entry: &Entry, labels: LabelsRef<'_>, context: &Context<'_>) -> bool {
+    let replica_label = context.replica_label(labels);
+    let stored = |name: &str| if replica_label == Some(name) { None } else { labels.get(name) };
     let mut matchers = entry.selector.0.iter();
-    entry.is_active(context.now) && matchers.all(|it| it.matches(labels.get(it.name()).unwrap_or_default()))
+    entry.is_active(context.now) && matchers.all(|it| it.matches(stored(it.name()).unwrap_or_default()))
+}
+
+impl<'a> Context<'a> {
+    /// The name of the label for the replica, if a series belongs to an HA pair. The series is stored without that label.
+    pub fn replica_label(&self, labels: LabelsRef<'_>) -> Option<&'a str> {
+        let [cluster, replica] = self.pair_labels?;
+        (labels.get(replica).is_some() && labels.get(cluster).is_some()).then_some(replica)
+    }
 }
 
 impl PartialEq for SeriesFilter {
@@ -198,6 +208,14 @@ mod tests {
         assert_eq!(decide(&filter, r#"a{owner="team"}"#, 0), Verdict::Keep);
         assert_eq!(decide(&filter, r#"a{job="old"}"#, 0), Verdict::Drop(EntryId::RELABELLING));
         assert_eq!(decide(&filter, "b", 0), Verdict::Drop(dropping.id));
+    }
+
+    #[test]
+    fn entries_do_not_see_the_replica_of_a_pair() {
+        let of_replica = entry(r#"{replica="1"}"#, &[]);
+        let filter = SeriesFilter::new(Relabelling::default(), vec![of_replica.clone()]).unwrap();
+        assert_eq!(decide(&filter, r#"a{cluster="eu",replica="1"}"#, 0), Verdict::Keep);
+        assert_eq!(decide(&filter, r#"a{replica="1"}"#, 0), Verdict::Drop(of_replica.id));
     }
 
     #[test]
