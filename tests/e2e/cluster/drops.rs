@@ -47,6 +47,8 @@ fn an_entry_stops_scraped_series_and_is_named_where_they_are_missed() {
     let (_process, port) = start(folder, &pages, "");
     wait_for(port, "count(page_total) == 30");
 
+    assert_eq!(order(folder, port, &["drop", "add", "up", "--dry-run"])["remainingSeries"], 1);
+
     let add = ["drop", "add", r#"page_total{cluster="eu"}"#, "--reason=too many", "--by=ann"];
     let (is_good, refusal) = ctl(folder, port, &add);
     assert!(!is_good && refusal["error"].as_str().unwrap().contains("--yes"), "{refusal}");
@@ -97,7 +99,7 @@ fn a_summed_counter_keeps_its_rate_through_a_restart() {
 fn pushes_are_filtered_by_the_settings_of_their_own_tenant() {
     let (folder, pages) = (tempfile::tempdir().unwrap(), Pages::start(1, 1));
     let folder = folder.path();
-    let settings = "overrides: {anonymous: {drop_labels: [pod, cluster], drop_series: [{selector: queue}]}}";
+    let settings = "overrides: {anonymous: {drop_labels: [pod, cluster], drop_series: [{selector: queue_value}]}}";
     let (_process, port) = start(folder, &pages, settings);
     wait_until("the file is applied", TIMEOUT, || entries(folder, port).get(0).cloned());
     order(folder, port, &["drop", "add", "batch_seconds", "--yes"]);
@@ -111,9 +113,9 @@ fn pushes_are_filtered_by_the_settings_of_their_own_tenant() {
     assert_eq!(post_with(port, "/metrics/job/batch", &[], b"batch_seconds 3\nbatch_rows 4\n").unwrap().0, 200);
     wait_for(
         port,
-        r#"depth{cluster="eu", pod=""} and on () batch_rows and on () absent(queue) and on () absent(batch_seconds)"#,
+        r#"depth_value{cluster="eu", pod=""} and on () batch_rows and on () absent(queue_value) and on () absent(batch_seconds)"#,
     );
-    let of_team = order(folder, port, &["drop", "add", "queue", "--tenant=team", "--without=n", "--dry-run"]);
+    let of_team = order(folder, port, &["drop", "add", "queue_value", "--tenant=team", "--without=n", "--dry-run"]);
     assert_eq!([&of_team["series"], &of_team["unscrapedSeries"], &of_team["remainingSeries"]], [2, 2, 2]);
     wait_until("the list counts the pushed series", TIMEOUT, || {
         let listed = entries(folder, port);
@@ -124,6 +126,7 @@ fn pushes_are_filtered_by_the_settings_of_their_own_tenant() {
     for (arguments, reason) in [
         (&["drop", "remove", &in_file][..], "is in --tenants.file"),
         (&["drop", "add", r#"{__name__=~".+"}"#, "--yes"], "--all-series"),
+        (&["drop", "add", r#"{cluster=~".+"}"#, "--yes"], "--all-series"),
         (&["drop", "add", "a", "--without=cluster", "--yes"], "names sites"),
         (&["tenant", "set", "metric_relabel_configs: [{action: hashmod}]"], "modulus"),
     ] {

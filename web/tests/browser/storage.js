@@ -44,6 +44,7 @@ test("metrics that nothing has read get a command that drops them, or a retentio
     await sees(page, "--tenant=team-b");
     assert.equal(await page.getByRole("table", { name: "Bytes of each tenant" }).count(), 0);
     await page.getByRole("checkbox", { name: "http.server.duration" }).uncheck();
+    await page.getByRole("button", { name: "Retention rule" }).click();
     await page.getByLabel("Keep for").selectOption("30");
     await sees(page, `_bucket"}: 30d'`);
     await sees(page, "This frees nothing yet.");

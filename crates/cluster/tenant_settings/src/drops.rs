@@ -18,6 +18,8 @@ pub const MAX_DROP_ENTRIES: usize = 200;
 const MAX_SELECTOR_BYTES: usize = 16 << 10;
 /// The most characters of the reason for an entry, and of the name of its author.
 const MAX_TEXT_CHARS: usize = 200;
+/// Settings are also checked without a cluster that could name its label of sites.
+const USUAL_SITE_LABEL: &str = "cluster";
 
 /// The key of the entries.
 pub const DROP_SERIES: &str = "drop_series";
@@ -73,8 +75,8 @@ impl DropEntry {
         self.until.is_some_and(|Time(until)| until <= now)
     }
 
-    /// The key that makes the entry invalid, and why.
-    pub fn mistake(&self) -> Option<(&'static str, String)> {
+    /// The key that makes the entry invalid, and why. `site_label` is the label that names sites.
+    pub fn mistake(&self, site_label: &str) -> Option<(&'static str, String)> {
         let SelectorKey { text, parsed } = &self.selector;
         if parsed.0.is_empty() {
             return Some(("selector", "an entry needs a selector, such as {__name__=\"logins_total\"}".to_owned()));
@@ -82,7 +84,8 @@ impl DropEntry {
         if text.len() > MAX_SELECTOR_BYTES {
             return Some(("selector", format!("the selector is longer than {MAX_SELECTOR_BYTES} bytes")));
         }
-        if !self.all_series && matches_everything(parsed) {
+        if !self.all_series && [site_label, USUAL_SITE_LABEL].into_iter().any(|label| matches_everything(parsed, label))
+        {
             let how = "set all_series: true, or pass --all-series to `ringwood ctl drop add`";
             return Some(("selector", format!("the selector {text} may match all series. If that is meant, {how}")));
         }
@@ -97,7 +100,7 @@ impl DropEntry {
 
     fn check_entry(&mut self, at: &mut At<'_>) {
         // A selector that can't be parsed has been reported already.
-        if let Some((key, why)) = self.mistake().filter(|_| at.is_clean()) {
+        if let Some((key, why)) = self.mistake(USUAL_SITE_LABEL).filter(|_| at.is_clean()) {
             at.invalid_key(key, why);
         }
     }
@@ -129,7 +132,7 @@ impl Layer {
     /// The valid entries of `drop_series`.
     pub fn drop_entries(&self) -> Vec<DropEntry> {
         let mut entries = self.only(&[DROP_SERIES]).settings().drop_series;
-        entries.retain(|entry| entry.mistake().is_none());
+        entries.retain(|entry| entry.mistake(USUAL_SITE_LABEL).is_none());
         entries
     }
 

@@ -87,8 +87,9 @@ impl Entry {
     }
 }
 
-/// Whether a selector may match all series, as `{__name__=~".+"}` and `{job!="api"}` do.
-pub fn matches_everything(selector: &Selector) -> bool {
+/// Whether a selector may match all series, as `{__name__=~".+"}` and `{job!="api"}` do. `site_label` names the sites, and
+/// is on nearly all series.
+pub fn matches_everything(selector: &Selector, site_label: &str) -> bool {
     let passes_all = |matcher: &Matcher| {
         let takes_any_value = match matcher.op() {
             MatchOp::Equal => false,
@@ -97,7 +98,8 @@ pub fn matches_everything(selector: &Selector) -> bool {
                 ["q", "zq_x9"].iter().all(|value| matcher.matches(value))
             }
         };
-        matcher.matches_empty() || takes_any_value && [METRIC_NAME, "job", "instance"].contains(&matcher.name())
+        matcher.matches_empty()
+            || takes_any_value && [METRIC_NAME, "job", "instance", site_label].contains(&matcher.name())
     };
     selector.0.iter().all(passes_all)
 }
@@ -127,11 +129,17 @@ pub(crate) mod tests {
 
     #[test]
     fn broad_selectors_match_everything() {
-        for text in [r#"{__name__=~".+"}"#, r#"{job!=""}"#, r#"{job!="api"}"#, r#"{__name__=~"..*",a=~".*"}"#] {
-            assert!(matches_everything(&selector(text)), "{text}");
+        for text in [
+            r#"{__name__=~".+"}"#,
+            r#"{job!=""}"#,
+            r#"{job!="api"}"#,
+            r#"{cluster!=""}"#,
+            r#"{__name__=~"..*",a=~".*"}"#,
+        ] {
+            assert!(matches_everything(&selector(text), "cluster"), "{text}");
         }
         for text in ["up", r#"{user=~".+"}"#, r#"{__name__=~"go_.+"}"#, r#"{__name__=~".+",cluster="eu"}"#] {
-            assert!(!matches_everything(&selector(text)), "{text}");
+            assert!(!matches_everything(&selector(text), "cluster"), "{text}");
         }
     }
 

@@ -5,7 +5,6 @@ use serde_json::{Value, json};
 use super::HOUR_S;
 use super::centre::{Centre, succeeded};
 use crate::cluster::{TIMEOUT, wait_until};
-use crate::http::get_json;
 use crate::pages::Pages;
 
 #[test]
@@ -42,10 +41,17 @@ fn an_edge_gets_only_the_entries_of_its_tenant_and_keeps_them_through_an_outage(
     wait_until("the list names the silent site", TIMEOUT, || {
         (listed(&centre)["silentSites"] == json!(["east"])).then_some(())
     });
+    let samples_of =
+        |centre: &Centre, metric| centre.value(&format!(r#"sum(count_over_time({metric}{{cluster="east"}}[1h]))"#));
+    let [dropped_before, scrapes_before] = ["page_total", "up"].map(|metric| samples_of(&centre, metric).unwrap());
     centre.kill();
-    let (_east, port) = centre.scraper("east", "a", "");
-    wait_until("the edge drops the series without the centre", TIMEOUT, || {
-        let targets = get_json(port, "/api/v1/targets?scope=process")?;
-        (targets["data"]["activeTargets"][0]["drops"][0]["series"] == 20).then_some(())
+    let _east = centre.scraper("east", "a", "");
+    wait_until("the edge scrapes without the centre", TIMEOUT, || {
+        centre.read("east/a/log").contains("keeping them on disk").then_some(())
     });
+    centre.resume();
+    wait_until("its backlog has arrived", TIMEOUT, || {
+        samples_of(&centre, "up").filter(|count| *count > scrapes_before + 3.0)
+    });
+    assert_eq!(samples_of(&centre, "page_total"), Some(dropped_before));
 }

@@ -6,6 +6,7 @@ mod readers;
 mod rings;
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
@@ -18,6 +19,7 @@ use shared_state::SharedState;
 use tenant_settings::{Document, DropEntry, MAX_DROP_ENTRIES, SelectorKey, Source, Stored, Time};
 use yaml::Text;
 
+use self::rings::{LaggingRings, load_reports};
 use crate::cluster::Cluster;
 use crate::events::note_change;
 use crate::flags::{BucketChoice, BucketSettings, Place, tenant};
@@ -111,14 +113,14 @@ async fn add(place: &Place, options: AddEntry, output: Output) -> Result<Command
         added_by,
         ..DropEntry::default()
     };
-    if let Some((_, why)) = written.mistake() {
-        bail!("{why}");
-    }
     if lasts.is_some_and(|lasts| lasts < Duration::from_secs(1)) {
         bail!("--for must be at least 1s; without --for, the entry lasts until it is removed");
     }
     let (cluster, state) = connect(place).await?;
     let site_label = cluster.client.state().site_label();
+    if let Some((_, why)) = written.mistake(site_label.as_str()) {
+        bail!("{why}");
+    }
     if written.without.iter().any(|label| label == site_label.as_str()) {
         bail!("the label {:?} names sites, and can't be summed away", site_label.as_str());
     }
@@ -177,6 +179,7 @@ async fn remove(place: &Place, id: EntryId) -> Result<CommandOutput> {
         false => anyhow!("there is no entry {id}: `ringwood ctl drop list` shows the entries"),
     })?;
     let tenant = added.tenant.as_ref();
+    let reports = load_reports(&cluster).await?;
     let delete = |document: &mut Document| {
         document.edit(tenant, |layer| {
             let mut entries = layer.drop_entries();
@@ -190,5 +193,7 @@ async fn remove(place: &Place, id: EntryId) -> Result<CommandOutput> {
         true => "--tenants.file has the same entry, which still applies",
         false => "its series return with their next samples",
     };
-    Ok(CommandOutput::good(json!({"removed": id.to_string()}), format!("entry {id} is removed; {effect}\n")))
+    let lagging = LaggingRings { outdated: BTreeSet::new(), ..LaggingRings::find(&cluster.client.state(), &reports) };
+    let lines = [vec![format!("entry {id} is removed; {effect}")], lagging.warnings()].concat();
+    Ok(CommandOutput::good(json!({"removed": id.to_string(), "silentSites": lagging.silent}), lines.join("\n") + "\n"))
 }

@@ -69,9 +69,8 @@ pub(super) async fn list(cluster: &Cluster, stored: &Stored, only: Option<&Tenan
         lines.push(format!("The metric_relabel_configs of all tenants together drop {relabelled} series."));
     }
     let lagging = LaggingRings::find(&state, &status);
-    if !entries.is_empty() {
-        lines.extend(warnings.into_iter().chain(lagging.warnings()));
-    }
+    // The relabelling of a tenant needs the same scrapers as its entries, so these warnings do not depend on entries.
+    lines.extend(warnings.into_iter().chain(lagging.warnings()));
     let report = json!({
         "entries": data, "seriesDroppedByRelabelling": relabelled, "outdatedSites": lagging.outdated, "silentSites": lagging.silent,
     });

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use futures::TryStreamExt;
-use model::{Labels, TenantId, TimeRange, Timestamp};
+use model::{Labels, METRIC_NAME, Matcher, TenantId, TimeRange, Timestamp};
 use querier::Querier;
 use serde_json::{Value, json};
 use series::{Budget, Consistency, Hints, Select};
@@ -48,8 +48,10 @@ struct MatchingSeries {
     /// Their number by the value of the label of sites, which may be empty.
     by_site: BTreeMap<String, u64>,
     metrics: BTreeSet<String>,
-    /// For a sum: how many of them are pushed or recorded, and so stay as they are.
-    unscraped: u64,
+    /// How many of them the entry leaves as they are.
+    staying: u64,
+    /// For a sum: the labels to sum away that targets have themselves.
+    target_labels: BTreeSet<String>,
     /// For a sum: how many series remain of all.
     remaining: u64,
 }
@@ -101,7 +103,7 @@ impl Preview {
     }
 
     fn series_lines(&self) -> Vec<String> {
-        let MatchingSeries { by_site, metrics, unscraped, remaining } = &self.series;
+        let MatchingSeries { by_site, metrics, staying, target_labels, remaining } = &self.series;
         if by_site.is_empty() {
             return vec![format!("No series of tenant {} has matched in the last five minutes.", self.tenant)];
         }
@@ -122,7 +124,13 @@ impl Preview {
         )];
         if !self.removed_labels.is_empty() {
             lines.push(format!("Without {}, {remaining} series will remain.", self.removed_labels.join(", ")));
-            lines.push(format!("Only scraped series are summed. Pushed and recorded series stay as they are, and {unscraped} of those match."));
+            lines.push(format!("Only scraped series are summed. Pushed and recorded series stay as they are, and {staying} of those match."));
+        } else if *staying > 0 {
+            lines.push(format!("{staying} of them will stay: no entry drops the results of rules, or the `up` and `scrape_*` of scrapers."));
+        }
+        if !target_labels.is_empty() {
+            let names = Vec::from_iter(target_labels.iter().map(String::as_str)).join(", ");
+            lines.push(format!("Warning: series are summed within each target, and keep the target's own value of {names}. So more series may remain."));
         }
         lines
     }
@@ -150,14 +158,13 @@ impl Preview {
         let rule =
             |it: &ReadingRule| json!({"group": it.group, "name": it.name, "usesRemovedLabel": it.uses_removed_label});
         let mut report = json!({
-            "series": self.series.total(), "seriesBySite": self.series.by_site,
+            "series": self.series.total(), "seriesBySite": self.series.by_site, "remainingSeries": self.series.remaining,
             "rules": Vec::from_iter(self.rules.iter().map(rule)), "ruleWarnings": self.rule_warnings,
             "lastQuery": self.last_query.as_ref().map(|(time, _)| shown(*time)), "queriesCountedSince": shown(self.counted_since),
             "outdatedSites": self.lagging.outdated, "silentSites": self.lagging.silent,
         });
         if !self.removed_labels.is_empty() {
-            report["remainingSeries"] = json!(self.series.remaining);
-            report["unscrapedSeries"] = json!(self.series.unscraped);
+            report["unscrapedSeries"] = json!(self.series.staying);
         }
         report
     }
@@ -175,26 +182,36 @@ impl MatchingSeries {
         };
         let mut found = Self::default();
         let mut pushed = HashSet::new();
+        visit(querier, tenant, select(true), |labels| _ = pushed.insert(labels.series_hash())).await?;
+        // The labels of `up` are those of its target, and a sum keeps them.
+        let mut of_targets: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
         if entry.is_sum() {
-            visit(querier, tenant, select(true), |labels| _ = pushed.insert(labels.series_hash())).await?;
+            let up = Select { matchers: [Matcher::equal(METRIC_NAME, "up")].into(), ..select(false) };
+            let note_target = |labels: &Labels| {
+                let names = entry.without.iter().map(String::as_str).filter(|name| labels.get(name).is_some());
+                names.for_each(|name| _ = of_targets.entry(labels.value("job").to_owned()).or_default().insert(name));
+            };
+            visit(querier, tenant, up, note_target).await?;
         }
         let removed: Vec<&str> = entry.without.iter().map(String::as_str).collect();
         let mut results = HashSet::new();
         let count = |labels: &Labels| {
             *found.by_site.entry(labels.value(site_label.as_str()).to_owned()).or_default() += 1;
             found.metrics.insert(labels.metric().to_owned());
-            if !entry.is_sum() {
-                return;
-            }
-            // By convention, only the names of recorded series have a colon.
-            if pushed.contains(&labels.series_hash()) || labels.metric().contains(':') {
-                found.unscraped += 1;
-            } else if labels.get("quantile").is_none() || removed.iter().all(|name| labels.get(name).is_none()) {
+            if pushed.contains(&labels.series_hash()) {
+                found.staying += u64::from(entry.is_sum());
+            } else if is_own_series(labels.metric()) {
+                found.staying += 1;
+            } else if entry.is_sum()
+                && (labels.get("quantile").is_none() || removed.iter().all(|name| labels.get(name).is_none()))
+            {
+                let kept = of_targets.get(labels.value("job")).into_iter().flatten();
+                found.target_labels.extend(kept.map(|name| (*name).to_owned()));
                 results.insert(labels.without(&removed).series_hash());
             }
         };
         visit(querier, tenant, select(false), count).await?;
-        found.remaining = found.unscraped + results.len() as u64;
+        found.remaining = found.staying + results.len() as u64;
         Ok(found)
     }
 
@@ -211,6 +228,11 @@ async fn visit(querier: &Querier, tenant: &TenantId, select: Select, mut each: i
         batch.iter().for_each(|series| each(&series.labels));
     }
     Ok(())
+}
+
+/// Whether Ringwood writes the series of a metric itself, unless they are pushed. By convention, only recorded metrics have a colon.
+fn is_own_series(metric: &str) -> bool {
+    metric.contains(':') || ["ALERTS", "ALERTS_FOR_STATE"].contains(&metric) || record::REPORT_SERIES.contains(&metric)
 }
 
 /// Writes `1 site` or `2 sites`.

@@ -81,7 +81,9 @@ fn names_label(expr: &Expr, label: &str) -> bool {
     text.match_indices(label).any(|(at, _)| {
         let before = text[..at].trim_end_matches([' ', '"']);
         let after = text[at + label.len()..].trim_start_matches('"');
-        before.ends_with(['{', '(', ',']) && after.starts_with(['=', '!', ',', ')']) && !before.ends_with("without (")
+        let list_start = before.rfind(['{', '(']).map_or("", |at| &before[..at]);
+        let is_left_out = list_start.ends_with("without ") || list_start.ends_with("ignoring ");
+        before.ends_with(['{', '(', ',']) && after.starts_with(['=', '!', ',', ')']) && !is_left_out
     })
 }
 
@@ -142,7 +144,13 @@ mod tests {
         ] {
             assert!(names_label(&parse(query), "user"), "{query}");
         }
-        for query in [r#"a{mode="user"}"#, "sum by (user_id) (a)", "sum without (user) (a)", "user_logins"] {
+        for query in [
+            r#"a{mode="user"}"#,
+            "sum by (user_id) (a)",
+            "sum without (pod, user) (a)",
+            "a / ignoring (user) b",
+            "user_logins",
+        ] {
             assert!(!names_label(&parse(query), "user"), "{query}");
         }
         assert!(has_field("{{ $labels.user }} fails", "user") && !has_field("{{ $labels.user_id }}", "user"));
