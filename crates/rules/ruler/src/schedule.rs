@@ -4,9 +4,6 @@ use std::time::Duration;
 
 use rules::{At, Group};
 
-/// How long after the time that a tick reads its evaluation starts. This outlasts the batch of a scraper, the default
-/// `batch_send_deadline` of a sender, and the time until rulers know that a ring is late.
-pub(crate) const LONGEST_WAIT: Duration = Duration::from_secs(8);
 /// The longest time from the end of a tick's wait to the start of its evaluation.
 const LONGEST_START_DELAY_MS: i64 = 256;
 
@@ -24,8 +21,7 @@ impl Schedule {
         Self {
             interval_ms: milliseconds(group.interval).max(1),
             phase_ms: milliseconds(group.phase()),
-            // A query offset covers part of the wait, and at most one tick of a group waits at a time.
-            wait: LONGEST_WAIT.saturating_sub(group.query_offset).min(group.interval),
+            wait: group.wait(),
         }
     }
 

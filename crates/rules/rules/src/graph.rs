@@ -150,13 +150,16 @@ impl Graph {
     pub(crate) fn input_delays(&self, longest_interval: Duration) -> Vec<Duration> {
         let mut delays = vec![Duration::ZERO; self.ids().len()];
         for id in self.inputs_first() {
-            let offset = self.groups[self.owners[id]].query_offset;
+            let own = &self.groups[self.owners[id]];
             let delay_by = |input: &RuleId| {
                 if self.owners[*input] == self.owners[id] && *input <= id {
                     return delays[*input];
                 }
                 let group = &self.groups[self.owners[*input]];
-                delays[*input] + group.interval.min(longest_interval) + offset.saturating_sub(group.query_offset)
+                // A result can be read once its time is within the reader's offset, and once its own tick has ended its wait.
+                let behind =
+                    own.query_offset.saturating_sub(group.query_offset).max(group.wait().saturating_sub(own.wait()));
+                delays[*input] + group.interval.min(longest_interval) + behind
             };
             delays[id] =
                 self.inputs[id].iter().filter(|it| !self.is_alert(**it)).map(delay_by).max().unwrap_or_default();

@@ -200,6 +200,15 @@ impl Group {
         Duration::from_nanos(hash % u64::try_from(self.interval.as_nanos()).unwrap_or(u64::MAX).max(1))
     }
 
+    /// How long after the time that a tick reads its evaluation starts. This outlasts the batch of a scraper, the default
+    /// `batch_send_deadline` of a sender, and the time until rulers know that a ring is late.
+    pub const LONGEST_WAIT: Duration = Duration::from_secs(8);
+
+    /// How long each tick waits for its samples. A query offset covers part of the wait, and at most one tick waits at a time.
+    pub fn wait(&self) -> Duration {
+        Self::LONGEST_WAIT.saturating_sub(self.query_offset).min(self.interval)
+    }
+
     /// The rules in consecutive runs. No rule of a run needs the results of another one in it.
     pub fn stages(&self) -> Vec<Range<usize>> {
         stages(&self.rules)

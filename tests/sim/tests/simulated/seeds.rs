@@ -159,6 +159,7 @@ fn generated_rules_that_have_failed_before_pass() {
         (20014224, "a new ruler keeps an alert whose end the former one has sent, and not saved"),
         (20014246, "the oracle did not know that a pushing site catches up when a paused queue goes on"),
         (20015180, "a new ruler trusted the first report of a ring that had just returned"),
+        (20017111, "an alert went on time before its recording, whose ticks wait longer, had a result"),
     ] {
         assert_eq!(simulate_rules(seed, RuleFaults::All).violations, [""; 0], "{fault}");
     }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::{Labels, TargetId, Value};
-use rules::{Alert, Alerts, Rule};
+use rules::{Alert, Alerts, Group, Rule};
 
 use super::work::Step;
 use crate::division::Part;
@@ -13,7 +13,7 @@ use crate::order::Order;
 use crate::requests::PastRule;
 use crate::results::{ending, marker};
 use crate::rule_state::RuleState;
-use crate::schedule::{LONGEST_WAIT, Schedule, Tick, milliseconds};
+use crate::schedule::{Schedule, Tick, milliseconds};
 use crate::services::Services;
 
 type Series = Vec<(Labels, Value)>;
@@ -161,7 +161,7 @@ impl LateRule {
         };
         let oldest_seen_ms = read_ms - milliseconds(services.storage.lookback());
         // The ticks that still wait look back from an earlier time than present queries do.
-        if tick_ms < oldest_seen_ms - milliseconds(LONGEST_WAIT) && !step.is_newest {
+        if tick_ms < oldest_seen_ms - milliseconds(Group::LONGEST_WAIT) && !step.is_newest {
             return Ok(());
         }
         self.fenced.retain(|_, until_ms| *until_ms > tick_ms);
