@@ -9,6 +9,7 @@ use std::sync::Arc;
 use index::RoaringBitmap;
 use proto::entry::{EarlyDrop, Shipped};
 
+use crate::bits::Bits;
 use crate::granule::{Granule, range_of};
 use crate::head::Head;
 use crate::members::NONE;
@@ -29,6 +30,8 @@ struct Dropping<'a> {
     keep_uncut: bool,
     /// Targets with a row from this time on keep the series with timestamps of their own that may need a staleness marker.
     alive_from_ms: i64,
+    /// Whether series with timestamps of their own remember their newest sample while their target's page has them.
+    keep_exposed_timed: bool,
     /// The ids of the granules that are not shipped yet, ascending. They are kept regardless of their time.
     unshipped: &'a [u64],
     /// Only in an early drop: the series of the tenant that the leader has listed as ended.
@@ -59,6 +62,22 @@ impl Dropping<'_> {
     fn removes(&self, series: StandaloneSeries<'_>) -> bool {
         series.is_over(if self.has_ended(series.id()) { self.samples_end_ms } else { self.end_ms }, self.keep_uncut)
     }
+
+    /// The members of a target that remember their newest sample, however old it is, because the target's page still has them.
+    ///
+    /// An exporter may repeat yesterday's sample in each scrape. If the shard forgot that sample, it would store the sample again
+    /// after each drop, and yesterday's block would be compacted again each time.
+    fn exposed_members(&self, target: &Target) -> Bits {
+        let has_timed = target.time_groups.len() > 0 || !target.members.timed.is_empty();
+        let is_scraped = !target.ended && target.last_time.is_some_and(|last| last >= self.end_ms);
+        match target.layouts.last() {
+            Some(layout) if self.keep_exposed_timed && has_timed && is_scraped => {
+                let members = layout.slots.iter().filter(|member| **member != NONE).map(|member| *member as usize);
+                members.filter(|member| !self.has_ended(target.members.series[*member])).collect()
+            }
+            _ => Bits::default(),
+        }
+    }
 }
 
 impl Head {
@@ -83,8 +102,15 @@ impl Head {
         let alive_from_ms =
             if shipped.keep_alive_timed { end_ms.saturating_sub(self.limits.window_ms) } else { i64::MAX };
         let samples_end_ms = shipped.early.as_ref().map_or(end_ms, |early| early.before_ms.max(end_ms));
-        let dropping =
-            Dropping { samples_end_ms, end_ms, keep_uncut, alive_from_ms, unshipped: &unshipped, ended: None };
+        let dropping = Dropping {
+            samples_end_ms,
+            end_ms,
+            keep_uncut,
+            alive_from_ms,
+            keep_exposed_timed: shipped.keep_exposed_timed,
+            unshipped: &unshipped,
+            ended: None,
+        };
         self.drop_data(dropping, shipped.early.as_ref());
         self.retained_from_ms = end_ms.max(self.retained_from_ms);
         self.held_from_ms = samples_end_ms.max(self.held_from_ms);
@@ -103,6 +129,7 @@ impl Head {
                 end_ms,
                 keep_uncut,
                 alive_from_ms: i64::MAX,
+                keep_exposed_timed: false,
                 unshipped: &[],
                 ended: None,
             };
@@ -269,11 +296,19 @@ impl TenantHead {
 
     /// Drops the old granules of time groups, and makes members with their own timestamps dormant if they have no samples left.
     fn drop_of_timed(&mut self, target: &mut Target, dropping: &Dropping<'_>) {
+        let exposed = dropping.exposed_members(target);
+        for member in exposed.iter().map(|member| member as u32) {
+            // A group is dropped with its last row, so a standalone series has to remember the sample.
+            if target.time_groups.last_of(member).is_some_and(|last| last.time < dropping.end_ms) {
+                self.leave_group(target, member);
+            }
+        }
         let mut emptied = target.time_groups.drop_data(|granule| dropping.drops(granule), dropping.end_ms);
         let over: Vec<(u32, u32)> = target
             .members
             .timed
             .iter()
+            .filter(|(member, _)| !exposed.contains(**member as usize))
             .filter(|(_, at)| self.standalone.get(**at).is_none_or(|standalone| dropping.removes(standalone)))
             .map(|(member, at)| (*member, *at))
             .collect();

@@ -250,6 +250,7 @@ impl Shipper {
             drop_around_unshipped,
             keep_after_cut,
             keep_alive_timed,
+            keep_exposed_timed: level >= record::OLD_SCRAPED_SAMPLES,
             early: None,
         }
     }

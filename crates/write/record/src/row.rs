@@ -58,6 +58,8 @@ pub const SINGLE_REFUSALS: u32 = 9;
 pub const EARLY_CUTS: u32 = 9;
 /// From this feature level on, shards give the reason [`COLLIDING_SAMPLE`].
 pub const COLLISIONS: u32 = 9;
+/// From this feature level on, a scraped sample with a timestamp of its own may be as old as a pushed sample.
+pub const OLD_SCRAPED_SAMPLES: u32 = 9;
 /// From this feature level on, a scrape may have [`Increases`].
 pub const INCREASES: u32 = 9;
 

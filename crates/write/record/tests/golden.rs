@@ -162,6 +162,7 @@ fn the_additions_of_level_6_keep_their_bytes() {
     let rewind = entry::Rewind { now_ms: 1, shipped_until_ms: 2, last_shipped: 3 };
     check(&entry::Entry { entry: Some(Command::Rewind(rewind)) }, b"\x82\x05\x06\x08\x01\x10\x02\x18\x03");
     check(&entry::Shipped { keep_alive_timed: true, ..Default::default() }, b"\x88\x05\x01");
+    check(&entry::Shipped { keep_exposed_timed: true, ..Default::default() }, b"\x98\x05\x01");
     check(&entry::Shipped { keep_after_cut: true, ..Default::default() }, b"\x80\x05\x01");
     check(&entry::Claim { times_ms: vec![1, 2], ..Default::default() }, b"\x82\x05\x02\x02\x04");
     check(&entry::Scrape { kind: entry::ScrapeKind::Reservation.into(), ..Default::default() }, b"\x40\x50");

@@ -39,6 +39,7 @@ fn ship(head: &mut Head, drop_before_ms: i64) {
         drop_around_unshipped: true,
         keep_after_cut: false,
         keep_alive_timed: false,
+        keep_exposed_timed: false,
         early: None,
     }));
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use index::Index;
 use model::{Histogram, STALE_NAN, Value};
-use record::{RecordResult, TIME_GROUPS};
+use record::{OLD_SCRAPED_SAMPLES, RecordResult, TIME_GROUPS};
 
 use super::Scrape;
 use crate::bits::Bits;
@@ -47,13 +47,19 @@ struct NextRow {
 }
 
 impl Scrape<'_, '_, '_> {
-    /// The rules for samples with timestamps of their own. They belong to a backlog only if their row does: a target that exposes
-    /// an old timestamp in every scrape must not have it stored again after each drop.
+    /// The rules for samples with timestamps of their own, which have the bounds of pushed samples.
     pub(super) fn timed_rules(&self) -> Rules {
-        let of_row = self.row.timestamp_ms.saturating_sub(self.rules.window_ms / 2);
         let mut rules = *self.rules;
-        rules.oldest_backlog_ms = rules.oldest_backlog_ms.max(of_row);
         rules.out_of_order_ms = rules.out_of_order_ms.max(self.row.out_of_order_ms);
+        if self.row.feature_level < OLD_SCRAPED_SAMPLES {
+            // At these levels a drop forgets the newest sample of a series that is still on its page. A page that repeats an old
+            // timestamp would have that sample stored again after each drop.
+            let oldest_for_row_ms = self.row.timestamp_ms.saturating_sub(self.rules.window_ms / 2);
+            rules.oldest_backlog_ms = rules.oldest_backlog_ms.max(oldest_for_row_ms);
+        } else if self.row.out_of_order_ms > 0 {
+            // The window reaches beyond the local retention, because queries prefer the sample of a block to one that came later.
+            rules.oldest_ms = i64::MIN;
+        }
         rules
     }
 

@@ -86,6 +86,7 @@ impl Shard {
             drop_around_unshipped: true,
             keep_after_cut: true,
             keep_alive_timed: true,
+            keep_exposed_timed: true,
             early,
         }));
     }

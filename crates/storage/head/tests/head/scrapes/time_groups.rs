@@ -6,7 +6,7 @@ use head::{Head, HeadLimits, MemoryUse};
 use model::{Labels, TenantId, TimeRange, Timestamp};
 use proptest::prelude::*;
 use proto::entry::{Rewind, Shipped};
-use record::{LayoutDefinition, ScrapeRow, TIME_GROUPS};
+use record::{LayoutDefinition, OLD_SCRAPED_SAMPLES, ScrapeRow, TIME_GROUPS};
 
 use crate::scrapes::support::{Stored, add, reloaded, row_of};
 
@@ -62,6 +62,7 @@ impl Shard {
             drop_around_unshipped: true,
             keep_after_cut: true,
             keep_alive_timed: true,
+            keep_exposed_timed: self.feature_level >= OLD_SCRAPED_SAMPLES,
             ..Shipped::default()
         };
         assert!(self.head.shipped(&Shipped { cut, catalog_version: cut, drop_before_ms, ..flags }));
@@ -136,6 +137,55 @@ fn late_samples_are_stored_within_the_window_of_their_scrape() {
             let count = shard.read(TimeRange::ALL).len();
             assert_eq!(count, 10 * expected, "within {out_of_order_ms} ms");
         }
+    }
+}
+
+const HOUR: i64 = 3_600_000;
+
+fn shard_of_level(feature_level: u32) -> Shard {
+    let [shard, _] = Shard::pair(HeadLimits::default(), false);
+    Shard { feature_level, ..shard }
+}
+
+#[test]
+fn a_scraped_sample_may_be_a_week_old_like_a_pushed_one() {
+    let lines = [(0, 1.0, None), (1, 1.0, Some(3 * HOUR)), (2, 1.0, Some(168 * HOUR)), (3, 1.0, Some(169 * HOUR))];
+    for (feature_level, expected) in [(OLD_SCRAPED_SAMPLES - 1, [1, 0, 3]), (OLD_SCRAPED_SAMPLES, [3, 0, 1])] {
+        let mut shard = shard_of_level(feature_level);
+        shard.scrape(1000 * HOUR - 1000, &lines[..1]);
+        assert_eq!(shard.scrape(1000 * HOUR, &lines), expected, "at level {feature_level}");
+    }
+}
+
+#[test]
+fn the_window_of_a_scrape_reaches_beyond_the_local_retention() {
+    let mut shard = Shard { out_of_order_ms: 24 * HOUR, ..shard_of_level(OLD_SCRAPED_SAMPLES) };
+    shard.scrape(1000 * HOUR, &[(0, 1.0, Some(1))]);
+    shard.ship(998 * HOUR, 998 * HOUR);
+    assert_eq!(shard.scrape(1000 * HOUR + 1000, &[(0, 1.0, Some(20 * HOUR))]), [1, 0, 0]);
+    assert_eq!(shard.scrape(1000 * HOUR + 2000, &[(0, 1.0, Some(25 * HOUR))]), [0, 0, 1]);
+}
+
+#[test]
+fn an_old_sample_that_a_page_repeats_is_stored_once_and_forgotten_with_its_line() {
+    // Three series are stored alone, and ten in a time group.
+    for count in [3, 10] {
+        let mut shard = shard_of_level(OLD_SCRAPED_SAMPLES);
+        let up = (99, 1.0, None);
+        for hour in (1000..1010).step_by(2) {
+            let repeated = (0..count).map(|series| (series, 5.0, Some((hour - 976) * HOUR)));
+            let expected = if hour == 1000 { count + 1 } else { 1 };
+            assert_eq!(shard.scrape(hour * HOUR, &Vec::from_iter(repeated.chain([up]))), [expected, 0, 0]);
+            shard.ship(hour * HOUR, hour * HOUR);
+            shard.head = reloaded(&shard.head);
+            assert!(shard.read(TimeRange::ALL).keys().all(|(_, time)| *time == hour * HOUR), "old samples are dropped");
+        }
+        assert_eq!(shard.shipped.keys().filter(|(_, time)| *time == 976 * HOUR).count(), count as usize);
+        for hour in [1010, 1012, 1014] {
+            shard.scrape(hour * HOUR, &[up]);
+            shard.ship(hour * HOUR, hour * HOUR);
+        }
+        assert_eq!(shard.head.view().series_count(), 1);
     }
 }
 
