@@ -300,6 +300,27 @@ impl LabelsBuilder {
         self
     }
 
+    /// Sets several labels, in time that does not grow with the square of their number. Of two with one name, the later one counts.
+    pub fn set_all<N: Into<Box<str>>, V: Into<Box<str>>>(
+        &mut self,
+        pairs: impl IntoIterator<Item = (N, V)>,
+    ) -> &mut Self {
+        let sorted_count = self.changes.len();
+        self.changes.extend(pairs.into_iter().map(|(name, value)| (name.into(), value.into())));
+        if self.changes.len() > sorted_count {
+            // The sort is stable, so the last of the changes to one name is the newest.
+            self.changes.sort_by(|a, b| a.0.cmp(&b.0));
+            self.changes.dedup_by(|later, kept| {
+                let is_repeated = later.0 == kept.0;
+                if is_repeated {
+                    std::mem::swap(later, kept);
+                }
+                is_repeated
+            });
+        }
+        self
+    }
+
     /// Removes a label.
     pub fn remove(&mut self, name: &str) -> &mut Self {
         self.set(name, "")
@@ -308,11 +329,8 @@ impl LabelsBuilder {
     /// Keeps only the labels for which `keep` returns true.
     pub fn retain(&mut self, mut keep: impl FnMut(&str, &str) -> bool) -> &mut Self {
         let refused = self.iter().filter(|(name, value)| !keep(name, value));
-        let refused: Vec<String> = refused.map(|(name, _)| name.to_owned()).collect();
-        for name in &refused {
-            self.remove(name);
-        }
-        self
+        let removals: Vec<(Box<str>, &str)> = refused.map(|(name, _)| (name.into(), "")).collect();
+        self.set_all(removals)
     }
 
     /// The value of a label; `None` if there is none.

@@ -204,9 +204,7 @@ pub fn steps<'a>(rules: &'a [Rule], labels: &Labels) -> Vec<Step<'a>> {
 fn map_labels(labels: &mut LabelsBuilder, regex: &Regex, template: &Template) {
     let matching = labels.iter().filter(|(name, _)| regex.is_match(name));
     let copies: Vec<_> = matching.map(|(name, value)| (regex.replace_all(name, template), value.to_owned())).collect();
-    for (name, value) in &copies {
-        labels.set(name, value);
-    }
+    labels.set_all(copies);
 }
 
 /// The last eight bytes of the MD5 of a text: the hash by which Prometheus' `hashmod` distributes targets.

@@ -67,6 +67,7 @@ proptest! {
     fn a_builder_is_a_map(
         start in prop::collection::btree_map("[a-e]", "[xy]", 0..5),
         changes in prop::collection::vec(("[a-e]", "[xy]?"), 0..6),
+        changes_at_once in prop::collection::vec(("[a-e]", "[xy]?"), 0..6),
         refused in "[a-e]",
     ) {
         let mut map = start.clone();
@@ -76,6 +77,9 @@ proptest! {
             map.insert(name.clone(), value.clone());
             map.retain(|_, value| !value.is_empty());
         }
+        builder.set_all(changes_at_once.clone());
+        map.extend(changes_at_once);
+        map.retain(|_, value| !value.is_empty());
         builder.retain(|name, _| name != refused);
         map.remove(&refused);
         prop_assert_eq!(builder.is_empty(), map.is_empty());
