@@ -11,6 +11,19 @@ use crate::job::Job;
 use crate::page::{Counts, PageError};
 use crate::status::{FilteredSeries, Health, StoredRow, rejected_count};
 
+/// The error of a target keeps this many bytes of its beginning, and as many of its end.
+const KEPT_ERROR_BYTES: usize = 1024;
+
+/// Shortens an error that quotes a huge line of a page. The end stays too, because the cause often follows the quotation.
+fn without_middle(error: String) -> String {
+    if error.len() <= 2 * KEPT_ERROR_BYTES {
+        return error;
+    }
+    let start = error.floor_char_boundary(KEPT_ERROR_BYTES);
+    let end = error.ceil_char_boundary(error.len() - KEPT_ERROR_BYTES);
+    format!("{}[... {} bytes ...]{}", &error[..start], end - start, &error[end..])
+}
+
 impl ScrapeLoop {
     /// Notes a scrape that began at `wall_ms`.
     pub(super) fn report(
@@ -23,7 +36,7 @@ impl ScrapeLoop {
     ) {
         let mut status = self.status.lock();
         status.health = if error.is_some() { Health::Down } else { Health::Up };
-        status.last_error = error.map_or_else(String::new, ToString::to_string);
+        status.last_error = error.map_or_else(String::new, |error| without_middle(error.to_string()));
         status.lacks_memory = matches!(error, Some(ScrapeError::Memory(_)));
         status.last_scrape_ms = Some(wall_ms);
         status.last_duration = duration;

@@ -33,6 +33,16 @@ async fn rejected_samples_name_one_of_their_series_until_the_page_is_mended() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_error_that_quotes_a_huge_line_keeps_its_beginning_and_its_end() {
+    let world = World::new(&format!("a 1{}z\n", "é".repeat(100_000))).await;
+    let node = world.scraper("one", vec![job("j", 200)], vec![world.group()]);
+    world.until("the scrape has failed", || world.newest("up", "j") == Some(0.0)).await;
+    let problem = node.only().status.problem();
+    assert!(problem.len() < 2100, "{} bytes", problem.len());
+    assert!(problem.contains("\"1éé") && problem.contains(" bytes ...]") && problem.contains("ééz\""), "{problem}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn series_that_relabelling_makes_equal_are_named() {
     let world = World::new("hits{path=\"a\"} 1\nhits{path=\"b\"} 1\n").await;
     let config =
