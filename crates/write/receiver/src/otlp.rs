@@ -118,8 +118,7 @@ pub fn read_otlp(
     if settings.deltas == Deltas::SummedHere {
         totals.accumulate(&mut request, received);
     }
-    Converter::new(settings, received).convert(&request);
-    charge_memory(charge, received.text_bytes)
+    Converter::new(settings, received, charge).convert(&request)
 }
 
 /// The response to an export request in protobuf, which reports a partial success if there are faults.

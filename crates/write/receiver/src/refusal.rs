@@ -69,10 +69,19 @@ pub(crate) fn charge_message(charge: &mut Charge, message: &[u8], shape: &Shape)
 /// # Errors
 /// If it is too much, always or at the moment.
 pub(crate) fn charge_memory(charge: &mut Charge, needed: u64) -> Result<(), Refusal> {
+    check_memory(needed)?;
+    let busy = |_| Refusal::Busy("too many requests with samples are being received".to_owned());
+    charge.grow(needed, String::new).map_err(busy)
+}
+
+/// Checks the memory of a request against the limit for one request.
+///
+/// # Errors
+/// If the request needs more.
+pub(crate) fn check_memory(needed: u64) -> Result<(), Refusal> {
     if needed > MAX_MEMORY_BYTES {
         let fault = format!("the request needs {needed} bytes of memory, {MAX_MEMORY_BYTES} are allowed");
         return Err(Refusal::TooLarge(format!("{fault}: send fewer series at a time")));
     }
-    let busy = |_| Refusal::Busy("too many requests with samples are being received".to_owned());
-    charge.grow(needed, String::new).map_err(busy)
+    Ok(())
 }

@@ -8,6 +8,8 @@ use model::{
     STALE_NAN, Timestamp,
 };
 use record::DeltaRange;
+use series::Charge;
+use xxhash_rust::xxh3::xxh3_128;
 
 use super::histograms::{of_explicit, of_exponential};
 use super::labels::{Family, LabelSource};
@@ -20,11 +22,14 @@ use super::streams::{with_attributes, with_scope, with_texts};
 use super::target_info::Span;
 use super::values::text_of;
 use super::{Deltas, OtlpSettings};
-use crate::Received;
 use crate::received::{Timed, UnusableHistogram, normal};
+use crate::refusal::{charge_memory, check_memory};
+use crate::{Received, Refusal};
 
 const TRACE_ID: &str = "trace_id";
 const SPAN_ID: &str = "span_id";
+/// How many bytes of labels are converted before they are charged to the memory for requests.
+const CHARGE_STEP_BYTES: u64 = 1 << 20;
 
 /// Converts the metrics of one request.
 pub(super) struct Converter<'a> {
@@ -33,10 +38,13 @@ pub(super) struct Converter<'a> {
     pub(super) received: &'a mut Received,
     /// The written samples of `target_info`.
     pub(super) infos: HashSet<(Labels, i64)>,
-    /// The series and times of the other samples.
-    seen: foldhash::HashSet<(Labels, i64)>,
+    /// The hashes of the series of the other samples, and their times.
+    seen: foldhash::HashSet<(u128, i64)>,
     /// The time that the current point covers, if it is a delta that its shards add up.
     delta: Option<DeltaRange>,
+    charge: &'a mut Charge,
+    /// The part of `received.text_bytes` that `charge` covers, or why no more could be charged.
+    charged_bytes: Result<u64, Refusal>,
 }
 
 /// A metric, and the name of its family.
@@ -60,7 +68,7 @@ enum InvalidMetric {
 }
 
 impl<'a> Converter<'a> {
-    pub(super) fn new(settings: &'a OtlpSettings, received: &'a mut Received) -> Self {
+    pub(super) fn new(settings: &'a OtlpSettings, received: &'a mut Received, charge: &'a mut Charge) -> Self {
         Self {
             settings,
             labels: LabelSource::new(settings),
@@ -68,13 +76,30 @@ impl<'a> Converter<'a> {
             infos: HashSet::new(),
             seen: Default::default(),
             delta: None,
+            charge,
+            charged_bytes: Ok(0),
+        }
+    }
+
+    /// Charges the labels that were converted since the last charge, if they have at least `least_bytes`.
+    ///
+    /// Each series repeats the labels of its resource and its data point, so a small request can need hundreds of megabytes.
+    fn charge_labels(&mut self, least_bytes: u64) {
+        let text_bytes = self.received.text_bytes;
+        if let Ok(charged_bytes) = self.charged_bytes
+            && text_bytes - charged_bytes >= least_bytes
+        {
+            self.charged_bytes = charge_memory(self.charge, text_bytes - charged_bytes).map(|()| text_bytes);
         }
     }
 
     /// Whether the series has no sample in this millisecond yet. Points have nanoseconds, so a second one is no mistake of the client:
     /// as in Prometheus, it is left out without an error, unless it is added to a total.
     fn is_first(&mut self, labels: &Labels, time_ms: i64) -> bool {
-        let is_first = self.delta.is_some() || self.seen.insert((labels.clone(), time_ms));
+        self.charge_labels(CHARGE_STEP_BYTES);
+        // Without memory, series are only measured. The sum tells whether the sender should repeat the request or split it.
+        let is_first = self.charged_bytes.is_ok()
+            && (self.delta.is_some() || self.seen.insert((xxh3_128(labels.canonical_bytes()), time_ms)));
         if !is_first {
             self.received.rejected += 1;
             self.received.text_bytes += labels.size_bytes() as u64;
@@ -83,7 +108,10 @@ impl<'a> Converter<'a> {
     }
 
     /// Converts all metrics. Those that are invalid are left out, each with a message.
-    pub(super) fn convert(mut self, request: &ExportRequest) {
+    ///
+    /// # Errors
+    /// If the series need too much memory, always or at the moment.
+    pub(super) fn convert(mut self, request: &ExportRequest) -> Result<(), Refusal> {
         for metrics in &request.resource_metrics {
             let resource = metrics.resource.clone().unwrap_or_default();
             if let Err(fault) = self.labels.set_resource(&resource) {
@@ -108,6 +136,9 @@ impl<'a> Converter<'a> {
             }
             self.target_info(&resource, span);
         }
+        check_memory(self.received.text_bytes)?;
+        self.charge_labels(0);
+        self.charged_bytes.map(drop)
     }
 
     /// `origin` is the hash of the resource and the scope if shards add up deltas.

@@ -236,3 +236,22 @@ proptest! {
         let _ = read_otlp(bytes.into(), encoding, compression, &settings(), &totals(), &mut received, &mut charge);
     }
 }
+
+#[test]
+fn series_that_repeat_a_long_label_are_converted_only_while_there_is_memory_for_them() {
+    let read_within_10_mb = |bucket_count: usize| {
+        let bounds = Vec::from_iter(0..bucket_count);
+        let attribute = format!(r#"{{"key":"long","value":{{"stringValue":"{}"}}}}"#, "x".repeat(500_000));
+        let point = format!(r#"{{"attributes":[{attribute}],"explicitBounds":{bounds:?},"bucketCounts":{bounds:?}}}"#);
+        let metric = format!(r#"{{"name":"h","histogram":{{"aggregationTemporality":2,"dataPoints":[{point}]}}}}"#);
+        let body = Bytes::from(format!(r#"{{"resourceMetrics":[{{"scopeMetrics":[{{"metrics":[{metric}]}}]}}]}}"#));
+        let mut received = Received::new(Protocol::Otlp, Timestamp(0), true);
+        let mut charge = Budget::new(10_000_000).charge(0, String::new).unwrap();
+        let encoding = OtlpEncoding::Json;
+        let read = read_otlp(body, encoding, Compression::None, &settings(), &totals(), &mut received, &mut charge);
+        (read, received.series.sample_count())
+    };
+    assert_eq!(read_within_10_mb(5), (Ok(()), 7));
+    assert!(matches!(read_within_10_mb(100), (Err(Refusal::Busy(_)), ..25)));
+    assert!(matches!(read_within_10_mb(1000), (Err(Refusal::TooLarge(_)), ..25)));
+}
