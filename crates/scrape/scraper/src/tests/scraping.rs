@@ -418,7 +418,8 @@ async fn a_withheld_failure_is_not_overtaken_by_the_next_scrape() {
     world.cluster.join("other", 1);
     // The timeout ends after the next scrape, as it does for a scrape that has begun late.
     let slow = Job { timeout: Duration::from_secs(5), ..job("j", 5000) };
-    let node = world.scraper("one", vec![slow], vec![many(&world, 8)]);
+    // The server's port decides which targets this scraper owns, and of a few it may own none.
+    let node = world.scraper("one", vec![slow], vec![many(&world, 64)]);
     world.until("it has tried", || node.metric("scraper_withheld_failures_total") > 0.0).await;
     world.server.set(TestResponse::page("a 1\n"));
     node.apply(vec![job("j", 100)]);
