@@ -4,11 +4,12 @@ mod bucket;
 mod report;
 mod runs;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ::bucket::Uploaded;
+use ::bucket::{Bucket, ErrorKind, Uploaded};
 use anyhow::Result;
 use cluster_state::ClusterState;
 use model::BlockId;
@@ -17,7 +18,7 @@ use tokio::sync::watch;
 use verify::{NodeCheck, check_node};
 
 use self::report::{Report, output_of};
-use crate::catalog::drop_replaced;
+use crate::catalog::{drop_replaced, is_own};
 use crate::cluster::Cluster;
 use crate::flags::{BucketChoice, BucketSettings, Place};
 use crate::output::CommandOutput;
@@ -58,6 +59,7 @@ pub(crate) async fn verify(what: Option<String>, settings: BucketSettings, place
         drop_replaced(&store, &before, &mut checked.blocks).await?;
         let shipped = with_shipped(&before, &checked.blocks, cluster.client.watch(), &cluster.clock).await;
         drop_replaced(&store, &shipped, &mut checked.blocks).await?;
+        drop_deleted(&store, &shipped, &mut checked.blocks).await?;
         state = Some(shipped);
     }
     let mut report = bucket::report(checked, state.as_ref());
@@ -85,6 +87,26 @@ async fn with_shipped(
     state
 }
 
+/// Leaves out the cluster's blocks that are not in the catalog, and have left the bucket since it was listed.
+///
+/// The cluster deletes a merged block, and then the record that says that the block was merged. If both go during the check, nothing
+/// else tells that block from one that the catalog has lost.
+async fn drop_deleted(store: &Bucket, state: &ClusterState, blocks: &mut Vec<Uploaded>) -> Result<()> {
+    let mut deleted = BTreeSet::new();
+    let own = blocks.iter().filter(|block| is_own(state, block.meta.origin.cluster_id));
+    for block in own.filter(|block| !state.blocks.contains_key(&block.meta.id)) {
+        match store.size(&block.key).await {
+            Ok(_) => {}
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                deleted.insert(block.meta.id);
+            }
+            Err(error) => return Err(error.into()),
+        }
+    }
+    blocks.retain(|block| !deleted.contains(&block.meta.id));
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -94,6 +116,16 @@ mod tests {
     fn catalog(cuts: &[u64]) -> ClusterState {
         let entries = cuts.iter().map(|cut| entry_of(&block(7, *cut))).map(|(id, entry)| (id, Arc::new(entry)));
         ClusterState { cluster_id: 7, blocks: entries.collect(), ..ClusterState::default() }
+    }
+
+    #[tokio::test]
+    async fn a_block_that_is_deleted_during_the_check_is_not_missed_in_the_catalog() {
+        let store = crate::open_bucket::open("memory://", &BucketSettings { settings: Vec::new() }).unwrap();
+        // Only the file of cut 2 is left. The catalog has cut 1, whose loss must still be reported.
+        let mut listed = Vec::from([1, 2, 3].map(|cut| block(7, cut)));
+        store.create(&listed[1].key, "abc".into()).await.unwrap();
+        drop_deleted(&store, &catalog(&[1]), &mut listed).await.unwrap();
+        assert_eq!(listed, [1, 2].map(|cut| block(7, cut)));
     }
 
     #[tokio::test(start_paused = true)]
