@@ -66,7 +66,9 @@ fn an_entry_stops_scraped_series_and_is_named_where_they_are_missed() {
     assert_eq!([&listed["id"], &listed["addedBy"], &listed["reason"]], [id, "ann", "too many"]);
     let drops = &get_json(port, "/api/v1/targets").unwrap()["data"]["activeTargets"][0]["drops"][0];
     assert_eq!((&drops["entry"], &drops["series"]), (&json!(id), &json!(30)));
-    assert!(query(port, "page_total")["infos"][0].as_str().unwrap().contains(id));
+    // The querier gets the tenant's settings independently of the scraper.
+    let hint = wait_until("the query has a hint", TIMEOUT, || query(port, "page_total")["infos"].get(0).cloned());
+    assert!(hint.as_str().unwrap().contains(id), "{hint}");
     assert_eq!(query(port, "other_total")["infos"], Value::Null);
 
     order(folder, port, &["drop", "remove", id]);
