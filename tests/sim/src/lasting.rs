@@ -23,8 +23,6 @@ use crate::world::zone_of;
 use crate::{Bug, Event, Line, Node, Outsider, REPLACE_AFTER, RunOutcome, Trace, World, logs, virtual_clock};
 
 const START_MS: i64 = 1_790_000_000_000;
-/// How long the service is watched after it has to be back: long enough for two attempts to return a leadership.
-const WATCHED_FOR: Duration = Duration::from_secs(25);
 /// The time between the starts of two ingesters of a zone that returns.
 const STAGGER: Duration = Duration::from_secs(15);
 const BYTES_PER_SECOND: u64 = 100_000_000;
@@ -36,7 +34,15 @@ type Lines = BTreeMap<(&'static str, &'static str), Line>;
 
 /// Runs the fault of a seed.
 pub fn simulate_lasting_fault(seed: u64) -> RunOutcome {
-    let plan = Plan::from_seed(seed);
+    simulate_plan(seed, &Plan::from_seed(seed))
+}
+
+/// Lets senders fail to reach one ingester for six minutes. The seed chooses the ingester, and what is wrong with its links.
+pub fn simulate_unreachable_ingester(seed: u64) -> RunOutcome {
+    simulate_plan(seed, &Plan::of_unreachable_ingester(seed))
+}
+
+fn simulate_plan(seed: u64, plan: &Plan) -> RunOutcome {
     block_on(seed, async {
         let has_compaction = plan.role_of_victim() == Some(Role::Compactor);
         let block_window_ms = if has_compaction { 10_000 } else { 7_200_000 };
@@ -47,7 +53,7 @@ pub fn simulate_lasting_fault(seed: u64) -> RunOutcome {
         world.has_compaction = has_compaction;
         let trace = Trace::new(world.clock.clone());
         logs::set_trace(Some(trace.clone()));
-        let outcome = run(&world, &plan, &trace).await;
+        let outcome = run(&world, plan, &trace).await;
         logs::set_trace(None);
         let violations = outcome.err().map(|error| format!("{plan}: {error:#}")).into_iter().collect();
         RunOutcome { violations, coverage: world.coverage.clone(), trace }
@@ -71,7 +77,7 @@ async fn run(world: &World, plan: &Plan, trace: &Trace) -> Result<()> {
         let recovered = terms(&ingesters);
         let merged = users.merges();
         world.coverage.add(Event::ImpairedLeaderReplaced, (before != recovered).into());
-        world.clock.sleep(WATCHED_FOR).await;
+        world.clock.sleep(plan.watched_for).await;
         for (shard, term) in terms(&ingesters) {
             // A shard may still move to its preferred replica.
             ensure!(term <= recovered[&shard] + 1, "shard {shard} has gone from term {} to {term}", recovered[&shard]);

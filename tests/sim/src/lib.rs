@@ -49,7 +49,7 @@ pub use coverage::{Coverage, Event};
 pub use directed::{Verdict, detect, plan_of_scenario};
 pub use disk::SimDisk;
 pub use explosions::{Explosion, Source};
-pub use lasting::simulate_lasting_fault;
+pub use lasting::{simulate_lasting_fault, simulate_unreachable_ingester};
 pub use line::Line;
 pub use log::SimLog;
 pub use logs::note_logs;

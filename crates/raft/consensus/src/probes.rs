@@ -68,6 +68,11 @@ impl Groups {
         self.probes().complaints.lock().add(leader, self.clock().now());
     }
 
+    /// Notes that a sender still can't reach a node, which may have lost its leaderships for that reason.
+    pub fn renew_complaint(&self, node: NodeId) {
+        self.probes().complaints.lock().renew(node, self.clock().now());
+    }
+
     /// Whether another voter would remain the leader of a group: it is quick, senders reach it, and large messages pass both ways.
     pub async fn is_fit_to_lead(&self, node: NodeId, group: &RaftGroup, network: &dyn Network) -> bool {
         let keeps_up = self.probes().latencies.lock().keeps_up(node, &group.status().voters);

@@ -16,6 +16,7 @@ use crate::metrics::Metrics;
 use crate::moved::{follow, moved_answers, queue_again};
 use crate::route::{Round, Routes};
 use crate::slot_order::SlotOrder;
+use crate::unreached::Unreached;
 
 /// The pauses between retries. The shortest is about the time to commit an entry.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(20);
@@ -25,6 +26,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 pub(crate) struct Shared {
     pub(crate) buffer: Buffer,
     pub(crate) links: Arc<Links>,
+    pub(crate) unreached: Arc<Unreached>,
     pub(crate) routes: Arc<dyn Routes>,
     pub(crate) order: SlotOrder,
     pub(crate) metrics: Metrics,
@@ -160,10 +162,11 @@ impl Sender {
     /// Updates the leader hint for the next attempt, and pauses after failures. There is no pause after a node that is not the
     /// leader, until all replicas were tried.
     async fn prepare_retry(&mut self, node: NodeId, failure: Failure) {
-        let Shared { routes, metrics, clock, .. } = &*self.shared;
+        let Shared { routes, unreached, metrics, clock, .. } = &*self.shared;
         let is_hint = routes.leader_hint(self.shard) == Some(node);
         if failure == Failure::Lost {
             self.round.note_lost(node);
+            unreached.add(node, self.shard);
         }
         match failure {
             Failure::NotLeader(leader) => {

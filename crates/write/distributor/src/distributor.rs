@@ -26,6 +26,7 @@ use crate::moved::start_sender;
 use crate::pushed::{self, Encoded, Envelope, Naming, PushSettings, PushedSeries, Source};
 use crate::route::Routes;
 use crate::slot_order::SlotOrder;
+use crate::unreached::Unreached;
 
 /// A longer delay of an uplink counts as waiting, so that a backlog is reported before its ring is late.
 const LONGEST_USUAL_DELAY: Duration = Duration::from_secs(3);
@@ -66,6 +67,7 @@ impl Distributor {
         let shared = Shared {
             buffer: Buffer::new(config, clock.clone(), metrics.clone()),
             order: SlotOrder::new(Lanes::new(links.is_over_uplink())),
+            unreached: Unreached::new(links.clone(), routes.clone(), clock.clone(), tasks.clone()),
             links,
             routes,
             metrics,

@@ -26,6 +26,7 @@ mod repair;
 mod route;
 mod slot_order;
 mod turns;
+mod unreached;
 mod window;
 
 pub use batch::{Delivery, Dropped, Outgoing, RECORD_OVERHEAD};

@@ -221,12 +221,17 @@ impl Links {
 
     /// Sends an empty batch. A node that accepts it may be a follower of an earlier release.
     async fn leader_named_by(self: &Arc<Self>, node: NodeId, shard: ShardId) -> Option<NodeId> {
-        let link = self.link(node)?;
-        let mut awaited = link.send(AppendRequest { shard: shard.0, ..AppendRequest::default() })?;
-        match awaited.reply().await? {
+        match self.ask(node, AppendRequest { shard: shard.0, ..AppendRequest::default() }).await? {
             Reply::NotLeader(other) if other.leader != 0 => Some(NodeId(other.leader)),
             _ => None,
         }
+    }
+
+    /// Sends a request without records, which needs no room in the window, and waits for the reply; `None` if the stream breaks.
+    pub(crate) async fn ask(self: &Arc<Self>, node: NodeId, request: AppendRequest) -> Option<Reply> {
+        let link = self.link(node)?;
+        let mut awaited = link.send(request)?;
+        awaited.reply().await
     }
 
     /// The open stream to a node, or a new one; `None` if the address of the node is unknown.

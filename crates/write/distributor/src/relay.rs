@@ -20,6 +20,7 @@ use crate::moved::{malformed, merge, moved_answers};
 use crate::pushed;
 use crate::route::{Round, Routes};
 use crate::turns::{Turns, backlog_ring};
+use crate::unreached::Unreached;
 
 /// For how long further rounds look for the leader of a shard. Shorter than the deadline of a sender of release 0.3.0.
 const LIMIT: Duration = Duration::from_millis(1500);
@@ -28,6 +29,7 @@ const LIMIT: Duration = Duration::from_millis(1500);
 #[derive(Clone)]
 pub struct Relay {
     links: Arc<Links>,
+    unreached: Arc<Unreached>,
     routes: Arc<dyn Routes>,
     turns: Arc<Turns>,
     clock: Clock,
@@ -39,7 +41,8 @@ impl Relay {
     pub fn new(nodes: Nodes, routes: Arc<dyn Routes>, clock: Clock, rng: Rng, tasks: &Tasks) -> Self {
         let config = Config { deadline: LIMIT, ..Config::default() };
         let links = Links::new(nodes, clock.clone(), config, tasks.clone());
-        Self { links, routes, turns: Arc::new(Turns::new()), clock, rng }
+        let unreached = Unreached::new(links.clone(), routes.clone(), clock.clone(), tasks.clone());
+        Self { links, unreached, routes, turns: Arc::new(Turns::new()), clock, rng }
     }
 
     /// Passes a batch on to the leader of its shard, and returns the answer. [`Reply::Unknown`] if no leader answered in time: the
@@ -116,6 +119,7 @@ impl Relay {
             let appended = self.links.append(node, bytes, request, &*self.routes).await;
             if appended == Err(Failure::Lost) {
                 round.note_lost(node);
+                self.unreached.add(node, shard);
             }
             match appended {
                 Ok(records) => {

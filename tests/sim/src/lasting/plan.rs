@@ -26,6 +26,8 @@ const STAGGERED_EVERY: u64 = 30;
 const WORKER_EVERY: u64 = 4;
 /// A leader stays if its round trip exceeds that of the others by no more than this.
 const ACCEPTED_DELAY: Duration = Duration::from_millis(250);
+/// Long enough for two attempts to return a leadership.
+const WATCHED_FOR: Duration = Duration::from_secs(25);
 
 pub(super) struct Plan {
     pub(super) ingesters: &'static [&'static str],
@@ -35,6 +37,8 @@ pub(super) struct Plan {
     pub(super) begins_after: Duration,
     /// Whether logs grow several times within each round trip when the fault begins.
     pub(super) is_busy: bool,
+    /// How long the service is watched after it has to be back.
+    pub(super) watched_for: Duration,
     pub(super) victim: &'static str,
     pub(super) fault: Fault,
 }
@@ -125,8 +129,24 @@ impl Plan {
             between_zones: Duration::from_millis(pick(&rng, &[0, 0, 0, 0, 4, 200])),
             begins_after: rng.duration(Duration::from_secs(12), Duration::from_secs(22)),
             is_busy: rng.below(8) == 0,
+            watched_for: WATCHED_FOR,
             victim,
             fault,
+        }
+    }
+
+    /// An ingester that only the other ingesters can reach, for longer than they remember a complaint of a sender.
+    pub(super) fn of_unreachable_ingester(seed: u64) -> Self {
+        let impairment = if seed.is_multiple_of(2) { Impairment::Cut } else { Impairment::WrongMtu };
+        let rng = Rng::from_seed(seed ^ 0x51_0e).fork();
+        Self {
+            ingesters: THREE_INGESTERS,
+            between_zones: Duration::ZERO,
+            begins_after: rng.duration(Duration::from_secs(12), Duration::from_secs(22)),
+            is_busy: false,
+            watched_for: Duration::from_secs(360),
+            victim: pick(&rng, THREE_INGESTERS),
+            fault: Fault::Links { impairment, direction: Direction::In, peers: Peers::Clients },
         }
     }
 

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use sim::{
     Bug, Event, KeptPlan, RuleFaults, Scenario, Tally, plan_of_scenario, run, run_seeds, simulate,
-    simulate_lasting_fault, simulate_rules, try_simulate,
+    simulate_lasting_fault, simulate_rules, simulate_unreachable_ingester, try_simulate,
 };
 
 /// How many seeds are run; `make sim` runs more.
@@ -211,6 +211,14 @@ fn generated_rules_of_late_sites_send_the_alerts_of_their_oracles() {
 fn a_log_that_forgets_votes_is_detected() {
     let tally = run(1, 2, 2, Bug::find("forget votes").unwrap(), false, |_, _| {});
     assert_eq!(tally.failures.len(), 2);
+}
+
+#[test]
+fn writes_pause_only_once_while_senders_cannot_reach_an_ingester() {
+    let print_failure = |seed: u64, violations: &[String]| eprintln!("seed {seed} failed: {violations:?}");
+    let tally = run_seeds(1, 2, 1, simulate_unreachable_ingester, false, print_failure);
+    assert_passed(&tally);
+    assert_eq!(tally.events[&Event::ImpairedLeaderReplaced], 2);
 }
 
 #[test]

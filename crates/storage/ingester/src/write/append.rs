@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use model::ShardId;
+use model::{NodeId, ShardId};
 use prost::Message;
 use proto::entry::{Record, RecordAnswer};
 use proto::ingest;
@@ -93,6 +93,9 @@ async fn answer_request(
     let ingest::AppendRequest { sequence, shard, map_epoch, records, trace_parents, lost_node, .. } = request;
     let span = |parent: &String| Span::root("commit to a shard", Some(parent)).with("shard", shard);
     let _spans: Vec<Span> = trace_parents.iter().take(records.len()).map(span).collect();
+    if lost_node != 0 {
+        replicas.groups().renew_complaint(NodeId(lost_node));
+    }
     let started = replicas.clock().now();
     let outcome = match replicas.get(ShardId(shard)) {
         // A sender whose leader does not answer asks the other replicas with an empty batch.
