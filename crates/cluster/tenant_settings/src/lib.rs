@@ -7,6 +7,7 @@
 //! settings.
 
 mod accounts;
+mod commands;
 mod document;
 mod drops;
 mod mimir;

@@ -1,12 +1,13 @@
 //! Shows and changes the settings of tenants.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
 
 use anyhow::{Context, Result, anyhow, bail};
 use clap::Subcommand;
 use model::TenantId;
 use serde_json::json;
-use tenant_settings::{DROP_SERIES, Layer, Source, Stored};
+use tenant_settings::{DROP_SERIES, Document, Layer, Source, Stored};
 
 use crate::cluster::Cluster;
 use crate::events::note_change;
@@ -24,6 +25,8 @@ pub(crate) enum TenantCommand {
         tenant: Option<TenantId>,
     },
     /// Set settings. They replace those of --tenants.file with the same keys.
+    ///
+    /// Limits in max_global_series_per_selector are added to those in effect, and the limit 0 removes a selector.
     Set {
         /// A setting in YAML, such as 'max_global_series_per_user: 100000'.
         #[arg(value_name = "SETTING", required = true)]
@@ -70,8 +73,19 @@ pub(crate) async fn run(cluster: &Cluster, command: TenantCommand) -> Result<Com
         TenantCommand::Set { settings, tenant } => {
             let read = |(number, text): (u32, &String)| setting(text).with_context(|| format!("setting {number}"));
             let settings: Vec<Layer> = (1..).zip(&settings).map(read).collect::<Result<_>>()?;
-            let set = |layer: &mut Layer| settings.iter().for_each(|setting| layer.extend(setting));
-            tenant_settings::change(&state, Source::Command, |it| it.edit(tenant.as_ref(), set)).await.context(what)?;
+            let file = Stored::read(&state).await.context(what)?.file;
+            let refusal = OnceLock::new();
+            let set = |command: &mut Document| {
+                let mut stored = Stored { file: file.clone(), command: command.clone() };
+                match settings.iter().try_for_each(|setting| stored.set_by_command(tenant.as_ref(), setting)) {
+                    Ok(()) => *command = stored.command,
+                    Err(mistakes) => _ = refusal.get_or_init(|| mistakes),
+                }
+            };
+            tenant_settings::change(&state, Source::Command, set).await.context(what)?;
+            if let Some(mistakes) = refusal.get() {
+                bail!("nothing was set, because the settings in effect would be invalid: {mistakes}");
+            }
             // Values may have passwords.
             let keys: Vec<_> = settings.iter().flat_map(Layer::entries).map(|(key, _)| key).collect();
             note_change(cluster, &format!("set {} for {}", keys.join(", "), whose(tenant.as_ref()))).await;
