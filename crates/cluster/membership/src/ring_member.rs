@@ -1,6 +1,6 @@
 //! A worker that has all its items in one list.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -52,6 +52,8 @@ pub struct Assignment {
     pub epoch: u64,
     /// What to do with each item, in the order in which they were given.
     pub work: Vec<ItemWork>,
+    /// How many different items the member owns. A ruler gives one item for all sites that it evaluates together.
+    owned: usize,
 }
 
 impl RingMember {
@@ -104,13 +106,15 @@ impl RingMember {
             work.push(ownership.work(*item, &mut lost));
             self.lost.extend(lost.map(|epoch| (*item, epoch)));
         }
-        Assignment { epoch: ownership.epoch(), work }
+        let owned: HashSet<&TargetId> =
+            items.iter().zip(&work).filter(|(_, work)| **work == ItemWork::Own).map(|(item, _)| item).collect();
+        Assignment { epoch: ownership.epoch(), work, owned: owned.len() }
     }
 
     /// Reports that this member works on all items that it owns by the last assignment. Former owners then stop.
     pub fn begun(&self, items: &[TargetId], assignment: &Assignment) {
-        let owned = assignment.work.iter().filter(|work| **work == ItemWork::Own).count();
-        *self.worker.begun.lock() = Begun { epoch: assignment.epoch, owned: owned as u32, items: items.to_vec() };
+        let Assignment { epoch, owned, .. } = *assignment;
+        *self.worker.begun.lock() = Begun { epoch, owned: owned as u32, items: items.to_vec() };
     }
 
     /// The handle that ends the membership.
@@ -199,7 +203,7 @@ mod tests {
         let tasks = Tasks::new();
         let (cluster, mut member) = join(Backlogs::Report(Box::new(|| true)), &tasks).await;
         let items = [TargetId(3), TargetId(1 << 64 | 4)];
-        let assignment = member.assign(&items);
+        let assignment = member.assign(&[items, items].concat());
         assert_eq!(next_request(&cluster).await.acting_epoch, Some(0));
         member.begun(&items, &assignment);
         let expected = LeaseRequest {
