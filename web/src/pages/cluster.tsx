@@ -10,6 +10,7 @@ import { GrowingTable } from "../parts/growing.tsx";
 import { Events, type Problem, Problems } from "../parts/health.tsx";
 import { type Ring, Rings } from "../parts/rings.tsx";
 import { useAnswer } from "../state/answer.ts";
+import { usePublishedCount } from "../state/counts.ts";
 import { Deletions } from "../storage/deletions.tsx";
 import { roughDuration } from "../text/duration.ts";
 import { bytes, count, whole } from "../text/number.ts";
@@ -91,6 +92,7 @@ export default function ClusterPage() {
   const { answer, error, again } = useAnswer<Status>("status/cluster", {}, 5);
   const status = answer?.data;
   const answeredAt = useMemo(() => Date.now(), [answer]);
+  usePublishedCount("problems", status?.problems?.length);
   if (error instanceof ApiError && error.status === 403) {
     return (
       <>
@@ -184,6 +186,7 @@ function Overview({ status }: { status: Status }) {
       <Rings rings={status.rings} isStale={status.isStale} />
       <Members title="Scrapers" members={status.scrapers} what="Targets" isStale={status.isStale} />
       <Members title="Rulers" members={status.rulers} what="Groups" isStale={status.isStale} />
+      {status.rulers.length > 1 && <p class="quiet">A group whose sites are spread over the rulers counts once for each part.</p>}
       <h2>Events</h2>
       {status.isStale ? <p class="quiet">Events can be read again when meta has a leader.</p> : <Events />}
     </>

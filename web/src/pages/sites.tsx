@@ -7,6 +7,7 @@ import { type SiteFigures, useFigures } from "../sites/figures.ts";
 import { useFleet } from "../sites/fleet.ts";
 import { STATE_WORDS } from "../sites/parts.tsx";
 import { isBehind, type SiteState, STATES } from "../sites/site.ts";
+import { usePublishedCount } from "../state/counts.ts";
 import { useListParameter, useParameter } from "../state/location.ts";
 import { roughDuration } from "../text/duration.ts";
 import { search } from "../text/filter.ts";
@@ -37,6 +38,7 @@ export default function SitesPage() {
   const inState = rows.filter((site) => states.length === 0 || states.includes(site.state));
   const found = search(filter, inState, (site) => ({ texts: [...site.versions, ...site.rings.map((ring) => ring.name)], labels: site.labels }));
   const number = (state: SiteState) => rows.filter((site) => site.state === state).length;
+  usePublishedCount("silent", fleet.isLoaded ? number("silent") : undefined);
   const offered = STATES.filter((state) => USUAL_STATES.includes(state) || states.includes(state) || number(state) > 0);
   return (
     <>

@@ -23,6 +23,8 @@ export interface Ring {
   externalLabels: string[];
   tenants: string[];
   lastReport: Report | null;
+  /** An operator has retired it, so no scraper is expected. */
+  isDormant: boolean;
 }
 
 /** As in the alert RingwoodCertificateExpiring. */
@@ -31,14 +33,16 @@ const EXPIRING_MS = 14 * 24 * 3600 * 1000;
 export function Rings({ rings, isStale }: { rings: Ring[]; isStale: boolean }) {
   const targets = (ring: Ring) => ring.lastReport?.targets ?? ring.targets;
   const versions = (ring: Ring) => ring.lastReport?.versions.join(", ") ?? "";
+  // The ring without a name is always listed, also in a centre that has never had scrapers of its own.
+  const used = rings.filter((ring) => ring.name || ring.scrapers > 0 || ring.lastReport);
   return (
     <GrowingTable
       label="Rings"
-      rows={rings}
+      rows={used}
       name={(ring) => ring.name}
       columns={[
         { title: "Ring", order: (ring) => ring.name, cell: (ring) => ring.name || "without a name" },
-        { title: "Scrapers", isNumber: true, order: (ring) => ring.scrapers, cell: (ring) => (ring.scrapers ? whole(ring.scrapers) : <State kind="bad">none</State>) },
+        { title: "Scrapers", isNumber: true, order: (ring) => ring.scrapers, cell: scrapers },
         { title: "Last contact", order: (ring) => ring.lastReport?.contactMs ?? 0, cell: contact },
         { title: "Backlog", isNumber: true, order: (ring) => ring.lastReport?.backlogBytes ?? 0, cell: backlog },
         { title: "Targets", isNumber: true, order: targets, cell: (ring) => (isStale ? "" : whole(targets(ring))) },
@@ -50,6 +54,11 @@ export function Rings({ rings, isStale }: { rings: Ring[]; isStale: boolean }) {
       ]}
     />
   );
+}
+
+function scrapers(ring: Ring) {
+  if (ring.scrapers > 0) return whole(ring.scrapers);
+  return ring.isDormant ? "retired" : <State kind="bad">none</State>;
 }
 
 function contact({ lastReport }: Ring): string {

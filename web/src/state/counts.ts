@@ -5,6 +5,8 @@ import { useEffect, useState } from "preact/hooks";
 export interface Counts {
   firing: number;
   down: number;
+  silent: number;
+  problems: number;
 }
 
 const changed = new EventTarget();

@@ -105,12 +105,25 @@ test("a silent cluster has its last report", () =>
     const { data } = await (await page.request.get(`${base}api/v1/status/cluster`)).json();
     const times = { contactMs: Date.now() - 7_200_000, certificateExpiresMs: Date.UTC(2020, 5, 15) };
     const lastReport = { ...times, hasBacklog: true, backlogBytes: 3 << 20, targets: 12, series: 34_000, versions: ["1.2.3"] };
-    data.rings = [{ name: "eu-west-1", scrapers: 0, targets: 0, externalLabels: [], tenants: [], lastReport }];
+    const unused = { name: "", scrapers: 0, targets: 0, externalLabels: [], tenants: [], lastReport: null };
+    data.rings = [unused, { ...unused, name: "eu-west-1", lastReport }, { ...unused, name: "old", isDormant: true }];
     await page.route("**/api/v1/status/cluster*", (route) => route.fulfill({ json: { status: "success", data } }));
     await page.evaluate(() => dispatchEvent(new Event("ready")));
     await sees(page, "eu-west-1");
     const cells = await page.getByRole("table", { name: "Rings" }).locator("td").allTextContents();
-    assert.match(cells.join(";"), /^eu-west-1;none;2h.* ago;3 MiB;12;34,000;1\.2\.3;2020-06-1/);
+    assert.match(cells.join(";"), /^eu-west-1;none;2h.* ago;3 MiB;12;34,000;1\.2\.3;2020-06-1.*;old;retired;/);
+    await isReadable(page);
+  }));
+
+test("the menu counts silent sites and the doctor's problems on every page", () =>
+  open("flags", async (page) => {
+    const answer = (path, data) => page.route(`**/api/v1/${path}*`, (route) => route.fulfill({ json: { status: "success", data } }));
+    const sender = (cluster, state) => ({ labels: { cluster }, state, latenessSeconds: 90, ring: null });
+    await answer("status/sites", { label: "cluster", senders: [sender("a", "silent"), sender("a", "silent"), sender("b", "silent"), sender("c", "late")] });
+    await answer("status/cluster", { problems: [{ id: "RingwoodRingSilent" }] });
+    await page.reload();
+    await page.getByRole("link", { name: "Sites 2 silent", exact: true }).waitFor();
+    await page.getByRole("link", { name: "Cluster 1 problem", exact: true }).waitFor();
     await isReadable(page);
   }));
 
