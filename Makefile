@@ -302,14 +302,26 @@ BENCH = $${CARGO_TARGET_DIR:-target}/release/bench
 bench-programs: build-packages
 	cargo build --release --package ringwood-cli --package ringwood-bench --package ringwood-fleet
 
-.PHONY: bench-programs
+.PHONY: bench-programs recordings bench-site
+
+RECORDINGS = $(CURDIR)/target/recordings
+
+recordings: helm ## Fetch the recorded pages and rules of the README's comparison from GitHub into target/recordings (needs Git and Python).
+	PATH=$(CURDIR)/$(TOOLS):$$PATH tests/bench/fetch-recordings $(RECORDINGS) $(if $(GIT_HOST),--host=$(GIT_HOST))
+
+# These benchmarks take their pages and rules from the shared folder, or else from the fetched recordings.
+NEEDED_RECORDINGS = $(if $(or $(SHARED),$(wildcard $(RECORDINGS)/corpus)),,recordings)
+BENCH_OF_RECORDINGS = RINGWOOD_SHARED='$(or $(SHARED),$(RECORDINGS))' $(BENCH)
 
 bench: bench-programs tools ## Compare the costs of a Kubernetes cluster and of a synthetic fleet with Prometheus: make bench WITH='--victoria=PATH --vmalert=PATH' COST=--nodes=30 FLEET=--intervals=4.
 	$(BENCH) cost $(WITH) $(COST)
 	$(BENCH) fleet $(WITH) $(FLEET)
 
-bench-fleet: bench-programs tools ## Compare the costs of many Kubernetes clusters behind gateways with one Prometheus: make bench-fleet WITH='--sites=40 --ingesters=9'.
-	$(BENCH) sites $(WITH)
+bench-site: bench-programs tools $(NEEDED_RECORDINGS) ## Compare the costs of scraping one Kubernetes cluster and of its rules with Prometheus: make bench-site WITH=--nodes=4.
+	$(BENCH_OF_RECORDINGS) cost --dashboards=0 --refresh=0 $(WITH)
+
+bench-fleet: bench-programs tools $(NEEDED_RECORDINGS) ## Compare the costs of many Kubernetes clusters behind gateways with one Prometheus: make bench-fleet WITH='--sites=40 --ingesters=9'.
+	$(BENCH_OF_RECORDINGS) sites $(WITH)
 
 bench-memory: bench-programs ## Measure the memory per series in the steady state, with scaled time: make bench-memory WITH='--push --victoria=PATH'.
 	$(BENCH) memory $(WITH)
@@ -317,8 +329,8 @@ bench-memory: bench-programs ## Measure the memory per series in the steady stat
 bench-storage: bench-programs tools ## Compare the bytes per sample in the log and at rest with Prometheus, and measure the cost of TLS between processes.
 	$(BENCH) storage $(WITH)
 
-bench-push: bench-programs tools ## Compare the cost of remote write from Prometheus agents: make bench-push WITH='--sender-shards=8 --victoria=PATH'.
-	$(BENCH) push $(WITH)
+bench-push: bench-programs tools $(NEEDED_RECORDINGS) ## Compare the cost of remote write from Prometheus agents: make bench-push WITH='--sender-shards=8 --victoria=PATH'.
+	$(BENCH_OF_RECORDINGS) push $(WITH)
 
 bench-query: bench-programs tools ## Compare the CPU time of dashboard queries with Prometheus: make bench-query WITH='--recent-series=100000 --old-series=10000'.
 	$(BENCH) query $(WITH)

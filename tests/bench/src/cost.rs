@@ -131,7 +131,10 @@ async fn measure<'a>(
     report: &mut Report,
 ) -> anyhow::Result<()> {
     let mut checks = Checks::default();
-    let mut dashboards = Dashboards::new(corpus::panels(flags.workload)?, flags);
+    // The fetched recordings have no dashboards.
+    let has_dashboards = !flags.history && flags.dashboards + flags.refresh > 0;
+    let mut dashboards =
+        Dashboards::new(if has_dashboards { corpus::panels(flags.workload)? } else { Vec::new() }, flags);
     flags.warm_up().await;
     if flags.scraping > 0 {
         let period = usage::measure("scraping", flags.whole_intervals(flags.scraping), systems, report).await?;

@@ -129,5 +129,6 @@ pub(super) fn panels(workload: Workload) -> anyhow::Result<Vec<Panel>> {
 }
 
 fn read(path: &str) -> anyhow::Result<String> {
-    testkit::read_shared(path).with_context(|| format!("set RINGWOOD_SHARED to a folder with {path}"))
+    testkit::read_shared(path)
+        .with_context(|| format!("set RINGWOOD_SHARED to a folder with {path}: see docs/internals/test-data.md"))
 }
