@@ -306,8 +306,9 @@ impl Meta for MetaService {
         }
         let request = request.into_inner();
         let who = format!("node {}", request.node_id);
-        check_level(replica.group.view().await.1.state(), who, request.feature_level)?;
-        let neighbours = replica.leader.pressure_of_neighbours(&request);
+        let state = replica.group.view().await.1.into_state();
+        check_level(&state, who, request.feature_level)?;
+        let neighbours = replica.leader.pressure_of_neighbours(&request, state.shard_map.as_deref());
         replica.leader.heartbeat(request)?;
         Ok(Response::new(meta::HeartbeatReply { wall_ms: replica.leader.wall_ms(), neighbours }))
     }
