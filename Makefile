@@ -88,7 +88,7 @@ packages:
 	@xtask/toolchain/packages all
 
 # A test that can't run on this machine adds a line to this file, which its target prints in the end.
-test test-crate test-slow test-dashboards: export RINGWOOD_SKIPPED = $(CURDIR)/target/skipped-by-$@.txt
+test test-crate test-slow test-slow-waiting test-slow-computing test-dashboards: export RINGWOOD_SKIPPED = $(CURDIR)/target/skipped-by-$@.txt
 CLEAR_SKIPPED = @mkdir -p target && rm -f $(RINGWOOD_SKIPPED)
 REPORT_SKIPPED = @tests/support/report-skipped $(RINGWOOD_SKIPPED)
 
@@ -122,6 +122,19 @@ test-crate: $(NEXTEST) ## Run the tests of one crate, which is compiled incremen
 test-slow: test-binaries real-parts $(NEXTEST) ## Run the Rust tests that `make test` leaves out (needs Go, and root for some).
 	$(CLEAR_SKIPPED)
 	$(RUN_TESTS) --profile=quick --workspace --ignore-default-filter --filterset='not default()'
+	$(REPORT_SKIPPED)
+
+# `.ci/run` runs the slow tests in these two parts at the same time. The tests that only compute do not depend on the real time.
+COMPUTING = (binary_id(ringwood-sim::simulated) | binary_id(ringwood-cli::chart))
+.PHONY: test-slow-waiting test-slow-computing
+test-slow-waiting: test-binaries real-parts $(NEXTEST)
+	$(CLEAR_SKIPPED)
+	$(RUN_TESTS) --profile=quick --workspace --ignore-default-filter --filterset='not default() and not $(COMPUTING)'
+	$(REPORT_SKIPPED)
+
+test-slow-computing: test-binaries real-parts $(NEXTEST)
+	$(CLEAR_SKIPPED)
+	$(RUN_TESTS) --profile=idle --workspace --ignore-default-filter --filterset='not default() and $(COMPUTING)'
 	$(REPORT_SKIPPED)
 
 # The tools for the web application's tests; a build needs fewer.
