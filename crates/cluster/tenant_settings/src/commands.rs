@@ -1,9 +1,12 @@
 //! What `ringwood ctl tenant set` does to the settings.
 
-use model::TenantId;
+use std::collections::BTreeSet;
+
+use model::{Matcher, TenantId};
 
 use crate::document::{InvalidSettings, Layer};
 use crate::store::Stored;
+use crate::values::SelectorKey;
 
 const SELECTOR_LIMITS: &str = "max_global_series_per_selector";
 
@@ -15,6 +18,10 @@ impl Stored {
     ///
     /// # Errors
     /// If there would be too many selectors. Nothing is changed then.
+    #[expect(
+        clippy::mutable_key_type,
+        reason = "selectors are ordered by their texts, not by their regular expressions"
+    )]
     pub fn set_by_command(&mut self, tenant: Option<&TenantId>, settings: &Layer) -> Result<(), InvalidSettings> {
         let mut settings = settings.clone();
         let added = settings.only(&[SELECTOR_LIMITS]).settings().max_global_series_per_selector;
@@ -22,6 +29,8 @@ impl Stored {
             let mut in_effect = Layer::default();
             self.layers(tenant).for_each(|(_, _, layer)| in_effect.extend(&layer.only(&[SELECTOR_LIMITS])));
             let mut limits = in_effect.settings().max_global_series_per_selector;
+            let replaced: BTreeSet<_> = added.keys().map(matchers_of).collect();
+            limits.retain(|selector, _| !replaced.contains(&matchers_of(selector)));
             limits.extend(added);
             limits.retain(|_, limit| *limit > 0);
             let mut joined = Layer::default();
@@ -33,6 +42,11 @@ impl Stored {
     }
 }
 
+/// Is the same for all spellings of a selector, whatever their quotes, spaces and order.
+fn matchers_of(selector: &SelectorKey) -> BTreeSet<String> {
+    selector.parsed.0.iter().map(Matcher::to_string).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -41,8 +55,9 @@ mod tests {
     fn set(stored: &mut Stored, limits: &str) -> Result<Vec<String>, InvalidSettings> {
         let tenant = TenantId::new("team").unwrap();
         stored.set_by_command(Some(&tenant), &Layer::parse(&format!("{SELECTOR_LIMITS}: {limits}")).unwrap())?;
-        let limits = stored.command.layer(Some(&tenant)).unwrap().settings().max_global_series_per_selector;
-        Ok(limits.iter().map(|(selector, limit)| format!("{} {limit}", selector.text)).collect())
+        let settings = stored.command.layer(Some(&tenant)).unwrap().settings();
+        let limits = settings.max_global_series_per_selector.iter();
+        Ok(limits.map(|(selector, limit)| format!("{} {limit}", selector.text)).collect())
     }
 
     #[test]
@@ -55,6 +70,14 @@ mod tests {
         assert!(set(&mut stored, "{c: 0}").unwrap().is_empty());
         assert_eq!(set(&mut stored, "{d: 4}").unwrap(), ["d 4"]);
         assert!(set(&mut stored, "{}").unwrap().is_empty());
+    }
+
+    #[test]
+    fn another_spelling_of_a_selector_replaces_its_limit() {
+        let mut stored = Stored { file: Document::default(), command: Document::default() };
+        set(&mut stored, r#"{'up{a="1", b="2"}': 3}"#).unwrap();
+        assert_eq!(set(&mut stored, r#"{"up{b = '2',a='1'}": 9}"#).unwrap(), ["up{b = '2',a='1'} 9"]);
+        assert!(set(&mut stored, r#"{'{__name__="up", a="1", b="2"}': 0}"#).unwrap().is_empty());
     }
 
     #[test]
