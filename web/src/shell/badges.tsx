@@ -2,7 +2,7 @@
 
 import { countAlerts } from "../alerts/counting.ts";
 import type { Alert, InstantSeries } from "../api/types.ts";
-import { reportedSites, type Sender } from "../sites/site.ts";
+import { useFleet } from "../sites/fleet.ts";
 import { useAnswer } from "../state/answer.ts";
 import { type Counts, useCountsOfPage } from "../state/counts.ts";
 import { count, whole } from "../text/number.ts";
@@ -15,12 +15,13 @@ export function useBadges(): Counts {
   const page = useCountsOfPage();
   const alerts = useAnswer<{ alerts: Alert[] }>("alerts", {}, 30, page.firing).answer?.data.alerts ?? [];
   const down = useAnswer<{ result: InstantSeries[] }>("query", { query: "count(up == 0)", unlisted: true }, 30, page.down).answer?.data.result;
-  const { label = "", senders = [] } = useAnswer<{ label: string; senders: Sender[] }>("status/sites", {}, 30, page.silent).answer?.data ?? {};
+  // The menu stays open for days, and must not read ever more days.
+  const { sites } = useFleet(30, true);
   const problems = useAnswer<{ problems: unknown[] | null }>("status/cluster", {}, 60, page.problems).answer?.data.problems;
   return {
     firing: page.firing ?? countAlerts(alerts, "firing"),
     down: page.down ?? Number(down?.[0]?.value?.[1] ?? 0),
-    silent: page.silent ?? [...reportedSites(label, senders).values()].filter((site) => site.state === "silent").length,
+    silent: page.silent ?? [...sites.values()].filter((site) => site.state === "silent").length,
     problems: page.problems ?? problems?.length ?? 0,
   };
 }

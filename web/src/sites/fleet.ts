@@ -24,13 +24,17 @@ export type Vector = Loaded<{ result: InstantSeries[] }>;
 const TARGET_METRICS = ["up", "target_info"];
 /** A site without a report is listed if it had samples this long before the page was opened. */
 const LISTED_SECONDS = 3600;
+const FORGETS_EVERY_SECONDS = 600;
 const QUERY_EVERY_SECONDS = 15;
 
-export function useFleet(everySeconds = 15): Fleet {
+/** With `isForgetful`, a site without a report leaves the list an hour after its last sample, even if the page stays open. */
+export function useFleet(everySeconds = 15, isForgetful = false): Fleet {
   const reports = useAnswer<{ label: string; senders: Sender[]; refused?: Refusal[] }>("status/sites", {}, everySeconds);
   const { label = "", senders = [], refused = [] } = reports.answer?.data ?? {};
   const reported = useMemo(() => reportedSites(label, senders), [reports.answer]);
-  const [start] = useState(() => Math.floor(Date.now() / 1000) - LISTED_SECONDS);
+  const now = Math.floor(Date.now() / 1000);
+  const [opened] = useState(now);
+  const start = (isForgetful ? now - (now % FORGETS_EVERY_SECONDS) : opened) - LISTED_SECONDS;
   const stored = useAnswer<string[]>(label ? `label/${encodeURIComponent(label)}/values` : null, { "match[]": TARGET_METRICS, start }, 60);
   const others = (stored.answer?.data ?? []).filter((name) => !reported.get(name)?.rings.length);
   const withoutRing = others.length > 0 ? `{${labelName(label)}=~${quote(anyOf(others))}}` : null;

@@ -120,9 +120,11 @@ test("the menu counts silent sites and the doctor's problems on every page", () 
     const answer = (path, data) => page.route(`**/api/v1/${path}*`, (route) => route.fulfill({ json: { status: "success", data } }));
     const sender = (cluster, state) => ({ labels: { cluster }, state, latenessSeconds: 90, ring: null });
     await answer("status/sites", { label: "cluster", senders: [sender("a", "silent"), sender("a", "silent"), sender("b", "silent"), sender("c", "late")] });
+    // This site has no report, and queries no longer see its samples.
+    await answer("label/cluster/values", ["d"]);
     await answer("status/cluster", { problems: [{ id: "RingwoodRingSilent" }] });
     await page.reload();
-    await page.getByRole("link", { name: "Sites 2 silent", exact: true }).waitFor();
+    await page.getByRole("link", { name: "Sites 3 silent", exact: true }).waitFor();
     await page.getByRole("link", { name: "Cluster 1 problem", exact: true }).waitFor();
     await isReadable(page);
   }));
