@@ -3,6 +3,7 @@
 mod restarts;
 
 use std::process::Command;
+use std::time::Duration;
 
 use fake_kubernetes::{FakeKubernetes, Refusal};
 use serde_json::{Value, json};
@@ -318,6 +319,11 @@ impl Doctor {
     /// Waits until there is no problem.
     pub(crate) fn expect_health(self, cluster: &Cluster) {
         if self.is_asked {
+            // Two faults in a row may end the same process, which the doctor rightly reports for five minutes.
+            wait_until("the doctor forgets repeated crashes", Duration::from_secs(330), || {
+                let problems = cluster.ctl(&["doctor"]).1["problems"].to_string();
+                (!problems.contains("times within five minutes")).then_some(())
+            });
             wait_until_healthy(cluster);
         }
     }
