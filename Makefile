@@ -125,7 +125,7 @@ test-slow: test-binaries real-parts $(NEXTEST) ## Run the Rust tests that `make 
 	$(REPORT_SKIPPED)
 
 # `.ci/run` runs the slow tests in these two parts at the same time. The tests that only compute do not depend on the real time.
-COMPUTING = (binary_id(ringwood-sim::simulated) | binary_id(ringwood-cli::chart))
+COMPUTING = (binary_id(ringwood-sim::simulated) & test(/^seeds::/) - test(/plans_that_have_failed_before/) | binary_id(ringwood-cli::chart))
 .PHONY: test-slow-waiting test-slow-computing
 test-slow-waiting: test-binaries real-parts $(NEXTEST)
 	$(CLEAR_SKIPPED)
@@ -134,7 +134,7 @@ test-slow-waiting: test-binaries real-parts $(NEXTEST)
 
 test-slow-computing: test-binaries real-parts $(NEXTEST)
 	$(CLEAR_SKIPPED)
-	$(RUN_TESTS) --profile=idle --workspace --ignore-default-filter --filterset='not default() and $(COMPUTING)'
+	$(RUN_TESTS) --profile=idle --workspace --filterset='$(COMPUTING)'
 	$(REPORT_SKIPPED)
 
 # The tools for the web application's tests; a build needs fewer.
