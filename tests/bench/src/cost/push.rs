@@ -95,16 +95,19 @@ pub(crate) async fn run(programs: &Programs, flags: &Flags) -> anyhow::Result<()
     let [warm_up, period] = [4 * interval + 10, flags.seconds.next_multiple_of(interval)].map(Duration::from_secs);
     let busy = measure(&systems, warm_up, period).await?;
 
-    let table = Table::new("", &["samples/s", "CPU µs/sample", "entries/s", "log bytes/sample"]);
+    let table = Table::new("", &["samples/s", "CPU µs/sample", "of Prometheus", "entries/s", "log bytes/sample"]);
+    // Prometheus is the first system.
+    let mut cost_of_prometheus = None;
     for (((name, ..), idle), [first, last]) in contenders.iter().zip(idle).zip(busy) {
         let (seconds, samples) = ((last.at - first.at).as_secs_f64(), last.samples - first.samples);
         ensure!(samples > 0.0, "{name} has stored nothing");
         let idle_ms = (idle[1].cpu_ms - idle[0].cpu_ms) / (idle[1].at - idle[0].at).as_secs_f64() * seconds;
-        let mut cells = vec![samples / seconds, (last.cpu_ms - first.cpu_ms - idle_ms) * 1000.0 / samples];
+        let cost = (last.cpu_ms - first.cpu_ms - idle_ms) * 1000.0 / samples;
+        let mut cells = vec![samples / seconds, cost, cost / *cost_of_prometheus.get_or_insert(cost)];
         if let Some(([entries, bytes], [last_entries, last_bytes])) = first.log.zip(last.log) {
             cells.extend([(last_entries - entries) / seconds, (last_bytes - bytes) / samples]);
         }
-        table.row(name, cells.into_iter().map(|cell| format!("{cell:.1}")));
+        table.row(name, cells.into_iter().map(|cell| format!("{cell:.2}")));
     }
     Ok(())
 }
