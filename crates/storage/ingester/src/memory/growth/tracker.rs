@@ -68,8 +68,23 @@ struct Episode {
     last_pressure_at: Instant,
     /// When culprits were last searched, and how many series were offered since that belong to none.
     last_search: Option<(Instant, i64)>,
-    /// The series that this node has admitted and that the census may lack, by hash, each with its [`Decision::pending`].
-    admitted: BTreeMap<u64, (Scope, Weak<()>)>,
+    /// The series that this node has admitted and that the census may lack, by hash.
+    admitted: BTreeMap<u64, Admitted>,
+}
+
+/// A series that has got memory.
+struct Admitted {
+    leaf: Scope,
+    bytes: u64,
+    /// The [`Decision::pending`] of the series' record.
+    pending: Weak<()>,
+}
+
+impl Admitted {
+    /// Whether the series' record has not been applied yet.
+    fn is_pending(&self) -> bool {
+        self.pending.strong_count() > 0
+    }
 }
 
 /// The growth and the culprits of a node.
@@ -122,7 +137,7 @@ impl Tracker {
             return;
         };
         episode.census.update(heads);
-        episode.admitted.retain(|_, (_, pending)| pending.strong_count() > 0);
+        episode.admitted.retain(|_, series| series.is_pending());
     }
 
     /// Forgets what is over, after a count of the heads.
@@ -174,7 +189,7 @@ impl Tracker {
         };
         let is_pending = |series: &Wanted<'_>| {
             let admitted = self.episode.as_ref().and_then(|episode| episode.admitted.get(&series.hash));
-            admitted.is_some_and(|(_, pending)| pending.strong_count() > 0)
+            admitted.is_some_and(Admitted::is_pending)
         };
         refusable.map(describe).filter(|series| !is_pending(series)).collect()
     }
@@ -223,10 +238,12 @@ impl Tracker {
         let mut ranked: Vec<_> = wanted.into_iter().map(|series| (self.culprit_of(series.leaf), series)).collect();
         ranked.sort_by_key(|(culprit, it)| (culprit.is_some(), it.series.kind != SeriesKind::Report));
         let shares: Vec<u64> = self.culprits.iter().map(|culprit| self.share_of(culprit, room)).collect();
+        let of_others = ranked.iter().filter(|(culprit, _)| culprit.is_none()).map(|(_, it)| bytes_of(it.series));
+        let share_of_others = self.share_of_others(of_others.sum(), room);
         let mut refused = BTreeMap::<(Line, Option<usize>), Vec<u32>>::new();
         for (culprit, series) in ranked {
             let (line, free_bytes) = match (culprit, series.series.kind) {
-                (None, _) => (Line::Limit, room.usable_bytes(Line::Limit)),
+                (None, _) => (Line::Limit, share_of_others),
                 (Some(_), SeriesKind::Report) => (Line::HalfReserve, room.usable_bytes(Line::HalfReserve)),
                 (Some(at), _) => (Line::Reserve, shares[at].saturating_sub(continued_bytes)),
             };
@@ -238,7 +255,8 @@ impl Tracker {
                 decision.admitted_bytes += bytes;
                 sketch.remove(series.hash);
                 if let Some(episode) = &mut self.episode {
-                    episode.admitted.insert(series.hash, (series.leaf, Arc::downgrade(&decision.pending)));
+                    let pending = Arc::downgrade(&decision.pending);
+                    episode.admitted.insert(series.hash, Admitted { leaf: series.leaf, bytes, pending });
                 }
             } else {
                 decision.refused_bytes += bytes;
@@ -252,6 +270,23 @@ impl Tracker {
             decision.refusals.push((line, reason, positions));
         }
         decision
+    }
+
+    /// The memory that this leader may give to senders that are no culprits, which want `wanted_bytes`.
+    ///
+    /// Until a culprit is found, its series are admitted like those of any other sender. While such series wait to be applied, they
+    /// must not count as memory that the other senders have already got.
+    fn share_of_others(&self, wanted_bytes: u64, room: Room) -> u64 {
+        let usable_bytes = room.usable_bytes(Line::Limit);
+        match &self.episode {
+            Some(episode) if wanted_bytes > usable_bytes && room.excess_bytes > 0 => {
+                let of_others =
+                    episode.admitted.values().filter(|it| it.is_pending() && self.culprit_of(it.leaf).is_none());
+                let excess_bytes = room.excess_bytes.min(of_others.map(|it| it.bytes).sum());
+                Room { excess_bytes, ..room }.usable_bytes(Line::Limit)
+            }
+            _ => usable_bytes,
+        }
     }
 
     /// The memory that this leader may give to a culprit.
@@ -310,7 +345,7 @@ impl Tracker {
         let refused = self.refused.examples().iter().filter(|(hash, _)| !offered.contains(hash));
         let refused = refused.map(|(_, example)| (example.leaf, self.refused.weight().cast_signed()));
         let admitted =
-            episode.admitted.iter().filter(|(hash, _)| !offered.contains(hash)).map(|(_, (leaf, _))| (*leaf, 1));
+            episode.admitted.iter().filter(|(hash, _)| !offered.contains(hash)).map(|(_, series)| (series.leaf, 1));
         for (leaf, count) in refused.chain(admitted).chain(wanted.iter().map(|series| (series.leaf, offered_weight))) {
             leaves.entry(leaf).or_default().now.alive += count;
         }

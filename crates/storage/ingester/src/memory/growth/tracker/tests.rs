@@ -144,6 +144,37 @@ async fn a_backlog_that_repeats_its_new_series_is_no_growth() {
 }
 
 #[tokio::test]
+async fn series_that_a_culprit_got_before_it_was_found_leave_others_their_share() {
+    let mut node = Node::new();
+    node.count();
+    let fill = Fill { needed_bytes: CAPACITY * 9 / 10 * SERIES_BYTES, limit_bytes: CAPACITY * SERIES_BYTES };
+    let mut room = Room { fill, lasting_fill: fill, copies: 3, ..node.room() };
+    let (tenant, view, site_label) = (TenantId::default(), node.head.view(), SiteLabel::default());
+    let mut unapplied = Vec::new();
+    let mut admitted_of = |all: Vec<Labels>| {
+        let mut batch = PushedBatch::default();
+        for labels in &all {
+            batch.begin(labels.borrowed());
+            batch.add_sample(1, Value::Float(1.0), 0);
+        }
+        let series = &view.new_pushed_series(&tenant, &batch);
+        let offer =
+            Offer { tenant: &tenant, series, is_pushed: false, view: &view, site_label: &site_label, now: node.now };
+        let decision = node.tracker.decide(&offer, room);
+        room.reserved_bytes += decision.admitted_bytes;
+        room.excess_bytes += decision.admitted_bytes;
+        let admitted = decision.admitted_series;
+        unapplied.push(decision);
+        admitted
+    };
+    assert_eq!(admitted_of(series("eu", "logins", "first", 450)), 450, "this growth is too small for a culprit");
+    assert_eq!(admitted_of(series("eu", "logins", "second", 3_000)), 0);
+    assert_eq!(admitted_of(series("us", "orders", "new", 200)), 200);
+    let of_next_sender = admitted_of(series("eu", "orders", "new", 310));
+    assert_eq!(of_next_sender, 300, "the other senders together get a twentieth of the limit");
+}
+
+#[tokio::test]
 async fn a_culprit_gets_the_memory_that_others_have_lost_only_if_it_then_fits() {
     for (offered, admitted) in [(15_000, 0), (8_300, 300)] {
         let mut node = Node::new();
