@@ -170,7 +170,9 @@ async fn series_that_a_culprit_got_before_it_was_found_leave_others_their_share(
     assert_eq!(admitted_of(series("eu", "logins", "first", 450)), 450, "this growth is too small for a culprit");
     assert_eq!(admitted_of(series("eu", "logins", "second", 3_000)), 0);
     assert_eq!(admitted_of(series("us", "orders", "new", 200)), 200);
-    let of_next_sender = admitted_of(series("eu", "orders", "new", 310));
+    // The same job would have grown enough to be a culprit.
+    let mail = |id: u32| Labels::from_pairs([("__name__", "mails"), ("job", "mail"), ("id", &id.to_string())]);
+    let of_next_sender = admitted_of((0..310).map(mail).collect());
     assert_eq!(of_next_sender, 300, "the other senders together get a twentieth of the limit");
 }
 
