@@ -8,6 +8,8 @@ use record::LayoutDefinition;
 /// A target with several series.
 pub struct FakeTarget {
     id: TargetId,
+    part: u32,
+    parts: u32,
     definition: LayoutDefinition,
 }
 
@@ -26,12 +28,26 @@ impl FakeTarget {
             series: (0..series).map(name).collect(),
             families: Vec::new(),
         };
-        Self { id: TargetId(u128::from(number) + 1), definition }
+        Self { id: TargetId(u128::from(number) + 1), part: 0, parts: 1, definition }
     }
 
-    /// The slot of the target, which has one part.
+    /// One part of the target after a split into `parts` parts.
+    pub fn part(&self, part: u32, parts: u32) -> Self {
+        let mut definition = self.definition.clone();
+        definition.series.retain(|own| {
+            ring::part_of(&Labels::from_pairs(self.definition.common.iter().chain(own.iter())), parts) == part
+        });
+        Self { id: self.id, part, parts, definition }
+    }
+
+    /// The number of series in this part of the target.
+    pub fn series_count(&self) -> usize {
+        self.definition.series.len()
+    }
+
+    /// The slot of this part of the target.
     pub fn slot(&self) -> model::Slot {
-        ring::slot_of_target(self.id, 0)
+        ring::slot_of_target(self.id, self.part)
     }
 
     /// Whether this is the id of the target, as records have it.
@@ -45,8 +61,8 @@ impl FakeTarget {
         chunk::row::encode(values, None, None, &mut row);
         let scrape = entry::Scrape {
             target_id: Bytes::copy_from_slice(&self.id.0.to_be_bytes()),
-            part: 0,
-            parts: 1,
+            part: self.part,
+            parts: self.parts,
             owner_epoch: 1,
             tick_ms,
             timestamp_ms: tick_ms,

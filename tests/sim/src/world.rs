@@ -51,8 +51,8 @@ pub struct World {
     bug: Bug,
     params: ClusterParams,
     pub(crate) local_retention: Duration,
-    /// The limit of the heads of each ingester.
-    pub(crate) memory_limit_bytes: u64,
+    /// The limit of the heads, on nodes that start from now on.
+    pub memory_limit_bytes: u64,
     /// Whether blocks are merged into runs.
     pub(crate) has_compaction: bool,
     /// Whether ingesters do little work in the background, which saves time in tests of other roles.

@@ -6,7 +6,6 @@
 mod counters;
 pub(crate) mod divide;
 mod lower;
-mod parents;
 pub(crate) mod rate;
 pub(crate) mod round;
 mod scrapes;
@@ -26,7 +25,6 @@ use telemetry::Registry;
 use tenant_settings::{Activity, Tenants};
 
 use self::counters::{Counters, Counts};
-use self::parents::{ask_parents, split_off_part};
 use self::rate::{Rates, Samples};
 use self::scrapes::Scrapes;
 use self::settings::{idle_ms, series_limits};
@@ -36,8 +34,6 @@ use crate::memory::growth::TenantEndings;
 const ROUND_LIMIT: Duration = Duration::from_secs(30);
 /// The pause before a node asks again after a failed round.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
-/// The timeout for asking another shard for continued series, while the records of this one wait.
-const PARENT_LIMIT: Duration = Duration::from_secs(1);
 
 /// The limits of tenants on one node. Cheap to clone.
 #[derive(Clone)]
@@ -142,27 +138,9 @@ impl Quotas {
         }
     }
 
-    /// Replaces the verdicts that a client has sent by the series that each record continues.
-    pub(crate) async fn prepare(&self, records: &mut [entry::Record]) {
-        for record in records {
-            record.verdict = None;
-            if split_off_part(record).is_some()
-                && self.0.tenants.if_loaded(&record.tenant).is_some_and(|it| it.limits_series())
-            {
-                let continued = self.continued_series(record, PARENT_LIMIT).await;
-                let limits = Some(quota::Limits { continued, ..quota::Limits::default() });
-                record.verdict = Some(entry::Verdict { limits, ..entry::Verdict::default() });
-            }
-        }
-    }
-
-    /// The hashes of the series that a record takes over from the parts from which its own was split off. Their shards have `limit`
-    /// to answer.
-    pub(crate) async fn continued_series(&self, record: &entry::Record, limit: Duration) -> Vec<u64> {
-        match split_off_part(record) {
-            Some(scrape) => ask_parents(&self.0.client, record, scrape, limit).await,
-            None => Vec::new(),
-        }
+    /// Whether a tenant has limits for its series.
+    pub(crate) fn limits_series(&self, tenant: &str) -> bool {
+        self.0.tenants.if_loaded(tenant).is_some_and(|settings| settings.limits_series())
     }
 
     /// What ends the series of tenants now: their idle timeouts, their deletions, and moves.

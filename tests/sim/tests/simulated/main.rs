@@ -15,5 +15,6 @@ mod seeds;
 mod site_rules;
 mod sites;
 mod slots;
+mod splits;
 mod tenant_limits;
 mod uplinks;

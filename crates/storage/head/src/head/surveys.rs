@@ -42,6 +42,11 @@ impl HeadView {
         departed_series(head, is_own)
     }
 
+    /// Whether the head has a part of a target.
+    pub fn has_part(&self, tenant: &TenantId, id: TargetId, part: u32) -> bool {
+        self.0.tenants.get(tenant).is_some_and(|head| head.store.by_target.contains_key(&(id, part)))
+    }
+
     /// The series that count in the part `parent` of a target, and belong to `part` of `parts`.
     pub fn continued_series(
         &self,

@@ -14,6 +14,7 @@ use transport::RpcError;
 
 use super::usage::{Activity, OwnSlots, Usage};
 use crate::quotas::settings::series_limits;
+use crate::replica::Consistency;
 use crate::replicas::Replicas;
 use crate::rpc::{rejected, unavailable};
 
@@ -165,7 +166,7 @@ pub(super) fn reached(
 /// The series of a part that belong to a part that was split off.
 ///
 /// # Errors
-/// If this node does not lead, or the request is invalid.
+/// If this node does not lead or lags, or if the request is invalid.
 pub(super) fn continued(
     replicas: &Replicas,
     request: quota::ContinuedRequest,
@@ -177,7 +178,8 @@ pub(super) fn continued(
             _ => return Err(rejected("the target is invalid".to_owned())),
         };
         let tenant = tenant_of(&tenant)?;
-        let (_, view) = replicas.require_leader(ShardId(shard))?.group.view().await;
+        // A new leader may not have applied the scrape that has split the target.
+        let (_, view) = replicas.require_leader(ShardId(shard))?.view(Consistency::Strong).await?;
         let series = replicas.reading().run(move || view.continued_series(&tenant, id, parent, part, parts)).await;
         Ok(series.into_iter().map(|hash| hash.0).collect())
     })

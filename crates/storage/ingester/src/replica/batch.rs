@@ -268,7 +268,7 @@ impl Batching {
                 let (_, limits) = last.get_or_insert_with(|| {
                     (record.tenant.clone(), self.quotas.limits_of(&record.tenant, feature_level))
                 });
-                // `Quotas::prepare` has removed the verdicts of clients, so this one has only the decisions of this node.
+                // The admission has removed the verdicts of clients, so this one has only the decisions of this node.
                 let mut verdict = record.verdict.take().unwrap_or_default();
                 let continued = verdict.limits.take().unwrap_or_default().continued;
                 verdict.limits = limits.clone().map(|limits| quota::Limits { continued, ..limits });

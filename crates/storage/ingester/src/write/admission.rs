@@ -7,23 +7,29 @@
 mod legacy;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use head::{HeadView, NewSeries};
 use model::{NodeId, SeriesHash, TenantId};
 use proto::entry::record::Record as Body;
 use proto::entry::{self, Record, RecordAnswer};
+use proto::quota;
 use record::{RecordLimits, SINGLE_REFUSALS, ScrapeRow};
 
+use super::parents::{self, AwaitsParent, Parents};
 use crate::memory::HeadMemory;
 use crate::memory::budget::{Line, Reservation, SERIES_BYTES};
 use crate::memory::growth::{self, Offer};
 use crate::replica::Replica;
 use crate::replicas::Replicas;
 
-/// How long the records of a shard wait until another shard has named the series that a split target continues. Without the answer,
-/// those series may be refused.
-const PARENT_LIMIT: Duration = Duration::from_secs(3);
+/// What has become of the records of a request.
+pub(crate) struct Admitted {
+    /// The records that may be proposed, each with its verdict.
+    pub(crate) records: Vec<Record>,
+    pub(crate) reservations: Reservations,
+    /// The ascending positions of the other records in the request. Their sender must repeat them: see [`AwaitsParent`].
+    pub(crate) awaiting_parents: Vec<usize>,
+}
 
 /// The memory for the admitted series of some records, by the position of each record. It is reserved until they are applied.
 #[derive(Default)]
@@ -53,36 +59,76 @@ impl Reservations {
 
 /// Reserves memory for the new series of some records. Writes into the verdict of each record which of its new series are refused for
 /// lack of memory or disk.
-pub(crate) async fn admit(replicas: &Replicas, replica: &Replica, records: &mut [Record]) -> Reservations {
-    let budget = &replicas.memory().budget;
-    let is_legacy = replicas.feature_level() < SINGLE_REFUSALS;
-    let refusal_of_node = budget.refusal();
-    // Every replica stores the series, so the fullest of their nodes decides. Most requests define no series, and need no lookup.
-    let mut nodes = None;
-    let mut reservations = Reservations::default();
-    for (at, record) in records.iter_mut().enumerate() {
+pub(crate) async fn admit(replicas: &Replicas, replica: &Replica, offered: Vec<Record>) -> Admitted {
+    let refusal_of_node = replicas.memory().budget.refusal();
+    let mut admission =
+        Admission { replicas, replica, refusal_of_node, nodes: None, parents: Parents::new(replicas, replica) };
+    let mut records = Vec::with_capacity(offered.len());
+    let (mut reservations, mut awaiting_parents) = (Reservations::default(), Vec::new());
+    for (at, mut record) in offered.into_iter().enumerate() {
+        match admission.admit(&mut record).await {
+            Ok(reserved) => {
+                reservations.0.extend(reserved.map(|reserved| (records.len(), reserved)));
+                records.push(record);
+            }
+            Err(AwaitsParent) => awaiting_parents.push(at),
+        }
+    }
+    Admitted { records, reservations, awaiting_parents }
+}
+
+/// What the records of one request have in common.
+struct Admission<'a> {
+    replicas: &'a Replicas,
+    replica: &'a Replica,
+    /// Why this node refuses all new series.
+    refusal_of_node: Option<String>,
+    /// The nodes that have the replicas of the shard. Most requests define no series, and need no lookup of these nodes.
+    nodes: Option<Vec<NodeId>>,
+    parents: Parents<'a>,
+}
+
+impl Admission<'_> {
+    /// Writes the verdict of one record, and returns the memory that is reserved for its new series.
+    async fn admit(&mut self, record: &mut Record) -> Result<Option<Reserved>, AwaitsParent> {
+        let (replicas, replica) = (self.replicas, self.replica);
+        // Only this node may write a verdict, so any verdict that the sender has set is removed.
+        record.verdict = None;
+        self.parents.keep_order(record)?;
+        // The head applies the limits of the tenant, so the verdict tells the head which series continue.
+        let mut continued = None;
+        if parents::may_continue_series(record) && replicas.quotas().limits_series(&record.tenant) {
+            let series = Box::pin(self.parents.continued_series(record)).await?;
+            let limits = quota::Limits { continued: series.clone(), ..quota::Limits::default() };
+            record.verdict.get_or_insert_default().limits = Some(limits);
+            continued = Some(series);
+        }
         // All new series are refused if an overloaded receiver asks for that, or if this node lacks disk or process memory.
         let is_postponed = matches!(&record.record, Some(Body::Samples(samples)) if samples.postpone_new_series);
-        if let Some(why) = if is_postponed { Some(record::POSTPONED) } else { refusal_of_node.as_deref() } {
+        if let Some(why) = if is_postponed { Some(record::POSTPONED) } else { self.refusal_of_node.as_deref() } {
             record.verdict.get_or_insert_default().refuse_new_series = why.to_owned();
-            continue;
+            return Ok(None);
         }
+        let budget = &replicas.memory().budget;
         let (series, bytes) = defined_series(record);
-        let reserved = if is_legacy {
-            legacy::admit_whole(budget, record, series, bytes).map(Reserved::untracked)
-        } else if series == 0 {
-            continue;
-        } else {
-            let nodes: &Vec<NodeId> = nodes.get_or_insert_with(|| replicas.nodes_of(replica.shard));
-            match budget.reserve_below(Line::Pressure, nodes, series, bytes) {
-                // The series fit even if all of them are new, so the record need not be decoded.
-                Some(memory) => Some(Reserved::untracked(memory)),
-                None => Box::pin(admit_under_pressure(replicas, replica, record, nodes.clone())).await,
-            }
+        if replicas.feature_level() < SINGLE_REFUSALS {
+            return Ok(legacy::admit_whole(budget, record, series, bytes).map(Reserved::untracked));
+        }
+        if series == 0 {
+            return Ok(None);
+        }
+        // Every replica stores the series, so the fullest of their nodes decides.
+        let nodes = self.nodes.get_or_insert_with(|| replicas.nodes_of(replica.shard));
+        // If the series fit even if all of them are new, the record need not be decoded.
+        if let Some(memory) = budget.reserve_below(Line::Pressure, nodes, series, bytes) {
+            return Ok(Some(Reserved::untracked(memory)));
+        }
+        let continued = match continued {
+            Some(continued) => continued,
+            None => Box::pin(self.parents.continued_series(record)).await?,
         };
-        reservations.0.extend(reserved.map(|reserved| (at, reserved)));
+        Ok(Box::pin(admit_under_pressure(replicas, replica, record, continued, nodes.clone())).await)
     }
-    reservations
 }
 
 /// The most new series that a record may add to its shard, and their estimated memory: those that the record defines in full.
@@ -98,22 +144,18 @@ fn defined_series(record: &Record) -> (u64, u64) {
     })
 }
 
-/// Decides on each new series of a record that may not fit below the line of pressure. `nodes` have the replicas of the record's shard.
+/// Decides on each new series of a record that may not fit below the line of pressure. `continued` has the hashes of the series
+/// that the record takes over from another part of its target. `nodes` have the replicas of the record's shard.
 async fn admit_under_pressure(
     replicas: &Replicas,
     replica: &Replica,
     record: &mut Record,
+    continued: Vec<u64>,
     nodes: Vec<NodeId>,
 ) -> Option<Reserved> {
     let HeadMemory { budget, tracker, reports, pool } = replicas.memory();
     // The shard answers a record with an invalid tenant, and adds no series.
     let tenant = TenantId::new(&record.tenant)?;
-    // A part of a split target continues series of other parts. `Quotas::prepare` has asked for these only if the tenant has series
-    // limits.
-    let continued = match record.verdict.as_ref().and_then(|verdict| verdict.limits.as_ref()) {
-        Some(limits) => limits.continued.clone(),
-        None => replicas.quotas().continued_series(record, PARENT_LIMIT).await,
-    };
     // Records take turns from here on, so that no two of them get the same memory.
     let mut tracker = tracker.clone().lock_owned().await;
     let view = HeadView::clone(&replica.group.view().await.1);

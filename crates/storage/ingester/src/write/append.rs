@@ -15,8 +15,9 @@ use tokio::sync::mpsc;
 use tonic::{Extensions, Status, Streaming};
 use transport::{ErrorKind, Forbidden, RpcError};
 
+use super::admission::{self, Admitted};
 use super::edge_gate::{EdgeGate, GateState};
-use super::{admission, references};
+use super::references;
 use crate::replica::Replica;
 use crate::replica::batch::Outcome;
 use crate::replicas::Replicas;
@@ -140,8 +141,8 @@ async fn answer_request(
 
 /// Admits records, proposes them, and returns an answer for each in their order.
 ///
-/// Some records are answered without being proposed: the records at the positions `awaiting_sites`, and those that
-/// [`references::resolve`] answers.
+/// Some records are answered without being proposed: the records at the positions `awaiting_sites`, those that
+/// [`references::resolve`] answers, and those that wait for the parent of a split target.
 async fn append_records(
     replicas: &Replicas,
     replica: &Replica,
@@ -149,7 +150,7 @@ async fn append_records(
     awaiting_sites: &BTreeSet<usize>,
     map_epoch: u64,
 ) -> Outcome {
-    // A sender repeats a record that is answered as moved. By then meta may have registered its site.
+    // A sender repeats a record that is answered as moved. By then meta may have registered its site, or its parent may answer.
     let moved = RecordAnswer { outcome: proto::entry::Outcome::Moved.into(), ..RecordAnswer::default() };
     let mut unproposed: BTreeMap<usize, RecordAnswer> = awaiting_sites.iter().map(|at| (*at, moved.clone())).collect();
     if records.iter().any(references::has_fingerprints) {
@@ -169,13 +170,11 @@ async fn append_records(
     // The records are removed from the back, so that the remaining positions stay valid.
     unproposed.keys().rev().for_each(|at| drop(records.remove(*at)));
     let bytes = records.iter().map(Message::encoded_len).sum();
-    // Only this node may write a verdict, so any verdict that the sender has set is removed.
-    replicas.quotas().prepare(&mut records).await;
     // A replica that does not lead must not count the series as growth.
     if !records.is_empty() && !replica.leads() {
         return Outcome::NotLeader(replica.group.status().leader);
     }
-    let reservations = admission::admit(replicas, replica, &mut records).await;
+    let Admitted { records, reservations, awaiting_parents } = admission::admit(replicas, replica, records).await;
     let mut outcome = match records.is_empty() {
         true => Outcome::Answered(Vec::new()),
         false => replica.batcher.append(records, map_epoch, bytes).await,
@@ -183,6 +182,7 @@ async fn append_records(
     if let Outcome::Answered(answers) = &mut outcome {
         // Only the answers tell how many series were really new. After any other outcome, dropping the reservations frees them.
         reservations.applied(answers);
+        awaiting_parents.into_iter().for_each(|at| answers.insert(at, moved.clone()));
         unproposed.into_iter().for_each(|(at, answer)| answers.insert(at, answer));
     }
     outcome

@@ -1,0 +1,134 @@
+//! No limit refuses the series of a split target, even if the shard of its former part is down when the new part begins.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster_state::ClusterParams;
+use distributor::{Config, Distributor, Outgoing};
+use model::{Matcher, ShardId, TimeRange};
+use proto::entry::RecordAnswer;
+use series::Consistency;
+use sim::{FakeTarget, Node, Outsider, World, virtual_clock};
+use stdx::{Clock, Rng, Tasks};
+use telemetry::Registry;
+use tenant_settings::{Document, Stored};
+
+/// The wall time at which the tests begin: some time in 2026.
+const START_MS: i64 = 1_790_000_000_000;
+const SERIES: u32 = 100;
+/// Each limit has room for this many series. Ingesters charge 600 bytes for a series.
+const CAPACITY: u32 = 300;
+const OUTAGE: Duration = Duration::from_secs(20);
+
+/// Three ingesters with one shard each, and a client that sends scrapes.
+struct Bench {
+    world: World,
+    nodes: Vec<Node>,
+    outsider: Outsider,
+    distributor: Distributor,
+    clock: Clock,
+    tasks: Tasks,
+}
+
+impl Bench {
+    async fn start(set_limit: impl FnOnce(&mut World)) -> Self {
+        let (clock, tasks) = (virtual_clock(START_MS), Tasks::new());
+        let params = ClusterParams { shards: 3, replication: 1, block_window_ms: 7_200_000 };
+        let mut world = World::new(&["a", "b", "c"], params, clock.clone());
+        set_limit(&mut world);
+        let nodes = world.start_all().await;
+        let outsider = world.outsider();
+        outsider.client.watch().wait_for(|state| state.shard_map.is_some()).await.unwrap();
+        let (config, routes, rng) = (Config::default(), Arc::new(outsider.client.clone()), Rng::from_seed(1));
+        let distributor =
+            Distributor::new(config, outsider.nodes().clone(), routes, clock.clone(), rng, &Registry::new(), &tasks);
+        Self { world, nodes, outsider, distributor, clock, tasks }
+    }
+
+    fn shard_of(&self, target: &FakeTarget) -> ShardId {
+        self.outsider.client.state().shard_map.as_ref().unwrap().shard_of(target.slot())
+    }
+
+    /// Queues a scrape at once, and returns the future of its answer.
+    fn send(&self, target: &FakeTarget, tick_ms: i64) -> impl Future<Output = RecordAnswer> + use<> {
+        let record = target.scrape(tick_ms, &vec![1.0; target.series_count()]);
+        let sent = self.distributor.append(vec![Outgoing { slot: target.slot(), record, samples: 1, repair: None }]);
+        async move { sent.await.pop().unwrap().unwrap() }
+    }
+
+    /// Scrapes a target at the next second.
+    async fn scrape(&self, target: &FakeTarget) -> RecordAnswer {
+        self.send(target, self.next_tick().await).await
+    }
+
+    async fn next_tick(&self) -> i64 {
+        self.clock.sleep(Duration::from_secs(1)).await;
+        self.clock.wall_ms() / 1000 * 1000
+    }
+
+    /// Kills the ingester of a shard, and returns its name.
+    async fn kill(&mut self, shard: ShardId) -> String {
+        let map = self.outsider.client.state().shard_map.clone().unwrap();
+        let at = self.nodes.iter().position(|node| map.replicas(shard) == [node.ingester.identity().node]).unwrap();
+        let node = self.nodes.remove(at);
+        let name = node.name.clone();
+        node.kill().await;
+        name
+    }
+
+    async fn check_split_during_outage(mut self) {
+        let is_spread = |target: &FakeTarget| self.shard_of(target) != self.shard_of(&target.part(1, 2));
+        let (number, target) = (0..).map(|it| (it, FakeTarget::new(it, SERIES))).find(|it| is_spread(&it.1)).unwrap();
+        let (former, new) = (target.part(0, 2), target.part(1, 2));
+        let mut others = (100..).map(|number| FakeTarget::new(number, 2 * CAPACITY));
+        let large = others.find(|other| self.shard_of(other) == self.shard_of(&new)).unwrap();
+        while self.scrape(&target).await.stored < SERIES {}
+        for _ in 0..10 {
+            assert!(self.scrape(&large).await.refused_series > 0, "the large target takes all room");
+        }
+        assert_eq!(self.scrape(&target).await.stored, SERIES);
+
+        let split_ms = self.next_tick().await;
+        assert_eq!(self.send(&former, split_ms).await.refused_series, 0);
+        let name = self.kill(self.shard_of(&former)).await;
+        let mut waiting = vec![self.send(&new, split_ms)];
+        for _ in 0..4 {
+            waiting.push(self.send(&new, self.next_tick().await));
+        }
+        let of_other_target = self.clock.timeout(OUTAGE, self.scrape(&large)).await;
+        assert!(of_other_target.is_some_and(|answer| answer.stored > 0), "other targets of the shard do not wait");
+        self.clock.sleep(OUTAGE).await;
+        self.nodes.push(self.world.start(&name).await);
+        for answer in futures::future::join_all(waiting).await {
+            assert_eq!((answer.stored as usize, answer.refused_series), (new.series_count(), 0), "{answer:?}");
+        }
+        let range = TimeRange::ALL;
+        let read = self.outsider.read(Matcher::equal("instance", &number.to_string()), range, Consistency::Strong);
+        let has_tick = |samples: &[(i64, f64)]| samples.iter().any(|sample| *sample == (split_ms, 1.0));
+        assert_eq!(read.await.unwrap().iter().filter(|(_, samples)| has_tick(samples)).count(), SERIES as usize);
+
+        self.kill(self.shard_of(&former)).await;
+        let answer = self.clock.timeout(OUTAGE, self.scrape(&new)).await.expect("a part that has begun does not wait");
+        assert_eq!(answer.stored as usize, new.series_count());
+
+        self.tasks.stop();
+        for node in self.nodes {
+            node.kill().await;
+        }
+        self.outsider.stop().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn full_heads_keep_the_series_of_a_target_that_is_split_during_an_outage() {
+    let bench = Bench::start(|world| world.memory_limit_bytes = u64::from(CAPACITY) * 600).await;
+    bench.check_split_during_outage().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_tenant_at_its_limit_keeps_the_series_of_a_target_that_is_split_during_an_outage() {
+    let settings = format!("defaults: {{max_global_series_per_user: {CAPACITY}}}");
+    let file = Document::parse(settings.as_bytes()).unwrap();
+    let bench = Bench::start(|world| world.tenants.set(&Stored { file, ..Stored::default() })).await;
+    bench.check_split_during_outage().await;
+}
