@@ -108,9 +108,16 @@ impl Room {
     /// The memory below a line for senders that did not grow. They seldom bring series to several leaders in the same instant, so a
     /// leader may give them a twentieth of the limit, even if its own part is smaller, or is reserved for a culprit's series.
     pub(crate) fn usable_bytes(self, line: Line) -> u64 {
+        self.usable_bytes_after(self.excess_bytes, line)
+    }
+
+    /// Like [`Self::usable_bytes`], if only `counted_bytes` of the reserved memory count against the twentieth. The rest of the
+    /// reserved memory is not free all the same.
+    pub(crate) fn usable_bytes_after(self, counted_bytes: u64, line: Line) -> u64 {
         let free_bytes = self.lasting_fill.free_bytes(line);
         let part_bytes = (free_bytes / self.copies).saturating_sub(self.reserved_bytes);
-        free_bytes.min(self.fill.limit_bytes / 20).saturating_sub(self.excess_bytes).max(part_bytes)
+        let twentieth_bytes = (self.fill.limit_bytes / 20).saturating_sub(counted_bytes.min(self.excess_bytes));
+        free_bytes.saturating_sub(self.excess_bytes).min(twentieth_bytes).max(part_bytes)
     }
 }
 

@@ -9,6 +9,7 @@ mod file;
 mod report;
 mod scope;
 mod search;
+mod share;
 mod sketch;
 mod tracker;
 

@@ -15,6 +15,7 @@ use super::census::{Census, Heads, ShardCount};
 use super::culprit::{Culprit, Evidence};
 use super::scope::Scope;
 use super::search::{self, Change, Count};
+use super::share::ShareOfOthers;
 use super::sketch::{Example, Sketch};
 use crate::memory::budget::{Line, Room, SERIES_BYTES};
 
@@ -236,14 +237,22 @@ impl Tracker {
         let continued = offer.series.iter().filter(|series| series.kind == SeriesKind::Continued);
         let continued_bytes: u64 = continued.map(bytes_of).sum();
         let mut ranked: Vec<_> = wanted.into_iter().map(|series| (self.culprit_of(series.leaf), series)).collect();
-        ranked.sort_by_key(|(culprit, it)| (culprit.is_some(), it.series.kind != SeriesKind::Report));
+        let unapplied = self.episode.iter().flat_map(|episode| episode.admitted.values());
+        let unapplied = unapplied.filter(|it| it.is_pending() && self.culprit_of(it.leaf).is_none());
+        let offered = ranked.iter().filter(|(culprit, _)| culprit.is_none());
+        let share_of_others = ShareOfOthers::new(
+            room,
+            unapplied.map(|it| (it.leaf, it.bytes)),
+            offered.map(|(_, it)| (it.leaf, bytes_of(it.series))),
+        );
+        ranked.sort_by_key(|(culprit, it)| {
+            (culprit.is_some(), it.series.kind != SeriesKind::Report, share_of_others.is_of_largest_job(it.leaf))
+        });
         let shares: Vec<u64> = self.culprits.iter().map(|culprit| self.share_of(culprit, room)).collect();
-        let of_others = ranked.iter().filter(|(culprit, _)| culprit.is_none()).map(|(_, it)| bytes_of(it.series));
-        let share_of_others = self.share_of_others(of_others.sum(), room);
         let mut refused = BTreeMap::<(Line, Option<usize>), Vec<u32>>::new();
         for (culprit, series) in ranked {
             let (line, free_bytes) = match (culprit, series.series.kind) {
-                (None, _) => (Line::Limit, share_of_others),
+                (None, _) => (Line::Limit, share_of_others.bytes_for(series.leaf)),
                 (Some(_), SeriesKind::Report) => (Line::HalfReserve, room.usable_bytes(Line::HalfReserve)),
                 (Some(at), _) => (Line::Reserve, shares[at].saturating_sub(continued_bytes)),
             };
@@ -270,23 +279,6 @@ impl Tracker {
             decision.refusals.push((line, reason, positions));
         }
         decision
-    }
-
-    /// The memory that this leader may give to senders that are no culprits, which want `wanted_bytes`.
-    ///
-    /// Until a culprit is found, its series are admitted like those of any other sender. While such series wait to be applied, they
-    /// must not count as memory that the other senders have already got.
-    fn share_of_others(&self, wanted_bytes: u64, room: Room) -> u64 {
-        let usable_bytes = room.usable_bytes(Line::Limit);
-        match &self.episode {
-            Some(episode) if wanted_bytes > usable_bytes && room.excess_bytes > 0 => {
-                let of_others =
-                    episode.admitted.values().filter(|it| it.is_pending() && self.culprit_of(it.leaf).is_none());
-                let excess_bytes = room.excess_bytes.min(of_others.map(|it| it.bytes).sum());
-                Room { excess_bytes, ..room }.usable_bytes(Line::Limit)
-            }
-            _ => usable_bytes,
-        }
     }
 
     /// The memory that this leader may give to a culprit.

@@ -143,37 +143,83 @@ async fn a_backlog_that_repeats_its_new_series_is_no_growth() {
     assert_eq!(node.tracker.culprits.len(), 1);
 }
 
-#[tokio::test]
-async fn series_that_a_culprit_got_before_it_was_found_leave_others_their_share() {
-    let mut node = Node::new();
-    node.count();
-    let fill = Fill { needed_bytes: CAPACITY * 9 / 10 * SERIES_BYTES, limit_bytes: CAPACITY * SERIES_BYTES };
-    let mut room = Room { fill, lasting_fill: fill, copies: 3, ..node.room() };
-    let (tenant, view, site_label) = (TenantId::default(), node.head.view(), SiteLabel::default());
-    let mut unapplied = Vec::new();
-    let mut admitted_of = |all: Vec<Labels>| {
+/// A leader of a third of its shards, which admits records and applies none of them.
+struct Backlog {
+    node: Node,
+    room: Room,
+    unapplied: Vec<Decision>,
+}
+
+impl Backlog {
+    fn at(percent: u64) -> Self {
+        let mut node = Node::new();
+        node.count();
+        let limit_bytes = CAPACITY * SERIES_BYTES;
+        let fill = Fill { needed_bytes: limit_bytes / 100 * percent, limit_bytes };
+        let room = Room { fill, lasting_fill: fill, copies: 3, ..node.room() };
+        Self { node, room, unapplied: Vec::new() }
+    }
+
+    /// Offers the series of a record, and returns how many of them were admitted.
+    fn admit(&mut self, all: &[Labels]) -> u64 {
         let mut batch = PushedBatch::default();
-        for labels in &all {
+        for labels in all {
             batch.begin(labels.borrowed());
             batch.add_sample(1, Value::Float(1.0), 0);
         }
-        let series = &view.new_pushed_series(&tenant, &batch);
-        let offer =
-            Offer { tenant: &tenant, series, is_pushed: false, view: &view, site_label: &site_label, now: node.now };
-        let decision = node.tracker.decide(&offer, room);
-        room.reserved_bytes += decision.admitted_bytes;
-        room.excess_bytes += decision.admitted_bytes;
+        let (tenant, view, site_label) = (&TenantId::default(), &self.node.head.view(), &SiteLabel::default());
+        let series = &view.new_pushed_series(tenant, &batch);
+        let offer = Offer { tenant, series, is_pushed: false, view, site_label, now: self.node.now };
+        let decision = self.node.tracker.decide(&offer, self.room);
+        self.room.reserved_bytes += decision.admitted_bytes;
+        self.room.excess_bytes += decision.admitted_bytes;
         let admitted = decision.admitted_series;
-        unapplied.push(decision);
+        self.unapplied.push(decision);
         admitted
-    };
-    assert_eq!(admitted_of(series("eu", "logins", "first", 450)), 450, "this growth is too small for a culprit");
-    assert_eq!(admitted_of(series("eu", "logins", "second", 3_000)), 0);
-    assert_eq!(admitted_of(series("us", "orders", "new", 200)), 200);
-    // The same job would have grown enough to be a culprit.
-    let mail = |id: u32| Labels::from_pairs([("__name__", "mails"), ("job", "mail"), ("id", &id.to_string())]);
-    let of_next_sender = admitted_of((0..310).map(mail).collect());
+    }
+}
+
+#[tokio::test]
+async fn series_that_a_culprit_got_before_it_was_found_leave_others_their_share() {
+    let mut backlog = Backlog::at(90);
+    assert_eq!(backlog.admit(&series("eu", "logins", "first", 450)), 450, "this growth is too small for a culprit");
+    assert_eq!(backlog.admit(&series("eu", "logins", "second", 3_000)), 0);
+    assert_eq!(backlog.admit(&series("us", "orders", "new", 200)), 200);
+    let of_next_sender = backlog.admit(&series_of_job("mail", "new", 310));
     assert_eq!(of_next_sender, 300, "the other senders together get a twentieth of the limit");
+}
+
+/// The series of a pod whose site, job and metric all have the same name.
+fn series_of_job(name: &str, pod: &str, count: u32) -> Vec<Labels> {
+    let with_job = |labels: &Labels| {
+        Labels::from_pairs(labels.iter().map(|(label, value)| (label, if label == "job" { name } else { value })))
+    };
+    series(name, name, pod, count).iter().map(with_job).collect()
+}
+
+#[tokio::test]
+async fn a_job_that_is_not_found_yet_leaves_other_jobs_their_share() {
+    let mut backlog = Backlog::at(90);
+    assert_eq!(backlog.admit(&series_of_job("shop", "first", 100)), 100);
+    assert_eq!(backlog.admit(&series_of_job("login", "first", 450)), 400, "the twentieth of the limit is used up");
+    assert_eq!(backlog.admit(&series_of_job("shop", "second", 50)), 50);
+    assert_eq!(backlog.admit(&series_of_job("login", "second", 10)), 0);
+    assert!(backlog.node.tracker.culprits.is_empty());
+}
+
+#[tokio::test]
+async fn the_largest_job_of_a_record_gets_its_series_last() {
+    let mut backlog = Backlog::at(90);
+    assert_eq!(backlog.admit(&[series_of_job("login", "new", 480), series_of_job("shop", "new", 60)].concat()), 500);
+    let refused = &backlog.unapplied[0].refusals[0].2;
+    assert!(refused.iter().all(|position| *position < 480), "{refused:?}");
+}
+
+#[tokio::test]
+async fn a_leader_never_gives_away_more_than_is_free() {
+    let mut backlog = Backlog::at(96);
+    assert_eq!(backlog.admit(&series_of_job("login", "new", 250)), 250);
+    assert_eq!(backlog.admit(&series_of_job("shop", "new", 200)), 150);
 }
 
 #[tokio::test]
