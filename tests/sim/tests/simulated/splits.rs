@@ -104,7 +104,7 @@ impl Bench {
         }
         let range = TimeRange::ALL;
         let read = self.outsider.read(Matcher::equal("instance", &number.to_string()), range, Consistency::Strong);
-        let has_tick = |samples: &[(i64, f64)]| samples.iter().any(|sample| *sample == (split_ms, 1.0));
+        let has_tick = |samples: &[(i64, f64)]| samples.contains(&(split_ms, 1.0));
         assert_eq!(read.await.unwrap().iter().filter(|(_, samples)| has_tick(samples)).count(), SERIES as usize);
 
         self.kill(self.shard_of(&former)).await;
