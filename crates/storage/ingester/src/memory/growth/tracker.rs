@@ -246,7 +246,7 @@ impl Tracker {
             offered.map(|(_, it)| (it.leaf, bytes_of(it.series))),
         );
         ranked.sort_by_key(|(culprit, it)| {
-            (culprit.is_some(), it.series.kind != SeriesKind::Report, share_of_others.is_of_largest_job(it.leaf))
+            (culprit.is_some(), it.series.kind != SeriesKind::Report, share_of_others.is_of_large_job(it.leaf))
         });
         let shares: Vec<u64> = self.culprits.iter().map(|culprit| self.share_of(culprit, room)).collect();
         let mut refused = BTreeMap::<(Line, Option<usize>), Vec<u32>>::new();

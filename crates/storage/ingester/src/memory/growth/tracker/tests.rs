@@ -208,7 +208,17 @@ async fn a_job_that_is_not_found_yet_leaves_other_jobs_their_share() {
 }
 
 #[tokio::test]
-async fn the_largest_job_of_a_record_gets_its_series_last() {
+async fn two_jobs_that_are_not_found_yet_get_no_more_than_one() {
+    let mut backlog = Backlog::at(90);
+    assert_eq!(backlog.admit(&series_of_job("login", "first", 280)), 280);
+    assert_eq!(backlog.admit(&series_of_job("search", "first", 220)), 220, "the twentieth of the limit is used up");
+    assert_eq!(backlog.admit(&series_of_job("search", "second", 50)), 0);
+    assert_eq!(backlog.admit(&series_of_job("shop", "new", 50)), 50);
+    assert!(backlog.node.tracker.culprits.is_empty());
+}
+
+#[tokio::test]
+async fn a_large_job_of_a_record_gets_its_series_last() {
     let mut backlog = Backlog::at(90);
     assert_eq!(backlog.admit(&[series_of_job("login", "new", 480), series_of_job("shop", "new", 60)].concat()), 500);
     let refused = &backlog.unapplied[0].refusals[0].2;
