@@ -6,9 +6,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cluster_state::{Client, TENANT_LIMITS};
+use cluster_state::TENANT_LIMITS;
 use futures::future::join_all;
-use model::{TargetId, TenantId};
+use model::{ShardId, TargetId, TenantId};
 use proto::entry::record::Record as Body;
 use proto::{entry, quota};
 use transport::{ErrorKind, RpcError};
@@ -23,6 +23,13 @@ const KNOWN_PART_LIMIT: Duration = Duration::from_secs(1);
 
 /// The shard of a parent has not answered, so the sender must repeat the record later.
 pub(super) struct AwaitsParent;
+
+/// Why a parent has not named its series.
+struct Unanswered {
+    /// `None` if the shard of the parent is unknown.
+    shard: Option<ShardId>,
+    error: RpcError,
+}
 
 /// A part of a target that was split off from another part.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,11 +54,13 @@ pub(super) struct Parents<'a> {
     replica: &'a Replica,
     /// The parts that have a waiting record in this request.
     waiting: BTreeSet<Part>,
+    /// The shards that have not answered during this request. Asking them for each further part would add up the timeouts.
+    down: BTreeSet<ShardId>,
 }
 
 impl<'a> Parents<'a> {
     pub(super) fn new(replicas: &'a Replicas, replica: &'a Replica) -> Self {
-        Self { replicas, replica, waiting: BTreeSet::new() }
+        Self { replicas, replica, waiting: BTreeSet::new(), down: BTreeSet::new() }
     }
 
     /// Fails for a record that would overtake a waiting record of its part.
@@ -76,21 +85,57 @@ impl<'a> Parents<'a> {
         let limit = if needs_answer { NEW_PART_LIMIT } else { KNOWN_PART_LIMIT };
         let without_highest_bit = |number: &u32| number.checked_ilog2().map(|bit| number ^ (1 << bit));
         let parents = std::iter::successors(without_highest_bit(&part.number), without_highest_bit);
-        let ask = |parent| ask(self.replicas.client(), record, scrape, part.target, parent, limit);
+        let asked = join_all(parents.map(|parent| self.ask(record, scrape, part.target, parent, limit))).await;
         let mut continued = Vec::new();
-        for answer in join_all(parents.map(ask)).await {
+        for answer in asked {
             match answer {
                 Ok(series) => continued.extend(series),
-                Err(error) if needs_answer && error.kind != ErrorKind::Rejected => {
-                    let shard = self.replica.shard;
-                    tracing::info!(%shard, %error, "a new part of a split target waits for the shard of its former part");
-                    self.waiting.insert(part);
-                    return Err(AwaitsParent);
+                Err(Unanswered { shard: parent_shard, error }) => {
+                    let is_down = error.kind != ErrorKind::Rejected;
+                    self.down.extend(parent_shard.filter(|_| is_down));
+                    let parent_shard = parent_shard.map(|shard| shard.0);
+                    if needs_answer && is_down {
+                        let shard = self.replica.shard;
+                        tracing::info!(%shard, parent_shard, %error, "a new part of a split target waits for the shard of its former part");
+                        self.waiting.insert(part);
+                        return Err(AwaitsParent);
+                    }
+                    tracing::info!(parent_shard, %error, "series that return to a split target count as new ones");
                 }
-                Err(error) => tracing::info!(%error, "series that return to a split target count as new ones"),
             }
         }
         Ok(continued)
+    }
+
+    /// Asks the shard of the part `parent` for the hashes of its series that belong to the part of a scrape.
+    async fn ask(
+        &self,
+        record: &entry::Record,
+        scrape: &entry::Scrape,
+        target: TargetId,
+        parent: u32,
+        limit: Duration,
+    ) -> Result<Vec<u64>, Unanswered> {
+        let client = self.replicas.client();
+        let unavailable = |shard, why: &str| Unanswered { shard, error: RpcError::new(ErrorKind::Unavailable, why) };
+        let map =
+            client.state().shard_map.clone().ok_or_else(|| unavailable(None, "this ingester has no shard map yet"))?;
+        let key = ring::Key::of_target(target, parent, record::site_of(record));
+        let shard = record::Route::of(&record.tenant, key, &map).shard;
+        if self.down.contains(&shard) {
+            return Err(unavailable(Some(shard), "the shard has just failed to answer for another part"));
+        }
+        let request = &quota::ContinuedRequest {
+            shard: shard.0,
+            tenant: record.tenant.clone(),
+            target_id: target.0.to_be_bytes().to_vec().into(),
+            parent,
+            part: scrape.part,
+            parts: scrape.parts,
+        };
+        let asked =
+            client.ask_quotas(shard, limit, |mut leader| async move { leader.continued_series(request.clone()).await });
+        Ok(asked.await.map_err(|error| Unanswered { shard: Some(shard), error })?.series)
     }
 }
 
@@ -99,31 +144,4 @@ pub(super) fn may_continue_series(record: &entry::Record) -> bool {
     let Some(Body::Scrape(scrape)) = &record.record else { return false };
     let defines_series = scrape.definition.is_some() || scrape.delta.is_some();
     scrape.part > 0 && defines_series && scrape.kind() != entry::ScrapeKind::Final
-}
-
-/// Asks the shard of the part `parent` for the hashes of its series that belong to the part of a scrape.
-async fn ask(
-    client: &Client,
-    record: &entry::Record,
-    scrape: &entry::Scrape,
-    target: TargetId,
-    parent: u32,
-    limit: Duration,
-) -> Result<Vec<u64>, RpcError> {
-    let map = client.state().shard_map.clone();
-    let map = map.ok_or_else(|| RpcError::new(ErrorKind::Unavailable, "this ingester has no shard map yet"))?;
-    let key = ring::Key::of_target(target, parent, record::site_of(record));
-    let shard = record::Route::of(&record.tenant, key, &map).shard;
-    let request = &quota::ContinuedRequest {
-        shard: shard.0,
-        tenant: record.tenant.clone(),
-        target_id: target.0.to_be_bytes().to_vec().into(),
-        parent,
-        part: scrape.part,
-        parts: scrape.parts,
-    };
-    let asked =
-        client.ask_quotas(shard, limit, |mut leader| async move { leader.continued_series(request.clone()).await });
-    let reply = asked.await.map_err(|error| RpcError::new(error.kind, format!("shard {shard}: {}", error.message)))?;
-    Ok(reply.series)
 }
