@@ -91,6 +91,7 @@ pub fn decode_scrape<'a>(
         // Only senders that buffer name their level.
         is_buffered: record.feature_level > 0 && feature_level >= OUTAGES,
         failed_without_lease: scrape.failed_without_lease && feature_level >= OUTAGES,
+        awaits_other_parts: scrape.awaits_other_parts && feature_level >= crate::AWAITED_PARTS,
         writer: scrape.writer,
     })
 }

@@ -62,6 +62,8 @@ pub const COLLISIONS: u32 = 9;
 pub const OLD_SCRAPED_SAMPLES: u32 = 9;
 /// From this feature level on, a scrape may have [`Increases`].
 pub const INCREASES: u32 = 9;
+/// From this feature level on, [`ScrapeRow::awaits_other_parts`] has an effect.
+pub const AWAITED_PARTS: u32 = 9;
 
 /// How much older than the newest sample of its tenant a backlog may be, in ms: an outage over a long weekend fits.
 pub const BACKLOG_MS: i64 = 7 * 24 * 3_600_000;
@@ -153,6 +155,8 @@ pub struct ScrapeRow<'a> {
     pub is_buffered: bool,
     /// Whether the scrape failed while its scraper had no lease.
     pub failed_without_lease: bool,
+    /// Whether another part of the target may still have to continue the series that a split has taken from this part.
+    pub awaits_other_parts: bool,
     /// Identifies the ruler that has computed the row; 0: another sender.
     pub writer: u64,
 }

@@ -29,6 +29,8 @@ pub(crate) struct Part {
     sent_exemplars: SentExemplars,
     /// The number of parts that the shard has reported.
     reported_parts: Option<ReportedParts>,
+    /// Whether the shard is known to have stored a row of this part.
+    has_begun: bool,
     /// The hash and the labels of the series that [`Self::series_in`] has returned last.
     named: Option<(u64, Labels)>,
 }
@@ -38,6 +40,11 @@ impl Part {
     pub(crate) fn in_result(&self) -> Vec<Labels> {
         let series = self.handshake.series().into_iter().zip(&self.sources);
         series.filter(|(_, source)| **source != ABSENT).map(|(labels, _)| labels).collect()
+    }
+
+    /// Whether the shard is known to have stored a row of this part.
+    pub(crate) fn has_begun(&self) -> bool {
+        self.has_begun
     }
 
     /// The series of its layout.
@@ -179,6 +186,7 @@ impl Part {
         if shipped.is_lost() {
             self.sent_exemplars.clear();
         }
+        self.has_begun |= shipped.is_stored();
         let reply = &shipped.reply;
         self.reported_parts = reply.reported_parts.or(self.reported_parts);
         if let Some(exchange) = &reply.exchange {

@@ -68,6 +68,8 @@ pub(crate) struct Extras {
     pub(crate) out_of_order_ms: i64,
     pub(crate) start_use: entry::StartUse,
     pub(crate) increases: record::Increases,
+    /// Whether a part of the target is not known to have stored a row yet.
+    pub(crate) awaits_other_parts: bool,
 }
 
 /// The bitmap of a row whose slots all have samples.

@@ -97,6 +97,12 @@ impl Shipped {
         self.reply.exchange.as_ref().is_some_and(Exchange::has_definition)
     }
 
+    /// Whether the shard of its part has answered that it has the tick.
+    pub(crate) fn is_stored(&self) -> bool {
+        // A part that was given up has the outcome of its parent, without a number of parts.
+        self.reply.reported_parts.is_some() && matches!(self.reply.outcome, Some(Outcome::Stored | Outcome::Duplicate))
+    }
+
     /// Whether no shard has its tick, or will get it.
     pub(crate) fn is_lost(&self) -> bool {
         self.delivery.is_some() && !matches!(self.reply.outcome, Some(Outcome::Stored | Outcome::Duplicate))
@@ -382,6 +388,7 @@ fn scrape_of_row(header: &Header, part: u32, parts: u32, row: &PartRow) -> entry
         start_use: extras.start_use.into(),
         increase_slots: extras.increases.slots.clone(),
         increases_since_ms: extras.increases.since_tick_ms,
+        awaits_other_parts: extras.awaits_other_parts,
         histogram_slots: extras.histogram_slots.clone(),
         histograms: histograms.into(),
         exemplars: extras.exemplars.clone(),

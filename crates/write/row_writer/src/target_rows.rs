@@ -195,12 +195,21 @@ impl TargetRows {
         if has_timestamps && self.part_order(stamp.tick_ms) == PartOrder::AfterParents {
             self.waiting_tick_ms = Some(stamp.tick_ms);
         }
-        (rows, out_of_bounds)
+        (self.mark_awaited_parts(rows), out_of_bounds)
     }
 
     /// The rows of a tick without a result, which have only these values of the report series. All other series end.
     pub fn report_rows(&mut self, report: &[f64], scratch: &mut Scratch) -> Vec<PartRow> {
-        self.parts.iter_mut().map(|part| part.empty_row(report, scratch)).collect()
+        let rows = self.parts.iter_mut().map(|part| part.empty_row(report, scratch)).collect();
+        self.mark_awaited_parts(rows)
+    }
+
+    /// Tells the shards whether a part has yet to begin. For example, the shard of a new part is down for a minute. The shard of the
+    /// former part must remember the series that have moved for that long, or a limit would refuse those series as new ones.
+    fn mark_awaited_parts(&self, mut rows: Vec<PartRow>) -> Vec<PartRow> {
+        let awaits_other_parts = self.parts.len() > 1 && !self.parts.iter().all(Part::has_begun);
+        rows.iter_mut().for_each(|row| row.extras.awaits_other_parts = awaits_other_parts);
+        rows
     }
 
     /// The order in which the rows of a tick are sent: all at once if the tick can't have been stored in fewer parts.

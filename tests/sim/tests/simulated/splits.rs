@@ -1,4 +1,4 @@
-//! No limit refuses the series of a split target, even if the shard of its former part is down when the new part begins.
+//! No limit refuses the series of a split target, even if the shard of its former part or of its new part is down at the split.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,7 +6,8 @@ use std::time::Duration;
 use cluster_state::ClusterParams;
 use distributor::{Config, Distributor, Outgoing};
 use model::{Matcher, ShardId, TimeRange};
-use proto::entry::RecordAnswer;
+use proto::entry::record::Record as Body;
+use proto::entry::{Record, RecordAnswer};
 use series::Consistency;
 use sim::{FakeTarget, Node, Outsider, World, virtual_clock};
 use stdx::{Clock, Rng, Tasks};
@@ -19,6 +20,19 @@ const SERIES: u32 = 100;
 /// Each limit has room for this many series. Ingesters charge 600 bytes for a series.
 const CAPACITY: u32 = 300;
 const OUTAGE: Duration = Duration::from_secs(20);
+
+fn record_of(target: &FakeTarget, tick_ms: i64) -> Record {
+    target.scrape(tick_ms, &vec![1.0; target.series_count()])
+}
+
+/// A target that is about to be split, and whose two parts are in different shards.
+struct Split {
+    number: u32,
+    former: FakeTarget,
+    new: FakeTarget,
+    /// A target in the shard of the new part that takes all room.
+    large: FakeTarget,
+}
 
 /// Three ingesters with one shard each, and a client that sends scrapes.
 struct Bench {
@@ -51,7 +65,10 @@ impl Bench {
 
     /// Queues a scrape at once, and returns the future of its answer.
     fn send(&self, target: &FakeTarget, tick_ms: i64) -> impl Future<Output = RecordAnswer> + use<> {
-        let record = target.scrape(tick_ms, &vec![1.0; target.series_count()]);
+        self.send_record(target, record_of(target, tick_ms))
+    }
+
+    fn send_record(&self, target: &FakeTarget, record: Record) -> impl Future<Output = RecordAnswer> + use<> {
         let sent = self.distributor.append(vec![Outgoing { slot: target.slot(), record, samples: 1, repair: None }]);
         async move { sent.await.pop().unwrap().unwrap() }
     }
@@ -76,7 +93,7 @@ impl Bench {
         name
     }
 
-    async fn check_split_during_outage(mut self) {
+    async fn reach_limit(&self) -> Split {
         let is_spread = |target: &FakeTarget| self.shard_of(target) != self.shard_of(&target.part(1, 2));
         let (number, target) = (0..).map(|it| (it, FakeTarget::new(it, SERIES))).find(|it| is_spread(&it.1)).unwrap();
         let (former, new) = (target.part(0, 2), target.part(1, 2));
@@ -87,7 +104,11 @@ impl Bench {
             assert!(self.scrape(&large).await.refused_series > 0, "the large target takes all room");
         }
         assert_eq!(self.scrape(&target).await.stored, SERIES);
+        Split { number, former, new, large }
+    }
 
+    async fn check_split_during_outage(mut self) {
+        let Split { number, former, new, large } = self.reach_limit().await;
         let split_ms = self.next_tick().await;
         assert_eq!(self.send(&former, split_ms).await.refused_series, 0);
         let name = self.kill(self.shard_of(&former)).await;
@@ -110,7 +131,10 @@ impl Bench {
         self.kill(self.shard_of(&former)).await;
         let answer = self.clock.timeout(OUTAGE, self.scrape(&new)).await.expect("a part that has begun does not wait");
         assert_eq!(answer.stored as usize, new.series_count());
+        self.stop().await;
+    }
 
+    async fn stop(self) {
         self.tasks.stop();
         for node in self.nodes {
             node.kill().await;
@@ -125,10 +149,30 @@ async fn full_heads_keep_the_series_of_a_target_that_is_split_during_an_outage()
     bench.check_split_during_outage().await;
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_tenant_at_its_limit_keeps_the_series_of_a_target_that_is_split_during_an_outage() {
+async fn start_with_tenant_limit() -> Bench {
     let settings = format!("defaults: {{max_global_series_per_user: {CAPACITY}}}");
     let file = Document::parse(settings.as_bytes()).unwrap();
-    let bench = Bench::start(|world| world.tenants.set(&Stored { file, ..Stored::default() })).await;
-    bench.check_split_during_outage().await;
+    Bench::start(|world| world.tenants.set(&Stored { file, ..Stored::default() })).await
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_tenant_at_its_limit_keeps_the_series_of_a_target_that_is_split_during_an_outage() {
+    start_with_tenant_limit().await.check_split_during_outage().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_tenant_at_its_limit_keeps_the_series_of_a_new_part_that_arrives_late() {
+    let bench = start_with_tenant_limit().await;
+    let Split { former, new, large, .. } = bench.reach_limit().await;
+    let split_ms = bench.next_tick().await;
+    for _ in 0..60 {
+        let mut record = record_of(&former, bench.clock.wall_ms() / 1000 * 1000);
+        let Some(Body::Scrape(scrape)) = &mut record.record else { panic!("the record is a scrape") };
+        scrape.awaits_other_parts = true;
+        bench.send_record(&former, record).await;
+        bench.scrape(&large).await;
+    }
+    let answer = bench.send(&new, split_ms).await;
+    assert_eq!((answer.stored as usize, answer.refused_series), (new.series_count(), 0), "{answer:?}");
+    bench.stop().await;
 }

@@ -38,6 +38,7 @@ pub(crate) fn adopt_target(head: &mut TenantHead, incoming: ExportedTarget, clos
         target.parts = incoming.parts;
         target.parts_since = incoming.parts_since;
     }
+    target.parts_awaited = incoming.parts_awaited;
     target.owner_epoch = target.owner_epoch.max(incoming.owner_epoch);
     target.interval_ms = incoming.interval_ms;
     target.ended = incoming.ended;

@@ -139,6 +139,7 @@ fn target_to_proto(name: &TenantId, tenant: &TenantHead, target: &Target) -> hea
         alive_histograms: target.alive_histograms.iter().map(|member| bytes(*member)).collect(),
         timed: timed.collect(),
         parts_since_ms: target.parts_since,
+        parts_awaited_ms: target.parts_awaited,
         site: target.site.map(|site| site.0),
     }
 }

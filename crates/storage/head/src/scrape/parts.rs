@@ -43,6 +43,9 @@ impl Scrape<'_, '_, '_> {
             let newer = self.target.ticks.newest().filter(|newest| *newest > self.row.tick_ms);
             self.target.parts_since = Some(newer.map_or(self.row.tick_ms, |newest| newest + 1));
         }
+        if parts > 1 && self.row.awaits_other_parts {
+            self.target.parts_awaited = self.target.parts_awaited.max(Some(self.row.tick_ms));
+        }
         self.part_members(parts > 1, layout.slots.clone())
     }
 

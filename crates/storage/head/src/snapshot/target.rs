@@ -54,6 +54,7 @@ pub(super) fn to_proto(at: u32, target: &Target, names: &Names, numbers: &Number
         starts_in_force,
         starts_tick_ms: target.starts_tick,
         parts_since_ms: target.parts_since,
+        parts_awaited_ms: target.parts_awaited,
         totals: target.totals.as_deref().map(totals_to_proto),
     }
 }
@@ -95,6 +96,7 @@ pub(super) fn from_proto(saved: head::Target, loaded: &Loaded<'_>) -> Result<Tar
         starts: starts.get(saved.starts_in_force)?,
         starts_tick: saved.starts_tick_ms,
         parts_since: saved.parts_since_ms,
+        parts_awaited: saved.parts_awaited_ms,
         totals: saved.totals.map(totals_from_proto).transpose()?,
         last_time: saved.last_ms,
         rows,

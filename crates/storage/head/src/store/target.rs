@@ -22,7 +22,8 @@ use crate::encoding::values::Values;
 
 /// How many layouts a target keeps: enough for two scrapers at once, and for responses that alternate between two layouts.
 const LAYOUTS: usize = 4;
-/// For how many intervals after a split the series that went to other parts are kept here, so that those parts can continue them.
+/// For how many intervals the series that went to other parts are kept here, so that those parts can continue them. The intervals count
+/// from the split, or from the last tick at which the sender still waited for those parts.
 const SPLIT_INTERVALS: i64 = 3;
 /// How many reference rows a layout keeps.
 const REFERENCES: usize = 2;
@@ -38,6 +39,8 @@ pub(crate) struct Target {
     pub(crate) parts: u32,
     /// The tick since which all ticks are stored in this many parts; `None`: unknown.
     pub(crate) parts_since: Option<i64>,
+    /// The newest tick at which the sender did not know yet that all other parts had begun.
+    pub(crate) parts_awaited: Option<i64>,
     /// About how many members have gone to other parts at a split, and are still here. A load counts them again, so replicas may
     /// differ, and only leaders may act on the number.
     pub(crate) split_off: u32,
@@ -104,6 +107,7 @@ impl Target {
             parts,
             site: None,
             parts_since: None,
+            parts_awaited: None,
             split_off: 0,
             owner_epoch: 0,
             interval_ms: 0,
@@ -204,7 +208,8 @@ impl Target {
 
     /// The tick in ms by which the other parts have continued the series of the last split; `None` if there was no split.
     pub(crate) fn continued_by_ms(&self) -> Option<i64> {
-        self.parts_since.map(|since_ms| since_ms.saturating_add(self.interval_ms.saturating_mul(SPLIT_INTERVALS)))
+        let since_ms = self.parts_since.max(self.parts_awaited)?;
+        Some(since_ms.saturating_add(self.interval_ms.saturating_mul(SPLIT_INTERVALS)))
     }
 
     /// Whether a member belongs to another part of the target since a split.
@@ -453,6 +458,7 @@ impl Target {
         self.last_time = None;
         self.ticks.forget_after(now_ms);
         self.parts_since = self.parts_since.filter(|since| *since <= now_ms);
+        self.parts_awaited = self.parts_awaited.filter(|awaited| *awaited <= now_ms);
         // Senders define their layouts again, with the start timestamps.
         self.layouts.clear();
         self.starts = Starts::default();

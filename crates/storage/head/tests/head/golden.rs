@@ -75,6 +75,7 @@ fn scrape(head: &mut Head, target: u128, tick: i64, is_gone: bool) {
         increases: Default::default(),
         is_buffered: false,
         failed_without_lease: false,
+        awaits_other_parts: false,
         writer: 0,
     };
     assert_eq!(head.append_scrape(&TenantId::default(), &row).outcome, Outcome::Stored);

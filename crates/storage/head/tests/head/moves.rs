@@ -168,6 +168,7 @@ impl World {
             increases: Default::default(),
             is_buffered: false,
             failed_without_lease: false,
+            awaits_other_parts: false,
             writer: 0,
         };
         let expected = self.whole.append_scrape(&tenant(), &row);

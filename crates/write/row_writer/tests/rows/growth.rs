@@ -184,6 +184,31 @@ fn a_target_with_timestamps_that_grows_during_an_outage_loses_no_sample() {
     assert_eq!(scraper.target.layouts.part_order(8 * INTERVAL_MS), PartOrder::Together);
 }
 
+#[test]
+fn rows_await_the_other_parts_until_each_part_is_stored() {
+    let post = ManualShard::new();
+    let mut scraper = Scraper::new(&post);
+    let last_row_awaits_parts = || match &post.queue.lock().last().unwrap().0.record.record {
+        Some(record::Record::Scrape(scrape)) => scrape.awaits_other_parts,
+        _ => panic!("scrapers send scrapes"),
+    };
+    scraper.scrape(1, range(0..5).as_ref());
+    assert!(!last_row_awaits_parts(), "the target has one part");
+    post.deliver(0, false);
+    scraper.settle();
+    for (tick, page) in [(2, range(0..20)), (3, range(0..20)), (4, None)] {
+        scraper.scrape(tick, page.as_ref());
+        assert!(last_row_awaits_parts(), "tick {tick}");
+        // Only the shard of part 0 answers.
+        let newest = post.queue.lock().len() - 1;
+        post.deliver(newest, false);
+        scraper.settle();
+    }
+    scraper.scrape_whole(5, range(0..20).as_ref());
+    scraper.scrape(6, range(0..20).as_ref());
+    assert!(!last_row_awaits_parts());
+}
+
 /// Scrapes all pages in order; at the positions in `changes`, a new scraper takes over.
 #[track_caller]
 fn check_pages(pages: &[Option<BTreeSet<u32>>], changes: &[usize]) {

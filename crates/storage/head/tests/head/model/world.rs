@@ -279,6 +279,7 @@ impl World {
                 increases: Default::default(),
                 is_buffered: false,
                 failed_without_lease: false,
+                awaits_other_parts: false,
                 writer: 0,
             },
         );
@@ -437,6 +438,7 @@ impl World {
                 increases: Default::default(),
                 is_buffered: false,
                 failed_without_lease: false,
+                awaits_other_parts: false,
                 writer: 0,
             },
         );

@@ -112,6 +112,22 @@ impl Shard {
         self.apply_shipped(Some(self.early_drop(end_ms)));
     }
 
+    /// Scrapes part 0 of a page with these series that is split in two.
+    fn scrape_first_part(&mut self, time_ms: i64, lines: &[Line], awaits_other_parts: bool) {
+        let all = lines.iter().map(|(number, _)| labels("scraped", *number));
+        let series: Vec<Labels> = all.filter(|labels| ring::part_of(labels, 2) == 0).collect();
+        let mut row = Vec::new();
+        chunk::row::encode(&vec![1.0; series.len()], None, None, &mut row);
+        let row = ScrapeRow {
+            parts: 2,
+            awaits_other_parts,
+            feature_level: EARLY_CUTS,
+            limits: limits(time_ms),
+            ..row_of(time_ms, LayoutDefinition { series, ..LayoutDefinition::default() }, &row)
+        };
+        self.head.append_scrape(&TenantId::default(), &row);
+    }
+
     /// The samples in blocks and in the head.
     fn all(&self) -> Stored {
         let mut all = self.shipped.clone();
@@ -256,4 +272,24 @@ proptest! {
             prop_assert_eq!(relieved.all(), plain.all());
         }
     }
+}
+
+#[test]
+fn a_split_target_keeps_the_series_of_a_new_part_until_that_part_has_begun() {
+    let mut shard = Shard::new(false);
+    let lines: Vec<Line> = (0..40).map(|number| (number, None)).collect();
+    let continued = |head: &Head| head.view().continued_series(&TenantId::default(), model::TargetId(1), 0, 1, 2).len();
+    shard.scrape(1_000, &lines);
+    shard.scrape_first_part(2_000, &lines, true);
+    let of_new_part = continued(&shard.head);
+    assert!(of_new_part > 0);
+
+    (3..20).for_each(|second| shard.scrape_first_part(second * 1_000, &lines, true));
+    shard.head = reloaded(&shard.head);
+    shard.relieve(20_000);
+    assert_eq!(continued(&shard.head), of_new_part);
+
+    (20..30).for_each(|second| shard.scrape_first_part(second * 1_000, &lines, false));
+    shard.relieve(30_000);
+    assert_eq!(continued(&shard.head), 0);
 }

@@ -42,6 +42,7 @@ pub(crate) fn row_of(time_ms: i64, definition: LayoutDefinition, row: &[u8]) -> 
         increases: Default::default(),
         is_buffered: false,
         failed_without_lease: false,
+        awaits_other_parts: false,
         writer: 0,
     }
 }
