@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures::future::{OptionFuture, join_all};
 use model::ShardId;
 use prost::Message;
+use proto::entry::record::Record as Body;
 use proto::entry::{Answer, Outcome, Record, RecordAnswer};
 use proto::ingest::append_reply::Reply;
 use proto::ingest::{AppendRequest, Unknown};
@@ -24,6 +25,8 @@ use crate::unreached::Unreached;
 
 /// For how long further rounds look for the leader of a shard. Shorter than the deadline of a sender of release 0.3.0.
 const LIMIT: Duration = Duration::from_millis(1500);
+/// Senders of this feature level keep the later records of a target behind a record that was refused as moved.
+const ORDERED_REPEATS: u32 = 8;
 
 /// Passes batches on. It has no buffer: a batch is kept by its sender until a shard has answered. Cheap to clone.
 #[derive(Clone)]
@@ -63,6 +66,7 @@ impl Relay {
     /// former cluster.
     async fn route(&self, map: &ShardMap, records: Vec<Record>) -> Reply {
         let mut answers: Vec<Option<RecordAnswer>> = vec![None; records.len()];
+        let repeats_alone: Vec<bool> = records.iter().map(is_repeated_alone).collect();
         // The records for each shard, with their positions in the batch.
         let mut by_shard: BTreeMap<ShardId, (Vec<usize>, Vec<Record>)> = BTreeMap::new();
         for (at, record) in records.into_iter().enumerate() {
@@ -77,7 +81,9 @@ impl Relay {
             |(shard, (positions, records))| async move { (positions, self.append_to(shard, map.epoch, records).await) };
         for (positions, reply) in join_all(by_shard.into_iter().map(append)).await {
             let Reply::Answer(Answer { records }) = reply else { return reply };
-            if records.len() != positions.len() || records.iter().any(|answer| answer.outcome() == Outcome::Moved) {
+            let fails_batch =
+                |(at, answer): (&usize, &RecordAnswer)| answer.outcome() == Outcome::Moved && !repeats_alone[*at];
+            if records.len() != positions.len() || positions.iter().zip(&records).any(fails_batch) {
                 // The sender repeats the whole batch, which keeps its order.
                 return Reply::Unknown(Unknown {});
             }
@@ -138,6 +144,14 @@ impl Relay {
         }
         Reply::Unknown(Unknown {})
     }
+}
+
+/// Whether the sender gets the answer [`Outcome::Moved`] for a record, and then repeats only that record.
+///
+/// A new part of a split target gets this answer for as long as the shard of its former part is down. The other targets of its batch
+/// must not wait for that shard.
+fn is_repeated_alone(record: &Record) -> bool {
+    record.feature_level >= ORDERED_REPEATS && matches!(&record.record, Some(Body::Scrape(scrape)) if scrape.part > 0)
 }
 
 fn is_resized(map: &ShardMap, tenant: &str) -> bool {

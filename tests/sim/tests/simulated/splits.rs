@@ -4,10 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_state::ClusterParams;
-use distributor::{Config, Distributor, Outgoing};
+use distributor::{Config, Distributor, Outgoing, Relay};
 use model::{Matcher, ShardId, TimeRange};
 use proto::entry::record::Record as Body;
-use proto::entry::{Record, RecordAnswer};
+use proto::entry::{Outcome, Record, RecordAnswer};
+use proto::ingest::append_reply::Reply;
 use series::Consistency;
 use sim::{FakeTarget, Node, Outsider, World, virtual_clock};
 use stdx::{Clock, Rng, Tasks};
@@ -174,5 +175,26 @@ async fn a_tenant_at_its_limit_keeps_the_series_of_a_new_part_that_arrives_late(
     }
     let answer = bench.send(&new, split_ms).await;
     assert_eq!((answer.stored as usize, answer.refused_series), (new.series_count(), 0), "{answer:?}");
+    bench.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_answers_the_other_records_of_a_batch_whose_new_parts_wait() {
+    let mut bench = start_with_tenant_limit().await;
+    let Split { former, new, large, .. } = bench.reach_limit().await;
+    let split_ms = bench.next_tick().await;
+    bench.send(&former, split_ms).await;
+    let dead_shard = bench.shard_of(&former);
+    bench.kill(dead_shard).await;
+
+    let (nodes, routes) = (bench.outsider.nodes().clone(), Arc::new(bench.outsider.client.clone()));
+    let relay = Relay::new(nodes, routes, bench.clock.clone(), Rng::from_seed(1), &bench.tasks);
+    let records = [&new, &large]
+        .map(|target| Record { feature_level: cluster_state::FEATURE_LEVEL, ..record_of(target, split_ms) });
+    // The batch names another shard, so the gateway routes each record itself, as it does for sites.
+    let Reply::Answer(answer) = relay.append(dead_shard, 0, records.into()).await else {
+        panic!("the whole batch has failed")
+    };
+    assert_eq!(answer.records.iter().map(RecordAnswer::outcome).collect::<Vec<_>>(), [Outcome::Moved, Outcome::Stored]);
     bench.stop().await;
 }
