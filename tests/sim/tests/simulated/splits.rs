@@ -7,7 +7,7 @@ use cluster_state::ClusterParams;
 use distributor::{Config, Distributor, Outgoing, Relay};
 use model::{Matcher, ShardId, TimeRange};
 use proto::entry::record::Record as Body;
-use proto::entry::{Outcome, Record, RecordAnswer};
+use proto::entry::{Outcome, Record, RecordAnswer, Scrape, ScrapeKind};
 use proto::ingest::append_reply::Reply;
 use series::Consistency;
 use sim::{FakeTarget, Node, Outsider, World, virtual_clock};
@@ -24,6 +24,11 @@ const OUTAGE: Duration = Duration::from_secs(20);
 
 fn record_of(target: &FakeTarget, tick_ms: i64) -> Record {
     target.scrape(tick_ms, &vec![1.0; target.series_count()])
+}
+
+fn scrape_in(record: &mut Record) -> &mut Scrape {
+    let Some(Body::Scrape(scrape)) = &mut record.record else { panic!("the record is a scrape") };
+    scrape
 }
 
 /// A target that is about to be split, and whose two parts are in different shards.
@@ -135,6 +140,16 @@ impl Bench {
         self.stop().await;
     }
 
+    /// Scrapes the former part of a split target for a minute, like a sender that has no answer from the shard of the new part.
+    async fn scrape_ahead_of_new_part(&self, former: &FakeTarget, large: &FakeTarget) {
+        for _ in 0..60 {
+            let mut record = record_of(former, self.clock.wall_ms() / 1000 * 1000);
+            scrape_in(&mut record).awaits_other_parts = true;
+            self.send_record(former, record).await;
+            self.scrape(large).await;
+        }
+    }
+
     async fn stop(self) {
         self.tasks.stop();
         for node in self.nodes {
@@ -166,15 +181,27 @@ async fn a_tenant_at_its_limit_keeps_the_series_of_a_new_part_that_arrives_late(
     let bench = start_with_tenant_limit().await;
     let Split { former, new, large, .. } = bench.reach_limit().await;
     let split_ms = bench.next_tick().await;
-    for _ in 0..60 {
-        let mut record = record_of(&former, bench.clock.wall_ms() / 1000 * 1000);
-        let Some(Body::Scrape(scrape)) = &mut record.record else { panic!("the record is a scrape") };
-        scrape.awaits_other_parts = true;
-        bench.send_record(&former, record).await;
-        bench.scrape(&large).await;
-    }
+    bench.scrape_ahead_of_new_part(&former, &large).await;
     let answer = bench.send(&new, split_ms).await;
     assert_eq!((answer.stored as usize, answer.refused_series), (new.series_count(), 0), "{answer:?}");
+    bench.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_split_target_that_is_removed_before_its_new_part_has_begun_makes_room() {
+    let bench = start_with_tenant_limit().await;
+    let Split { former, large, .. } = bench.reach_limit().await;
+    bench.next_tick().await;
+    bench.scrape_ahead_of_new_part(&former, &large).await;
+    let mut last = record_of(&former, bench.next_tick().await);
+    let scrape = scrape_in(&mut last);
+    scrape.set_kind(ScrapeKind::Final);
+    scrape.definition = None;
+    bench.send_record(&former, last).await;
+    for _ in 0..60 {
+        bench.scrape(&large).await;
+    }
+    assert_eq!(bench.scrape(&large).await.stored, CAPACITY);
     bench.stop().await;
 }
 

@@ -208,7 +208,8 @@ impl Target {
 
     /// The tick in ms by which the other parts have continued the series of the last split; `None` if there was no split.
     pub(crate) fn continued_by_ms(&self) -> Option<i64> {
-        let since_ms = self.parts_since.max(self.parts_awaited)?;
+        // No later tick tells an ended target that its parts have begun, and its successor needs the room.
+        let since_ms = self.parts_since.max(self.parts_awaited.filter(|_| !self.ended))?;
         Some(since_ms.saturating_add(self.interval_ms.saturating_mul(SPLIT_INTERVALS)))
     }
 
