@@ -1,9 +1,12 @@
 //! The benchmarks behind `docs/reference/performance.md`: a subcommand and a module for each. `harness` has what they share.
 
-#![expect(
-    clippy::print_stdout,
-    clippy::print_stderr,
-    reason = "a command line tool prints its progress and its result"
+#![cfg_attr(
+    not(test),
+    expect(
+        clippy::print_stdout,
+        clippy::print_stderr,
+        reason = "a command line tool prints its progress and its result"
+    )
 )]
 
 mod access;

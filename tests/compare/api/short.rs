@@ -1,7 +1,6 @@
 //! A short version of the comparison, if Prometheus is installed by `make tools`. `make compare-api`, `make compare-pushes` and
 //! `make corpus` send more requests.
 
-use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use compare_api::{
@@ -18,9 +17,7 @@ const REPEATS: usize = 5;
 
 /// Both programs; `None`, with a message, if Prometheus is not installed.
 fn programs() -> Option<Programs> {
-    let test = std::env::current_exe().expect("a test has a path");
-    // The binary under test is in the parent of the test's directory.
-    let ringwood = test.parent().and_then(Path::parent).map(|folder| folder.join("ringwood")).unwrap_or_default();
+    let ringwood = env!("CARGO_BIN_EXE_ringwood").into();
     match Programs::find_prometheus() {
         Some(prometheus) => Some(Programs { prometheus, ringwood }),
         None => {

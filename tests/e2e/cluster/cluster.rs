@@ -90,11 +90,9 @@ struct Process {
     child: Option<Watched>,
 }
 
-/// The binary that cargo built for this test: next to the folder of the test binary.
+/// The binary that cargo built for this test, unless `RINGWOOD_BINARY` names another.
 pub(crate) fn binary() -> PathBuf {
-    let test = std::env::current_exe().unwrap();
-    let built = test.parent().and_then(Path::parent).unwrap().join("ringwood");
-    std::env::var_os("RINGWOOD_BINARY").map_or(built, PathBuf::from)
+    std::env::var_os("RINGWOOD_BINARY").map_or_else(|| env!("CARGO_BIN_EXE_ringwood").into(), PathBuf::from)
 }
 
 /// Polls until there is a result. Fails at once if a process of the test ends unplanned.

@@ -1,6 +1,6 @@
 //! `sim`: simulates clusters from seeds.
 
-#![expect(clippy::print_stdout, reason = "it is a command")]
+#![cfg_attr(not(test), expect(clippy::print_stdout, reason = "it is a command"))]
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;

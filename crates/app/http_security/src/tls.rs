@@ -112,7 +112,7 @@ fn versions(settings: &TlsServer) -> Result<Vec<&'static SupportedProtocolVersio
 
 /// The cipher suites and curves that the settings allow.
 fn provider(settings: &TlsServer) -> Result<CryptoProvider, InvalidWebConfig> {
-    let mut provider = rustls::crypto::ring::default_provider();
+    let mut provider = rustls::crypto::aws_lc_rs::default_provider();
     if !settings.cipher_suites.is_empty() {
         // The setting is for TLS 1.2; the suites of TLS 1.3 can't be configured.
         provider.cipher_suites.retain(|suite| {

@@ -98,27 +98,33 @@ macro_rules! number {
 
 number!(
     /// A 64-bit hash of a label set. May collide: it spreads series, it never identifies one.
-    SeriesHash(u64), "{:016x}"
+    SeriesHash(u64),
+    "{:016x}"
 );
 number!(
     /// A 128-bit hash of what identifies a target: tenant, job, final labels, URL. Decides its slot.
-    TargetId(u128), "{:032x}"
+    TargetId(u128),
+    "{:032x}"
 );
 number!(
     /// A 128-bit hash that names a layout: the ordered series of one target's page.
-    LayoutHash(u128), "{:032x}"
+    LayoutHash(u128),
+    "{:032x}"
 );
 number!(
     /// One of the [`SLOT_COUNT`] parts of the key space.
-    Slot(u16), "{}"
+    Slot(u16),
+    "{}"
 );
 number!(
     /// A Raft group that owns slots. Shard 0 is meta, which owns none.
-    ShardId(u32), "{}"
+    ShardId(u32),
+    "{}"
 );
 number!(
     /// A process with an identity and a data directory. Assigned by meta, never reused.
-    NodeId(u64), "{}"
+    NodeId(u64),
+    "{}"
 );
 
 impl TargetId {

@@ -370,7 +370,7 @@ impl Meta for MetaService {
 
     async fn watch(&self, request: Request<meta::WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
         let mut request = request.into_inner();
-        let watcher = Some(NodeId(request.node_id)).filter(|_| request.node_id != 0);
+        let watcher = (request.node_id != 0).then_some(NodeId(request.node_id));
         let own = self.0.identity.get().map(|identity| identity.node);
         let mut source = match (request.route(), self.0.relay.get()) {
             // This node may have the former address of the one that the watcher was sent to.

@@ -66,6 +66,7 @@ impl Text for Duration {
 macro_rules! as_text {
     ($type:ty) => {
         impl $crate::Value for $type {
+            #[allow(unreachable_code, reason = "for some types, no text is invalid")]
             fn read(&mut self, node: &$crate::Node, reader: &mut $crate::Reader) {
                 let Some(text) = reader.text::<Self>(node) else { return };
                 match <Self as $crate::Text>::parse(&text) {

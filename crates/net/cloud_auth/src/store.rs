@@ -116,7 +116,7 @@ impl StoreLogins {
 
 /// Installs the crypto provider of rustls that the HTTP client of `object_store` needs, unless the process has one.
 pub fn install_crypto() {
-    drop(rustls::crypto::ring::default_provider().install_default());
+    drop(rustls::crypto::aws_lc_rs::default_provider().install_default());
 }
 
 /// Provides tokens as the credentials `C` of a store.

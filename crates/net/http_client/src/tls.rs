@@ -61,7 +61,7 @@ fn read(source: &Source, what: &'static str) -> Result<Vec<u8>, HttpError> {
 pub(crate) fn client_config(settings: &TlsConfig, pem: &Pem, enable_http2: bool) -> Result<ClientConfig, HttpError> {
     let fail = |error: rustls::Error| HttpError::TlsSettings(error.to_string());
     // Passed to each client instead of installed for the process: that choice belongs to the program that uses this crate.
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let builder = ClientConfig::builder_with_provider(provider.clone());
     let builder = builder.with_protocol_versions(&versions(settings)?).map_err(fail)?;
     let verifier: Arc<dyn ServerCertVerifier> = if settings.insecure_skip_verify {

@@ -140,7 +140,7 @@ impl Trust {
         for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
             roots.add(certificate.map_err(|error| invalid(error.into()))?).map_err(|error| invalid(error.into()))?;
         }
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), provider).allow_unauthenticated();
         let list = |key: &'static str| match data.get(key).filter(|text| !text.is_empty()) {
             Some(text) => serde_json::from_str::<Option<Vec<String>>>(text)

@@ -74,7 +74,7 @@ fn tls(config: &Config, verifier: Arc<dyn ClientCertVerifier>) -> Result<ServerC
     let chain = CertificateDer::pem_file_iter(&config.certificate).and_then(Iterator::collect);
     let chain = chain.map_err(|error| TlsError::Read(config.certificate.clone(), error))?;
     let key = PrivateKeyDer::from_pem_file(&config.key).map_err(|error| TlsError::Read(config.key.clone(), error))?;
-    ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    ServerConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()
         .and_then(|builder| builder.with_client_cert_verifier(verifier).with_single_cert(chain, key))
         .map_err(|error| TlsError::KeyPair {

@@ -189,7 +189,7 @@ impl Cluster {
     async fn send(&self, identity: Option<&Identity>, headers: &str, path: &str) -> Option<(u16, Value)> {
         let mut roots = rustls::RootCertStore::empty();
         roots.add(self.certificate.clone()).unwrap();
-        let builder = rustls::ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into());
+        let builder = rustls::ClientConfig::builder_with_provider(rustls::crypto::aws_lc_rs::default_provider().into());
         let builder = builder.with_safe_default_protocol_versions().unwrap().with_root_certificates(roots);
         let config = match identity {
             Some((certificate, key)) => {

@@ -49,7 +49,7 @@ pub(crate) fn fixed_to(query: &str, at_ms: i64) -> Option<String> {
         if is_subquery { Descend::Over } else { Descend::Into }
     });
     // A string with invalid UTF-8 can't be printed.
-    let fixed = Some(expr.to_string()).filter(|_| !reads_time);
+    let fixed = (!reads_time).then(|| expr.to_string());
     fixed.filter(|fixed| promql::parse(fixed, &ParseOptions::ALL).is_ok())
 }
 

@@ -36,12 +36,12 @@ pub(crate) fn add_counted(batch: &wire::CountedBatch, part: &mut CountPart) -> O
     for labels in &batch.groups {
         part.groups.push(Labels::from_canonical_bytes(labels)?);
     }
-    let all = batch.series.chunks_exact(SERIES_BYTES);
-    let is_whole = all.remainder().is_empty();
+    let (all, remainder) = batch.series.as_chunks::<SERIES_BYTES>();
+    let is_whole = remainder.is_empty();
     let group_bytes: usize = batch.groups.iter().map(|labels| labels.len() + GROUP_BYTES).sum();
     let added_bytes = group_bytes + all.len() * size_of::<CountedSeries>();
     part.series.reserve(all.len());
-    for mut bytes in all {
+    for mut bytes in all.iter().map(|series| series.as_slice()) {
         let identity = bytes.get_u128_le();
         let time_ms = bytes.get_i64_le();
         let group = bytes.get_u32_le();

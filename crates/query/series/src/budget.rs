@@ -157,7 +157,7 @@ impl Account {
 /// Adds to a counter unless it would exceed a limit, and returns the sum. A refused amount is never seen by other threads.
 pub(crate) fn add_within(counter: &AtomicU64, amount: u64, limit: u64) -> Option<u64> {
     let sum = |before: u64| before.checked_add(amount).filter(|sum| *sum <= limit);
-    counter.fetch_update(Ordering::Relaxed, Ordering::Relaxed, sum).ok().map(|before| before + amount)
+    counter.try_update(Ordering::Relaxed, Ordering::Relaxed, sum).ok().map(|before| before + amount)
 }
 
 impl fmt::Debug for Budget {

@@ -81,7 +81,7 @@ impl Setting for BearerToken {
     }
 
     fn write(&self, section: &mut Section, key: &'static str, scope: Scope<'_>) {
-        section.put_some(key, Some(&self.0).filter(|_| self.is_given()).and_then(|token| scope.secret(token).ok()));
+        section.put_some(key, self.is_given().then_some(&self.0).and_then(|token| scope.secret(token).ok()));
     }
 }
 

@@ -56,7 +56,7 @@ fn write_log_files(global: &mut Section, context: &Context<'_>) {
     let spec = &context.prometheus.spec;
     let path = |file: &String| if file.contains('/') { file.clone() } else { format!("{LOG_FOLDER}/{file}") };
     let has_queries = !spec.query_log_file.is_empty() && !context.prometheus.is_agent();
-    let queries = Some(&spec.query_log_file).filter(|_| has_queries).map(path);
+    let queries = has_queries.then_some(&spec.query_log_file).map(path);
     let failures = spec.scrape_failure_log_file.as_ref().map(path);
     global.put_if(context.since([2, 55, 0]), "scrape_failure_log_file", failures);
     global.put_if(context.since([2, 16, 0]), "query_log_file", queries);

@@ -119,5 +119,5 @@ impl Protocols {
 pub(crate) fn write_accepted(protocols: &[String], section: &mut Section, context: &Context<'_>) {
     let is_known = |name: &&String| *name != "PrometheusText1.0.0" || context.version.is_since_candidate_of([3, 0, 0]);
     let known: Vec<_> = protocols.iter().filter(is_known).map(Shown::output).collect();
-    section.put_if(context.since([2, 49, 0]), "scrape_protocols", Some(known).filter(|_| !protocols.is_empty()));
+    section.put_if(context.since([2, 49, 0]), "scrape_protocols", (!protocols.is_empty()).then_some(known));
 }

@@ -78,7 +78,7 @@ impl Relabeling {
         rule.put_some("source_labels", Some(&self.source_labels).filter(|labels| !labels.is_empty()));
         rule.put_some("separator", self.separator.as_ref());
         rule.put_some("target_label", Some(&self.target_label).filter(|label| !label.is_empty()));
-        rule.put_some("regex", Some(&self.regex).filter(|_| has_regex));
+        rule.put_some("regex", has_regex.then_some(&self.regex));
         rule.put_some("modulus", Some(self.modulus).filter(|modulus| *modulus != 0));
         rule.put_some("replacement", self.replacement.as_ref());
         rule.put_some("action", Some(action).filter(|action| !action.is_empty()));

@@ -150,7 +150,7 @@ impl Activity {
     async fn read(bucket: &Bucket, cluster_id: u128) -> Result<Self, BucketError> {
         let records = Records::read(bucket, cluster_id).await?;
         let mut heartbeats = Vec::new();
-        let first = Some(records.first_heartbeat_key()).filter(|_| !records.is_first_heartbeat_retired);
+        let first = (!records.is_first_heartbeat_retired).then(|| records.first_heartbeat_key());
         for key in records.heartbeats.iter().chain(&first) {
             // The first one may have been retired since the listing.
             match bucket.read(key, 2 * LIMIT_BYTES).await {

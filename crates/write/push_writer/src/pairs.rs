@@ -102,7 +102,7 @@ impl<'a> Paired<'a> {
     /// A claim for each target and replica, with the name of its site.
     pub(crate) fn claims(&self, tenant: &TenantId, is_final: bool, with: Option<WithSamples<'_>>) -> Vec<(&str, Body)> {
         let claims = self.paired.iter().map(|((target, replica), series)| {
-            let first = Some(&series[0]).filter(|_| self.feature_level >= PUSHING_SITES);
+            let first = (self.feature_level >= PUSHING_SITES).then_some(&series[0]);
             let site = first.and_then(|first| first.labels.get(self.site_label.as_str())).unwrap_or_default();
             let key = first.map(|first| ring::key_of_target(tenant, first.labels).0.into());
             let mut claim = Claim { is_final, key, ..claim(*target, *replica, series, self.feature_level) };

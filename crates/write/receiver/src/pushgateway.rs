@@ -180,9 +180,7 @@ pub fn read_group(path: &str) -> Result<GroupLabels, Refusal> {
         return Err(Refusal::Invalid(format!("odd number of components in label string {}", quote(path))));
     }
     let mut labels = GroupLabels::new();
-    for (at, pair) in components.chunks_exact(2).enumerate() {
-        let name = pair[0];
-        let value = pair[1];
+    for (at, &[name, value]) in components.as_chunks().0.iter().enumerate() {
         let plain = name.strip_suffix(BASE64).unwrap_or(name);
         if at == 0 && plain != "job" || !is_legacy_label_name(plain) || plain.starts_with("__") {
             return Err(Refusal::Invalid(format!("improper label name {}", quote(plain))));

@@ -83,7 +83,7 @@ fn main() -> ExitCode {
     }
 }
 
-#[expect(clippy::print_stdout, reason = "a command line tool prints its result")]
+#[cfg_attr(not(test), expect(clippy::print_stdout, reason = "a command line tool prints its result"))]
 fn tell(text: &str) {
     println!("{text}");
 }

@@ -224,7 +224,7 @@ fn into_sample(series: MatrixSeries) -> Option<VectorSample> {
 
 impl Series {
     fn into_matrix(self) -> MatrixSeries {
-        let pairs = self.labels.chunks_exact(2).map(|pair| (pair[0].as_str(), pair[1].as_str()));
+        let pairs = self.labels.as_chunks().0.iter().map(|[name, value]| (name.as_str(), value.as_str()));
         MatrixSeries {
             labels: Labels::from_pairs(pairs),
             floats: self.floats.into_iter().map(|point| (point.time, point.value.0)).collect(),

@@ -1,7 +1,5 @@
 //! Tests on simulated clusters. They share one binary, because each binary compiles and links the whole cluster.
 
-#![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
-
 mod acked;
 mod extras;
 mod gateways;

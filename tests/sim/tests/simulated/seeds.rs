@@ -1,7 +1,5 @@
 //! Simulation runs from seeds: the short form of `make sim`.
 
-#![expect(clippy::print_stderr, reason = "a failure is printed with the command that reproduces it")]
-
 use std::path::Path;
 use std::process::Command;
 
@@ -40,10 +38,8 @@ fn a_seed_is_reproduced_exactly() {
     if !Path::new(&library).try_exists().unwrap() {
         return testkit::skip("the reproduction of seeds", "libfaketime is not installed");
     }
-    let test = std::env::current_exe().unwrap();
-    let simulator = test.parent().and_then(Path::parent).unwrap().join("sim");
     for seed in [1, 2, 3] {
-        let mut command = Command::new(&simulator);
+        let mut command = Command::new(env!("CARGO_BIN_EXE_sim"));
         command
             .arg(format!("--seed={seed}"))
             .env("LD_PRELOAD", &library)

@@ -76,7 +76,7 @@ impl FakeKubernetes {
         fs::write(directory.join("token"), "first\n")?;
         fs::write(directory.join("namespace"), "monitoring")?;
         let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).map_err(io::Error::other)?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let tls = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
         let tls = tls.map_err(io::Error::other)?.with_no_client_auth();
         let mut tls = tls.with_single_cert(vec![made.cert.der().clone()], key).map_err(io::Error::other)?;

@@ -1,6 +1,6 @@
 //! A [`Sink`] for tests, which applies rows to the state machines of real shards, without Raft and without a network.
 
-#![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
+#![cfg_attr(not(test), expect(clippy::unwrap_used, reason = "a test stops where something fails"))]
 
 use std::collections::BTreeMap;
 

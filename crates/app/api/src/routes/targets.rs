@@ -128,7 +128,7 @@ async fn pools_with_own_targets(app: &App, caller: &Caller) -> Result<Pools, Api
     let mut pools = BTreeSet::new();
     let keep = |found: Targets| {
         let own = restriction::targets::visible(caller.matchers(), found).active.into_iter().map(|it| it.scrape_pool);
-        own.filter_map(|pool| Some(pool.len()).filter(|_| pools.insert(pool))).sum()
+        own.map(|pool| (pool.len(), pools.insert(pool))).filter_map(|(bytes, is_new)| is_new.then_some(bytes)).sum()
     };
     caller
         .ask_each(

@@ -222,7 +222,7 @@ fn kept(blocks: &[Uploaded], lost_id: u128, saved: &SavedCatalog) -> Vec<Kept> {
         shards.entry((lost_id, *shard)).or_default();
     }
     let of = |((cluster_id, shard), blocks): ((u128, ShardId), Vec<&Uploaded>)| {
-        let catalog = Some(saved).filter(|_| cluster_id == lost_id);
+        let catalog = (cluster_id == lost_id).then_some(saved);
         let merged_until_ms = catalog.and_then(|catalog| catalog.history.merged_until_ms.get(&shard)).copied();
         let runs = catalog.iter().flat_map(|catalog| &catalog.manifests).map(|manifest| manifest.range.start().as_ms());
         let cuts: BTreeMap<u64, i64> =

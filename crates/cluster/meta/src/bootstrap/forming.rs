@@ -120,7 +120,7 @@ impl Bootstrap {
                 Some(formation) = formations.recv() => {
                     let id = identity_of(formation.request.identity.as_ref()).map(|identity| identity.cluster_id);
                     // A founder without an answer retries, and will receive this cluster's request meanwhile.
-                    other = Some(formation).filter(|_| id.is_ok_and(|id| id < own.cluster_id)).or(other);
+                    other = id.is_ok_and(|id| id < own.cluster_id).then_some(formation).or(other);
                 }
             }
         }

@@ -124,7 +124,7 @@ impl Cloud {
         let names: Vec<_> = hosts.iter().chain(&["127.0.0.1"]).map(|host| (*host).to_owned()).collect();
         let certified = rcgen::generate_simple_self_signed(names).unwrap();
         let key = PrivateKeyDer::try_from(certified.signing_key.serialize_der()).unwrap();
-        let tls = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+        let tls = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
         let tls = tls.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
         let tls = TlsAcceptor::from(Arc::new(tls.with_single_cert(vec![certified.cert.der().clone()], key).unwrap()));
 

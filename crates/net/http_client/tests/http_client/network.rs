@@ -111,7 +111,7 @@ fn authority(name: &str) -> Authority {
 fn server(cert: &str, key: &KeyPair, clients: Option<&str>) -> Arc<ServerConfig> {
     let certificate = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
     let key = PrivateKeyDer::from_pem_slice(key.serialize_pem().as_bytes()).unwrap();
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let builder = ServerConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions().unwrap();
     let builder = match clients {
         None => builder.with_no_client_auth(),
@@ -250,11 +250,11 @@ async fn certificates_with_the_ca_flag_are_checked_like_others() {
 async fn skipping_verification_accepts_invalid_certificates() {
     let tasks = Tasks::new();
     let key = PrivateKeyDer::from_pem_slice(KeyPair::generate().unwrap().serialize_pem().as_bytes()).unwrap();
-    let key = rustls::crypto::ring::sign::any_supported_type(&key).unwrap();
+    let key = rustls::crypto::aws_lc_rs::sign::any_supported_type(&key).unwrap();
     for versions in [&[&rustls::version::TLS12][..], &[&rustls::version::TLS13]] {
         let certificate = CertificateDer::from(b"this is no certificate".to_vec());
         let chosen = SingleCertAndKey::from(CertifiedKey::new(vec![certificate], key.clone()));
-        let builder = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+        let builder = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
         let builder = builder.with_protocol_versions(versions).unwrap().with_no_client_auth();
         let url =
             format!("https://{}/", serve(&tasks, Some(Arc::new(builder.with_cert_resolver(Arc::new(chosen))))).await);

@@ -68,7 +68,7 @@ impl JoiningNet {
     pub fn new(authorities: Vec<CertificateDer<'_>>, uplink: Uplink) -> Result<Self, BoxError> {
         let mut roots = RootCertStore::empty();
         authorities.into_iter().try_for_each(|authority| roots.add(authority))?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let nodes = Arc::new(NodesOfCluster::new(Arc::new(roots), &provider)?);
         let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
         let mut config = config.dangerous().with_custom_certificate_verifier(nodes).with_no_client_auth();

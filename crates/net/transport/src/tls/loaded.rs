@@ -70,7 +70,7 @@ impl Loaded {
         if roots.is_empty() {
             return Err(TlsFileError::NoCertificate(authority.clone()));
         }
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let roots = Arc::new(roots);
         let wrong = |error: rustls::Error| invalid(key, error);
         let clients = ClientsOfCluster::new(roots.clone(), revocations.clone(), &provider)

@@ -165,7 +165,7 @@ impl Points {
                 }
                 // No function of a range sees staleness markers.
                 samples.retain_floats(|value| value.to_bits() != STALE_NAN.to_bits());
-                points.extend(reduce(&samples, Some(&self.needs).filter(|_| part.is_reduced)));
+                points.extend(reduce(&samples, part.is_reduced.then_some(&self.needs)));
             }
             self.add(&series.labels, points)?;
         }

@@ -279,7 +279,7 @@ async fn label_conflicts_are_resolved_as_in_prometheus() {
 
 fn rule(action: Action, source: &str, regex: &str) -> Rule {
     let config = RuleConfig {
-        source_labels: Some(vec![source.to_owned()]).filter(|_| !source.is_empty()),
+        source_labels: (!source.is_empty()).then(|| vec![source.to_owned()]),
         regex: Some(regex.to_owned()),
         action: Some(action),
         ..RuleConfig::default()

@@ -112,7 +112,7 @@ pub(crate) fn from_proto(saved: head::Tenant, granules: &Numbered) -> Result<(Te
         deltas: saved.deltas.into_iter().map(|it| (it.place, Arc::new(CountedDeltas::from_proto(it)))).collect(),
     };
     let index = &mut tenant.store.index;
-    let pairs = saved.pairs.chunks_exact(2).map(|pair| index.intern(&pair[0], &pair[1])).collect();
+    let pairs = saved.pairs.as_chunks().0.iter().map(|[name, value]| index.intern(name, value)).collect();
     let families = saved.families.into_iter().map(families_from_proto).collect::<Result<Vec<_>, _>>()?;
     let families = families.iter().map(|all_families| tenant.store.families(all_families)).collect();
     let loaded = Loaded { pairs, families, granules };

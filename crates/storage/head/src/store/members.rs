@@ -207,7 +207,7 @@ impl Members {
             bases: saved.bases.iter().map(|base| all(&base.pairs)).collect(),
             base_of: saved.base_of.iter().map(|base| u16::try_from(*base).ok()).collect::<Option<_>>()?,
             pairs: all(&saved.pairs),
-            timed: saved.timed.chunks_exact(2).map(|entry| (entry[0], entry[1])).collect(),
+            timed: saved.timed.as_chunks::<2>().0.iter().map(|entry| (entry[0], entry[1])).collect(),
             dormant: saved.dormant_members.into_iter().zip(saved.dormant_since_ms).collect(),
             series: saved.series,
             columns: saved.columns,

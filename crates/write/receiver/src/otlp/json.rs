@@ -149,7 +149,7 @@ pub(super) fn hex_bytes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Ve
     let digits: Option<Vec<u8>> = text.chars().map(|digit| digit.to_digit(16).map(|digit| digit as u8)).collect();
     let digits = digits.filter(|digits| digits.len().is_multiple_of(2));
     let digits = digits.ok_or_else(|| D::Error::custom(format!("{text:?} is not a hexadecimal id")))?;
-    Ok(digits.chunks_exact(2).map(|pair| pair[0] << 4 | pair[1]).collect())
+    Ok(digits.as_chunks().0.iter().map(|[high, low]| high << 4 | low).collect())
 }
 
 pub(super) fn base64_bytes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<u8>>, D::Error> {

@@ -279,8 +279,8 @@ fn add_pairs<'a>(symbols: &[Option<&'a str>], refs: &[u32], pairs: &mut Pairs<'a
     if !refs.len().is_multiple_of(2) {
         return Err(InvalidRefs::OddCount(refs.len()));
     }
-    for pair in refs.chunks_exact(2) {
-        pairs.push((symbol(symbols, pair[0])?, symbol(symbols, pair[1])?));
+    for &[name, value] in refs.as_chunks().0 {
+        pairs.push((symbol(symbols, name)?, symbol(symbols, value)?));
     }
     Ok(())
 }

@@ -98,7 +98,7 @@ async fn each_claim_is_checked() {
         user_of(&fixture, &format!("{none}.{claims}.")).await,
         "401 the token is no JWT with a supported signature"
     );
-    let public = EncodingKey::from_secret(fixture.key.public().to_string().as_bytes());
+    let public = EncodingKey::from_secret(fixture.key.public().to_string().as_bytes()).unwrap();
     let shared = jsonwebtoken::encode(&Header::default(), &fixture.claims(), &public).unwrap();
     assert!(user_of(&fixture, &shared).await.starts_with("401 the token is signed with a shared secret"));
     let of_grafana = [("authorization", "Bearer opaque"), ("x-id-token", &fixture.key.sign(&fixture.claims()))];
