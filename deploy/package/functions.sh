@@ -12,7 +12,13 @@ copy_libraries() {
         echo "$1 needs libraries that this machine lacks" >&2
         return 1
     fi
-    for library in $(echo "$libraries" | grep -o '/[^ ]*'); do install -D "$library" "$2$library"; done
+    for library in $(echo "$libraries" | grep -o '/[^ ]*'); do
+        case $library in
+        /lib/* | /lib64/* | /usr/lib/* | /usr/lib64/*) install -D "$library" "$2$library" ;;
+        # For example, the libgcc of a compiler in /opt. The dynamic linker finds that folder only by this machine's settings.
+        *) install -D -t "$2/usr/lib" "$library" ;;
+        esac
+    done
 }
 
 # buildah_in FOLDER ARGUMENTS…: runs buildah with its storage in a folder, apart from the images of this machine.

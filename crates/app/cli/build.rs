@@ -39,7 +39,7 @@ fn redirect_new_symbols(target: &str) {
     println!("cargo::rustc-check-cfg=cfg(old_symbols)");
     if ["x86_64-unknown-linux-gnu", "aarch64-unknown-linux-gnu"].contains(&target) {
         println!("cargo::rustc-cfg=old_symbols");
-        for symbol in ["hypot", "_ZNSt18condition_variable4waitERSt11unique_lockISt5mutexE"] {
+        for symbol in ["hypot", "arc4random"] {
             println!("cargo::rustc-link-arg-bins=-Wl,--wrap={symbol}");
         }
     }

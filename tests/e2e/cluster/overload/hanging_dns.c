@@ -10,6 +10,6 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *hi
         sleep(20);
         return EAI_AGAIN;
     }
-    __typeof__(getaddrinfo) *next = dlsym(RTLD_NEXT, "getaddrinfo");
+    typeof(getaddrinfo) *next = dlsym(RTLD_NEXT, "getaddrinfo");
     return next(name, service, hints, found);
 }

@@ -60,7 +60,7 @@ impl Site {
 /// The last process is the querier.
 fn start_cluster(folder: &Path, store: &Store) -> Vec<Process> {
     fs::write(folder.join("dns.c"), include_str!("hanging_dns.c")).unwrap();
-    run(Command::new("cc").args(["-shared", "-fPIC", "-o", "dns.so", "dns.c"]).current_dir(folder));
+    run(Command::new("cc").args(["-std=c23", "-shared", "-fPIC", "-o", "dns.so", "dns.c"]).current_dir(folder));
     let peers: Vec<String> = free_ports(3).iter().map(|port| format!("127.0.0.1:{port}")).collect();
     let common =
         [format!("--cluster.peers={}", peers.join(",")), format!("--bucket.url={}", store.url()), store.setting()];
