@@ -1,7 +1,8 @@
 # The image of every role: the binary, its shared libraries and the public certificate authorities. It has no shell.
 # `make dist` builds it from this file, too: `deploy/image archive` replaces the first stage with a binary that is built already.
-FROM rust:1.95-bookworm AS build
-RUN apt-get update && apt-get install -y --no-install-recommends libclang1-14 libclang-common-14-dev nodejs npm
+FROM rust:1.100-bookworm AS build
+RUN apt-get update && apt-get install -y --no-install-recommends libclang1-14 libclang-common-14-dev
+COPY --from=node:26-bookworm-slim /usr/local/ /usr/local/
 WORKDIR /src
 COPY . .
 # The commit, which the build can't read from the context: --build-arg RINGWOOD_REVISION=$(git rev-parse HEAD).

@@ -51,7 +51,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     container:
       # The first stage of deploy/Dockerfile. A binary from the runner's newer system would not start on Debian 12.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # buildah needs to create namespaces.
       options: --privileged
     env:
@@ -64,6 +64,9 @@ jobs:
       - uses: azure/setup-helm@v4
         with:
           version: ${{ env.HELM_VERSION }}
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: make dist
       - name: Keep one copy of the chart
         if: matrix.architecture != 'amd64'

@@ -17,7 +17,7 @@ jobs:
     timeout-minutes: 120
     container:
       # The system and the compiler of releases.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # Reaps the processes that tests kill.
       options: --init
     steps:
@@ -26,6 +26,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
       # Its last lines list the tests that are skipped without the shared data: see docs/internals/test-data.md.
       - run: make test

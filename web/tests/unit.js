@@ -1,4 +1,4 @@
-/** Runs the unit tests, which are bundled first, since Node 20 reads no TypeScript. */
+/** Runs the unit tests, which are bundled first, since Node reads no JSX. */
 
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";

@@ -56,12 +56,15 @@ export function overrides<Value>(panel: Panel, setting: string): Map<string, Val
 export class View {
   readonly options: Record<string, string[]> = {};
   readonly values: Labels = { datasource: "ringwood" };
+  readonly dashboard: Dashboard;
+  private readonly tenant: Tenant;
+  private readonly range: Range;
 
-  private constructor(
-    readonly dashboard: Dashboard,
-    private readonly tenant: Tenant,
-    private readonly range: Range,
-  ) {}
+  private constructor(dashboard: Dashboard, tenant: Tenant, range: Range) {
+    this.dashboard = dashboard;
+    this.tenant = tenant;
+    this.range = range;
+  }
 
   /** A variable that is not `chosen` gets "All", or else its first option. */
   static async open(uid: string, tenant: Tenant, range: Range, chosen: Labels = {}): Promise<View> {

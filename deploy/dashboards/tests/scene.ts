@@ -11,10 +11,13 @@ export const RANGE: Range = { from: END - 1200, to: END, scrapeInterval: 60 };
 
 /** Adds series with common labels to a list. Each is added once for each of the `targets`. */
 export class Source {
-  constructor(
-    readonly series: Series[] = [],
-    private readonly targets: Labels[] = [{}],
-  ) {}
+  readonly series: Series[];
+  private readonly targets: Labels[];
+
+  constructor(series: Series[] = [], targets: Labels[] = [{}]) {
+    this.series = series;
+    this.targets = targets;
+  }
 
   with(...variants: Labels[]): Source {
     return new Source(

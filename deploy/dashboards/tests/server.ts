@@ -96,10 +96,13 @@ type Result = { metric: Labels } & ({ value: Point } | { values: Point[] });
 
 /** The HTTP API, for one tenant. */
 export class Tenant {
-  constructor(
-    private readonly address: string,
-    private readonly name: string,
-  ) {}
+  private readonly address: string;
+  private readonly name: string;
+
+  constructor(address: string, name: string) {
+    this.address = address;
+    this.name = name;
+  }
 
   async write(series: Series[]): Promise<void> {
     const headers = { "X-Scope-OrgID": this.name, "Content-Type": "application/x-protobuf", "Content-Encoding": "snappy" };

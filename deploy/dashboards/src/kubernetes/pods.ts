@@ -19,11 +19,12 @@ export class Pods {
   readonly state: Selector;
   private readonly select: Selector;
   private readonly cadvisor: Selector;
+  private readonly scope: string;
+  private readonly join: string;
 
-  constructor(
-    private readonly scope: string,
-    private readonly join = "",
-  ) {
+  constructor(scope: string, join = "") {
+    this.scope = scope;
+    this.join = join;
     this.state = kubeState(scope);
     this.select = selector(scope);
     this.cadvisor = selector('job="kubelet", metrics_path="/metrics/cadvisor"', scope);
