@@ -1,6 +1,6 @@
 module ringwood/tests/e2e/containers
 
-go 1.26.0
+go 1.27.0
 
 require ringwood/tests/e2e/kubernetes v0.0.0
 

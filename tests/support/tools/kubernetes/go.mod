@@ -1,7 +1,7 @@
 // A real Kubernetes API for tests: `make kubernetes-tools` builds it into target/tools.
 module ringwood/tests/tools/kubernetes
 
-go 1.26.0
+go 1.27.0
 
 require (
 	go.etcd.io/etcd/server/v3 v3.6.8

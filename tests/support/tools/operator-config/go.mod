@@ -1,6 +1,6 @@
 module ringwood/tests/tools/operator-config
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/blang/semver/v4 v4.0.0
