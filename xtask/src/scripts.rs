@@ -58,9 +58,11 @@ fn language_of(path: &Path, start: &str) -> Option<Language> {
 fn lint(root: &Path, language: Language, paths: &[PathBuf]) -> Findings {
     match language {
         Language::Python => {
-            let mut findings = run(root, &["ruff", "check", "--isolated", "--no-cache"], paths);
+            let mut findings =
+                run(root, &["ruff", "check", "--isolated", "--no-cache", "--target-version=py315"], paths);
             // One by one, because two scripts may have the same name as modules.
-            let mypy = ["mypy", "--strict", "--follow-imports=silent", "--cache-dir=target/mypy"];
+            let mypy =
+                ["mypy", "--strict", "--python-version=3.15", "--follow-imports=silent", "--cache-dir=target/mypy"];
             for path in paths.iter().filter(|path| !is_test(path)) {
                 findings.extend(run(root, &mypy, std::slice::from_ref(path)));
             }

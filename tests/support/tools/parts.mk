@@ -108,7 +108,7 @@ $(CARGO_DENY): $(PINS)
 	$(call conda-part,cargo-deny=0.19)
 
 $(LINTERS)/ruff: $(PINS)
-	$(call conda-part,ruff=0.15 mypy=1.19 shellcheck=0.11)
+	$(call conda-part,ruff=0.16 mypy=2.3 shellcheck=0.11)
 
 $(TOOLS)/mdbook/bin/mdbook: $(PINS)
 	$(call conda-part,mdbook=0.5)
