@@ -8,6 +8,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use join::generate_key;
 use rcgen::{
     BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose, SanType,
 };
@@ -55,7 +56,7 @@ pub(crate) fn run(options: &Certificate) -> Result<ExitCode> {
             key_file.display()
         );
     }
-    let key = kept_key.as_deref().map_or_else(KeyPair::generate, KeyPair::from_pem).map_err(failed)?;
+    let key = kept_key.as_deref().map_or_else(generate_key, KeyPair::from_pem).map_err(failed)?;
     let params = params_of_process(&names.join(" and "), &uris, options.days)?;
     let made = sign_key(&issuer, &params, &key).with_context(|| authority.display().to_string())?;
     if kept_key.is_none() {
@@ -104,7 +105,7 @@ pub(crate) fn authority() -> Result<Pair> {
     let mut params = params_of("Ringwood cluster authority", AUTHORITY_DAYS);
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    let key = KeyPair::generate().map_err(failed)?;
+    let key = generate_key().map_err(failed)?;
     let certificate = params.self_signed(&key).map_err(failed)?;
     Ok(Pair { certificate: certificate.pem(), key: key.serialize_pem() })
 }
@@ -127,7 +128,7 @@ pub(crate) fn issue_for_host(authority: &Pair, host: &str, days: u32) -> Result<
 }
 
 fn sign(authority: &Pair, params: &CertificateParams) -> Result<Pair> {
-    sign_key(authority, params, &KeyPair::generate().map_err(failed)?)
+    sign_key(authority, params, &generate_key().map_err(failed)?)
 }
 
 fn sign_key(authority: &Pair, params: &CertificateParams, key: &KeyPair) -> Result<Pair> {

@@ -12,7 +12,7 @@ use model::{RingName, TenantId};
 use pem::{EncodeConfig, LineEnding, Pem};
 use prost::bytes::Bytes;
 use proto::join::{CertifyReply, CertifyRequest};
-use rcgen::{CertificateSigningRequestParams, Issuer, KeyPair, PublicKey, PublicKeyData};
+use rcgen::{CertificateSigningRequestParams, Issuer, PublicKey, PublicKeyData};
 use rustls::CertificateError;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -21,7 +21,7 @@ use transport::{Certified, ClusterTls, Role, certificate_params, process_params}
 use self::key::AuthorityKey;
 use crate::pattern::edge_ring;
 use crate::token::hash_of;
-use crate::{JoinError, RingPattern};
+use crate::{JoinError, RingPattern, generate_key};
 
 /// The longest time between two renewals. An edge cluster learns of a new authority within this time.
 const LONGEST_RENEWAL: Duration = Duration::from_secs(3600);
@@ -76,7 +76,7 @@ impl Authority {
     /// # Errors
     /// If no ring could join with the token, because the files can't be used, or its only ring is revoked.
     pub fn pins_for(&self, rings: &RingPattern, now_ms: i64) -> Result<Vec<Bytes>, JoinError> {
-        let key = KeyPair::generate().map_err(JoinError::Key)?;
+        let key = generate_key().map_err(JoinError::Key)?;
         self.sign(&rings.only_ring().unwrap_or_default(), &TenantId::default(), &key, now_ms)?;
         Ok(self.tls.authorities().iter().map(|authority| Bytes::copy_from_slice(authority)).collect())
     }

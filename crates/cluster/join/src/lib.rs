@@ -6,6 +6,7 @@
 
 mod authority;
 mod error;
+mod new_key;
 mod pattern;
 mod registry;
 mod ring_key;
@@ -13,6 +14,7 @@ mod token;
 
 pub use authority::{Applicant, Authority};
 pub use error::JoinError;
+pub use new_key::generate_key;
 pub use pattern::RingPattern;
 pub use registry::Registry;
 pub use ring_key::{RingKey, Trust};

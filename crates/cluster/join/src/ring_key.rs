@@ -12,7 +12,7 @@ use rustls::pki_types::pem::PemObject;
 use stdx::Clock;
 use transport::{JoiningNet, Nodes, RequestIdentity, Uplink, deadline};
 
-use crate::{JoinError, JoinToken};
+use crate::{JoinError, JoinToken, generate_key};
 
 /// How long a request may take: the time to connect, and longer than a gateway waits for meta.
 const LIMIT: Duration = Uplink::CONNECT_LIMIT.saturating_add(Duration::from_secs(10));
@@ -26,7 +26,7 @@ impl RingKey {
     /// # Errors
     /// If the system has no random numbers.
     pub fn generate_pem() -> Result<String, JoinError> {
-        Ok(KeyPair::generate().map_err(JoinError::Key)?.serialize_pem())
+        Ok(generate_key().map_err(JoinError::Key)?.serialize_pem())
     }
 
     /// Reads a key.

@@ -41,7 +41,7 @@ pub(super) struct Key(String, KeyPair);
 
 impl Key {
     pub(super) fn new(id: &str) -> Self {
-        Self(id.to_owned(), KeyPair::generate().unwrap())
+        Self(id.to_owned(), KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap())
     }
 
     pub(super) fn public(&self) -> Value {
