@@ -213,8 +213,8 @@ fn check_loaded(open: &str, head: Head) {
     assert_eq!(loaded.view().digest(), head.view().digest());
 }
 
-/// Another version of zstd may write other bytes, which is harmless: then write new files with `UPDATE_EXPECT=1`, but keep the
-/// old ones too, and test both.
+/// Each version of zstd may compress an open file differently, so those files are compared after decompression. A segment is
+/// compared as it is, because replicas compare the hashes of their segments.
 #[test]
 fn written_snapshots_match_the_golden_files() {
     let (segment, open) = save(&golden());
@@ -231,7 +231,8 @@ fn written_snapshots_match_the_golden_files() {
         if std::env::var_os("UPDATE_EXPECT").is_some() {
             fs::write(file(name), &bytes).unwrap();
         }
-        assert!(fs::read(file(name)).unwrap() == bytes, "{name} has other bytes");
+        let content = |bytes: Vec<u8>| if name == SEGMENT { bytes } else { zstd::decode_all(&bytes[..]).unwrap() };
+        assert!(content(fs::read(file(name)).unwrap()) == content(bytes), "{name} has other bytes");
     }
 }
 
