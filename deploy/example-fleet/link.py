@@ -22,7 +22,7 @@ async def forward(gateway_port: int, from_site: asyncio.StreamReader, to_site: a
             from_gateway, to_gateway = await asyncio.open_connection(HOST, gateway_port)
             await asyncio.gather(copy(from_site, to_gateway), copy(from_gateway, to_site))
         except OSError as error:
-            logging.warning("a connection has failed: %s", error)
+            logging.getLogger(__name__).warning("a connection has failed: %s", error)
 
 
 async def main() -> None:

@@ -25,7 +25,7 @@ def passes(scenario: Callable[[Installation], None], binary: Path) -> bool:
     try:
         with ExitStack() as cleanup:
             scenario(Installation(binary, folder, cleanup))
-    except Exception:
+    except Exception:  # noqa: BLE001 (any error fails this scenario, and the other scenarios still run)
         print(f"FAILED {scenario.__name__}: the logs are in {folder}\n{traceback.format_exc()}", flush=True)
         return False
     shutil.rmtree(folder)
