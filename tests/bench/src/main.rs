@@ -1,14 +1,5 @@
 //! The benchmarks behind `docs/reference/performance.md`: a subcommand and a module for each. `harness` has what they share.
 
-#![cfg_attr(
-    not(test),
-    expect(
-        clippy::print_stdout,
-        clippy::print_stderr,
-        reason = "a command line tool prints its progress and its result"
-    )
-)]
-
 mod access;
 mod cost;
 mod explosion;

@@ -1,7 +1,5 @@
 //! Simulates whole clusters in one process, from seeds: ingesters with an in-memory network, disks and bucket, in virtual time.
 
-#![cfg_attr(not(test), expect(clippy::unwrap_used, reason = "a test stops where something fails"))]
-
 mod batch_jobs;
 mod bucket;
 mod bugs;

@@ -1,7 +1,5 @@
 //! `sim`: simulates clusters from seeds.
 
-#![cfg_attr(not(test), expect(clippy::print_stdout, reason = "it is a command"))]
-
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;

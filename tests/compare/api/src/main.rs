@@ -83,7 +83,6 @@ fn main() -> ExitCode {
     }
 }
 
-#[cfg_attr(not(test), expect(clippy::print_stdout, reason = "a command line tool prints its result"))]
 fn tell(text: &str) {
     println!("{text}");
 }

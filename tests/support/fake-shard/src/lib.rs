@@ -1,7 +1,5 @@
 //! A [`Sink`] for tests, which applies rows to the state machines of real shards, without Raft and without a network.
 
-#![cfg_attr(not(test), expect(clippy::unwrap_used, reason = "a test stops where something fails"))]
-
 use std::collections::BTreeMap;
 
 use chunk::{Chunk, Kind, Markers};

@@ -5,8 +5,6 @@
 //! are those of [`node_page`], each has its own time for that change, and they are sent with gzip to clients that accept it.
 //! `/-/ready` reports that it has started.
 
-#![cfg_attr(not(test), expect(clippy::print_stderr, reason = "a command line tool reports errors to its user"))]
-
 use std::fmt::Write as _;
 use std::io::{self, Write};
 use std::process::ExitCode;

@@ -6,7 +6,6 @@ use std::fmt::Display;
 ///
 /// # Panics
 /// If any case failed, with the messages of all failed ones.
-#[cfg_attr(not(test), expect(clippy::print_stdout, reason = "a conformance test counts its cases"))]
 pub fn check_cases<C, E: Display>(collection: &str, cases: &[C], check: impl Fn(&C) -> Result<(), E>) {
     let failures: Vec<_> =
         cases.iter().filter_map(|case| check(case).err()).map(|error| format!("{error:#}")).collect();
