@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use rustls::client::danger::ServerCertVerifier;
 use rustls::crypto::CryptoProvider;
+use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
 use rustls::pki_types::ServerName;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{AlertDescription, ClientConfig, SupportedProtocolVersion};
@@ -61,7 +62,7 @@ fn read(source: &Source, what: &'static str) -> Result<Vec<u8>, HttpError> {
 pub(crate) fn client_config(settings: &TlsConfig, pem: &Pem, enable_http2: bool) -> Result<ClientConfig, HttpError> {
     let fail = |error: rustls::Error| HttpError::TlsSettings(error.to_string());
     // Passed to each client instead of installed for the process: that choice belongs to the program that uses this crate.
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let provider = Arc::new(provider());
     let builder = ClientConfig::builder_with_provider(provider.clone());
     let builder = builder.with_protocol_versions(&versions(settings)?).map_err(fail)?;
     let verifier: Arc<dyn ServerCertVerifier> = if settings.insecure_skip_verify {
@@ -81,6 +82,15 @@ pub(crate) fn client_config(settings: &TlsConfig, pem: &Pem, enable_http2: bool)
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     }
     Ok(config)
+}
+
+/// The library's algorithms, with X25519 as the first choice for the key exchange.
+///
+/// The library would begin with a post-quantum key of over a kilobyte, and some old servers drop a first message of that size. A
+/// server that requires such a key can still ask for it.
+fn provider() -> CryptoProvider {
+    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1, kx_group::X25519MLKEM768];
+    CryptoProvider { kx_groups, ..default_provider() }
 }
 
 /// The certificates and the key of a client, from their PEM texts.

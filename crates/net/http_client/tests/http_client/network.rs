@@ -296,6 +296,21 @@ async fn refused_handshakes_name_the_probable_reason() {
 }
 
 #[tokio::test]
+async fn the_first_message_of_a_handshake_is_small() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("https://{}/", listener.local_addr().unwrap());
+    let read_length = async {
+        // RFC 8446: a record begins with its type, a version of two bytes, and its length.
+        let mut header = [0; 5];
+        listener.accept().await.unwrap().0.read_exact(&mut header).await.unwrap();
+        u16::from_be_bytes([header[3], header[4]])
+    };
+    let client = client(with_tls(TlsConfig { insecure_skip_verify: true, ..TlsConfig::default() }));
+    let (length, _) = tokio::join!(read_length, echoed(&client, get(&url)));
+    assert!(length <= 512, "the ClientHello has {length} bytes");
+}
+
+#[tokio::test]
 async fn clients_send_their_certificates() {
     let tasks = Tasks::new();
     let authority = authority("localhost");
