@@ -84,12 +84,12 @@ pub(crate) fn client_config(settings: &TlsConfig, pem: &Pem, enable_http2: bool)
     Ok(config)
 }
 
-/// The library's algorithms, with X25519 as the first choice for the key exchange.
+/// The library's algorithms, without the post-quantum key exchange.
 ///
-/// The library would begin with a post-quantum key of over a kilobyte, and some old servers drop a first message of that size. A
-/// server that requires such a key can still ask for it.
+/// Wherever that exchange stands in the list, the library sends a key of over a kilobyte for it in the first message of a
+/// handshake. Some old servers drop a message of that size.
 fn provider() -> CryptoProvider {
-    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1, kx_group::X25519MLKEM768];
+    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];
     CryptoProvider { kx_groups, ..default_provider() }
 }
 
