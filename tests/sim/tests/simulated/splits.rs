@@ -1,4 +1,5 @@
-//! No limit refuses the series of a split target, even if the shard of its former part or of its new part is down at the split.
+//! No limit refuses the series of a split target, even if the shard of its former part or of its new part is down at the split,
+//! or the former part moves to another shard.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -150,6 +151,24 @@ impl Bench {
         }
     }
 
+    async fn check_move_during_split(self) {
+        let Split { former, new, large, .. } = self.reach_limit().await;
+        let split_ms = self.next_tick().await;
+        let mut record = record_of(&former, split_ms);
+        scrape_in(&mut record).awaits_other_parts = true;
+        assert_eq!(self.send_record(&former, record).await.refused_series, 0);
+        let in_use = [self.shard_of(&former), self.shard_of(&new)];
+        let third = (1..=3).map(ShardId).find(|shard| !in_use.contains(shard)).unwrap();
+        self.outsider.client.move_slot(former.slot(), third, OUTAGE).await.unwrap();
+        while self.shard_of(&former) != third {
+            self.next_tick().await;
+        }
+        self.scrape_ahead_of_new_part(&former, &large).await;
+        let answer = self.send(&new, split_ms).await;
+        assert_eq!((answer.stored as usize, answer.refused_series), (new.series_count(), 0), "{answer:?}");
+        self.stop().await;
+    }
+
     async fn stop(self) {
         self.tasks.stop();
         for node in self.nodes {
@@ -161,8 +180,21 @@ impl Bench {
 
 #[tokio::test(start_paused = true)]
 async fn full_heads_keep_the_series_of_a_target_that_is_split_during_an_outage() {
-    let bench = Bench::start(|world| world.memory_limit_bytes = u64::from(CAPACITY) * 600).await;
-    bench.check_split_during_outage().await;
+    start_with_small_heads().await.check_split_during_outage().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn full_heads_keep_the_series_of_a_new_part_whose_former_part_has_moved() {
+    start_with_small_heads().await.check_move_during_split().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_tenant_at_its_limit_keeps_the_series_of_a_new_part_whose_former_part_has_moved() {
+    start_with_tenant_limit().await.check_move_during_split().await;
+}
+
+async fn start_with_small_heads() -> Bench {
+    Bench::start(|world| world.memory_limit_bytes = u64::from(CAPACITY) * 600).await
 }
 
 async fn start_with_tenant_limit() -> Bench {

@@ -1,12 +1,17 @@
-//! Samples and tenants as snapshots and exports have them.
+//! Samples, tenants and hashes of series as snapshots and exports have them.
 
 use std::sync::Arc;
 
-use model::{Histogram, TenantId, Value};
+use model::{Histogram, SeriesHash, TenantId, Value};
 use proto::head;
 
 use super::error::{SegmentError, damaged};
 use super::sample::Timed;
+
+/// `None` for an empty list, which nearly all targets have.
+pub(crate) fn hashes_from_proto(hashes: &[u64]) -> Option<Arc<[SeriesHash]>> {
+    (!hashes.is_empty()).then(|| hashes.iter().copied().map(SeriesHash).collect())
+}
 
 pub(crate) fn timed_to_proto(samples: &[Timed]) -> head::Timed {
     let mut saved = head::Timed {

@@ -39,6 +39,7 @@ pub(crate) fn adopt_target(head: &mut TenantHead, incoming: ExportedTarget, clos
         target.parts_since = incoming.parts_since;
     }
     target.parts_awaited = incoming.parts_awaited;
+    target.split_off_before_move = incoming.split_off.clone();
     target.owner_epoch = target.owner_epoch.max(incoming.owner_epoch);
     target.interval_ms = incoming.interval_ms;
     target.ended = incoming.ended;

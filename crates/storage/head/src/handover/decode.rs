@@ -1,8 +1,9 @@
 //! Decodes and validates a piece of an export.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use model::{Labels, Slot, TargetId, TenantId};
+use model::{Labels, SeriesHash, Slot, TargetId, TenantId};
 use prost::Message;
 use proto::head;
 use ring::{SiteId, SiteLabel};
@@ -10,7 +11,7 @@ use ring::{SiteId, SiteLabel};
 use crate::deltas::counted::CountedDeltas;
 use crate::election::state::Election;
 use crate::encoding::error::{SegmentError, damaged};
-use crate::encoding::messages::{tenant_id, timed_from_proto};
+use crate::encoding::messages::{hashes_from_proto, tenant_id, timed_from_proto};
 use crate::encoding::sample::Timed;
 use crate::store::ticks::{Ticks, ticks_from_proto};
 
@@ -35,6 +36,8 @@ pub(crate) struct ExportedTarget {
     pub(super) parts: u32,
     pub(super) parts_since: Option<i64>,
     pub(super) parts_awaited: Option<i64>,
+    /// The series that other parts have yet to continue.
+    pub(super) split_off: Option<Arc<[SeriesHash]>>,
     pub(super) owner_epoch: u64,
     pub(super) interval_ms: i64,
     pub(super) ended: bool,
@@ -132,6 +135,7 @@ fn target_from_proto(message: head::ExportedTarget) -> Result<ExportedTarget, Se
         parts: message.parts,
         parts_since: message.parts_since_ms,
         parts_awaited: message.parts_awaited_ms,
+        split_off: hashes_from_proto(&message.split_off_hashes),
         owner_epoch: message.owner_epoch,
         interval_ms: message.interval_ms,
         ended: message.ended,

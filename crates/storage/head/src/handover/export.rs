@@ -1,6 +1,6 @@
 //! Encodes the state that leaves a head, in pieces.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::{Labels, TenantId};
 use prost::Message;
@@ -9,6 +9,7 @@ use ring::Item;
 
 use crate::encoding::messages::timed_to_proto;
 use crate::encoding::sample::Timed;
+use crate::select::census::split_off_series;
 use crate::store::series_store::labels_of;
 use crate::store::target::Target;
 use crate::store::ticks::ticks_to_proto;
@@ -140,8 +141,20 @@ fn target_to_proto(name: &TenantId, tenant: &TenantHead, target: &Target) -> hea
         timed: timed.collect(),
         parts_since_ms: target.parts_since,
         parts_awaited_ms: target.parts_awaited,
+        split_off_hashes: split_off_hashes(tenant, target),
         site: target.site.map(|site| site.0),
     }
+}
+
+/// The series that other parts have yet to continue. Those parts will ask the next owner of the target.
+fn split_off_hashes(tenant: &TenantHead, target: &Target) -> Vec<u64> {
+    // Only from feature level 9 on is a part awaited, and only from that level on would all replicas keep the hashes.
+    if target.parts_awaited.is_none() || !target.is_being_split() {
+        return Vec::new();
+    }
+    let series = split_off_series(tenant, target, |labels| ring::part_of(labels, target.parts) != target.part);
+    let distinct: BTreeSet<u64> = series.into_iter().map(|hash| hash.0).collect();
+    distinct.into_iter().collect()
 }
 
 fn series_to_proto(

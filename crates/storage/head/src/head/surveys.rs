@@ -47,7 +47,8 @@ impl HeadView {
         self.0.tenants.get(tenant).is_some_and(|head| head.store.by_target.contains_key(&(id, part)))
     }
 
-    /// The series that count in the part `parent` of a target, and belong to `part` of `parts`.
+    /// The series that the part `part` of `parts` continues from the part `parent` of a target. If the parent has moved since the
+    /// split, the series of its other new parts are among them.
     pub fn continued_series(
         &self,
         tenant: &TenantId,

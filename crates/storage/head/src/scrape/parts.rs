@@ -46,6 +46,9 @@ impl Scrape<'_, '_, '_> {
         if parts > 1 && self.row.awaits_other_parts {
             self.target.parts_awaited = self.target.parts_awaited.max(Some(self.row.tick_ms));
         }
+        if self.target.split_off_before_move.is_some() && !self.target.is_being_split() {
+            self.target.split_off_before_move = None;
+        }
         self.part_members(parts > 1, layout.slots.clone())
     }
 

@@ -147,12 +147,23 @@ pub(crate) fn departed_series(head: &TenantHead, is_own: IsOwn<'_>) -> Departed 
     Departed(departed.map(StandaloneSeries::id).collect())
 }
 
-/// The series that count in the part `parent` of a target, and belong to `part` of `parts`.
+/// The series that the part `part` of `parts` continues from the part `parent` of a target. If the parent has moved since the split,
+/// the series of its other new parts are among them.
 pub(crate) fn continued_series(head: &TenantHead, id: TargetId, parent: u32, part: u32, parts: u32) -> Vec<SeriesHash> {
     let Some(target) = head.store.by_target.get(&(id, parent)).and_then(|at| head.store.targets[*at as usize].as_ref())
     else {
         return Vec::new();
     };
+    split_off_series(head, target, |labels| ring::part_of(labels, parts) == part)
+}
+
+/// The series that have left a part of a target, and still count: the members whose labels `is_wanted` accepts, and all series that
+/// had left before the part moved to this head, whose labels are unknown here.
+pub(crate) fn split_off_series(
+    head: &TenantHead,
+    target: &Target,
+    is_wanted: impl Fn(&Labels) -> bool,
+) -> Vec<SeriesHash> {
     let members = (0u32..).zip(&target.members.series).filter(|(member, _)| !target.is_alive(*member));
     // Report series never count, but they need memory in the other part.
     let is_report =
@@ -160,7 +171,9 @@ pub(crate) fn continued_series(head: &TenantHead, id: TargetId, parent: u32, par
     let goes_on = |series: u32| series != NONE && (!head.quota.released.contains(series) || is_report(series));
     let counted = members.filter(|(_, series)| goes_on(**series));
     let labels = counted.map(|(member, _)| target.members.labels(member, &head.store.index));
-    labels.filter(|labels| ring::part_of(labels, parts) == part).map(|labels| labels.series_hash()).collect()
+    let mut hashes: Vec<SeriesHash> = labels.filter(is_wanted).map(|labels| labels.series_hash()).collect();
+    hashes.extend_from_slice(target.split_off_before_move.as_deref().unwrap_or_default());
+    hashes
 }
 
 /// Members that are known to be active from the newest rows of their time groups.

@@ -10,7 +10,9 @@ use super::tables::{Loaded, Names};
 use crate::encoding::bits::Bits;
 use crate::encoding::error::{SegmentError, damaged};
 use crate::encoding::frame::Frame;
-use crate::encoding::messages::{histogram_from_proto, histogram_to_proto, timed_from_proto, timed_to_proto};
+use crate::encoding::messages::{
+    hashes_from_proto, histogram_from_proto, histogram_to_proto, timed_from_proto, timed_to_proto,
+};
 use crate::encoding::row::{Row, States};
 use crate::encoding::sample::Timed;
 use crate::encoding::starts::Starts;
@@ -55,6 +57,7 @@ pub(super) fn to_proto(at: u32, target: &Target, names: &Names, numbers: &Number
         starts_tick_ms: target.starts_tick,
         parts_since_ms: target.parts_since,
         parts_awaited_ms: target.parts_awaited,
+        split_off_hashes: target.split_off_before_move.iter().flat_map(|it| it.iter()).map(|hash| hash.0).collect(),
         totals: target.totals.as_deref().map(totals_to_proto),
     }
 }
@@ -80,6 +83,7 @@ pub(super) fn from_proto(saved: head::Target, loaded: &Loaded<'_>) -> Result<Tar
     let layouts = saved.layouts.into_iter().map(|layout| layout_from_proto(layout, count, loaded));
     Ok(Target {
         split_off: 0,
+        split_off_before_move: hashes_from_proto(&saved.split_off_hashes),
         owner_epoch: saved.owner_epoch,
         site: saved.site.map(ring::SiteId),
         interval_ms: saved.interval_ms,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use index::Index;
-use model::{Histogram, LayoutHash, TargetId, TimeRange};
+use model::{Histogram, LayoutHash, SeriesHash, TargetId, TimeRange};
 use ring::{Key, SiteId};
 
 use super::layout::{Layout, Reference};
@@ -44,6 +44,9 @@ pub(crate) struct Target {
     /// About how many members have gone to other parts at a split, and are still here. A load counts them again, so replicas may
     /// differ, and only leaders may act on the number.
     pub(crate) split_off: u32,
+    /// The series that went to other parts just before this part moved here. Their members have stayed in the former shard, but the
+    /// other parts now ask this shard which series they continue.
+    pub(crate) split_off_before_move: Option<Arc<[SeriesHash]>>,
     /// The newest version of the scrapers' membership under which a scrape was accepted.
     pub(crate) owner_epoch: u64,
     pub(crate) interval_ms: i64,
@@ -109,6 +112,7 @@ impl Target {
             parts_since: None,
             parts_awaited: None,
             split_off: 0,
+            split_off_before_move: None,
             owner_epoch: 0,
             interval_ms: 0,
             ended: false,
@@ -213,6 +217,11 @@ impl Target {
         Some(since_ms.saturating_add(self.interval_ms.saturating_mul(SPLIT_INTERVALS)))
     }
 
+    /// Whether other parts may still ask for the series that they continue.
+    pub(crate) fn is_being_split(&self) -> bool {
+        !self.ended && self.continued_by_ms() > self.ticks.newest()
+    }
+
     /// Whether a member belongs to another part of the target since a split.
     pub(crate) fn is_of_other_part(&self, member: u32, index: &Index) -> bool {
         ring::part_of(&self.members.labels(member, index), self.parts) != self.part
@@ -221,8 +230,8 @@ impl Target {
     /// Whether a member that is missing from the newest row has not ended: it is reserved for a coming row, or another part is about
     /// to continue it.
     pub(crate) fn awaits_samples(&self, member: u32, index: &Index) -> bool {
-        let is_being_split = !self.ended && self.continued_by_ms() > self.ticks.newest();
-        self.members.dormant.get(&member) == Some(&i64::MIN) || is_being_split && self.is_of_other_part(member, index)
+        let is_reserved = self.members.dormant.get(&member) == Some(&i64::MIN);
+        is_reserved || self.is_being_split() && self.is_of_other_part(member, index)
     }
 
     /// Whether a member without a column may have a sample in the rows of the target, encoded or not.
@@ -428,6 +437,7 @@ impl Target {
         let columns = self.columns.len() * 4 + self.alive.size_bytes();
         used.series += size_of::<Self>() + self.members.size_bytes() + columns + self.starts_bytes();
         used.series += self.totals.as_deref().map_or(0, Totals::size_bytes);
+        used.series += self.split_off_before_move.as_deref().map_or(0, size_of_val);
         for layout in &self.layouts {
             let references: usize = layout.references.iter().map(|reference| reference.values.len() * 8 + 32).sum();
             used.layouts += layout.slots.len() * 4 + references + size_of::<Layout>() + 32;

@@ -1,6 +1,8 @@
 //! Early cuts and drops free the series that have ended, and change nothing else.
 
-use head::{Endings, Head, HeadLimits};
+use std::collections::{BTreeMap, BTreeSet};
+
+use head::{Endings, Head, HeadLimits, SlotPiece};
 use model::{Labels, Matcher, STALE_NAN, TenantId, TimeRange, Timestamp, Value};
 use proptest::prelude::*;
 use proto::entry::{Cut, EarlyDrop, EndedSeries, Shipped};
@@ -126,6 +128,22 @@ impl Shard {
             ..row_of(time_ms, LayoutDefinition { series, ..LayoutDefinition::default() }, &row)
         };
         self.head.append_scrape(&TenantId::default(), &row);
+    }
+
+    /// Moves part 0 of the page into a new head, and continues with that head after a restart.
+    fn move_first_part(&mut self) {
+        let slot = ring::slot_of_target(model::TargetId(1), 0);
+        let export = self.head.view().export_slot(slot, &BTreeMap::new(), &ring::Sites::default());
+        let [exported] = &export.pieces[..] else { panic!("a small target fits into one piece") };
+        let mut next = Head::new(HeadLimits::default());
+        let piece = SlotPiece { sites_version: None, by: 1, slot, export: export.id, piece: 0, pieces: 1, exported };
+        assert!(next.adopt(&piece).unwrap());
+        self.head = reloaded(&next);
+    }
+
+    /// The series that part 1 of the page continues.
+    fn continued(&self) -> BTreeSet<model::SeriesHash> {
+        self.head.view().continued_series(&TenantId::default(), model::TargetId(1), 0, 1, 2).into_iter().collect()
     }
 
     /// The samples in blocks and in the head.
@@ -278,18 +296,49 @@ proptest! {
 fn a_split_target_keeps_the_series_of_a_new_part_until_that_part_has_begun() {
     let mut shard = Shard::new(false);
     let lines: Vec<Line> = (0..40).map(|number| (number, None)).collect();
-    let continued = |head: &Head| head.view().continued_series(&TenantId::default(), model::TargetId(1), 0, 1, 2).len();
     shard.scrape(1_000, &lines);
     shard.scrape_first_part(2_000, &lines, true);
-    let of_new_part = continued(&shard.head);
-    assert!(of_new_part > 0);
+    let of_new_part = shard.continued();
+    assert!(!of_new_part.is_empty());
 
     (3..20).for_each(|second| shard.scrape_first_part(second * 1_000, &lines, true));
     shard.head = reloaded(&shard.head);
     shard.relieve(20_000);
-    assert_eq!(continued(&shard.head), of_new_part);
+    assert_eq!(shard.continued(), of_new_part);
 
     (20..30).for_each(|second| shard.scrape_first_part(second * 1_000, &lines, false));
     shard.relieve(30_000);
-    assert_eq!(continued(&shard.head), 0);
+    assert_eq!(shard.continued(), BTreeSet::new());
+}
+
+#[test]
+fn a_split_target_that_moves_names_the_series_of_a_new_part_until_that_part_has_begun() {
+    let mut shard = Shard::new(false);
+    let lines: Vec<Line> = (0..40).map(|number| (number, None)).collect();
+    let all = lines.iter().map(|(number, _)| labels("scraped", *number));
+    let of_new_part: BTreeSet<_> = all.filter(|it| ring::part_of(it, 2) == 1).map(|it| it.series_hash()).collect();
+    assert!(!of_new_part.is_empty());
+    shard.scrape(1_000, &lines);
+    shard.scrape_first_part(2_000, &lines, true);
+    shard.move_first_part();
+    assert_eq!(shard.continued(), of_new_part);
+
+    (3..20).for_each(|second| shard.scrape_first_part(second * 1_000, &lines, true));
+    shard.relieve(20_000);
+    shard.move_first_part();
+    assert_eq!(shard.continued(), of_new_part);
+
+    (20..30).for_each(|second| shard.scrape_first_part(second * 1_000, &lines, false));
+    assert_eq!(shard.continued(), BTreeSet::new());
+}
+
+/// Below feature level 9, no row awaits other parts. A replica of an earlier release would drop the hashes, and differ from the others.
+#[test]
+fn a_split_target_that_awaits_no_part_moves_without_the_series_of_its_new_part() {
+    let mut shard = Shard::new(false);
+    let lines: Vec<Line> = (0..40).map(|number| (number, None)).collect();
+    shard.scrape(1_000, &lines);
+    shard.scrape_first_part(2_000, &lines, false);
+    shard.move_first_part();
+    assert_eq!(shard.continued(), BTreeSet::new());
 }
