@@ -80,6 +80,8 @@ fn row_of(samples: Vec<Sample>, families: &[(Box<str>, Metadata)], whole: &Scrap
         out_of_order_ms: whole.out_of_order_window_ms,
         start_use: whole.start_use(),
         increases: record::Increases { slots: Vec::new(), since_tick_ms: whole.increases_since_ms },
+        // The sender has just learned of these parts, so it does not know whether they have begun.
+        awaits_other_parts: true,
         ..Extras::default()
     };
     let mut starts = Vec::new();

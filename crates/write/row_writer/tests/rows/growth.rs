@@ -209,6 +209,25 @@ fn rows_await_the_other_parts_until_each_part_is_stored() {
     assert!(!last_row_awaits_parts());
 }
 
+#[test]
+fn a_new_scraper_awaits_the_parts_that_the_shard_has_told_it_of() {
+    let post = ManualShard::new();
+    Scraper::new(&post).scrape_whole(1, range(0..20).as_ref());
+    for (tick, page) in [(2, range(0..5)), (3, None)] {
+        let mut restarted = Scraper::new(&post);
+        restarted.scrape(tick, page.as_ref());
+        post.deliver(0, false);
+        restarted.settle();
+        let Some(record::Record::Scrape(repeated)) = post.queue.lock()[0].0.record.record.clone() else {
+            panic!("scrapers send scrapes")
+        };
+        assert!(repeated.parts > 1 && repeated.awaits_other_parts, "tick {tick}: {repeated:?}");
+        while post.deliver(0, false) {
+            restarted.settle();
+        }
+    }
+}
+
 /// Scrapes all pages in order; at the positions in `changes`, a new scraper takes over.
 #[track_caller]
 fn check_pages(pages: &[Option<BTreeSet<u32>>], changes: &[usize]) {
