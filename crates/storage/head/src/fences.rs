@@ -9,7 +9,7 @@ mod sites;
 pub(crate) mod slots;
 
 use model::{Slot, TenantId};
-use proto::{head, site};
+use proto::{head, quota, site};
 use ring::{Key, Routing, SiteId};
 
 use self::resizes::Resizes;
@@ -50,6 +50,14 @@ impl Fences {
         self.resizes.accepts(tenant, routing.tenant.resize())
             && self.sites.accepts(routing.sites.version, sites)
             && (self.slots.is_empty() || !slots.any(|slot| self.slots.is_gone(slot)))
+    }
+
+    /// Whether a record of a target with this route would be rejected. An invalid slot is in no head.
+    pub(crate) fn rejects(&self, tenant: &TenantId, route: &quota::ParentRoute) -> bool {
+        // Only an entry of the log may note that a change is over, so the checks run on copies.
+        !self.resizes.clone().accepts(tenant, route.resize)
+            || !self.sites.clone().accepts(route.sites_version, std::iter::once(route.site.map(SiteId)))
+            || record::decode_slot(route.slot).is_none_or(|slot| self.slots.is_gone(slot))
     }
 
     /// Fences a slot for a move. Returns false if this move, or a later one of the slot, was done before.
@@ -142,6 +150,25 @@ mod tests {
         }
         assert!(accepts(&mut fences, SLOT) && !fences.slots.expects(&pieces[0]));
         assert_eq!(fences.last_move(), 2);
+    }
+
+    #[test]
+    fn a_route_is_rejected_after_its_slot_its_tenant_or_its_site_was_fenced() {
+        let tenant = TenantId::default();
+        let route = quota::ParentRoute { slot: SLOT.0.into(), resize: 0, sites_version: Some(1), site: Some(7) };
+        let rejects = |fence: &dyn Fn(&mut Fences), route| {
+            let mut fences = Fences::default();
+            fence(&mut fences);
+            fences.rejects(&tenant, &route)
+        };
+        let slot = |fences: &mut Fences| assert!(fences.fence_slot(SLOT, 2));
+        assert!(rejects(&slot, route) && !rejects(&slot, quota::ParentRoute { slot: 4, ..route }));
+        let resize = |fences: &mut Fences| fences.resizes.fence(tenant.clone(), 2);
+        assert!(rejects(&resize, route) && !rejects(&resize, quota::ParentRoute { resize: 2, ..route }));
+        let step = site::Step { change: 2, sites: vec![7], ..site::Step::default() };
+        let site = |fences: &mut Fences| fences.fence_sites(&step);
+        assert!(rejects(&site, route) && !rejects(&site, quota::ParentRoute { site: Some(8), ..route }));
+        assert!(!rejects(&site, quota::ParentRoute { sites_version: Some(2), ..route }));
     }
 
     #[test]

@@ -10,11 +10,14 @@ use model::{Matcher, ShardId, TimeRange};
 use proto::entry::record::Record as Body;
 use proto::entry::{Outcome, Record, RecordAnswer, Scrape, ScrapeKind};
 use proto::ingest::append_reply::Reply;
+use proto::quota::quotas_client::QuotasClient;
+use proto::quota::{ContinuedReply, ContinuedRequest, ParentRoute};
 use series::Consistency;
 use sim::{FakeTarget, Node, Outsider, World, virtual_clock};
 use stdx::{Clock, Rng, Tasks};
 use telemetry::Registry;
 use tenant_settings::{Document, Stored};
+use transport::{ErrorKind, RpcError};
 
 /// The wall time at which the tests begin: some time in 2026.
 const START_MS: i64 = 1_790_000_000_000;
@@ -156,7 +159,9 @@ impl Bench {
         let split_ms = self.next_tick().await;
         let mut record = record_of(&former, split_ms);
         scrape_in(&mut record).awaits_other_parts = true;
+        let asking = self.question_for_parent(&former, &record);
         assert_eq!(self.send_record(&former, record).await.refused_series, 0);
+        assert_eq!(self.ask(&asking).await.unwrap().series.len(), new.series_count());
         let in_use = [self.shard_of(&former), self.shard_of(&new)];
         let third = (1..=3).map(ShardId).find(|shard| !in_use.contains(shard)).unwrap();
         self.outsider.client.move_slot(former.slot(), third, OUTAGE).await.unwrap();
@@ -164,9 +169,34 @@ impl Bench {
             self.next_tick().await;
         }
         self.scrape_ahead_of_new_part(&former, &large).await;
+        let outdated = self.ask(&asking).await.map_err(|error| error.kind);
+        assert_eq!(outdated, Err(ErrorKind::Unavailable), "an ingester with an outdated shard map must ask again");
         let answer = self.send(&new, split_ms).await;
         assert_eq!((answer.stored as usize, answer.refused_series), (new.series_count(), 0), "{answer:?}");
         self.stop().await;
+    }
+
+    /// What the leader of the new part asks the shard of the former part, by the present shard map.
+    fn question_for_parent(&self, former: &FakeTarget, record: &Record) -> ContinuedRequest {
+        let Some(Body::Scrape(scrape)) = &record.record else { panic!("the record is a scrape") };
+        let target = record::decode_target(&scrape.target_id, &record.ring).unwrap();
+        let routing = self.outsider.client.state().shard_map.as_ref().unwrap().routing(&record.tenant);
+        let (resize, sites_version) = (routing.tenant.resize(), routing.sites.version);
+        ContinuedRequest {
+            shard: self.shard_of(former).0,
+            tenant: record.tenant.clone(),
+            target_id: target.0.to_be_bytes().to_vec().into(),
+            parent: 0,
+            part: 1,
+            parts: 2,
+            route: Some(ParentRoute { slot: former.slot().0.into(), resize, sites_version, site: None }),
+        }
+    }
+
+    async fn ask(&self, request: &ContinuedRequest) -> Result<ContinuedReply, RpcError> {
+        let client = &self.outsider.client;
+        let call = |mut leader: QuotasClient<_>| async move { leader.continued_series(request.clone()).await };
+        client.ask_quotas(ShardId(request.shard), OUTAGE, call).await
     }
 
     async fn stop(self) {

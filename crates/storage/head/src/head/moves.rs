@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use model::{ShardId, Slot, TenantId};
-use proto::site;
+use proto::{quota, site};
 use ring::{Item, Routing, Sites, TenantSlots};
 
 use super::Head;
@@ -124,6 +124,11 @@ impl HeadView {
     /// Whether records of a tenant are rejected that were routed before this resize.
     pub fn has_fence(&self, tenant: &TenantId, id: u64) -> bool {
         self.0.fences.resizes.has_fence(tenant, id)
+    }
+
+    /// Whether a part of a target with this route has left this head, or is leaving it.
+    pub fn is_fenced(&self, tenant: &TenantId, route: &quota::ParentRoute) -> bool {
+        self.0.fences.rejects(tenant, route)
     }
 
     /// The tenants that were fenced last by a resize up to `over`.

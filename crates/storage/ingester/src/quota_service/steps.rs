@@ -172,7 +172,7 @@ pub(super) fn continued(
     request: quota::ContinuedRequest,
 ) -> BoxFuture<'_, Result<Vec<u64>, RpcError>> {
     Box::pin(async move {
-        let quota::ContinuedRequest { shard, tenant, target_id, parent, part, parts } = request;
+        let quota::ContinuedRequest { shard, tenant, target_id, parent, part, parts, route } = request;
         let id = match <[u8; 16]>::try_from(&target_id[..]) {
             Ok(id) if parts.is_power_of_two() => TargetId(u128::from_be_bytes(id)),
             _ => return Err(rejected("the target is invalid".to_owned())),
@@ -180,6 +180,9 @@ pub(super) fn continued(
         let tenant = tenant_of(&tenant)?;
         // A new leader may not have applied the scrape that has split the target.
         let (_, view) = replicas.require_leader(ShardId(shard))?.view(Consistency::Strong).await?;
+        if route.is_some_and(|route| view.is_fenced(&tenant, &route)) {
+            return Err(unavailable(format!("part {parent} of the target has left shard {shard}")));
+        }
         let series = replicas.reading().run(move || view.continued_series(&tenant, id, parent, part, parts)).await;
         Ok(series.into_iter().map(|hash| hash.0).collect())
     })

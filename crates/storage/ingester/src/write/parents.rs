@@ -15,13 +15,14 @@ use transport::{ErrorKind, RpcError};
 
 use crate::replica::Replica;
 use crate::replicas::Replicas;
+use crate::rpc::rejected;
 
 /// The timeout for asking about a part that this shard does not have yet. Such a part can't begin without the answer.
 const NEW_PART_LIMIT: Duration = Duration::from_secs(3);
 /// The timeout for asking about a part that has begun. The other records of the request wait meanwhile.
 const KNOWN_PART_LIMIT: Duration = Duration::from_secs(1);
 
-/// The shard of a parent has not answered, so the sender must repeat the record later.
+/// The shard of a parent has not answered, or no longer has the parent, so the sender must repeat the record later.
 pub(super) struct AwaitsParent;
 
 /// Why a parent has not named its series.
@@ -120,8 +121,12 @@ impl<'a> Parents<'a> {
         let unavailable = |shard, why: &str| Unanswered { shard, error: RpcError::new(ErrorKind::Unavailable, why) };
         let map =
             client.state().shard_map.clone().ok_or_else(|| unavailable(None, "this ingester has no shard map yet"))?;
-        let key = ring::Key::of_target(target, parent, record::site_of(record));
-        let shard = record::Route::of(&record.tenant, key, &map).shard;
+        // This ingester's shard map may be older than the sender's, so the slots of the tenant and of the site are those in the record.
+        let routing = record::decode_routing(record)
+            .map_err(|why| Unanswered { shard: None, error: rejected(why.to_string()) })?;
+        let site = record::site_of(record);
+        let slot = routing.slot(&record.tenant, ring::Key::of_target(target, parent, site));
+        let shard = map.shard_of(slot);
         if self.down.contains(&shard) {
             return Err(unavailable(Some(shard), "the shard has just failed to answer for another part"));
         }
@@ -132,6 +137,12 @@ impl<'a> Parents<'a> {
             parent,
             part: scrape.part,
             parts: scrape.parts,
+            route: Some(quota::ParentRoute {
+                slot: slot.0.into(),
+                resize: routing.tenant.resize(),
+                sites_version: routing.sites.version,
+                site: site.map(|site| site.0),
+            }),
         };
         let asked =
             client.ask_quotas(shard, limit, |mut leader| async move { leader.continued_series(request.clone()).await });
