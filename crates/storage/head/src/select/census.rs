@@ -98,12 +98,13 @@ pub(crate) fn active_series(
             {
                 continue;
             }
+            let is_idle = !is_scraped || target.members.dormant.get(&member).is_some_and(|last| *last < since_ms);
             // Whether the series has a recent sample, and whether the last one is a staleness marker.
             let mut has_ended = || -> Result<Option<bool>, SegmentError> {
                 if let Some(last) = head.store.last_timed(target, member).filter(|last| last.time >= since_ms) {
                     return Ok(Some(is_marker(&last.value)));
                 }
-                if !is_scraped || target.members.dormant.get(&member).is_some_and(|last| *last < since_ms) {
+                if is_idle {
                     return Ok(None);
                 }
                 read.chunks.clear();
@@ -121,7 +122,10 @@ pub(crate) fn active_series(
                     // No other part has continued a series that was missing at the split.
                     Some(true) => true,
                     Some(false) => !is_split_off(&head.store, target, member),
-                    None => is_late(id) && !is_split_off(&head.store, target, member),
+                    None if is_late(id) => !is_split_off(&head.store, target, member),
+                    // A series that another part is about to continue has no sample here if its target has just moved here, or
+                    // after an early drop.
+                    None => !is_idle && target.is_being_split() && target.is_of_other_part(member, &head.store.index),
                 };
             if !is_active {
                 series.remove(id);

@@ -332,6 +332,25 @@ fn a_split_target_that_moves_names_the_series_of_a_new_part_until_that_part_has_
     assert_eq!(shard.continued(), BTreeSet::new());
 }
 
+#[test]
+fn the_series_of_a_new_part_stay_active_although_their_samples_are_in_another_shard_or_dropped() {
+    let lines: Vec<Line> = (0..40).map(|number| (number, None)).collect();
+    let of_first_part = lines.iter().filter(|(number, _)| ring::part_of(&labels("scraped", *number), 2) == 0).count();
+    for has_moved in [true, false] {
+        let mut shard = Shard::new(false);
+        let active = |shard: &Shard| shard.head.view().active_series(&TenantId::default(), 0, None).unwrap().count();
+        shard.scrape(1_000, &lines);
+        match has_moved {
+            true => shard.move_first_part(),
+            false => shard.relieve(1_500),
+        }
+        (2..20).for_each(|second| shard.scrape_first_part(second * 1_000, &lines, true));
+        assert_eq!(active(&shard), lines.len() as u64, "has moved: {has_moved}");
+        (20..30).for_each(|second| shard.scrape_first_part(second * 1_000, &lines, false));
+        assert_eq!(active(&shard), of_first_part as u64, "has moved: {has_moved}");
+    }
+}
+
 /// Below feature level 9, no row awaits other parts. A replica of an earlier release would drop the hashes, and differ from the others.
 #[test]
 fn a_split_target_that_awaits_no_part_moves_without_the_series_of_its_new_part() {
