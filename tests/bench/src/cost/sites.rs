@@ -1,6 +1,7 @@
 //! Compares what a fleet of Kubernetes clusters costs in one Ringwood, with its edge sites, and in one Prometheus.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -10,14 +11,21 @@ use stdx::Clock;
 
 use super::corpus::Rules;
 use super::targets::{Targets, Workload};
+use super::usage::{Meter, sample_for};
 use crate::harness::{
-    LIFECYCLE, Layout, MIB, Memory, NO_RESULTS_CACHE, Programs, Server, Setup, System, Table, Traffic,
-    bytes_between_zones, escaped, percentile,
+    LIFECYCLE, Layout, NO_RESULTS_CACHE, Programs, Setup, System, Table, Traffic, bytes_between_zones, escaped,
+    percentile,
 };
 
 /// One site in this many is large, and has this many times the nodes.
 const LARGE: usize = 10;
 const GATEWAYS: usize = 2;
+/// By default, meta waits for five minutes before each move that only evens out the load.
+const BALANCE_SOON: &str = "--placement.shrink-tenants-after=1m";
+/// Meta plans a move when the number of series has been steady for a minute, and orders the move after the minute of [`BALANCE_SOON`].
+const LONGEST_PAUSE_BETWEEN_MOVES: Duration = Duration::from_secs(125);
+/// The benchmark fails if sites still move this long after the start.
+const SETTLING_LIMIT: Duration = Duration::from_mins(30);
 /// How often each query is asked.
 const REPETITIONS: usize = 15;
 const CPU: &str = r#"rate(container_cpu_usage_seconds_total{container!="",SITES}[5m])"#;
@@ -46,10 +54,14 @@ pub(crate) struct Flags {
     flag: Vec<String>,
 }
 
-/// The scrapers of all sites, and what they send to the gateways.
-struct Edges<'a> {
-    servers: &'a [Server],
-    traffic: Traffic,
+/// The systems that are compared, and what is measured of Ringwood alone.
+struct Comparison<'a> {
+    /// Prometheus and Ringwood.
+    systems: &'a [System<'a>; 2],
+    /// The name of each role, and the positions of its processes among Ringwood's servers.
+    roles: [(&'static str, Range<usize>); 4],
+    /// What the scrapers of all sites send to the gateways.
+    from_edges: Traffic,
 }
 
 pub(crate) async fn run(programs: &Programs, flags: &Flags) -> anyhow::Result<()> {
@@ -66,6 +78,7 @@ pub(crate) async fn run(programs: &Programs, flags: &Flags) -> anyhow::Result<()
     let setup = Setup {
         prometheus_flags: &[LIFECYCLE],
         ringwood_flags: &ringwood_flags,
+        ingester_flags: &[BALANCE_SOON],
         querier_flags: &[LIFECYCLE, NO_RESULTS_CACHE],
         has_tls: true,
         is_like_chart: true,
@@ -75,6 +88,7 @@ pub(crate) async fn run(programs: &Programs, flags: &Flags) -> anyhow::Result<()
     let [of_prometheus, of_centre] = configurations.each_ref().map(|configuration| format!("{configuration:#}"));
     let mut ringwood =
         System::start(programs, Layout::Cluster(roles.leak()), Setup { configuration: &of_centre, ..setup }).await?;
+    let first_gateway = ringwood.servers.len();
     let mut gateways = Vec::new();
     for number in 0..GATEWAYS {
         gateways.push(ringwood.add_gateway(number, &[]).await?);
@@ -88,11 +102,23 @@ pub(crate) async fn run(programs: &Programs, flags: &Flags) -> anyhow::Result<()
         System::start(programs, Layout::Prometheus, Setup { configuration: &of_prometheus, ..setup }).await?;
     let systems = [prometheus, ringwood];
 
+    let servers = &systems[1].servers;
+    let first_ingester = flags.queriers.into();
+    let mut comparison = Comparison {
+        systems: &systems,
+        roles: [
+            ("queriers", 0..first_ingester),
+            ("ingesters", first_ingester..first_gateway),
+            ("gateways", first_gateway..first_edge),
+            ("edges", first_edge..servers.len()),
+        ],
+        from_edges: Traffic::new(servers[first_edge..].iter().map(|it| it.process.id()).collect(), gateways),
+    };
+    let seconds = u64::from(flags.intervals) * interval;
+    let interval = Duration::from_secs(interval);
     let table = Table::new(&format!("{} sites", flags.sites), &["Prometheus", "Ringwood", "ratio"]);
-    let servers = &systems[1].servers[first_edge..];
-    let mut edges =
-        Edges { servers, traffic: Traffic::new(servers.iter().map(|it| it.process.id()).collect(), gateways) };
-    measure("scraping", flags, &systems, &mut edges, &table).await?;
+    wait_until_sites_stay(&systems[1], interval).await?;
+    comparison.measure("scraping", seconds, &table).await?;
     let series = systems[1].client().number("sum(scrape_samples_post_metric_relabeling)").await?;
     table.row("scraped series", [String::new(), series.to_string()]);
     let rules = Rules::load()?;
@@ -102,8 +128,15 @@ pub(crate) async fn run(programs: &Programs, flags: &Flags) -> anyhow::Result<()
             system.servers[at].reload(&format!("{configuration:#}")).await?;
         }
     }
-    measure("with rules", flags, &systems, &mut edges, &table).await?;
-    table.row("fullest ingester, multiple of the mean", [String::new(), format!("{:.2}", fullest(&systems[1]).await?)]);
+    // The first evaluations of rules define their series.
+    Clock::system().sleep(3 * interval + Duration::from_secs(5)).await;
+    comparison.measure("with rules", seconds, &table).await?;
+    let held = series_of_ingesters(&systems[1]).await?;
+    let in_all: f64 = held.iter().sum();
+    let fullest = held.iter().copied().fold(0.0, f64::max) * held.len() as f64 / in_all;
+    // Beside the replicas, this counts the copies that moved sites have left in their former shards.
+    table.row("series in all ingesters", [String::new(), in_all.to_string()]);
+    table.row("fullest ingester, multiple of the mean", [String::new(), format!("{fullest:.2}")]);
     compare_queries(&systems, &table).await
 }
 
@@ -134,49 +167,74 @@ fn compare(table: &Table, name: &str, [base, own]: [f64; 2]) {
     table.row(name, [format!("{base:.1}"), format!("{own:.1}"), format!("{:.2}", own / base)]);
 }
 
-/// Waits for the steady state, and measures some intervals.
-async fn measure(
-    phase: &str,
-    flags: &Flags,
-    systems: &[System<'_>; 2],
-    edges: &mut Edges<'_>,
-    table: &Table,
-) -> anyhow::Result<()> {
+/// Waits until the sites of a new fleet have stopped moving to other slots. A site that has moved sends all its labels again, so
+/// a measurement before that time would depend on how many moves happen to fall into it.
+async fn wait_until_sites_stay(ringwood: &System<'_>, interval: Duration) -> anyhow::Result<()> {
     let clock = Clock::system();
-    let interval = Duration::from_secs(flags.workload.interval);
-    clock.sleep(3 * interval + Duration::from_secs(5)).await;
-    let mut read = || {
-        let of_edges = edges.servers.iter().map(Server::cpu_ms).sum::<anyhow::Result<f64>>()?;
-        let [between_zones, sent] = [bytes_between_zones(&systems[1].zones)?, edges.traffic.poll()?];
-        anyhow::Ok([systems[0].cpu_ms()?, systems[1].cpu_ms()?, of_edges, between_zones as f64, sent as f64])
-    };
-    let before = read()?;
-    let length = flags.intervals * interval;
-    clock.sleep(length).await;
-    let after = read()?;
-    let [base, own, of_edges, between_zones, sent] =
-        std::array::from_fn(|at| (after[at] - before[at]) / length.as_secs_f64());
-    compare(table, &format!("{phase}, millicores"), [base, own]);
-    let alone = |name: &str, value: f64| table.row(&format!("{phase}, {name}"), [String::new(), format!("{value:.0}")]);
-    alone("millicores of the edges", of_edges);
-    alone("kB/s between zones", between_zones / 1e3);
-    alone("kB/s from the edges", sent / 1e3);
-    let memory = [systems[0].bytes(Memory::Anonymous)?, systems[1].bytes(Memory::Anonymous)?];
-    compare(table, &format!("{phase}, anonymous MiB"), memory.map(|bytes| bytes / MIB));
-    let targets = [systems[0].client().number("sum(up)").await?, systems[1].client().number("sum(up)").await?];
-    ensure!(targets[0] > 0.0 && targets[0] == targets[1], "{phase}: the systems have {targets:?} targets that are up");
+    let start = clock.now();
+    let (mut moves, mut last_move_at) = (0, start);
+    // A site has all its series only after an interval, and sends its first full rows in the intervals after a move.
+    while clock.now() - last_move_at < (LONGEST_PAUSE_BETWEEN_MOVES + interval).max(3 * interval) {
+        ensure!(last_move_at - start < SETTLING_LIMIT, "sites still move {SETTLING_LIMIT:?} after the start");
+        clock.sleep(Duration::from_secs(5)).await;
+        let ordered = moves_ordered(ringwood).await?;
+        if ordered != moves {
+            (moves, last_move_at) = (ordered, clock.now());
+        }
+    }
     Ok(())
 }
 
-/// The series of the ingester that has the most, as a multiple of the mean.
-async fn fullest(ringwood: &System<'_>) -> anyhow::Result<f64> {
+/// How often meta has moved slots or sites since the start.
+async fn moves_ordered(ringwood: &System<'_>) -> anyhow::Result<u64> {
+    let status = ringwood.client().cluster_status().await?;
+    status["slotMovesOrdered"].as_u64().context("the status lacks the number of moves")
+}
+
+impl Comparison<'_> {
+    /// Measures both systems for some seconds, and prints the rows of this phase.
+    async fn measure(&mut self, phase: &str, seconds: u64, table: &Table) -> anyhow::Result<()> {
+        let [prometheus, ringwood] = self.systems;
+        let mut sent_bytes = || anyhow::Ok([bytes_between_zones(&ringwood.zones)?, self.from_edges.poll()?]);
+        let moves_before = moves_ordered(ringwood).await?;
+        let sent_before = sent_bytes()?;
+        let mut meters = [Meter::start(prometheus, None)?, Meter::start(ringwood, None)?];
+        sample_for(seconds, &mut meters).await?;
+        let sent_after = sent_bytes()?;
+        let moves = moves_ordered(ringwood).await? - moves_before;
+
+        let alone = |name: &str, value: String| table.row(&format!("{phase}, {name}"), [String::new(), value]);
+        let by_role = |unit: &str, of: &dyn Fn(&Meter<'_>, Range<usize>) -> f64| {
+            let totals = [0, 1].map(|at| of(&meters[at], 0..self.systems[at].servers.len()));
+            compare(table, &format!("{phase}, {unit}"), totals);
+            for (role, processes) in &self.roles {
+                table.row(&format!("- {role}"), [String::new(), format!("{:.1}", of(&meters[1], processes.clone()))]);
+            }
+        };
+        by_role("millicores", &|meter, processes| meter.millicores(processes));
+        by_role("anonymous MiB", &|meter, processes| meter.mebibytes(processes));
+        for (at, name) in ["kB/s between zones", "kB/s from the edges"].into_iter().enumerate() {
+            let bytes = sent_after[at] as f64 - sent_before[at] as f64;
+            alone(name, format!("{:.0}", bytes / 1e3 / seconds as f64));
+        }
+        alone("moves of sites", moves.to_string());
+        let targets = [prometheus.client().number("sum(up)").await?, ringwood.client().number("sum(up)").await?];
+        ensure!(
+            targets[0] > 0.0 && targets[0] == targets[1],
+            "{phase}: the systems have {targets:?} targets that are up"
+        );
+        Ok(())
+    }
+}
+
+/// The number of series in all replicas of each ingester.
+async fn series_of_ingesters(ringwood: &System<'_>) -> anyhow::Result<Vec<f64>> {
     let status = ringwood.client().cluster_status().await?;
     let of_node = |node: &Value| {
         node["replicas"].as_array()?.iter().map(|replica| replica["series"].as_f64()).sum::<Option<f64>>()
     };
     let series: Option<Vec<f64>> = status["nodes"].as_array().and_then(|nodes| nodes.iter().map(of_node).collect());
-    let series = series.context("the status lacks the series of a replica")?;
-    Ok(series.iter().copied().fold(0.0, f64::max) * series.len() as f64 / series.iter().sum::<f64>())
+    series.context("the status lacks the series of a replica")
 }
 
 async fn compare_queries(systems: &[System<'_>; 2], table: &Table) -> anyhow::Result<()> {

@@ -1,5 +1,6 @@
 //! Measures the CPU time, memory and traffic of all processes for a period.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use stdx::Clock;
@@ -30,7 +31,7 @@ struct Usage {
 }
 
 /// Measures one system.
-struct Meter<'a> {
+pub(super) struct Meter<'a> {
     system: &'a System<'a>,
     start_cpu_ms: Vec<f64>,
     processes: Vec<Usage>,
@@ -45,21 +46,11 @@ pub(super) async fn measure(
     systems: &Systems<'_>,
     report: &mut Report,
 ) -> anyhow::Result<Period> {
-    let clock = Clock::system();
-    let start = clock.now();
     let meters = systems.all.iter().map(|system| Meter::start(system, systems.traffic(system)));
     let mut meters = meters.collect::<anyhow::Result<Vec<_>>>()?;
     let sent_before = poll_traffic(&mut meters)?;
-    for second in 1..=seconds {
-        clock.sleep_until(start + Duration::from_secs(second)).await;
-        for meter in &mut meters {
-            meter.sample(clock.now() - start)?;
-        }
-        if second.is_multiple_of(TRAFFIC_SECONDS) && second < seconds {
-            poll_traffic(&mut meters)?;
-        }
-    }
-    let end_ms = clock.wall_ms();
+    sample_for(seconds, &mut meters).await?;
+    let end_ms = Clock::system().wall_ms();
     let sent_after = poll_traffic(&mut meters)?;
 
     let table = Table::new(&format!("{name}, {seconds} s"), &["millicores", "mean MiB", "peak MiB", "MiB at the end"]);
@@ -74,15 +65,41 @@ pub(super) async fn measure(
     Ok(Period { name, seconds, end_ms, sent_bytes })
 }
 
+/// Reads the usage of all processes once in each second. The meters must have been started just before.
+pub(super) async fn sample_for(seconds: u64, meters: &mut [Meter<'_>]) -> anyhow::Result<()> {
+    let clock = Clock::system();
+    let start = clock.now();
+    for second in 1..=seconds {
+        clock.sleep_until(start + Duration::from_secs(second)).await;
+        for meter in &mut *meters {
+            meter.sample(clock.now() - start)?;
+        }
+        if second.is_multiple_of(TRAFFIC_SECONDS) && second < seconds {
+            poll_traffic(meters)?;
+        }
+    }
+    Ok(())
+}
+
 fn poll_traffic(meters: &mut [Meter<'_>]) -> anyhow::Result<Vec<Option<u64>>> {
     meters.iter_mut().map(|meter| meter.traffic.as_mut().map(Traffic::poll).transpose()).collect()
 }
 
 impl<'a> Meter<'a> {
-    fn start(system: &'a System<'a>, traffic: Option<Traffic>) -> anyhow::Result<Self> {
+    pub(super) fn start(system: &'a System<'a>, traffic: Option<Traffic>) -> anyhow::Result<Self> {
         let start_cpu_ms = system.servers.iter().map(Server::cpu_ms).collect::<anyhow::Result<_>>()?;
         let processes = system.servers.iter().map(|_| Usage::default()).collect();
         Ok(Self { system, start_cpu_ms, processes, total: Usage::default(), traffic })
+    }
+
+    /// The CPU use of the processes at some positions in [`System::servers`].
+    pub(super) fn millicores(&self, processes: Range<usize>) -> f64 {
+        self.processes[processes].iter().map(|usage| usage.millicores).sum()
+    }
+
+    /// The memory of the processes at some positions in [`System::servers`], at the end of the period.
+    pub(super) fn mebibytes(&self, processes: Range<usize>) -> f64 {
+        self.processes[processes].iter().map(Usage::at_end).sum()
     }
 
     fn sample(&mut self, elapsed: Duration) -> anyhow::Result<()> {
