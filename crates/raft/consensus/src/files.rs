@@ -82,9 +82,19 @@ impl SnapshotFolder {
         self.sweep(&manifest)
     }
 
-    /// Removes the folder with everything in it.
-    pub(crate) fn remove(&self) -> io::Result<()> {
-        self.disk.remove_folder(&self.path)
+    /// Removes the folder with everything in it. A power loss may bring back some files, but never the manifest.
+    ///
+    /// The replica may be added again soon afterwards. A manifest that came back then would name files that are gone, and the new
+    /// replica could never be opened.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn remove(&self) -> io::Result<()> {
+        self.disk.remove(&self.path.join(MANIFEST))?;
+        match self.disk.sync_folder(&self.path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            synced => synced.and_then(|()| self.disk.remove_folder(&self.path)),
+        }
     }
 
     /// The manifest of the current snapshot, if there is one.

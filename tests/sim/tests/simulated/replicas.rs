@@ -1,12 +1,15 @@
 //! Nodes remove the replicas that their shards no longer have.
 
+use std::path::Path;
 use std::time::Duration;
 
 use cluster_state::ClusterParams;
+use consensus::SnapshotFolder;
 use model::ShardId;
 use proto::meta::place_request::Order;
 use proto::meta::{MoveReplica, RecoverShard};
-use sim::{Line, Node, Outsider, World, virtual_clock};
+use sim::{Line, Node, Outsider, SimDisk, World, virtual_clock};
+use stdx::Rng;
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
 const SHARD: ShardId = ShardId(1);
@@ -65,4 +68,22 @@ async fn a_shard_that_is_lost_during_a_move_is_recreated_without_the_joining_rep
     wait_until("the joining replica is removed", async || !nodes.iter().any(has_entries)).await;
     wait_until("the order is accepted", async || recreate().await.is_ok()).await;
     wait_until("the shard exists again", async || nodes.iter().any(has_entries)).await;
+}
+
+#[test]
+fn a_power_loss_does_not_bring_back_the_manifest_of_a_removed_replica() {
+    let path = Path::new("shards/1");
+    for seed in 0..64 {
+        let hardware = SimDisk::new(Rng::from_seed(seed));
+        let disk = hardware.open();
+        for name in ["open.head", "MANIFEST"] {
+            disk.write_atomic(&path.join(name), &[b"old"]).unwrap();
+        }
+        SnapshotFolder::new(disk.clone(), path.to_owned()).remove().unwrap();
+        // The replica is added again, and begins to receive a snapshot.
+        disk.create_folders(path).unwrap();
+        hardware.power_off();
+        let names = hardware.open().list(path).unwrap();
+        assert!(!names.iter().any(|name| name == "MANIFEST"), "seed {seed}: {names:?}");
+    }
 }

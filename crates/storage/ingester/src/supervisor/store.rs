@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use consensus::SnapshotFolder;
 use model::{NodeId, ShardId};
 use raftlog::remove_group;
 use ring::ShardMap;
@@ -72,8 +73,8 @@ impl ReplicaStore {
     pub(super) async fn remove(&self, id: ShardId) -> io::Result<()> {
         remove_group(&*self.replicas.group_env().log, id.0).await?;
         let disk = self.replicas.group_env().disk.clone();
-        let folder = self.folder.join(id.to_string());
-        self.replicas.group_env().saving.run(move || disk.remove_folder(&folder)).await?;
+        let folder = SnapshotFolder::new(disk, self.folder.join(id.to_string()));
+        self.replicas.group_env().saving.run(move || folder.remove()).await?;
         self.replicas.damage().forget(id);
         Ok(())
     }
@@ -130,7 +131,7 @@ impl ReplicaStore {
             for entry in disk.entries(&folder)?.into_iter().filter(|entry| entry.is_folder) {
                 let Ok(shard) = entry.name.parse::<u32>() else { continue };
                 if log.state(shard)?.is_removed() {
-                    disk.remove_folder(&folder.join(&entry.name))?;
+                    SnapshotFolder::new(disk.clone(), folder.join(&entry.name)).remove()?;
                 }
             }
             Ok(())
