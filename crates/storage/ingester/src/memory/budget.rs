@@ -421,8 +421,13 @@ impl State {
         let adopted_bytes = self.adopted_bytes + adopted_series * self.series_bytes();
         // The first copy of a moved series may be on another node, so this node does not learn when that copy is dropped. The
         // allowance for moved series therefore ends as the heads leave the reserve.
-        self.adopted_bytes = adopted_bytes.min(self.own_fill().in_reserve_bytes());
-        (self.split_off_bytes() + self.adopted_bytes).max(self.former_copied_bytes)
+        let fill = self.own_fill();
+        self.adopted_bytes = adopted_bytes.min(fill.in_reserve_bytes());
+        // The file of the pressure lags by some seconds, and a snapshot does not say which series have moved here meanwhile. Only such
+        // copies can fill the reserve that quickly, because a culprit is refused there.
+        let unsaved_bytes = if self.former_bytes > 0 { fill.needed_bytes - self.former_bytes } else { 0 };
+        let restored_bytes = self.former_copied_bytes + unsaved_bytes.min(fill.in_reserve_bytes());
+        (self.split_off_bytes() + self.adopted_bytes).max(restored_bytes)
     }
 
     fn room(&mut self, nodes: &[NodeId], now: Instant) -> Room {

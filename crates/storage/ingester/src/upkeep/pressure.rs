@@ -19,7 +19,8 @@ pub(crate) async fn watch(replicas: Arc<Replicas>, mut file: PressureFile) {
         let room = memory.budget.least_room();
         let is_pressed = room.fill.free_bytes(Line::Pressure) == 0 || memory.budget.lacks(Resource::Memory);
         let mut tracker = memory.tracker.clone().lock_owned().await;
-        tracker.follow_neighbours(&memory.budget.culprits_of_neighbours());
+        let of_neighbours = memory.budget.culprits_of_neighbours();
+        tracker.follow_neighbours(&of_neighbours);
         if tracker.is_calm() && !is_pressed {
             if file.saved().is_none() {
                 continue;
@@ -37,7 +38,8 @@ pub(crate) async fn watch(replicas: Arc<Replicas>, mut file: PressureFile) {
         }
         let fill = memory.budget.own_fill();
         let culprits = memory.reports.pressure().culprits;
-        let is_worth_saving = is_pressed || !culprits.is_empty();
+        // After an early drop, the culprit of a neighbour can fill these heads again before the next count.
+        let is_worth_saving = is_pressed || !culprits.is_empty() || !of_neighbours.is_empty();
         let pressure = HeadPressure {
             needed_bytes: fill.needed_bytes,
             limit_bytes: fill.limit_bytes,

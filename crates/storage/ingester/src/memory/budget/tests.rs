@@ -126,6 +126,24 @@ async fn moved_series_leave_the_reserve_to_others_until_the_heads_have_left_it()
 }
 
 #[tokio::test]
+async fn series_that_have_moved_here_just_before_a_restart_leave_the_reserve_to_others() {
+    let usable_after_restart = |saved_series, loaded_series| {
+        let (budget, series) = budget(saved_series);
+        let usable = || budget.room(&[]).usable_bytes(Line::Limit) / SERIES_BYTES;
+        series.all.store(loaded_series, Ordering::Relaxed);
+        let while_loading = usable();
+        budget.forget_former_heads();
+        assert_eq!(usable(), while_loading);
+        series.all.fetch_add(30, Ordering::Relaxed);
+        [while_loading, usable()]
+    };
+    assert_eq!(usable_after_restart(600, 1200), [100, 70]);
+    assert_eq!(usable_after_restart(960, 1200), [40, 10], "other senders had used a part of the reserve");
+    assert_eq!(usable_after_restart(1000, 1000), [0, 0], "a restart alone makes no room");
+    assert_eq!(usable_after_restart(0, 1000), [0, 0], "the heads were under no pressure before");
+}
+
+#[tokio::test]
 async fn the_copies_of_split_series_on_a_neighbour_leave_the_reserve_to_others() {
     let (budget, series) = budget(0);
     let [needed_bytes, limit_bytes, copied_bytes] = [1300, 1000, 400].map(|series| series * SERIES_BYTES);
