@@ -16,6 +16,8 @@ pub(super) struct Drops {
     scrapes: BTreeMap<i64, RangeInclusive<usize>>,
     /// The time in ms before which data were dropped, by the position of that entry.
     dropped_before: BTreeMap<usize, i64>,
+    /// The same for early drops, which forget only the series that have ended.
+    dropped_early_before: BTreeMap<usize, i64>,
 }
 
 /// A sample that a shard has stored.
@@ -24,6 +26,8 @@ pub(super) struct Stored {
     pub(super) time_ms: i64,
     /// The time of the scrape that had it.
     pub(super) scrape_ms: i64,
+    /// The time of the first scrape since then whose page lacked the series. For a staleness marker, that is its own scrape.
+    pub(super) missing_since_ms: Option<i64>,
 }
 
 impl Drops {
@@ -44,16 +48,22 @@ impl Drops {
                 && shards.contains(shard)
             {
                 drops.dropped_before.insert(position, shipped.drop_before_ms);
+                drops.dropped_early_before.extend(shipped.early.as_ref().map(|early| (position, early.before_ms)));
             }
         }
         drops
     }
 
-    /// Whether a shard has dropped the window of a sample after it was stored, and before a scrape arrived.
+    /// Whether a shard has dropped a sample after the sample was stored, and before a scrape arrived.
+    ///
+    /// An early drop counts only after a page has lacked the series, because all other series must remember their newest sample.
     pub(super) fn has_dropped(&self, sample: Stored, scrape_ms: i64) -> bool {
-        let stored = *self.scrapes[&sample.scrape_ms].start();
         let arrived = *self.scrapes[&scrape_ms].end();
-        let mut between = self.dropped_before.range(stored..arrived.max(stored));
-        between.any(|(_, before_ms)| sample.time_ms < *before_ms)
+        let is_dropped_after = |drops: &BTreeMap<usize, i64>, earlier_scrape_ms: i64| {
+            let logged = *self.scrapes[&earlier_scrape_ms].start();
+            drops.range(logged..arrived.max(logged)).any(|(_, before_ms)| sample.time_ms < *before_ms)
+        };
+        is_dropped_after(&self.dropped_before, sample.scrape_ms)
+            || sample.missing_since_ms.is_some_and(|since_ms| is_dropped_after(&self.dropped_early_before, since_ms))
     }
 }

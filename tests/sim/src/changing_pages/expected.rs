@@ -70,13 +70,17 @@ impl<'a> Model<'a> {
             let before = std::mem::take(&mut alive);
             for line in &pages[number] {
                 let time_ms = line.time_ms.unwrap_or(scrape_ms);
-                self.append(&line.series, Stored { time_ms, scrape_ms }, Some(line.value));
+                self.append(&line.series, Stored { time_ms, scrape_ms, missing_since_ms: None }, Some(line.value));
                 if tracks_staleness || line.time_ms.is_none() {
                     alive.insert(&line.series);
                 }
             }
             for series in before.difference(&alive) {
-                self.append(series, Stored { time_ms: scrape_ms, scrape_ms }, None);
+                self.append(series, Stored { time_ms: scrape_ms, scrape_ms, missing_since_ms: None }, None);
+            }
+            let on_page: BTreeSet<&str> = pages[number].iter().map(|line| line.series.as_str()).collect();
+            for (_, newest) in self.newest.iter_mut().filter(|(series, _)| !on_page.contains(*series)) {
+                newest.missing_since_ms.get_or_insert(scrape_ms);
             }
         }
     }
@@ -84,7 +88,7 @@ impl<'a> Model<'a> {
     /// A sample or a marker must be stored if it is the newest of its series. It may also be stored if the shard has dropped the
     /// newer ones before it arrived.
     fn append(&mut self, series: &'a str, sample: Stored, value: Option<f64>) {
-        let Stored { time_ms, scrape_ms } = sample;
+        let Stored { time_ms, scrape_ms, .. } = sample;
         let samples = self.stored.entry(series.to_owned()).or_default();
         if samples.last_key_value().is_some_and(|(last_ms, _)| *last_ms >= time_ms) {
             let newest = self.newest[series];
@@ -128,7 +132,7 @@ mod tests {
     use model::ShardId;
     use proto::entry::entry::Entry as Command;
     use proto::entry::record::Record as Body;
-    use proto::entry::{Batch, Record, Scrape, Shipped};
+    use proto::entry::{Batch, EarlyDrop, Record, Scrape, Shipped};
 
     use super::*;
 
@@ -142,16 +146,30 @@ mod tests {
         (ShardId(shard), Command::Shipped(Shipped { drop_before_ms, ..Shipped::default() }))
     }
 
-    /// Whether an answer may have the sample of 80 ms, which was scraped after that of 90 ms.
-    fn allows_out_of_order(commands: &[(ShardId, Command)]) -> bool {
-        let page = |number: f64, time_ms| {
-            let timed = Line { series: "timed".to_owned(), value: 7.0, time_ms: Some(time_ms) };
-            vec![Line { series: NUMBER.to_owned(), value: number, time_ms: None }, timed]
+    fn dropped_early(before_ms: i64) -> (ShardId, Command) {
+        let early = Some(EarlyDrop { before_ms, ..EarlyDrop::default() });
+        (ShardId(1), Command::Shipped(Shipped { early, ..Shipped::default() }))
+    }
+
+    /// Whether an answer may have the samples of 80 ms and 90 ms of one series.
+    ///
+    /// The pages are scraped at 100 ms, 200 ms and so on. `times_ms` has the timestamp of the series on each page, or `None` for a
+    /// page that lacks the series.
+    fn allows_both_samples(times_ms: &[Option<i64>], commands: &[(ShardId, Command)]) -> bool {
+        let page = |(number, time_ms): (i32, &Option<i64>)| {
+            let timed = time_ms.map(|_| Line { series: "timed".to_owned(), value: 7.0, time_ms: *time_ms });
+            [Line { series: NUMBER.to_owned(), value: number.into(), time_ms: None }].into_iter().chain(timed).collect()
         };
-        let numbers = [(100, Some(0.0)), (200, Some(1.0))].into();
+        let pages: Vec<Vec<Line>> = (0..).zip(times_ms).map(page).collect();
+        let numbers = (1..).zip(&pages).map(|(tick, page)| (100 * tick, Some(page[0].value))).collect();
         let timed = [(80, Some(7.0)), (90, Some(7.0))].into();
         let read = [(NUMBER.to_owned(), numbers), ("timed".to_owned(), timed)].into();
-        check_complete(&[page(0.0, 90), page(1.0, 80)], false, &read, &Drops::of_ring("ring", commands)).is_ok()
+        check_complete(&pages, false, &read, &Drops::of_ring("ring", commands)).is_ok()
+    }
+
+    /// Whether an answer may have the sample of 80 ms, which was scraped directly after the sample of 90 ms.
+    fn allows_out_of_order(commands: &[(ShardId, Command)]) -> bool {
+        allows_both_samples(&[Some(90), Some(80)], commands)
     }
 
     #[test]
@@ -161,5 +179,18 @@ mod tests {
         assert!(!allows_out_of_order(&[scraped(100), dropped(2, 91), scraped(200)]), "another shard drops");
         assert!(!allows_out_of_order(&[dropped(1, 91), scraped(100), scraped(200)]), "both arrive after the drop");
         assert!(!allows_out_of_order(&[scraped(100), scraped(200), dropped(1, 91)]), "both arrive before the drop");
+    }
+
+    #[test]
+    fn an_early_drop_excuses_only_a_series_that_had_left_its_page() {
+        let (returning, staying) = ([Some(90), None, Some(80)], [Some(90), Some(90), Some(80)]);
+        let dropping = [scraped(100), scraped(200), dropped_early(91), scraped(300)];
+        assert!(allows_both_samples(&returning, &dropping));
+        assert!(!allows_both_samples(&staying, &dropping), "the series is on every page");
+
+        let allows = |commands: [_; 4]| allows_both_samples(&returning, &commands);
+        assert!(!allows([scraped(100), dropped_early(91), scraped(200), scraped(300)]), "the series leaves later");
+        assert!(!allows([scraped(100), scraped(200), scraped(300), dropped_early(91)]), "the series returns earlier");
+        assert!(!allows([scraped(100), scraped(200), dropped_early(90), scraped(300)]), "the newer sample is kept");
     }
 }
