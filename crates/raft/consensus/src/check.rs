@@ -89,11 +89,11 @@ impl<S> SnapshotCheck<S> {
     }
 }
 
-/// Separates damage from disk failures. A missing file counts as damage.
+/// Separates damage from disk failures.
 fn damaged<T>(read: io::Result<T>) -> io::Result<io::Result<T>> {
     match read {
         Ok(read) => Ok(Ok(read)),
-        Err(error) if matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::NotFound) => Ok(Err(error)),
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => Ok(Err(error)),
         Err(error) => Err(error),
     }
 }

@@ -201,9 +201,12 @@ impl SnapshotFolder {
             .is_ok_and(|bytes| bytes.len() as u64 == file.size_bytes)
     }
 
-    /// The bytes of a file, mapped.
+    /// The bytes of a file, mapped. A file that is missing or has another size is damaged (`InvalidData`).
     pub(crate) fn map(&self, file: &raft::SnapshotFile) -> io::Result<Bytes> {
-        let bytes = self.disk.map(&self.path_of(&file.name)?)?;
+        let bytes = self.disk.map(&self.path_of(&file.name)?).map_err(|error| match error.kind() {
+            io::ErrorKind::NotFound => io::Error::new(io::ErrorKind::InvalidData, format!("{} is missing", file.name)),
+            _ => error,
+        })?;
         if bytes.len() as u64 != file.size_bytes {
             let text = format!("{} has {} bytes instead of {}", file.name, bytes.len(), file.size_bytes);
             return Err(io::Error::new(io::ErrorKind::InvalidData, text));
@@ -333,7 +336,7 @@ impl<'a> SnapshotReader<'a> {
     /// when a part is read.
     ///
     /// # Errors
-    /// If the disk fails, or (`InvalidData`) the file has another size.
+    /// If the disk fails, or (`InvalidData`) the file is missing or has another size.
     pub fn map(&self, file: &raft::SnapshotFile) -> io::Result<Bytes> {
         self.folder.map(file)
     }
@@ -341,7 +344,7 @@ impl<'a> SnapshotReader<'a> {
     /// The bytes of a file, verified against their hash.
     ///
     /// # Errors
-    /// If the disk fails, or (`InvalidData`) the file is damaged.
+    /// If the disk fails, or (`InvalidData`) the file is missing or damaged.
     pub fn read(&self, file: &raft::SnapshotFile) -> io::Result<Bytes> {
         let bytes = self.folder.map(file)?;
         if hash_of(&[&bytes]).to_be_bytes()[..] != file.hash[..] {

@@ -130,6 +130,14 @@ impl RaftGroup {
             _ => GroupError::Io(id, error),
         })?;
         let shared = machine.0.clone();
+        let (snapshot_count, purged_count) = (shared.state.lock().await.applied_count(), log.purged_count());
+        if snapshot_count < purged_count {
+            let what = format!(
+                "its file MANIFEST is missing or outdated, because the log begins at entry {purged_count} and the snapshot has \
+                 {snapshot_count} entries"
+            );
+            return Err(GroupError::Damaged(id, what));
+        }
         let fatal = |error: String| GroupError::Fatal(id, error);
         let promise = RejoinGuard::new(log.promised());
         let mut config = env.timing.to_openraft();

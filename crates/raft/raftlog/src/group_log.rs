@@ -107,6 +107,11 @@ impl GroupLog {
         true
     }
 
+    /// How many entries were removed from the beginning of the log, because a snapshot has them.
+    pub fn purged_count(&self) -> u64 {
+        self.state.lock().purged.map_or(0, |purged| purged.index() + 1)
+    }
+
     /// The last entry that this node had acknowledged when the group was removed from it; `None` if the log has it again.
     pub fn promised(&self) -> Option<LogId> {
         let state = self.state.lock();

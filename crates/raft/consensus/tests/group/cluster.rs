@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::num::NonZeroU64;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use consensus::{
-    AppendStream, Duplex, Group, GroupEnv, Groups, LOG_TAIL, Network, RaftRole, SnapshotReader, SnapshotStream,
-    SnapshotWriter, StateMachine, Timing, TooNew, Unreachable,
+    AppendStream, Duplex, Group, GroupEnv, GroupError, Groups, LOG_TAIL, Network, RaftRole, SnapshotReader,
+    SnapshotStream, SnapshotWriter, StateMachine, Timing, TooNew, Unreachable,
 };
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
@@ -192,6 +192,16 @@ pub(crate) async fn open_replica(
     log: Arc<dyn LogDevice>,
     adjust: impl FnOnce(&mut GroupEnv),
 ) -> Group<Words> {
+    try_open_replica(wires, node, folder, log, adjust).await.unwrap()
+}
+
+async fn try_open_replica(
+    wires: &Arc<Wires>,
+    node: NodeId,
+    folder: PathBuf,
+    log: Arc<dyn LogDevice>,
+    adjust: impl FnOnce(&mut GroupEnv),
+) -> Result<Group<Words>, GroupError> {
     let tasks = Tasks::new();
     let network = network(node, wires);
     let groups = Groups::new(Clock::system());
@@ -210,7 +220,7 @@ pub(crate) async fn open_replica(
         receiving: Throttle::new(Clock::system(), *wires.bytes_per_second.lock()),
     };
     adjust(&mut env);
-    let group = Group::open(SHARD, Words::default(), folder, env).await.unwrap();
+    let group = Group::open(SHARD, Words::default(), folder, env).await?;
     groups.insert(&group);
     let paced = groups.clone();
     tasks.spawn_until_stopped("raft-pace", async move { paced.pace(Timing::default().heartbeat).await });
@@ -220,7 +230,7 @@ pub(crate) async fn open_replica(
         speaking.send_heartbeats(node, network, &spawner).await
     });
     wires.nodes.lock().insert(node, groups);
-    group
+    Ok(group)
 }
 
 /// A node. Log and folder survive a restart.
@@ -274,6 +284,15 @@ impl Cluster {
         let log = self.nodes[at].log.clone();
         let folder = self.nodes[at].folder.clone();
         self.nodes[at].group = self.open(id, log, folder).await;
+    }
+
+    /// Stops a node, changes the folder of its snapshots, and returns why the node can't open its replica afterwards.
+    pub(crate) async fn error_after(&self, id: NodeId, change: impl FnOnce(&Path)) -> GroupError {
+        let Node { log, folder, group, .. } = self.node(id);
+        group.shutdown().await;
+        change(folder);
+        let opened = try_open_replica(&self.wires, id, folder.clone(), log.clone(), |_| {}).await;
+        opened.map(drop).unwrap_err()
     }
 
     /// Removes the group from a node, and opens it there again.

@@ -7,6 +7,7 @@ mod coalesced_heartbeats;
 mod gate;
 mod lagging;
 mod long_links;
+mod lost_files;
 mod overlaps;
 mod raft_over_grpc;
 mod slow_disks;
