@@ -54,12 +54,18 @@ pub(crate) struct Flags {
     flag: Vec<String>,
 }
 
+/// The processes of Ringwood that share a row of the table.
+struct Role {
+    name: &'static str,
+    /// The positions of the processes among Ringwood's servers.
+    servers: Range<usize>,
+}
+
 /// The systems that are compared, and what is measured of Ringwood alone.
 struct Comparison<'a> {
     /// Prometheus and Ringwood.
     systems: &'a [System<'a>; 2],
-    /// The name of each role, and the positions of its processes among Ringwood's servers.
-    roles: [(&'static str, Range<usize>); 4],
+    roles: [Role; 4],
     /// What the scrapers of all sites send to the gateways.
     from_edges: Traffic,
 }
@@ -107,10 +113,10 @@ pub(crate) async fn run(programs: &Programs, flags: &Flags) -> anyhow::Result<()
     let mut comparison = Comparison {
         systems: &systems,
         roles: [
-            ("queriers", 0..first_ingester),
-            ("ingesters", first_ingester..first_gateway),
-            ("gateways", first_gateway..first_edge),
-            ("edges", first_edge..servers.len()),
+            Role { name: "queriers", servers: 0..first_ingester },
+            Role { name: "ingesters", servers: first_ingester..first_gateway },
+            Role { name: "gateways", servers: first_gateway..first_edge },
+            Role { name: "edges", servers: first_edge..servers.len() },
         ],
         from_edges: Traffic::new(servers[first_edge..].iter().map(|it| it.process.id()).collect(), gateways),
     };
@@ -207,8 +213,8 @@ impl Comparison<'_> {
         let by_role = |unit: &str, of: &dyn Fn(&Meter<'_>, Range<usize>) -> f64| {
             let totals = [0, 1].map(|at| of(&meters[at], 0..self.systems[at].servers.len()));
             compare(table, &format!("{phase}, {unit}"), totals);
-            for (role, processes) in &self.roles {
-                table.row(&format!("- {role}"), [String::new(), format!("{:.1}", of(&meters[1], processes.clone()))]);
+            for Role { name, servers } in &self.roles {
+                table.row(&format!("- {name}"), [String::new(), format!("{:.1}", of(&meters[1], servers.clone()))]);
             }
         };
         by_role("millicores", &|meter, processes| meter.millicores(processes));
