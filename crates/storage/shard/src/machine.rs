@@ -40,6 +40,8 @@ pub struct SeriesCounts {
     pub split_off: AtomicU64,
     /// The series that have moved here from other shards since a reader has last reset this number. [`Self::all`] has them already.
     pub adopted: AtomicU64,
+    /// See [`Head::last_handover`]. Unlike [`Self::adopted`], this number is also known for the series of a snapshot.
+    pub last_handover: AtomicU64,
 }
 
 /// The state as of an entry that requested a digest.
@@ -93,6 +95,7 @@ impl ShardMachine {
     fn count_series(&self) {
         self.counts.all.store(self.head.series_count(), Ordering::Relaxed);
         self.counts.split_off.store(self.head.split_off_series(), Ordering::Relaxed);
+        self.counts.last_handover.store(self.head.last_handover(), Ordering::Relaxed);
     }
 
     fn command(&mut self, log_index: u64, command: &Command) -> Vec<entry::RecordAnswer> {

@@ -16,6 +16,11 @@ use crate::handover::export;
 use crate::handover::export::SlotExport;
 
 impl Head {
+    /// The highest number of a move, a change of sites or a resize in which the head has handed series over or taken some.
+    pub fn last_handover(&self) -> u64 {
+        self.fences.last_handover()
+    }
+
     /// Fences a slot: from now on, its records are rejected. Returns false if this move, or a later one of the slot, was done
     /// before.
     pub fn fence(&mut self, slot: Slot, by: u64) -> bool {
@@ -136,9 +141,9 @@ impl HeadView {
         self.0.fences.resizes.fenced_tenants(over)
     }
 
-    /// The highest number of a move, a change of sites or a resize in which the head has handed series over or taken some.
+    /// See [`Head::last_handover`].
     pub fn last_handover(&self) -> u64 {
-        self.0.fences.last_handover()
+        self.0.last_handover()
     }
 
     /// Exports the state of a slot for its next owner. The slot must be fenced before, or later records would be missing from

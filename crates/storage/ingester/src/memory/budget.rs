@@ -145,6 +145,8 @@ struct State {
     former_bytes: u64,
     /// The part of `former_bytes` for the copies of split and moved series.
     former_copied_bytes: u64,
+    /// The last move or resize whose series `former_bytes` includes.
+    former_handover: u64,
     /// The memory in the reserve that is taken by series which have moved here from other shards.
     adopted_bytes: u64,
     reserved_bytes: u64,
@@ -217,8 +219,14 @@ impl Reservation {
 impl MemoryBudget {
     /// `former` is the pressure before the node was restarted, and is empty if that is not known.
     pub(crate) fn new(limit_bytes: u64, former: &HeadPressure, clock: Clock) -> Self {
-        let (former_bytes, former_copied_bytes) = (former.needed_bytes, former.copied_bytes);
-        let state = State { limit_bytes, former_bytes, former_copied_bytes, copies: 1, ..State::default() };
+        let state = State {
+            limit_bytes,
+            former_bytes: former.needed_bytes,
+            former_copied_bytes: former.copied_bytes,
+            former_handover: former.last_handover,
+            copies: 1,
+            ..State::default()
+        };
         Self { state: Arc::new(Mutex::new(state)), clock }
     }
 
@@ -286,6 +294,11 @@ impl MemoryBudget {
     /// The memory of the series that a split or a move has put into a second head.
     pub(crate) fn copied_bytes(&self) -> u64 {
         self.state.lock().copied_bytes()
+    }
+
+    /// The highest number of a move or a resize in which one of the heads has handed series over or taken some.
+    pub(crate) fn last_handover(&self) -> u64 {
+        self.state.lock().last_handover()
     }
 
     /// The number that is compared with the limit. Refused series raise it to the limit at most.
@@ -415,6 +428,11 @@ impl State {
         series * self.series_bytes()
     }
 
+    fn last_handover(&self) -> u64 {
+        let counters = self.counters.iter().filter_map(Weak::upgrade);
+        counters.map(|counter| counter.last_handover.load(Ordering::Relaxed)).max().unwrap_or(0)
+    }
+
     fn copied_bytes(&mut self) -> u64 {
         let counters = self.counters.iter().filter_map(Weak::upgrade);
         let adopted_series: u64 = counters.map(|counter| counter.adopted.swap(0, Ordering::Acquire)).sum();
@@ -423,9 +441,10 @@ impl State {
         // allowance for moved series therefore ends as the heads leave the reserve.
         let fill = self.own_fill();
         self.adopted_bytes = adopted_bytes.min(fill.in_reserve_bytes());
-        // The file of the pressure lags by some seconds, and a snapshot does not say which series have moved here meanwhile. Only such
-        // copies can fill the reserve that quickly, because a culprit is refused there.
-        let unsaved_bytes = if self.former_bytes > 0 { fill.needed_bytes - self.former_bytes } else { 0 };
+        // The file of the pressure lags by some seconds. A snapshot says whether series have moved meanwhile, but not how many, so all
+        // growth then counts as copies. Without a move, the growth consists of admitted series, and a restart must make no room.
+        let has_unsaved_move = self.former_bytes > 0 && self.last_handover() > self.former_handover;
+        let unsaved_bytes = if has_unsaved_move { fill.needed_bytes - self.former_bytes } else { 0 };
         let restored_bytes = self.former_copied_bytes + unsaved_bytes.min(fill.in_reserve_bytes());
         (self.split_off_bytes() + self.adopted_bytes).max(restored_bytes)
     }

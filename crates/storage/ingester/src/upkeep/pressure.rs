@@ -44,6 +44,7 @@ pub(crate) async fn watch(replicas: Arc<Replicas>, mut file: PressureFile) {
             needed_bytes: fill.needed_bytes,
             limit_bytes: fill.limit_bytes,
             copied_bytes: memory.budget.copied_bytes(),
+            last_handover: memory.budget.last_handover(),
             culprits,
             ..Default::default()
         };

@@ -131,6 +131,7 @@ async fn series_that_have_moved_here_just_before_a_restart_leave_the_reserve_to_
         let (budget, series) = budget(saved_series);
         let usable = || budget.room(&[]).usable_bytes(Line::Limit) / SERIES_BYTES;
         series.all.store(loaded_series, Ordering::Relaxed);
+        series.last_handover.store(1, Ordering::Relaxed);
         let while_loading = usable();
         budget.forget_former_heads();
         assert_eq!(usable(), while_loading);
@@ -141,6 +142,17 @@ async fn series_that_have_moved_here_just_before_a_restart_leave_the_reserve_to_
     assert_eq!(usable_after_restart(960, 1200), [40, 10], "other senders had used a part of the reserve");
     assert_eq!(usable_after_restart(1000, 1000), [0, 0], "a restart alone makes no room");
     assert_eq!(usable_after_restart(0, 1000), [0, 0], "the heads were under no pressure before");
+}
+
+#[tokio::test]
+async fn series_that_were_admitted_just_before_a_restart_keep_counting_against_the_reserve() {
+    let former = HeadPressure { needed_bytes: 900 * SERIES_BYTES, last_handover: 7, ..HeadPressure::default() };
+    let budget = MemoryBudget::new(1000 * SERIES_BYTES, &former, Clock::system());
+    let series = Arc::new(SeriesCounts { all: 1000.into(), last_handover: 7.into(), ..SeriesCounts::default() });
+    budget.count(&series);
+    assert_eq!(budget.room(&[]).usable_bytes(Line::Limit), 0);
+    budget.forget_former_heads();
+    assert_eq!((budget.room(&[]).usable_bytes(Line::Limit), budget.copied_bytes()), (0, 0));
 }
 
 #[tokio::test]

@@ -41,7 +41,9 @@ impl PressureFile {
     pub(crate) async fn save(&mut self, pressure: Option<HeadPressure>) -> io::Result<()> {
         let is_current = match (&self.saved, &pressure) {
             (Some(saved), Some(new)) => {
-                saved.culprits == new.culprits && saved.needed_bytes.abs_diff(new.needed_bytes) <= new.limit_bytes / 100
+                saved.culprits == new.culprits
+                    && saved.last_handover == new.last_handover
+                    && saved.needed_bytes.abs_diff(new.needed_bytes) <= new.limit_bytes / 100
             }
             (saved, new) => saved.is_none() && new.is_none(),
         };
@@ -84,6 +86,8 @@ mod tests {
         let path = folder.path().join("pressure");
         assert_eq!(std::fs::read(&path).unwrap(), b"\x10\x5a\x18\x64\x22\x08\x0a\x01t\x1a\x01j\x38\x03");
         assert_eq!(open().await.saved(), Some(&pressure));
+        open().await.save(Some(HeadPressure { last_handover: 5, ..pressure })).await.unwrap();
+        assert_eq!(std::fs::read(&path).unwrap(), b"\x10\x5a\x18\x64\x22\x08\x0a\x01t\x1a\x01j\x38\x03\x38\x05");
 
         std::fs::write(&path, b"\xff").unwrap();
         let mut damaged = open().await;
