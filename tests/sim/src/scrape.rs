@@ -31,6 +31,13 @@ impl FakeTarget {
         Self { id: TargetId(u128::from(number) + 1), part: 0, parts: 1, definition }
     }
 
+    /// The same target with another label `job`.
+    pub fn in_job(mut self, job: &str) -> Self {
+        let pairs = self.definition.common.iter().map(|(name, value)| (name, if name == "job" { job } else { value }));
+        self.definition.common = Labels::from_pairs(pairs);
+        self
+    }
+
     /// One part of the target after a split into `parts` parts.
     pub fn part(&self, part: u32, parts: u32) -> Self {
         let mut definition = self.definition.clone();

@@ -1,6 +1,7 @@
 //! Tests on simulated clusters. They share one binary, because each binary compiles and links the whole cluster.
 
 mod acked;
+mod crash_loops;
 mod extras;
 mod gateways;
 mod idle;
