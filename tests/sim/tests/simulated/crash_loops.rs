@@ -1,11 +1,11 @@
-//! The heads of an ingester that is killed again and again stay near their limit.
+//! The heads of an ingester that is killed again and again stay near their limit, and its culprit stays refused.
 
 use std::ops::RangeFrom;
 use std::time::Duration;
 
 use cluster_state::ClusterParams;
 use model::ShardId;
-use sim::{FakeTarget, Outsider, World, virtual_clock};
+use sim::{FakeTarget, Node, Outsider, World, virtual_clock};
 use stdx::Clock;
 
 /// The heads have room for this many series. Ingesters charge 600 bytes for a series.
@@ -14,11 +14,12 @@ const TARGET_SERIES: u32 = 10;
 const RESTARTS: usize = 8;
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// Scrapes new targets of ten jobs in turn, so that no job is a culprit.
+/// Scrapes new targets of some jobs in turn. Ten jobs grow so evenly that none of them is a culprit.
 struct Sender {
     outsider: Outsider,
     clock: Clock,
     numbers: RangeFrom<u32>,
+    jobs: u32,
     stored_series: u32,
 }
 
@@ -27,7 +28,7 @@ impl Sender {
     async fn grow(&mut self, most_series: u32) {
         while self.stored_series < most_series {
             let number = self.numbers.next().unwrap();
-            let target = FakeTarget::new(number, TARGET_SERIES).in_job(&format!("job{}", number % 10));
+            let target = FakeTarget::new(number, TARGET_SERIES).in_job(&format!("job{}", number % self.jobs));
             let record = target.scrape(self.clock.wall_ms(), &[1.0; TARGET_SERIES as usize]);
             let answer = self.outsider.append(target.slot(), &record).await;
             self.stored_series += answer.new_series;
@@ -49,25 +50,30 @@ impl Sender {
     }
 }
 
-/// Fills the heads to 85 %, and then kills their ingester each time that it refuses series. Returns the number of stored series.
-async fn series_after_crash_loop(has_move: bool) -> u32 {
+/// Starts an ingester with two shards, and lets ten jobs fill its heads to 85 %.
+async fn start_under_pressure() -> (World, Node, Sender) {
     let clock = virtual_clock(1_790_000_000_000);
     let params = ClusterParams { shards: 2, replication: 1, block_window_ms: 7_200_000 };
     let mut world = World::new(&["a"], params, clock.clone());
     world.memory_limit_bytes = u64::from(CAPACITY) * 600;
-    let mut node = world.start("a").await;
-    let mut sender = Sender { outsider: world.outsider(), clock: clock.clone(), numbers: 0.., stored_series: 0 };
+    let node = world.start("a").await;
+    let mut sender =
+        Sender { outsider: world.outsider(), clock: clock.clone(), numbers: 0.., jobs: 10, stored_series: 0 };
     sender.grow(CAPACITY * 85 / 100).await;
     clock.sleep(2 * LIMIT).await;
-    if has_move {
-        sender.move_a_target().await;
-    }
+    (world, node, sender)
+}
+
+/// Kills the ingester each time that it refuses series. Returns the number of stored series.
+async fn series_after_crash_loop(world: &World, mut node: Node, mut sender: Sender) -> u32 {
     for _ in 0..RESTARTS {
         sender.grow(u32::MAX).await;
+        // This is long enough for a write to the disk.
+        sender.clock.sleep(Duration::from_millis(100)).await;
         node.kill().await;
         node = world.start("a").await;
         // The process lives long enough to load its heads, but not for the five seconds between two counts of them.
-        clock.sleep(Duration::from_secs(2)).await;
+        sender.clock.sleep(Duration::from_secs(2)).await;
     }
     node.kill().await;
     sender.outsider.stop().await;
@@ -76,11 +82,24 @@ async fn series_after_crash_loop(has_move: bool) -> u32 {
 
 #[tokio::test(start_paused = true)]
 async fn restarts_make_no_room_for_series() {
-    assert_eq!(series_after_crash_loop(false).await, CAPACITY);
+    let (world, node, sender) = start_under_pressure().await;
+    assert_eq!(series_after_crash_loop(&world, node, sender).await, CAPACITY);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_culprit_that_was_found_just_before_a_crash_gets_no_further_series() {
+    let (world, node, mut sender) = start_under_pressure().await;
+    sender.jobs = 1;
+    sender.grow(u32::MAX).await;
+    let when_found = sender.stored_series;
+    assert!(when_found < CAPACITY * 95 / 100, "the job is no culprit: {when_found}");
+    assert_eq!(series_after_crash_loop(&world, node, sender).await, when_found);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_move_just_before_a_crash_loop_opens_the_reserve_only_once() {
-    let series = series_after_crash_loop(true).await;
+    let (world, node, sender) = start_under_pressure().await;
+    sender.move_a_target().await;
+    let series = series_after_crash_loop(&world, node, sender).await;
     assert!((CAPACITY..=CAPACITY * 11 / 10).contains(&series), "{series}");
 }

@@ -1,5 +1,6 @@
 //! Counts the heads of a node regularly while they are under pressure.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,15 +20,34 @@ pub(crate) async fn watch(replicas: Arc<Replicas>, mut file: PressureFile) {
     let (memory, clock) = (replicas.memory(), replicas.clock());
     // The file is corrected as soon as the heads are loaded. A process that is killed again and again may never live for a whole
     // interval, and each start would otherwise give away the room that the outdated file shows.
-    while clock.timeout(INTERVAL, until_loaded(&replicas)).await.is_none() {
+    while saving_culprits(memory, &mut file, clock.timeout(INTERVAL, until_loaded(&replicas))).await.is_none() {
         count(&replicas, &mut file).await;
     }
     if file.saved().is_some() || memory.budget.own_fill().free_bytes(Line::Pressure) == 0 {
         save(&mut file, Some(present_pressure(memory))).await;
     }
     loop {
-        clock.sleep_about(INTERVAL).await;
+        saving_culprits(memory, &mut file, clock.sleep_about(INTERVAL)).await;
         count(&replicas, &mut file).await;
+    }
+}
+
+/// Waits for a future, and meanwhile saves each new culprit at once.
+///
+/// A culprit that a crash has erased would get a part of the reserve again before the node has found it a second time.
+async fn saving_culprits<T>(memory: &HeadMemory, file: &mut PressureFile, waiting: impl Future<Output = T>) -> T {
+    let mut waiting = pin!(waiting);
+    loop {
+        tokio::select! {
+            biased;
+            output = &mut waiting => return output,
+            () = memory.reports.culprits_changed() => {}
+        }
+        let pressure = present_pressure(memory);
+        // Only a count decides that the file is no longer needed.
+        if !pressure.culprits.is_empty() {
+            save(file, Some(pressure)).await;
+        }
     }
 }
 

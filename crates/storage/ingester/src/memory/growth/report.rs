@@ -10,6 +10,7 @@ use proto::pressure::{Culprit, HeadPressure, RefusedSeries};
 use ring::SiteLabel;
 use stdx::Instant;
 use telemetry::Registry;
+use tokio::sync::Notify;
 
 use super::census::ShardCount;
 use super::sketch::Sketch;
@@ -27,6 +28,7 @@ pub(crate) struct Reports(Arc<Mutex<State>>);
 #[derive(Default)]
 struct State {
     culprits: Vec<Culprit>,
+    culprits_changed: Arc<Notify>,
     refused: Vec<RefusedSeries>,
     shards: BTreeMap<ShardId, ShardCount>,
     last_culprit_offer: Option<Instant>,
@@ -69,9 +71,19 @@ impl Reports {
     /// Takes the culprits of a tracker, so that other nodes learn of a new one with the next heartbeat.
     pub(crate) fn update_culprits(&self, tracker: &Tracker) {
         let found = tracker.culprits.iter().filter(|culprit| culprit.found_at.is_some());
+        let culprits: Vec<Culprit> = found.map(|culprit| culprit.names.clone()).collect();
         let mut state = self.0.lock();
-        state.culprits = found.map(|culprit| culprit.names.clone()).collect();
+        if state.culprits != culprits {
+            state.culprits_changed.notify_one();
+        }
+        state.culprits = culprits;
         state.last_culprit_offer = tracker.last_culprit_offer;
+    }
+
+    /// Waits until the culprits differ from those at the end of the last such wait. Only one task may wait.
+    pub(crate) async fn culprits_changed(&self) {
+        let changed = self.0.lock().culprits_changed.clone();
+        changed.notified().await;
     }
 
     /// Takes all results of a tracker.
