@@ -16,7 +16,8 @@ pub(super) struct Drops {
     scrapes: BTreeMap<i64, RangeInclusive<usize>>,
     /// The time in ms before which data were dropped, by the position of that entry.
     dropped_before: BTreeMap<usize, i64>,
-    /// The same for early drops, which forget only the series that have ended.
+    /// The time in ms before which an early drop has dropped data, by the position of that entry. An early drop forgets only the
+    /// series that have ended.
     dropped_early_before: BTreeMap<usize, i64>,
 }
 
@@ -24,9 +25,10 @@ pub(super) struct Drops {
 #[derive(Clone, Copy)]
 pub(super) struct Stored {
     pub(super) time_ms: i64,
-    /// The time of the scrape that had it.
+    /// The time of the scrape that had the sample.
     pub(super) scrape_ms: i64,
-    /// The time of the first scrape since then whose page lacked the series. For a staleness marker, that is its own scrape.
+    /// The time of the first scrape after the sample whose page lacked the series. For a staleness marker, this is the time of the
+    /// scrape that wrote the marker.
     pub(super) missing_since_ms: Option<i64>,
 }
 

@@ -50,56 +50,66 @@ impl Sender {
     }
 }
 
-/// Starts an ingester with two shards, and lets ten jobs fill its heads to 85 %.
-async fn start_under_pressure() -> (World, Node, Sender) {
-    let clock = virtual_clock(1_790_000_000_000);
-    let params = ClusterParams { shards: 2, replication: 1, block_window_ms: 7_200_000 };
-    let mut world = World::new(&["a"], params, clock.clone());
-    world.memory_limit_bytes = u64::from(CAPACITY) * 600;
-    let node = world.start("a").await;
-    let mut sender =
-        Sender { outsider: world.outsider(), clock: clock.clone(), numbers: 0.., jobs: 10, stored_series: 0 };
-    sender.grow(CAPACITY * 85 / 100).await;
-    clock.sleep(2 * LIMIT).await;
-    (world, node, sender)
+/// An ingester with two shards, whose heads are under pressure.
+struct PressedIngester {
+    world: World,
+    node: Node,
+    sender: Sender,
 }
 
-/// Kills the ingester each time that it refuses series. Returns the number of stored series.
-async fn series_after_crash_loop(world: &World, mut node: Node, mut sender: Sender) -> u32 {
-    for _ in 0..RESTARTS {
-        sender.grow(u32::MAX).await;
-        // This is long enough for a write to the disk.
-        sender.clock.sleep(Duration::from_millis(100)).await;
-        node.kill().await;
-        node = world.start("a").await;
-        // The process lives long enough to load its heads, but not for the five seconds between two counts of them.
-        sender.clock.sleep(Duration::from_secs(2)).await;
+impl PressedIngester {
+    /// Starts the ingester, and lets ten jobs fill its heads to 85 %.
+    async fn start() -> Self {
+        let clock = virtual_clock(1_790_000_000_000);
+        let params = ClusterParams { shards: 2, replication: 1, block_window_ms: 7_200_000 };
+        let mut world = World::new(&["a"], params, clock.clone());
+        world.memory_limit_bytes = u64::from(CAPACITY) * 600;
+        let node = world.start("a").await;
+        let mut sender =
+            Sender { outsider: world.outsider(), clock: clock.clone(), numbers: 0.., jobs: 10, stored_series: 0 };
+        sender.grow(CAPACITY * 85 / 100).await;
+        clock.sleep(2 * LIMIT).await;
+        Self { world, node, sender }
     }
-    node.kill().await;
-    sender.outsider.stop().await;
-    sender.stored_series
+
+    /// Kills the ingester each time that it refuses series. Returns the number of stored series.
+    async fn series_after_crash_loop(self) -> u32 {
+        let Self { world, mut node, mut sender } = self;
+        for _ in 0..RESTARTS {
+            sender.grow(u32::MAX).await;
+            // This is long enough for a write to the disk.
+            sender.clock.sleep(Duration::from_millis(100)).await;
+            node.kill().await;
+            node = world.start("a").await;
+            // The process lives long enough to load its heads, but not for the five seconds between two counts of them.
+            sender.clock.sleep(Duration::from_secs(2)).await;
+        }
+        node.kill().await;
+        sender.outsider.stop().await;
+        sender.stored_series
+    }
 }
 
 #[tokio::test(start_paused = true)]
 async fn restarts_make_no_room_for_series() {
-    let (world, node, sender) = start_under_pressure().await;
-    assert_eq!(series_after_crash_loop(&world, node, sender).await, CAPACITY);
+    let ingester = PressedIngester::start().await;
+    assert_eq!(ingester.series_after_crash_loop().await, CAPACITY);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_culprit_that_was_found_just_before_a_crash_gets_no_further_series() {
-    let (world, node, mut sender) = start_under_pressure().await;
-    sender.jobs = 1;
-    sender.grow(u32::MAX).await;
-    let when_found = sender.stored_series;
+    let mut ingester = PressedIngester::start().await;
+    ingester.sender.jobs = 1;
+    ingester.sender.grow(u32::MAX).await;
+    let when_found = ingester.sender.stored_series;
     assert!(when_found < CAPACITY * 95 / 100, "the job is no culprit: {when_found}");
-    assert_eq!(series_after_crash_loop(&world, node, sender).await, when_found);
+    assert_eq!(ingester.series_after_crash_loop().await, when_found);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_move_just_before_a_crash_loop_opens_the_reserve_only_once() {
-    let (world, node, sender) = start_under_pressure().await;
-    sender.move_a_target().await;
-    let series = series_after_crash_loop(&world, node, sender).await;
+    let ingester = PressedIngester::start().await;
+    ingester.sender.move_a_target().await;
+    let series = ingester.series_after_crash_loop().await;
     assert!((CAPACITY..=CAPACITY * 11 / 10).contains(&series), "{series}");
 }
