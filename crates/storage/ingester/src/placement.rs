@@ -12,6 +12,17 @@ pub(crate) fn nodes_of(state: &ClusterState, shard: ShardId) -> Vec<NodeId> {
     shard.map_or_else(Vec::new, |shard| shard.replicas.iter().chain(&shard.joining).copied().collect())
 }
 
+/// The data shards that each node other than `own` has a replica of, or is getting one of.
+pub(crate) fn shards_of_other_nodes(state: &ClusterState, own: NodeId) -> BTreeMap<NodeId, BTreeSet<ShardId>> {
+    let mut shards_by_node = BTreeMap::<NodeId, BTreeSet<ShardId>>::new();
+    for (id, shard) in state.shard_map.iter().flat_map(|map| &map.shards).filter(|(id, _)| **id != ShardId::META) {
+        for node in shard.replicas.iter().chain(&shard.joining).filter(|node| **node != own) {
+            shards_by_node.entry(*node).or_default().insert(*id);
+        }
+    }
+    shards_by_node
+}
+
 /// The shards that may have or admit series of a tenant, each with the tenant's slots that it owns or is being given.
 pub(crate) fn slots_by_shard(map: &ShardMap, tenant: &TenantId) -> BTreeMap<ShardId, BTreeSet<u32>> {
     let slots = map.slots_of(tenant.as_str());

@@ -1,16 +1,20 @@
 //! The memory budget of a node's heads: how full they are, and how many more series fit.
 
+mod neighbour;
+
 use std::cmp::min_by_key;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use model::{NodeId, Timestamp};
+use model::{NodeId, ShardId, Timestamp};
 use parking_lot::Mutex;
 use proto::pressure::{Culprit, HeadPressure};
 use shard::SeriesCounts;
 use stdx::{Clock, Instant, event};
+
+use self::neighbour::{Neighbour, SeriesByShard, possible_growth};
 
 pub(crate) use meta::SERIES_BYTES;
 
@@ -20,7 +24,8 @@ const REFUSAL_MEMORY: Duration = Duration::from_secs(120);
 const RELIEF_MEMORY: Duration = Duration::from_secs(600);
 /// The reports of other nodes are ignored after this time, because meta has stopped passing them on.
 const NEIGHBOUR_MEMORY: Duration = Duration::from_secs(10);
-/// Within this time, a node learns of the series that the leaders of its other shards have admitted, even over a slow link.
+/// Within this time, a node learns of the series that the leaders of its other shards have admitted, even over a slow link. A report
+/// of a neighbour that is older than this is overdue.
 const REPLICATION_DELAY: Duration = Duration::from_secs(2);
 
 /// A share of the limit of the heads.
@@ -85,6 +90,9 @@ pub(crate) struct Room {
     pub(crate) fill: Fill,
     /// The fullest node among the replicas of the shard, if the copies of split and moved series are left out.
     pub(crate) lasting_fill: Fill,
+    /// The fullest node among the replicas of the shard, if each node whose report is overdue has grown as much as it may have. This
+    /// estimate holds back only culprits, and makes no shard free its memory.
+    pub(crate) possible_fill: Fill,
     /// The memory of the series that this node has admitted, and not applied yet.
     pub(crate) reserved_bytes: u64,
     /// How much of `reserved_bytes` exceeds this leader's part of the memory below [`Line::Reserve`].
@@ -102,7 +110,8 @@ impl Room {
     /// node having seen it yet.
     pub(crate) fn share_bytes(self, line: Line) -> u64 {
         let unseen_bytes = self.recent_bytes * (self.copies - 1);
-        (self.fill.free_bytes(line).saturating_sub(unseen_bytes) / self.copies).saturating_sub(self.reserved_bytes)
+        (self.possible_fill.free_bytes(line).saturating_sub(unseen_bytes) / self.copies)
+            .saturating_sub(self.reserved_bytes)
     }
 
     /// The memory below a line for senders that did not grow. They seldom bring series to several leaders in the same instant, so a
@@ -135,7 +144,7 @@ pub(crate) struct MemoryBudget {
 struct State {
     limit_bytes: u64,
     /// The number of series in each open replica.
-    counters: Vec<Weak<SeriesCounts>>,
+    counters: Vec<(ShardId, Weak<SeriesCounts>)>,
     /// The last measurement of the heads.
     measured_bytes: u64,
     measured_series: u64,
@@ -156,6 +165,8 @@ struct State {
     recent_bytes: u64,
     copies: u64,
     neighbours: BTreeMap<NodeId, Neighbour>,
+    /// The shards of each other node, by the shard map.
+    shards_of_others: BTreeMap<NodeId, BTreeSet<ShardId>>,
     /// What the last refused record would have taken, and when it was refused.
     refused: Option<(u64, Instant)>,
     /// The lines at which series were refused since there was last room, each with the replicas of the refusing shard.
@@ -164,16 +175,6 @@ struct State {
     relieved_at: Option<Timestamp>,
     /// Why new series are refused although the heads are below their limit.
     refusals: BTreeMap<Resource, String>,
-}
-
-/// The last report of a node that shares a shard with this one.
-struct Neighbour {
-    fill: Fill,
-    copied_bytes: u64,
-    culprits: Vec<Culprit>,
-    received_at: Instant,
-    /// What this node has needed at that time. The neighbour gets many of the same series before it reports again.
-    own_needed_bytes: u64,
 }
 
 /// Something that a node needs for new series.
@@ -235,10 +236,10 @@ impl MemoryBudget {
     }
 
     /// Counts the series of a replica for as long as its counter exists.
-    pub(crate) fn count(&self, series: &Arc<SeriesCounts>) {
+    pub(crate) fn count(&self, shard: ShardId, series: &Arc<SeriesCounts>) {
         let counters = &mut self.state.lock().counters;
-        counters.retain(|counter| counter.strong_count() > 0);
-        counters.push(Arc::downgrade(series));
+        counters.retain(|(_, counter)| counter.strong_count() > 0);
+        counters.push((shard, Arc::downgrade(series)));
     }
 
     /// Notes that all replicas have loaded their series since the start.
@@ -254,14 +255,21 @@ impl MemoryBudget {
         self.state.lock().copies = shards.div_ceil(led.max(1)).max(1) as u64;
     }
 
+    /// Sets which shards each other node has or is getting.
+    pub(crate) fn set_shards_of_others(&self, shards: BTreeMap<NodeId, BTreeSet<ShardId>>) {
+        self.state.lock().shards_of_others = shards;
+    }
+
     /// Notes what the nodes have reported that share a shard with this one.
     pub(crate) fn set_neighbours(&self, reports: Vec<HeadPressure>) {
         let mut state = self.state.lock();
         let (received_at, own_needed_bytes) = (self.clock.now(), state.own_fill().needed_bytes);
+        let own_series = Arc::new(state.series_by_shard());
         let neighbour = |report: HeadPressure| {
+            let own_series = own_series.clone();
             let fill = Fill { needed_bytes: report.needed_bytes, limit_bytes: report.limit_bytes };
             let HeadPressure { node_id, copied_bytes, culprits, .. } = report;
-            (NodeId(node_id), Neighbour { fill, copied_bytes, culprits, received_at, own_needed_bytes })
+            (NodeId(node_id), Neighbour { fill, copied_bytes, culprits, received_at, own_needed_bytes, own_series })
         };
         // A new leader of meta has no report of a neighbour until the neighbour has reached it.
         state.neighbours.retain(|_, former| received_at < former.received_at + NEIGHBOUR_MEMORY);
@@ -361,7 +369,7 @@ impl MemoryBudget {
         let mut state = self.state.lock();
         let mut awaited = std::mem::take(&mut state.awaited);
         let count = awaited.len();
-        awaited.retain(|(line, nodes)| state.room(nodes, self.clock.now()).fill.has_reached(*line));
+        awaited.retain(|(line, nodes)| state.room(nodes, self.clock.now()).possible_fill.has_reached(*line));
         if awaited.len() < count {
             state.relieved_at = Some(Timestamp(self.clock.wall_ms()));
             state.refused.take_if(|_| awaited.is_empty());
@@ -400,8 +408,18 @@ impl MemoryBudget {
 }
 
 impl State {
+    /// The counters of the replicas that are open.
+    fn counters(&self) -> impl Iterator<Item = Arc<SeriesCounts>> {
+        self.counters.iter().filter_map(|(_, counter)| counter.upgrade())
+    }
+
     fn series(&self) -> u64 {
-        self.counters.iter().filter_map(Weak::upgrade).map(|counter| counter.all.load(Ordering::Relaxed)).sum()
+        self.counters().map(|counter| counter.all.load(Ordering::Relaxed)).sum()
+    }
+
+    fn series_by_shard(&self) -> SeriesByShard {
+        let open = self.counters.iter().filter_map(|(shard, counter)| Some((*shard, counter.upgrade()?)));
+        open.map(|(shard, counter)| (shard, counter.all.load(Ordering::Relaxed))).collect()
     }
 
     fn own_fill(&self) -> Fill {
@@ -423,19 +441,16 @@ impl State {
     }
 
     fn split_off_bytes(&self) -> u64 {
-        let counters = self.counters.iter().filter_map(Weak::upgrade);
-        let series: u64 = counters.map(|counter| counter.split_off.load(Ordering::Relaxed)).sum();
+        let series: u64 = self.counters().map(|counter| counter.split_off.load(Ordering::Relaxed)).sum();
         series * self.series_bytes()
     }
 
     fn last_handover(&self) -> u64 {
-        let counters = self.counters.iter().filter_map(Weak::upgrade);
-        counters.map(|counter| counter.last_handover.load(Ordering::Relaxed)).max().unwrap_or(0)
+        self.counters().map(|counter| counter.last_handover.load(Ordering::Relaxed)).max().unwrap_or(0)
     }
 
     fn copied_bytes(&mut self) -> u64 {
-        let counters = self.counters.iter().filter_map(Weak::upgrade);
-        let adopted_series: u64 = counters.map(|counter| counter.adopted.swap(0, Ordering::Acquire)).sum();
+        let adopted_series: u64 = self.counters().map(|counter| counter.adopted.swap(0, Ordering::Acquire)).sum();
         let adopted_bytes = self.adopted_bytes + adopted_series * self.series_bytes();
         // The first copy of a moved series may be on another node, so this node does not learn when that copy is dropped. The
         // allowance for moved series therefore ends as the heads leave the reserve.
@@ -447,6 +462,19 @@ impl State {
         let unsaved_bytes = if has_unsaved_move { fill.needed_bytes - self.former_bytes } else { 0 };
         let restored_bytes = self.former_copied_bytes + unsaved_bytes.min(fill.in_reserve_bytes());
         (self.split_off_bytes() + self.adopted_bytes).max(restored_bytes)
+    }
+
+    /// How full another node may be if its report is overdue, as it is while meta has no leader. Without any report, the node is
+    /// assumed to have the same limit as this node.
+    fn possible_fill_of(&self, node: NodeId, now: Instant) -> Option<Fill> {
+        let shards = self.shards_of_others.get(&node)?;
+        let (reported, own_series) = match self.neighbours.get(&node) {
+            Some(report) if now < report.received_at + REPLICATION_DELAY => return None,
+            Some(report) => (report.fill, &*report.own_series),
+            None => (Fill { needed_bytes: 0, limit_bytes: self.limit_bytes }, &SeriesByShard::new()),
+        };
+        let grown_bytes = possible_growth(shards, own_series, &self.series_by_shard()) * self.series_bytes();
+        Some(Fill { needed_bytes: reported.needed_bytes.saturating_add(grown_bytes), ..reported })
     }
 
     fn room(&mut self, nodes: &[NodeId], now: Instant) -> Room {
@@ -468,9 +496,11 @@ impl State {
             let lasting = grown_by(grown_bytes.min(self.recent_bytes)).without_copies(neighbour.copied_bytes);
             lasting_fill = min_by_key(lasting, lasting_fill, spare);
         }
+        let estimates = nodes.iter().filter_map(|node| self.possible_fill_of(*node, now));
         Room {
             fill,
             lasting_fill,
+            possible_fill: estimates.fold(fill, |fullest, estimate| min_by_key(fullest, estimate, spare)),
             reserved_bytes: self.reserved_bytes,
             excess_bytes: self.excess_bytes,
             recent_bytes: self.recent_bytes,

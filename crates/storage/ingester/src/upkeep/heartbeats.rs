@@ -22,6 +22,7 @@ use transport::ErrorKind;
 use super::bucket_status::BucketStatus;
 use crate::memory::HeadMemory;
 use crate::memory::budget::Fill;
+use crate::placement::shards_of_other_nodes;
 use crate::replica::{Replica, report};
 use crate::replicas::Replicas;
 use crate::time::ClusterTime;
@@ -87,6 +88,7 @@ impl Heartbeats {
                 all.len().max(most_shards_of_a_node(&self.client.state())),
                 all.iter().filter(|replica| replica.leads()).count(),
             );
+            budget.set_shards_of_others(shards_of_other_nodes(&self.client.state(), self.own));
             let site_label = self.client.state().site_label();
             let mut reports = join_all(all.iter().map(|replica| replica.report(&site_label))).await;
             self.show(replicas, &reports);

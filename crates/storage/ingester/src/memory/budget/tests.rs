@@ -7,7 +7,7 @@ fn budget(former_series: u64) -> (MemoryBudget, Arc<SeriesCounts>) {
     let former = HeadPressure { needed_bytes: former_series * SERIES_BYTES, ..HeadPressure::default() };
     let budget = MemoryBudget::new(1000 * SERIES_BYTES, &former, Clock::system());
     let series = Arc::default();
-    budget.count(&series);
+    budget.count(ShardId(1), &series);
     (budget, series)
 }
 
@@ -86,6 +86,38 @@ async fn the_fullest_replica_of_a_shard_decides_for_as_long_as_it_reports() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_neighbour_whose_report_is_overdue_may_have_grown_in_the_shards_that_only_it_has() {
+    let (budget, shared) = budget(0);
+    let only_here = Arc::new(SeriesCounts::default());
+    budget.count(ShardId(2), &only_here);
+    budget.set_shards_of_others([(NEIGHBOUR[0], [1, 3, 4].map(ShardId).into())].into());
+    let for_culprit = || fitting(&budget, Line::Reserve, &NEIGHBOUR);
+    shared.all.store(100, Ordering::Relaxed);
+    only_here.all.store(200, Ordering::Relaxed);
+    assert_eq!(for_culprit(), 900 - (100 + 2 * 200), "without a report, each unknown shard is as large as the largest");
+
+    let [needed_bytes, limit_bytes] = [300, 1000].map(|series| series * SERIES_BYTES);
+    budget.set_neighbours(vec![HeadPressure { node_id: 2, needed_bytes, limit_bytes, ..HeadPressure::default() }]);
+    tokio::time::advance(REPLICATION_DELAY).await;
+    assert_eq!(for_culprit(), 600, "while nothing grows, the report holds");
+    shared.all.store(250, Ordering::Relaxed);
+    assert_eq!(for_culprit(), 600 - 3 * 150);
+    tokio::time::advance(NEIGHBOUR_MEMORY).await;
+    shared.all.store(300, Ordering::Relaxed);
+    assert_eq!(for_culprit(), 0);
+    let room = budget.room(&NEIGHBOUR);
+    assert_eq!(room.usable_bytes(Line::Limit), 500 * SERIES_BYTES, "other senders are not held back");
+    assert!(!room.fill.has_reached(Line::Pressure), "no shard frees its memory because of an estimate");
+
+    budget.await_room(Line::Reserve, &NEIGHBOUR);
+    budget.check_relief();
+    assert_eq!(budget.relieved_at(), None);
+    budget.set_neighbours(vec![HeadPressure { node_id: 2, needed_bytes, limit_bytes, ..HeadPressure::default() }]);
+    budget.check_relief();
+    assert_eq!((for_culprit(), budget.relieved_at().is_some()), (400, true));
+}
+
+#[tokio::test(start_paused = true)]
 async fn refused_series_raise_the_charge_until_there_is_room_for_them() {
     let (budget, series) = budget(0);
     series.all.store(900, Ordering::Relaxed);
@@ -149,7 +181,7 @@ async fn series_that_were_admitted_just_before_a_restart_keep_counting_against_t
     let former = HeadPressure { needed_bytes: 900 * SERIES_BYTES, last_handover: 7, ..HeadPressure::default() };
     let budget = MemoryBudget::new(1000 * SERIES_BYTES, &former, Clock::system());
     let series = Arc::new(SeriesCounts { all: 1000.into(), last_handover: 7.into(), ..SeriesCounts::default() });
-    budget.count(&series);
+    budget.count(ShardId(1), &series);
     assert_eq!(budget.room(&[]).usable_bytes(Line::Limit), 0);
     budget.forget_former_heads();
     assert_eq!((budget.room(&[]).usable_bytes(Line::Limit), budget.copied_bytes()), (0, 0));

@@ -13,6 +13,7 @@ fn situation(series: u64, ended: u64, now: Instant) -> Situation {
         room: Room {
             fill,
             lasting_fill: fill,
+            possible_fill: fill,
             reserved_bytes: 0,
             excess_bytes: 0,
             recent_bytes: 0,

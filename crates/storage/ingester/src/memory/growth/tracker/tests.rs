@@ -37,6 +37,7 @@ impl Node {
         Room {
             fill,
             lasting_fill: fill,
+            possible_fill: fill,
             reserved_bytes: 0,
             excess_bytes: 0,
             recent_bytes: 0,
@@ -156,7 +157,7 @@ impl Backlog {
         node.count();
         let limit_bytes = CAPACITY * SERIES_BYTES;
         let fill = Fill { needed_bytes: limit_bytes / 100 * percent, limit_bytes };
-        let room = Room { fill, lasting_fill: fill, copies: 3, ..node.room() };
+        let room = Room { fill, lasting_fill: fill, possible_fill: fill, copies: 3, ..node.room() };
         Self { node, room, unapplied: Vec::new() }
     }
 
