@@ -14,7 +14,7 @@ const TARGET_SERIES: u32 = 10;
 const RESTARTS: usize = 8;
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// Scrapes new targets of some jobs in turn. Ten jobs grow so evenly that none of them is a culprit.
+/// Scrapes new targets of some jobs in turn.
 struct Sender {
     outsider: Outsider,
     clock: Clock,
@@ -58,7 +58,7 @@ struct PressedIngester {
 }
 
 impl PressedIngester {
-    /// Starts the ingester, and lets ten jobs fill its heads to 85 %.
+    /// Starts the ingester, and lets ten jobs fill its heads to 85 %. They grow so evenly that none of them is a culprit.
     async fn start() -> Self {
         let clock = virtual_clock(1_790_000_000_000);
         let params = ClusterParams { shards: 2, replication: 1, block_window_ms: 7_200_000 };

@@ -14,7 +14,7 @@ use proto::pressure::{Culprit, HeadPressure};
 use shard::SeriesCounts;
 use stdx::{Clock, Instant, event};
 
-use self::neighbour::{Neighbour, SeriesByShard, possible_growth};
+use self::neighbour::{Neighbour, SeriesByShard, estimated_growth};
 
 pub(crate) use meta::SERIES_BYTES;
 
@@ -22,7 +22,7 @@ pub(crate) use meta::SERIES_BYTES;
 const REFUSAL_MEMORY: Duration = Duration::from_secs(120);
 /// For how long entries tell the shards that there is room again. Slower targets ask again after four of their intervals.
 const RELIEF_MEMORY: Duration = Duration::from_secs(600);
-/// The reports of other nodes are ignored after this time, because meta has stopped passing them on.
+/// The report of another node expires after this time, because meta has stopped passing reports on. It then serves only for an estimate.
 const NEIGHBOUR_MEMORY: Duration = Duration::from_secs(10);
 /// Within this time, a node learns of the series that the leaders of its other shards have admitted, even over a slow link. A report
 /// of a neighbour that is older than this is overdue.
@@ -90,9 +90,10 @@ pub(crate) struct Room {
     pub(crate) fill: Fill,
     /// The fullest node among the replicas of the shard, if the copies of split and moved series are left out.
     pub(crate) lasting_fill: Fill,
-    /// The fullest node among the replicas of the shard, if each node whose report is overdue has grown as much as it may have. This
-    /// estimate holds back only culprits, and makes no shard free its memory.
-    pub(crate) possible_fill: Fill,
+    /// The fullest node among the replicas of the shard, with a cautious estimate for each node whose report is overdue.
+    pub(crate) estimated_fill: Fill,
+    /// Whether the last report of one of these nodes is older than [`NEIGHBOUR_MEMORY`], which an election of meta does not cause.
+    pub(crate) has_expired_report: bool,
     /// The memory of the series that this node has admitted, and not applied yet.
     pub(crate) reserved_bytes: u64,
     /// How much of `reserved_bytes` exceeds this leader's part of the memory below [`Line::Reserve`].
@@ -110,8 +111,18 @@ impl Room {
     /// node having seen it yet.
     pub(crate) fn share_bytes(self, line: Line) -> u64 {
         let unseen_bytes = self.recent_bytes * (self.copies - 1);
-        (self.possible_fill.free_bytes(line).saturating_sub(unseen_bytes) / self.copies)
-            .saturating_sub(self.reserved_bytes)
+        (self.fill.free_bytes(line).saturating_sub(unseen_bytes) / self.copies).saturating_sub(self.reserved_bytes)
+    }
+
+    /// Like [`Self::share_bytes`], but by [`Self::estimated_fill`]. A culprit gets no more than this.
+    pub(crate) fn cautious_share_bytes(self, line: Line) -> u64 {
+        Self { fill: self.estimated_fill, ..self }.share_bytes(line)
+    }
+
+    /// How much memory new series may take before this leader searches for a culprit. The estimate counts only after a report has
+    /// expired, because a job that starts during an election of meta must not become a culprit.
+    pub(crate) fn bytes_before_search(self) -> u64 {
+        if self.has_expired_report { self.cautious_share_bytes(Line::Reserve) } else { self.share_bytes(Line::Reserve) }
     }
 
     /// The memory below a line for senders that did not grow. They seldom bring series to several leaders in the same instant, so a
@@ -272,7 +283,7 @@ impl MemoryBudget {
             (NodeId(node_id), Neighbour { fill, copied_bytes, culprits, received_at, own_needed_bytes, own_series })
         };
         // A new leader of meta has no report of a neighbour until the neighbour has reached it.
-        state.neighbours.retain(|_, former| received_at < former.received_at + NEIGHBOUR_MEMORY);
+        state.neighbours.retain(|_, former| !former.has_expired(received_at));
         state.neighbours.extend(reports.into_iter().map(neighbour));
     }
 
@@ -339,10 +350,10 @@ impl MemoryBudget {
         Reservation { budget: self.clone(), series, bytes, excess_bytes }
     }
 
-    /// Reserves memory for some series of a shard, if they fit into this leader's part of the memory below a line.
+    /// Reserves memory for some series of a shard, if they fit into [`Room::cautious_share_bytes`] below a line.
     pub(crate) fn reserve_below(&self, line: Line, nodes: &[NodeId], series: u64, bytes: u64) -> Option<Reservation> {
         let mut state = self.state.lock();
-        if bytes > state.room(nodes, self.clock.now()).share_bytes(line) {
+        if bytes > state.room(nodes, self.clock.now()).cautious_share_bytes(line) {
             return None;
         }
         state.reserved_bytes += bytes;
@@ -369,7 +380,7 @@ impl MemoryBudget {
         let mut state = self.state.lock();
         let mut awaited = std::mem::take(&mut state.awaited);
         let count = awaited.len();
-        awaited.retain(|(line, nodes)| state.room(nodes, self.clock.now()).possible_fill.has_reached(*line));
+        awaited.retain(|(line, nodes)| state.room(nodes, self.clock.now()).estimated_fill.has_reached(*line));
         if awaited.len() < count {
             state.relieved_at = Some(Timestamp(self.clock.wall_ms()));
             state.refused.take_if(|_| awaited.is_empty());
@@ -466,14 +477,14 @@ impl State {
 
     /// How full another node may be if its report is overdue, as it is while meta has no leader. Without any report, the node is
     /// assumed to have the same limit as this node.
-    fn possible_fill_of(&self, node: NodeId, now: Instant) -> Option<Fill> {
+    fn estimated_fill_of(&self, node: NodeId, now: Instant) -> Option<Fill> {
         let shards = self.shards_of_others.get(&node)?;
         let (reported, own_series) = match self.neighbours.get(&node) {
             Some(report) if now < report.received_at + REPLICATION_DELAY => return None,
             Some(report) => (report.fill, &*report.own_series),
             None => (Fill { needed_bytes: 0, limit_bytes: self.limit_bytes }, &SeriesByShard::new()),
         };
-        let grown_bytes = possible_growth(shards, own_series, &self.series_by_shard()) * self.series_bytes();
+        let grown_bytes = estimated_growth(shards, own_series, &self.series_by_shard()) * self.series_bytes();
         Some(Fill { needed_bytes: reported.needed_bytes.saturating_add(grown_bytes), ..reported })
     }
 
@@ -486,8 +497,8 @@ impl State {
         let (mut fill, mut lasting_fill) = (own, own.without_copies(copied_bytes));
         // A large node that is in its reserve may still have more free memory than a small one, so the lines count first.
         let spare = |fill: &Fill| [Line::Pressure, Line::Reserve, Line::Limit].map(|line| fill.free_bytes(line));
-        let neighbours = nodes.iter().filter_map(|node| self.neighbours.get(node));
-        for neighbour in neighbours.filter(|it| now < it.received_at + NEIGHBOUR_MEMORY) {
+        let mut neighbours = nodes.iter().filter_map(|node| self.neighbours.get(node));
+        for neighbour in neighbours.clone().filter(|it| !it.has_expired(now)) {
             let grown_bytes = own.needed_bytes.saturating_sub(neighbour.own_needed_bytes);
             let grown_by =
                 |bytes| Fill { needed_bytes: neighbour.fill.needed_bytes.saturating_add(bytes), ..neighbour.fill };
@@ -496,11 +507,12 @@ impl State {
             let lasting = grown_by(grown_bytes.min(self.recent_bytes)).without_copies(neighbour.copied_bytes);
             lasting_fill = min_by_key(lasting, lasting_fill, spare);
         }
-        let estimates = nodes.iter().filter_map(|node| self.possible_fill_of(*node, now));
+        let estimates = nodes.iter().filter_map(|node| self.estimated_fill_of(*node, now));
         Room {
             fill,
             lasting_fill,
-            possible_fill: estimates.fold(fill, |fullest, estimate| min_by_key(fullest, estimate, spare)),
+            estimated_fill: estimates.fold(fill, |fullest, estimate| min_by_key(fullest, estimate, spare)),
+            has_expired_report: neighbours.any(|it| it.has_expired(now)),
             reserved_bytes: self.reserved_bytes,
             excess_bytes: self.excess_bytes,
             recent_bytes: self.recent_bytes,

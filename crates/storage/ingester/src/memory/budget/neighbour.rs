@@ -7,7 +7,7 @@ use model::ShardId;
 use proto::pressure::Culprit;
 use stdx::Instant;
 
-use super::Fill;
+use super::{Fill, NEIGHBOUR_MEMORY};
 
 /// The number of series in each replica of this node.
 pub(super) type SeriesByShard = BTreeMap<ShardId, u64>;
@@ -24,11 +24,17 @@ pub(super) struct Neighbour {
     pub(super) own_series: Arc<SeriesByShard>,
 }
 
-/// How many series the shards of a neighbour may have gained while the replicas of this node have changed from `before` to `now`.
+impl Neighbour {
+    pub(super) fn has_expired(&self, now: Instant) -> bool {
+        now >= self.received_at + NEIGHBOUR_MEMORY
+    }
+}
+
+/// Estimates how many series the shards of a neighbour have gained while the replicas of this node have changed from `before` to `now`.
 ///
-/// This node can't see a shard that only the neighbour has. An explosion may reach that shard too, so the shard is assumed to have
-/// grown as much as the replica of this node that has grown most.
-pub(super) fn possible_growth(shards: &BTreeSet<ShardId>, before: &SeriesByShard, now: &SeriesByShard) -> u64 {
+/// This node can't see the shards that it has no replica of. An explosion may reach these shards too, so each of them is assumed to
+/// have grown as much as the fastest-growing replica of this node.
+pub(super) fn estimated_growth(shards: &BTreeSet<ShardId>, before: &SeriesByShard, now: &SeriesByShard) -> u64 {
     let growth_of = |shard| Some(now.get(shard)?.saturating_sub(before.get(shard).copied().unwrap_or(0)));
     let largest_growth = now.keys().filter_map(growth_of).max().unwrap_or(0);
     shards.iter().map(|shard| growth_of(shard).unwrap_or(largest_growth)).sum()

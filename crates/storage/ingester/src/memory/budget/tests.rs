@@ -86,12 +86,13 @@ async fn the_fullest_replica_of_a_shard_decides_for_as_long_as_it_reports() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_neighbour_whose_report_is_overdue_may_have_grown_in_the_shards_that_only_it_has() {
+async fn a_neighbour_whose_report_is_overdue_is_assumed_to_grow_in_the_shards_that_this_node_lacks() {
     let (budget, shared) = budget(0);
     let only_here = Arc::new(SeriesCounts::default());
     budget.count(ShardId(2), &only_here);
     budget.set_shards_of_others([(NEIGHBOUR[0], [1, 3, 4].map(ShardId).into())].into());
-    let for_culprit = || fitting(&budget, Line::Reserve, &NEIGHBOUR);
+    let for_culprit = || budget.room(&NEIGHBOUR).cautious_share_bytes(Line::Reserve) / SERIES_BYTES;
+    let before_search = || budget.room(&NEIGHBOUR).bytes_before_search() / SERIES_BYTES;
     shared.all.store(100, Ordering::Relaxed);
     only_here.all.store(200, Ordering::Relaxed);
     assert_eq!(for_culprit(), 900 - (100 + 2 * 200), "without a report, each unknown shard is as large as the largest");
@@ -101,10 +102,10 @@ async fn a_neighbour_whose_report_is_overdue_may_have_grown_in_the_shards_that_o
     tokio::time::advance(REPLICATION_DELAY).await;
     assert_eq!(for_culprit(), 600, "while nothing grows, the report holds");
     shared.all.store(250, Ordering::Relaxed);
-    assert_eq!(for_culprit(), 600 - 3 * 150);
+    assert_eq!((for_culprit(), before_search()), (600 - 3 * 150, 600 - 150));
     tokio::time::advance(NEIGHBOUR_MEMORY).await;
     shared.all.store(300, Ordering::Relaxed);
-    assert_eq!(for_culprit(), 0);
+    assert_eq!((for_culprit(), before_search()), (0, 0));
     let room = budget.room(&NEIGHBOUR);
     assert_eq!(room.usable_bytes(Line::Limit), 500 * SERIES_BYTES, "other senders are not held back");
     assert!(!room.fill.has_reached(Line::Pressure), "no shard frees its memory because of an estimate");

@@ -80,7 +80,7 @@ impl Reports {
         state.last_culprit_offer = tracker.last_culprit_offer;
     }
 
-    /// Waits until the culprits differ from those at the end of the last such wait. Only one task may wait.
+    /// Waits until the culprits change. Returns at once if they have changed since the last call returned. Only one task may wait.
     pub(crate) async fn culprits_changed(&self) {
         let changed = self.0.lock().culprits_changed.clone();
         changed.notified().await;

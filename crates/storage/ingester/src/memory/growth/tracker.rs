@@ -203,9 +203,7 @@ impl Tracker {
         let is_stale = episode
             .last_search
             .is_none_or(|(at, offered)| now >= at + SEARCH_INTERVAL || 8 * (offered + count) >= episode.notable);
-        count > 0
-            && is_stale
-            && unexplained().map(|it| bytes_of(it.series)).sum::<u64>() > room.share_bytes(Line::Reserve)
+        count > 0 && is_stale && unexplained().map(|it| bytes_of(it.series)).sum::<u64>() > room.bytes_before_search()
     }
 
     /// Decides which series of an offer are admitted.
@@ -286,7 +284,7 @@ impl Tracker {
     /// A job whose scrapes fail for a minute loses its series by an early drop, and needs their memory again afterwards. So a culprit
     /// gets the memory that other senders have lost only if most of its refused series fit, as those of a large new site may.
     fn share_of(&self, culprit: &Culprit, room: Room) -> u64 {
-        let share_bytes = room.share_bytes(Line::Reserve);
+        let share_bytes = room.cautious_share_bytes(Line::Reserve);
         match &self.episode {
             Some(episode) if culprit.refused.count() * SERIES_BYTES > 2 * share_bytes && share_bytes > 0 => {
                 let lost_series = episode.census.loss_of(|leaf| self.culprit_of(leaf).is_none());

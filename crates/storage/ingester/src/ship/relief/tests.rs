@@ -13,7 +13,8 @@ fn situation(series: u64, ended: u64, now: Instant) -> Situation {
         room: Room {
             fill,
             lasting_fill: fill,
-            possible_fill: fill,
+            estimated_fill: fill,
+            has_expired_report: false,
             reserved_bytes: 0,
             excess_bytes: 0,
             recent_bytes: 0,

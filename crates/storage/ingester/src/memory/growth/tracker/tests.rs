@@ -37,7 +37,8 @@ impl Node {
         Room {
             fill,
             lasting_fill: fill,
-            possible_fill: fill,
+            estimated_fill: fill,
+            has_expired_report: false,
             reserved_bytes: 0,
             excess_bytes: 0,
             recent_bytes: 0,
@@ -157,7 +158,7 @@ impl Backlog {
         node.count();
         let limit_bytes = CAPACITY * SERIES_BYTES;
         let fill = Fill { needed_bytes: limit_bytes / 100 * percent, limit_bytes };
-        let room = Room { fill, lasting_fill: fill, possible_fill: fill, copies: 3, ..node.room() };
+        let room = Room { fill, lasting_fill: fill, estimated_fill: fill, copies: 3, ..node.room() };
         Self { node, room, unapplied: Vec::new() }
     }
 
@@ -216,6 +217,20 @@ async fn two_jobs_that_are_not_found_yet_get_no_more_than_one() {
     assert_eq!(backlog.admit(&series_of_job("search", "second", 50)), 0);
     assert_eq!(backlog.admit(&series_of_job("shop", "new", 50)), 50);
     assert!(backlog.node.tracker.culprits.is_empty());
+}
+
+#[tokio::test]
+async fn an_estimate_makes_no_culprit_before_a_report_has_expired_but_holds_a_known_culprit_back() {
+    let mut backlog = Backlog::at(50);
+    let full = Fill { needed_bytes: CAPACITY * SERIES_BYTES, ..backlog.room.fill };
+    backlog.room.estimated_fill = full;
+    assert_eq!(backlog.admit(&series_of_job("login", "first", 600)), 600);
+    assert!(backlog.node.tracker.culprits.is_empty());
+    backlog.room.has_expired_report = true;
+    assert_eq!(backlog.admit(&series_of_job("login", "second", 100)), 0);
+    backlog.room.has_expired_report = false;
+    assert_eq!(backlog.admit(&series_of_job("login", "second", 100)), 0);
+    assert_eq!(backlog.admit(&series_of_job("shop", "new", 100)), 100);
 }
 
 #[tokio::test]
