@@ -92,7 +92,7 @@ pub(crate) struct Room {
     pub(crate) lasting_fill: Fill,
     /// The fullest node among the replicas of the shard, with a cautious estimate for each node whose report is overdue.
     pub(crate) estimated_fill: Fill,
-    /// Whether the last report of one of these nodes is older than [`NEIGHBOUR_MEMORY`], which an election of meta does not cause.
+    /// Whether the last report of one of these nodes is older than [`NEIGHBOUR_MEMORY`]. An election of meta takes less time.
     pub(crate) has_expired_report: bool,
     /// The memory of the series that this node has admitted, and not applied yet.
     pub(crate) reserved_bytes: u64,
