@@ -27,7 +27,8 @@ impl Overlaps {
 
     pub(super) fn check(&mut self, shared: &Shared) {
         self.look(shared);
-        let commands = shared.world.shard_logs.commands();
+        // A lost leader may have logged a regular cut with the same number as the early cut of its successor.
+        let commands = shared.world.shard_logs.lasting_commands();
         let mut blocks: Vec<&Block> = self.0.values().map(Arc::as_ref).collect();
         blocks.sort_by_key(|block| block.cut);
         for (at, block) in blocks.iter().enumerate() {
