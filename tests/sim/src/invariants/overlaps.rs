@@ -89,3 +89,43 @@ fn times_of(record: &Record) -> Vec<i64> {
         _ => Vec::new(),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use model::{TimeRange, Timestamp};
+    use proto::entry::{Batch, Cut};
+
+    use super::*;
+
+    const SHARD: ShardId = ShardId(1);
+
+    fn block_of_cut(cut: u64) -> Block {
+        Block {
+            tenant: TenantId::default(),
+            shard: SHARD,
+            cut,
+            range: TimeRange::new(Timestamp(0), Timestamp(2000)),
+            key: String::new(),
+            offset_bytes: 0,
+            size_bytes: 0,
+            hash: 0,
+            series_count: 0,
+            sample_count: 0,
+            added_version: 0,
+        }
+    }
+
+    #[test]
+    fn a_sample_of_an_own_writer_may_be_late_only_after_an_early_cut() {
+        for (is_early, expected) in [(true, vec![1000]), (false, vec![])] {
+            let record = Record { tenant: TenantId::DEFAULT.to_owned(), ..FakeTarget::new(0, 1).scrape(1000, &[1.0]) };
+            let log = [
+                Command::Cut(Cut { cut: 6, is_early, ..Cut::default() }),
+                Command::Batch(Batch { records: vec![record], ..Batch::default() }),
+                Command::Cut(Cut { cut: 7, ..Cut::default() }),
+            ];
+            let late = late_times(&log.map(|command| (SHARD, command)), &block_of_cut(6), &block_of_cut(7), true);
+            assert_eq!(Vec::from_iter(late), expected, "is_early: {is_early}");
+        }
+    }
+}
