@@ -14,7 +14,7 @@ use proto::pressure::{Culprit, HeadPressure};
 use shard::SeriesCounts;
 use stdx::{Clock, Instant, event};
 
-use self::neighbour::{Neighbour, SeriesByShard, estimated_growth};
+use self::neighbour::{SeriesByShard, estimated_growth};
 
 pub(crate) use meta::SERIES_BYTES;
 
@@ -186,6 +186,24 @@ struct State {
     relieved_at: Option<Timestamp>,
     /// Why new series are refused although the heads are below their limit.
     refusals: BTreeMap<Resource, String>,
+}
+
+/// The last report of a neighbour.
+struct Neighbour {
+    fill: Fill,
+    copied_bytes: u64,
+    culprits: Vec<Culprit>,
+    received_at: Instant,
+    /// What this node needed when the report arrived. The neighbour gets many of the same series before it reports again.
+    own_needed_bytes: u64,
+    /// The series that this node had when the report arrived.
+    own_series: Arc<SeriesByShard>,
+}
+
+impl Neighbour {
+    fn has_expired(&self, now: Instant) -> bool {
+        now >= self.received_at + NEIGHBOUR_MEMORY
+    }
 }
 
 /// Something that a node needs for new series.

@@ -1,34 +1,11 @@
-//! What a node knows about the heads of a *neighbour*, which is another node that shares a shard with it.
+//! Estimates the growth of a *neighbour*, which is another node that shares a shard with it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use model::ShardId;
-use proto::pressure::Culprit;
-use stdx::Instant;
-
-use super::{Fill, NEIGHBOUR_MEMORY};
 
 /// The number of series in each replica of this node.
 pub(super) type SeriesByShard = BTreeMap<ShardId, u64>;
-
-/// The last report of a neighbour.
-pub(super) struct Neighbour {
-    pub(super) fill: Fill,
-    pub(super) copied_bytes: u64,
-    pub(super) culprits: Vec<Culprit>,
-    pub(super) received_at: Instant,
-    /// What this node needed when the report arrived. The neighbour gets many of the same series before it reports again.
-    pub(super) own_needed_bytes: u64,
-    /// The series that this node had when the report arrived.
-    pub(super) own_series: Arc<SeriesByShard>,
-}
-
-impl Neighbour {
-    pub(super) fn has_expired(&self, now: Instant) -> bool {
-        now >= self.received_at + NEIGHBOUR_MEMORY
-    }
-}
 
 /// Estimates how many series the shards of a neighbour have gained while the replicas of this node have changed from `before` to `now`.
 ///
