@@ -4,12 +4,12 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use processes::free_ports;
+use processes::{FleetSamples, Journals, free_ports};
 use serde_json::Value;
 
 use crate::cluster::{Cluster, Options, TIMEOUT, binary, wait_until};
 use crate::fleet::Fleet;
-use crate::http::{get, get_json};
+use crate::http::{get, get_json, query};
 use crate::journal::query_value;
 use crate::running::Running;
 
@@ -46,6 +46,12 @@ fn value(cluster: &Cluster, expression: &str) -> f64 {
         _ => format!("%{byte:02X}"),
     });
     query_value(cluster, &encoded.collect::<String>())
+}
+
+/// The body of the successful response to an instant query.
+fn response(cluster: &Cluster, expression: &str) -> String {
+    let answer = || Some(query(cluster.querier_port, expression)).filter(|answer| !answer.is_null());
+    wait_until("the query is answered", TIMEOUT, answer).to_string()
 }
 
 #[test]
@@ -91,6 +97,12 @@ fn rings_share_nothing_and_an_outage_of_the_link_loses_nothing() {
     let listed = active.iter().filter(|target| target["scrapePool"] == "fleet").count();
     assert_eq!(listed, 2 * TARGETS, "those of the other network are read through the gateway");
 
+    let mut journals = Journals::new(Fleet::series().len());
+    wait_until("the journals of the ring tell the ticks of each target", TIMEOUT, || {
+        ["scraper-east-1", "scraper-east-2"].iter().for_each(|scraper| journals.follow(&cluster.journal_path(scraper)));
+        (journals.targets_after(i64::MIN).len() == TARGETS).then_some(())
+    });
+
     let missed_before = cluster.sum("scraper-east-2", "ringwood_scraper_missed_scrapes_total");
     let killed_targets = owned("scraper-east-1");
     cluster.signal("gateway", "STOP");
@@ -104,7 +116,8 @@ fn rings_share_nothing_and_an_outage_of_the_link_loses_nothing() {
     let end = value(&cluster, "vector(time())").floor();
     cluster.signal("gateway", "CONT");
     let range = OUTAGE.as_secs();
-    let counts = format!("count_over_time(up{{job=\"fleet\",cluster=\"east\"}}[{range}s] @ {end})");
+    let during_outage = |metric| format!("{metric}{{job=\"fleet\",cluster=\"east\"}}[{range}s] @ {end}");
+    let counts = format!("count_over_time({})", during_outage("up"));
     // A scrape may be missed on a busy machine: the scrapers count these.
     let missed_by = |scraper| cluster.sum(scraper, "ringwood_scraper_missed_scrapes_total");
     let missed = || missed_by("scraper-east-1") + missed_by("scraper-east-2") - missed_before;
@@ -117,7 +130,9 @@ fn rings_share_nothing_and_an_outage_of_the_link_loses_nothing() {
     wait_until("each target has its scrapes", TIMEOUT, || {
         (value(&cluster, &format!("min({counts})")) >= (range - LOST_SECONDS) as f64).then_some(())
     });
-    assert!(value(&cluster, &format!("max({counts})")) <= range as f64, "no scrape is stored twice");
+    // No scrape is stored twice: neither are there two scrapes for one tick, nor has one page two times.
+    FleetSamples::parse(&response(&cluster, &during_outage("up"))).check_one_per_tick(&journals, 1000);
+    FleetSamples::parse(&response(&cluster, &during_outage("fleet_0"))).check(&[], &fleet);
 }
 
 #[test]

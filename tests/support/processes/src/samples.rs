@@ -84,6 +84,27 @@ impl<'a> FleetSamples<'a> {
         }
     }
 
+    /// Checks that no series has two samples for one tick of its target.
+    ///
+    /// Counting the samples in a time range cannot check that. On a busy machine, the scrape for the tick at 0.9 s can start at
+    /// 1.1 s, and the range from 1 s to 2 s then has that scrape and the one for the tick at 1.9 s.
+    pub fn check_one_per_tick(&self, journals: &Journals, interval_ms: i64) {
+        for (&(name, target), samples) in &self.0 {
+            let mut first_free_tick = i64::MIN;
+            for &(time_ms, _) in samples {
+                let latest_tick = journals.tick_of(Scrape { time_ms, target }, interval_ms);
+                assert!(
+                    latest_tick >= first_free_tick,
+                    "{name} of target {target} has a second sample for one tick at {time_ms}: {samples:?}"
+                );
+                // A punctual scrape has the time of its tick. A scrape that is late by more than an interval is for an earlier
+                // tick, and the scraper then continues with the latest tick.
+                let earliest_tick = if time_ms == latest_tick { latest_tick } else { first_free_tick };
+                first_free_tick = latest_tick.max(earliest_tick + interval_ms);
+            }
+        }
+    }
+
     fn expect_value(&self, name: &str, Scrape { time_ms, target }: Scrape) -> u64 {
         let samples = self.0.get(&(name, target)).map_or(&[][..], Vec::as_slice);
         match samples.binary_search_by_key(&time_ms, |(time, _)| *time) {
@@ -126,7 +147,7 @@ mod tests {
         }
     }
 
-    fn body(a: &[(i64, &str)], b: &[(i64, &str)]) -> String {
+    fn body<Seconds: serde::Serialize>(a: &[(Seconds, &str)], b: &[(Seconds, &str)]) -> String {
         let series = |name, values| json!({"metric": {"__name__": name, "fleet": "0"}, "values": values});
         json!({"data": {"result": [series("a", a), series("b", b)]}}).to_string()
     }
@@ -145,6 +166,26 @@ mod tests {
         assert!(failure(&good, &[(1, "4"), (1, "5")]).contains("two samples"));
         assert!(failure(&good, &[(1, "4"), (2, "5"), (3, "4")]).contains("a page twice"));
         assert!(failure(&[(1, "11")], &[(1, "11")]).contains("never returned"));
+    }
+
+    #[test]
+    fn late_scrapes_pass_but_a_second_sample_for_a_tick_fails() {
+        let journal = tempfile::NamedTempFile::new().unwrap();
+        let line =
+            json!({"labels": {"fleet": "0"}, "tick_ms": 0, "timestamp_ms": 0, "samples": 3, "outcome": "stored"});
+        std::fs::write(&journal, format!("{line}\n")).unwrap();
+        let mut journals = Journals::new(2);
+        journals.follow(journal.path());
+        let passes = |times: &[f64]| {
+            let body = body(&times.iter().map(|seconds| (*seconds, "1")).collect::<Vec<_>>(), &[]);
+            std::panic::catch_unwind(|| FleetSamples::parse(&body).check_one_per_tick(&journals, 1000)).is_ok()
+        };
+        assert!(passes(&[1.0, 2.9, 3.0, 4.0]), "the second scrape is late");
+        assert!(passes(&[1.0, 3.2, 3.3, 4.0]), "the second scrape is late by more than an interval");
+        assert!(!passes(&[1.0, 2.0, 2.1, 3.0]));
+        assert!(!passes(&[1.0, 2.1, 2.2, 3.0]));
+        assert!(!passes(&[1.0, 9.0, 9.1, 10.0]), "a gap excuses no second sample");
+        assert!(!passes(&[1.1, 1.2, 2.1, 2.2]), "two scrapers store each tick");
     }
 
     #[test]
