@@ -37,6 +37,7 @@ fn one_tenant_takes_no_process_down_and_costs_another_no_scrape_and_no_alert() {
     wait_until("the quiet tenant has all targets, and an alert", TIMEOUT, || {
         (quiet_value(site.port, "sum(up)") == Some(QUIET_TARGETS) && !ticks(&site).is_empty()).then_some(())
     });
+    site.wait_for_preferred_leaders();
 
     store.set(StoreFault::HangsSomeReads);
     let first = now_seconds() / interval + 1;

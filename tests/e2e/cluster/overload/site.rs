@@ -4,17 +4,18 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use processes::free_ports;
+use processes::{free_ports, has_preferred_leaders};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::{LOUD, QUIET};
 use crate::cluster::{TIMEOUT, binary, wait_until};
-use crate::http::get;
+use crate::http::{get, get_json};
 use crate::pages::Pages;
 use crate::receiver::Receiver;
 use crate::running::Running;
 use crate::store::Store;
+use crate::watched::last_lines;
 
 pub(super) const MEMORY_MIB: u64 = 1024;
 pub(super) const QUIET_TARGETS: i64 = 10;
@@ -29,7 +30,7 @@ pub(super) struct Site {
     /// The port of the process that is querier, receiver and ruler.
     pub(super) port: u16,
     pub(super) alertmanager: Receiver,
-    _folder: TempDir,
+    folder: TempDir,
 }
 
 pub(super) struct Process {
@@ -53,7 +54,25 @@ impl Site {
                 get(*port, "/-/ready").filter(|(status, _)| *status == 200)
             });
         }
-        Self { processes, port, alertmanager, _folder: folder }
+        Self { processes, port, alertmanager, folder }
+    }
+
+    /// Waits until the new cluster has moved its leaderships to the preferred replicas. An ingester is not ready while one of its
+    /// shards changes its leader, which takes a few milliseconds even without any load.
+    pub(super) fn wait_for_preferred_leaders(&self) {
+        wait_until("each shard is led by its preferred replica", TIMEOUT, || {
+            has_preferred_leaders(&get_json(self.port, "/api/v1/status/cluster")?["data"]).then_some(())
+        });
+    }
+}
+
+impl Drop for Site {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            for Process { name, .. } in &self.processes {
+                eprintln!("--- {name}\n{}", last_lines(&self.folder.path().join(name).join("log")));
+            }
+        }
     }
 }
 

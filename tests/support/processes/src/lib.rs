@@ -10,4 +10,4 @@ pub use journals::{Journals, Scrape};
 pub use ports::{free_ports, free_range};
 pub use process::Process;
 pub use samples::{FleetSamples, ServedPages};
-pub use status::{is_settled, list, node_at};
+pub use status::{has_preferred_leaders, is_settled, list, node_at};

@@ -13,11 +13,28 @@ pub fn is_settled(status: &Value, up: usize, gone: usize) -> bool {
     let nodes = list(&status["nodes"]);
     let is_live = |node: &Value| node["silentMs"].as_i64().is_some_and(|ms| (0..SILENT_MS).contains(&ms));
     let live: Vec<&Value> = nodes.iter().filter(|node| node["state"] == "up" && is_live(node)).collect();
-    let shards: Vec<&Value> = list(&status["shards"]).iter().filter(|shard| shard["shard"] != 0).collect();
+    let shards = data_shards(status);
     live.len() == up
         && nodes.iter().filter(|node| node["state"] == "gone").count() == gone
         && !shards.is_empty()
         && shards.iter().all(|shard| is_stable(shard, &live))
+}
+
+/// Whether every shard is led by its preferred replica, which is the first one. Any other leader transfers the leadership to that
+/// replica after ten seconds, and the shard has no leader during the transfer.
+pub fn has_preferred_leaders(status: &Value) -> bool {
+    let has_preferred_leader = |shard: &Value| {
+        let preferred = list(&status["nodes"]).iter().filter(|node| node["id"] == shard["replicas"][0]);
+        let mut replicas = preferred.flat_map(|node| list(&node["replicas"]));
+        replicas.any(|replica| replica["shard"] == shard["shard"] && replica["isLeader"] == true)
+    };
+    let shards = data_shards(status);
+    !shards.is_empty() && shards.into_iter().all(has_preferred_leader)
+}
+
+/// All shards but meta.
+fn data_shards(status: &Value) -> Vec<&Value> {
+    list(&status["shards"]).iter().filter(|shard| shard["shard"] != 0).collect()
 }
 
 fn is_stable(shard: &Value, nodes: &[&Value]) -> bool {
@@ -83,6 +100,15 @@ mod tests {
             *status.pointer_mut(path).unwrap() = value;
             assert!(!is_settled(&status, 3, 0), "{path}");
         }
+    }
+
+    #[test]
+    fn only_the_first_replica_is_the_preferred_leader() {
+        let mut status = whole();
+        assert!(has_preferred_leaders(&status));
+        status["shards"][1]["replicas"] = json!([2, 1, 3]);
+        assert!(!has_preferred_leaders(&status));
+        assert!(!has_preferred_leaders(&Value::Null), "the status is not known yet");
     }
 
     #[test]
