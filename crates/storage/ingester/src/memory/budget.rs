@@ -1,6 +1,6 @@
 //! The memory budget of a node's heads: how full they are, and how many more series fit.
 
-mod neighbour;
+mod estimate;
 
 use std::cmp::min_by_key;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -14,7 +14,7 @@ use proto::pressure::{Culprit, HeadPressure};
 use shard::SeriesCounts;
 use stdx::{Clock, Instant, event};
 
-use self::neighbour::{SeriesByShard, estimated_growth};
+use self::estimate::{SeriesByShard, estimated_growth};
 
 pub(crate) use meta::SERIES_BYTES;
 
@@ -154,8 +154,7 @@ pub(crate) struct MemoryBudget {
 #[derive(Default)]
 struct State {
     limit_bytes: u64,
-    /// The number of series in each open replica.
-    counters: Vec<(ShardId, Weak<SeriesCounts>)>,
+    replicas: Vec<CountedReplica>,
     /// The last measurement of the heads.
     measured_bytes: u64,
     measured_series: u64,
@@ -186,6 +185,13 @@ struct State {
     relieved_at: Option<Timestamp>,
     /// Why new series are refused although the heads are below their limit.
     refusals: BTreeMap<Resource, String>,
+}
+
+/// A replica of this node whose series count against the limit.
+struct CountedReplica {
+    shard: ShardId,
+    /// The counter ends when the replica is closed.
+    counter: Weak<SeriesCounts>,
 }
 
 /// The last report of a neighbour.
@@ -266,9 +272,9 @@ impl MemoryBudget {
 
     /// Counts the series of a replica for as long as its counter exists.
     pub(crate) fn count(&self, shard: ShardId, series: &Arc<SeriesCounts>) {
-        let counters = &mut self.state.lock().counters;
-        counters.retain(|(_, counter)| counter.strong_count() > 0);
-        counters.push((shard, Arc::downgrade(series)));
+        let replicas = &mut self.state.lock().replicas;
+        replicas.retain(|replica| replica.counter.strong_count() > 0);
+        replicas.push(CountedReplica { shard, counter: Arc::downgrade(series) });
     }
 
     /// Notes that all replicas have loaded their series since the start.
@@ -439,7 +445,7 @@ impl MemoryBudget {
 impl State {
     /// The counters of the replicas that are open.
     fn counters(&self) -> impl Iterator<Item = Arc<SeriesCounts>> {
-        self.counters.iter().filter_map(|(_, counter)| counter.upgrade())
+        self.replicas.iter().filter_map(|replica| replica.counter.upgrade())
     }
 
     fn series(&self) -> u64 {
@@ -447,7 +453,7 @@ impl State {
     }
 
     fn series_by_shard(&self) -> SeriesByShard {
-        let open = self.counters.iter().filter_map(|(shard, counter)| Some((*shard, counter.upgrade()?)));
+        let open = self.replicas.iter().filter_map(|replica| Some((replica.shard, replica.counter.upgrade()?)));
         open.map(|(shard, counter)| (shard, counter.all.load(Ordering::Relaxed))).collect()
     }
 

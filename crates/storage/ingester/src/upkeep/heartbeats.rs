@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bucket::BucketProbe;
-use cluster_state::{Client, ClusterState};
+use cluster_state::Client;
 use consensus::{Group, GroupStatus, RaftRole};
 use futures::future::join_all;
 use meta::{MetaMachine, MetaService};
@@ -22,7 +22,7 @@ use transport::ErrorKind;
 use super::bucket_status::BucketStatus;
 use crate::memory::HeadMemory;
 use crate::memory::budget::Fill;
-use crate::placement::shards_of_other_nodes;
+use crate::placement::{most_shards_of_a_node, shards_of_other_nodes};
 use crate::replica::{Replica, report};
 use crate::replicas::Replicas;
 use crate::time::ClusterTime;
@@ -217,12 +217,4 @@ async fn until_next_measurement(replicas: &Replicas) {
             return;
         }
     }
-}
-
-/// The most shards that one ingester has. All their leaders fill its heads at the same time.
-fn most_shards_of_a_node(state: &ClusterState) -> usize {
-    let mut counts = BTreeMap::<NodeId, usize>::new();
-    let shards = state.shard_map.iter().flat_map(|map| map.shards.iter()).filter(|(id, _)| **id != ShardId::META);
-    shards.flat_map(|(_, shard)| &shard.replicas).for_each(|node| *counts.entry(*node).or_default() += 1);
-    counts.into_values().max().unwrap_or(0)
 }

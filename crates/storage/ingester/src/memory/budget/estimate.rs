@@ -1,4 +1,4 @@
-//! Estimates the growth of a *neighbour*, which is another node that shares a shard with it.
+//! Estimates the growth of a *neighbour*, which is another node that shares a shard with this node.
 
 use std::collections::{BTreeMap, BTreeSet};
 
