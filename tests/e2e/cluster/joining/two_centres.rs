@@ -99,9 +99,15 @@ fn no_notification_and_no_sample_is_lost_with_one_of_two_centres() {
 
     let range_s = (now_s() - lost_s + 4) / INTERVAL_S * INTERVAL_S;
     let end_s = lost_s - 2 + range_s;
-    for (centre, metric) in [(&kept, "up"), (&kept, "size"), (&lost, "up"), (&lost, "size")] {
-        let whole = format!("count(count_over_time({metric}[{range_s}s] @ {end_s}) == {})", range_s / INTERVAL_S);
-        wait_until(&format!("{metric} has no gap"), TIMEOUT, || centre.value(&whole).filter(|count| *count == 3.0));
+    let whole = |metric, end_s| format!("count_over_time({metric}[{range_s}s] @ {end_s}) == {}", range_s / INTERVAL_S);
+    // A scrape that starts late has its real time, and can cross an edge of the range. It is far from the edges of a range that is
+    // half an interval later. Both ranges cover the whole outage.
+    let scraped = format!("count({} or {})", whole("up", end_s), whole("up", end_s + INTERVAL_S / 2));
+    let recorded = format!("count({})", whole("size", end_s));
+    for centre in [&kept, &lost] {
+        for (metric, count) in [("up", &scraped), ("size", &recorded)] {
+            wait_until(&format!("{metric} has no gap"), TIMEOUT, || centre.value(count).filter(|count| *count == 3.0));
+        }
     }
     wait_for_firing(&lost, 1.0);
     change("beyond", FINE);
