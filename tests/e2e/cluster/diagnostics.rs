@@ -87,21 +87,27 @@ fn names_below<'a>(root: &'a Value, spans: &'a [Value]) -> BTreeSet<&'a str> {
     children.flat_map(|child| names_below(child, spans)).chain(root["name"].as_str()).collect()
 }
 
+/// Starts a server whose allocator takes a sample after about this many allocated bytes, and returns its port once it is ready.
+fn start_with_heap_samples(folder: &Path, interval_bytes: u32) -> (Running, u16) {
+    let port = free_ports(1)[0];
+    let words = [
+        format!("_RJEM_MALLOC_CONF=lg_prof_sample:{}", interval_bytes.ilog2()),
+        binary().display().to_string(),
+        format!("--web.listen-address=127.0.0.1:{port}"),
+    ];
+    let server = Running::start(Path::new("env"), folder, &words);
+    wait_until("the process is ready", TIMEOUT, || get(port, "/-/ready").filter(|(status, _)| *status == 200));
+    (server, port)
+}
+
 #[test]
 fn promtool_and_pprof_read_profiles_with_the_names_of_functions() {
     let Some((promtool, pprof)) = testkit::tool("promtool").zip(testkit::tool("pprof")) else {
         return testkit::skip("profiles", "promtool or pprof is missing: `make real-parts` builds them");
     };
     let folder = tempfile::tempdir().unwrap();
-    let port = free_ports(1)[0];
     // At the default rate, the heap of an empty server has only a few samples.
-    let words = [
-        "_RJEM_MALLOC_CONF=lg_prof_sample:15".to_owned(),
-        binary().display().to_string(),
-        format!("--web.listen-address=127.0.0.1:{port}"),
-    ];
-    let _server = Running::start(Path::new("env"), folder.path(), &words);
-    wait_until("the process is ready", TIMEOUT, || get(port, "/-/ready").filter(|(status, _)| *status == 200));
+    let (_server, port) = start_with_heap_samples(folder.path(), 32 << 10);
     let mut collecting = Command::new(promtool)
         .args(["debug", "all", &format!("http://127.0.0.1:{port}")])
         .current_dir(&folder)
@@ -134,6 +140,20 @@ fn promtool_and_pprof_read_profiles_with_the_names_of_functions() {
         assert!(top.contains(function), "{top}");
         assert!(path != "heap" || !top.contains("prof_backtrace"), "{top}");
     }
+}
+
+/// The allocator takes the lock of the dynamic loader for each sample of the heap, if libgcc was built for a glibc before 2.35.
+#[test]
+fn a_cpu_profile_does_not_deadlock_with_the_samples_of_the_heap() {
+    let folder = tempfile::tempdir().unwrap();
+    let (_server, port) = start_with_heap_samples(folder.path(), 256);
+    let recording = std::thread::spawn(move || get(port, "/debug/pprof/profile?seconds=10"));
+    while !recording.is_finished() {
+        // Each step of this query allocates a series.
+        let answer = query(port, "count(count_over_time(count_values('second', vector(time()))[10m:1s]))");
+        assert_eq!(answer["status"], "success");
+    }
+    assert_eq!(recording.join().unwrap().map(|(status, _)| status), Some(200));
 }
 
 #[test]

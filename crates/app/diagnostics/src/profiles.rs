@@ -1,5 +1,6 @@
 //! Profiles of CPU time and of the heap in the format of pprof, with the names of functions.
 
+use std::ffi::c_void;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -84,8 +85,19 @@ fn start_sampler() -> pprof::Result<ProfilerGuard<'static>> {
     // SAFETY: `slow` has installed the handler of this signal.
     unsafe { libc::raise(libc::SIGPROF) };
     drop(slow);
-    // The handler calls into libgcc, which is not reentrant.
-    ProfilerGuardBuilder::default().frequency(FREQUENCY).blocklist(&["libgcc"]).build()
+    ProfilerGuardBuilder::default().frequency(FREQUENCY).build()
+}
+
+/// Replaces the function of libgcc that finds the start of the function around an address, and returns the address itself.
+///
+/// The sampler's signal handler calls this function to compare stacks. If libgcc was built for a glibc before 2.35, its version
+/// takes the lock of the dynamic loader. The allocator takes the same lock for each sample of the heap, so a signal at that moment
+/// would deadlock the process. Comparing the addresses themselves needs no lock, and the sampler does so on macOS.
+#[expect(unsafe_code, reason = "the sampler has no setting for how it compares stacks")]
+// SAFETY: The signature is that of libgcc. Callers only compare the result, and unwinding does not use it.
+#[unsafe(export_name = "_Unwind_FindEnclosingFunction")]
+extern "C" fn address_without_lookup(address: *mut c_void) -> *mut c_void {
+    address
 }
 
 fn finish(sampler: ProfilerGuard<'static>) -> Result<Vec<u8>, ProfileError> {
