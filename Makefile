@@ -8,7 +8,7 @@ include tests/support/tools/parts.mk
 
 .PHONY: help build binary-to-run run dist kubernetes containers cluster cluster-down test test-crate test-slow build-packages test-packages packages web-packages deny lint lint-scripts \
 	test-binaries kubernetes-short tools test-neon dashboards dashboard-packages dashboard-picture test-dashboards screenshots release \
-	bench bench-fleet bench-memory bench-storage bench-history bench-tenants bench-explosion bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-rules sim-lasting sim-scale sim-bugs sim-mistakes chaos careless overload many-clusters site-rules two-centres upgrade figures year soak
+	bench bench-fleet bench-memory bench-storage bench-history bench-tenants bench-explosion bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes corpus promqltest-cluster sim sim-one sim-rules sim-lasting sim-scale sim-bugs chaos careless overload many-clusters site-rules two-centres upgrade figures year
 
 # A line `##@ Title` begins a section, and a target with a comment `## Text` is listed in it.
 help:
@@ -368,8 +368,3 @@ bench-kubernetes: bench-programs packages real-parts ## Compare CPU and memory w
 
 figures: bench-programs ## Measure the recovery times of a cluster and its idle resource use: make figures SERIES=100000 LOSSES=30.
 	$(BENCH) recovery --series=$${SERIES:-1000000} --losses=$${LOSSES:-30}
-
-# Former names.
-sim-mistakes: sim-bugs
-sweep: compare-api
-soak: year

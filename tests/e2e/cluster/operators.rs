@@ -60,7 +60,7 @@ fn replicas_and_leaders_can_be_moved() {
     let (code, refused) = ctl_until_decided(&cluster, &["rebuild", of, "4"], &NOT_YET);
     assert!(code == 1 && refused["error"].as_str().unwrap().contains("for a majority"), "{refused}");
     // This comes last, because placement may then move the shard away from node 4.
-    order_when_possible(&cluster, &["release", of]);
+    order_when_possible(&cluster, &["unpin", of]);
     check(&cluster, &fleet);
 }
 
@@ -246,7 +246,7 @@ fn wait_until_silent(cluster: &Cluster, lost: &[u64]) {
         // The command fails until meta has a leader again.
         let (_, nodes) = Some(cluster.ctl(&["nodes"])).filter(|(code, _)| *code == 0)?;
         let is_as_expected = |known: &Value| {
-            let silence = known["silentMs"].as_i64().unwrap_or(-1);
+            let silence = known["sinceHeartbeatMs"].as_i64().unwrap_or(-1);
             let is_lost = lost.iter().any(|node| known["id"] == *node);
             if is_lost { !(0..=2500).contains(&silence) } else { (0..2000).contains(&silence) }
         };

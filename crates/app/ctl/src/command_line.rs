@@ -173,7 +173,6 @@ pub(crate) enum CtlCommand {
         command: RecoverCommand,
     },
     /// Unpin a shard, so that placement balances it again.
-    #[command(visible_alias = "release")]
     Unpin {
         /// Id of the shard.
         shard: u32,

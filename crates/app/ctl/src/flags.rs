@@ -9,13 +9,7 @@ use shared_flags::{ClusterTlsFlags, setting};
 #[derive(Clone, Debug, Args)]
 pub struct Place {
     /// Comma separated gRPC addresses of ingesters. Default: the ingesters of the cluster at --url.
-    #[arg(
-        long = "cluster.peers",
-        visible_alias = "address",
-        env = "RINGWOOD_CLUSTER_PEERS",
-        value_delimiter = ',',
-        global = true
-    )]
+    #[arg(long = "cluster.peers", env = "RINGWOOD_CLUSTER_PEERS", value_delimiter = ',', global = true)]
     pub(crate) peers: Vec<String>,
     /// HTTP URL of any process of the cluster, to find its ingesters. Not used if --cluster.peers is set.
     /// [default: http://localhost:9090]

@@ -104,12 +104,6 @@ impl Registry {
         summary
     }
 
-    /// As [`Self::register`]; the metric is exposed under its former name as well, so that older dashboards and alerts work.
-    pub fn register_renamed<M: Metric + Clone>(&self, name: &str, former: &str, help: &str, metric: M) -> M {
-        self.register(former, &format!("Deprecated: the former name of ringwood_{name}"), metric.clone());
-        self.register(name, help, metric)
-    }
-
     /// Adds a gauge family that is measured on each scrape. `measure` returns the label values and the value of each series.
     pub fn register_measured<const N: usize>(
         &self,

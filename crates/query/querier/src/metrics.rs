@@ -17,19 +17,13 @@ pub(crate) struct Metrics {
 impl Metrics {
     pub(crate) fn new(registry: &Registry) -> Self {
         let counter = |name, help| registry.register(name, help, Counter::default());
-        let renamed = |name, former, help| registry.register_renamed(name, former, help, Counter::default());
         Self {
             failovers: counter("querier_failovers", "Requests sent to another replica because one failed."),
             failures: counter("querier_shard_failures", "Requests that every replica of a shard failed."),
             blocks: counter("querier_blocks", "Blocks and files of runs read by queries."),
-            pushdowns: renamed(
-                "querier_pushdowns",
-                "querier_folds",
-                "Aggregations and queries evaluated by the shards.",
-            ),
-            pushdowns_declined: renamed(
+            pushdowns: counter("querier_pushdowns", "Aggregations and queries evaluated by the shards."),
+            pushdowns_declined: counter(
                 "querier_pushdowns_declined",
-                "querier_declined_folds",
                 "Aggregations and queries that shards declined, or whose results were discarded, so that the querier read series instead.",
             ),
             streams_opened: counter("querier_streams_opened", "Streams to ingesters opened for selections."),

@@ -34,9 +34,6 @@ impl Metrics {
         let counters = |name, help| registry.register_family(name, help, ["alertmanager"], Family::default());
         let gauge = |name, help| registry.register(name, help, Gauge::default());
         let latency = Family::new_with_constructor(latency_histogram as fn() -> Histogram);
-        // Prometheus has both names.
-        let help = "Deprecated: the former name of ringwood_notifications_latency_histogram_seconds";
-        let latency = registry.register_family("notifications_latency_seconds", help, ["alertmanager"], latency);
         Self {
             sent: counters("notifications_sent", "Total number of alerts sent"),
             errors: counters("notifications_errors", "Total number of alerts in requests that failed"),

@@ -38,8 +38,6 @@ pub(crate) struct Metrics {
     pub(crate) missed_scrapes: Counter,
     pub(crate) withheld_failures: Counter,
     clock_offset_seconds: FloatGauge,
-    /// The deprecated version of the previous metric, with the opposite sign.
-    clock_skew_seconds: FloatGauge,
     lease_held: Gauge,
     membership_epoch: Gauge,
     stand_in_targets: Gauge,
@@ -120,11 +118,9 @@ impl Metrics {
             ),
             pages: by_kind("scraper_pages", "Total number of scrape responses, by how they were read", "how"),
             samples: counter("scraper_samples", "Total number of samples sent, including report samples such as up"),
-            missed_scrapes: registry.register_renamed(
+            missed_scrapes: counter(
                 "scraper_missed_scrapes",
-                "scraper_skipped_ticks",
                 "Total number of scrapes missed because the previous scrape of the target took too long",
-                Counter::default(),
             ),
             withheld_failures: counter(
                 "scraper_withheld_failures",
@@ -135,17 +131,7 @@ impl Metrics {
                 "Wall clock of this scraper minus the cluster's time, in seconds",
                 FloatGauge::default(),
             ),
-            clock_skew_seconds: registry.register(
-                "scraper_clock_skew_seconds",
-                "Deprecated: ringwood_scraper_clock_offset_seconds with the opposite sign",
-                FloatGauge::default(),
-            ),
-            lease_held: registry.register_renamed(
-                "scraper_lease_held",
-                "scraper_is_member",
-                "Whether this scraper holds a lease and may scrape (1) or not (0)",
-                Gauge::default(),
-            ),
+            lease_held: gauge("scraper_lease_held", "Whether this scraper holds a lease and may scrape (1) or not (0)"),
             membership_epoch: gauge("scraper_membership_epoch", "Current version of the scraper membership"),
             stand_in_targets: gauge(
                 "scraper_stand_in_targets",
@@ -201,7 +187,6 @@ impl Metrics {
             }
             LeaseEvent::ClockSkew(skew_ms) => {
                 self.clock_offset_seconds.set(-skew_ms as f64 / 1000.0);
-                self.clock_skew_seconds.set(skew_ms as f64 / 1000.0);
             }
             LeaseEvent::StandIn(targets) => {
                 self.stand_in_targets.set(targets as i64);

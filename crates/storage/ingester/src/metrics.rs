@@ -119,20 +119,17 @@ impl Metrics {
             shipped_bytes: counter("ingester_shipped_bytes", "Bytes of blocks uploaded to the bucket."),
             ship_failures: counter("ingester_ship_failures", "Failed attempts to ship a cut."),
             unshipped_cuts: gauge("ingester_unshipped_cuts", "Cuts that are not yet in the bucket."),
-            received_bytes: registry.register_renamed(
+            received_bytes: counter(
                 "ingester_snapshot_received_bytes",
-                "ingester_received_copy_bytes",
                 "Bytes of snapshots received from other nodes.",
-                Counter::default(),
             ),
             receiving_limit: gauge(
                 "ingester_copy_limit_bytes_per_second",
                 "Rate limit for received snapshots in bytes per second; 0 means unlimited.",
             ),
             snapshots: counter("ingester_snapshots", "Snapshots taken."),
-            clock_offset_seconds: registry.register_renamed(
+            clock_offset_seconds: registry.register(
                 "ingester_clock_offset_seconds",
-                "ingester_clock_ahead_seconds",
                 "Wall clock of this node minus the cluster's time, in seconds.",
                 FloatGauge::default(),
             ),

@@ -108,7 +108,7 @@ fn damage_in_the_bucket_and_on_the_disk() {
     let port = free_ports(1)[0];
     let start = |flag: &str| {
         let listen = format!("--web.listen-address=127.0.0.1:{port}");
-        let more = [flag, &listen, "--shards=1", "--storage.snapshot-bytes=1KiB"];
+        let more = [flag, &listen, "--shards=1", "--storage.max-replay-bytes=1KiB"];
         Running::ringwood(folder, &FLAGS.iter().chain(&more).map(|flag| (*flag).to_owned()).collect::<Vec<_>>())
     };
     let process = start("--compaction.enabled=false");

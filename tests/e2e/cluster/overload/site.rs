@@ -90,7 +90,7 @@ fn start_cluster(folder: &Path, store: &Store) -> Vec<Process> {
     let mut processes = Vec::new();
     for (number, peer) in peers.iter().enumerate() {
         let address = format!("--grpc.listen-address={peer}");
-        let flags = [&address, "--cluster.bootstrap-expect=3", "--block.window=5m", "--storage.local-retention=5m"];
+        let flags = [&address, "--cluster.bootstrap-expect=3", "--block.duration=5m", "--storage.local-retention=5m"];
         processes.push(start(&format!("ingester-{number}"), &["ingester"], &flags));
     }
     processes.push(start("scraper", &["scraper"], &[]));
@@ -107,7 +107,7 @@ impl Process {
         let flags = [
             "--web.enable-remote-write-receiver",
             "--rules.enable-config-api",
-            "--block.window=5m",
+            "--block.duration=5m",
             "--storage.local-retention=5m",
         ];
         words.extend(flags.map(str::to_owned));

@@ -11,7 +11,7 @@ const CLOSE: u64 = 64;
 /// nodes that are up.
 pub fn is_settled(status: &Value, up: usize, gone: usize) -> bool {
     let nodes = list(&status["nodes"]);
-    let is_live = |node: &Value| node["silentMs"].as_i64().is_some_and(|ms| (0..SILENT_MS).contains(&ms));
+    let is_live = |node: &Value| node["sinceHeartbeatMs"].as_i64().is_some_and(|ms| (0..SILENT_MS).contains(&ms));
     let live: Vec<&Value> = nodes.iter().filter(|node| node["state"] == "up" && is_live(node)).collect();
     let shards = data_shards(status);
     live.len() == up
@@ -74,7 +74,7 @@ mod tests {
     fn whole() -> Value {
         let node = |id: u64| {
             let replica = json!({"shard": 1, "isLeader": id == 1, "voters": [1, 2, 3], "applied": 100});
-            json!({"id": id, "address": format!("node-{id}:9095"), "state": "up", "silentMs": 20, "replicas": [replica]})
+            json!({"id": id, "address": format!("node-{id}:9095"), "state": "up", "sinceHeartbeatMs": 20, "replicas": [replica]})
         };
         let shard = json!({"shard": 1, "replicas": [1, 2, 3], "joining": [], "leaving": [], "rebuilding": []});
         json!({"nodes": [node(1), node(2), node(3)], "shards": [{"shard": 0}, shard]})
@@ -86,7 +86,7 @@ mod tests {
         assert!(!is_settled(&whole(), 4, 0), "a node is missing");
         assert!(!is_settled(&whole(), 3, 1), "a lost node is not replaced");
         let spoilt = [
-            ("/nodes/1/silentMs", json!(-1)),
+            ("/nodes/1/sinceHeartbeatMs", json!(-1)),
             ("/nodes/1/state", json!("draining")),
             ("/nodes/0/replicas/0/isLeader", json!(false)),
             ("/nodes/1/replicas/0/voters", json!([1, 3])),

@@ -154,10 +154,7 @@ pub(crate) async fn rebuild(cluster: &Cluster, shard: ShardId, node: NodeId, out
 pub(crate) async fn unpin(cluster: &Cluster, shard: ShardId) -> Result<CommandOutput> {
     let placed = cluster.client.place(shard, Order::Release(Release {}), ORDER_LIMIT).await;
     placed.map_err(|error| failed(&format!("unpin shard {shard}"), &error))?;
-    Ok(CommandOutput::good(
-        json!({"shard": shard.0, "pinned": false, "byHand": false}),
-        format!("shard {shard} is unpinned\n"),
-    ))
+    Ok(CommandOutput::good(json!({"shard": shard.0, "pinned": false}), format!("shard {shard} is unpinned\n")))
 }
 
 /// Waits until the replica changes of a shard are done, and prints the progress. Returns the nodes of its replicas.

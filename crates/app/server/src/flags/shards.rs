@@ -15,21 +15,10 @@ pub(crate) struct ShardFlags {
     #[arg(long = "shards", env = "RINGWOOD_SHARDS")]
     pub(crate) count: Option<ShardCount>,
     /// Number of replicas of each shard of a new cluster, limited by the number of nodes.
-    #[arg(
-        long = "replication-factor",
-        visible_alias = "replication",
-        env = "RINGWOOD_REPLICATION_FACTOR",
-        default_value_t = 3
-    )]
+    #[arg(long = "replication-factor", env = "RINGWOOD_REPLICATION_FACTOR", default_value_t = 3)]
     pub(crate) replication_factor: u32,
     /// Time range of a block in a new cluster.
-    #[arg(
-        long = "block.duration",
-        visible_alias = "block.window",
-        env = "RINGWOOD_BLOCK_DURATION",
-        default_value = "2h",
-        value_parser = duration
-    )]
+    #[arg(long = "block.duration", env = "RINGWOOD_BLOCK_DURATION", default_value = "2h", value_parser = duration)]
     pub(crate) block_duration: Duration,
     /// Replace the replicas of an ingester that has sent no heartbeat for this long, if other nodes can hold them. 0: never.
     #[arg(
@@ -65,11 +54,6 @@ pub(crate) struct ShardFlags {
     )]
     pub(crate) shrink_tenants_after: Duration,
     /// Maximum bytes per second of copies of shards that an ingester receives. 0: no limit.
-    #[arg(
-        long = "placement.copy-rate-limit",
-        visible_alias = "placement.move-bytes-per-second",
-        env = "RINGWOOD_PLACEMENT_COPY_RATE_LIMIT",
-        default_value = "50MB"
-    )]
+    #[arg(long = "placement.copy-rate-limit", env = "RINGWOOD_PLACEMENT_COPY_RATE_LIMIT", default_value = "50MB")]
     pub(crate) copy_rate_limit: ByteSize,
 }

@@ -13,12 +13,13 @@ use super::prometheus::{Translated, translate};
 use super::short_help::with_common_flags;
 use super::{RoleFlag, ServerFlags, span};
 
-/// Flags whose environment variable was renamed with them: the argument, its variable, and the former variable.
-const FORMER_VARIABLES: [(&str, &str, &str); 4] = [
-    ("max_replay_bytes", "RINGWOOD_STORAGE_MAX_REPLAY_BYTES", "RINGWOOD_STORAGE_SNAPSHOT_BYTES"),
-    ("replication_factor", "RINGWOOD_REPLICATION_FACTOR", "RINGWOOD_REPLICATION"),
-    ("block_duration", "RINGWOOD_BLOCK_DURATION", "RINGWOOD_BLOCK_WINDOW"),
-    ("copy_rate_limit", "RINGWOOD_PLACEMENT_COPY_RATE_LIMIT", "RINGWOOD_PLACEMENT_MOVE_BYTES_PER_SECOND"),
+/// Environment variables that are no longer read, with their replacements. An unknown flag is an error, but an unknown variable
+/// can't be one: Kubernetes sets variables with the prefix `RINGWOOD_` for a Service of that name.
+const REMOVED_VARIABLES: [(&str, &str); 4] = [
+    ("RINGWOOD_STORAGE_SNAPSHOT_BYTES", "RINGWOOD_STORAGE_MAX_REPLAY_BYTES"),
+    ("RINGWOOD_REPLICATION", "RINGWOOD_REPLICATION_FACTOR"),
+    ("RINGWOOD_BLOCK_WINDOW", "RINGWOOD_BLOCK_DURATION"),
+    ("RINGWOOD_PLACEMENT_MOVE_BYTES_PER_SECOND", "RINGWOOD_PLACEMENT_COPY_RATE_LIMIT"),
 ];
 
 /// Parses a command line and the environment. `server` finds the flags of the server in the result.
@@ -29,7 +30,7 @@ pub fn read_command_line<T: Parser>(
     arguments: impl IntoIterator<Item = OsString>,
     server: fn(&mut T) -> &mut ServerFlags,
 ) -> Result<T, clap::Error> {
-    let command = with_former_variables(T::command());
+    let command = T::command();
     let Translated { arguments, warnings, is_agent } = translate(arguments.into_iter().collect(), &command);
     let wants_short_help = arguments.iter().any(|argument| argument == "-h");
     let parser = if wants_short_help { with_common_flags(command.clone()) } else { command.clone() };
@@ -38,6 +39,7 @@ pub fn read_command_line<T: Parser>(
     let flags = server(&mut parsed);
     flags.shown = shown(&command, &matches);
     flags.warnings = warnings;
+    flags.warnings.extend(warnings_of_removed_variables(|variable| env::var_os(variable).is_some()));
     flags.shown.insert("agent".to_owned(), is_agent.to_string());
     if flags.role.contains(&RoleFlag::One(Role::Receiver)) {
         enable_receivers(flags);
@@ -57,11 +59,9 @@ fn enable_receivers(flags: &mut ServerFlags) {
     }
 }
 
-fn with_former_variables(command: Command) -> Command {
-    FORMER_VARIABLES.into_iter().fold(command, |command, (argument, variable, former)| {
-        let is_used = env::var_os(variable).is_none() && env::var_os(former).is_some();
-        if is_used { command.mut_arg(argument, |arg| arg.env(former)) } else { command }
-    })
+fn warnings_of_removed_variables(is_set: impl Fn(&str) -> bool) -> impl Iterator<Item = String> {
+    let set = REMOVED_VARIABLES.into_iter().filter(move |(variable, _)| is_set(variable));
+    set.map(|(variable, replacement)| format!("{variable} has no effect: {replacement} replaces it"))
 }
 
 /// All server flags by name. Flags with an alias are listed under both names.
@@ -141,23 +141,13 @@ mod tests {
     }
 
     #[test]
-    fn former_names_of_flags_are_accepted() {
-        let former = ["--block.window=4h", "--replication=1", "--storage.snapshot-bytes=1MiB"];
-        let server = read(&former);
-        assert_eq!(
-            (server.shards.block_duration, server.shards.replication_factor),
-            (Duration::from_secs(4 * 3600), 1)
-        );
-        assert_eq!(server.shown["block.duration"], server.shown["block.window"]);
-        assert_eq!(server.storage.max_replay_bytes.unwrap().bytes(), 1 << 20);
-    }
-
-    #[test]
-    fn former_variables_belong_to_existing_flags() {
+    fn the_warning_about_a_removed_variable_names_one_that_is_read() {
+        let warnings: Vec<_> = warnings_of_removed_variables(|variable| variable == "RINGWOOD_BLOCK_WINDOW").collect();
+        assert_eq!(warnings, ["RINGWOOD_BLOCK_WINDOW has no effect: RINGWOOD_BLOCK_DURATION replaces it"]);
         let command = ServerFlags::command();
-        for (id, variable, _) in FORMER_VARIABLES {
-            let flag = command.get_arguments().find(|flag| flag.get_id() == id);
-            assert_eq!(flag.and_then(clap::Arg::get_env), Some(variable.as_ref()), "{id}");
+        let is_read = |variable: &str| command.get_arguments().any(|flag| flag.get_env() == Some(variable.as_ref()));
+        for (variable, replacement) in REMOVED_VARIABLES {
+            assert!(!is_read(variable) && is_read(replacement), "{variable}");
         }
     }
 

@@ -45,11 +45,7 @@ pub(crate) struct StorageFlags {
     pub(crate) disk_limit: Option<ByteSize>,
     /// Maximum bytes of log entries that all shards of this process replay when it starts: snapshots are taken accordingly.
     /// Meta replays at most 4 MiB, or the size of its snapshot. Default: 128 MiB, or 150 bytes per series if that is more.
-    #[arg(
-        long = "storage.max-replay-bytes",
-        visible_alias = "storage.snapshot-bytes",
-        env = "RINGWOOD_STORAGE_MAX_REPLAY_BYTES"
-    )]
+    #[arg(long = "storage.max-replay-bytes", env = "RINGWOOD_STORAGE_MAX_REPLAY_BYTES")]
     pub(crate) max_replay_bytes: Option<ByteSize>,
     /// When a write is acknowledged: fsync (it survives a power loss) or memory (it survives the end of the process).
     #[arg(long = "durability", env = "RINGWOOD_DURABILITY", default_value = "fsync")]

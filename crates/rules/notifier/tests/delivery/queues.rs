@@ -59,7 +59,7 @@ async fn alerts_are_sent_in_batches() {
     assert_eq!(alertmanagers.sizes("a"), [256, 256, 88]);
     let names: Vec<_> = alertmanagers.received("a").into_iter().flat_map(|received| received.names).collect();
     assert_eq!(names, (0..600).map(|name| name.to_string()).collect::<Vec<_>>());
-    assert_eq!(simulation.metric("latency_seconds_count", "a"), Some(3.0));
+    assert_eq!(simulation.metric("latency_histogram_seconds_count", "a"), Some(3.0));
 }
 
 #[tokio::test(start_paused = true)]

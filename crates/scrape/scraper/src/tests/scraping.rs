@@ -471,7 +471,6 @@ async fn targets_are_kept_without_a_lease_but_not_with_a_wrong_clock() {
     world.cluster.behaviour.lock().skew_ms = 40_000;
     world.until("it gives up", || owned(&node) == 0).await;
     assert!(quiet().await);
-    assert_eq!(node.metric("scraper_clock_skew_seconds").round(), 40.0);
     assert_eq!(node.metric("scraper_clock_offset_seconds").round(), -40.0);
     world.cluster.behaviour.lock().skew_ms = 5_000;
     world.until("it is back again", || owned(&node) == 1).await;
