@@ -10,7 +10,9 @@ use transport::{ErrorKind, RpcError};
 use crate::state::ClusterState;
 
 /// The highest feature level that this binary supports.
-pub const FEATURE_LEVEL: u32 = 9;
+pub const FEATURE_LEVEL: u32 = 10;
+/// The lowest feature level at which this binary stores and serves samples: that of the previous release, 0.6.0.
+pub const OLDEST_LIVE_LEVEL: u32 = FEATURE_LEVEL - 1;
 /// Since this level scrapers announce a shutdown, and stay members until others have taken over their targets.
 pub const LEAVING_SCRAPERS: u32 = 2;
 /// Since this level slots move: older binaries would skip the entries that move them, and report refused samples as stored.
