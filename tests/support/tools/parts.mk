@@ -32,9 +32,16 @@ helm: $(TOOLS)/helm
 
 # From Go's modules
 
-# Go programs are built without debug information, and the compiler collects garbage less often. The SDKs of clouds are most of
-# Prometheus' source and no benchmark runs them, so they are not optimized. It has only the discoveries that Ringwood has.
-GO_UNOPTIMIZED = github.com/aws github.com/Azure google.golang.org/api
+# All Go programs are built with the same flags, so that they share Go's build cache. They have no debug information, and the
+# compiler collects garbage less often. Prometheus has only the discoveries that Ringwood has.
+#
+# Without optimization, a package compiles in half the time. These packages are most of the source, and benchmarks spend no time in
+# them: the clients of discoveries, of message queues and of notification services, and the programs of the Go distribution.
+GO_UNOPTIMIZED = cloud.google.com cmd google.golang.org/api gopkg.in/telebot.v3 $(GO_KUBERNETES) \
+	$(addprefix github.com/,apache aws Azure AzureAD digitalocean go-ldap go-openapi goccy google/gnostic-models gophercloud \
+		hashicorp hetznercloud miekg moby molecule-man nats-io pb33f rabbitmq russross segmentio/kafka-go stretchr twmb urfave \
+		versity/versitygw/tests)
+GO_KUBERNETES = k8s.io sigs.k8s.io
 GO_DISCOVERIES = aws azure consul digitalocean dns gce hetzner kubernetes moby nomad openstack puppetdb
 GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -ldflags=-s -gcflags=all=-dwarf=false \
 	$(foreach module,$(GO_UNOPTIMIZED),"-gcflags=$(module)/...=-dwarf=false -N -l") \
@@ -46,7 +53,11 @@ with-go = @rm -f $@; ! command -v go >/dev/null || ($(1)) || echo "$(@F) could n
 # $(call go-part,PACKAGE,MODULE)
 go-part = $(call with-go,cd $(PARTS)/$(2) && $(GO_ENV) go build -o $(CURDIR)/$@ $(1))
 
-$(TOOLS)/prometheus $(TOOLS)/promtool: $(GO_PINS)
+# `make bench-kubernetes` measures the discovery in Kubernetes, so it has a Prometheus in which that is optimized too.
+KUBERNETES_PROMETHEUS = $(TOOLS)/bench-kubernetes/prometheus
+$(KUBERNETES_PROMETHEUS): GO_KUBERNETES =
+
+$(TOOLS)/prometheus $(TOOLS)/promtool $(KUBERNETES_PROMETHEUS): $(GO_PINS)
 	$(call go-part,github.com/prometheus/prometheus/cmd/$(@F))
 
 $(TOOLS)/versitygw: $(GO_PINS)
