@@ -1,12 +1,12 @@
-//! Any bytes as a request of OTLP, in both encodings and with any settings. It is sent twice, so that deltas are added up.
+//! Any bytes as a request of OTLP, in both encodings and with any settings.
 #![no_main]
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
-use model::{TenantId, Timestamp};
-use receiver::{Compression, DeltaTotals, Deltas, OtlpEncoding, OtlpSettings, Promoted, Protocol, Received, read_otlp};
+use model::Timestamp;
+use receiver::{Compression, Deltas, OtlpEncoding, OtlpSettings, Promoted, Protocol, Received, read_otlp};
 use series::Budget;
 
 libfuzzer_sys::fuzz_target!(|input: (u16, &[u8])| {
@@ -22,14 +22,13 @@ libfuzzer_sys::fuzz_target!(|input: (u16, &[u8])| {
         prefixes_underscores: is_set(6),
         keeps_underscores: is_set(7),
         adds_types: is_set(8),
-        deltas: [Deltas::Refused, Deltas::Stored, Deltas::Summed, Deltas::SummedHere][usize::from(bits >> 10) % 4],
+        deltas: [Deltas::Refused, Deltas::Stored, Deltas::Summed][usize::from(bits >> 10) % 3],
         lookback: Duration::from_secs(300),
     };
-    let totals = DeltaTotals::default().of(&TenantId::default());
-    for encoding in [OtlpEncoding::Protobuf, OtlpEncoding::Json].repeat(2) {
+    for encoding in [OtlpEncoding::Protobuf, OtlpEncoding::Json] {
         let mut received = Received::new(Protocol::Otlp, Timestamp(0), is_set(9));
         let mut charge = Budget::unlimited().charge(0, String::new).expect("there is no limit");
         let body = Bytes::copy_from_slice(bytes);
-        drop(read_otlp(body, encoding, Compression::None, &settings, &totals, &mut received, &mut charge));
+        drop(read_otlp(body, encoding, Compression::None, &settings, &mut received, &mut charge));
     }
 });

@@ -50,7 +50,6 @@ pub(crate) struct App {
     pub(crate) usage: Usage,
     pub(crate) late_sites: LateSites,
     pub(crate) receiving: Receiving,
-    pub(crate) delta_totals: receiver::DeltaTotals,
     pub(crate) metrics: Metrics,
     pub(crate) engine_metrics: EngineMetrics,
 }

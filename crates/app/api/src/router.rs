@@ -120,7 +120,6 @@ pub fn routers(
         queries: Queries::new(config.first_query_id),
         usage: backend.usage().unwrap_or_else(|| Usage::new(None, clock.clone(), Rng::from_entropy())),
         receiving: Receiving::new(config.receiving_memory.bytes()),
-        delta_totals: receiver::DeltaTotals::default(),
         config,
         backend,
         engine,

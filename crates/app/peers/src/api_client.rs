@@ -78,7 +78,7 @@ impl ApiClient {
         let mut request = Request::get(url_of(address, "/api/v1/rules")?, 3 * LIMIT);
         let tenant = HeaderValue::from_str(tenant.as_str()).expect("the name of a tenant is printable ASCII");
         request.headers.insert("x-scope-orgid", tenant);
-        crate::legacy::json::rule_groups(&self.send(request).await?)
+        crate::over_http::json::rule_groups(&self.send(request).await?)
     }
 
     /// The content at a path of a process.

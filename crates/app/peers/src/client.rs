@@ -11,12 +11,12 @@ use proto::peer::read_request::Subject;
 use proto::peer::{self, EvaluateRequest, ReadReply, ReadRequest};
 use ruler::Offer;
 use stdx::Clock;
-use tonic::{Code, Response, Status};
+use tonic::{Response, Status};
 use transport::{Client, ErrorKind, RpcError, WebPort};
 
 use crate::api_client::{ANSWER_BYTES, ApiClient, LIMIT, url_of};
 use crate::error::PeerError;
-use crate::legacy::{HttpCall, Legacy};
+use crate::over_http::{HttpCall, HttpFallback};
 use crate::wire::Wire;
 
 /// Stands for the rings behind a gateway, so that they share one connection. No ring can have this name, so the certificate must be one
@@ -27,7 +27,7 @@ const EDGE_RINGS: &str = "all edge rings";
 #[derive(Clone)]
 pub struct Peers {
     port: WebPort,
-    legacy: Legacy,
+    fallback: HttpFallback,
     clock: Clock,
 }
 
@@ -49,7 +49,7 @@ enum Attempt<'a, T> {
 impl Peers {
     /// `http` is for processes that take no gRPC calls of this one.
     pub fn new(port: WebPort, http: ApiClient, clock: Clock) -> Self {
-        Self { port, legacy: Legacy::new(http, clock.clone()), clock }
+        Self { port, fallback: HttpFallback::new(http, clock.clone()), clock }
     }
 
     /// The targets that a scraper has for a tenant.
@@ -205,8 +205,8 @@ impl Peers {
         let url = url_of(&callee.address, "")?;
         let is_https = url.scheme() == Some(&Scheme::HTTPS);
         // Without a certificate, gRPC would be plain text to a server that HTTPS authenticates.
-        if (is_https && !self.port.has_tls()) || self.legacy.is_preferred(&callee.address) {
-            return Ok(Attempt::OverHttp(self.legacy.call(&callee.address, LIMIT, None)));
+        if (is_https && !self.port.has_tls()) || self.fallback.is_preferred(&callee.address) {
+            return Ok(Attempt::OverHttp(self.fallback.call(&callee.address, LIMIT, None)));
         }
         let port = url.port_u16().unwrap_or(if is_https { 443 } else { 80 });
         let ring = if gateway::scraper_key(&callee.address).is_some() { EDGE_RINGS } else { callee.ring.as_str() };
@@ -217,13 +217,12 @@ impl Peers {
             Some(Err(status)) => status,
             None => return Err(RpcError::new(ErrorKind::Unknown, format!("no reply within {LIMIT:?}")).into()),
         };
-        let is_unimplemented = status.code() == Code::Unimplemented;
         let error = RpcError::from(status);
-        if error.kind != ErrorKind::Unknown && !is_unimplemented {
+        if error.kind != ErrorKind::Unknown {
             return Err(error.into());
         }
         let limit = deadline.saturating_duration_since(self.clock.now());
-        Ok(Attempt::OverHttp(self.legacy.call(&callee.address, limit, Some(error))))
+        Ok(Attempt::OverHttp(self.fallback.call(&callee.address, limit, Some(error))))
     }
 }
 

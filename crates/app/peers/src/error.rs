@@ -21,7 +21,7 @@ pub enum PeerError {
     #[error(transparent)]
     Rpc(#[from] RpcError),
     /// The call has no counterpart in the HTTP API.
-    #[error("it is down, runs an earlier release, or has users but no --cluster.tls-cert")]
+    #[error("it is down, or has users but no --cluster.tls-cert")]
     NoGrpc,
     /// The process shows this only to operators.
     #[error("this command needs a user with the right admin for all tenants: see --http.config.file")]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use api::{Backend, NotReady, PoolSource, QueryLists, Scope, Slices, TargetStates};
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt};
-use gateway::{AnswerPage, PageError, ScraperPages};
+use gateway::{AnswerPage, ScraperPages};
 use model::{RingName, TenantId};
 use proto::gateway::{PageReply, PageRequest};
 use proto::peer::peer_server::{Peer, PeerServer};
@@ -17,7 +17,7 @@ use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 use transport::{ErrorKind, RpcError, check_reader};
 
-use crate::legacy::{self, HttpPages};
+use crate::over_http::{self, HttpPages};
 use crate::wire::Wire;
 
 /// The largest request: more than the longest query that the HTTP API accepts.
@@ -55,7 +55,7 @@ impl PeerService {
             let service = self.clone();
             let pages = pages.clone();
             async move {
-                let Some(read) = request.read else { return legacy::page(&pages, request.path).await };
+                let Some(read) = request.read else { return over_http::page(&pages, request.path).await };
                 match service.read_here(read).await {
                     Ok(reply) => PageReply { read: Some(reply), ..PageReply::default() },
                     Err(error) => PageReply { error: error.message, ..PageReply::default() },
@@ -129,11 +129,7 @@ impl Peer for PeerService {
         let scrapers = self.scrapers.as_ref().ok_or_else(|| rejected("this process is no gateway"))?;
         let ring = scrapers.ring_of(&key).map_err(unavailable)?;
         check_reader(&sender, is_about_targets.then_some(ring.as_str()), &request.tenant)?;
-        match scrapers.read(&key, request).await {
-            Ok(reply) => Ok(Response::new(reply)),
-            Err(error @ PageError::OlderVersion) => Err(Status::unimplemented(error.to_string())),
-            Err(error) => Err(unavailable(error).into()),
-        }
+        Ok(Response::new(scrapers.read(&key, request).await.map_err(unavailable)?))
     }
 
     async fn queries(&self, request: Request<QueriesRequest>) -> Result<Response<QueriesReply>, Status> {

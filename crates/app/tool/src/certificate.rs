@@ -1,5 +1,6 @@
 //! `ringwood tool certificate`.
 
+use std::collections::BTreeSet;
 use std::fs::OpenOptions;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
@@ -77,8 +78,19 @@ fn has_uris(pem: &str, uris: &[String]) -> bool {
     let Ok((_, pem)) = x509_parser::pem::parse_x509_pem(pem.as_bytes()) else { return false };
     let Ok(certificate) = pem.parse_x509() else { return false };
     let Ok(Some(names)) = certificate.subject_alternative_name() else { return false };
-    let names = &names.value.general_names;
-    names.len() == uris.len() && uris.iter().all(|uri| names.contains(&GeneralName::URI(uri)))
+    let own = names.value.general_names.iter().map(|name| match name {
+        GeneralName::URI(uri) => Some(*uri),
+        _ => None,
+    });
+    own.collect::<Option<Vec<_>>>().is_some_and(|own| are_same_uris(&own, uris))
+}
+
+/// Whether the URIs of a certificate are the wanted ones. A certificate of release 0.6.0 or earlier may have `urn:` before a URI, and
+/// has `urn:ringwood:ruler` beside the two URIs that grant the same.
+fn are_same_uris(own: &[&str], wanted: &[String]) -> bool {
+    let granting = own.iter().filter(|uri| !uri.starts_with("urn:ringwood:ruler"));
+    let granting: BTreeSet<&str> = granting.map(|uri| uri.strip_prefix("urn:").unwrap_or(uri)).collect();
+    granting == wanted.iter().map(String::as_str).collect()
 }
 
 fn uris_of(options: &Certificate, tenants: &[String]) -> Vec<String> {
@@ -181,11 +193,18 @@ mod tests {
     }
 
     #[test]
-    fn only_a_process_that_may_read_is_named_a_ruler() {
-        let ruler = ["ringwood:querier", "ringwood:scraper?ring=_rulers", "urn:ringwood:ruler"];
+    fn the_flag_ruler_does_not_allow_reading() {
+        let ruler = ["ringwood:querier", "ringwood:scraper?ring=_rulers"];
         for arguments in ["ruler", "querier ruler", "querier --ruler", "ruler --ruler"] {
             assert_eq!(uris(arguments), ruler, "{arguments}");
         }
         assert_eq!(uris("scraper --ruler"), ["ringwood:scraper", "ringwood:scraper?ring=_rulers"]);
+    }
+
+    #[test]
+    fn a_certificate_with_optional_uris_is_one_for_the_same_roles() {
+        let ruler = ["ringwood:querier", "ringwood:scraper?ring=_rulers", "urn:ringwood:ruler"];
+        assert!(are_same_uris(&ruler, &uris("ruler")) && !are_same_uris(&ruler, &uris("querier")));
+        assert!(are_same_uris(&["urn:ringwood:compactor"], &uris("compactor")));
     }
 }

@@ -29,8 +29,8 @@ pub use forbidden::Forbidden;
 pub use net::{Io, Listener, MemoryNet, Net};
 pub use padding::{PADDING_BYTES, padded};
 pub use peer::{
-    CertificateError, Certified, Peer, certificate_expiry_s, certificate_of, check_reader, check_writer,
-    is_ingester_or_operator, is_operator, may_share_state, writable_tenants,
+    CertificateError, Certified, Peer, certificate_of, check_reader, check_writer, is_ingester_or_operator,
+    is_operator, may_share_state, writable_tenants,
 };
 pub use permissions::METHODS;
 pub use request_identity::{RequestIdentity, sender_of};

@@ -14,7 +14,7 @@ use crate::worker_rings::{QUERIERS, RECEIVERS, RULERS, SENDERS, without_tenant};
 /// The scheme of the URIs in certificates that say what a process may be, such as `ringwood:scraper?ring=eu-west-1`. A process
 /// refuses a certificate that has such a URI with a role that it does not know.
 const SCHEME: &str = "ringwood:";
-/// What precedes such a URI if processes that do not know its role are to ignore it. Release 0.2.0 ignores all of these.
+/// What precedes such a URI if processes that do not know its role are to ignore it.
 const OPTIONAL: &str = "urn:";
 
 /// Why a certificate allows nothing.
@@ -44,8 +44,6 @@ pub enum CertificateError {
 pub struct Certified {
     /// The subject and the serial number of the certificate.
     name: String,
-    /// When it expires, in seconds since the epoch.
-    expiry_s: Option<i64>,
     /// The SHA-256 hash of its key, in hexadecimal.
     key_hash: String,
     /// Only roles that have permissions of their own: see [`grants`].
@@ -103,12 +101,6 @@ impl Certified {
         Self { name, ..self }
     }
 
-    /// The same with the end of its certificate.
-    #[must_use]
-    pub fn expiring(self, expiry_s: i64) -> Self {
-        Self { expiry_s: Some(expiry_s), ..self }
-    }
-
     /// The same with the hash of its public key.
     #[must_use]
     pub fn with_key_hash(self, key_hash: String) -> Self {
@@ -125,22 +117,16 @@ impl Certified {
         self.roles.is_empty()
     }
 
-    /// The URIs for a process with these roles, in a form that release 0.2.0 accepts with the same permissions. `ring` is that of a
-    /// scraper; without `tenants`, the process may write for all.
+    /// The URIs for a process with these roles. `ring` is that of a scraper; without `tenants`, the process may write for all.
     pub fn uris(roles: &[Role], ring: &str, tenants: &[String]) -> Vec<String> {
         let uri = |(role, ring): (Role, &str)| {
             let ring = (!ring.is_empty()).then(|| format!("ring={ring}"));
             let pairs: Vec<_> =
                 ring.into_iter().chain(tenants.iter().map(|tenant| format!("tenant={tenant}"))).collect();
             let query = if pairs.is_empty() { String::new() } else { format!("?{}", pairs.join("&")) };
-            // Release 0.2.0 does not know these roles.
-            let prefix = if matches!(role, Role::Ruler | Role::Compactor) { OPTIONAL } else { "" };
-            format!("{prefix}{SCHEME}{role}{query}")
+            format!("{SCHEME}{role}{query}")
         };
         let mut uris: Vec<String> = roles.iter().flat_map(|role| grants(*role, ring)).map(uri).collect();
-        if roles.contains(&Role::Ruler) {
-            uris.push(uri((Role::Ruler, "")));
-        }
         let mut seen = BTreeSet::new();
         uris.retain(|uri| seen.insert(uri.clone()));
         uris
@@ -268,14 +254,6 @@ pub fn certificate_of(extensions: &Extensions) -> Option<&str> {
     }
 }
 
-/// When the certificate of the sender of a request expires, in seconds since the epoch; `None` if it has none.
-pub fn certificate_expiry_s(extensions: &Extensions) -> Option<i64> {
-    match extensions.get::<Peer>()? {
-        Peer::Certified(certified) => certified.expiry_s,
-        Peer::Unknown => None,
-    }
-}
-
 /// Whether the sender of a request has the certificate of an operator, or needs none.
 pub fn is_operator(extensions: &Extensions) -> bool {
     match extensions.get::<Peer>() {
@@ -369,25 +347,13 @@ mod tests {
         assert!(!ruler.may_write("", "a") && !ruler.may_write(RECEIVERS, "a"));
         assert_eq!(certified(&["ringwood:ruler?ring=east&tenant=a"]), ruler, "it can't name another ring");
         assert_eq!(certified(&["urn:ringwood:ruler?tenant=a", "urn:ringwood:king?realm=b"]), ruler);
-        let issued =
-            ["ringwood:querier?tenant=a", "ringwood:scraper?ring=_rulers&tenant=a", "urn:ringwood:ruler?tenant=a"];
+        let issued = ["ringwood:querier?tenant=a", "ringwood:scraper?ring=_rulers&tenant=a"];
         assert_eq!(Certified::uris(&[Role::Querier, Role::Ruler], "", &["a".to_owned()]), issued);
         assert_eq!(certified(&issued), ruler);
-    }
-
-    /// Release 0.2.0 reads only URIs that begin with `ringwood:`, and refuses a certificate if one has another role than these.
-    #[test]
-    fn release_0_2_accepts_issued_certificates_with_the_same_permissions() {
-        const KNOWN: [&str; 5] = ["ingester", "querier", "scraper", "gateway", "operator"];
-        // It has no work for compactors.
-        for role in Role::ALL.into_iter().filter(|role| *role != Role::Compactor) {
-            let issued = Certified::uris(&[role], "east", &["a".to_owned()]);
-            let read: Vec<&str> =
-                issued.iter().map(String::as_str).filter(|uri| uri.starts_with("ringwood:")).collect();
-            for uri in &read {
-                assert!(KNOWN.contains(&uri.split([':', '?']).nth(1).unwrap()), "{uri}");
-            }
-            assert_eq!(certified(&read), certified(&[&format!("ringwood:{role}?ring=east&tenant=a")]), "{role}");
-        }
+        assert_eq!(
+            certified(&[issued[0], issued[1], "urn:ringwood:ruler?tenant=a"]),
+            ruler,
+            "as release 0.6.0 has issued it"
+        );
     }
 }

@@ -7,7 +7,7 @@ use crate::role::Role;
 use Role::{Compactor, Gateway, Ingester, Operator, Querier, Scraper};
 
 /// All gRPC methods, and the roles whose certificates allow them. A method that is missing here can't be called with a certificate.
-pub const METHODS: [(&str, &[Role]); 65] = [
+pub const METHODS: [(&str, &[Role]); 64] = [
     ("ringwood.meta.v1.Meta/Discover", &[Ingester]),
     ("ringwood.meta.v1.Meta/Form", &[Ingester]),
     ("ringwood.meta.v1.Meta/Register", &[Ingester]),
@@ -70,7 +70,6 @@ pub const METHODS: [(&str, &[Role]); 65] = [
     ("ringwood.peer.v1.Peer/Evaluate", &[Ingester, Querier]),
     ("ringwood.peer.v1.Peer/Queries", &[Ingester, Querier]),
     ("ringwood.raft.v1.Raft/Exchange", &[Ingester]),
-    ("ringwood.raft.v1.Raft/Append", &[Ingester]),
     ("ringwood.raft.v1.Raft/AppendAll", &[Ingester]),
     ("ringwood.raft.v1.Raft/InstallSnapshot", &[Ingester]),
 ];
@@ -148,7 +147,7 @@ mod tests {
                 "Read"
             ]
         );
-        assert!(check("/ringwood.raft.v1.Raft/Append", Some(&Peer::Unknown)).is_ok(), "without a certificate");
+        assert!(check("/ringwood.raft.v1.Raft/AppendAll", Some(&Peer::Unknown)).is_ok(), "without a certificate");
         assert!(check("/ringwood.new.v1.New/Method", Some(&peer)).is_err());
     }
 }

@@ -1,7 +1,7 @@
 //! gRPC on the port of the HTTP server, which is the only port of scrapers, rulers and queriers.
 //!
 //! The client sends a preface that is neither HTTP nor TLS, and the server repeats it. The rest is a connection as between nodes.
-//! An older process or an HTTP proxy answers the preface with status 400.
+//! An HTTP proxy, or a process that takes no calls, answers the preface with status 400.
 
 use std::collections::HashMap;
 use std::io;

@@ -18,8 +18,6 @@ use transport::{
     TlsFiles, TlsNet, Uplink, WebPort,
 };
 
-const YEAR_4000: i64 = 64_060_588_800;
-
 /// An authority, and the folder with the files of the certificates that it has signed.
 struct Authority {
     folder: TempDir,
@@ -106,10 +104,7 @@ async fn processes_with_and_without_certificates_work_together_unless_tls_is_req
         let Some(Peer::Certified(certified)) = meet(server, &client).await else { panic!("it has a certificate") };
         assert_eq!(certified.key_hash().len(), 64);
         let unnamed = Certified::clone(&certified).named(String::new()).with_key_hash(String::new());
-        assert_eq!(
-            unnamed,
-            Certified::from_uris(["ringwood:scraper?ring=east"].into_iter()).unwrap().expiring(YEAR_4000)
-        );
+        assert_eq!(unnamed, Certified::from_uris(["ringwood:scraper?ring=east"].into_iter()).unwrap());
         assert_ne!(unnamed, *certified);
     }
     assert!(matches!(meet(&optional, &plain).await, Some(Peer::Unknown)));
@@ -188,9 +183,7 @@ async fn a_ruler_is_known_by_its_own_uri_and_by_the_issued_ones() {
     let net = MemoryNet::default();
     let authority = Authority::new();
     let node = with_tls(&net, authority.sign("ringwood:ingester"), true);
-    let expected = Certified::from_uris(["ringwood:querier", "ringwood:scraper?ring=_rulers"].into_iter())
-        .unwrap()
-        .expiring(YEAR_4000);
+    let expected = Certified::from_uris(["ringwood:querier", "ringwood:scraper?ring=_rulers"].into_iter()).unwrap();
     for uris in ["ringwood:ruler", "urn:ringwood:ruler", &Certified::uris(&[Role::Ruler], "", &[]).join(" ")] {
         let ruler = with_tls(&net, authority.sign(uris), true);
         let Some(Peer::Certified(certified)) = meet(&node, &ruler).await else { panic!("{uris} is refused") };

@@ -80,9 +80,6 @@ pub struct Features {
     pub type_and_unit_labels: bool,
 }
 
-/// A feature that is always enabled, and whose name older versions still send.
-const ALWAYS_ON: &str = "promql-extended-range-selectors";
-
 impl Default for EngineOptions {
     fn default() -> Self {
         Self {
@@ -108,7 +105,7 @@ impl Features {
     /// The features with these names; `None` if a name is unknown.
     pub(crate) fn named(names: &[String]) -> Option<Self> {
         let mut features = Self::default();
-        for name in names.iter().filter(|name| *name != ALWAYS_ON) {
+        for name in names {
             let (_, is_on) = features.switches().into_iter().find(|(known, _)| known == name)?;
             *is_on = true;
         }
@@ -137,6 +134,5 @@ mod tests {
         let named = Features::named(&features.names()).unwrap();
         assert_eq!(format!("{named:?}"), format!("{features:?}"));
         assert!(Features::named(&["exemplar-storage".to_owned()]).is_none());
-        assert!(Features::named(&["promql-extended-range-selectors".to_owned()]).is_some());
     }
 }

@@ -65,7 +65,7 @@ impl SeriesSource for InRange {
         let keys = self.keys.clone();
         let has_names_first = self.has_names_first.clone();
         let restrict = move |mut batch: Vec<Series>| {
-            // The range is only a hint, and shards of 0.2.0 return all their series.
+            // The range is only a hint, so storage may return other series too.
             batch.retain(|series| keys.contains(&series.labels));
             if batch.iter().any(|series| series.labels.iter().next().is_none_or(|(name, _)| name != METRIC_NAME)) {
                 has_names_first.store(false, Ordering::Relaxed);

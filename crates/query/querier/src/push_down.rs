@@ -28,15 +28,9 @@ pub(crate) async fn evaluate(
     heads: &Heads,
     failed_attempts: &FailedAttempts,
     select: Select,
-    mut work: ShardWork,
+    work: ShardWork,
     budget: Budget,
 ) -> Result<Option<ShardResult>, QueryError> {
-    // The parts of older and newer ingesters could not be merged.
-    if let ShardWork::Aggregate(query) = &mut work
-        && heads.router.shards.client.state().feature_level < cluster_state::UNORDERED_GROUPS
-    {
-        query.order = GroupOrder::FirstSeries;
-    }
     match work {
         ShardWork::BySite(query) => evaluate_by_site(heads, failed_attempts, select, query, budget).boxed().await,
         ShardWork::Aggregate(query) if query.order == GroupOrder::Any && query.scope_matchers == 0 => {

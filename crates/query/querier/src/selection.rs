@@ -43,6 +43,7 @@ impl ShardSelection {
             push_down: None,
             newest_only: self.newest_only,
             pushed_only: self.pushed_only,
+            // Ingesters of release 0.6.0 send other forms of labels without these three fields.
             takes_joined: true,
             takes_dictionary: true,
             takes_group_dictionary: true,

@@ -1,7 +1,5 @@
 //! The saved progress of partitions: see `docs/formats/remote-write.md`.
 
-use std::collections::HashMap;
-
 use bytes::{Buf, Bytes};
 use prost::Message;
 use proto::remote_write::{self as stored, Newest};
@@ -19,7 +17,7 @@ const OWN_CHECKPOINTS: usize = 64;
 /// What a checkpoint says about sent samples.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Detail {
-    /// The newest one of each series, which the previous release needs.
+    /// The newest one of each series, in a checkpoint from below feature level 5.
     Series,
     /// The census.
     Census,
@@ -34,35 +32,19 @@ pub(crate) struct Claim {
     pub(crate) is_released: bool,
 }
 
-pub(crate) fn encode(progress: &Progress, claim: Claim, detail: Detail) -> Vec<u8> {
-    let newest = |times: &HashMap<u64, i64>| {
-        let (series, ages_ms) =
-            times.iter().map(|(series, ms)| (*series, progress.position_ms.wrapping_sub(*ms))).unzip();
-        Newest { series, ages_ms }
-    };
-    let Claim { until_ms: claimed_until_ms, is_released } = claim;
-    let mut stored = stored::Checkpoint {
+pub(crate) fn encode(progress: &Progress, claim: Claim) -> Vec<u8> {
+    let Census { complete_from_ms, recent_from_ms, ref periods } = progress.census;
+    let starts_ms = periods.keys().copied().collect();
+    let counts = periods.values().flatten().copied().collect();
+    let stored = stored::Checkpoint {
         floor_ms: progress.floor_ms,
-        claimed_until_ms,
-        is_released,
+        claimed_until_ms: claim.until_ms,
+        is_released: claim.is_released,
         samples: Some(Newest::default()),
         exemplars: Some(Newest::default()),
+        census: Some(stored::Census { complete_from_ms, recent_from_ms, starts_ms, counts }),
         ..Default::default()
     };
-    match detail {
-        Detail::Series => {
-            stored.samples = Some(newest(&progress.samples));
-            stored.exemplars = Some(newest(&progress.exemplars));
-            (stored.slices, stored.metrics) = progress.tally.keys().copied().unzip();
-            stored.counts = progress.tally.values().copied().collect();
-        }
-        Detail::Census => {
-            let Census { complete_from_ms, recent_from_ms, ref periods } = progress.census;
-            let starts_ms = periods.keys().copied().collect();
-            let counts = periods.values().flatten().copied().collect();
-            stored.census = Some(stored::Census { complete_from_ms, recent_from_ms, starts_ms, counts });
-        }
-    }
     let mut bytes = progress.position_ms.to_le_bytes().to_vec();
     stored.encode(&mut bytes).expect("a vector grows");
     bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
@@ -147,7 +129,7 @@ impl Checkpoint {
         self.own.push(hash);
         let mut swapped = self.state.swap(&self.key, self.version, Some(bytes.clone())).await;
         if swapped == Err(StateError::Conflict) {
-            // The version also changes if an answer was lost, and when meta takes the checkpoint over from the bucket.
+            // The version also changes if an answer was lost.
             let current = self.state.get(&self.key).await?;
             if current.as_ref().is_none_or(|current| self.own.contains(&xxh3_64(&current.value))) {
                 swapped =
@@ -178,8 +160,11 @@ mod tests {
     #[track_caller]
     fn check(progress: Progress, detail: Detail, golden: &str) {
         let claim = Claim { until_ms: 1100, is_released: true };
-        let bytes = encode(&progress, claim, detail);
-        assert_eq!(bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>(), golden);
+        let byte = |at| u8::from_str_radix(&golden[at..at + 2], 16).unwrap();
+        let bytes: Vec<u8> = (0..golden.len()).step_by(2).map(byte).collect();
+        if detail == Detail::Census {
+            assert_eq!(encode(&progress, claim), bytes);
+        }
         assert_eq!(decode(&bytes), Some((progress, claim, detail)));
         for at in 0..bytes.len() {
             let mut damaged = bytes.clone();

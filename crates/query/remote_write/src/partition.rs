@@ -240,12 +240,8 @@ impl Partition {
     async fn save(&mut self, claim: Claim) -> bool {
         let env = &self.endpoint.shared.env;
         let progress = self.reader.progress.clone();
-        let saving = async {
-            let detail = if env.state.is_replicated().await? { Detail::Census } else { Detail::Series };
-            let bytes = env.cpu.run(move || encode(&progress.lock(), claim, detail)).await;
-            self.checkpoint.save(bytes.into()).await
-        };
-        let saved = saving.await;
+        let bytes = env.cpu.run(move || encode(&progress.lock(), claim)).await;
+        let saved = self.checkpoint.save(bytes.into()).await;
         self.is_saved = saved.is_ok();
         match saved {
             Ok(()) => {}

@@ -4,8 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::ClusterState;
-use futures::FutureExt;
 use futures::future::BoxFuture;
 use membership::{Backlogs, Cluster, Identity, ItemWork, RingMember, WorkerRing};
 use model::{Labels, TargetId, TenantId};
@@ -153,8 +151,7 @@ struct Assigning {
 impl Assigning {
     async fn run(mut self, cluster: Arc<dyn Cluster>, tasks: Tasks) {
         let mut states = cluster.watch();
-        let tenant = self.shared.config.tenant.clone();
-        let ring_in = |state: &ClusterState| WorkerRing::Senders.of_tenant(&tenant, state.feature_level);
+        let ring = WorkerRing::Senders.of_tenant(&self.shared.config.tenant, cluster_state::OLDEST_LIVE_LEVEL);
         while !self.stop.is_stopped() {
             let is_ready = async {
                 let is_known = states.wait_for(|state| state.version > 0).await.is_ok();
@@ -165,7 +162,6 @@ impl Assigning {
                 () = self.stop.stopped() => return,
             }
             let Config { name, address, .. } = self.shared.config.clone();
-            let ring = ring_in(&states.borrow());
             let identity = Identity { ring: ring.clone(), name, incarnation: self.shared.env.rng.u64(), address };
             let mut member =
                 RingMember::join(identity, Backlogs::Ignore, cluster.clone(), self.shared.env.clock.clone(), &tasks);
@@ -173,8 +169,6 @@ impl Assigning {
                 tokio::select! {
                     () = member.changed() => {}
                     changed = self.configured.changed() => if changed.is_err() { self.stop.stop() },
-                    // The ring of a tenant changes with the feature level.
-                    true = states.wait_for(|state| ring_in(state) != ring).map(|state| state.is_ok()) => break,
                     () = self.stop.stopped() => {}
                 }
             }

@@ -40,7 +40,6 @@ impl TimeSource for Wall {
 /// What outlives a sender.
 struct World {
     shared: Arc<Shared>,
-    meta: Arc<MemoryMeta>,
     bucket: Bucket,
     stored: Stored,
     server: Arc<Server>,
@@ -68,24 +67,19 @@ impl Drop for Process {
 
 impl World {
     fn new() -> Self {
-        Self::with_meta(MemoryMeta::new)
-    }
-
-    fn with_meta(meta: fn(Clock) -> MemoryMeta) -> Self {
         let clock = Clock::new(Wall(Clock::system(), Clock::system().now()));
         let rng = Rng::from_seed(1);
         let stored = Stored::default();
         let registry = Registry::new();
         let server = Arc::new(Server::new(clock.clone()));
         let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &rng, &registry).unwrap();
-        let meta = Arc::new(meta(clock.clone()));
-        let state = SharedState::new(meta.clone(), &bucket, CpuPool::inline(), clock.clone());
+        let meta = Arc::new(MemoryMeta::new(clock.clone()));
+        let state = SharedState::new(meta, &bucket, CpuPool::inline(), clock.clone());
         let env = Environment { storage: Arc::new(stored.clone()), state, cpu: CpuPool::inline(), clock, rng };
         let late_window = Duration::from_secs(3 * 3600);
         let config = Config { name: "a".into(), address: String::new(), tenant: TenantId::default(), late_window };
         Self {
             shared: Arc::new(Shared { metrics: Metrics::register(&registry, &env.clock), config, env }),
-            meta,
             bucket,
             stored,
             server,

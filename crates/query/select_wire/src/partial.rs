@@ -8,10 +8,7 @@ use series::{NoCounter, PartialAggregate, PartialCounts, PartialGroup, PartialNa
 use crate::dictionary::{ReceivedLabels, dictionary_of};
 
 /// The message for some groups.
-pub(crate) fn groups_to_wire(groups: Vec<PartialGroup>, takes_dictionary: bool) -> wire::GroupBatch {
-    if !takes_dictionary {
-        return wire::GroupBatch { groups: groups.iter().map(group_to_wire).collect(), dictionary: None };
-    }
+pub(crate) fn groups_to_wire(groups: Vec<PartialGroup>) -> wire::GroupBatch {
     let messages = groups.iter().map(without_labels).collect();
     let labels: Vec<Labels> = groups.into_iter().map(|group| group.labels).collect();
     wire::GroupBatch { groups: messages, dictionary: Some(dictionary_of(&labels)) }
@@ -19,8 +16,7 @@ pub(crate) fn groups_to_wire(groups: Vec<PartialGroup>, takes_dictionary: bool) 
 
 /// The groups of a message. `None` if it is malformed.
 pub(crate) fn groups_of_wire(batch: wire::GroupBatch) -> Option<Vec<PartialGroup>> {
-    let Some(dictionary) = &batch.dictionary else { return batch.groups.into_iter().map(group_of_wire).collect() };
-    let labels = ReceivedLabels::new(dictionary).filter(|labels| labels.len() == batch.groups.len())?;
+    let labels = ReceivedLabels::new(batch.dictionary.as_ref()?).filter(|labels| labels.len() == batch.groups.len())?;
     batch.groups.iter().zip(labels).map(|(group, labels)| with_labels(group, labels)).collect()
 }
 
@@ -135,14 +131,15 @@ mod tests {
 
     #[test]
     fn groups_arrive_unchanged_and_a_dictionary_has_each_label_once() {
-        let [plain, shared] = [false, true].map(|takes_dictionary| groups_to_wire(groups(), takes_dictionary));
-        assert!(shared.encoded_len() * 3 < plain.encoded_len());
-        assert_eq!([plain, shared].map(groups_of_wire), [Some(groups()), Some(groups())]);
+        let batch = groups_to_wire(groups());
+        let plain_bytes: usize = groups().iter().map(|group| group_to_wire(group).encoded_len()).sum();
+        assert!(batch.encoded_len() * 3 < plain_bytes);
+        assert_eq!(groups_of_wire(batch), Some(groups()));
     }
 
     #[test]
     fn a_dictionary_must_have_the_labels_of_all_groups() {
-        let mut batch = groups_to_wire(groups(), true);
+        let mut batch = groups_to_wire(groups());
         batch.groups.push(wire::Group::default());
         assert_eq!(groups_of_wire(batch), None);
     }

@@ -54,16 +54,12 @@ pub fn work_of_wire(request: &wire::SelectRequest) -> Result<Option<ShardWork>, 
 }
 
 /// The frames that answer a request with a part, each of which is encoded when it is needed. An aggregate is moved into its frames.
-pub fn part_to_wire<'a>(
-    part: &'a mut ShardPart,
-    request: &wire::SelectRequest,
-) -> Box<dyn Iterator<Item = Frame> + Send + 'a> {
+pub fn part_to_wire(part: &mut ShardPart) -> Box<dyn Iterator<Item = Frame> + Send + '_> {
     match part {
         ShardPart::Aggregate(partial) => {
-            let takes_dictionary = request.takes_group_dictionary;
             let groups =
                 batches(std::mem::take(&mut partial.groups).into_iter(), GROUPS_BYTES, PartialGroup::size_bytes);
-            let groups = groups.map(move |groups| Frame::Groups(groups_to_wire(groups, takes_dictionary)));
+            let groups = groups.map(|groups| Frame::Groups(groups_to_wire(groups)));
             Box::new(groups.chain([Frame::Partial(partial_to_wire(std::mem::take(partial)))]))
         }
         ShardPart::Count(part) => Box::new(counted_to_wire(part).map(Frame::Counted)),

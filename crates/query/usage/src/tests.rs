@@ -53,7 +53,7 @@ async fn the_counts_of_all_processes_add_up_and_outlive_them() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn counts_wait_for_meta_and_for_the_feature_level() {
+async fn counts_wait_for_meta() {
     let meta = Arc::new(MemoryMeta::new(Clock::system()));
     let usage = process(&meta);
     query(&usage, "a", "up");
@@ -64,11 +64,6 @@ async fn counts_wait_for_meta_and_for_the_feature_level() {
     assert_eq!(queries(&usage, "a").await, "up=2 ");
     usage.save().await.unwrap();
     assert_eq!(queries(&process(&meta), "a").await, "up=2 ");
-
-    let usage = process(&Arc::new(MemoryMeta::of_previous_release(Clock::system())));
-    query(&usage, "a", "up");
-    usage.save().await.unwrap();
-    assert_eq!(queries(&usage, "a").await, "up=1 ");
 }
 
 #[tokio::test(start_paused = true)]

@@ -96,7 +96,7 @@ impl Usage {
             let unsaved = self.0.unsaved.lock();
             (unsaved.batches.get(owner).cloned(), unsaved.fresh.get(owner).cloned())
         };
-        let mut saved = match self.replicated().await? {
+        let mut saved = match &self.0.shared {
             Some(shared) => self.load(shared, owner).await?.1,
             None => self.nothing(),
         };
@@ -117,7 +117,7 @@ impl Usage {
         }
     }
 
-    /// Adds the counts of this process to the shared state. Below its feature level they stay in the process.
+    /// Adds the counts of this process to the shared state.
     ///
     /// # Errors
     /// If meta does not answer, and the counts are kept for the next save; or if it refuses those of an owner, which are dropped.
@@ -130,7 +130,7 @@ impl Usage {
         if owners.is_empty() {
             return Ok(());
         }
-        let Some(shared) = self.replicated().await? else { return Ok(()) };
+        let Some(shared) = &self.0.shared else { return Ok(()) };
         let mut outcome = Ok(());
         for owner in &owners {
             let Some((id, counts)) = self.0.unsaved.lock().batch_of(owner, &self.0.rng) else { continue };
@@ -183,11 +183,6 @@ impl Usage {
 
     fn nothing(&self) -> Saved {
         Saved { counts: Counts::new(self.0.started), batches: Vec::new() }
-    }
-
-    async fn replicated(&self) -> Result<Option<&SharedState>, StateError> {
-        let Some(shared) = &self.0.shared else { return Ok(None) };
-        Ok(shared.is_replicated().await?.then_some(shared))
     }
 }
 

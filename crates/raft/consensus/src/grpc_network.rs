@@ -14,7 +14,7 @@ use proto::raft::{Call, Reply};
 use stdx::{Clock, Tasks};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Code, Status, Streaming};
+use tonic::{Status, Streaming};
 use transport::{Client, Nodes};
 
 use self::exchange::Exchange;
@@ -69,24 +69,19 @@ impl RaftNetwork {
         exchanges.entry(to).or_insert_with(start).clone()
     }
 
-    /// Opens an append stream among those of the other groups; `None` if the node has an older release, which can't share them.
-    async fn shared_append(&self, to: NodeId) -> Result<Option<AppendStream>, Unreachable> {
+    /// Opens an append stream among those of the other groups.
+    async fn shared_append(&self, to: NodeId) -> Result<AppendStream, Unreachable> {
         let last = self.appends.lock().entry(to).or_default().clone();
         let mut last = last.lock().await;
         if let Some(stream) = last.as_ref().and_then(|appends| appends.open()) {
-            return Ok(Some(stream));
+            return Ok(stream);
         }
         let (appends, batches) = SharedAppends::new();
-        let replies = match self.client(to)?.append_all(batches).await {
-            Ok(replies) => answers(replies.into_inner()),
-            // With certificates, an unknown method is not allowed.
-            Err(status) if matches!(status.code(), Code::Unimplemented | Code::PermissionDenied) => return Ok(None),
-            Err(status) => return Err(unreachable(status)),
-        };
+        let replies = answers(self.client(to)?.append_all(batches).await.map_err(unreachable)?.into_inner());
         let appends = last.insert(Arc::new(appends)).clone();
         let stream = appends.open().ok_or_else(|| Unreachable(format!("node {to} has closed the stream of appends")));
         self.tasks.spawn_until_stopped("raft-appends", async move { appends.receive(replies).await });
-        stream.map(Some)
+        stream
     }
 }
 
@@ -108,15 +103,7 @@ impl Network for RaftNetwork {
     }
 
     fn append(&self, to: NodeId) -> BoxFuture<'_, Result<AppendStream, Unreachable>> {
-        async move {
-            if let Some(stream) = self.shared_append(to).await? {
-                return Ok(stream);
-            }
-            let (requests, queue) = mpsc::channel(QUEUE);
-            let replies = self.client(to)?.append(ReceiverStream::new(queue)).await;
-            Ok(Duplex { requests, answers: answers(replies.map_err(unreachable)?.into_inner()) })
-        }
-        .boxed()
+        self.shared_append(to).boxed()
     }
 
     fn install(&self, to: NodeId) -> BoxFuture<'_, Result<SnapshotStream, Unreachable>> {

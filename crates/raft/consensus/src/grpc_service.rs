@@ -6,7 +6,7 @@ use futures::stream::FuturesOrdered;
 use futures::{Stream, StreamExt};
 use model::NodeId;
 use proto::raft::raft_server::{Raft, RaftServer};
-use proto::raft::{AppendBatch, AppendFrame, AppendReplies, AppendReply, Calls, Replies, SnapshotFrame, SnapshotReply};
+use proto::raft::{AppendBatch, AppendReplies, Calls, Replies, SnapshotFrame, SnapshotReply};
 use tokio::sync::mpsc;
 use tonic::{Request, Response, Status, Streaming};
 use transport::sender_of;
@@ -39,7 +39,6 @@ type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 #[tonic::async_trait]
 impl Raft for RaftService {
     type ExchangeStream = Answers<Replies>;
-    type AppendStream = Answers<AppendReply>;
     type AppendAllStream = Answers<AppendReplies>;
     type InstallSnapshotStream = Answers<SnapshotReply>;
 
@@ -55,11 +54,6 @@ impl Raft for RaftService {
             }
         });
         Ok(Response::new(Box::pin(batches.buffer_unordered(CALLS_AT_ONCE))))
-    }
-
-    async fn append(&self, request: Request<Streaming<AppendFrame>>) -> Result<Response<Self::AppendStream>, Status> {
-        let replies = self.groups.append(up_to_error(request.into_inner()).boxed());
-        Ok(Response::new(Box::pin(replies.map(Ok))))
     }
 
     async fn append_all(

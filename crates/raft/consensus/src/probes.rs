@@ -111,7 +111,7 @@ impl Groups {
         let call = raft::Call { id: 0, group: 0, call: Some(Ask::Probe(probe)) };
         let reply = match network.call(node, call, PROBE_LIMIT).await.ok()?.reply {
             Some(Told::Probe(reply)) => reply,
-            // An earlier release refuses the call, which still shows the round trip.
+            // A refusal still shows the round trip.
             _ => raft::ProbeReply::default(),
         };
         let round_trip = self.clock().now() - began;

@@ -95,8 +95,7 @@ impl Ruler {
         *state.services.notifications.context.lock() = context;
         note_renames(&mut groups, state.current().map(|(_, entry)| &*entry.group));
         let site_label = &self.common.config.site_label;
-        let groups: Vec<Arc<Group>> =
-            groups.into_iter().map(|group| Arc::new(group.divided(site_label, state.unit))).collect();
+        let groups: Vec<Arc<Group>> = groups.into_iter().map(|group| Arc::new(group.divided(site_label))).collect();
         let labeled = rules::SiteLabeled::new(groups.iter().flat_map(|group| &group.rules), site_label);
         *state.services.storage.site_labeled.lock() = Arc::new(labeled);
         self.common.metrics.groups.inc_by(groups.len() as i64 - state.current().count() as i64);

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{ClusterState, SITES};
+use cluster_state::ClusterState;
 use futures::future::OptionFuture;
 use membership::Rings;
 use model::{Labels, TenantId};
@@ -68,8 +68,7 @@ pub(crate) async fn follow(services: Arc<Services>, sources: Sources, configured
 
 async fn first_findings(services: &Services, mut states: watch::Receiver<Arc<ClusterState>>) -> Findings {
     drop(states.wait_for(|state| state.version > 0 || state.feature_level > 0).await);
-    let can_divide = states.borrow().feature_level >= SITES;
-    if can_divide { Findings::load(&services.alert_store).await } else { Findings::default() }
+    Findings::load(&services.alert_store).await
 }
 
 async fn combine(
@@ -79,11 +78,10 @@ async fn combine(
     mut pushing: watch::Receiver<Option<Pushing>>,
     mut findings: watch::Receiver<Findings>,
 ) {
-    let Sources { mut rings, mut states, changed } = sources;
+    let Sources { mut rings, changed, .. } = sources;
     let mut tracker: Option<Tracker> = None;
     let mut parsed = RingLabels::default();
     loop {
-        let can_divide = states.borrow_and_update().feature_level >= SITES;
         let of_pushes = listed.borrow_and_update().clone().zip(pushing.borrow_and_update().clone());
         let known = rings.borrow_and_update().clone().zip(of_pushes);
         if let Some((Rings { labels, mut late, late_before }, (listed, pushing))) = known {
@@ -102,7 +100,7 @@ async fn combine(
                 Tracker::new(&periods, services.sites.late_limit)
             });
             tracker.update(&late, wall_time(&services.clock));
-            let mut sites = named_sites(services, &parsed.of_sites, listed.into_names(), can_divide);
+            let mut sites = named_sites(services, &parsed.of_sites, listed.into_names());
             sites.reported_late = reported_late;
             sites.pushing = pushing.waited_for;
             sites.rings = parsed.of_rings.clone();
@@ -122,7 +120,6 @@ async fn combine(
             Ok(()) = listed.changed() => {}
             Ok(()) = pushing.changed() => {}
             Ok(()) = findings.changed() => {}
-            true = async { states.wait_for(|it| (it.feature_level >= SITES) != can_divide).await.is_ok() } => {}
             Some(()) = OptionFuture::from(pause.map(|pause| services.clock.sleep(pause))) => {}
             else => return std::future::pending().await,
         }
@@ -130,19 +127,13 @@ async fn combine(
 }
 
 /// The sites with their labels. The division stays the same object while they are the same.
-fn named_sites(
-    services: &Services,
-    of_sites: &Arc<BTreeMap<String, Labels>>,
-    pushed: BTreeSet<Arc<str>>,
-    can_divide: bool,
-) -> Sites {
-    let recorded_labels = recorded_labels(services, of_sites, can_divide);
+fn named_sites(services: &Services, of_sites: &Arc<BTreeMap<String, Labels>>, pushed: BTreeSet<Arc<str>>) -> Sites {
+    let recorded_labels = recorded_labels(services, of_sites);
     // Rulers hide these labels before any ruler adds them.
     let present_names = of_sites.values().flat_map(|labels| labels.iter().map(|(name, _)| name));
     let label_names = present_names.chain(recorded_labels.names()).filter(|name| *name != services.sites.label);
     let label_names = Arc::new(label_names.collect::<BTreeSet<_>>().into_iter().map(str::to_owned).collect());
-    let names = of_sites.keys().map(|site| Arc::from(site.as_str())).chain(pushed);
-    let sites = if can_divide { names.collect() } else { BTreeSet::new() };
+    let sites = of_sites.keys().map(|site| Arc::from(site.as_str())).chain(pushed).collect();
     let division = Arc::new(Division { label: services.sites.label.clone(), sites });
     let before = services.sites.get().map(|sites| sites.division.clone()).filter(|before| *before == division);
     Sites {
@@ -171,12 +162,11 @@ fn add_late_rings(sites: &mut Sites, tracker: &Tracker) {
     }
 }
 
-/// The history with the present labels of sites. None is added below the feature level at which all rulers hide them.
-fn recorded_labels(services: &Services, of_sites: &BTreeMap<String, Labels>, can_divide: bool) -> LabelHistory {
-    let present = if can_divide { of_sites } else { &BTreeMap::new() };
+/// The history with the present labels of sites.
+fn recorded_labels(services: &Services, of_sites: &BTreeMap<String, Labels>) -> LabelHistory {
     match services.sites.get() {
-        Some(before) => before.recorded_labels.followed_by(present, services.clock.wall_ms()),
-        None => LabelHistory::new(present),
+        Some(before) => before.recorded_labels.followed_by(of_sites, services.clock.wall_ms()),
+        None => LabelHistory::new(of_sites),
     }
 }
 

@@ -6,16 +6,6 @@ use crate::graph::{neighbours, reached};
 use crate::group::{Group, Rule};
 use crate::undivided::Undivided;
 
-/// What a rule that mixes sites keeps from being divided.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum DivisionUnit {
-    /// Only the rules of its group that share results with it stay undivided.
-    #[default]
-    Rule,
-    /// Its whole group stays undivided, as in the rulers of earlier releases.
-    Group,
-}
-
 /// How much of an expression is quoted.
 const PART_CHARS: usize = 80;
 
@@ -25,8 +15,8 @@ impl Group {
     /// A rule is divided if its results with a value of `label` depend only on the series with that value, and each result has the
     /// value of its series.
     #[must_use]
-    pub fn divided(mut self, label: &str, unit: DivisionUnit) -> Self {
-        let reasons = self.reasons_against_division(label, unit);
+    pub fn divided(mut self, label: &str) -> Self {
+        let reasons = self.reasons_against_division(label);
         for (rule, reason) in self.rules.iter_mut().zip(reasons) {
             rule.undivided = reason;
         }
@@ -39,7 +29,7 @@ impl Group {
         reasons?.into_iter().find(|reason| !matches!(reason, Undivided::Neighbour { .. }))
     }
 
-    fn reasons_against_division(&self, label: &str, unit: DivisionUnit) -> Vec<Option<Undivided>> {
+    fn reasons_against_division(&self, label: &str) -> Vec<Option<Undivided>> {
         let for_all = |reason| vec![reason; self.rules.len()];
         if !self.scope.is_empty() {
             return for_all(None);
@@ -49,8 +39,8 @@ impl Group {
         }
         let mut reasons: Vec<_> = self.rules.iter().map(|rule| check_rule(rule, label).err()).collect();
         let mixing: Vec<usize> = (0..reasons.len()).filter(|at| reasons[*at].is_some()).collect();
-        if mixing.is_empty() || unit == DivisionUnit::Group {
-            return for_all(reasons.into_iter().flatten().next());
+        if mixing.is_empty() {
+            return reasons;
         }
         // The sites of a group can have different rulers, and a rule must see what earlier rules of its group have stored in the
         // same tick. So the rules that share results are evaluated by one ruler.

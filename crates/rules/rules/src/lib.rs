@@ -42,7 +42,6 @@ pub use alerts::{
 };
 pub use classes::{Class, InputGroup, Reason, Senders, SiteRules, Source};
 pub use dependencies::{needs, selected_metrics};
-pub use division::DivisionUnit;
 pub use evaluate::{At, Context, Queries, QueryFailure, RuleError};
 pub use exported::Exported;
 pub use file::{FileOptions, GroupSpec, MetadataSpec, RuleFile, RuleSpec, read_file};

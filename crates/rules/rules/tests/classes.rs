@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use model::{Labels, NameScheme};
 use promql::ParseOptions;
-use rules::{Class, Defaults, DivisionUnit, FileOptions, Group, Senders, SiteRules, read_file};
+use rules::{Class, Defaults, FileOptions, Group, Senders, SiteRules, read_file};
 
 fn parse(file: &str, text: &str) -> Vec<Group> {
     let defaults = Defaults {
@@ -29,13 +29,13 @@ fn of_ring(zone: &str, rules: &str) -> Group {
 }
 
 fn site_rules(groups: &[Group]) -> SiteRules {
-    let divided = groups.iter().map(|group| Arc::new(group.clone().divided("cluster", DivisionUnit::Rule)));
+    let divided = groups.iter().map(|group| Arc::new(group.clone().divided("cluster")));
     SiteRules::new(divided.collect(), "cluster", Duration::from_secs(300))
 }
 
 /// The names of the rules of a group that are divided.
-fn divided(group: Group, unit: DivisionUnit) -> Vec<String> {
-    let rules = group.divided("cluster", unit).rules.into_iter();
+fn divided(group: Group) -> Vec<String> {
+    let rules = group.divided("cluster").rules.into_iter();
     rules.filter(|rule| rule.undivided.is_none()).map(|rule| rule.name).collect()
 }
 
@@ -269,9 +269,8 @@ fn only_the_rules_that_share_results_with_a_rule_that_mixes_sites_stay_undivided
          {{record: free, expr: disk}}, {{alert: Full, expr: free < 1}}, {{alert: Unnamed, expr: 'absent({{job=`a`}})'}}, \
          {{alert: Down, expr: up == 0}}, {{alert: Many, expr: 'count(ALERTS{{alertname=`Down`}}) > 9'}}"
     );
-    assert_eq!(divided(group("g", &rules), DivisionUnit::Rule), ["free", "Full"]);
-    assert_eq!(divided(group("g", &rules), DivisionUnit::Group), [""; 0]);
-    assert_eq!(divided(Group { limit: 9, ..group("g", RATES) }, DivisionUnit::Rule), [""; 0]);
+    assert_eq!(divided(group("g", &rules)), ["free", "Full"]);
+    assert_eq!(divided(Group { limit: 9, ..group("g", RATES) }), [""; 0]);
 }
 
 #[test]
@@ -279,7 +278,7 @@ fn a_rule_about_all_metrics_affects_no_other_rule() {
     let cardinality = "{alert: Many, expr: 'count by (__name__) ({__name__=~`.+`}) > 9'}";
     let rules =
         group("g", &format!("{RATES}, {{record: low, expr: requests < 1}}, {{alert: Low, expr: low}}, {cardinality}"));
-    assert_eq!(divided(rules.clone(), DivisionUnit::Rule), ["requests", "errors", "low", "Low"]);
+    assert_eq!(divided(rules.clone()), ["requests", "errors", "low", "Low"]);
     assert_eq!(on_time(&[rules], &[]), ["requests", "low", "Low"]);
 }
 

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{Client, TENANT_LIMITS};
+use cluster_state::Client;
 use model::{TenantId, Timestamp};
 use parking_lot::Mutex;
 use proto::{entry, quota};
@@ -72,10 +72,7 @@ impl Quotas {
     }
 
     /// The limits for the verdicts of a tenant's records; `None` if it has none.
-    pub(crate) fn limits_of(&self, tenant: &str, feature_level: u32) -> Option<quota::Limits> {
-        if feature_level < TENANT_LIMITS {
-            return None;
-        }
+    pub(crate) fn limits_of(&self, tenant: &str) -> Option<quota::Limits> {
         let limits = match self.0.tenants.if_loaded(tenant) {
             None => quota::Limits { series: SeriesLimits::Unknown.to_proto(), ..quota::Limits::default() },
             Some(settings) => quota::Limits {

@@ -17,7 +17,6 @@ use std::time::Duration;
 use block::{BlockMeta, BlockOrigin};
 use bucket::{Scratch, Uploaded};
 use bytes::Bytes;
-use cluster_state::{PROTECTED_HISTORY, SMALL_TENANTS};
 use proto::entry::entry::Entry as Command;
 use proto::{entry, meta as wire};
 use shard::ShardView;
@@ -80,8 +79,7 @@ async fn step(
     if let Some(cut) = schedule.due(&view, wall_ms, now)
         && !schedule.awaits_backlogs(now)
     {
-        let shares_granules = env.client.state().feature_level >= record::SHARED_GRANULES;
-        propose(replica, Command::Cut(entry::Cut { shares_granules, ..cut })).await?;
+        propose(replica, Command::Cut(entry::Cut { shares_granules: true, ..cut })).await?;
         schedule.note_cut(env.clock.now());
         env.metrics.cuts.inc();
     }
@@ -97,8 +95,8 @@ async fn step(
     relief.step(env, replica).await
 }
 
-/// A shard that never dropped data reports that it holds the complete history. If the shard was reset, or its cluster
-/// adopted the blocks of another one, older data are only in the catalog: this records it in the shard's state.
+/// A shard that never dropped data reports that it holds the complete history. If the shard was reset, older data are only in
+/// the catalog: this records it in the shard's state.
 async fn defer_to_catalog(env: &ShipEnv, replica: &Replica) -> Result<(), ShipError> {
     let (_, view) = replica.group.view().await;
     let (held_from_ms, _) = view.held_from();
@@ -109,9 +107,7 @@ async fn defer_to_catalog(env: &ShipEnv, replica: &Replica) -> Result<(), ShipEr
     let state = env.client.state();
     // If the shard has cut nothing yet, the blocks with its number are from before its reset.
     let earlier_ms = (last_cut == 0).then(|| state.shipped_until_ms(replica.shard)).flatten();
-    // Queriers of the previous release learn only from the shards that there are adopted runs.
-    let adopted_ms = if state.feature_level < PROTECTED_HISTORY { state.adopted_before_ms } else { None };
-    let Some(drop_before_ms) = earlier_ms.max(adopted_ms) else { return Ok(()) };
+    let Some(drop_before_ms) = earlier_ms else { return Ok(()) };
     let catalog_version = state.version;
     propose(replica, Command::Shipped(env.shipped(cut, catalog_version, drop_before_ms))).await
 }
@@ -119,7 +115,7 @@ async fn defer_to_catalog(env: &ShipEnv, replica: &Replica) -> Result<(), ShipEr
 async fn ship(env: &ShipEnv, replica: &Replica, view: &ShardView, cut: u64, end_ms: i64) -> Result<(), ShipError> {
     let turn = env.turns.acquire().await.expect("the semaphore is never closed");
     let state = env.client.state();
-    let mut uploads = Uploads::new(&env.bucket, &state.blocks, state.feature_level >= SMALL_TENANTS);
+    let mut uploads = Uploads::new(&env.bucket, &state.blocks);
     for contents in view.cut_contents(cut)? {
         let origin =
             BlockOrigin { cluster_id: env.cluster_id, tenant: contents.tenant.clone(), shard: replica.shard, cut };

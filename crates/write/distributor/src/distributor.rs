@@ -9,7 +9,7 @@ use std::time::Duration;
 use chunk::EncodeError;
 use model::{RingName, ShardId, TenantId};
 use proto::entry::Record;
-use record::{PushedBatch, REFERENCES};
+use record::PushedBatch;
 use stdx::{Clock, Rng, Tasks};
 use telemetry::Registry;
 use tokio::sync::oneshot;
@@ -80,11 +80,6 @@ impl Distributor {
     /// Whether the shard map is loaded. Before that, records are dropped.
     pub fn is_ready(&self) -> bool {
         self.shared.routes.shard_map().is_some()
-    }
-
-    /// The feature level of the cluster; 0: unknown.
-    pub fn feature_level(&self) -> u32 {
-        self.shared.routes.feature_level()
     }
 
     /// The label that names sites; the default until the shard map is loaded.
@@ -183,7 +178,7 @@ impl Distributor {
 
     /// Whether shards get pushed series by their fingerprints. On an uplink these would save no bytes, and a gateway needs the labels.
     pub fn sends_fingerprints(&self) -> bool {
-        self.feature_level() >= REFERENCES && !self.shared.links.is_over_uplink()
+        !self.shared.links.is_over_uplink()
     }
 
     fn push_as(&self, envelope: Envelope<'_>, series: &Arc<PushedBatch>) -> Result<Appended, EncodeError> {

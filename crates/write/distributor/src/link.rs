@@ -219,7 +219,7 @@ impl Links {
         }
     }
 
-    /// Sends an empty batch. A node that accepts it may be a follower of an earlier release.
+    /// Asks a node for the leader of a shard with an empty batch. `None` unless the node names another node.
     async fn leader_named_by(self: &Arc<Self>, node: NodeId, shard: ShardId) -> Option<NodeId> {
         match self.ask(node, AppendRequest { shard: shard.0, ..AppendRequest::default() }).await? {
             Reply::NotLeader(other) if other.leader != 0 => Some(NodeId(other.leader)),

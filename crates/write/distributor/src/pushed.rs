@@ -28,11 +28,11 @@ pub struct PushedSeries {
 /// How shards treat pushed samples.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PushSettings {
-    /// How far they may be out of order. That needs the feature level [`record::PUSH_OPTIONS`].
+    /// How far they may be out of order.
     pub out_of_order_window: Duration,
-    /// Whether new series are refused, with the reason [`record::POSTPONED`]. Leaders of older versions accept them.
+    /// Whether new series are refused, with the reason [`record::POSTPONED`].
     pub postpones_new_series: bool,
-    /// What they do with start timestamps. Zeros need the feature level [`record::START_ZEROS`].
+    /// What they do with start timestamps.
     pub start_use: StartUse,
 }
 
@@ -403,7 +403,6 @@ mod tests {
             }
         }
         let Encoded { record, .. } = labeled(&batch.in_order()).remove(0);
-        assert_eq!(record::needed_level(&record), record::SUMMED_DELTAS);
         let Some(Body::Samples(samples)) = &record.record else { panic!("{record:?}") };
         let decoded = record::decode_samples(samples).unwrap();
         let ends: Vec<_> = decoded.iter().map(|series| series.delta.map(|range| range.end_ns)).collect();

@@ -23,9 +23,10 @@ use crate::route::{Round, Routes};
 use crate::turns::{Turns, backlog_ring};
 use crate::unreached::Unreached;
 
-/// For how long further rounds look for the leader of a shard. Shorter than the deadline of a sender of release 0.3.0.
+/// For how long further rounds look for the leader of a shard.
 const LIMIT: Duration = Duration::from_millis(1500);
-/// Senders of this feature level keep the later records of a target behind a record that was refused as moved.
+/// The writer of a record of this feature level or a later one keeps the later records of a target behind a record that was refused as
+/// moved.
 const ORDERED_REPEATS: u32 = 8;
 
 /// Passes batches on. It has no buffer: a batch is kept by its sender until a shard has answered. Cheap to clone.

@@ -11,11 +11,6 @@ pub trait Routes: Send + Sync + 'static {
     /// The newest shard map; `None` until the first one is loaded.
     fn shard_map(&self) -> Option<Arc<ShardMap>>;
 
-    /// The feature level of the cluster; 0: unknown.
-    fn feature_level(&self) -> u32 {
-        0
-    }
-
     /// The last known leader of a shard, if any. It may be outdated.
     fn leader_hint(&self, shard: ShardId) -> Option<NodeId>;
 
@@ -29,10 +24,6 @@ pub trait Routes: Send + Sync + 'static {
 impl Routes for cluster_state::Client {
     fn shard_map(&self) -> Option<Arc<ShardMap>> {
         self.state().shard_map.clone()
-    }
-
-    fn feature_level(&self) -> u32 {
-        self.state().feature_level
     }
 
     fn leader_hint(&self, shard: ShardId) -> Option<NodeId> {

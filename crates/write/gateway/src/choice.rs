@@ -108,7 +108,7 @@ impl Connection<'_> {
         }
     }
 
-    /// `None` if the gateway is of an earlier release, refuses the scraper, or the connection has ended and is reopened.
+    /// `None` if the gateway refuses the scraper, or the connection has ended and is reopened.
     async fn standing(&mut self) -> Option<Standing> {
         let Choice { address, nodes, distributor, clock, .. } = self.choice;
         let queued_bytes = if self.traffic == Traffic::Samples { distributor.bytes_on_uplink() } else { 0 };

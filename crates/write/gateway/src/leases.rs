@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_state::{Client, ClusterState, EXTENDED_LEASES, ScraperId, ScraperMember, wire};
+use cluster_state::{Client, ClusterState, ScraperId, ScraperMember, wire};
 use prost::Message;
 use proto::meta::{LeaseReply, LeaseRequest, RenewLeasesRequest};
 use stdx::{Instant, Tasks};
@@ -58,9 +58,7 @@ impl Leases {
 fn may_share_a_call(request: &LeaseRequest, state: &ClusterState) -> bool {
     let Ok(ring) = wire::ring_from_proto(&request.ring) else { return false };
     let member = state.scrapers.get(&ScraperId { ring, name: request.name.clone() });
-    state.feature_level >= EXTENDED_LEASES
-        && member == Some(&ScraperMember::asked_for(request))
-        && request.encoded_len() <= LEASE_BYTES
+    member == Some(&ScraperMember::asked_for(request)) && request.encoded_len() <= LEASE_BYTES
 }
 
 async fn send_all(client: Client, mut queue: mpsc::UnboundedReceiver<Queued>, tasks: Tasks) {

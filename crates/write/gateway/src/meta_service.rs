@@ -3,7 +3,7 @@
 use std::pin::Pin;
 use std::time::Duration;
 
-use cluster_state::{Client, ClusterState, FEATURE_LEVEL, level_of, wire};
+use cluster_state::{Client, ClusterState, OLDEST_LIVE_LEVEL, level_of, wire};
 use futures::Stream;
 use futures::future::BoxFuture;
 use model::RingName;
@@ -13,15 +13,15 @@ use stdx::{Clock, Tasks};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
-use transport::{ErrorKind, RpcError, certificate_expiry_s, check_writer, writable_tenants};
+use transport::{ErrorKind, RpcError, check_writer, writable_tenants};
 
 use crate::leases::{LIMIT, Leases};
 use crate::pages::page_address;
 use crate::refused;
 use crate::streams::Streams;
 
-/// The interval of messages without changes, which tell a scraper of an earlier release that the stream is alive.
-const WATCH_INTERVAL: Duration = Duration::from_secs(1);
+/// How often the state is sent again while it is older than that of the scraper.
+const REPEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// If the current state stays older than that of a scraper for this long, the cluster was restored. Until then, the scraper may
 /// come from a gateway that was ahead of this one.
 const RESTORED_AFTER: Duration = Duration::from_secs(5);
@@ -61,11 +61,9 @@ impl Meta for MetaService {
     {
         Box::pin(async move {
             check_writer(request.extensions(), &request.get_ref().ring, "")?;
+            check_scraper_level(request.get_ref().feature_level)?;
             self.check_cluster_is_known()?;
             let (_, scraper, mut request) = request.into_parts();
-            // A scraper of an earlier release does not report its certificate.
-            let of_connection = certificate_expiry_s(&scraper).map(|expiry_s| expiry_s * 1000);
-            request.certificate_expires_ms = request.certificate_expires_ms.or(of_connection);
             request.writable_tenants = writable_tenants(&scraper, &request.ring).unwrap_or_default();
             let address = page_address(&self.http_address, &request.ring, &request.name);
             let request = LeaseRequest { address, behind_gateway: true, ..request };
@@ -101,13 +99,7 @@ impl Meta for MetaService {
             let request = request.into_inner();
             let refuse = |why: String| Status::from(RpcError::new(ErrorKind::Rejected, why));
             let ring = wire::ring_from_proto(&request.ring).map_err(|error| refuse(error.to_string()))?;
-            // A scraper may be one release older than the gateway.
-            let level = level_of(request.feature_level);
-            if level.saturating_add(1) < FEATURE_LEVEL {
-                return Err(refuse(format!(
-                    "the scraper supports feature level {level}, and the gateway level {FEATURE_LEVEL}: upgrade the scraper"
-                )));
-            }
+            check_scraper_level(request.feature_level)?;
             self.check_cluster_is_known()?;
             let state = self.client.state();
             if request.is_of_other_cluster && !knows(&state, &ring) {
@@ -143,6 +135,19 @@ impl Meta for MetaService {
         remove_ring: meta::RemoveRingRequest => meta::RemoveRingReply;
         status: meta::StatusRequest => meta::StatusReply;
     }
+}
+
+/// Refuses a scraper that is older than the previous release. Without the state, such a scraper keeps its samples in its buffer.
+fn check_scraper_level(reported: u32) -> Result<(), RpcError> {
+    let level = level_of(reported);
+    if level >= OLDEST_LIVE_LEVEL {
+        return Ok(());
+    }
+    let message = format!(
+        "the scraper supports feature level {level}, and the gateway needs level {OLDEST_LIVE_LEVEL}: upgrade the scraper to \
+         release 0.6.0 or later"
+    );
+    Err(RpcError::new(ErrorKind::Rejected, message))
 }
 
 /// Whether a ring with a name has joined, or has had a lease.
@@ -188,12 +193,28 @@ async fn send_state(
             }
         }
         let is_behind = state.version < known_version;
-        let repeats = is_behind || !request.needs_no_heartbeats;
         sent = if is_behind { ClusterState::default() } else { state };
         tokio::select! {
             changed = states.changed() => if changed.is_err() { return },
-            () = clock.sleep_about(WATCH_INTERVAL), if repeats => {}
+            () = clock.sleep_about(REPEAT_INTERVAL), if is_behind => {}
             () = sender.closed() => return,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cluster_state::FEATURE_LEVEL;
+
+    use super::*;
+
+    #[test]
+    fn a_scraper_before_the_previous_release_is_told_which_release_it_needs() {
+        for level in [0, OLDEST_LIVE_LEVEL - 1] {
+            let refusal = check_scraper_level(level).unwrap_err();
+            assert_eq!(refusal.kind, ErrorKind::Rejected);
+            assert!(refusal.message.ends_with("upgrade the scraper to release 0.6.0 or later"), "{refusal}");
+        }
+        assert!([OLDEST_LIVE_LEVEL, FEATURE_LEVEL].into_iter().all(|level| check_scraper_level(level).is_ok()));
     }
 }

@@ -29,7 +29,7 @@ const LIMIT: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_secs(1);
 /// How many requests are queued for a scraper.
 const REQUESTS: usize = 16;
-/// The version of the package `ringwood.peer`.
+/// The version of the package `ringwood.peer`. A gateway of release 0.6.0 passes calls on only to scrapers that name this version.
 const PEER_VERSION: u32 = 1;
 /// What precedes the key of a scraper in its address.
 const KEY_PREFIX: &str = "/gateway/";
@@ -83,9 +83,6 @@ pub enum PageError {
     /// Its connection ended after the request.
     #[error("the scraper has disconnected")]
     Disconnected,
-    /// It answers only requests with a path.
-    #[error("the scraper has an older version")]
-    OlderVersion,
     /// It has answered with this error.
     #[error("{0}")]
     Failed(String),
@@ -93,10 +90,7 @@ pub enum PageError {
 
 impl Classified for PageError {
     fn class(&self) -> ErrorClass {
-        match self {
-            Self::NotConnected | Self::Timeout(_) | Self::Disconnected | Self::Failed(_) => ErrorClass::Unavailable,
-            Self::OlderVersion => ErrorClass::Setup,
-        }
+        ErrorClass::Unavailable
     }
 }
 
@@ -119,12 +113,9 @@ impl ScraperPages {
     /// The reply of the scraper with a key.
     ///
     /// # Errors
-    /// If the scraper is not connected, has an older version, fails, or does not answer in time.
+    /// If the scraper is not connected, fails, or does not answer in time.
     pub async fn read(&self, key: &str, request: ReadRequest) -> Result<ReadReply, PageError> {
         let scraper = self.connected(key)?;
-        if scraper.hello.peer_version < PEER_VERSION {
-            return Err(PageError::OlderVersion);
-        }
         let reply = self.ask(&scraper, PageRequest { read: Some(request), ..PageRequest::default() }).await?;
         reply.read.ok_or(PageError::Failed(reply.error))
     }

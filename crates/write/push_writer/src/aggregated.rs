@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cluster_state::wire::range_from_proto;
-use cluster_state::{Client, ClusterState, PROTECTED_HISTORY, how_to_raise};
+use cluster_state::{Client, ClusterState};
 use model::{Labels, TenantId, TimeRange, Timestamp, Value};
 use proto::compaction as wire;
 use proto::compaction::compaction_client::CompactionClient;
@@ -36,12 +36,6 @@ pub(crate) async fn reject_covered(
         return Ok(Vec::new());
     }
     let floats = floats_within(batch, &gone);
-    if state.feature_level < PROTECTED_HISTORY {
-        let all = floats.into_keys().map(|labels| (labels, gone.clone())).collect();
-        let reason =
-            format!("too old sample: its day has only aggregates ({})", how_to_raise(&state, PROTECTED_HISTORY));
-        return Ok(reject(batch, &all, &reason));
-    }
     let conflicts = conflicts(client, tenant, floats).await?;
     Ok(reject(batch, &conflicts, "too old sample: an hourly aggregate of other samples of its series covers its time"))
 }

@@ -14,7 +14,6 @@ mod aggregated;
 mod collisions;
 mod filtering;
 mod interleaving;
-mod legacy;
 mod members;
 mod metadata;
 mod pairs;

@@ -1,7 +1,7 @@
 //! What the labels of a series say about its HA pair. Requests have thousands of series, so each label set is read once.
 
 use model::{LabelsList, LabelsRef, METRIC_NAME};
-use record::{COVERED_TIMES, PushedBatch, PushedRef};
+use record::{PushedBatch, PushedRef};
 use ring::{Origin, SITE_LABEL};
 
 /// The series besides `up` that Prometheus stores for each scrape, even a failed one.
@@ -91,7 +91,6 @@ impl<'a> Member<'a> {
         labels: LabelsRef<'a>,
         names: PairLabels<'_>,
         site_label: &str,
-        feature_level: u32,
     ) -> Option<(Self, Source<'a>)> {
         let initial = |name: &str| name.as_bytes().first().copied();
         let last_initial =
@@ -120,7 +119,7 @@ impl<'a> Member<'a> {
             return None;
         }
         let kind = Kind::of(metric);
-        let is_of_target = source.origin.is_target() && kind != Kind::Rule || feature_level < COVERED_TIMES;
+        let is_of_target = source.origin.is_target() && kind != Kind::Rule;
         Some((Self { labels, hash: labels.series_hash().0, sent, kind, is_of_target }, source))
     }
 

@@ -6,12 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cluster_state::{ELECTIONS_BY_PATH, PUSHING_SITES};
 use distributor::{PushSettings, samples_of_claim};
 use model::{Labels, LabelsList, LabelsRef, TenantId, Value};
 use proto::entry::record::Record as Body;
 use proto::entry::{Claim, RecordAnswer};
-use record::{FAILED_SCRAPES, PushedBatch, PushedRef, WAITS_FOR_ROOM};
+use record::{PushedBatch, PushedRef, WAITS_FOR_ROOM};
 use ring::{SITE_LABEL, SiteId, SiteLabel, Sites};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
@@ -34,7 +33,6 @@ pub(crate) struct Paired<'a> {
     /// By the hashes of their target and their replica.
     paired: BTreeMap<(u128, u64), Vec<Member<'a>>>,
     others: Vec<PushedRef<'a>>,
-    feature_level: u32,
     site_label: SiteLabel,
 }
 
@@ -77,35 +75,33 @@ impl<'a> Paired<'a> {
         names: PairLabels<'_>,
         state: &cluster_state::ClusterState,
     ) -> Self {
-        let feature_level = state.feature_level;
         let site_label = state.site_label();
         let mut paired = BTreeMap::<_, Vec<_>>::new();
         let mut others = Vec::new();
         let mut last = None;
         for (at, sent) in series.iter().enumerate() {
-            let Some((member, source)) = Member::new(sent, stored.get(at), names, site_label.as_str(), feature_level)
-            else {
+            let Some((member, source)) = Member::new(sent, stored.get(at), names, site_label.as_str()) else {
                 others.push(sent);
                 continue;
             };
             // Senders have the series of a scrape one after the other.
             let known = last.filter(|(of, _)| member.is_of_target && *of == source).map(|(_, key)| key);
-            let election = || election_of(&member, names.cluster, site_label.as_str(), feature_level);
+            let election = || election_of(&member, names.cluster, site_label.as_str());
             let new = || (election(), xxh3_64(source.replica.as_bytes()));
             let key = known.unwrap_or_else(new);
             last = member.is_of_target.then_some((source, key));
             paired.entry(key).or_default().push(member);
         }
-        Self { paired, others, feature_level, site_label }
+        Self { paired, others, site_label }
     }
 
     /// A claim for each target and replica, with the name of its site.
     pub(crate) fn claims(&self, tenant: &TenantId, is_final: bool, with: Option<WithSamples<'_>>) -> Vec<(&str, Body)> {
         let claims = self.paired.iter().map(|((target, replica), series)| {
-            let first = (self.feature_level >= PUSHING_SITES).then_some(&series[0]);
-            let site = first.and_then(|first| first.labels.get(self.site_label.as_str())).unwrap_or_default();
-            let key = first.map(|first| ring::key_of_target(tenant, first.labels).0.into());
-            let mut claim = Claim { is_final, key, ..claim(*target, *replica, series, self.feature_level) };
+            let labels = series[0].labels;
+            let site = labels.get(self.site_label.as_str()).unwrap_or_default();
+            let key = Some(ring::key_of_target(tenant, labels).0.into());
+            let mut claim = Claim { is_final, key, ..claim(*target, *replica, series) };
             let with = with.filter(|with| {
                 with.sites.has_elections_with_series(SiteId::of(tenant.as_str(), site))
                     && series[0].is_of_target
@@ -223,19 +219,17 @@ fn end_times(series: &[Member<'_>], answer: &RecordAnswer) -> BTreeSet<i64> {
 }
 
 /// The hash of the series that share an election with this one.
-fn election_of(member: &Member<'_>, cluster: &str, site_label: &str, feature_level: u32) -> u128 {
+fn election_of(member: &Member<'_>, cluster: &str, site_label: &str) -> u128 {
     let labels = member.labels;
     if !member.is_of_target {
         return xxh3_128(labels.canonical_bytes());
     }
     // Pairs of different sites, or of a site's clusters, may have one name, and their targets one address.
-    let names = [cluster, site_label, SITE_LABEL, "job", "instance"];
-    // All receivers must compute the same hash, so the path counts only once all of them know it.
-    let identifies = |name: &str| names.contains(&name) || name == PATH_LABEL && feature_level >= ELECTIONS_BY_PATH;
-    xxh3_128(Labels::from_sorted(labels.iter().filter(|(name, _)| identifies(name))).canonical_bytes())
+    let names = [cluster, site_label, SITE_LABEL, "job", "instance", PATH_LABEL];
+    xxh3_128(Labels::from_sorted(labels.iter().filter(|(name, _)| names.contains(name))).canonical_bytes())
 }
 
-fn claim(target: u128, replica: u64, series: &[Member<'_>], feature_level: u32) -> Claim {
+fn claim(target: u128, replica: u64, series: &[Member<'_>]) -> Claim {
     // `up` has the times of the scrapes. Other series may be results of rules, or have timestamps of their own.
     let rank = |one: &Member<'_>| u64::from(one.kind != Kind::Up) << 63 | one.hash >> 1;
     let probe = series.iter().min_by_key(|one| rank(one)).expect("a target has a series");
@@ -248,7 +242,7 @@ fn claim(target: u128, replica: u64, series: &[Member<'_>], feature_level: u32) 
     let mut scrapes: BTreeMap<i64, Scrape> = BTreeMap::new();
     for one in series {
         for (time_ms, value) in one.sent.samples {
-            let shown = if feature_level >= FAILED_SCRAPES { scrape_of(one.kind, value) } else { Scrape::Succeeded };
+            let shown = scrape_of(one.kind, value);
             let known = scrapes.entry(*time_ms).or_insert(shown);
             *known = shown.max(*known);
         }

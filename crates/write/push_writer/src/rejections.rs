@@ -22,17 +22,6 @@ fn has_rejected(answer: &RecordAnswer) -> bool {
 }
 
 fn add_rejections(answer: &RecordAnswer, series: &HashMap<u64, LabelsRef<'_>>, rejections: &mut Vec<Rejection>) {
-    if answer.rejected.is_empty() && has_rejected(answer) {
-        // An ingester of an older version does not name the series.
-        let floats = answer.out_of_order + answer.duplicate_timestamp + answer.too_old + answer.refused_series;
-        rejections.push(Rejection {
-            series: None,
-            reason: format!("{floats} samples were rejected {}", answer.reason).trim_end().to_owned(),
-            floats: floats.into(),
-            histograms: 0,
-            exemplars: answer.refused_exemplars.into(),
-        });
-    }
     rejections.extend(answer.rejected.iter().map(|rejected| Rejection {
         series: series.get(&rejected.series_hash).map(|labels| labels.to_labels()),
         reason: rejected.reason.clone(),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{Client, ClusterState};
+use cluster_state::Client;
 use distributor::{Appended, Distributor, Dropped, Outgoing, PushSettings};
 use futures::future::try_join3;
 use model::{LabelsRef, Metadata, RingName, TenantId, Timestamp};
@@ -22,7 +22,6 @@ use transport::RECEIVERS;
 use crate::aggregated::{days_without_floats, reject_covered};
 use crate::collisions::Collisions;
 use crate::interleaving::Interleaving;
-use crate::legacy::{Legacy, explain_ignored_window};
 use crate::members::PairLabels;
 use crate::metadata::StoredMetadata;
 use crate::pairs::{Kept, Paired, WithSamples};
@@ -204,23 +203,14 @@ impl Writer {
     ) -> Result<Vec<Rejection>, WriteError> {
         let Written { series, metadata, is_overloaded } = written;
         let postpones_new_series = is_overloaded || self.distributor.fill_ratio() >= POSTPONES_NEW_SERIES_FROM;
-        let state = self.client.state();
-        let legacy = Legacy::at_level(state.feature_level);
-        legacy.check_deltas(&series)?;
         let window = options.out_of_order_window.unwrap_or_default();
-        let start_use = if legacy.lacks_start_zeros { StartUse::Keep } else { options.start_use };
-        let settings = PushSettings { out_of_order_window: window, postpones_new_series, start_use };
-        if legacy.lacks_push_options {
-            return self.store_without_options(tenant, series, settings, &state).await;
-        }
-
+        let settings = PushSettings { out_of_order_window: window, postpones_new_series, start_use: options.start_use };
         let sent = series.sample_count();
-        let site_label = state.site_label();
+        let site_label = self.client.state().site_label();
         let site =
             series.iter().next().map(|first| first.labels.get(site_label.as_str()).unwrap_or_default().to_owned());
         // A replica fills the gaps of the other one, whose later samples may be stored already.
-        let pair_window = if legacy.lacks_gap_filling { window } else { window.max(BACKLOG) };
-        let pair_settings = PushSettings { out_of_order_window: pair_window, ..settings };
+        let pair_settings = PushSettings { out_of_order_window: window.max(BACKLOG), ..settings };
         let (kept, rejected_with_claims) = self.admit(tenant, series, options, pair_settings).await?;
         let dropped = sent - kept.sample_count();
         let Kept { elected, ends, others, undecided, undecided_for, .. } = kept;
@@ -229,13 +219,12 @@ impl Writer {
         // The staleness markers go first, because the later samples of this request would make them out of order.
         let rejected_markers = self.store_series(tenant, ends, settings, LateSamples::WithinWindow).await?;
         // Queries read the metadata of all shards, so these go to one that the request needs anyway, or that has just worked.
-        let working_site = site.clone().unwrap_or_else(|| self.stored_metadata.last_site(tenant));
-        let metadata_site = if legacy.lacks_sites { "" } else { &working_site };
+        let metadata_site = site.clone().unwrap_or_else(|| self.stored_metadata.last_site(tenant));
         let late = options.out_of_order_window.map_or(LateSamples::FillGaps, |_| LateSamples::WithinWindow);
         let (mut rejections, rejected_elected, ()) = try_join3(
             self.store_series(tenant, others, settings, late),
             self.store_series(tenant, elected, pair_settings, LateSamples::WithinWindow),
-            self.store_metadata(tenant, metadata_site, metadata),
+            self.store_metadata(tenant, &metadata_site, metadata),
         )
         .await?;
         if let Some(site) = site {
@@ -243,22 +232,6 @@ impl Writer {
         }
         rejections.extend(rejected_with_claims.into_iter().chain(rejected_elected).chain(rejected_markers));
         self.deduplicated_samples.inc_by(dropped as u64);
-        Ok(rejections)
-    }
-
-    /// Stores only the samples of a request, for a cluster with [`Legacy::lacks_push_options`].
-    async fn store_without_options(
-        &self,
-        tenant: &TenantId,
-        series: PushedBatch,
-        wanted: PushSettings,
-        state: &ClusterState,
-    ) -> Result<Vec<Rejection>, WriteError> {
-        let settings = PushSettings { out_of_order_window: Duration::ZERO, ..wanted };
-        let mut rejections = self.store_series(tenant, series, settings, LateSamples::WithinWindow).await?;
-        if !wanted.out_of_order_window.is_zero() {
-            explain_ignored_window(&mut rejections, state);
-        }
         Ok(rejections)
     }
 

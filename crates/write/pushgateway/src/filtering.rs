@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use cluster_state::{Client, SERIES_FILTERS};
+use cluster_state::Client;
 use model::{Labels, TenantId, Timestamp};
 use series_filter::{Context, Verdict};
 use stdx::Clock;
@@ -21,11 +21,7 @@ impl Filtering {
     /// The series that are stored, each with the value that it came with.
     pub(crate) fn apply<T>(&self, tenant: &TenantId, series: Vec<(Labels, T)>) -> Vec<(Labels, T)> {
         let Some(filter) = self.tenants.filter(tenant) else { return series };
-        let state = self.client.state();
-        if state.feature_level < SERIES_FILTERS {
-            return series;
-        }
-        let site_label = state.site_label();
+        let site_label = self.client.state().site_label();
         let now = Timestamp(self.clock.wall_ms());
         let context = Context { tenant, site_label: site_label.as_str(), pair_labels: None, now };
         let mut kept = Vec::new();

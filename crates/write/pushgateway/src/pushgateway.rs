@@ -39,7 +39,7 @@ pub struct Config {
 pub struct Environment {
     /// The connection to meta, which has the membership.
     pub cluster: Arc<dyn Cluster>,
-    /// Has the feature level.
+    /// Has the label that names sites.
     pub client: Client,
     /// Has the settings that drop and relabel series.
     pub tenants: Tenants,
@@ -84,12 +84,11 @@ impl Pushgateway {
         let groups = registry.register("pushgateway_groups", help, Gauge::default());
         let running = tasks.child();
         running.spawn_until_stopped("pushed-groups", follow(store.clone(), interval.clone(), clock.clone(), groups));
-        let filtering = Filtering { tenants, client: client.clone(), clock: clock.clone() };
+        let filtering = Filtering { tenants, client, clock: clock.clone() };
         let reserving = Reserving {
             filtering: filtering.clone(),
             ring: ring.clone(),
             known: store.known.clone(),
-            client,
             sink: sink.clone(),
             clock: clock.clone(),
         };

@@ -93,7 +93,7 @@ impl Repeating {
                 let series = before.remove(id);
                 let known = groups.get(id);
                 let Some(known) = known else { continue };
-                // When the feature level rises, the group goes on in the shards of its site.
+                // The site of a group may change when the shard map is loaded, which has the label that names sites.
                 let site = site_of(&known.group.labels, &*self.sink);
                 let series = match (work, series.filter(|series| series.site() == site)) {
                     (ItemWork::Own | ItemWork::HandOver, Some(series)) => series,

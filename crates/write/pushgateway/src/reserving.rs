@@ -6,10 +6,9 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::Client;
 use model::{Labels, RingName, TargetId, TenantId};
 use receiver::{GroupLabels, PushedFamily, PushedGroup};
-use record::{RESERVATIONS, WAITS_FOR_ROOM};
+use record::WAITS_FOR_ROOM;
 use row_writer::{ComputedSeries, Sink};
 use shared_state::StateError;
 use stdx::Clock;
@@ -28,7 +27,6 @@ const ROOM_PAUSES: (Duration, Duration) = (Duration::from_millis(50), Duration::
 pub(crate) struct Reserving {
     pub(crate) ring: RingName,
     pub(crate) known: Arc<Known>,
-    pub(crate) client: Client,
     pub(crate) sink: Arc<dyn Sink>,
     pub(crate) clock: Clock,
     pub(crate) filtering: Filtering,
@@ -45,10 +43,8 @@ impl Reserving {
         labels: &GroupLabels,
         pushed: &[PushedFamily],
     ) -> Result<(), StateError> {
-        match self.client.state().feature_level {
-            0 => return Err(StateError::Unavailable("the state of the cluster is not loaded yet".to_owned())),
-            1..RESERVATIONS => return Ok(()),
-            _ => {}
+        if !self.sink.is_ready() {
+            return Err(StateError::Unavailable("the state of the cluster is not loaded yet".to_owned()));
         }
         let id = id_of(tenant, labels);
         let times = PushedGroup { labels: labels.clone(), ..PushedGroup::default() }.times();

@@ -176,9 +176,7 @@ impl Store {
 
     fn keep(&self, id: TargetId, current: Versioned) {
         let mut groups = self.known.groups.lock();
-        // Numbers of versions in the bucket begin again once a deleted group is forgotten.
-        let is_newer = |known: &Versioned| known.version < current.version || known.group.deleted_ms.is_some();
-        if groups.get(&id).is_none_or(is_newer) {
+        if groups.get(&id).is_none_or(|known| known.version < current.version) {
             groups.insert(id, current);
             self.known.changed.notify_one();
         }
@@ -209,8 +207,7 @@ fn key_of(tenant: &TenantId, id: TargetId) -> Key {
 
 /// The site whose shards store the series of a group.
 pub(crate) fn site_of<'a>(labels: &'a GroupLabels, sink: &dyn row_writer::Sink) -> Option<&'a str> {
-    let site = labels.get(sink.site_label().as_str()).map(String::as_str);
-    site.filter(|_| sink.feature_level() >= cluster_state::PUSHING_SITES)
+    labels.get(sink.site_label().as_str()).map(String::as_str)
 }
 
 /// The id of a group, which decides its owner and its key.
@@ -248,11 +245,12 @@ mod tests {
     }
 
     /// The stores of three receivers.
-    fn receivers(meta: fn(Clock) -> MemoryMeta) -> [Store; 3] {
+    fn receivers() -> [Store; 3] {
         let clock = Clock::new(Wall(Clock::system(), Clock::system().now()));
         let rng = Rng::from_seed(1);
         let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &rng, &Registry::new()).unwrap();
-        let state = SharedState::new(Arc::new(meta(clock.clone())), &bucket, CpuPool::inline(), clock.clone());
+        let state =
+            SharedState::new(Arc::new(MemoryMeta::new(clock.clone())), &bucket, CpuPool::inline(), clock.clone());
         [(); 3].map(|()| Store::new(state.clone(), CpuPool::inline(), clock.clone(), rng.fork()))
     }
 
@@ -281,24 +279,22 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn concurrent_pushes_to_several_receivers_are_all_kept_until_the_group_is_deleted() {
-        for meta in [MemoryMeta::new, MemoryMeta::of_previous_release] {
-            let stores = &receivers(meta);
-            let push = |number: usize| async move { post(&stores[number % 3], "a", &format!("m{number} 1\n")).await };
-            assert!(join_all((0..80).map(push)).await.iter().all(Result::is_ok));
-            assert_eq!(families(&stores[0]).await, [Some(80)]);
-            delete(&stores[1], "a").await;
-            delete(&stores[1], "never-pushed").await;
-            assert_eq!(families(&stores[0]).await, [None]);
-            stores[0].clock.sleep(Duration::from_secs(25 * 3600)).await;
-            families(&stores[2]).await;
-            assert_eq!(families(&stores[0]).await, []);
-            assert!(stores[1].turns.lock().len() <= 1);
-        }
+        let stores = &receivers();
+        let push = |number: usize| async move { post(&stores[number % 3], "a", &format!("m{number} 1\n")).await };
+        assert!(join_all((0..80).map(push)).await.iter().all(Result::is_ok));
+        assert_eq!(families(&stores[0]).await, [Some(80)]);
+        delete(&stores[1], "a").await;
+        delete(&stores[1], "never-pushed").await;
+        assert_eq!(families(&stores[0]).await, [None]);
+        stores[0].clock.sleep(Duration::from_secs(25 * 3600)).await;
+        families(&stores[2]).await;
+        assert_eq!(families(&stores[0]).await, []);
+        assert!(stores[1].turns.lock().len() <= 1);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_damaged_group_harms_no_other_and_can_be_deleted() {
-        let [store, ..] = &receivers(MemoryMeta::new);
+        let [store, ..] = &receivers();
         post(store, "good", "m 1\n").await.unwrap();
         let key = key_of(&TenantId::default(), id_of(&TenantId::default(), &read_group("job/bad").unwrap()));
         store.state.put(&key, Some(Bytes::from_static(b"\xff"))).await.unwrap();

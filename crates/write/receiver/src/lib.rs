@@ -30,7 +30,7 @@ mod wire;
 pub use compression::Compression;
 pub use faults::Faults;
 pub use influx::{Precision, read_influx};
-pub use otlp::{DeltaTotals, Deltas, OtlpEncoding, OtlpSettings, Promoted, TenantTotals, otlp_response, read_otlp};
+pub use otlp::{Deltas, OtlpEncoding, OtlpSettings, Promoted, otlp_response, read_otlp};
 pub use pushgateway::{
     GroupChange, GroupLabels, InvalidGroup, InvalidPush, PushedFamily, PushedGroup, read_group, read_pushed,
 };

@@ -1,6 +1,5 @@
 //! OTLP metrics, converted like in Prometheus 3.16.
 
-mod deltas;
 mod histograms;
 mod json;
 mod labels;
@@ -20,7 +19,6 @@ use series::Charge;
 
 use crate::refusal::{charge_memory, charge_message};
 use crate::{Compression, Faults, Received, Refusal};
-pub use deltas::{DeltaTotals, TenantTotals};
 use messages::{ExportRequest, ExportResponse, PartialSuccess};
 use names::Naming;
 use points::Converter;
@@ -62,8 +60,6 @@ pub enum Deltas {
     Stored,
     /// The shard of each series adds them up, and stores them like cumulative ones.
     Summed,
-    /// This process adds them up, because the cluster is below the feature level [`record::SUMMED_DELTAS`].
-    SummedHere,
 }
 
 /// Resource attributes that become labels.
@@ -90,7 +86,7 @@ pub enum OtlpEncoding {
     Json,
 }
 
-/// Reads an export request, and adds its series to `received`. `totals` are used for [`Deltas::SummedHere`].
+/// Reads an export request, and adds its series to `received`.
 ///
 /// # Errors
 /// If it is no such request, or too large.
@@ -99,12 +95,11 @@ pub fn read_otlp(
     encoding: OtlpEncoding,
     compression: Compression,
     settings: &OtlpSettings,
-    totals: &TenantTotals,
     received: &mut Received,
     charge: &mut Charge,
 ) -> Result<(), Refusal> {
     let body = compression.decompress(body)?;
-    let mut request = match encoding {
+    let request = match encoding {
         OtlpEncoding::Protobuf => {
             charge_message(charge, &body, &messages::EXPORT)?;
             ExportRequest::decode(body).map_err(Refusal::invalid)?
@@ -115,9 +110,6 @@ pub fn read_otlp(
             request.map_err(Refusal::invalid)?.unwrap_or_default()
         }
     };
-    if settings.deltas == Deltas::SummedHere {
-        totals.accumulate(&mut request, received);
-    }
     Converter::new(settings, received, charge).convert(&request)
 }
 

@@ -173,11 +173,6 @@ impl Received {
         }
     }
 
-    /// The time of the request, in ms.
-    pub(crate) fn now_ms(&self) -> i64 {
-        self.latest_ms - AHEAD_MS
-    }
-
     /// Whether a time, in ms, is too far in the future.
     pub(crate) fn is_early(&self, time: i64) -> bool {
         time > self.latest_ms

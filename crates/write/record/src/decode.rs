@@ -9,9 +9,9 @@ use proto::entry;
 use crate::definition::{decode_borrowed, decode_definition};
 use crate::limits::RecordLimits;
 use crate::pushed::PushedBatch;
-use crate::references::{REFERENCES, with_unlabeled};
+use crate::references::with_unlabeled;
 use crate::routing::decode_routing;
-use crate::row::{LayoutChange, OUTAGES, RESERVATIONS, SUMMED_DELTAS, ScrapeKind, ScrapeRow, SentExemplar};
+use crate::row::{LayoutChange, OUTAGES, RESERVATIONS, ScrapeKind, ScrapeRow, SentExemplar};
 
 /// Why a record or a command can't be applied by any replica. A shard answers it with the outcome `Malformed`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -22,18 +22,6 @@ impl Malformed {
     /// An error with the text of `reason`, which the answer carries to the sender.
     pub fn new(reason: impl Display) -> Self {
         Self(reason.to_string())
-    }
-}
-
-/// The feature level below which a shard would take a record for something else: a delta for a total, a reservation for a row, or
-/// runs of timestamps or references for a malformed list. 0 for other records.
-pub fn needed_level(record: &entry::Record) -> u32 {
-    match &record.record {
-        Some(entry::record::Record::Samples(samples)) if samples.references.is_some() => REFERENCES,
-        Some(entry::record::Record::Samples(samples)) if !samples.deltas.is_empty() => SUMMED_DELTAS,
-        Some(entry::record::Record::Scrape(scrape)) if scrape.kind() == entry::ScrapeKind::Reservation => RESERVATIONS,
-        Some(entry::record::Record::Scrape(scrape)) if crate::times::are_packed(scrape) => crate::TIME_GROUPS,
-        _ => 0,
     }
 }
 

@@ -18,7 +18,7 @@ mod times;
 
 pub use claims::is_elected_throughout;
 pub use compression::{compress, decompress};
-pub use decode::{Malformed, decode_samples, decode_scrape, decode_target, needed_level};
+pub use decode::{Malformed, decode_samples, decode_scrape, decode_target};
 pub use definition::{
     DefinitionError, decode_definition, decode_family, defined_label_bytes, encode_definition, encode_family,
     encode_series,

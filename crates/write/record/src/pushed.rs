@@ -108,11 +108,6 @@ impl PushedBatch {
         }
     }
 
-    /// Whether some sample is a delta.
-    pub fn has_deltas(&self) -> bool {
-        !self.deltas.is_empty()
-    }
-
     /// Adds an exemplar to the last series.
     pub fn add_exemplar(&mut self, exemplar: SentExemplar) {
         self.exemplars.push(exemplar);

@@ -145,8 +145,7 @@ impl ComputedSeries {
         self.settle(shipped)
     }
 
-    /// Asks the shards to admit series ahead of the first result that has them. Returns how many they have refused, and why. It needs
-    /// the feature level [`record::RESERVATIONS`].
+    /// Asks the shards to admit series ahead of the first result that has them. Returns how many they have refused, and why.
     ///
     /// # Errors
     /// If the request can't be delivered, or is rejected as a whole.

@@ -94,7 +94,6 @@ impl Handshake {
         if !self.is_known() {
             return self.define_layout(definition);
         }
-        // A shard below `record::CARRIED_REFERENCES` answers that it lacks this one.
         let reference = self.reference.take().map(|reference| {
             let slots = reference.values.len() - removed.len() + appended.len();
             let values = record::carried_reference(&reference.values, removed, slots);

@@ -145,14 +145,10 @@ impl Shipment {
         (0..).zip(of_parts).map(shipment).collect()
     }
 
-    /// Adapts the record to what the shards of a cluster with this feature level can read.
-    fn pack_for(&mut self, feature_level: u32) {
-        let Some(record::Record::Scrape(scrape)) = &mut self.outgoing.record.record else { return };
-        if feature_level >= ::record::TIME_GROUPS {
+    /// Replaces the timestamps of the record by runs, if these are shorter.
+    fn pack_times(&mut self) {
+        if let Some(record::Record::Scrape(scrape)) = &mut self.outgoing.record.record {
             ::record::pack_times(scrape);
-        }
-        if feature_level < ::record::START_ZEROS {
-            scrape.set_start_use(entry::StartUse::Keep);
         }
     }
 
@@ -264,8 +260,7 @@ pub(crate) fn ship_within(
     part_order: PartOrder,
     limit: Duration,
 ) -> BoxFuture<'static, Vec<Shipped>> {
-    let feature_level = sink.feature_level();
-    shipments.iter_mut().for_each(|shipment| shipment.pack_for(feature_level));
+    shipments.iter_mut().for_each(Shipment::pack_times);
     let is_due = |shipment: &Shipment| part_order == PartOrder::Together || tree::parent(shipment.part).is_none();
     let (mut due, waiting): (Vec<Shipment>, Vec<Shipment>) = shipments.into_iter().partition(is_due);
     let first = sink.append_within(records_of(&mut due), limit);

@@ -27,11 +27,6 @@ pub trait Sink: Send + Sync + 'static {
     /// Whether the shards are known. Before that, records are dropped.
     fn is_ready(&self) -> bool;
 
-    /// The feature level of the cluster; 0: unknown.
-    fn feature_level(&self) -> u32 {
-        0
-    }
-
     /// The label that names sites.
     fn site_label(&self) -> SiteLabel {
         SiteLabel::default()
@@ -73,10 +68,6 @@ impl Sink for Distributor {
 
     fn is_ready(&self) -> bool {
         Distributor::is_ready(self)
-    }
-
-    fn feature_level(&self) -> u32 {
-        Distributor::feature_level(self)
     }
 
     fn site_label(&self) -> SiteLabel {

@@ -119,10 +119,6 @@ impl FakeShard {
 }
 
 impl Sink for FakeShard {
-    fn feature_level(&self) -> u32 {
-        cluster_state::FEATURE_LEVEL
-    }
-
     fn append(&self, records: Vec<Outgoing>) -> BoxFuture<'static, Vec<Delivery>> {
         let deliveries = records.into_iter().map(|outgoing| {
             let Some(record::Record::Scrape(scrape)) = &outgoing.record.record else {

@@ -130,7 +130,7 @@ pub struct ActiveTarget {
     pub scrape_interval: String,
     /// The scrape timeout, such as `10s`.
     pub scrape_timeout: String,
-    /// Its scraper; `None` if that has an older version.
+    /// Its scraper, if the answer names it.
     pub owner: Option<TargetOwner>,
     /// The series of its last page that the settings of its tenant have dropped or summed.
     pub drops: Vec<TargetDrop>,

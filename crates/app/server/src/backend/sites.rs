@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use api::{BackendError, SenderState, SiteRefusal, SiteReports, SiteRing, SiteSender, SitesBackend};
 use cluster_state::LATE_AFTER_MS;
-use cluster_status::{ClusterStatus, LATE_PUSHES, PUSHING_SITES, PushOutage, PushingSites};
+use cluster_status::{ClusterStatus, PUSHING_SITES, PushOutage, PushingSites};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 use membership::WorkerRing;
@@ -66,9 +66,6 @@ impl SitesBackend for ProcessBackend {
 impl ProcessBackend {
     /// The pushing sites of a tenant that its rulers have found late. If these are unknown, the other reports are still of use.
     async fn late_pushing_sites(&self, tenant: TenantId) -> Vec<SiteSender> {
-        if self.client.state().feature_level < LATE_PUSHES {
-            return Vec::new();
-        }
         let key = Key { space: Space::Alerts, tenant, name: PUSHING_SITES.to_owned() };
         let read = async {
             let entry = self.shared_state.with_limit(LEADER_LIMIT).get(&key).await?;

@@ -195,7 +195,7 @@ impl StatusBackend for ProcessBackend {
 }
 
 impl ProcessBackend {
-    /// The limits that are in effect. Below feature level 6 meta does not have them, and those of this process stand in.
+    /// The limits that are in effect. Until meta has them, those of this process stand in.
     fn retention(&self) -> retention::Limits {
         self.client.state().retention_limits.unwrap_or_else(|| self.settings.retention())
     }

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api::{WriteBackend, WriteError};
-use cluster_state::SERIES_FILTERS;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{TenantId, Timestamp};
@@ -31,10 +30,7 @@ impl WriteBackend for ProcessBackend {
             let out_of_order_window = self.settings.current().config.storage.out_of_order_window();
             let pairs =
                 PairLabels { cluster: &self.flags.receiver.cluster_label, replica: &self.flags.receiver.replica_label };
-            // Scrapers get their filters from the same level on, so an upgrade changes scraped and pushed series at once.
-            if let Some(filter) = self.tenants.filter(tenant)
-                && self.client.state().feature_level >= SERIES_FILTERS
-            {
+            if let Some(filter) = self.tenants.filter(tenant) {
                 let pair_labels = Some([pairs.cluster, pairs.replica]);
                 let context =
                     Context { tenant, site_label: label.as_str(), pair_labels, now: Timestamp(self.clock.wall_ms()) };
@@ -94,10 +90,6 @@ impl WriteBackend for ProcessBackend {
             keeps_underscores: otlp.label_name_preserve_multiple_underscores,
             deltas: match ["otlp-deltatocumulative", "otlp-native-delta-ingestion"].map(|name| self.flags.enables(name))
             {
-                // Until the level is known, the writer refuses deltas, and their sender repeats them.
-                [true, _] if (1..record::SUMMED_DELTAS).contains(&self.client.state().feature_level) => {
-                    Deltas::SummedHere
-                }
                 [true, _] => Deltas::Summed,
                 [false, true] => Deltas::Stored,
                 [false, false] => Deltas::Refused,

@@ -69,7 +69,7 @@ pub(crate) struct WebFlags {
     )]
     pub(crate) advertise_address: Option<String>,
     /// HTTP client configuration file for requests to the HTTP servers of other processes, as `promtool` takes it: credentials and
-    /// TLS settings, if these have a web configuration file or an access file, and no cluster certificate or an older version.
+    /// TLS settings, if these have a web configuration file or an access file, and no cluster certificate.
     #[arg(long = "http.config.file", env = "RINGWOOD_HTTP_CONFIG_FILE")]
     pub(crate) http_config_file: Option<PathBuf>,
 }

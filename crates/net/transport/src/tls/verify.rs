@@ -33,8 +33,7 @@ pub(super) fn certified(certificate: &CertificateDer<'_>) -> Result<Certified, p
     });
     let name = format!("{}, serial {}", parsed.subject(), parsed.raw_serial_as_string());
     let key_hash = Sha256::digest(parsed.public_key().raw).iter().map(|byte| format!("{byte:02x}")).collect();
-    let certified = Certified::from_uris(uris)?.named(name).with_key_hash(key_hash);
-    Ok(certified.expiring(parsed.validity().not_after.timestamp()))
+    Ok(Certified::from_uris(uris)?.named(name).with_key_hash(key_hash))
 }
 
 /// When the first of some certificates expires, in seconds since the epoch.

@@ -73,7 +73,7 @@ impl Queryable for Storage {
         })
     }
 
-    /// Divides by the exact numbers of samples. Selections ignore the key range, as shards of 0.2.0 do.
+    /// Divides by the exact numbers of samples. Selections ignore the key range, which is only a hint.
     fn divide(&self, request: DivideRequest, _: &Budget) -> QueryFuture<'_, Option<Division>> {
         Box::pin(async move {
             let range = request.select.range;

@@ -4,7 +4,6 @@
 
 use std::collections::BTreeSet;
 
-use cluster_state::SITE_QUERIES;
 use futures::FutureExt;
 use model::MatchOp;
 use series::{Budget, QueryError, Select, ShardResult, ShardWork, SiteQuery, matcher_of_values};
@@ -78,7 +77,7 @@ async fn shared_sites(
     let state = shards.client.state();
     // Replicas in this process are read without a request.
     let is_local = heads.router.local.as_ref().is_some_and(|it| data_shards(&state).into_iter().all(|id| it.has(id)));
-    if state.feature_level < SITE_QUERIES || label != state.site_label().as_str() || is_local {
+    if label != state.site_label().as_str() || is_local {
         return None;
     }
     let mut shared = match failed_attempts.get(key, shards.clock.now()) {

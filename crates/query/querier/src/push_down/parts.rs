@@ -37,7 +37,6 @@ impl<'a> UnfinishedResults<'a> {
         let is_aggregate = self.work.is_query();
         let whole = match frame {
             Frame::Working(_) => None,
-            // An older ingester that does not support the work returns its series, of which there may be none.
             Frame::Declined(_) | Frame::Series(_) => return Err(ReadError::Declined),
             Frame::End(_) if is_aggregate && (!self.have_begun || !self.unfinished.is_empty()) => {
                 return Err(ReadError::Declined);
@@ -123,7 +122,8 @@ mod tests {
 
     #[test]
     fn aggregates_may_interleave_and_need_their_last_frame() {
-        let groups = &Frame::Groups(wire::GroupBatch::default());
+        let dictionary = Some(wire::LabelDictionary::default());
+        let groups = &Frame::Groups(wire::GroupBatch { groups: Vec::new(), dictionary });
         let last = &Frame::Partial(wire::PartialAggregate::default());
         let whole = read(&aggregate(), &[(1, groups), (2, groups), (2, last), (1, last), (0, &END)]);
         assert_eq!(whole.unwrap(), [None, None, Some(2), Some(1), None]);
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn the_series_of_an_older_ingester_decline_the_work() {
+    fn a_response_without_parts_declines_the_work() {
         let series = &Frame::Series(wire::SeriesBatch::default());
         assert!(matches!(read(&ShardWork::Count { by: [].into() }, &[(1, series)]), Err(ReadError::Declined)));
         assert!(matches!(read(&aggregate(), &[(1, &END)]), Err(ReadError::Declined)));

@@ -149,8 +149,7 @@ impl Reader<'_> {
             let (shard, part) = match next.and_then(|(shard, frame)| parts.add(shard, frame)) {
                 Ok(Some(whole)) => whole,
                 Ok(None) => continue,
-                // Nothing is missing: older ingesters send no end after the aggregate of a single shard, and a node may have no
-                // replica that has caught up.
+                // Nothing is missing: all parts have arrived, or the node has no replica that has caught up.
                 Err(_) if pending.is_empty() => return Ok(None),
                 Err(ReadError::Declined) => return Err(Stop::Declined),
                 Err(ReadError::Replica(why)) => break why,

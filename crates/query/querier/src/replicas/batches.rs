@@ -22,11 +22,6 @@ impl Batches {
         if let Some(dictionary) = &batch.dictionary {
             return self.with_labels(ReceivedLabels::new(dictionary)?.map(Some), batch.series);
         }
-        if batch.label_lengths.is_empty() {
-            // Older shards send the labels with each series.
-            let series = |it: wire::Series| self.series(Labels::from_canonical_bytes(&it.labels)?, it.chunks);
-            return batch.series.into_iter().map(series).collect();
-        }
         let mut rest = &batch.joined_labels[..];
         let labels =
             batch.label_lengths.iter().map(|length| Labels::from_canonical_bytes(rest.split_off(..*length as usize)?));
@@ -60,7 +55,7 @@ impl Batches {
 pub(crate) fn size_bytes(batch: &wire::SeriesBatch) -> u64 {
     let times: usize = batch.times.iter().map(Bytes::len).sum();
     let chunks = batch.series.iter().flat_map(|series| &series.chunks).map(|chunk| chunk.chunk.len() + 48);
-    let labels = batch.joined_labels.len() + batch.series.iter().map(|series| series.labels.len()).sum::<usize>();
+    let labels = batch.joined_labels.len();
     let dictionary = batch.dictionary.as_ref();
     let in_dictionary = dictionary.map_or(0, ReceivedLabels::size_bytes);
     let sets = dictionary.map_or(batch.label_lengths.len(), |dictionary| dictionary.counts.len());
@@ -76,9 +71,9 @@ mod tests {
         Labels::from_pairs([("__name__", name), ("job", "a")])
     }
 
-    fn series(labels: &[u8], bytes: &'static [u8]) -> wire::Series {
+    fn series(bytes: &'static [u8]) -> wire::Series {
         let chunks = vec![wire::Chunk { times: 0, chunk: bytes.into() }];
-        wire::Series { labels: Bytes::copy_from_slice(labels), chunks }
+        wire::Series { labels: Bytes::new(), chunks }
     }
 
     fn joined(names: &[&str], series: Vec<wire::Series>) -> wire::SeriesBatch {
@@ -105,11 +100,9 @@ mod tests {
     #[test]
     fn labels_are_read_in_each_form() {
         let expected = Some(vec![(labels("one"), vec![b"1"[..].into()]), (labels("two"), vec![b"2"[..].into()])]);
-        assert_eq!(read(joined(&["one", "two"], vec![series(b"", b"1"), series(b"", b"2")])), expected);
-        let apart = vec![series(labels("one").canonical_bytes(), b"1"), series(labels("two").canonical_bytes(), b"2")];
-        assert_eq!(read(joined(&[], apart)), expected);
+        assert_eq!(read(joined(&["one", "two"], vec![series(b"1"), series(b"2")])), expected);
         let dictionary = Some(select_wire::dictionary_of(&[labels("one"), labels("two")]));
-        let batch = wire::SeriesBatch { dictionary, ..joined(&[], vec![series(b"", b"1"), series(b"", b"2")]) };
+        let batch = wire::SeriesBatch { dictionary, ..joined(&[], vec![series(b"1"), series(b"2")]) };
         assert_eq!(size_bytes(&batch), size_bytes(&joined(&["one", "two"], batch.series.clone())));
         assert_eq!(read(batch), expected);
         let alone = Some(vec![(labels("one"), vec![]), (labels("two"), vec![])]);
@@ -118,11 +111,11 @@ mod tests {
 
     #[test]
     fn inconsistent_messages_are_rejected() {
-        assert_eq!(read(joined(&["one", "two"], vec![series(b"", b"1")])), None);
+        assert_eq!(read(joined(&["one", "two"], vec![series(b"1")])), None);
         let mut short = joined(&["one"], Vec::new());
         short.joined_labels.truncate(3);
         assert_eq!(read(short), None);
-        let untimed = wire::SeriesBatch { times: Vec::new(), ..joined(&["one"], vec![series(b"", b"1")]) };
+        let untimed = wire::SeriesBatch { times: Vec::new(), ..joined(&["one"], vec![series(b"1")]) };
         assert_eq!(read(untimed), None);
     }
 }

@@ -133,6 +133,7 @@ impl<'a> LabelSource<'a> {
             name: self.name.unwrap_or_default().to_owned(),
             limit: query.limit as u64,
             limit_bytes: query.budget.limit(),
+            // Ingesters of release 0.6.0 send separate strings without this field.
             takes_joined: true,
             merges,
         };
@@ -150,10 +151,6 @@ pub(crate) fn read(reply: wire::ShardLabels, query: &LabelQuery) -> Result<Answe
         return Err(ReplicaError::from_shard_error(error, query.budget.limit(), || query.to_string()));
     }
     let held = held_from_header(&reply.header.ok_or(Fault::Malformed)?);
-    let texts = match reply.texts.is_empty() {
-        true => Texts::from_joined(reply.joined, reply.lengths).ok_or(Fault::Malformed)?,
-        // Older shards send separate strings.
-        false => reply.texts.iter().collect(),
-    };
+    let texts = Texts::from_joined(reply.joined, reply.lengths).ok_or(Fault::Malformed)?;
     Ok((texts.cut_before(reply.truncated), (ShardId(reply.shard), held)))
 }

@@ -41,7 +41,6 @@ pub(crate) async fn ask_nodes(
         let started = shards.clock.now();
         let beginning = async {
             let mut frames = Frames::request_merged(shards, node, request, first.budget.trace()).await?;
-            // An older ingester begins with the header of one shard.
             let Ok(Frame::Headers(headers)) = frames.next(shards).await else { return None };
             let headers = headers.shards.into_iter().filter_map(|it| Some((ShardId(it.shard), it.header?)));
             Some(NodeResponse { headers: headers.collect(), frames })

@@ -165,9 +165,7 @@ impl ShardClient {
 
     /// Whether a selection for a node may use a standing stream. A traced one needs the headers of its own call.
     pub(crate) fn has_streams_to(&self, node: NodeId) -> bool {
-        self.client.state().feature_level >= cluster_state::STANDING_STREAMS
-            && self.nodes.identity().node() != Some(node)
-            && telemetry::trace_parent().is_none()
+        self.nodes.identity().node() != Some(node) && telemetry::trace_parent().is_none()
     }
 }
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{ClusterState, RESHARDING};
+use cluster_state::ClusterState;
 use futures::FutureExt;
 use model::{SLOT_COUNT, ShardId, TenantId};
 use parking_lot::Mutex;
@@ -92,8 +92,8 @@ impl TenantShards {
 
     /// `None` if all shards are asked: the tenant has all slots, or its records are about to go elsewhere.
     fn placement(&self, state: &ClusterState, tenant: &TenantId) -> Option<Placement> {
-        // Ingesters of earlier releases do not report resizes, and neither do replicas that are read in this process.
-        if state.feature_level < RESHARDING || self.has_local_replicas {
+        // Replicas that are read in this process do not report resizes.
+        if self.has_local_replicas {
             return None;
         }
         let map = state.shard_map.as_ref()?;

@@ -3,12 +3,16 @@
 use std::sync::Arc;
 
 use model::{Labels, Sample, Timestamp, Value};
-use shared_state::{Keeper, Listing, MemoryMeta, Space};
-use stdx::{CpuPool, Tasks};
+use prost::Message;
+use proto::remote_write as stored;
+use shared_state::{Listing, Space};
 
-use super::World;
+use super::storage::labels;
+use super::{START_MS, World};
 use crate::batch::Outgoing;
+use crate::checkpoint::Checkpoint;
 use crate::delivery::{Repeats, deliver};
+use crate::progress::{metric_of, slice_of};
 
 /// Fewer reads, for tests that last hours.
 const SELDOM: &str = "queue_config: {batch_send_deadline: 30s, max_samples_per_send: 7, max_shards: 3}";
@@ -108,28 +112,34 @@ async fn checkpoints_do_not_grow_with_the_series_and_the_bucket_is_not_used() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_progress_in_the_bucket_is_taken_over_without_a_repeat() {
-    let world = World::with_meta(MemoryMeta::of_previous_release);
-    let tasks = Tasks::new();
-    let bucket = world.bucket.clone();
-    let clock = world.shared.env.clock.clone();
-    tasks.spawn_until_stopped(
-        "keeper",
-        Keeper { leader: world.meta.clone(), bucket, cpu: CpuPool::inline(), clock }.run(),
-    );
-    world.stored.add("up", (0..500).step_by(3));
-    for step in 0..4 {
+async fn a_checkpoint_without_a_census_is_continued_without_a_repeat() {
+    let world = World::new();
+    world.stored.add("up", (0..200).step_by(10));
+    world.wait(100).await;
+    // Its writer has sent the nine samples up to second 80, and has read up to second 85.
+    let up = labels("up");
+    let checkpoint = stored::Checkpoint {
+        floor_ms: START_MS,
+        is_released: true,
+        samples: Some(stored::Newest { series: vec![up.series_hash().0], ages_ms: vec![5_000] }),
+        slices: vec![slice_of(START_MS)],
+        metrics: vec![metric_of(&up)],
+        counts: vec![9],
+        ..Default::default()
+    };
+    let mut bytes = [&(START_MS + 85_000).to_le_bytes()[..], &checkpoint.encode_to_vec()].concat();
+    bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
+    let partition_of_up = 1;
+    Checkpoint::new(&world.endpoint(""), partition_of_up).save(bytes.into()).await.unwrap();
+    // The second process reads the checkpoint of the first one, whose census lacks these nine samples.
+    for _ in 0..2 {
         let process = world.start("");
-        world.wait(70).await;
-        if step == 1 {
-            assert_eq!(world.bucket.list("remote-write").await.unwrap().len(), 8);
-            world.meta.finalize();
-        }
         world.wait(70).await;
         process.stop().await;
     }
-    assert_sent_once(&world);
-    assert_eq!(world.bucket.list("").await.unwrap(), []);
+    let received: Vec<i64> = world.server.state.lock().series[&up].keys().map(|ms| (ms - START_MS) / 1000).collect();
+    assert_eq!(received, Vec::from_iter((90..200).step_by(10)));
+    assert_eq!(world.counter("samples"), 11);
 }
 
 #[tokio::test(start_paused = true)]

@@ -212,9 +212,6 @@ impl<'a> Continuity<'a> {
             return;
         }
         let writing = async {
-            if !self.services.alert_store.state.is_replicated().await? {
-                return Ok(());
-            }
             let outcomes: Vec<_> = stream::iter(changes).buffer_unordered(CONCURRENCY).collect().await;
             outcomes.into_iter().collect()
         };

@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-use cluster_state::WHOLE_GROUPS;
 use model::{Labels, MatchOp, Matcher, TargetId};
 use rules::Rule;
 use xxhash_rust::xxh3::xxh3_64;
@@ -72,10 +71,7 @@ impl Division {
     }
 
     /// The item in the ring of rulers whose owner evaluates a subgroup of a group.
-    pub(crate) fn item_of(&self, subgroup: &Subgroup, group: TargetId, feature_level: u32) -> TargetId {
-        if feature_level < WHOLE_GROUPS {
-            return subgroup.id(group);
-        }
+    pub(crate) fn item_of(&self, subgroup: &Subgroup, group: TargetId) -> TargetId {
         // With a power of two, a site keeps its slice or gets a new one.
         let slices = 1 << (self.sites.len() / SLICE_SITES).max(1).ilog2();
         match subgroup.site().map_or(0, |site| xxh3_64(site.as_bytes()) % slices) {
@@ -126,13 +122,12 @@ mod tests {
 
     #[test]
     fn a_group_has_an_item_for_every_few_dozen_sites() {
-        let items = |sites: u32, feature_level| {
+        let items = |sites: u32| {
             let division =
                 Division { label: String::new(), sites: (0..sites).map(|it| it.to_string().into()).collect() };
-            let items = division.subgroups().map(|subgroup| division.item_of(&subgroup, TargetId(1), feature_level));
+            let items = division.subgroups().map(|subgroup| division.item_of(&subgroup, TargetId(1)));
             items.collect::<BTreeSet<_>>().len()
         };
-        assert_eq!([0, 63, 64, 127, 1000].map(|sites| items(sites, WHOLE_GROUPS)), [1, 1, 2, 2, 16]);
-        assert_eq!(items(10, WHOLE_GROUPS - 1), 11);
+        assert_eq!([0, 63, 64, 127, 1000].map(items), [1, 1, 2, 2, 16]);
     }
 }

@@ -170,9 +170,7 @@ impl Saved {
         let longest = LONGEST_PAUSE.min(store.outage_tolerance / 2);
         let shortest = self.subgroup.site().map_or(Duration::ZERO, |_| SITE_PAUSE);
         let pause = |bytes: usize| Duration::from_secs(bytes as u64 / BYTES_PER_SECOND).max(shortest).min(longest);
-        let may_be_brief = store.state.feature_level().await? >= cluster_state::BRIEF_ALERTS;
-        let whole_bytes = if may_be_brief { WHOLE_BYTES } else { usize::MAX };
-        let (value, due_ms) = encode(alerts, identity.exact, whole_bytes, |bytes| Times {
+        let (value, due_ms) = encode(alerts, identity.exact, WHOLE_BYTES, |bytes| Times {
             tick_ms,
             due_ms: tick_ms + pause(bytes).as_millis() as i64,
         });

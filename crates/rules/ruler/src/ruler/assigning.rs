@@ -4,11 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{ClusterState, DIVIDED_RULES, WHOLE_GROUPS};
 use membership::{Backlogs, Cluster, Deliveries, Identity, ItemWork, RingMember, WorkerRing};
 use model::{TargetId, TenantId};
 use parking_lot::Mutex;
-use rules::DivisionUnit;
 use stdx::{Instant, Tasks};
 use tokio::sync::{Notify, watch};
 use tracing::Instrument;
@@ -22,8 +20,6 @@ use crate::services::Services;
 use crate::sites::Sites;
 use crate::status::GroupStatus;
 
-/// How long a ruler that changes its ring waits for others to take its groups over. They change their ring, too.
-const CHANGE_LIMIT: Duration = Duration::from_secs(1);
 /// How long after its start a ruler does not assume that other rulers have evaluated its groups until then.
 const FIRST_MOMENTS: Duration = Duration::from_secs(10);
 
@@ -37,68 +33,54 @@ pub(super) struct Assigning {
     /// The division of the groups that have none.
     pub(super) undivided: Arc<Division>,
     pub(super) optional: Arc<OptionalMetrics>,
-    /// Gets what meta reports of backlogs, in whichever ring this ruler is.
+    /// Gets what meta reports of backlogs.
     pub(super) deliveries: Deliveries,
     pub(super) cluster: Arc<dyn Cluster>,
     pub(super) tasks: Tasks,
 }
 
 impl Assigning {
-    /// Evaluates groups as a member of its tenant's ring until it has left. That ring changes with the feature level.
+    /// Evaluates groups as a member of its tenant's ring until it has left.
     pub(super) async fn run(self, identity: Identity, mut leaving: watch::Receiver<Option<Duration>>) {
         let mut states = self.cluster.watch();
-        let ring_in =
-            |state: &ClusterState| WorkerRing::Rulers.of_tenant(&self.services.storage.tenant, state.feature_level);
-        let mut is_leaving = tokio::select! {
-            _ = states.wait_for(|state| state.version > 0 || state.feature_level > 0) => false,
-            _ = leaving.wait_for(Option::is_some) => true,
+        tokio::select! {
+            _ = states.wait_for(|state| state.version > 0 || state.feature_level > 0) => {}
+            _ = leaving.wait_for(Option::is_some) => return,
+        }
+        let identity = Identity {
+            ring: WorkerRing::Rulers.of_tenant(&self.services.storage.tenant, cluster_state::OLDEST_LIVE_LEVEL),
+            ..identity
         };
-        while !is_leaving {
-            let ring = ring_in(&states.borrow());
-            let identity = Identity { ring: ring.clone(), ..identity.clone() };
-            let cluster = self.cluster.clone();
-            let clock = self.services.clock.clone();
-            let tenants = self.tenants.clone();
-            let costs =
-                move || tenants.lock().values().flat_map(|it| it.entries.values()).flat_map(Entry::costs).collect();
-            let backlogs = Backlogs::Watch(self.deliveries.clone());
-            let mut member = RingMember::join(identity, backlogs, cluster, clock, &self.tasks).with_costs(costs);
-            let handle = member.leaving();
-            let leave = async {
-                let limit = tokio::select! {
-                    limit = leaving.wait_for(Option::is_some) => limit.map_or(Some(Duration::ZERO), |limit| *limit),
-                    Ok(_) = states.wait_for(|state| ring_in(state) != ring) => None,
-                };
-                handle.leave(limit.unwrap_or(CHANGE_LIMIT)).await;
-                limit.is_some()
-            };
-            is_leaving = tokio::select! {
-                is_leaving = leave => is_leaving,
-                () = self.follow(&mut member) => true,
-            };
+        let cluster = self.cluster.clone();
+        let clock = self.services.clock.clone();
+        let tenants = self.tenants.clone();
+        let costs = move || tenants.lock().values().flat_map(|it| it.entries.values()).flat_map(Entry::costs).collect();
+        let backlogs = Backlogs::Watch(self.deliveries.clone());
+        let mut member = RingMember::join(identity, backlogs, cluster, clock, &self.tasks).with_costs(costs);
+        let handle = member.leaving();
+        let leave = async {
+            let limit = leaving.wait_for(Option::is_some).await.ok().and_then(|limit| *limit);
+            handle.leave(limit.unwrap_or_default()).await;
+        };
+        tokio::select! {
+            () = leave => {}
+            () = self.follow(&mut member) => {}
         }
     }
 
     /// Never returns.
     async fn follow(&self, member: &mut RingMember) {
-        let mut states = self.cluster.watch();
         loop {
-            let feature_level = states.borrow().feature_level;
-            self.assign(member, feature_level);
-            let is_raised = async { states.wait_for(|state| state.feature_level != feature_level).await.is_ok() };
+            self.assign(member);
             tokio::select! {
-                true = is_raised => {}
                 () = member.changed() => {}
                 () = self.changed.notified() => {}
             }
         }
     }
 
-    fn assign(&self, member: &mut RingMember, feature_level: u32) {
+    fn assign(&self, member: &mut RingMember) {
         let mut tenants = self.tenants.lock();
-        // A ruler of an earlier release may take any group over, and would not find the alerts that are saved for its sites.
-        let unit = if feature_level < DIVIDED_RULES { DivisionUnit::Group } else { DivisionUnit::Rule };
-        tenants.values_mut().for_each(|tenant| tenant.divide_by(unit));
         let known: Vec<Option<Arc<Sites>>> = tenants.values().map(|tenant| tenant.services.sites.get()).collect();
         let division_of = |entry: &Entry, sites: &Option<Arc<Sites>>| match sites {
             Some(sites) if entry.is_divisible() => sites.division.clone(),
@@ -111,7 +93,7 @@ impl Assigning {
             for (id, entry) in &tenant.entries {
                 let division = division_of(entry, sites);
                 let group_items: Vec<TargetId> =
-                    division.subgroups().map(|subgroup| division.item_of(&subgroup, *id, feature_level)).collect();
+                    division.subgroups().map(|subgroup| division.item_of(&subgroup, *id)).collect();
                 if entry.is_configured {
                     configured_items.extend(BTreeSet::from_iter(&group_items));
                 }
@@ -133,9 +115,7 @@ impl Assigning {
                 };
                 let of_subgroups: Vec<(Subgroup, (&TargetId, &ItemWork))> =
                     division.subgroups().zip(&mut works).collect();
-                let owned = of_subgroups
-                    .iter()
-                    .filter(|(_, (_, work))| **work == ItemWork::Own && feature_level >= WHOLE_GROUPS);
+                let owned = of_subgroups.iter().filter(|(_, (_, work))| **work == ItemWork::Own);
                 entry.owned_items = owned.map(|(_, (item, _))| **item).collect();
                 let kept: Vec<(Subgroup, &ItemWork)> =
                     of_subgroups.into_iter().map(|(subgroup, (_, work))| (subgroup, work)).filter(is_kept).collect();

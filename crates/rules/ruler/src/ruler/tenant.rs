@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use model::TargetId;
 use parking_lot::Mutex;
-use rules::{DivisionUnit, Group};
+use rules::Group;
 use stdx::Tasks;
 use tokio::sync::watch;
 
@@ -22,8 +22,6 @@ pub(super) struct Tenant {
     /// By their ids in the ring.
     pub(super) entries: BTreeMap<TargetId, Entry>,
     pub(super) configured: watch::Sender<Arc<Configured>>,
-    /// The unit by which its groups are divided. It follows the feature level, so that all rulers agree.
-    pub(super) unit: DivisionUnit,
     /// The tasks that notice outages, and follow the sites.
     pub(super) watching: Tasks,
 }
@@ -37,19 +35,7 @@ impl Tenant {
             "sites",
             site_watch::follow(services.clone(), sources.clone(), configured.subscribe()),
         );
-        Self { services, entries: BTreeMap::new(), configured, unit: DivisionUnit::default(), watching }
-    }
-
-    /// Divides the groups again if they were divided by another unit.
-    pub(super) fn divide_by(&mut self, unit: DivisionUnit) {
-        if std::mem::replace(&mut self.unit, unit) == unit {
-            return;
-        }
-        for entry in self.entries.values_mut().filter(|entry| entry.is_configured) {
-            entry.group = Arc::new(Group::clone(&entry.group).divided(&self.services.sites.label, unit));
-        }
-        let groups: Vec<Arc<Group>> = self.current().map(|(_, entry)| entry.group.clone()).collect();
-        self.publish(&groups);
+        Self { services, entries: BTreeMap::new(), configured, watching }
     }
 
     /// Tells the loops and the watch of the sites which groups are configured.

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{ClusterState, SITES};
-use cluster_status::LATE_PUSHES;
+use cluster_state::ClusterState;
 use model::{METRIC_NAME, Matcher, TimeRange, Timestamp};
 use series::{Budget, Consistency, LabelQuery, QueryError};
 use shared_state::{Key, Space, StateError, Version};
@@ -32,7 +31,7 @@ const READ_LIMIT: Duration = Duration::from_secs(2);
 /// What a ruler knows of the list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Listed {
-    /// Meta has not answered, or the cluster has no list yet. Groups start as if the list were empty.
+    /// Meta has not answered. Groups start as if the list were empty.
     Unread,
     Read(Names),
 }
@@ -66,23 +65,19 @@ pub(super) async fn follow(
     drop(states.wait_for(|state| state.version > 0 || state.feature_level > 0).await);
     for round in (0..=u32::MAX).cycle() {
         let interval = *intervals.borrow_and_update();
-        let feature_level = states.borrow_and_update().feature_level;
         // Undivided groups need the list too, to wait for pushing sites after an outage of the centre.
-        let is_used = interval.is_some() || feature_level >= LATE_PUSHES;
-        // The first reading does not wait for groups, which may be loaded at any moment.
-        let is_needed = feature_level >= SITES && (round == 0 || is_used);
-        let stored = if is_needed { read(services, &key).await } else { None };
+        let stored = read(services, &key).await;
         listed.send_if_modified(|known| {
             let read = stored.as_ref().map(|(_, names)| Listed::Read(names.clone()));
             let next = read.or_else(|| known.clone()).unwrap_or(Listed::Unread);
             known.replace(next) != *known
         });
-        let has_failed = is_needed && stored.is_none();
+        let has_failed = stored.is_none();
         let suspects = std::mem::take(&mut *services.sites.suspects.lock());
-        let is_due = is_used && (round % SEARCH_PERIODS == 1 || !suspects.is_empty());
+        let is_due = round % SEARCH_PERIODS == 1 || !suspects.is_empty();
         let pushing = pushing.borrow().clone();
         if is_due && let Some(((version, names), pushing)) = stored.zip(pushing) {
-            let update = Update { services, listed: names, pushing, feature_level };
+            let update = Update { services, listed: names, pushing };
             if let Err(error) = update.run(&key, version, suspects).await {
                 tracing::debug!(%error, "can't update the list of sites");
             }
@@ -120,7 +115,6 @@ struct Update<'a> {
     services: &'a Services,
     listed: Names,
     pushing: Pushing,
-    feature_level: u32,
 }
 
 impl Update<'_> {
@@ -135,8 +129,8 @@ impl Update<'_> {
         let sites = services.sites.now();
         let without_ring = kept.into_iter().chain(new).chain(silent).filter(|name| sites.labels_of(name).is_none());
         let mut names: Names = without_ring.take(MOST_SITES).cloned().collect();
-        // One site alone gains nothing unless rules wait for it. Rulers of the previous release would remove it again.
-        let is_waiting = self.feature_level >= LATE_PUSHES && !services.sites.late_limit.is_zero();
+        // One site alone gains nothing unless rules wait for it.
+        let is_waiting = !services.sites.late_limit.is_zero();
         if names.len() + sites.labels.len() < 2 {
             names.retain(|name| is_waiting && !is_scraped_centrally(services, name));
         }

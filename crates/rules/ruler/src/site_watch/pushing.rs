@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{ClusterState, NodeState, SITES};
+use cluster_state::{ClusterState, NodeState};
 use cluster_status::{PushOutage, PushingSites};
 use futures::StreamExt;
 use futures::future::OptionFuture;
@@ -66,10 +66,6 @@ pub(super) async fn follow(
         return std::future::pending().await;
     }
     drop(states.wait_for(|state| state.version > 0 || state.feature_level > 0).await);
-    if states.borrow().feature_level < SITES {
-        publish_none();
-        drop(states.wait_for(|state| state.feature_level >= SITES).await);
-    }
     let backlog = &services.storage.outage.backlog;
     backlog.set_pushes_pending(true);
     let saved = loop {

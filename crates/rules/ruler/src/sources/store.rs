@@ -89,9 +89,6 @@ impl RuleStore {
         limits: Limits,
         in_files: &[&str],
     ) -> Result<String, StoreError> {
-        if !self.state.is_replicated().await? {
-            return Err(StoreError::FeatureLevel);
-        }
         check_name("namespace", namespace)?;
         let (name, yaml) = self.cpu.run(move || check(&document, &defaults, &limits)).await?;
         if in_files.contains(&name.as_str()) {
@@ -100,12 +97,11 @@ impl RuleStore {
         let key = self.key(name_of(namespace, &name));
         let mut group =
             StoredGroup { namespace: namespace.to_owned(), name, matchers: String::new(), yaml, owner: None };
-        let has_owners = self.state.feature_level().await? >= cluster_state::RULE_OWNERS;
         let mut replaced = None;
         for _ in 0..ATTEMPTS {
             let (version, former) = self.read(&key).await?;
             group.matchers = self.user.matchers.to_string();
-            group.owner = if has_owners { self.user.as_owner() } else { None };
+            group.owner = self.user.as_owner();
             match &former {
                 Some(former) if !self.user.sees(former) => return Err(StoreError::Taken),
                 Some(former) => self.user.continue_as(former, &mut group),

@@ -18,7 +18,6 @@ use crate::sites::LONGEST_BACKLOG;
 use crate::time::just_after;
 
 /// The pause before the first attempt: after an outage of storage, scrapers deliver the samples that they have kept.
-/// Those of earlier versions do not report that.
 const SETTLE_TIME: Duration = Duration::from_secs(15);
 
 /// A request of the loop to the catch-up: evaluate the ticks of a subgroup that are missing in a period. The stored progress tells which

@@ -66,12 +66,6 @@ impl FakeCluster {
         self.rings.lock().remove(ring);
     }
 
-    pub(crate) fn set_feature_level(&self, feature_level: u32) {
-        self.state.send_modify(|state| {
-            *state = Arc::new(ClusterState { feature_level, version: state.version + 1, ..ClusterState::clone(state) });
-        });
-    }
-
     fn report_of_rings(&self) -> LeaseReply {
         let known = self.rings.lock();
         let rings = known.iter().map(|(ring, (labels, _))| RingLabels {

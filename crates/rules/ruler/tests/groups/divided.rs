@@ -98,7 +98,7 @@ async fn divided_and_whole_evaluations_agree() {
         }
         divided.iter_mut().for_each(|all| all.sort());
         let group = parse(&format!("{{name: g, rules: [{{record: r, expr: \"{expression}\"}}]}}")).remove(0);
-        if group.divided("cluster", rules::DivisionUnit::Rule).undivided().is_some() {
+        if group.divided("cluster").undivided().is_some() {
             rightly_refused += usize::from(whole != divided);
             continue;
         }

@@ -74,6 +74,9 @@ struct World {
     alertmanager: Arc<FakeAlertmanager>,
     scrapers: Tasks,
     import: ruler::ImportProgress,
+    /// The settings of the rulers that start next.
+    site_label: &'static str,
+    late_site_limit: Duration,
 }
 
 /// A running ruler.
@@ -86,17 +89,13 @@ struct Running {
 
 impl World {
     fn new() -> Self {
-        Self::with_meta(MemoryMeta::new)
-    }
-
-    fn with_meta(meta: fn(Clock) -> MemoryMeta) -> Self {
         let _ = tracing_subscriber::fmt().with_test_writer().try_init();
         let clock = Clock::system();
         let began = clock.now();
         let clock = Clock::new(Wall { clock, began });
         let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &Rng::from_seed(1), &Registry::new());
         Self {
-            meta: Arc::new(meta(clock.clone())),
+            meta: Arc::new(MemoryMeta::new(clock.clone())),
             bucket: bucket.unwrap(),
             clock,
             cluster: FakeCluster::new(),
@@ -104,6 +103,8 @@ impl World {
             alertmanager: Arc::default(),
             scrapers: Tasks::new(),
             import: ruler::ImportProgress::default(),
+            site_label: "cluster",
+            late_site_limit: Duration::from_secs(3600),
         }
     }
 
@@ -147,8 +148,8 @@ impl World {
             grace_period: Duration::from_secs(600),
             optional_metrics: Some(model::Matcher::equal("__name__", "optional_errors")),
             optional_metrics_in: Some(model::Matcher::equal("", "defaults.yml")),
-            site_label: "cluster".to_owned(),
-            late_site_limit: Duration::from_secs(3600),
+            site_label: self.site_label.to_owned(),
+            late_site_limit: self.late_site_limit,
             never_waited_for: vec![model::Selector([model::Matcher::equal("cluster", "laptop")].into())],
         };
         let storage = self.storage.clone();

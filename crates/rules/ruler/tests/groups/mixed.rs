@@ -3,8 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cluster_state::DIVIDED_RULES;
-
 use crate::outage::validity;
 use crate::site::{Link, Site};
 use crate::{Running, World};
@@ -123,25 +121,6 @@ async fn the_catch_up_evaluates_an_undivided_rule_once_over_all_sites() {
     {
         assert_eq!(world.at_ticks(&ruler, expression, 28).await[..27], [Some(2.0); 27], "{expression}");
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn alerts_continue_when_the_feature_level_divides_their_rule() {
-    let world = World::new();
-    world.cluster.set_feature_level(DIVIDED_RULES - 1);
-    let [east, _] = start_sites(&world);
-    let ruler = world.start(&format!("{BUSY}, {FLEET}"), HOUR);
-    world.sleep(5).await;
-    let before = firing(&ruler);
-    assert_eq!(before.len(), 4);
-    assert!(ruler.groups()[0].sites.is_none());
-    world.alertmanager.take();
-    world.cluster.set_feature_level(DIVIDED_RULES);
-    assert_keeps_firing(&world, "Busy", 2).await;
-    assert_eq!(firing(&ruler), before);
-    assert_has_no_gap(&world, &ruler, "ALERTS", 3).await;
-    east.set_link(Link::Cut);
-    assert_keeps_firing(&world, "Busy", 4).await;
 }
 
 #[tokio::test(start_paused = true)]

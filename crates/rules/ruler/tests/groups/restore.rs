@@ -1,11 +1,12 @@
 //! The next ruler continues with the exact state of alerts.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use rules::AlertState;
-use shared_state::MemoryMeta;
-use stdx::Clock;
+use shared_state::{Keeper, MemoryMeta};
+use stdx::CpuPool;
 
 use crate::{Running, World};
 
@@ -14,13 +15,34 @@ const RULES: &str = "\
     {alert: Ended, expr: 'vector(time()) < 1700000120', for: 20s, annotations: {last: '{{ $value }}'}}, \
     {alert: Pending, expr: 'vector(time()) < 1700000400', for: 5m, labels: {empty: '{{ $labels.none }}'}}";
 
+/// What a ruler finds after its predecessor has stopped.
+#[derive(Clone, Copy, Debug)]
+enum Left {
+    SavedAlerts,
+    /// The cluster has been upgraded from a release that saved no alerts.
+    OnlySeries,
+}
+
+const ALL_LEFT: [Left; 2] = [Left::SavedAlerts, Left::OnlySeries];
+
+async fn stop(world: &mut World, running: Running, left: Left) {
+    running.kill().await;
+    if matches!(left, Left::OnlySeries) {
+        let clock = world.clock.clone();
+        world.meta = Arc::new(MemoryMeta::of_previous_release(clock.clone()));
+        world.meta.finalize();
+        let keeper = Keeper { leader: world.meta.clone(), bucket: world.bucket.clone(), cpu: CpuPool::inline(), clock };
+        world.scrapers.spawn_until_stopped("keeper", keeper.run());
+    }
+}
+
 /// What Alertmanager gets from the tenth minute on, when all alerts are resolved.
-async fn resolved_alerts(meta: fn(Clock) -> MemoryMeta, killed_in_minute: Option<u64>) -> BTreeSet<String> {
-    let world = World::with_meta(meta);
+async fn resolved_alerts(left: Left, killed_in_minute: Option<u64>) -> BTreeSet<String> {
+    let mut world = World::new();
     let mut running = world.start(RULES, Duration::ZERO);
     for minute in 0..10 {
         if Some(minute) == killed_in_minute {
-            running.kill().await;
+            stop(&mut world, running, left).await;
             running = world.start(RULES, Duration::ZERO);
         }
         world.sleep(1).await;
@@ -32,11 +54,11 @@ async fn resolved_alerts(meta: fn(Clock) -> MemoryMeta, killed_in_minute: Option
 
 #[tokio::test(start_paused = true)]
 async fn times_labels_and_annotations_are_those_of_an_undisturbed_run() {
-    let expected = resolved_alerts(MemoryMeta::new, None).await;
+    let expected = resolved_alerts(Left::SavedAlerts, None).await;
     assert_eq!(expected.len(), 3, "{expected:?}");
-    for meta in [MemoryMeta::new, MemoryMeta::of_previous_release] {
+    for left in ALL_LEFT {
         for minute in [1, 2, 4, 8] {
-            assert_eq!(resolved_alerts(meta, Some(minute)).await, expected, "killed in minute {minute}");
+            assert_eq!(resolved_alerts(left, Some(minute)).await, expected, "killed in minute {minute}: {left:?}");
         }
     }
 }
@@ -68,13 +90,13 @@ async fn a_rule_with_a_twin_keeps_its_alerts_if_its_expression_changes_at_a_rest
 #[tokio::test(start_paused = true)]
 async fn a_restore_that_fails_is_repeated() {
     const RULE: &str = "{alert: Down, expr: 'vector(1)', for: 2m}";
-    for meta in [MemoryMeta::new, MemoryMeta::of_previous_release] {
-        let world = World::with_meta(meta);
+    for left in ALL_LEFT {
+        let mut world = World::new();
         let running = world.start(RULE, Duration::ZERO);
         world.sleep(3).await;
         let before = alerts(&running);
         assert_eq!(before[0].0, AlertState::Firing);
-        running.kill().await;
+        stop(&mut world, running, left).await;
         world.meta.set_away(true);
         world.storage.set_away(true);
         let running = world.start(RULE, Duration::ZERO);
@@ -112,12 +134,12 @@ async fn alerts_without_data_keep_their_annotations_and_their_end() {
 #[tokio::test(start_paused = true)]
 async fn series_of_other_servers_are_no_alerts() {
     let pushed = "{record: ALERTS_FOR_STATE, expr: 'vector(1699990000)', labels: {alertname: Down, cluster: edge}}";
-    for meta in [MemoryMeta::new, MemoryMeta::of_previous_release] {
-        let world = World::with_meta(meta);
+    for left in ALL_LEFT {
+        let mut world = World::new();
         let rules = format!("{pushed}, {{alert: Down, expr: 'up == 0'}}");
         let running = world.start(&rules, Duration::ZERO);
         world.sleep(2).await;
-        running.kill().await;
+        stop(&mut world, running, left).await;
         let running = world.start(&rules, Duration::ZERO);
         world.sleep(2).await;
         assert_eq!((alerts(&running), world.alertmanager.take()), (Vec::new(), Vec::new()));

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use cluster_state::SITES;
 use model::{Labels, TenantId};
 
 use crate::site::{Link, Site};
@@ -39,14 +38,11 @@ async fn assert_always(world: &World, ruler: &Running, minutes: i64, query: &str
 #[tokio::test(start_paused = true)]
 async fn rules_have_the_same_results_across_each_change_of_the_labels() {
     let world = World::new();
-    world.cluster.set_feature_level(SITES - 1);
     for site in ["east", "west"] {
         Site::start(&world, site, Link::Pushing);
-        set_environment(&world, site, "test");
     }
     let mut ruler = start(&world);
     world.sleep(5).await;
-    // A ruler of the previous release may still read them.
     assert_always(&world, &ruler, 1, "count(targets{environment=''})", 2.0).await;
     let alerts = |ruler: &Running| {
         let alerts = ruler.groups().remove(0).rules.remove(4).alerts.into_iter();
@@ -57,7 +53,9 @@ async fn rules_have_the_same_results_across_each_change_of_the_labels() {
     let before = alerts(&ruler);
     assert_eq!(before.len(), 2);
 
-    world.cluster.set_feature_level(SITES);
+    for site in ["east", "west"] {
+        set_environment(&world, site, "test");
+    }
     world.sleep(2).await;
     assert_always(&world, &ruler, 1, "count({__name__=~'targets|ticks|asked', environment='test'})", 6.0).await;
     set_environment(&world, "east", "live");

@@ -58,16 +58,17 @@ async fn an_outage_resolves_no_alert_and_leaves_no_gap() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_upgrade_that_becomes_final_during_an_outage_fills_that_gap_and_no_more() {
-    let world = World::new();
-    world.cluster.set_feature_level(cluster_state::SITES - 1);
+async fn a_division_that_begins_during_an_outage_fills_that_gap_and_no_more() {
+    let mut world = World { site_label: "", ..World::new() };
     let [east, _] = start_sites(&world, ["east", "west"]);
     let ruler = world.start(RULES, HOUR);
     world.sleep(5).await;
     world.alertmanager.take();
     east.set_link(Link::Cut);
     world.clock.sleep(Duration::from_secs(1)).await;
-    world.cluster.set_feature_level(cluster_state::SITES);
+    ruler.kill().await;
+    world.site_label = "cluster";
+    let ruler = world.start(RULES, HOUR);
     assert_keeps_firing(&world, "east", 10).await;
     east.set_link(Link::Up);
     assert_keeps_firing(&world, "east", 4).await;
@@ -195,9 +196,8 @@ async fn a_rule_fails_only_for_the_site_that_causes_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn rulers_share_the_sites_until_one_owns_the_group_and_hand_alerts_over() {
+async fn one_of_two_rulers_owns_a_group_for_all_its_sites() {
     let world = World::new();
-    world.cluster.set_feature_level(cluster_state::WHOLE_GROUPS - 1);
     let names = ["a", "b", "c", "d", "e", "f", "g", "h"];
     start_sites(&world, names);
     let first = world.start(RULES, HOUR);
@@ -211,12 +211,8 @@ async fn rulers_share_the_sites_until_one_owns_the_group_and_hand_alerts_over() 
     let before = active(&[&first]);
     assert_eq!(before.len(), names.len());
     let second = world.start_named("second", RULES, HOUR);
-    world.sleep(3).await;
+    world.sleep(6).await;
     let owned = || [&first, &second].map(|ruler| ruler.groups().remove(0).sites.map_or(0, |sites| sites.owned.len()));
-    assert!(owned()[0] + owned()[1] == names.len() && !owned().contains(&0), "{:?}", owned());
-    assert_eq!(active(&[&first, &second]), before);
-    world.cluster.set_feature_level(cluster_state::WHOLE_GROUPS);
-    world.sleep(3).await;
     assert!(owned().contains(&names.len()) && owned().contains(&0), "{:?}", owned());
     assert_eq!(active(&[&first, &second]), before);
     for site in names {
@@ -226,9 +222,8 @@ async fn rulers_share_the_sites_until_one_owns_the_group_and_hand_alerts_over() 
 
 #[tokio::test(start_paused = true)]
 async fn an_alert_keeps_its_start_when_its_site_becomes_known_and_gets_its_labels() {
-    let world = World::new();
-    // At this level, a lone pushing site is not listed.
-    world.cluster.set_feature_level(cluster_status::LATE_PUSHES - 1);
+    // A lone pushing site is not listed if rules do not wait for it.
+    let world = World { late_site_limit: Duration::ZERO, ..World::new() };
     let site = Site::start(&world, "east", Link::Pushing);
     let ruler = world.start(RULES, HOUR);
     world.sleep(5).await;

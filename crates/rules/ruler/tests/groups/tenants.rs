@@ -8,7 +8,7 @@ use model::{Matcher, TenantId};
 use ruler::{Limits, RuleStore, StoreError, StoredGroups};
 use rules::{Context, Group, Restriction};
 use series::Consistency;
-use shared_state::{Key, MemoryMeta, SharedState, Space};
+use shared_state::{Key, SharedState, Space};
 use stdx::CpuPool;
 use tenant_settings::{Document, Stored};
 
@@ -225,11 +225,6 @@ async fn limits_refuse_stored_groups_and_apply_to_all_others() {
     let mut groups = parse(&format!("{large}, {{name: a}}, {{name: b, interval: 1m}}, {{name: c}}"));
     assert_eq!(limits.enforce(&mut groups).len(), 3);
     assert_eq!(groups.iter().map(|it| (&*it.name, it.interval.as_secs())).collect::<Vec<_>>(), [("a", 30), ("b", 60)]);
-
-    let refusal =
-        put(&store(&World::with_meta(MemoryMeta::of_previous_release), Restriction::default()), "name: a", limits)
-            .await;
-    assert!(matches!(refusal, Err(why @ StoreError::FeatureLevel) if why.to_string().contains("feature level 5")));
 }
 
 #[tokio::test(start_paused = true)]

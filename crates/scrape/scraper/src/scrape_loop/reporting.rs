@@ -74,7 +74,7 @@ impl ScrapeLoop {
     pub(super) fn note_stored(&mut self, shipped: &Shipped, answer: &RecordAnswer) {
         let Shipped { part, samples, stamp, .. } = *shipped;
         let oldest_by_part = &mut self.pages.examples.oldest;
-        // A shard names no series if it rejects the whole row, or is of an earlier release. The next page then supplies one.
+        // A shard names no series if it rejects the whole row. The next page then supplies one.
         let oldest = if rejected_count(answer) > 0 && answer.rejected_series.is_empty() {
             oldest_by_part.entry(part).or_default().as_ref()
         } else {

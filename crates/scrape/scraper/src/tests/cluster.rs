@@ -32,8 +32,6 @@ pub(crate) struct Behaviour {
     pub(crate) is_silent: bool,
     /// How far the cluster's clock is ahead.
     pub(crate) skew_ms: i64,
-    /// See [`FakeCluster::emulate_older_version`].
-    is_old: bool,
 }
 
 impl FakeCluster {
@@ -46,12 +44,6 @@ impl FakeCluster {
             refused_series: Mutex::default(),
             behaviour: Mutex::default(),
         }
-    }
-
-    /// Emulates an older version, without leaving scrapers and applied membership versions.
-    pub(crate) fn emulate_older_version(&self) {
-        self.behaviour.lock().is_old = true;
-        self.state.send_modify(|state| Arc::make_mut(state).feature_level = 0);
     }
 
     /// Changes or removes a scraper.
@@ -94,7 +86,7 @@ impl FakeCluster {
 impl Cluster for FakeCluster {
     fn lease(&self, request: LeaseRequest, limit: Duration) -> BoxFuture<'_, Result<LeaseReply, RpcError>> {
         async move {
-            let Behaviour { is_silent, skew_ms, is_old } = *self.behaviour.lock();
+            let Behaviour { is_silent, skew_ms } = *self.behaviour.lock();
             if is_silent {
                 self.clock.sleep(limit).await;
                 return Err(RpcError::new(ErrorKind::Unknown, "silence"));
@@ -108,7 +100,7 @@ impl Cluster for FakeCluster {
             self.set(&request.name, member);
             self.acting.lock().insert(request.name, request.acting_epoch.unwrap());
             let epoch = self.state.borrow().scrapers.epoch();
-            let settled_epoch = (!is_old).then(|| self.settled());
+            let settled_epoch = Some(self.settled());
             Ok(LeaseReply {
                 epoch,
                 lease_ms: 2_000,

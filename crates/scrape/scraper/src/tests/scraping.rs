@@ -566,18 +566,3 @@ async fn targets_are_kept_until_their_new_owner_has_discovered_them() {
     second.tasks.stop();
     first.tasks.stop();
 }
-
-#[tokio::test(start_paused = true)]
-async fn with_an_older_meta_owners_change_after_a_delay() {
-    let world = World::new("a 1\n").await;
-    world.cluster.emulate_older_version();
-    let first = world.scraper("one", vec![job("j", 100)], vec![many(&world, 20)]);
-    until_scraped(&world, 20).await;
-    let second = world.scraper("two", vec![job("j", 100)], vec![many(&world, 20)]);
-    world.until("they share", || owned(&second) > 0).await;
-    nothing_is_missed(&world, 20, 100).await;
-    first.scraper.drain(Duration::from_secs(20)).await;
-    nothing_is_missed(&world, 20, 100).await;
-    assert_eq!(owned(&second), 20);
-    second.tasks.stop();
-}

@@ -16,4 +16,4 @@ mod tracker;
 pub(crate) use self::census::{Heads, ShardCount, ShardHead, TenantEndings};
 pub(crate) use self::file::PressureFile;
 pub(crate) use self::report::Reports;
-pub(crate) use self::tracker::{Offer, Tracker, bytes_of, full_heads};
+pub(crate) use self::tracker::{Offer, Tracker, bytes_of};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster_state::{Client, FORGOTTEN_TENANTS, SITES, wire};
+use cluster_state::{Client, wire};
 use futures::future::BoxFuture;
 use model::{NodeId, ShardId, TenantId};
 use proto::entry::entry::Entry as Command;
@@ -131,9 +131,7 @@ pub(crate) fn adopt(replicas: &Replicas, request: AdoptTenantRequest) -> BoxFutu
             (None, Some(piece)) => (piece.exported.clone(), Command::PlaceSites(piece)),
             (None, None) => return Err(rejected("the request has no piece".to_owned())),
         };
-        if replicas.feature_level() >= SITES || matches!(command, Command::PlaceSites(_)) {
-            admit_sites(replicas, &replica, exported).await?;
-        }
+        admit_sites(replicas, &replica, exported).await?;
         step(&replica, command).await
     })
 }
@@ -146,7 +144,7 @@ pub(crate) async fn forget_fences(replica: Arc<Replica>, client: Client) {
         let window_ms = replica.group.view().await.1.limits().window_ms;
         replica.clock().sleep_about(Duration::from_millis(window_ms.unsigned_abs())).await;
         let state = client.state();
-        if !replica.leads() || state.feature_level < FORGOTTEN_TENANTS {
+        if !replica.leads() {
             continue;
         }
         let Some(map) = &state.shard_map else { continue };

@@ -7,7 +7,6 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cluster_state::INHERITED_FENCES;
 use futures::future::BoxFuture;
 use head::SlotExport;
 use model::{NodeId, ShardId, Slot, TenantId};
@@ -95,9 +94,6 @@ pub(crate) fn adopt(replicas: &Replicas, request: ingest::AdoptSlotRequest) -> B
         let is_adopted = async || replica.group.view().await.1.has_adopted(slot, by, export, index);
         if is_adopted().await {
             return Ok(true);
-        }
-        if replicas.feature_level() < INHERITED_FENCES {
-            piece.fences.clear();
         }
         if piece.sites_version.is_some() {
             admit_sites(replicas, &replica, piece.exported.clone()).await?;

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{Client, LOWERED_ROOMS};
+use cluster_state::Client;
 use futures::future::{BoxFuture, join_all};
 use model::{ShardId, TenantId};
 use parking_lot::Mutex;
@@ -105,8 +105,7 @@ async fn coordinate(coordinator: &Coordinator, tenant: &TenantId, last: &mut Las
     let are_all: Result<(), RpcError> = probes.into_iter().collect();
     last.number = (last.number + 1).max(clock.wall_ms().unsigned_abs());
     let round = last.number;
-    let lowers_first = client.state().feature_level >= LOWERED_ROOMS;
-    let request = collect_request(&map, tenant, &settings, round, lowers_first);
+    let request = collect_request(&map, tenant, &settings, round);
     let collect = async |(shard, slots): (&ShardId, &BTreeSet<u32>)| {
         let request =
             &quota::CollectRequest { shard: shard.0, own_slots: slots.iter().copied().collect(), ..request.clone() };
@@ -132,9 +131,7 @@ async fn coordinate(coordinator: &Coordinator, tenant: &TenantId, last: &mut Las
     let granted = async {
         let counted = counted?;
         let granted = rooms(&settings, &counted, shard_count, &common);
-        if lowers_first {
-            grants.lower(&counted, &granted).await?;
-        }
+        grants.lower(&counted, &granted).await?;
         Ok(granted)
     };
     let granted: Result<Vec<quota::Rooms>, RpcError> = granted.await;
@@ -204,13 +201,7 @@ pub(super) async fn coordinating_shard(client: &Client, tenant: &TenantId) -> Op
 }
 
 /// The fields of a request that are the same for all shards.
-fn collect_request(
-    map: &ShardMap,
-    tenant: &TenantId,
-    settings: &Settings,
-    round: u64,
-    keeps_rooms: bool,
-) -> quota::CollectRequest {
+fn collect_request(map: &ShardMap, tenant: &TenantId, settings: &Settings, round: u64) -> quota::CollectRequest {
     let selector = |(selector, _): (&tenant_settings::SelectorKey, u64)| quota::Selector {
         matchers: selector.parsed.0.iter().map(head::matcher_to_proto).collect(),
     };
@@ -223,7 +214,7 @@ fn collect_request(
             tenant: tenant.to_string(),
             round,
             last_move: map.last_move,
-            keeps_rooms,
+            keeps_rooms: true,
             ..Default::default()
         }),
         slots: map.slots_of(tenant.as_str()).count().into(),

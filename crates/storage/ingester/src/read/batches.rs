@@ -66,17 +66,8 @@ struct Filling {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ReplyFormat {
     what: What,
-    labels: LabelFormat,
     /// The most bytes for each shard.
     pub(super) limit_bytes: usize,
-}
-
-/// The smallest form of labels that the client reads.
-#[derive(Clone, Copy, Debug)]
-enum LabelFormat {
-    WithSeries,
-    Joined,
-    Dictionary,
 }
 
 /// Which data of the series are requested.
@@ -104,12 +95,7 @@ impl ReplyFormat {
             (false, false) => What::Samples,
         };
         let limit_bytes = usize::try_from(request.limit_bytes).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
-        let labels = match (request.takes_joined, request.takes_dictionary) {
-            (false, _) => LabelFormat::WithSeries,
-            (true, false) => LabelFormat::Joined,
-            (true, true) => LabelFormat::Dictionary,
-        };
-        Self { what, labels, limit_bytes }
+        Self { what, limit_bytes }
     }
 }
 
@@ -226,20 +212,12 @@ impl Filling {
         let Self { times, labels, chunks, .. } = self;
         let series = chunks.into_iter().map(|chunks| select::Series { labels: Bytes::new(), chunks });
         let mut batch = select::SeriesBatch { times, ..select::SeriesBatch::default() };
-        match form.labels {
-            LabelFormat::WithSeries => {
-                let own = labels.iter().map(|labels| Bytes::copy_from_slice(labels.canonical_bytes()));
-                batch.series = series.zip(own).map(|(series, labels)| select::Series { labels, ..series }).collect();
-                return batch;
-            }
-            LabelFormat::Dictionary if labels.len() >= DICTIONARY_SERIES => {
-                batch.dictionary = Some(select_wire::dictionary_of(&labels));
-            }
-            LabelFormat::Joined | LabelFormat::Dictionary => {
-                let all: Vec<&[u8]> = labels.iter().map(Labels::canonical_bytes).collect();
-                batch.label_lengths = all.iter().map(|bytes| bytes.len() as u32).collect();
-                batch.joined_labels = all.concat().into();
-            }
+        if labels.len() >= DICTIONARY_SERIES {
+            batch.dictionary = Some(select_wire::dictionary_of(&labels));
+        } else {
+            let all: Vec<&[u8]> = labels.iter().map(Labels::canonical_bytes).collect();
+            batch.label_lengths = all.iter().map(|bytes| bytes.len() as u32).collect();
+            batch.joined_labels = all.concat().into();
         }
         if form.what != What::Labels {
             batch.series = series.collect();

@@ -6,15 +6,13 @@ use series::Texts;
 
 use super::exemplars::MAX_REPLY_BYTES;
 
-/// The limits and the format of a shard's reply.
+/// The limits of a shard's reply.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ReplyFormat {
     /// The most names or values; 0: unlimited.
     pub(super) limit: usize,
     /// The most bytes; a larger reply is an error.
     limit_bytes: u64,
-    /// Whether all texts are in one buffer.
-    is_joined: bool,
 }
 
 impl ReplyFormat {
@@ -23,7 +21,7 @@ impl ReplyFormat {
         // 0: as much as fits into a message.
         let limit_bytes =
             if request.limit_bytes == 0 { MAX_REPLY_BYTES } else { request.limit_bytes.min(MAX_REPLY_BYTES) };
-        Self { limit, limit_bytes, is_joined: request.takes_joined }
+        Self { limit, limit_bytes }
     }
 
     /// The reply of a shard.
@@ -36,15 +34,9 @@ impl ReplyFormat {
             return select::ShardLabels { shard, error, ..Default::default() };
         }
         let truncated = texts.is_cut();
-        let mut reply = select::ShardLabels { shard, header: Some(header), truncated, ..Default::default() };
-        if self.is_joined {
-            let (joined, lengths) = texts.into_joined();
-            reply.lengths = lengths.map(|length| length as u32).collect();
-            reply.joined = joined;
-        } else {
-            reply.texts = texts.iter().map(str::to_owned).collect();
-        }
-        reply
+        let (joined, lengths) = texts.into_joined();
+        let lengths = lengths.map(|length| length as u32).collect();
+        select::ShardLabels { shard, header: Some(header), truncated, joined, lengths, ..Default::default() }
     }
 }
 
@@ -52,31 +44,21 @@ impl ReplyFormat {
 mod tests {
     use super::*;
 
-    fn reply(limit: u64, limit_bytes: u64, takes_joined: bool) -> select::ShardLabels {
-        let request = select::LabelsRequest { limit, limit_bytes, takes_joined, ..Default::default() };
+    fn reply(limit: u64, limit_bytes: u64) -> select::ShardLabels {
+        let request = select::LabelsRequest { limit, limit_bytes, ..Default::default() };
         ReplyFormat::for_request(&request).reply(7, select::Header::default(), ["a", "bc", "d"].into_iter().collect())
     }
 
     #[test]
     fn too_many_texts_are_truncated_and_too_large_ones_are_an_error() {
-        let whole = reply(0, 28, false);
+        let whole = reply(0, 28);
         assert_eq!(
-            (whole.texts, whole.truncated, whole.error),
-            (vec!["a".into(), "bc".into(), "d".into()], false, None)
+            (&*whole.joined, &*whole.lengths, whole.truncated, whole.error),
+            ("abcd", &[1, 2, 1][..], false, None)
         );
-        let cut = reply(2, 27, false);
-        assert_eq!((cut.texts.len(), cut.truncated, cut.error), (2, true, None));
-        for takes_joined in [false, true] {
-            let refused = reply(0, 27, takes_joined);
-            assert_eq!(refused.error.map(|error| error.kind()), Some(Kind::TooLarge));
-        }
-        assert_eq!(reply(0, 0, false).texts.len(), 3);
-    }
-
-    #[test]
-    fn texts_are_joined_if_the_client_supports_it() {
-        let joined = reply(2, 0, true);
-        assert_eq!((&*joined.joined, &*joined.lengths, joined.truncated), ("abc", &[1, 2][..], true));
-        assert!(joined.texts.is_empty());
+        let cut = reply(2, 27);
+        assert_eq!((&*cut.joined, &*cut.lengths, cut.truncated, cut.error), ("abc", &[1, 2][..], true, None));
+        assert_eq!(reply(0, 27).error.map(|error| error.kind()), Some(Kind::TooLarge));
+        assert_eq!(reply(0, 0).lengths.len(), 3);
     }
 }

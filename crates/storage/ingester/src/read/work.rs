@@ -48,14 +48,10 @@ pub(super) async fn send_parts(
     let sending = &Mutex::new(());
     let answer = |Viewed { replica, view, .. }| async move {
         let running = Box::pin(job.run(&replica, view));
-        // Older queriers give up a merged count at a keep-alive.
-        let mut part = match counts && request.merges {
-            true => running.await?,
-            false => with_keep_alives(job.clock, replica.shard, frames, running).await?,
-        };
+        let mut part = with_keep_alives(job.clock, replica.shard, frames, running).await?;
         let _charge = frames.charge(part.size_bytes()).map_err(|_| NoPart::Declined)?;
         let _turn = sending.lock().await;
-        for frame in part_to_wire(&mut part, request) {
+        for frame in part_to_wire(&mut part) {
             if !frames.send(replica.shard.0, frame).await {
                 return Err(NoPart::Declined);
             }

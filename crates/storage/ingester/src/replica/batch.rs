@@ -48,7 +48,7 @@ pub(crate) enum Outcome {
     NotLeader(Option<NodeId>),
     /// The records may or may not be committed later.
     Unknown,
-    /// The shard's queue is full, or its leader has not received the feature level of the records yet.
+    /// The shard's queue is full.
     Busy,
 }
 
@@ -204,11 +204,6 @@ impl Batching {
         }
         // A request whose sender has given up will be sent again.
         batch.retain(|request| !request.reply.is_closed());
-        let feature_level = self.meta.state().feature_level;
-        // The sender has learned of a new feature level before this node. It repeats the request later.
-        let needs_later_level =
-            |request: &mut Request| request.records.iter().any(|it| record::needed_level(it) > feature_level);
-        answer_all(batch.extract_if(.., needs_later_level).collect(), || Outcome::Busy);
         if batch.is_empty() {
             return;
         }
@@ -265,9 +260,8 @@ impl Batching {
             waiting.push((request.records.len(), request.reply));
             records.extend(request.records.into_iter().map(|mut record| {
                 last.take_if(|(tenant, _)| *tenant != record.tenant);
-                let (_, limits) = last.get_or_insert_with(|| {
-                    (record.tenant.clone(), self.quotas.limits_of(&record.tenant, feature_level))
-                });
+                let (_, limits) =
+                    last.get_or_insert_with(|| (record.tenant.clone(), self.quotas.limits_of(&record.tenant)));
                 // The admission has removed the verdicts of clients, so this one has only the decisions of this node.
                 let mut verdict = record.verdict.take().unwrap_or_default();
                 let continued = verdict.limits.take().unwrap_or_default().continued;
@@ -278,8 +272,7 @@ impl Batching {
             }));
         }
         // This time tells the head to ask again for the series that it has refused before.
-        let relieved_at = if feature_level >= record::SINGLE_REFUSALS { self.budget.relieved_at() } else { None };
-        let room_since_ms = relieved_at.map_or(0, Timestamp::as_ms);
+        let room_since_ms = self.budget.relieved_at().map_or(0, Timestamp::as_ms);
         let batch = entry::Batch { map_epoch, wall_ms: self.clock.wall_ms(), records, feature_level, room_since_ms };
         (waiting, entry::Entry { entry: Some(Command::Batch(batch)) }.encode_to_vec().into())
     }

@@ -82,20 +82,15 @@ impl ShipEnv {
     }
 
     pub(super) fn shipped(&self, cut: u64, catalog_version: u64, drop_before_ms: i64) -> entry::Shipped {
-        let level = self.client.state().feature_level;
-        let keep_uncut = level >= record::PUSH_OPTIONS;
-        let drop_around_unshipped = level >= record::BACKLOGS;
-        let keep_after_cut = level >= record::REWINDS;
-        let keep_alive_timed = level >= record::TIME_GROUPS;
         entry::Shipped {
             cut,
             catalog_version,
             drop_before_ms,
-            keep_uncut,
-            drop_around_unshipped,
-            keep_after_cut,
-            keep_alive_timed,
-            keep_exposed_timed: level >= record::OLD_SCRAPED_SAMPLES,
+            keep_uncut: true,
+            drop_around_unshipped: true,
+            keep_after_cut: true,
+            keep_alive_timed: true,
+            keep_exposed_timed: true,
             early: None,
         }
     }

@@ -124,7 +124,7 @@ impl Relief {
         let state = env.client.state();
         let Some((count, shards)) = env.reports.shard_count(replica.shard) else { return Ok(()) };
         let view = HeadView::clone(&replica.group.view().await.1);
-        if state.feature_level < record::EARLY_CUTS || view.unshipped_cuts().next().is_some() {
+        if view.unshipped_cuts().next().is_some() {
             return Ok(());
         }
         let (now, window) = (env.clock.now(), Duration::from_millis(view.limits().window_ms.unsigned_abs()));

@@ -34,7 +34,7 @@ impl Rewinds {
         let Some(reached_ms) = view.reached_ms().filter(|reached_ms| is_far_ahead(*reached_ms, now_ms)) else {
             return Ok(());
         };
-        if state.feature_level < record::REWINDS || self.last.is_some_and(|last| env.clock.now() < last + PAUSE) {
+        if self.last.is_some_and(|last| env.clock.now() < last + PAUSE) {
             return Ok(());
         }
         // The catalog must have all blocks whose samples the head has dropped.

@@ -16,21 +16,19 @@ const PACK_BYTES: u64 = 32 << 20;
 pub(super) struct Uploads<'a> {
     bucket: &'a Bucket,
     catalog: &'a Catalog,
-    may_pack: bool,
     /// The blocks for the next pack.
     small: Vec<(BlockMeta, Vec<Bytes>)>,
     uploaded: BTreeMap<BlockId, Uploaded>,
 }
 
 impl<'a> Uploads<'a> {
-    /// `may_pack`: whether all processes of the cluster can read packs.
-    pub(super) fn new(bucket: &'a Bucket, catalog: &'a Catalog, may_pack: bool) -> Self {
-        Self { bucket, catalog, may_pack, small: Vec::new(), uploaded: BTreeMap::new() }
+    pub(super) fn new(bucket: &'a Bucket, catalog: &'a Catalog) -> Self {
+        Self { bucket, catalog, small: Vec::new(), uploaded: BTreeMap::new() }
     }
 
     pub(super) async fn add(&mut self, meta: BlockMeta, parts: Vec<Bytes>) -> Result<(), BucketError> {
         let is_small = meta.summary.size_bytes <= SMALL_BYTES && meta.origin.tenant.as_str() != TenantId::DEFAULT;
-        if !self.may_pack || !is_small || self.is_taken(&meta) {
+        if !is_small || self.is_taken(&meta) {
             return self.upload_alone(&meta, &parts).await;
         }
         self.small.push((meta, parts));
@@ -107,7 +105,7 @@ mod tests {
     /// Ships the same cut of some tenants, with one byte for each sample.
     async fn ship(bucket: &Bucket, tenants: &[&str], samples: &'static str) -> Vec<Uploaded> {
         let catalog = Catalog::default();
-        let mut uploads = Uploads::new(bucket, &catalog, true);
+        let mut uploads = Uploads::new(bucket, &catalog);
         for tenant in tenants {
             let origin =
                 BlockOrigin { cluster_id: 7, tenant: TenantId::new(tenant).unwrap(), shard: ShardId(1), cut: 3 };

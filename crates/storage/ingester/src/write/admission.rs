@@ -4,8 +4,6 @@
 //! the [`growth::Tracker`] decide on each series that the head lacks. The refused series go into the verdict of the record, so that all
 //! replicas refuse the same. Samples of series that the head has are never refused here.
 
-mod legacy;
-
 use std::sync::Arc;
 
 use head::{HeadView, NewSeries};
@@ -13,7 +11,7 @@ use model::{NodeId, SeriesHash, TenantId};
 use proto::entry::record::Record as Body;
 use proto::entry::{self, Record, RecordAnswer};
 use proto::quota;
-use record::{RecordLimits, SINGLE_REFUSALS, ScrapeRow};
+use record::{RecordLimits, ScrapeRow};
 
 use super::parents::{self, AwaitsParent, Parents};
 use crate::memory::HeadMemory;
@@ -111,9 +109,6 @@ impl Admission<'_> {
         }
         let budget = &replicas.memory().budget;
         let (series, bytes) = defined_series(record);
-        if replicas.feature_level() < SINGLE_REFUSALS {
-            return Ok(legacy::admit_whole(budget, record, series, bytes).map(Reserved::untracked));
-        }
         if series == 0 {
             return Ok(None);
         }

@@ -6,7 +6,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cluster_state::TENANT_LIMITS;
 use futures::future::join_all;
 use model::{ShardId, TargetId, TenantId};
 use proto::entry::record::Record as Body;
@@ -79,9 +78,7 @@ impl<'a> Parents<'a> {
             return Ok(Vec::new());
         };
         let (_, view) = self.replica.group.view().await;
-        // Below this feature level, the ingester of the parent may not know the request, and would never answer it.
-        let may_wait = self.replicas.feature_level() >= TENANT_LIMITS;
-        let needs_answer = may_wait && !view.has_part(&part.tenant, part.target, part.number);
+        let needs_answer = !view.has_part(&part.tenant, part.target, part.number);
         drop(view);
         let limit = if needs_answer { NEW_PART_LIMIT } else { KNOWN_PART_LIMIT };
         let without_highest_bit = |number: &u32| number.checked_ilog2().map(|bit| number ^ (1 << bit));

@@ -78,8 +78,7 @@ fn resolve_claim(
     // If the other replica of the pair has covered all times of the claim, no entry can change the answer. The claim is still logged
     // with the next entry, because it shows that its replica reaches the target.
     let Forecast::Covered(terms) = forecast else { return None };
-    let is_deferred = feature_level >= record::REFERENCES
-        && batcher.add_to_next_entry(answered_copy(record), |waiting| is_other_scrape(waiting, record));
+    let is_deferred = batcher.add_to_next_entry(answered_copy(record), |waiting| is_other_scrape(waiting, record));
     is_deferred.then(|| RecordAnswer { outcome: Outcome::Stored.into(), terms, ..RecordAnswer::default() })
 }
 

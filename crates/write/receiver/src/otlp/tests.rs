@@ -1,4 +1,4 @@
-use model::{TenantId, Timestamp, Value};
+use model::{Timestamp, Value};
 use proptest::prelude::*;
 use series::Budget;
 
@@ -22,20 +22,14 @@ fn settings() -> OtlpSettings {
 
 /// The series of a request in JSON, and what is wrong with it.
 fn read(request: &str) -> (Vec<String>, String) {
-    read_with(request, &settings(), &totals(), 10_000)
+    read_with(request, &settings(), 10_000)
 }
 
-fn totals() -> TenantTotals {
-    DeltaTotals::default().of(&TenantId::default())
-}
-
-fn read_with(request: &str, settings: &OtlpSettings, totals: &TenantTotals, now_ms: i64) -> (Vec<String>, String) {
+fn read_with(request: &str, settings: &OtlpSettings, now_ms: i64) -> (Vec<String>, String) {
     let mut received = Received::new(Protocol::Otlp, Timestamp(now_ms), true);
     let mut charge = Budget::unlimited().charge(0, String::new).unwrap();
     let body = Bytes::copy_from_slice(request.as_bytes());
-    if let Err(refusal) =
-        read_otlp(body, OtlpEncoding::Json, Compression::None, settings, totals, &mut received, &mut charge)
-    {
+    if let Err(refusal) = read_otlp(body, OtlpEncoding::Json, Compression::None, settings, &mut received, &mut charge) {
         return (Vec::new(), refusal.to_string());
     }
     let shown = received.series.iter().map(|series| {
@@ -74,65 +68,12 @@ fn deltas_for_shards_are_marked_also_within_one_millisecond() {
     let sum = format!(r#"{{"aggregationTemporality":1,"isMonotonic":true,"dataPoints":[{}]}}"#, points.join(","));
     let gauge = r#"{"name":"b","gauge":{"dataPoints":[{"timeUnixNano":1000000,"asInt":1}]}}"#;
     let request = metrics(&format!(r#"{{"name":"a","sum":{sum}}},{gauge}"#));
-    let (series, faults) = read_with(&request, &OtlpSettings { deltas: Deltas::Summed, ..settings() }, &totals(), 0);
+    let (series, faults) = read_with(&request, &OtlpSettings { deltas: Deltas::Summed, ..settings() }, 0);
     assert_eq!(
         series,
         ["a_total 3@1^0 (5, 1000000]", "a_total 4@1^0 (1000001, 1000001]", "a_total NaN@2^0", "b 1@1^0"]
     );
     assert!(faults.contains("too far in the future"), "{faults}");
-}
-
-#[test]
-fn deltas_are_added_once_for_each_tenant_until_their_stream_is_forgotten() {
-    let settings = OtlpSettings { deltas: Deltas::SummedHere, ..settings() };
-    let totals = DeltaTotals::default();
-    let send = |tenant: &str, start_ms: i64, time_ms: i64, now_ms| {
-        let point = format!(r#"{{"startTimeUnixNano":"{start_ms}000000","timeUnixNano":"{time_ms}000000","asInt":3}}"#);
-        let sum = format!(r#"{{"aggregationTemporality":1,"isMonotonic":true,"dataPoints":[{point}]}}"#);
-        let request = metrics(&format!(r#"{{"name":"a","sum":{sum}}}"#));
-        let (series, faults) = read_with(&request, &settings, &totals.of(&TenantId::new(tenant).unwrap()), now_ms);
-        series.concat() + &faults
-    };
-    assert_eq!(send("x", 5, 10, 0), "a_total 3@10^5");
-    assert_eq!(send("x", 10, 20, 0), "a_total 6@20^5");
-    assert_eq!(send("x", 10, 20, 0), "a_total 6@20^5", "a repeated request");
-    assert_eq!(send("x", 5, 10, 0), "", "an older request");
-    assert_eq!(send("x", 1, 30, 0), "", "an earlier run of the sender");
-    assert!(send("x", 20, 9_000_000, 0).contains("too far in the future"));
-    assert_eq!(send("y", 20, 30, 0), "a_total 3@30^20");
-    assert_eq!(send("x", 20, 30, 290_000), "a_total 9@30^5");
-    assert_eq!(send("x", 30, 40, 600_000), "a_total 3@40^30");
-}
-
-#[test]
-fn deltas_in_several_entries_are_added_in_the_order_of_their_times() {
-    let entry = |ms: i64| {
-        let point = format!(r#"{{"startTimeUnixNano":"{}000000","timeUnixNano":"{ms}000000","asInt":3}}"#, ms - 10);
-        format!(r#"{{"name":"a","sum":{{"aggregationTemporality":1,"isMonotonic":true,"dataPoints":[{point}]}}}}"#)
-    };
-    let request = metrics(&[30, 20].map(entry).join(","));
-    let (series, faults) =
-        read_with(&request, &OtlpSettings { deltas: Deltas::SummedHere, ..settings() }, &totals(), 0);
-    assert_eq!([series.join(", "), faults], ["a_total 6@30^10, a_total 3@20^10", ""]);
-}
-
-#[test]
-fn exponential_deltas_that_are_far_apart_get_a_lower_scale() {
-    let point = |time: u32, offset: i32| {
-        format!(
-            r#"{{"timeUnixNano":{time}000000,"count":1,"scale":20,"positive":{{"offset":{offset},"bucketCounts":[1]}}}}"#
-        )
-    };
-    let points = [point(1, -(1 << 24)), point(2, (1 << 24) - 1)].join(",");
-    let histogram = format!(r#"{{"aggregationTemporality":1,"dataPoints":[{points}]}}"#);
-    let request = metrics(&format!(r#"{{"name":"a","exponentialHistogram":{histogram}}}"#));
-    let (series, faults) =
-        read_with(&request, &OtlpSettings { deltas: Deltas::SummedHere, ..settings() }, &totals(), 0);
-    // Scale 2 has 128 buckets from 2^-16 to 2^16.
-    assert!(
-        faults.is_empty() && series[1].contains("count:2") && series[1].contains("(55108.98"),
-        "{series:?} {faults}"
-    );
 }
 
 #[test]
@@ -233,7 +174,7 @@ proptest! {
         let mut received = Received::new(Protocol::Otlp, Timestamp(0), true);
         let mut charge = Budget::unlimited().charge(0, String::new).unwrap();
         let compression = if is_gzip { Compression::Gzip } else { Compression::None };
-        let _ = read_otlp(bytes.into(), encoding, compression, &settings(), &totals(), &mut received, &mut charge);
+        let _ = read_otlp(bytes.into(), encoding, compression, &settings(), &mut received, &mut charge);
     }
 }
 
@@ -248,7 +189,7 @@ fn series_that_repeat_a_long_label_are_converted_only_while_there_is_memory_for_
         let mut received = Received::new(Protocol::Otlp, Timestamp(0), true);
         let mut charge = Budget::new(10_000_000).charge(0, String::new).unwrap();
         let encoding = OtlpEncoding::Json;
-        let read = read_otlp(body, encoding, Compression::None, &settings(), &totals(), &mut received, &mut charge);
+        let read = read_otlp(body, encoding, Compression::None, &settings(), &mut received, &mut charge);
         (read, received.series.sample_count())
     };
     assert_eq!(read_within_10_mb(5), (Ok(()), 7));

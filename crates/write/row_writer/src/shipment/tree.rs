@@ -36,9 +36,8 @@ pub(super) fn parent(part: u32) -> Option<u32> {
 pub(super) fn is_split(answer: &RecordAnswer, parts: u32, tick_ms: i64) -> bool {
     match answer.outcome() {
         Outcome::Stored => true,
-        // A shard that does not report parts has an older version, with writers that do not wait.
         Outcome::Duplicate => {
-            ReportedParts::by(answer).is_none_or(|reported| reported.parts == parts && reported.keeps(parts, tick_ms))
+            ReportedParts::by(answer).is_some_and(|reported| reported.parts == parts && reported.keeps(parts, tick_ms))
         }
         _ => false,
     }
@@ -68,6 +67,6 @@ mod tests {
         assert!(!is_split(&answer(Outcome::Duplicate, 1, None), 2, 10), "another scraper stored the whole tick here");
         assert!(!is_split(&answer(Outcome::Duplicate, 4, Some(1)), 2, 10), "another scraper splits the target further");
         assert!(!is_split(&answer(Outcome::TooOld, 2, Some(1)), 2, 10));
-        assert!(is_split(&answer(Outcome::Duplicate, 0, None), 2, 10), "older shards do not report parts");
+        assert!(!is_split(&answer(Outcome::Duplicate, 0, None), 2, 10));
     }
 }

@@ -21,8 +21,7 @@ use crate::route::Route;
 
 /// The largest page: the targets of a large scraper.
 const PAGE_BYTES: usize = 64 << 20;
-/// The path for other tenants than the default one begins with this and their names. Older scrapers would ignore a header, and
-/// answer with the default tenant's targets; they do not know such a path.
+/// The path for other tenants than the default one begins with this and their names, because a gateway passes no headers on.
 const OF_TENANTS: &str = "/tenants/";
 
 pub(crate) fn routes() -> Vec<Route> {
@@ -78,10 +77,6 @@ fn of_tenants(caller: &Caller, path: &str) -> String {
 
 async fn page(app: &App, key: &str, path: &str, query: Option<String>) -> Response {
     match app.backend.scraper_page(key, &format!("{path}?{}", query.unwrap_or_default())).await {
-        Ok((404, _)) if path.starts_with(OF_TENANTS) => {
-            let why = "the scraper has an older version, which lists only the targets of the default tenant";
-            (StatusCode::BAD_GATEWAY, why).into_response()
-        }
         Ok((status, body)) => {
             let status = StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_GATEWAY);
             (status, [(header::CONTENT_TYPE, "application/json")], body).into_response()

@@ -73,10 +73,9 @@ pub(super) async fn convert(
     mut charge: Charge,
 ) -> Result<(Received, Charge), Refusal> {
     let settings = app.backend.otlp_settings();
-    let totals = app.delta_totals.of(&caller.tenant).within(caller.matchers());
     let mut received = Received::new(Protocol::Otlp, app.now(), app.config.start_timestamps_are_stored);
     let decoding = app.pool.run(move || {
-        read_otlp(body, encoding, compression, &settings, &totals, &mut received, &mut charge)?;
+        read_otlp(body, encoding, compression, &settings, &mut received, &mut charge)?;
         Ok::<_, Refusal>((received, charge))
     });
     let (received, charge) = decoding.await?;

@@ -20,7 +20,7 @@ pub(super) fn sum<'a>(replicas: impl Iterator<Item = &'a ReplicaStatus>, tenants
         let all = named.chain([(TenantId::DEFAULT, default_series, leader.default_extent)]);
         for (_, series, extent) in all.filter(|(name, ..)| is_wanted(name)) {
             stats.series += series;
-            // Leaders of earlier releases report only their series, each of which has a chunk.
+            // Without an extent, each series counts as one chunk.
             stats.chunks += extent.map_or(series, |extent| extent.chunk_count);
             stats.min_time = stats.min_time.into_iter().chain(extent.map(|it| Timestamp(it.oldest_ms))).min();
             stats.max_time = stats.max_time.max(extent.map(|it| Timestamp(it.newest_ms)));

@@ -54,9 +54,8 @@ impl ProcessBackend {
             silent
                 .iter()
                 .for_each(|why| tracing::warn!(why, pool = name, "can't read the configuration of a scrape pool"));
-            let why =
-                "no scraper has answered with the configuration of the pool: it is down, or runs an earlier release";
-            // Before scrapers could be asked, the queriers had the jobs of the default ring in their own file.
+            let why = "no scraper has answered with the configuration of the pool";
+            // The file of a querier may have the jobs of the default ring too.
             return if ring == Some("") && own.is_some() {
                 Ok(own)
             } else {

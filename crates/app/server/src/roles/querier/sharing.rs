@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster_state::{Client, SHARED_SLICES};
+use cluster_state::Client;
 use frontend::{Member, Queriers, SendError};
 use futures::TryFutureExt;
 use futures::future::BoxFuture;
@@ -29,7 +29,7 @@ pub(crate) struct QuerierRing {
 }
 
 impl QuerierRing {
-    /// Joins the ring as soon as the feature level of the cluster allows it.
+    /// Joins the ring as soon as the state of the cluster is known.
     pub(super) fn start(process: &Process, client: &Client) -> Arc<Self> {
         let flags = &process.flags;
         let clock = process.clock.clone();
@@ -42,7 +42,7 @@ impl QuerierRing {
         let joining = ring.clone();
         process.tasks.spawn_until_stopped("querier-ring", async move {
             let client = joining.client.clone();
-            if client.watch().wait_for(|state| state.feature_level >= SHARED_SLICES).await.is_err() {
+            if client.watch().wait_for(|state| state.version > 0).await.is_err() {
                 return;
             }
             let mut member = RingMember::join(identity, Backlogs::Ignore, Arc::new(client), clock, &tasks);

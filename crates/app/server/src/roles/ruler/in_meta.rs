@@ -4,7 +4,6 @@ use std::borrow::Borrow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::SHARED_STATE;
 use model::TenantId;
 use ruler::{RingTenants, StoredGroups, StoredOfTenant};
 use telemetry::Gauge;
@@ -25,8 +24,7 @@ pub(super) fn follow_settings(process: &Process, services: &Services, rules: Arc
         let mut changes = tenants.changes();
         client.reached(1).await;
         loop {
-            if client.state().feature_level < SHARED_STATE || tenants.if_loaded(TenantId::default().borrow()).is_some()
-            {
+            if tenants.if_loaded(TenantId::default().borrow()).is_some() {
                 let rules = rules.clone();
                 cpu.run(move || rules.apply_settings()).await;
             }

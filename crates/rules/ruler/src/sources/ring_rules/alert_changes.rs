@@ -10,8 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::offer::{ALERT_CHANGES, RingRules};
 
-/// The changes are the comment in a rule file without groups. So rulers of earlier releases hash and save them like an object, and
-/// evaluate nothing.
+/// The changes are the comment in a rule file without groups. So rulers hash and save them like an object.
 const BEFORE: &str = "# ";
 const AFTER: &str = "\ngroups: []\n";
 

@@ -54,8 +54,7 @@ pub struct FetchedRules {
     pub unreachable: Vec<String>,
 }
 
-/// The saved rules of a ring with another tenant than the ruler's. They have a key of their own, which earlier releases do not read:
-/// these would evaluate them in the wrong tenant.
+/// The saved rules of a ring with another tenant than the ruler's. They have a key of their own.
 #[derive(Serialize, Deserialize)]
 struct OfOtherTenant {
     tenant: String,
@@ -87,10 +86,9 @@ struct Known {
 
 /// Why the rules of a ring are not evaluated by a ruler of this tenant.
 #[derive(Debug, thiserror::Error)]
-#[error("they are not evaluated, because the ring has another tenant than {tenant}, which needs {needed}")]
+#[error("they are not evaluated, because the ring has another tenant than {tenant}, which needs {ALL_TENANTS_FLAG}")]
 struct Refusal {
     tenant: TenantId,
-    needed: &'static str,
 }
 
 /// Why the rules of a ring may be outdated.
@@ -106,8 +104,6 @@ enum FetchError {
     DifferentTenants,
     #[error("meta: {0}")]
     Meta(#[from] RpcError),
-    #[error(transparent)]
-    State(StateError),
     #[error("read the last ones: {0}")]
     Load(#[from] LoadError),
     #[error("they are evaluated, but not saved: {0}")]
@@ -193,8 +189,8 @@ impl RingRulesFetcher {
         self.has_all_tenants || self.has_alerts_for_all_tenants && self.changeable_site_label.is_some()
     }
 
-    fn refusal(&self, needed: &'static str) -> Refusal {
-        Refusal { tenant: self.tenant.clone(), needed }
+    fn refusal(&self) -> Refusal {
+        Refusal { tenant: self.tenant.clone() }
     }
 
     fn tenant_of(&self, known: &Known) -> TenantId {
@@ -322,7 +318,7 @@ impl RingRulesFetcher {
     async fn save(&self, name: &RingName, known: &Known) -> Result<(), StateError> {
         let [own, other] = self.keys(name);
         let has_rules = !known.rules.files.is_empty();
-        if self.follows_other_tenants() && self.state.is_replicated().await? {
+        if self.follows_other_tenants() {
             let tenant = if has_rules { known.tenant.as_ref() } else { None };
             let json = tenant.map(|tenant| {
                 let saved = OfOtherTenant { tenant: tenant.to_string(), rules: RingRules::clone(&known.rules) };
@@ -378,7 +374,7 @@ impl RingRulesFetcher {
             Err(refusal) => {
                 (std::mem::take(&mut rules).remove_objects() || self.follows_other_tenants()).then_some(refusal)
             }
-            Ok(Some(_)) if !self.has_all_tenants => rules.remove_objects().then(|| self.refusal(ALL_TENANTS_FLAG)),
+            Ok(Some(_)) if !self.has_all_tenants => rules.remove_objects().then(|| self.refusal()),
             Ok(_) => None,
         };
         let is_confined = state.edge_rings.joined.get(name.as_str()).is_some_and(|rights| !rights.global_rules);
@@ -421,12 +417,8 @@ impl RingRulesFetcher {
         if tenants.iter().all(|tenant| *tenant == self.tenant.as_str()) {
             return Ok(Ok(None));
         }
-        let refused = |needed| Ok(Err(self.refusal(needed)));
         if !self.follows_other_tenants() {
-            return refused(ALL_TENANTS_FLAG);
-        }
-        if !self.state.is_replicated().await.map_err(FetchError::State)? {
-            return refused("feature level 5");
+            return Ok(Err(self.refusal()));
         }
         let only = TenantId::new(&tenants[0]).filter(|first| tenants.iter().all(|tenant| tenant == first.as_str()));
         only.map(|tenant| Ok(Some(tenant))).ok_or(FetchError::DifferentTenants)

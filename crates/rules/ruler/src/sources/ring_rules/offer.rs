@@ -9,7 +9,7 @@ use xxhash_rust::xxh3::xxh3_128;
 
 /// The file with the changes to alerts. No object has this name, which lacks a namespace.
 pub(super) const ALERT_CHANGES: &str = "alert-changes";
-/// The file that a ring has if it enforces its labels. It has no groups, so rulers of earlier releases can take it for an object.
+/// The file that a ring has if it enforces its labels. It has no groups, and is hashed and saved like an object.
 const ENFORCED_LABELS: &str = "enforced-labels";
 
 /// The PrometheusRule objects of a ring.

@@ -22,9 +22,6 @@ pub enum StoreError {
     /// The name is that of a group with other matchers.
     #[error("a rule group with other matchers has this name")]
     Taken,
-    /// The cluster has not reached the feature level.
-    #[error("rule groups can be stored from feature level 5 on: run `ringwood ctl finalize`")]
-    FeatureLevel,
     /// The YAML of a stored group is invalid.
     #[error("{namespace}: group {name:?} is damaged: {source}")]
     Damaged {
@@ -44,7 +41,6 @@ impl Classified for StoreError {
     fn class(&self) -> ErrorClass {
         match self {
             Self::Invalid(_) | Self::NotFound | Self::Taken => ErrorClass::Input,
-            Self::FeatureLevel => ErrorClass::Setup,
             Self::Damaged { .. } => ErrorClass::Corrupt,
             Self::State(error) => error.class(),
         }

@@ -50,9 +50,6 @@ impl StoredGroups {
     /// # Errors
     /// If meta does not answer. The groups that were read stay.
     pub async fn update(&mut self) -> Result<bool, StateError> {
-        if !self.state.is_replicated().await? {
-            return Ok(false);
-        }
         self.is_behind |= self.state.list(Space::RuleGroups, None, &mut self.listing).await?;
         if !self.is_behind {
             return Ok(false);

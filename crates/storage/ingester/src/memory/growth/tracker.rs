@@ -406,7 +406,7 @@ fn notable_growth(room: Room) -> i64 {
 }
 
 /// Why series are refused that belong to no culprit.
-pub(crate) fn full_heads(room: Room) -> String {
+fn full_heads(room: Room) -> String {
     format!(
         "the heads of an ingester have no room for these series within their limit of {}: raise --storage.memory-limit (Helm: \
          ingester.resources.limits.memory), or add ingesters",

@@ -1,6 +1,6 @@
 //! Calls over the HTTP API, with the credentials of `--http.config.file`.
 //!
-//! They are for processes of older releases, and for the other cases in SECURITY.md in which a process takes no gRPC calls.
+//! They are for the cases in SECURITY.md in which a process takes no gRPC calls.
 
 pub(crate) mod json;
 
@@ -11,7 +11,7 @@ use std::time::Duration;
 use api::{RuleGroups, TargetMetadata, TargetStates, Targets};
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use http::{HeaderValue, Method, StatusCode};
+use http::{HeaderValue, Method};
 use http_client::Request;
 use model::TenantId;
 use parking_lot::Mutex;
@@ -37,7 +37,7 @@ pub(crate) async fn page(pages: &HttpPages, path: String) -> PageReply {
 
 /// The HTTP client, and the processes that need it. Clones share these.
 #[derive(Clone)]
-pub(crate) struct Legacy {
+pub(crate) struct HttpFallback {
     client: ApiClient,
     /// Their addresses, and until when gRPC is not tried.
     preferred: Arc<Mutex<HashMap<String, Instant>>>,
@@ -46,14 +46,14 @@ pub(crate) struct Legacy {
 
 /// One request to a process.
 pub(crate) struct HttpCall<'a> {
-    legacy: &'a Legacy,
+    fallback: &'a HttpFallback,
     address: &'a str,
     limit: Duration,
     /// `None` if gRPC was not tried.
     grpc_error: Option<RpcError>,
 }
 
-impl Legacy {
+impl HttpFallback {
     pub(crate) fn new(client: ApiClient, clock: Clock) -> Self {
         Self { client, preferred: Arc::default(), clock }
     }
@@ -63,7 +63,7 @@ impl Legacy {
     }
 
     pub(crate) fn call<'a>(&'a self, address: &'a str, limit: Duration, grpc_error: Option<RpcError>) -> HttpCall<'a> {
-        HttpCall { legacy: self, address, limit, grpc_error }
+        HttpCall { fallback: self, address, limit, grpc_error }
     }
 }
 
@@ -94,21 +94,18 @@ impl HttpCall<'_> {
 
     pub(crate) async fn rule_objects(self, known: &str) -> Result<Offer, PeerError> {
         let request = Request::get(url_of(self.address, &format!("/api/v1/rules/objects?known={known}"))?, self.limit);
-        match self.legacy.client.send(request).await {
-            // The scraper or its gateway is older than this route.
-            Err(PeerError::Status(StatusCode::NOT_FOUND, _)) => Ok(Offer::Off),
-            outcome => Ok(serde_json::from_slice::<Response<Offer>>(&self.conclude(outcome)?)?.data),
-        }
+        let outcome = self.fallback.client.send(request).await;
+        Ok(serde_json::from_slice::<Response<Offer>>(&self.conclude(outcome)?)?.data)
     }
 
     pub(crate) async fn evaluate(self, tenant: &TenantId, body: Bytes, max_bytes: usize) -> Result<Bytes, PeerError> {
         let request = Request { method: Method::POST, body, ..self.request("/api/v1/query_slice", tenant)? };
-        let outcome = self.legacy.client.send_patiently(request, max_bytes).await;
+        let outcome = self.fallback.client.send_patiently(request, max_bytes).await;
         self.conclude(outcome)
     }
 
     async fn get(self, path: &str, tenant: &TenantId) -> Result<Bytes, PeerError> {
-        let outcome = self.legacy.client.send(self.request(path, tenant)?).await;
+        let outcome = self.fallback.client.send(self.request(path, tenant)?).await;
         self.conclude(outcome)
     }
 
@@ -121,12 +118,12 @@ impl HttpCall<'_> {
 
     /// Records how to ask the process next time, and adds the error of gRPC to that of HTTP.
     fn conclude(self, outcome: Result<Bytes, PeerError>) -> Result<Bytes, PeerError> {
-        let mut preferred = self.legacy.preferred.lock();
+        let mut preferred = self.fallback.preferred.lock();
         match (outcome, self.grpc_error) {
             (Ok(body), None) => Ok(body),
             (Ok(body), Some(error)) => {
                 tracing::debug!(address = self.address, %error, "a process answers over HTTP, but not over gRPC");
-                let now = self.legacy.clock.now();
+                let now = self.fallback.clock.now();
                 preferred.retain(|_, until| *until > now);
                 preferred.insert(self.address.to_owned(), now + PREFERRED_FOR);
                 Ok(body)
