@@ -1,12 +1,11 @@
 //! Clients with the settings of a kubeconfig file.
-//!
-//! The crate `kube` defines the settings, gets the tokens of auth providers, and makes the headers for impersonation. Requests are
-//! sent by `http_client`, like all others, because that crate treats proxies and certificates as Go does.
 
 mod error;
 mod file;
-mod login;
+mod impersonation;
 mod plugin;
+mod provider;
+mod schema;
 mod settings;
 #[cfg(test)]
 mod tests;
@@ -15,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use http::HeaderMap;
+use http_client::{HttpClientConfig, Source};
 use model::Timestamp;
 use stdx::{Clock, ErrorClass};
 use tokio::sync::Mutex;
@@ -23,7 +23,6 @@ use crate::connection::Endpoint;
 use crate::failure::Failure;
 use error::KubeconfigError;
 use file::Context;
-use login::Login;
 
 /// Provides a client for the server of the current context in a kubeconfig file.
 pub(crate) struct Kubeconfig {
@@ -35,8 +34,8 @@ pub(crate) struct Kubeconfig {
 struct Known {
     text: Vec<u8>,
     endpoint: Endpoint,
-    login: Login,
-    /// When the credentials of a plugin expire.
+    impersonation: HeaderMap,
+    /// When the credentials of a plugin or an auth provider expire.
     expiry: Option<Timestamp>,
 }
 
@@ -53,13 +52,12 @@ impl Kubeconfig {
         let text = text.map_err(|error| Failure::new(ErrorClass::Setup, format!("read {path}: {error}"), error))?;
         // The lock is held while a plugin runs, so that all watches share one run.
         let mut cached = self.known.lock().await;
-        // The client is put back only if it still gets credentials. Otherwise the next request begins with the file again.
         let known = match cached.take() {
             Some(known) if known.text == text && known.expiry.is_none_or(|expiry| is_fresh(expiry, clock)) => known,
             _ => self.load(text, clock).await.map_err(invalid)?,
         };
-        let headers = known.login.headers().await.map_err(invalid)?;
-        Ok((cached.insert(known).endpoint.clone(), headers))
+        let known = cached.insert(known);
+        Ok((known.endpoint.clone(), known.impersonation.clone()))
     }
 
     /// Makes the next request get new credentials.
@@ -69,12 +67,32 @@ impl Kubeconfig {
 
     async fn load(&self, text: Vec<u8>, clock: &Clock) -> Result<Known, KubeconfigError> {
         let context = Context::current(&text, self.path.parent().unwrap_or(Path::new("")))?;
-        let mut config = settings::client(&context)?;
-        let expiry = plugin::add_credentials(&context, &mut config).await?;
-        let login = Login::new(&context).await?;
+        let impersonation = impersonation::headers(&context.user)?;
+        let (config, expiry) = log_in(&context, clock).await?;
         let endpoint = Endpoint::new(&context.server, config, clock.clone())?;
-        Ok(Known { text, endpoint, login, expiry })
+        Ok(Known { text, endpoint, impersonation, expiry })
     }
+}
+
+/// The settings of a client with the credentials of the user, and when these credentials expire.
+async fn log_in(context: &Context, clock: &Clock) -> Result<(HttpClientConfig, Option<Timestamp>), KubeconfigError> {
+    let mut config = settings::client(context)?;
+    let expiry = match &context.user.auth_provider {
+        Some(provider) => {
+            let (token, expiry) = provider::token(provider, clock).await?;
+            config.authentication = settings::bearer(Source::Text(token));
+            expiry
+        }
+        None => plugin::add_credentials(context, &mut config).await?,
+    };
+    Ok((config, expiry))
+}
+
+/// Reads the time at which credentials expire.
+fn parse_expiry(text: &str) -> Result<Timestamp, KubeconfigError> {
+    // RFC 3339 also allows lower case, and a space before the hour.
+    let time_ms = go_compat::parse_rfc3339(&text.to_ascii_uppercase().replace(' ', "T"));
+    time_ms.map(Timestamp).ok_or_else(|| KubeconfigError::Expiry(text.to_owned()))
 }
 
 /// Whether credentials need not be replaced yet. They are replaced early, because the server's clock may be ahead.

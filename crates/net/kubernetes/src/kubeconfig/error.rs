@@ -3,9 +3,6 @@
 use std::io;
 use std::process::Output;
 
-use kube::client::AuthError;
-use tower::BoxError;
-
 use crate::connection::ConnectError;
 
 /// Why a kubeconfig file cannot be used.
@@ -15,8 +12,8 @@ pub(super) enum KubeconfigError {
     Yaml(#[from] yaml::Mistakes),
     #[error("the {kind} {name:?} is invalid: {source}")]
     Invalid { kind: &'static str, name: String, source: serde_json::Error },
-    #[error(transparent)]
-    Cluster(#[from] kube::config::KubeconfigError),
+    #[error("read the certificate-authority {path}: {source}")]
+    Authority { path: String, source: io::Error },
     #[error("{0} is not set")]
     Missing(&'static str),
     #[error("the file has no {kind} {name:?}")]
@@ -35,8 +32,14 @@ pub(super) enum KubeconfigError {
     MissingStatus,
     #[error("the expiry {0:?} of the credentials is not an RFC 3339 time")]
     Expiry(String),
-    #[error("get the credentials: {0}")]
-    Credentials(#[source] BoxError),
+    #[error("the auth-provider {0:?} is not supported: use a credential plugin, such as kubelogin for Azure")]
+    Provider(String),
+    #[error("the output of the command of the auth-provider is not JSON: {0}")]
+    ProviderOutput(#[source] serde_json::Error),
+    #[error("the output of the command of the auth-provider has no text at {0}")]
+    MissingOutput(String),
+    #[error("the header {name} is invalid: {source}")]
+    Header { name: String, source: http::Error },
     #[error(transparent)]
     Connect(#[from] ConnectError),
 }
@@ -46,19 +49,5 @@ impl KubeconfigError {
     pub(super) fn failed(command: &str, output: &Output) -> Self {
         let stderr = String::from_utf8_lossy(&output.stderr).trim().to_owned();
         Self::Failed { command: command.to_owned(), status: output.status, stderr }
-    }
-
-    /// The error for a failure of `kube` to get credentials.
-    pub(super) fn credentials(error: BoxError) -> Self {
-        let error = match error.downcast::<kube::Error>().map(|error| *error) {
-            Ok(kube::Error::Auth(error)) => error.into(),
-            Ok(other) => other.into(),
-            Err(other) => other,
-        };
-        match error.downcast::<AuthError>().map(|error| *error) {
-            Ok(AuthError::AuthExecRun { cmd, out }) => Self::failed(&cmd, &out),
-            Ok(other) => Self::Credentials(other.into()),
-            Err(other) => Self::Credentials(other),
-        }
     }
 }

@@ -1,27 +1,26 @@
 //! The current context of a kubeconfig file.
 //!
-//! The parser of `kube` refuses a whole file for a mistake in an entry that is not used, and its errors quote the lines around the
-//! mistake, with their tokens. So only the cluster and the user of the current context are handed to `kube`.
+//! Only the cluster and the user of the current context are read, so a mistake in another entry does no harm.
 
 use std::path::Path;
 use std::sync::Arc;
 
-use kube::config::{AuthInfo, Cluster};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use yaml::{Content, Mistakes, Node, Reader};
 
 use super::error::KubeconfigError;
+use super::schema::{Cluster, User};
 
 /// The settings whose values are booleans. All other scalars are texts, even if they look like numbers.
-const BOOLEANS: [&str; 3] = ["insecure-skip-tls-verify", "disable-compression", "provideClusterInfo"];
+const BOOLEANS: [&str; 2] = ["insecure-skip-tls-verify", "provideClusterInfo"];
 
 /// A cluster and the user who connects to it. Paths include the folder of the file, and no text is empty.
 pub(super) struct Context {
     /// The URL of the cluster's API server.
     pub(super) server: String,
     pub(super) cluster: Cluster,
-    pub(super) user: AuthInfo,
+    pub(super) user: User,
 }
 
 impl Context {
@@ -38,8 +37,7 @@ impl Context {
             read("cluster", name, find("cluster", name).ok_or_else(|| unknown("cluster", name))?)?;
         let name = text(context, "user").unwrap_or_default();
         // A context with an unknown user is anonymous.
-        let mut user: AuthInfo =
-            find("user", name).map(|user| read("user", name, user)).transpose()?.unwrap_or_default();
+        let mut user: User = find("user", name).map(|user| read("user", name, user)).transpose()?.unwrap_or_default();
 
         // A command without a slash is looked up in `PATH`.
         let command = user.exec.as_mut().and_then(|exec| exec.command.as_mut()).filter(|command| command.contains('/'));
@@ -51,10 +49,6 @@ impl Context {
         ];
         for path in files.into_iter().flatten().chain(command) {
             *path = folder.join(&path).display().to_string();
-        }
-        // `kube` decodes these data for plugins, and does not skip line breaks as Go does.
-        if let Some(data) = &mut cluster.certificate_authority_data {
-            data.retain(|character| !matches!(character, '\r' | '\n'));
         }
         let server = cluster.server.clone().ok_or(KubeconfigError::Missing("the server of the cluster"))?;
         Ok(Self { server, cluster, user })

@@ -1,19 +1,23 @@
 //! Credential plugins: programs that print an `ExecCredential`.
-//!
-//! `kube` can run plugins too. But it never ends one that hangs, drops a token that comes with a certificate, and does not tell when a
-//! certificate expires.
 
 use std::io::IsTerminal;
 use std::process::Stdio;
 
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
 use http_client::{Authentication, HttpClientConfig, Source};
-use kube::config::{ExecAuthCluster, ExecConfig, ExecInteractiveMode};
 use model::Timestamp;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::process::Command;
 
 use super::error::KubeconfigError;
 use super::file::{Context, documents, text};
+use super::parse_expiry;
+use super::schema::{Cluster, InteractiveMode, Plugin};
+use super::settings::{bearer, decode_base64};
+
+/// The extension of a cluster that is passed to plugins.
+const PLUGIN_EXTENSION: &str = "client.authentication.k8s.io/exec";
 
 /// Runs the user's plugin, unless the user has another way to authenticate, and adds the plugin's token and certificate to a
 /// client's settings. Returns when these expire.
@@ -22,7 +26,7 @@ pub(super) async fn add_credentials(
     config: &mut HttpClientConfig,
 ) -> Result<Option<Timestamp>, KubeconfigError> {
     let Some(plugin) = &context.user.exec else { return Ok(None) };
-    if config.authentication != Authentication::None || context.user.auth_provider.is_some() {
+    if config.authentication != Authentication::None {
         return Ok(None);
     }
     let documents = documents(&run(command(plugin, context)?).await?).map_err(KubeconfigError::Output)?;
@@ -30,17 +34,14 @@ pub(super) async fn add_credentials(
     let status = status.ok_or(KubeconfigError::MissingStatus)?;
     let secret = |key| text(status, key).map(|text| Source::Text(text.to_owned()));
     if let Some(token) = secret("token") {
-        config.authentication = Authentication::Credentials { scheme: "Bearer".to_owned(), credentials: Some(token) };
+        config.authentication = bearer(token);
     }
     match (secret("clientCertificateData"), secret("clientKeyData")) {
         (Some(certificate), Some(key)) => config.tls.identity = Some((certificate, key)),
         (None, None) => {}
         _ => return Err(KubeconfigError::IncompleteIdentity),
     }
-    let Some(expiry) = text(status, "expirationTimestamp") else { return Ok(None) };
-    // RFC 3339 also allows lower case, and a space before the hour.
-    let expiry_ms = go_compat::parse_rfc3339(&expiry.to_ascii_uppercase().replace(' ', "T"));
-    Ok(Some(Timestamp(expiry_ms.ok_or_else(|| KubeconfigError::Expiry(expiry.to_owned()))?)))
+    text(status, "expirationTimestamp").map(parse_expiry).transpose()
 }
 
 /// The standard output of a program, which is killed if the request ends first.
@@ -52,25 +53,44 @@ pub(super) async fn run(mut program: Command) -> Result<Vec<u8>, KubeconfigError
     if output.status.success() { Ok(output.stdout) } else { Err(KubeconfigError::failed(&command, &output)) }
 }
 
-fn command(plugin: &ExecConfig, context: &Context) -> Result<Command, KubeconfigError> {
+fn command(plugin: &Plugin, context: &Context) -> Result<Command, KubeconfigError> {
     let mut command = Command::new(plugin.command.as_ref().ok_or(KubeconfigError::Missing("the command of exec"))?);
     let is_interactive = match plugin.interactive_mode {
-        Some(ExecInteractiveMode::Always) => true,
-        Some(ExecInteractiveMode::Never) => false,
-        Some(ExecInteractiveMode::IfAvailable) | None => std::io::stdin().is_terminal(),
+        InteractiveMode::Always => true,
+        InteractiveMode::Never => false,
+        InteractiveMode::IfAvailable => std::io::stdin().is_terminal(),
     };
     if !is_interactive {
         command.stdin(Stdio::null()).stderr(Stdio::piped());
     }
     let mut spec = json!({"interactive": is_interactive});
     if plugin.provide_cluster_info {
-        spec["cluster"] = json!(ExecAuthCluster::try_from(&context.cluster)?);
+        spec["cluster"] = cluster_info(&context.cluster)?;
     }
-    let info = json!({"apiVersion": plugin.api_version.as_deref().unwrap_or_default(), "kind": "ExecCredential", "spec": spec});
-    command.args(plugin.args.iter().flatten());
-    for variable in plugin.env.iter().flatten() {
-        command.envs(variable.get("name").map(|name| (name, variable.get("value").map_or("", String::as_str))));
-    }
+    let info = json!({"apiVersion": plugin.api_version, "kind": "ExecCredential", "spec": spec});
+    command.args(&plugin.args);
+    command.envs(plugin.env.iter().filter_map(|variable| Some((variable.name.as_ref()?, &variable.value))));
     command.env("KUBERNETES_EXEC_INFO", info.to_string());
     Ok(command)
+}
+
+/// What a plugin with `provideClusterInfo` is told about the cluster.
+fn cluster_info(cluster: &Cluster) -> Result<Value, KubeconfigError> {
+    let authority = match (&cluster.certificate_authority_data, &cluster.certificate_authority) {
+        (Some(data), _) => Some(decode_base64("certificate-authority", data)?),
+        (None, Some(path)) => {
+            Some(std::fs::read(path).map_err(|source| KubeconfigError::Authority { path: path.clone(), source })?)
+        }
+        (None, None) => None,
+    };
+    let extension = cluster.extensions.iter().find(|extension| extension.name == PLUGIN_EXTENSION);
+    let members = [
+        ("server", json!(cluster.server)),
+        ("tls-server-name", json!(cluster.tls_server_name)),
+        ("insecure-skip-tls-verify", json!(cluster.insecure_skip_tls_verify)),
+        ("certificate-authority-data", json!(authority.map(|pem| BASE64_STANDARD.encode(pem)))),
+        ("proxy-url", json!(cluster.proxy_url)),
+        ("config", json!(extension.map(|extension| &extension.extension))),
+    ];
+    Ok(members.into_iter().filter(|(_, value)| !value.is_null()).collect())
 }

@@ -15,22 +15,18 @@ fn text(cluster: &str, user: &str) -> String {
     )
 }
 
-async fn load(bytes: &[u8], folder: &Path) -> Result<(HttpClientConfig, Login), KubeconfigError> {
-    let context = Context::current(bytes, folder)?;
-    let mut config = settings::client(&context)?;
-    plugin::add_credentials(&context, &mut config).await?;
-    Ok((config, Login::new(&context).await?))
+async fn load(bytes: &[u8], folder: &Path) -> Result<(HttpClientConfig, Option<Timestamp>), KubeconfigError> {
+    log_in(&Context::current(bytes, folder)?, &Clock::system()).await
 }
 
 async fn client(cluster: &str, user: &str, folder: &Path) -> HttpClientConfig {
     load(text(cluster, user).as_bytes(), folder).await.unwrap().0
 }
 
-/// The headers of a user, apart from those for a password or a token in the file.
-async fn headers(user: &str) -> Vec<String> {
-    let folder = tempfile::tempdir().unwrap();
-    let (_, login) = load(text("", user).as_bytes(), folder.path()).await.unwrap();
-    let headers = login.headers().await.unwrap();
+/// The headers for impersonation.
+fn headers(user: &str) -> Vec<String> {
+    let context = Context::current(text("", user).as_bytes(), Path::new("")).unwrap();
+    let headers = impersonation::headers(&context.user).unwrap();
     headers.iter().map(|(name, value)| format!("{name}: {}", value.to_str().unwrap())).collect()
 }
 
@@ -79,7 +75,7 @@ async fn an_empty_text_is_not_set() {
     assert_eq!(client(cluster, user, folder.path()).await, client("", "", folder.path()).await);
     let user = format!("{user}, as: '', exec: {{command: echo, args: ['status: {{token: a}}']}}");
     assert_eq!(client("", &user, folder.path()).await.authentication, bearer(inline("a")));
-    assert_eq!(headers(&user).await, [""; 0]);
+    assert_eq!(headers(&user), [""; 0]);
 }
 
 #[tokio::test]
@@ -88,24 +84,21 @@ async fn a_user_has_one_way_to_authenticate() {
     fs::write(folder.path().join("token"), "b\n").unwrap();
     let file = |path| bearer(Source::File(folder.path().join(path)));
     let basic = Authentication::Basic { username: Some(inline("me")), password: Some(inline("secret")) };
-    for (user, in_settings, from_login) in [
-        ("", Authentication::None, None),
-        ("username: me, password: secret, token: a", basic, None),
-        ("username: me, token: a, tokenFile: token", file("token"), None),
-        ("token: a, tokenFile: /dev/null", bearer(inline("a")), None),
-        ("token: a, tokenFile: missing", bearer(inline("a")), None),
-        ("tokenFile: missing, exec: {command: 'false'}", file("missing"), None),
-        ("token: a, auth-provider: {name: oidc, config: {id-token: b}}", Authentication::None, Some("b")),
-        ("auth-provider: {name: gcp, config: {cmd-path: echo, cmd-args: c}}", Authentication::None, Some("c")),
+    for (user, expected) in [
+        ("", Authentication::None),
+        ("username: me, password: secret, token: a", basic),
+        ("username: me, token: a, tokenFile: token", file("token")),
+        ("token: a, tokenFile: /dev/null", bearer(inline("a"))),
+        ("token: a, tokenFile: missing", bearer(inline("a"))),
+        ("tokenFile: missing, exec: {command: 'false'}", file("missing")),
+        ("token: a, auth-provider: {name: oidc, config: {id-token: b}}", bearer(inline("b"))),
+        ("auth-provider: {name: gcp, config: {cmd-path: echo, cmd-args: c}}", bearer(inline("c"))),
         (
             "exec: {command: echo, args: ['status: {token: d, clientKeyData: \"\", expirationTimestamp: \"\"}']}",
             bearer(inline("d")),
-            None,
         ),
     ] {
-        assert_eq!(client("", user, folder.path()).await.authentication, in_settings, "{user}");
-        let expected = Vec::from_iter(from_login.map(|token| format!("authorization: Bearer {token}")));
-        assert_eq!(headers(user).await, expected, "{user}");
+        assert_eq!(client("", user, folder.path()).await.authentication, expected, "{user}");
     }
 }
 
@@ -118,15 +111,17 @@ async fn gcp_runs_its_command_when_the_cached_token_has_expired() {
             "token-key": "{.credential.tokens[*]}", "expiry-key": "{.credential.expiry}",
         });
         let user = format!("auth-provider: {{name: gcp, config: {config}}}");
-        assert_eq!(headers(&user).await, [format!("authorization: Bearer {token}")]);
+        let (client, expiry) = load(text("", &user).as_bytes(), Path::new("")).await.unwrap();
+        assert_eq!(client.authentication, bearer(inline(token)));
+        assert_eq!(expiry, Some(Timestamp(32_472_144_000_000)));
     }
 }
 
-#[tokio::test]
-async fn impersonation_becomes_headers() {
+#[test]
+fn impersonation_becomes_headers() {
     let user = "as: me, as-uid: '7', as-groups: [a, b], as-user-extra: {example.org/team: [c]}";
     let expected = ["user: me", "uid: 7", "group: a", "group: b", "extra-example.org%2fteam: c"];
-    assert_eq!(headers(user).await, expected.map(|header| format!("impersonate-{header}")));
+    assert_eq!(headers(user), expected.map(|header| format!("impersonate-{header}")));
 }
 
 #[tokio::test]
@@ -209,7 +204,12 @@ async fn errors_name_what_is_wrong() {
         (text("", "as-groups: admins"), "the user \"u\" is invalid"),
         (text("certificate-authority-data: '?'", ""), "certificate-authority-data is not valid base64"),
         (text("", "client-key: key"), "must be given together"),
-        (text("", "auth-provider: {name: azure}"), "azure auth plugin is not supported"),
+        (text("", "auth-provider: {name: azure}"), "the auth-provider \"azure\" is not supported"),
+        (text("", "auth-provider: {name: oidc}"), "the id-token of the auth-provider is not set"),
+        (
+            text("", "auth-provider: {name: gcp, config: {cmd-path: echo, cmd-args: '{}', token-key: .a}}"),
+            "no text at .a",
+        ),
         (text("", "exec: {command: ./missing}"), "/./missing\": No such file"),
         (plugin("echo log in >&2; exit 3"), "failed with exit status: 3: log in"),
         (plugin("echo {}"), "has no status"),
