@@ -14,8 +14,6 @@ mod error;
 #[path = "../../crates/app/access/src/file.rs"]
 #[expect(dead_code, reason = "only the parsers are used")]
 mod file;
-#[path = "../../crates/app/access/src/jwt.rs"]
-mod jwt;
 #[path = "../../crates/app/access/src/right.rs"]
 #[expect(unreachable_pub, reason = "it is public in its crate")]
 mod right;
@@ -37,6 +35,5 @@ libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     let tokens = [bearer, credentials::forwarded_id_token(&headers), credentials::cookie(&headers, "session")];
     for token in tokens.into_iter().flatten() {
         assert!(!token.is_empty());
-        let _ = jwt::Unverified::of(token).and_then(|claims| claims.exp).map(jwt::ms_of);
     }
 });

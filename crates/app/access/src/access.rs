@@ -10,8 +10,7 @@ use stdx::Clock;
 use crate::credentials::{Authorization, authorization, forwarded_id_token};
 use crate::error::{InvalidFile, LoadError};
 use crate::file::File;
-use crate::jwt::{Unverified, ms_of};
-use crate::oidc::{Provider, session_token};
+use crate::oidc::{Provider, ms_of, session_token};
 use crate::service_accounts::{ServiceAccounts, account_of};
 use crate::users::{Subject, Users};
 use crate::verified::{TokenHash, Verified, hash_of};
@@ -37,6 +36,15 @@ struct Loaded {
     bearers: Verified,
     sessions: Verified,
     clock: Clock,
+}
+
+/// What a JWT says before it is verified, which only decides who verifies it.
+#[derive(Default, serde::Deserialize)]
+#[serde(default)]
+struct Unverified {
+    iss: String,
+    sub: String,
+    exp: Option<f64>,
 }
 
 impl Access {
@@ -174,7 +182,8 @@ impl Loaded {
     }
 
     async fn of_new_bearer(&self, token: &str, hash: TokenHash) -> Result<Arc<User>, Denial> {
-        let claimed = Unverified::of(token).ok_or_else(|| Denial::unauthenticated("the token is not known"))?;
+        let claimed: Unverified = jsonwebtoken::dangerous::insecure_decode_claims(token)
+            .map_err(|_| Denial::unauthenticated("the token is not known"))?;
         let (user, expires_ms) = match &self.provider {
             Some(provider) if provider.issuers().any(|issuer| *issuer == claimed.iss) => {
                 self.of_oidc(provider, token, Method::Oidc).await?

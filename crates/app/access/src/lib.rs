@@ -10,7 +10,6 @@ mod credentials;
 mod denial;
 mod error;
 mod file;
-mod jwt;
 mod oidc;
 mod right;
 mod service_accounts;

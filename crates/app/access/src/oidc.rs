@@ -18,7 +18,6 @@ pub use self::login::{Login, Redirect};
 use crate::Denial;
 use crate::error::InvalidFile;
 use crate::file::{Oidc, read_secret};
-use crate::jwt::ms_of;
 
 /// How far the clocks of the provider and of this process may differ.
 const LEEWAY_MS: i64 = 30_000;
@@ -170,4 +169,9 @@ fn refusal(fault: &ErrorKind) -> Denial {
         ErrorKind::MissingRequiredClaim(name) => format!("the token lacks the claim {name}"),
         _ => "the token is no JWT with a supported signature".to_owned(),
     })
+}
+
+/// The time of a claim in milliseconds.
+pub(crate) fn ms_of(seconds: f64) -> i64 {
+    (seconds * 1000.0) as i64
 }

@@ -47,10 +47,10 @@ pub enum AuthError {
     NoPem(String, &'static str),
     /// This file or field has no key that can sign an assertion.
     #[error("{0} is no RSA key of at least 2048 bits in PEM format")]
-    NoRsaKey(String),
-    /// An assertion cannot be signed.
-    #[error("sign an assertion: {0}")]
-    Sign(#[from] rustls::Error),
+    NoRsaKey(String, #[source] jsonwebtoken::errors::Error),
+    /// The system has no random numbers for the ID of an assertion.
+    #[error("make the ID of an assertion: {0}")]
+    Random(#[from] rustls::Error),
     /// A part of a signature is invalid in a header.
     #[error("the access key, the token, the service or the region has a control character")]
     ControlCharacter,

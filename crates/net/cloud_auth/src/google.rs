@@ -5,16 +5,14 @@ use std::time::Duration;
 use async_trait::async_trait;
 use http_client::rest::{Json, RestError, encoded, get, header, post};
 use http_client::{Request, parse_headers};
+use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use object_store::gcp::{GcpCredentialProvider, GoogleCloudStorageBuilder, GoogleConfigKey};
-use rustls::SignatureScheme;
-use rustls::pki_types::PrivateKeyDer;
-use rustls::pki_types::pem::PemObject;
 use serde_json::{Value, json};
 
 use crate::environment::{given, read_file};
 use crate::store::{NO_BUCKET, install_crypto};
 use crate::token::{Token, TokenSource, bearer, grant, local_token};
-use crate::{AuthError, Environment, Tokens, Variables, jwt};
+use crate::{AuthError, Environment, Tokens, Variables};
 
 /// The scope of all services, which is also needed to impersonate a service account.
 const PLATFORM_SCOPE: &str = "https://www.googleapis.com/auth/cloud-platform";
@@ -149,16 +147,15 @@ async fn of_account(environment: &Environment, account: &Value, scope: &str) -> 
 
 /// The JWT of RFC 7523, signed with the key of a service account. `now` is in seconds.
 fn assertion(account: &Value, audience: &str, scope: &str, now: i64) -> Result<String, AuthError> {
-    let key = PrivateKeyDer::from_pem_slice(account.text("private_key").as_bytes()).ok();
-    let signer = key.and_then(|key| jwt::signer(&key, SignatureScheme::RSA_PKCS1_SHA256));
-    let signer = signer.ok_or_else(|| AuthError::NoRsaKey("private_key".to_owned()))?;
-    let header = json!({"alg": "RS256", "typ": "JWT", "kid": account.text("private_key_id")});
+    let header = Header { kid: Some(account.text("private_key_id").to_owned()), ..Header::new(Algorithm::RS256) };
     // Google rejects an assertion from the future, and the local clock may be ahead.
     let issued = now - 10;
     let expiry = issued.saturating_add_unsigned(LIFETIME.as_secs());
     let claims =
         json!({"iss": account.text("client_email"), "aud": audience, "scope": scope, "iat": issued, "exp": expiry});
-    jwt::sign(&*signer, &header, &claims)
+    EncodingKey::from_rsa_pem(account.text("private_key").as_bytes())
+        .and_then(|key| jsonwebtoken::encode(&header, &claims, &key))
+        .map_err(|error| AuthError::NoRsaKey("private_key".to_owned(), error))
 }
 
 /// The token of another identity provider, for workload identity federation.

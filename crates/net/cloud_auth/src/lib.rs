@@ -24,7 +24,6 @@ mod environment;
 mod error;
 mod expiring;
 pub mod google;
-mod jwt;
 mod store;
 #[cfg(test)]
 mod tests;

@@ -2,15 +2,14 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use rustls::SignatureScheme;
+use jsonwebtoken::{Algorithm, EncodingKey, Header};
+use pem::Pem;
 use rustls::crypto::aws_lc_rs::default_provider;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use serde_json::json;
 use sha2::{Digest, Sha256};
 
 use crate::environment::{given, read_file};
-use crate::{AuthError, Variables, jwt};
+use crate::{AuthError, Variables};
 
 const LIFETIME_SECONDS: i64 = 600;
 
@@ -38,32 +37,32 @@ impl Certificate {
     /// Signs an assertion for the token service at `url`. `now` is in seconds.
     pub(super) async fn assertion(&self, client_id: &str, url: &str, now: i64) -> Result<String, AuthError> {
         let key_path = given(&self.key_path).unwrap_or(&self.path);
-        let chain: Vec<CertificateDer<'_>> = read_pem(&self.path, "certificate").await?;
-        let keys: Vec<PrivateKeyDer<'_>> = read_pem(key_path, "unencrypted key").await?;
-        let signer = jwt::signer(&keys[0], SignatureScheme::RSA_PSS_SHA256);
-        let signer = signer.ok_or_else(|| AuthError::NoRsaKey(key_path.to_owned()))?;
-
-        let mut header =
-            json!({"alg": "PS256", "typ": "JWT", "x5t#S256": URL_SAFE_NO_PAD.encode(Sha256::digest(&chain[0]))});
-        if self.sends_chain {
-            header["x5c"] = chain.iter().map(|certificate| STANDARD.encode(certificate)).collect();
-        }
+        let chain = read_pem(&self.path, &["CERTIFICATE"], "certificate").await?;
+        let keys = read_pem(key_path, &["PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY"], "unencrypted key").await?;
+        let header = Header {
+            x5t_s256: Some(URL_SAFE_NO_PAD.encode(Sha256::digest(chain[0].contents()))),
+            x5c: self
+                .sends_chain
+                .then(|| chain.iter().map(|certificate| STANDARD.encode(certificate.contents())).collect()),
+            ..Header::new(Algorithm::PS256)
+        };
         let mut id = [0; 16];
         default_provider().secure_random.fill(&mut id).map_err(rustls::Error::from)?;
         let id = format!("{:032x}", u128::from_be_bytes(id));
         let end = now + LIFETIME_SECONDS;
         let claims = json!({"aud": url, "iss": client_id, "sub": client_id, "jti": id, "nbf": now, "exp": end});
-        jwt::sign(&*signer, &header, &claims)
+        EncodingKey::from_rsa_pem(pem::encode(&keys[0]).as_bytes())
+            .and_then(|key| jsonwebtoken::encode(&header, &claims, &key))
+            .map_err(|error| AuthError::NoRsaKey(key_path.to_owned(), error))
     }
 }
 
-/// At least one object.
-async fn read_pem<T: PemObject>(path: &str, what: &'static str) -> Result<Vec<T>, AuthError> {
-    let file = read_file(path).await?;
-    match T::pem_slice_iter(file.as_bytes()).collect::<Result<Vec<T>, _>>() {
-        Ok(found) if found.is_empty() => Err(AuthError::NoPem(path.to_owned(), what)),
-        found => found.map_err(|error| AuthError::Malformed(path.to_owned(), error.into())),
-    }
+/// The objects of a file that have one of these tags. There is at least one.
+async fn read_pem(path: &str, tags: &[&str], what: &'static str) -> Result<Vec<Pem>, AuthError> {
+    let objects = pem::parse_many(read_file(path).await?);
+    let mut objects = objects.map_err(|error| AuthError::Malformed(path.to_owned(), error.to_string().into()))?;
+    objects.retain(|object| tags.contains(&object.tag()));
+    if objects.is_empty() { Err(AuthError::NoPem(path.to_owned(), what)) } else { Ok(objects) }
 }
 
 #[cfg(test)]
@@ -89,5 +88,16 @@ mod tests {
         std::fs::write(path("signed"), signed).unwrap();
         std::fs::write(path("signature"), URL_SAFE_NO_PAD.decode(signature).unwrap()).unwrap();
         openssl("dgst -sha256 -sigopt rsa_padding_mode:pss -prverify key -signature signature signed");
+        let header = jsonwebtoken::decode_header(&token).unwrap();
+        openssl("x509 -in certificate -outform der -out der");
+        let thumbprint = URL_SAFE_NO_PAD.encode(Sha256::digest(std::fs::read(path("der")).unwrap()));
+        assert_eq!((header.alg, header.x5t_s256, header.x5c), (Algorithm::PS256, Some(thumbprint), None));
+
+        openssl("rsa -in key -traditional -out pkcs1");
+        settings.key_path = path("pkcs1");
+        settings.assertion("app", "url", 0).await.unwrap();
+        openssl("genrsa -out short 1024");
+        settings.key_path = path("short");
+        assert!(settings.assertion("app", "url", 0).await.unwrap_err().to_string().contains("at least 2048 bits"));
     }
 }
