@@ -77,8 +77,8 @@ pub(crate) enum InvalidUrl {
 pub(crate) enum SecretError {
     #[error("read the file in {setting}: {source}")]
     Read { setting: String, source: io::Error },
-    #[error("{0} has no text")]
-    Encoding(PathBuf),
+    #[error("{0}: {1}")]
+    Encoding(PathBuf, stdx::NotText),
     #[error("{0} is empty")]
     Empty(PathBuf),
     #[error("{path} must have one token of {min_bytes} or more ASCII characters, without spaces")]

@@ -222,8 +222,8 @@ pub(crate) fn parse_hash(text: &str) -> Option<[u8; 32]> {
 pub(crate) fn read_secret(folder: &Path, setting: &str, path: &str) -> Result<String, SecretError> {
     let path = folder.join(path);
     let bytes = std::fs::read(&path).map_err(|source| SecretError::Read { setting: setting.to_owned(), source })?;
-    let text = yaml::decode(&bytes).map_err(|_| SecretError::Encoding(path.clone()))?;
-    match text.trim_start_matches('\u{feff}').trim() {
+    let text = stdx::decode_text(&bytes).map_err(|error| SecretError::Encoding(path.clone(), error))?;
+    match text.trim() {
         "" => Err(SecretError::Empty(path)),
         secret => Ok(secret.to_owned()),
     }

@@ -22,6 +22,7 @@ mod real_disk;
 mod resolver;
 mod rng;
 mod tasks;
+mod text;
 mod throttle;
 
 pub use account::{Account, Competition};
@@ -40,4 +41,5 @@ pub use real_disk::RealDisk;
 pub use resolver::Resolver;
 pub use rng::Rng;
 pub use tasks::Tasks;
+pub use text::{NotText, decode_stream, decode_text, without_byte_order_mark};
 pub use throttle::Throttle;

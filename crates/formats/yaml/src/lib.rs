@@ -45,7 +45,7 @@ mod value;
 mod writer;
 
 pub use compose::{SyntaxError, parse, parse_all, parse_single};
-pub use encoding::{decode, has_byte_order_mark};
+pub use encoding::decode;
 pub use merging::Library;
 pub use mistake::{Mistake, MistakeKind, Mistakes};
 pub use node::{Content, Node};

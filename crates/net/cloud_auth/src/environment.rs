@@ -88,5 +88,6 @@ pub(crate) fn given(setting: &str) -> Option<&str> {
 /// The text of a file with credentials. Callers read it for each use, so that it may be rotated.
 pub(crate) async fn read_file(path: &str) -> Result<String, AuthError> {
     let bytes = tokio::fs::read(path).await.map_err(|error| AuthError::Read(path.to_owned(), error))?;
-    Ok(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').trim().to_owned())
+    let text = stdx::decode_text(&bytes).map_err(|error| AuthError::Malformed(path.to_owned(), error.into()))?;
+    Ok(text.trim().to_owned())
 }

@@ -105,8 +105,8 @@ impl StoreLogins {
         let variables = &self.environment.variables;
         let profile =
             variables.get("AWS_PROFILE").filter(|_| others.iter().all(|it| builder.get_config_value(it).is_none()))?;
-        let file = std::fs::read_to_string(crate::aws::credentials_path(variables)).ok()?;
-        crate::aws::of_profile(file.trim_start_matches('\u{feff}'), profile).map(|_| profile)
+        let file = std::fs::read(crate::aws::credentials_path(variables)).ok()?;
+        crate::aws::of_profile(&stdx::decode_text(&file).ok()?, profile).map(|_| profile)
     }
 
     fn setting(&self, name: &str) -> Option<&str> {

@@ -106,7 +106,7 @@ impl Schedule {
     /// # Errors
     /// What is wrong with it.
     pub fn parse(json: &[u8]) -> Result<Self, InvalidSchedule> {
-        let json = json.strip_prefix(b"\xef\xbb\xbf").unwrap_or(json);
+        let json = stdx::without_byte_order_mark(json);
         let spec: Spec = serde_json::from_slice(json)?;
         let mut regexes = re2::Allowance::default();
         let matchers =

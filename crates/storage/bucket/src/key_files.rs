@@ -22,6 +22,8 @@ pub(crate) type Provider<C> = Arc<dyn CredentialProvider<Credential = C>>;
 /// Provides the credentials that `create` finds for the current files.
 pub(crate) struct KeyFiles<C, F> {
     folder: PathBuf,
+    /// The beginning of the names of the files with credentials. A Secret may have other files, which need not be text.
+    prefix: &'static str,
     create: F,
     clock: Clock,
     current: Mutex<Option<Loaded<C>>>,
@@ -34,8 +36,8 @@ struct Loaded<C> {
 }
 
 impl<C, F: Fn(&Files) -> object_store::Result<Provider<C>>> KeyFiles<C, F> {
-    pub(crate) fn new(folder: &str, create: F) -> Self {
-        Self { folder: folder.into(), create, clock: Clock::system(), current: Mutex::new(None) }
+    pub(crate) fn new(folder: &str, prefix: &'static str, create: F) -> Self {
+        Self { folder: folder.into(), prefix, create, clock: Clock::system(), current: Mutex::new(None) }
     }
 
     async fn provider(&self) -> object_store::Result<Provider<C>> {
@@ -44,7 +46,7 @@ impl<C, F: Fn(&Files) -> object_store::Result<Provider<C>>> KeyFiles<C, F> {
         if let Some(loaded) = current.as_ref().filter(|loaded| now - loaded.read_at < INTERVAL) {
             return Ok(loaded.provider.clone());
         }
-        let files = read(&self.folder).await.map_err(|error| object_store::Error::Generic {
+        let files = read(&self.folder, self.prefix).await.map_err(|error| object_store::Error::Generic {
             store: SETTING,
             source: format!("read {}: {error}", self.folder.display()).into(),
         })?;
@@ -56,14 +58,18 @@ impl<C, F: Fn(&Files) -> object_store::Result<Provider<C>>> KeyFiles<C, F> {
     }
 }
 
-async fn read(folder: &Path) -> io::Result<Files> {
+async fn read(folder: &Path, prefix: &str) -> io::Result<Files> {
     let mut entries = tokio::fs::read_dir(folder).await?;
     let mut files = Files::new();
     while let Some(entry) = entries.next_entry().await? {
         if tokio::fs::metadata(entry.path()).await?.is_file() {
             let bytes = tokio::fs::read(entry.path()).await?;
-            let text = String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').trim().to_owned();
-            files.insert(entry.file_name().to_string_lossy().into_owned(), text);
+            let name = entry.file_name().to_string_lossy().into_owned();
+            match stdx::decode_text(&bytes) {
+                Ok(text) => drop(files.insert(name, text.trim().to_owned())),
+                Err(error) if name.starts_with(prefix) => return Err(io::Error::other(format!("{name}: {error}"))),
+                Err(_) => {}
+            }
         }
     }
     if files.is_empty() { Err(io::Error::other("the folder has no files")) } else { Ok(files) }

@@ -175,7 +175,7 @@ macro_rules! builder {
                 create: impl Fn(&Files) -> object_store::Result<Self> + Send + Sync + 'static,
             ) -> Self {
                 let provider = move |files: &Files| Ok(create(files)?.build()?.credentials().clone());
-                self.with_credentials(Arc::new(KeyFiles::new(folder, provider)))
+                self.with_credentials(Arc::new(KeyFiles::new(folder, $environment, provider)))
             }
 
             fn with_logins(self, logins: &StoreLogins) -> object_store::Result<Self> {

@@ -102,7 +102,7 @@ pub fn read_influx(
     charge: &mut Charge,
 ) -> Result<(), Refusal> {
     charge_memory(charge, body.len() as u64 * MEMORY_PER_BYTE)?;
-    let mut rest = body.strip_prefix(b"\xef\xbb\xbf").unwrap_or(body);
+    let mut rest = stdx::without_byte_order_mark(body);
     let mut number = 1;
     while !rest.is_empty() {
         let (whole, later) = rest.split_at(line_length(rest));

@@ -271,7 +271,7 @@ fn with_usual_bound(labels: Labels, metric_type: MetricType) -> Result<Labels, I
 /// Text as the parser for scrapes takes it. Pushgateway also takes indented lines, types in capitals, and comments that end early.
 fn strict(page: &[u8]) -> Vec<u8> {
     let mut text = Vec::with_capacity(page.len() + 1);
-    for line in page.strip_prefix(b"\xef\xbb\xbf").unwrap_or(page).split(|byte| *byte == b'\n') {
+    for line in stdx::without_byte_order_mark(page).split(|byte| *byte == b'\n') {
         let line = line.strip_suffix(b"\r").unwrap_or(line).trim_ascii_start();
         match line.strip_prefix(b"#").map(<[u8]>::trim_ascii) {
             Some(comment) => text.extend(strict_comment(comment)),

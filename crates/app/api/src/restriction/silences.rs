@@ -60,7 +60,7 @@ pub(crate) fn has_matcher(body: &[u8], label: &str) -> bool {
 }
 
 fn read_body(body: &[u8]) -> Result<Map<String, Value>, ApiError> {
-    let body = body.strip_prefix(b"\xef\xbb\xbf").unwrap_or(body);
+    let body = stdx::without_byte_order_mark(body);
     serde_json::from_slice(body).map_err(|error| ApiError::bad_data(format!("read the body: {error}")))
 }
 

@@ -12,10 +12,14 @@ use parking_lot::Mutex;
 
 use crate::Certified;
 
-/// A line that is neither of the two kinds.
-#[derive(Debug, thiserror::Error)]
-#[error("line {0} is neither `ring NAME` nor `serial HEXADECIMAL`, in UTF-8")]
-pub(super) struct InvalidLine(usize);
+/// Why the list cannot be read.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum InvalidList {
+    #[error(transparent)]
+    Encoding(#[from] stdx::NotText),
+    #[error("line {0} is neither `ring NAME` nor `serial HEXADECIMAL`")]
+    Line(usize),
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Revoked {
@@ -24,9 +28,9 @@ pub(super) struct Revoked {
 }
 
 impl Revoked {
-    pub(super) fn parse(bytes: &[u8]) -> Result<Self, InvalidLine> {
+    pub(super) fn parse(bytes: &[u8]) -> Result<Self, InvalidList> {
         let mut revoked = Self::default();
-        for (at, line) in String::from_utf8_lossy(bytes).trim_start_matches('\u{feff}').lines().enumerate() {
+        for (at, line) in stdx::decode_text(bytes)?.lines().enumerate() {
             let line = line.split_once('#').map_or(line, |(entry, _)| entry);
             // `openssl x509 -serial` prints an equals sign.
             let words = line.split(|it: char| it.is_whitespace() || it == '=').filter(|word| !word.is_empty());
@@ -39,7 +43,7 @@ impl Revoked {
                 [kind, serial] if kind.eq_ignore_ascii_case("serial") && is_serial(serial) => {
                     revoked.serials.insert(digits(serial))
                 }
-                _ => return Err(InvalidLine(at + 1)),
+                _ => return Err(InvalidList::Line(at + 1)),
             };
         }
         Ok(revoked)
@@ -84,6 +88,6 @@ mod tests {
         let has = |uri, serial| revoked.has(&Certified::from_uris([uri].into_iter()).unwrap(), serial);
         assert!(has("ringwood:scraper?ring=east", "01") && has("ringwood:querier", "00:0a:3f"));
         assert!(!has("ringwood:scraper?ring=west", "a3:f0"));
-        assert_eq!(Revoked::parse(b"ring a\neast").unwrap_err().0, 2);
+        assert_eq!(Revoked::parse(b"ring a\neast").unwrap_err(), InvalidList::Line(2));
     }
 }

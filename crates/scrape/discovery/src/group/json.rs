@@ -3,7 +3,6 @@
 //! Programs that write these lists rely on its tolerance: keys are case-insensitive, later ones replace earlier ones, null is
 //! an empty value, and invalid Unicode becomes replacement characters. Unknown keys and other types are errors.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -15,16 +14,11 @@ use super::{GroupError, Written};
 ///
 /// Lists with a byte-order mark are read as well, which Go refuses: PowerShell writes them.
 pub(super) fn read(text: &[u8]) -> Result<Vec<Option<Written>>, GroupError> {
-    let fail = |error: &dyn fmt::Display| GroupError::Json(error.to_string());
-    let text = if yaml::has_byte_order_mark(text) {
-        match yaml::decode(text).map_err(|error| fail(&error.message))? {
-            Cow::Borrowed(text) => Cow::Borrowed(text.as_bytes()),
-            Cow::Owned(text) => Cow::Owned(text.into_bytes()),
-        }
-    } else {
-        Cow::Borrowed(text)
+    let groups: Option<Vec<Option<Group>>> = match stdx::decode_text(text) {
+        Ok(text) => serde_json::from_slice(text.as_bytes()).map_err(|error| GroupError::Json(error.to_string()))?,
+        // Go takes invalid bytes within strings.
+        Err(not_text) => serde_json::from_slice(text).map_err(|_| GroupError::Json(not_text.to_string()))?,
     };
-    let groups: Option<Vec<Option<Group>>> = serde_json::from_slice(&text).map_err(|error| fail(&error))?;
     Ok(groups.unwrap_or_default().into_iter().map(|group| group.map(|group| group.0)).collect())
 }
 
@@ -139,6 +133,8 @@ mod tests {
         for bytes in [text.as_bytes(), &utf16] {
             assert_eq!(read(bytes).unwrap(), [Some((vec!["\u{fc}:1".to_owned()], BTreeMap::new()))]);
         }
+        let without_mark = super::read(&utf16[2..]).err().unwrap();
+        assert!(without_mark.to_string().ends_with("save the file as UTF-8"), "{without_mark}");
     }
 
     #[test]

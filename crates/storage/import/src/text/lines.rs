@@ -1,4 +1,4 @@
-//! Reads the lines of a file or a response, which may be in gzip, begin with a BOM, and have CRLF.
+//! Reads the lines of a file or a response, which may be in gzip, in UTF-16 or UTF-8 with a byte order mark, and have CRLF.
 
 use std::io::{self, BufRead, BufReader, Read};
 use std::sync::Arc;
@@ -13,7 +13,6 @@ use crate::error::SourceError;
 const MOST_LINE_BYTES: u64 = 256 << 20;
 const BUFFER_BYTES: usize = 256 << 10;
 const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
-const BOM: &[u8] = "\u{feff}".as_bytes();
 
 /// The lines of a text, without empty ones.
 pub(crate) struct Lines {
@@ -95,6 +94,7 @@ impl Lines {
         let is_gzip = magic == GZIP_MAGIC;
         let input = io::Cursor::new(magic).chain(input);
         let input: Box<dyn Read + Send> = if is_gzip { Box::new(MultiGzDecoder::new(input)) } else { Box::new(input) };
+        let input: Box<dyn Read + Send> = Box::new(stdx::decode_stream(input));
         let input = BufReader::with_capacity(BUFFER_BYTES, input);
         Ok(Self { name: name.to_owned(), input, line: Vec::new(), number: 0, is_peeked: false, read_bytes, size })
     }
@@ -120,9 +120,6 @@ impl Lines {
                 0 => return Ok(None),
                 MOST_LINE_BYTES => return Err(self.error(self.number + 1, LineError::TooLong)),
                 _ => self.number += 1,
-            }
-            if self.number == 1 && self.line.starts_with(BOM) {
-                self.line.drain(..BOM.len());
             }
             while self.line.pop_if(|byte| matches!(byte, b'\n' | b'\r')).is_some() {}
             if !self.line.trim_ascii().is_empty() {

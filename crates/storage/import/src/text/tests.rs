@@ -36,6 +36,8 @@ fn openmetrics_is_read_in_pages_and_in_any_wrapping() {
     let gzip = gzip.finish().unwrap();
     assert_eq!(read(&gzip).unwrap(), plain);
     assert!(read(&gzip[..gzip.len() - 4]).is_err());
+    let utf16: Vec<u8> = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    assert_eq!(read(&utf16).unwrap(), plain);
 }
 
 #[test]
