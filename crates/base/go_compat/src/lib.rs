@@ -1,4 +1,4 @@
-//! Dates, floats, quoted strings and letter case as Go's libraries read and write them.
+//! Dates, floats, quoted strings, letter case and varints as Go's libraries read and write them.
 //!
 //! Prometheus is written in Go, so these forms are part of its API, its files and its error messages.
 //!
@@ -17,6 +17,7 @@ mod letter_case;
 mod quote;
 mod rfc3339;
 mod unquote;
+mod varint;
 
 pub use date::{DAY_SECONDS, Date};
 pub use duration::format_nanoseconds;
@@ -30,3 +31,6 @@ pub use letter_case::{title, to_lower, to_upper};
 pub use quote::{is_printable, quote, quote_bytes, quote_char};
 pub use rfc3339::{Decimals, format_rfc3339, parse_rfc3339};
 pub use unquote::{unescape, unescape_char};
+pub use varint::{
+    VarintError, put_varint, read_varint, read_wrapping_varint, split_short_varint, unzigzag, write_varint, zigzag,
+};

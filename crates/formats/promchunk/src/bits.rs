@@ -1,5 +1,7 @@
 //! Bit streams, most significant bit first.
 
+use go_compat::{VarintError, unzigzag, zigzag};
+
 use crate::DecodeError;
 
 /// The bits that a load of eight bytes has at every position within the first byte.
@@ -36,18 +38,14 @@ impl BitWriter {
         }
     }
 
-    /// Writes a varint: seven bits per byte, lowest first; the high bit is set if more follow.
-    pub(crate) fn write_uvarint(&mut self, mut value: u64) {
-        while value >= 0x80 {
-            self.write(value & 0x7f | 0x80, 8);
-            value >>= 7;
-        }
-        self.write(value, 8);
+    /// Writes a varint.
+    pub(crate) fn write_uvarint(&mut self, value: u64) {
+        go_compat::write_varint(value, |byte| self.write(byte.into(), 8));
     }
 
     /// As [`Self::write_uvarint`], with zigzag encoding.
     pub(crate) fn write_varint(&mut self, value: i64) {
-        self.write_uvarint((value << 1 ^ value >> 63) as u64);
+        self.write_uvarint(zigzag(value));
     }
 
     pub(crate) fn into_bytes(self) -> Vec<u8> {
@@ -119,23 +117,14 @@ impl<'a> BitReader<'a> {
     }
 
     pub(crate) fn read_uvarint(&mut self) -> Result<u64, DecodeError> {
-        let mut value = 0;
-        for shift in (0..64).step_by(7) {
-            let byte = self.read(8)?;
-            if shift == 63 && byte > 1 {
-                break;
-            }
-            value |= (byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Ok(value);
-            }
-        }
-        Err(DecodeError::Corrupt("a varint has more than 64 bits"))
+        go_compat::read_varint(|| self.read(8).ok().map(|byte| byte as u8)).map_err(|error| match error {
+            VarintError::Truncated => DecodeError::Truncated,
+            VarintError::Overflow => DecodeError::Corrupt("a varint has more than 64 bits"),
+        })
     }
 
     pub(crate) fn read_varint(&mut self) -> Result<i64, DecodeError> {
-        let value = self.read_uvarint()?;
-        Ok((value >> 1) as i64 ^ -((value & 1) as i64))
+        self.read_uvarint().map(unzigzag)
     }
 
     /// The number of remaining bits.

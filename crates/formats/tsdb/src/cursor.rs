@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use go_compat::{VarintError, read_varint, unzigzag};
+
 use crate::error::Invalid;
 
 /// The bytes that are not read yet.
@@ -46,24 +48,15 @@ impl<'a> Cursor<'a> {
 
     #[inline]
     pub(crate) fn uvarint(&mut self) -> Result<u64, Invalid> {
-        let mut value = 0;
-        let mut shift = 0;
-        loop {
-            let byte = self.byte()?;
-            if shift == 63 && byte > 1 {
-                return Err(Invalid::Varint);
-            }
-            value |= u64::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Ok(value);
-            }
-            shift += 7;
-        }
+        read_varint(|| self.0.split_off_first().copied()).map_err(|error| match error {
+            VarintError::Truncated => ends_early(),
+            VarintError::Overflow => Invalid::Varint,
+        })
     }
 
     #[inline]
     pub(crate) fn varint(&mut self) -> Result<i64, Invalid> {
-        self.uvarint().map(|value| (value >> 1) as i64 ^ -((value & 1) as i64))
+        self.uvarint().map(unzigzag)
     }
 
     /// Bytes after their length.

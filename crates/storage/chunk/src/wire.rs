@@ -1,32 +1,13 @@
 //! Binary encodings of numbers, used in the headers of columns and their containers.
 
-use crate::DecodeError;
+use go_compat::{VarintError, read_wrapping_varint, split_short_varint};
+pub use go_compat::{put_varint, unzigzag, zigzag};
 
-/// Appends a varint: seven bits per byte, lowest first; the high bit is set if more follow.
-#[inline]
-pub fn put_varint(mut value: u64, out: &mut Vec<u8>) {
-    while value >= 0x80 {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
-}
+use crate::DecodeError;
 
 /// [`put_varint`] for signed numbers, zigzag encoded.
 pub fn put_signed(value: i64, out: &mut Vec<u8>) {
     put_varint(zigzag(value), out);
-}
-
-/// 0, −1, 1, −2, … as 0, 1, 2, 3, …
-#[inline]
-pub fn zigzag(value: i64) -> u64 {
-    ((value << 1) ^ (value >> 63)) as u64
-}
-
-/// The inverse of [`zigzag`].
-#[inline]
-pub fn unzigzag(value: u64) -> i64 {
-    (value >> 1) as i64 ^ -((value & 1) as i64)
 }
 
 /// `bit` if `set`, otherwise 0.
@@ -105,27 +86,17 @@ impl<'a> Reader<'a> {
     /// If the bytes end early, or the number is too long.
     #[inline]
     pub fn varint(&mut self) -> Result<u64, DecodeError> {
-        // Most numbers take a byte or two.
-        let (value, rest) = match self.rest {
-            [low, rest @ ..] if *low < 0x80 => (u64::from(*low), rest),
-            [low, high, rest @ ..] if *high < 0x80 => (u64::from(*low & 0x7f) | u64::from(*high) << 7, rest),
-            _ => return self.long_varint(),
-        };
+        let Some((value, rest)) = split_short_varint(self.rest) else { return self.long_varint() };
         self.rest = rest;
         Ok(value)
     }
 
     #[inline(never)]
     fn long_varint(&mut self) -> Result<u64, DecodeError> {
-        let mut value = 0;
-        for shift in (0..u64::BITS).step_by(7) {
-            let byte = self.byte()?;
-            value |= u64::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Ok(value);
-            }
-        }
-        Err(DecodeError::TooLarge { what: "a number's length in bytes", value: 11, limit: 10 })
+        read_wrapping_varint(|| self.rest.split_off_first().copied()).map_err(|error| match error {
+            VarintError::Truncated => DecodeError::Truncated(self.what),
+            VarintError::Overflow => DecodeError::TooLarge { what: "a number's length in bytes", value: 11, limit: 10 },
+        })
     }
 
     /// Reads a number written by [`put_signed`].

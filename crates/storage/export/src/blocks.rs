@@ -175,11 +175,3 @@ fn ulid(time_ms: i64, random: u128) -> String {
     let id = u128::from(time_ms.unsigned_abs()) << 80 | random >> 48;
     (0..26).rev().map(|digit| char::from(DIGITS[(id >> (5 * digit)) as usize & 31])).collect()
 }
-
-fn put_uvarint(bytes: &mut Vec<u8>, mut number: u64) {
-    while number >= 0x80 {
-        bytes.push(number as u8 | 0x80);
-        number >>= 7;
-    }
-    bytes.push(number as u8);
-}

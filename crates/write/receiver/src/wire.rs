@@ -1,5 +1,7 @@
 //! Reads the fields of protobuf messages in place.
 
+use go_compat::{read_wrapping_varint, split_short_varint};
+
 /// Why bytes are not a protobuf message of the expected type.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum InvalidMessage {
@@ -29,13 +31,9 @@ pub(crate) fn read_fields<'a>(
 /// Removes the next field if it has this number, below 16, and a content of less than 16 KiB. Returns the content.
 #[inline(always)]
 pub(crate) fn take_short_field<'a>(rest: &mut &'a [u8], number: u32) -> Option<&'a [u8]> {
-    let (length, after) = match *rest {
-        [key, ..] if u32::from(*key) != number << 3 | 2 => return None,
-        [_, length @ ..0x80, after @ ..] => (usize::from(*length), after),
-        [_, low, high @ ..0x80, after @ ..] => (usize::from(low & 0x7f) | usize::from(*high) << 7, after),
-        _ => return None,
-    };
-    let (content, after) = after.split_at_checked(length)?;
+    let (_, after) = rest.split_first().filter(|(key, _)| u32::from(**key) == number << 3 | 2)?;
+    let (length, after) = split_short_varint(after)?;
+    let (content, after) = after.split_at_checked(length as usize)?;
     *rest = after;
     Some(content)
 }
@@ -62,17 +60,9 @@ pub(crate) fn take_field<'a>(rest: &mut &'a [u8]) -> Option<(u32, Option<&'a [u8
 
 #[inline]
 fn take_varint(rest: &mut &[u8]) -> Option<u64> {
-    if let [byte @ ..0x80, after @ ..] = *rest {
+    if let Some((value, after)) = split_short_varint(rest) {
         *rest = after;
-        return Some((*byte).into());
+        return Some(value);
     }
-    let mut value = 0;
-    for (at, byte) in rest.iter().enumerate().take(10) {
-        value |= u64::from(byte & 0x7f) << (7 * at);
-        if *byte < 0x80 {
-            *rest = &rest[at + 1..];
-            return Some(value);
-        }
-    }
-    None
+    read_wrapping_varint(|| rest.split_off_first().copied()).ok()
 }

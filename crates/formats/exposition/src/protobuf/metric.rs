@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use model::{ClassicHistogram, ClassicHistogramError, CounterReset, Histogram, NORMAL_NAN, Span, Timestamp};
 
-use super::wire::{Fields, Value, WireError, zigzag};
+use super::wire::{Fields, Value, WireError};
 use crate::item::{RawExemplar, RawLabel};
 
 /// Why a native histogram is invalid. The messages are those of Prometheus.
@@ -271,7 +271,7 @@ impl Metric {
                 self.buckets.push(bucket);
             }
             4 => self.count_float = value.double()?,
-            5 => self.schema = zigzag(value.varint()?),
+            5 => self.schema = go_compat::unzigzag(value.varint()?),
             6 => self.zero_threshold = value.double()?,
             7 => self.zero_count = value.varint()?,
             8 => self.zero_count_float = value.double()?,
@@ -354,7 +354,7 @@ fn span(page: &[u8], place: Range<usize>) -> Result<Span, WireError> {
     let mut fields = Fields::new(page, place);
     while let Some((number, value)) = fields.next()? {
         match number {
-            1 => span.offset = zigzag(value.varint()? & u64::from(u32::MAX)) as i32,
+            1 => span.offset = go_compat::unzigzag(value.varint()? & u64::from(u32::MAX)) as i32,
             2 => span.length = value.varint()? as u32,
             _ => {}
         }
@@ -385,10 +385,10 @@ fn deltas(page: &[u8], value: Value, into: &mut Vec<i64>) -> Result<(), WireErro
         Value::Bytes(place) => {
             let mut packed = Fields::new(page, place);
             while !packed.is_at_end() {
-                into.push(zigzag(packed.varint()?));
+                into.push(go_compat::unzigzag(packed.varint()?));
             }
         }
-        single => into.push(zigzag(single.varint()?)),
+        single => into.push(go_compat::unzigzag(single.varint()?)),
     }
     Ok(())
 }

@@ -5,6 +5,8 @@
 use std::fmt;
 use std::ops::Range;
 
+use go_compat::{VarintError, read_wrapping_varint};
+
 /// Why a message cannot be decoded. The messages are those of Prometheus' decoder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum WireError {
@@ -70,11 +72,6 @@ impl Value {
     }
 }
 
-/// Decodes a ZigZag-encoded signed number.
-pub(super) fn zigzag(value: u64) -> i64 {
-    (value >> 1) as i64 ^ -((value & 1) as i64)
-}
-
 /// Iterates over the fields of a message.
 #[derive(Clone, Debug)]
 pub(super) struct Fields<'a> {
@@ -122,16 +119,10 @@ impl<'a> Fields<'a> {
     }
 
     pub(super) fn varint(&mut self) -> Result<u64, WireError> {
-        let mut value = 0;
-        for shift in (0..64).step_by(7) {
-            let place = self.take(1)?;
-            let byte = self.page[place.start];
-            value |= u64::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Ok(value);
-            }
-        }
-        Err(WireError::Overflow)
+        read_wrapping_varint(|| self.take(1).ok().map(|place| self.page[place.start])).map_err(|error| match error {
+            VarintError::Truncated => WireError::UnexpectedEnd,
+            VarintError::Overflow => WireError::Overflow,
+        })
     }
 
     pub(super) fn fixed64(&mut self) -> Result<u64, WireError> {
@@ -167,7 +158,6 @@ mod tests {
             let mut fields = Fields::new(page, 0..end);
             while let Ok(Some(_)) = fields.next() {}
         }
-        assert_eq!([0, 1, 2, 3, u64::MAX].map(zigzag), [0, -1, 1, -2, i64::MIN]);
     }
 
     #[test]

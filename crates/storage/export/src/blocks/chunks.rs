@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use go_compat::put_varint;
 use promchunk::Chunk;
 use stdx::Disk;
 
 use super::file::File;
-use super::put_uvarint;
 use crate::error::{ExportError, at};
 
 /// The magic number, the version, and padding.
@@ -41,7 +41,7 @@ impl ChunkFiles {
         }
         let reference = self.finished << 32 | self.file.position();
         self.scratch.clear();
-        put_uvarint(&mut self.scratch, chunk.bytes.len() as u64);
+        put_varint(chunk.bytes.len() as u64, &mut self.scratch);
         let checked_from = self.scratch.len();
         self.scratch.push(chunk.encoding as u8);
         self.scratch.extend_from_slice(&chunk.bytes);

@@ -4,10 +4,10 @@
 
 use std::collections::HashMap;
 
+use go_compat::{put_varint, zigzag};
 use model::Labels;
 
 use super::file::File;
-use super::put_uvarint;
 use crate::ExportError;
 
 /// The magic number and the version.
@@ -55,12 +55,12 @@ impl Index {
             self.labels.push(label);
         }
         let bytes = &mut self.chunks;
-        put_uvarint(bytes, chunks.len() as u64);
+        put_varint(chunks.len() as u64, bytes);
         let mut previous: Option<&ChunkMeta> = None;
         for chunk in chunks {
-            put_uvarint(bytes, previous.map_or(zigzag(chunk.first_ms), |it| chunk.first_ms.abs_diff(it.last_ms)));
-            put_uvarint(bytes, chunk.last_ms.abs_diff(chunk.first_ms));
-            put_uvarint(bytes, previous.map_or(chunk.reference, |it| zigzag((chunk.reference - it.reference) as i64)));
+            put_varint(previous.map_or(zigzag(chunk.first_ms), |it| chunk.first_ms.abs_diff(it.last_ms)), bytes);
+            put_varint(chunk.last_ms.abs_diff(chunk.first_ms), bytes);
+            put_varint(previous.map_or(chunk.reference, |it| zigzag((chunk.reference - it.reference) as i64)), bytes);
             previous = Some(chunk);
         }
         self.ends.push((self.labels.len(), self.chunks.len()));
@@ -115,7 +115,7 @@ impl Index {
             ids.extend(list.iter().flat_map(|[_, _, series]| series.to_be_bytes()));
             table.push(2);
             list[0][..2].iter().for_each(|position| put_text(&mut table, symbols[*position as usize].0));
-            put_uvarint(&mut table, write_table(&mut file, list.len(), &ids)?);
+            put_varint(write_table(&mut file, list.len(), &ids)?, &mut table);
             lists += 1;
         }
         // No reader uses label indices, so there are none, and their table is empty.
@@ -137,16 +137,16 @@ impl Index {
             let id = (file.position() / SERIES_ALIGNMENT) as u32;
             postings.push([0, 0, id]);
             entry.clear();
-            put_uvarint(&mut entry, (ends.0 - starts.0) as u64);
+            put_varint((ends.0 - starts.0) as u64, &mut entry);
             for label in &self.labels[starts.0..ends.0] {
                 let [name, value] = label.map(|number| positions[number as usize]);
-                put_uvarint(&mut entry, name.into());
-                put_uvarint(&mut entry, value.into());
+                put_varint(name.into(), &mut entry);
+                put_varint(value.into(), &mut entry);
                 postings.push([name, value, id]);
             }
             entry.extend_from_slice(&self.chunks[starts.1..ends.1]);
             length.clear();
-            put_uvarint(&mut length, entry.len() as u64);
+            put_varint(entry.len() as u64, &mut length);
             file.write(&length)?;
             file.write_checked(&entry)?;
             starts = ends;
@@ -167,10 +167,6 @@ fn write_table(file: &mut File, count: usize, entries: &[u8]) -> Result<u64, Exp
 }
 
 fn put_text(bytes: &mut Vec<u8>, text: &str) {
-    put_uvarint(bytes, text.len() as u64);
+    put_varint(text.len() as u64, bytes);
     bytes.extend_from_slice(text.as_bytes());
-}
-
-fn zigzag(number: i64) -> u64 {
-    (number << 1 ^ number >> 63) as u64
 }

@@ -124,16 +124,7 @@ impl ExactSizeIterator for Reader<'_> {}
 /// Reads a varint that this process has written; `None` at the end of the bytes.
 #[inline]
 pub(super) fn take_varint(bytes: &mut impl Iterator<Item = u8>) -> Option<u64> {
-    let mut number = 0;
-    let mut shift = 0;
-    loop {
-        let byte = bytes.next()?;
-        number |= u64::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Some(number);
-        }
-        shift += 7;
-    }
+    go_compat::read_wrapping_varint(|| bytes.next()).ok()
 }
 
 #[cfg(test)]

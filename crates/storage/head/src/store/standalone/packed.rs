@@ -132,14 +132,11 @@ impl Record {
     }
 
     #[inline]
-    fn put_varint(&mut self, mut number: u64) {
-        while number >= 0x80 {
-            self.bytes[self.len] = number as u8 | 0x80;
+    fn put_varint(&mut self, number: u64) {
+        go_compat::write_varint(number, |byte| {
+            self.bytes[self.len] = byte;
             self.len += 1;
-            number >>= 7;
-        }
-        self.bytes[self.len] = number as u8;
-        self.len += 1;
+        });
     }
 
     #[inline]
