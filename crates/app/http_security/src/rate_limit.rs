@@ -1,43 +1,43 @@
 //! A limit for the rate of requests.
 
-use std::time::Duration;
-
 use config::web::RateLimitSettings;
 use parking_lot::Mutex;
-use stdx::Clock;
-use tokio::time::Instant;
+use stdx::{Clock, LeakyBucket};
 
-/// A token bucket: a token is added after each interval, up to the burst, and a request takes one.
+/// Allows a burst of requests, and then one request in each interval.
 pub(crate) struct RateLimit {
-    interval: Duration,
+    per_second: f64,
     burst: f64,
-    /// The tokens, and when they were counted.
-    tokens: Mutex<(f64, Instant)>,
+    requests: Mutex<LeakyBucket>,
     clock: Clock,
 }
 
 impl RateLimit {
     /// `None` without an interval.
     pub(crate) fn new(settings: &RateLimitSettings, clock: Clock) -> Option<Self> {
-        let burst = settings.burst as f64;
-        let tokens = Mutex::new((burst, clock.now()));
-        (!settings.interval.is_zero()).then_some(Self { interval: settings.interval, burst, tokens, clock })
+        (!settings.interval.is_zero()).then(|| Self {
+            per_second: settings.interval.as_secs_f64().recip(),
+            burst: settings.burst as f64,
+            requests: Mutex::new(LeakyBucket::new(clock.now())),
+            clock,
+        })
     }
 
     /// Whether a request may be served now.
     pub(crate) fn allows(&self) -> bool {
-        let now = self.clock.now();
-        let mut tokens = self.tokens.lock();
-        let added = now.duration_since(tokens.1).as_secs_f64() / self.interval.as_secs_f64();
-        let available = (tokens.0 + added).min(self.burst);
-        let is_allowed = available >= 1.0;
-        *tokens = (if is_allowed { available - 1.0 } else { available }, now);
+        let mut requests = self.requests.lock();
+        let is_allowed = requests.drain(self.per_second, self.clock.now()) + 1.0 <= self.burst;
+        if is_allowed {
+            requests.add(1.0);
+        }
         is_allowed
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     #[tokio::test(start_paused = true)]

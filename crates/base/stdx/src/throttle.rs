@@ -2,11 +2,10 @@
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::{Clock, Instant};
+use crate::{Clock, LeakyBucket};
 
 /// Limits the total rate of all users in bytes per second. Cheap to clone; clones share the limit.
 ///
@@ -20,17 +19,17 @@ struct Inner {
     state: Mutex<State>,
 }
 
-#[derive(Default)]
 struct State {
     taken_bytes: u64,
-    /// When all bytes that were taken are within the rate.
-    available_at: Option<Instant>,
+    /// The bytes that are not within the rate yet.
+    excess: LeakyBucket,
 }
 
 impl Throttle {
     /// Creates a limiter; with `None`, it only counts bytes.
     pub fn new(clock: Clock, bytes_per_second: Option<NonZeroU64>) -> Self {
-        Self(Arc::new(Inner { clock, bytes_per_second, state: Mutex::default() }))
+        let state = Mutex::new(State { taken_bytes: 0, excess: LeakyBucket::new(clock.now()) });
+        Self(Arc::new(Inner { clock, bytes_per_second, state }))
     }
 
     /// The limit in bytes per second; `None`: unlimited.
@@ -49,11 +48,7 @@ impl Throttle {
             let mut state = self.0.state.lock();
             state.taken_bytes += bytes;
             let Some(rate) = self.0.bytes_per_second else { return };
-            let now = self.0.clock.now();
-            let began = state.available_at.map_or(now, |available_at| available_at.max(now));
-            let due = began + Duration::from_secs_f64(bytes as f64 / rate.get() as f64);
-            state.available_at = Some(due);
-            due
+            state.excess.schedule(bytes as f64, rate.get() as f64, self.0.clock.now())
         };
         self.0.clock.sleep_until(due).await;
     }
@@ -61,6 +56,8 @@ impl Throttle {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     fn throttle(bytes_per_second: u64) -> (Clock, Throttle) {

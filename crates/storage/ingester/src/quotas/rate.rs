@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use model::TenantId;
 use parking_lot::Mutex;
+use stdx::LeakyBucket;
 use tenant_settings::Settings;
 use tokio::time::Instant;
 
@@ -17,9 +18,9 @@ const LONGEST_WAIT: Duration = Duration::from_secs(3600);
 const DEBT_SECONDS: f64 = 60.0;
 const LEAST_DEBT: f64 = 100_000.0;
 
-/// For each tenant, how many samples it has sent above its rate, and when.
+/// For each tenant, how many samples it has sent above its rate.
 #[derive(Default)]
-pub(super) struct Rates(Mutex<BTreeMap<TenantId, (f64, Instant)>>);
+pub(super) struct Rates(Mutex<BTreeMap<TenantId, LeakyBucket>>);
 
 /// Samples for a rate limit.
 #[derive(Clone, Copy)]
@@ -42,25 +43,20 @@ impl Rates {
         }
         let burst =
             if settings.ingestion_burst_size > 0 { settings.ingestion_burst_size as f64 } else { rate * BURST_SECONDS };
-        let (excess, since) = all.entry(tenant.clone()).or_insert((0.0, now));
-        *excess = (*excess - rate * now.duration_since(*since).as_secs_f64()).max(0.0);
-        *since = now;
+        let bucket = all.entry(tenant.clone()).or_insert(LeakyBucket::new(now));
+        let excess = bucket.drain(rate, now);
         match samples {
             Samples::Scraped(count) => {
                 let most = burst + LEAST_DEBT.max(rate * DEBT_SECONDS);
-                *excess = (*excess + count as f64).min(most.max(*excess));
+                bucket.add((count as f64).min(most - excess).max(0.0));
             }
-            Samples::Pushed(count) if *excess < burst => {
-                *excess += count as f64;
+            Samples::Pushed(count) if excess < burst => {
+                bucket.add(count as f64);
                 return Duration::ZERO;
             }
             Samples::Pushed(_) => {}
         }
-        if *excess < burst {
-            return Duration::ZERO;
-        }
-        let wait = Duration::try_from_secs_f64((*excess - burst) / rate).unwrap_or(LONGEST_WAIT);
-        wait.clamp(Duration::from_millis(1), LONGEST_WAIT)
+        bucket.time_until(burst, rate).map_or(Duration::ZERO, |wait| wait.clamp(Duration::from_millis(1), LONGEST_WAIT))
     }
 
     /// Forgets the other tenants.
