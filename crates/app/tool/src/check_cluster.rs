@@ -13,12 +13,12 @@ use ctl::BucketSettings;
 use model::TenantId;
 use serde::Deserialize;
 use shared_flags::duration;
-use stdx::{Clock, Rng, error_chain};
+use stdx::{Backoff, Clock, Rng, error_chain};
 
 use crate::client::Client;
 
-/// The pause before failed checks are repeated.
-const RETRY_PAUSE: Duration = Duration::from_secs(3);
+/// The longest pause before failed checks are repeated.
+const LONGEST_PAUSE: Duration = Duration::from_secs(3);
 
 /// The arguments.
 #[derive(Debug, Args)]
@@ -70,6 +70,7 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     let operator = Client::new(url, &[], options.http_config.as_deref())?;
     let clock = Clock::system();
     let deadline = clock.now() + options.wait;
+    let mut backoff = Backoff::up_to(LONGEST_PAUSE);
     let mut findings = loop {
         let mut findings = check_targets(&client, &options.jobs).await.unwrap_or_else(|why| vec![Err(why)]);
         findings.push(check_query(&client).await);
@@ -77,7 +78,7 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
         if findings.iter().all(Result::is_ok) || clock.now() >= deadline {
             break findings;
         }
-        clock.sleep(RETRY_PAUSE).await;
+        clock.sleep(backoff.next_pause()).await;
     };
     if let Some(url) = &options.bucket_url {
         let probe = ctl::open(url, &options.settings)?.probe(&Rng::from_entropy().u64().to_string()).await;

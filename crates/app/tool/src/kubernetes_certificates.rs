@@ -8,7 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use kubernetes::Requests;
 use serde_json::{Value, json};
-use stdx::{Clock, error_chain};
+use stdx::{Backoff, Clock, error_chain};
 use transport::{Certified, Role};
 use x509_parser::extensions::GeneralName;
 use x509_parser::pem::parse_x509_pem;
@@ -18,22 +18,26 @@ use crate::flags::KubernetesCertificates;
 
 /// How often the certificates are checked.
 const INTERVAL: Duration = Duration::from_secs(60);
-/// The pause after a failure.
-const RETRY_PAUSE: Duration = Duration::from_secs(10);
+/// The longest pause after a failure.
+const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 
 /// Makes the missing certificates, and renews each when less than a third of its time is left.
 pub(crate) async fn run(options: &KubernetesCertificates) -> Result<ExitCode> {
     let clock = Clock::system();
     let (namespace, prefix) = &options.secrets;
     let secrets = Secrets::new(Requests::in_cluster(&clock)?, namespace, prefix);
+    let mut backoff = Backoff::up_to(LONGEST_PAUSE);
     loop {
         let pause = match keep(options, &secrets, &clock).await {
             Ok(()) if options.once => return Ok(ExitCode::SUCCESS),
-            Ok(()) => INTERVAL,
+            Ok(()) => {
+                backoff.reset();
+                INTERVAL
+            }
             Err(why) if options.once => return Err(why),
             Err(why) => {
                 eprintln!("ringwood: {}; trying again", error_chain(why.as_ref()));
-                RETRY_PAUSE
+                backoff.next_pause()
             }
         };
         clock.sleep(pause).await;

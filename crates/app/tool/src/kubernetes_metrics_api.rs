@@ -12,7 +12,7 @@ use base64::engine::general_purpose::STANDARD;
 use kubernetes::Requests;
 use metrics_api::Api;
 use serde_json::{Value, json};
-use stdx::{Clock, error_chain};
+use stdx::{Backoff, Clock, error_chain};
 
 use crate::certificate::issue_for_host;
 use crate::flags::KubernetesMetricsApi;
@@ -21,8 +21,8 @@ use crate::kubernetes_certificates::{Secrets, is_fresh};
 const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
 /// How often the certificate and the APIServices are checked.
 const INTERVAL: Duration = Duration::from_secs(30);
-/// The pause after a failure.
-const RETRY_PAUSE: Duration = Duration::from_secs(5);
+/// The longest pause after a failure.
+const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 /// How long the certificate is valid.
 const DAYS: u32 = 365;
 
@@ -33,6 +33,7 @@ pub(crate) async fn run(options: &KubernetesMetricsApi) -> Result<ExitCode> {
     let (namespace, service) = &options.service;
     let secrets = Secrets::new(requests.clone(), namespace, service);
     let mut reported = Vec::new();
+    let mut backoff = Backoff::up_to(LONGEST_PAUSE);
     loop {
         let mut outcomes = Vec::new();
         match keep_certificate(options, &secrets, &clock).await {
@@ -51,7 +52,13 @@ pub(crate) async fn run(options: &KubernetesMetricsApi) -> Result<ExitCode> {
                 Err(why) => eprintln!("ringwood: {why}; trying again"),
             }
         }
-        clock.sleep(if outcomes.iter().all(Result::is_ok) { INTERVAL } else { RETRY_PAUSE }).await;
+        let pause = if outcomes.iter().all(Result::is_ok) {
+            backoff.reset();
+            INTERVAL
+        } else {
+            backoff.next_pause()
+        };
+        clock.sleep(pause).await;
         reported = outcomes;
     }
 }

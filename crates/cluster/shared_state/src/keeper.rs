@@ -10,7 +10,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use join::Registry;
 use proto::state::SwapRequest;
 use proto::state::change::Change;
-use stdx::{Clock, CpuPool};
+use stdx::{Backoff, Clock, CpuPool};
 use tokio::sync::watch;
 use transport::RpcError;
 
@@ -22,8 +22,8 @@ use crate::value::{MAX_PLAIN_BYTES, compress, decompress};
 
 /// The least time between two looks at the table.
 const INTERVAL: Duration = Duration::from_millis(200);
-/// The pause after a failure.
-const RETRY_PAUSE: Duration = Duration::from_secs(2);
+/// The longest pause after a failure.
+const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 /// How many objects are read or deleted at once, unless one of them is large.
 const CONCURRENCY: usize = 16;
 /// An owner writes a heartbeat every ten seconds.
@@ -72,6 +72,7 @@ impl Keeper {
         let mut finished = None;
         let mut applied = self.leader.watch_applied();
         let mut is_done = false;
+        let mut backoff = Backoff::up_to(LONGEST_PAUSE);
         loop {
             if std::mem::replace(&mut is_done, true) {
                 if applied.changed().await.is_err() {
@@ -98,10 +99,13 @@ impl Keeper {
             };
             is_done = false;
             match outcome {
-                Ok(version) => finished = version,
+                Ok(version) => {
+                    finished = version;
+                    backoff.reset();
+                }
                 Err(error) => {
                     tracing::warn!(state = purpose(space), %error, "can't take over or save shared state in the bucket");
-                    self.clock.sleep(RETRY_PAUSE).await;
+                    self.clock.sleep(backoff.next_pause()).await;
                 }
             }
             self.clock.sleep_about(INTERVAL).await;

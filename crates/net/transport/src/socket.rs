@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use stdx::{Clock, Tasks};
+use stdx::{Backoff, Clock, Tasks};
 use tokio::net::{UnixListener, UnixStream};
 
 use crate::{Io, Listener, Net};
@@ -18,8 +18,8 @@ use crate::{Io, Listener, Net};
 const NAME: &str = "ctl.sock";
 /// The longest path of a Unix socket on all systems.
 const LONGEST_PATH: usize = 100;
-/// A lack of file descriptors lasts a while.
-const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(1);
+/// The longest pause after a connection could not be accepted.
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
 /// The Unix socket in a folder. As a [`Net`], it connects to that socket whatever the address is.
 #[derive(Clone, Debug)]
@@ -42,15 +42,17 @@ impl Socket {
         let removal = Removal(self.0.join(NAME));
         tasks.spawn_until_stopped("command-socket", async move {
             let _removal = removal;
+            let mut backoff = Backoff::up_to(LONGEST_PAUSE);
             loop {
                 let mut outside = match listener.accept().await {
                     Ok((stream, _)) => stream,
                     Err(error) => {
                         tracing::warn!(%error, "can't accept the connection of a command");
-                        Clock::system().sleep(PAUSE_AFTER_FAILURE).await;
+                        Clock::system().sleep(backoff.next_pause()).await;
                         continue;
                     }
                 };
+                backoff.reset();
                 let net = net.clone();
                 connections.spawn_until_stopped("command-connection", async move {
                     let copy =

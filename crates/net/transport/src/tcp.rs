@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use socket2::{SockRef, TcpKeepalive};
-use stdx::{Clock, Instant, Resolver};
+use stdx::{Backoff, Clock, Instant, Resolver};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use crate::net::{Io, Listener, Net};
@@ -20,7 +20,7 @@ use crate::net::{Io, Listener, Net};
 const BACKLOG: u32 = 65_535;
 /// After this long without traffic, and then this often, the kernel checks that the other machine is still there.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
-/// The pause after a failed accept. Most likely the process has no free file descriptor.
+/// The longest pause after a failed accept. Most likely the process has no free file descriptor.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -90,6 +90,7 @@ impl Listener for Accepting {
 
     fn accept(&mut self) -> BoxFuture<'_, io::Result<Io>> {
         async move {
+            let mut backoff = Backoff::up_to(ACCEPT_PAUSE);
             loop {
                 let accepted = self.socket.accept().await;
                 let error = match accepted
@@ -103,7 +104,7 @@ impl Listener for Accepting {
                     self.warned = Some(clock.now());
                     tracing::warn!(%error, address = self.address()?, "can't accept connections; trying again");
                 }
-                clock.sleep(ACCEPT_PAUSE).await;
+                clock.sleep(backoff.next_pause()).await;
             }
         }
         .boxed()

@@ -16,7 +16,7 @@ use crate::source::Source;
 /// How often the API server is asked which resources it has.
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(600);
 /// The longest pause after a failure.
-const RETRY_PAUSE: Duration = Duration::from_secs(5);
+const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 
 /// The metrics that exist.
 #[derive(Default)]
@@ -45,12 +45,13 @@ pub(crate) async fn keep(service: Arc<Service>) {
     let clock = &service.clock;
     let mut resources = Vec::new();
     let mut next_discovery = clock.now();
+    let mut backoff = stdx::Backoff::up_to(LONGEST_PAUSE);
     loop {
         match Rules::load(config) {
             Ok(rules) => *service.rules.lock() = Arc::new(rules),
             Err(why) => tracing::error!(%why, "the metrics APIs keep their previous rules"),
         }
-        let mut pause = config.relist_interval;
+        let mut has_failed = false;
         let mut needs_resources = config.apis.contains(&Api::Custom);
         if needs_resources && clock.now() >= next_discovery {
             match resources::discover(&service.requests, &resources).await {
@@ -60,7 +61,7 @@ pub(crate) async fn keep(service: Arc<Service>) {
                 }
                 Err(failure) => {
                     tracing::warn!(%failure, "can't list the resources of the cluster for custom metrics");
-                    pause = pause.min(RETRY_PAUSE);
+                    has_failed = true;
                 }
             }
         }
@@ -70,10 +71,16 @@ pub(crate) async fn keep(service: Arc<Service>) {
                 Ok(catalog) => *service.catalog.lock() = Some(Arc::new(catalog)),
                 Err(error) => {
                     tracing::warn!(%error, "can't list the metrics of the metrics APIs");
-                    pause = pause.min(RETRY_PAUSE);
+                    has_failed = true;
                 }
             }
         }
+        let pause = if has_failed {
+            backoff.next_pause().min(config.relist_interval)
+        } else {
+            backoff.reset();
+            config.relist_interval
+        };
         clock.sleep(pause).await;
     }
 }

@@ -5,13 +5,13 @@ use std::time::Duration;
 use kubernetes::Requests;
 use monitors::{PodMonitor, Probe, ScrapeConfig, ServiceMonitor};
 use serde_json::{Value, json};
-use stdx::Clock;
+use stdx::{Backoff, Clock};
 
 use crate::resources::{GROUP, Resource};
 
 const COLLECTION: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
-/// The pause before a failed request is repeated.
-const RETRY_PAUSE: Duration = Duration::from_secs(10);
+/// The longest pause before a failed request is repeated.
+const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 
 /// Creates the definitions that are missing. Existing ones are never changed.
 pub(crate) async fn create_missing(requests: Requests, clock: Clock) {
@@ -25,6 +25,7 @@ pub(crate) async fn create_missing(requests: Requests, clock: Clock) {
     ];
     for definition in all {
         let name = definition["metadata"]["name"].as_str();
+        let mut backoff = Backoff::up_to(LONGEST_PAUSE);
         loop {
             match requests.create(COLLECTION, &definition).await {
                 Ok(true) => break tracing::info!(name, "created a missing CustomResourceDefinition"),
@@ -36,7 +37,7 @@ pub(crate) async fn create_missing(requests: Requests, clock: Clock) {
                     }
                 }
             }
-            clock.sleep(RETRY_PAUSE).await;
+            clock.sleep(backoff.next_pause()).await;
         }
     }
 }

@@ -22,7 +22,7 @@ use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use model::{LayoutHash, TargetId};
 use parking_lot::Mutex;
-use stdx::{ByteSize, Clock, CpuPool, Disk, Tasks};
+use stdx::{Backoff, ByteSize, Clock, CpuPool, Disk, Tasks};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -38,8 +38,8 @@ const FIRST_SAVE_DELAY: Duration = Duration::from_millis(100);
 /// The delivery has caught up if the newest file is delivered within this time and [`Sink::delay`]. On a long link, further files are
 /// under way by then. It is shorter than the wait that makes scrapes pass through the files.
 const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(3);
-/// How long to wait before records that could not be sent are tried again.
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// The longest pause before a scrape is sent again.
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
 /// The settings of a disk buffer.
 #[derive(Clone)]
@@ -362,13 +362,14 @@ impl DiskBuffer {
         self.waiting_bytes.fetch_add(bytes, Ordering::Relaxed);
         let mut sent = ship(self.sink.clone(), scrape.clone(), PartOrder::AfterParents);
         async move {
+            let mut backoff = Backoff::up_to(LONGEST_PAUSE);
             loop {
                 let shipped = sent.await;
                 self.metrics.count_answers(&shipped);
                 if !shipped.iter().any(Shipped::may_be_sent_again) {
                     break;
                 }
-                self.clock.sleep(RETRY_PAUSE).await;
+                self.clock.sleep(backoff.next_pause()).await;
                 sent = ship(self.sink.clone(), scrape.clone(), PartOrder::AfterParents);
             }
             self.waiting_bytes.fetch_sub(bytes, Ordering::Relaxed);

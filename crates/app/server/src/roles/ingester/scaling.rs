@@ -11,15 +11,15 @@ use ingester::Ingester;
 use model::NodeId;
 use ring::ShardCount;
 use serde_json::Value;
-use stdx::{Clock, error_chain};
+use stdx::{Backoff, Clock, error_chain};
 
 use crate::api_object;
 use crate::process::Process;
 
 /// How long one request to meta may take.
 const ORDER_LIMIT: Duration = Duration::from_secs(5);
-/// The pause before a failed request is repeated.
-const RETRY_PAUSE: Duration = Duration::from_secs(2);
+/// The longest pause before a failed request is repeated.
+const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 /// How often the StatefulSet is read.
 const CHECK_INTERVAL: Duration = Duration::from_secs(15);
 /// The annotation of the StatefulSet with the number of shards. Unlike a flag, it changes without a restart of the pods.
@@ -94,9 +94,10 @@ impl Scaling {
         }
         let client = ingester.client();
         let node = ingester.identity().node;
+        let mut backoff = Backoff::up_to(LONGEST_PAUSE);
         while let Err(error) = client.drain(node, true, ORDER_LIMIT).await {
             tracing::warn!(%error, "cannot cancel the drain of this node yet");
-            self.clock.sleep(RETRY_PAUSE).await;
+            self.clock.sleep(backoff.next_pause()).await;
         }
         match std::fs::remove_file(&mark) {
             Err(error) if error.kind() != ErrorKind::NotFound => {
@@ -155,14 +156,16 @@ impl Scaling {
 
     async fn leave(&self, client: &Client, node: NodeId) -> io::Result<()> {
         std::fs::write(self.storage.join(DRAINING), "")?;
+        let mut backoff = Backoff::up_to(LONGEST_PAUSE);
         while let Err(error) = client.drain(node, false, ORDER_LIMIT).await {
             tracing::warn!(%error, "cannot drain this node yet");
-            self.clock.sleep(RETRY_PAUSE).await;
+            self.clock.sleep(backoff.next_pause()).await;
         }
         drained(client, node).await;
+        backoff.reset();
         while let Err(error) = client.remove(node, false, ORDER_LIMIT).await {
             tracing::warn!(%error, "cannot remove this node from the cluster yet");
-            self.clock.sleep(RETRY_PAUSE).await;
+            self.clock.sleep(backoff.next_pause()).await;
         }
         std::fs::rename(self.storage.join(DRAINING), self.storage.join(DRAINED))
     }
