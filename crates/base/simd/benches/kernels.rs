@@ -34,12 +34,10 @@ fn line_feeds_of_a_page(bencher: Bencher<'_, '_>, twin: &str) {
     bencher.with_inputs(|| Vec::with_capacity(page.len() / 32)).bench_refs(|words| find(black_box(&page), words));
 }
 
-/// The twin uses SSE2 on x86-64.
-#[divan::bench(args = TWINS)]
-fn hash_of_a_page(bencher: Bencher<'_, '_>, twin: &str) {
+#[divan::bench]
+fn hash_of_a_page(bencher: Bencher<'_, '_>) {
     let page = page();
-    let hash = choose::<fn(&[u8], u64) -> u128>(twin, xxhash_rust::xxh3::xxh3_128_with_seed, simd::hash);
-    bencher.bench(|| hash(black_box(&page), 1));
+    bencher.bench(|| simd::xxhash::xxh3_128_with_seed(black_box(&page), 1));
 }
 
 #[divan::bench(args = TWINS)]

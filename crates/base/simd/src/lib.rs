@@ -1,6 +1,6 @@
 //! Loops with vector instructions: AVX2 or NEON, if the processor has them.
 //!
-//! Each function has a twin in [`scalar`] that defines its result. The results are the same bit for bit, because replicas on different
+//! Each function outside [`xxhash`] has a twin in [`scalar`] that defines its result. The results are the same bit for bit, because replicas on different
 //! processors must store the same bytes. `make test-neon` compares the twins under an emulator.
 
 #[cfg(target_arch = "x86_64")]
@@ -10,6 +10,7 @@ mod neon;
 pub mod scalar;
 #[cfg(test)]
 mod tests;
+pub mod xxhash;
 
 /// The exclusive limit of the integers' magnitude, up to which [`ROUND`] works.
 pub const LIMIT: f64 = (1u64 << 51) as f64;
@@ -56,11 +57,6 @@ pub struct Scaled {
 /// Appends a word for every 64 bytes, with a bit for each line feed. The lowest bit is for the first byte.
 pub fn line_feeds(bytes: &[u8], words: &mut Vec<u64>) {
     dispatch!(line_feeds(bytes, words))
-}
-
-/// XXH3 with 128 bits. The library chooses its instructions at run time.
-pub fn hash(bytes: &[u8], seed: u64) -> u128 {
-    twox_hash::XxHash3_128::oneshot_with_seed(seed, bytes)
 }
 
 /// The longest end of a text that has only digits and at most one point.

@@ -28,17 +28,14 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(1_000))]
 
     #[test]
-    fn line_feeds_and_hashes_are_the_same(
+    fn line_feeds_are_the_same(
         bytes in vec(prop_oneof![Just(b'\n'), any::<u8>()], 0..200),
-        (repeats, seed) in (1usize..20, any::<u64>()),
     ) {
         let mut found = vec![7];
         let mut expected = vec![7];
         line_feeds(&bytes, &mut found);
         scalar::line_feeds(&bytes, &mut expected);
         prop_assert_eq!(found, expected);
-        let long = bytes.repeat(repeats);
-        prop_assert_eq!(hash(&long, seed), xxhash_rust::xxh3::xxh3_128_with_seed(&long, seed));
     }
 
     #[test]

@@ -126,7 +126,7 @@ impl Cutter for LineHasher<'_, '_> {
 }
 
 fn hash(bytes: &[u8], seed: u64) -> u64 {
-    simd::hash(bytes, seed) as u64
+    simd::xxhash::xxh3_128_with_seed(bytes, seed) as u64
 }
 
 /// The position of each earlier line among the present ones, and the positions of the others.

@@ -49,12 +49,12 @@ impl<'s, 'p> Skeleton<'s, 'p> {
     pub(super) fn finish(mut self) -> u128 {
         let end = self.page.len();
         self.leave_out(end..end);
-        simd::hash(self.bytes, self.seed)
+        simd::xxhash::xxh3_128_with_seed(self.bytes, self.seed)
     }
 
     #[cold]
     fn replace_by_hash(&mut self) {
-        let hash = simd::hash(self.bytes, self.seed);
+        let hash = simd::xxhash::xxh3_128_with_seed(self.bytes, self.seed);
         self.bytes.clear();
         self.bytes.extend_from_slice(&hash.to_le_bytes());
     }
