@@ -4,7 +4,7 @@
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     let mut document =
         [b"RWRUNS\n\x01", &zstd::bulk::compress(bytes, 1).expect("any bytes can be compressed")[..]].concat();
-    document.extend(xxhash_rust::xxh3::xxh3_64(&document).to_le_bytes());
+    document.extend(simd::xxhash::xxh3_64(&document).to_le_bytes());
     if let Ok(manifest) = runs::Manifest::decode(&document) {
         assert_eq!(runs::Manifest::decode(&manifest.encode()), Ok(manifest));
     }

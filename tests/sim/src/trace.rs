@@ -37,7 +37,7 @@ impl Trace {
 
     /// A hash of all lines and their times.
     pub fn digest(&self) -> u64 {
-        let mut hasher = xxhash_rust::xxh3::Xxh3::new();
+        let mut hasher = simd::xxhash::Xxh3_64::new();
         for (at, what) in self.0.lines.lock().iter() {
             hasher.write_u128(at.as_nanos());
             hasher.write(what.as_bytes());

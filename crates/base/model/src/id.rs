@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use xxhash_rust::xxh3::Xxh3;
+use simd::xxhash::Xxh3_128;
 
 /// The number of slots in the key space. Part of every durable format: it never changes.
 pub const SLOT_COUNT: u16 = 4096;
@@ -135,7 +135,7 @@ impl TargetId {
         if ring.is_empty() {
             return self;
         }
-        let mut hash = Xxh3::new();
+        let mut hash = Xxh3_128::new();
         hash.update(&self.0.to_le_bytes());
         hash.update(ring.as_bytes());
         Self(hash.digest128())

@@ -151,7 +151,7 @@ pub fn prometheus_hash<'a>(labels: impl IntoIterator<Item = (&'a str, &'a str)>)
         }
         bytes.extend_from_slice(text.as_bytes());
     }
-    xxhash_rust::xxh64::xxh64(&bytes, 0)
+    simd::xxhash::xxh64(&bytes)
 }
 
 impl Default for Labels {

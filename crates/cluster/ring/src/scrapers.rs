@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use hashring::HashRing;
 use model::TargetId;
-use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
+use simd::xxhash::{Xxh3_64, xxh3_64};
 
 /// Some of the 256 points that a scraper has on the ring. With so many, the most loaded of a dozen scrapers has about an eighth more
 /// targets than the mean.
@@ -100,10 +100,10 @@ impl Hash for Key {
 struct Fixed;
 
 impl BuildHasher for Fixed {
-    type Hasher = Xxh3Default;
+    type Hasher = Xxh3_64;
 
-    fn build_hasher(&self) -> Xxh3Default {
-        Xxh3Default::new()
+    fn build_hasher(&self) -> Xxh3_64 {
+        Xxh3_64::new()
     }
 }
 
@@ -118,7 +118,7 @@ mod tests {
     }
 
     fn targets() -> impl Iterator<Item = TargetId> {
-        (0u64..20_000).map(|number| TargetId(xxhash_rust::xxh3::xxh3_128(&number.to_le_bytes())))
+        (0u64..20_000).map(|number| TargetId(simd::xxhash::xxh3_128(&number.to_le_bytes())))
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use imbl::OrdMap;
 use model::{LabelsRef, SLOT_COUNT, Slot, TargetId, TenantId};
-use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+use simd::xxhash::{xxh3_64, xxh3_64_with_seed};
 
 use crate::slot_hash::slot_of_target;
 use crate::{SeriesKeys, SiteLabel, TenantSlots};

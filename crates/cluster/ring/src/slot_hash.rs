@@ -1,7 +1,7 @@
 //! The hashes that spread targets and series over slots and parts.
 
 use model::{BUCKET_LABEL, Labels, METRIC_NAME, SLOT_COUNT, Slot, TargetId, TenantId};
-use xxhash_rust::xxh3::xxh3_64;
+use simd::xxhash::xxh3_64;
 
 /// The slot of one part of a target, if its site and its tenant have all slots: see [`Routing::slot`](crate::Routing::slot).
 pub fn slot_of_target(target: TargetId, part: u32) -> Slot {

@@ -1,7 +1,7 @@
 //! The slots that a tenant uses.
 
 use model::{SLOT_COUNT, Slot, TenantId};
-use xxhash_rust::xxh3::xxh3_64;
+use simd::xxhash::xxh3_64;
 
 /// The slots of a tenant: an aligned run of consecutive slots, whose position depends on the tenant's name. Consecutive slots
 /// belong to different shards, unless they were moved.

@@ -12,7 +12,7 @@ use model::{Matcher, TenantId};
 use moka::future::Cache;
 use moka::policy::EvictionPolicy;
 use series::History;
-use xxhash_rust::xxh3::xxh3_64;
+use simd::xxhash::xxh3_64;
 
 use crate::metrics::Metrics;
 use crate::refresh::Recent;

@@ -13,7 +13,7 @@ use series::{
     PartialAggregates, PushDownQuery, QueryError, QueryFuture, Queryable, Select, SeriesExemplars, SeriesStream,
     ShardResult, ShardWork, Texts, Work,
 };
-use xxhash_rust::xxh3::xxh3_64_with_seed;
+use simd::xxhash::xxh3_64_with_seed;
 
 use crate::key_range::RangeAggregate;
 use crate::lanes::ranking_by;

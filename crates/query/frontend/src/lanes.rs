@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use std::collections::VecDeque;
 
 use model::TenantId;
-use xxhash_rust::xxh3::xxh3_64_with_seed;
+use simd::xxhash::xxh3_64_with_seed;
 
 use crate::Member;
 use crate::split::Slice;

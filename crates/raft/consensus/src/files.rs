@@ -10,9 +10,9 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use prost::Message;
 use proto::raft;
+use simd::xxhash::{Xxh3_128, xxh3_64};
 use stdx::{CpuPool, Disk};
 use tokio::sync::{OwnedRwLockReadGuard, RwLock};
-use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
 /// Names the current snapshot: an encoded manifest and the xxh3 of its bytes, 8 bytes little endian.
 const MANIFEST: &str = "MANIFEST";
@@ -360,7 +360,7 @@ fn entry_count(manifest: &raft::Manifest) -> u64 {
 }
 
 fn hash_of(parts: &[&[u8]]) -> u128 {
-    let mut hash = Xxh3::new();
+    let mut hash = Xxh3_128::new();
     for part in parts {
         hash.update(part);
     }

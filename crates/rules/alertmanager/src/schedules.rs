@@ -73,7 +73,7 @@ impl Schedules {
     pub async fn add(&self, schedule: &Schedule) -> Result<String, ScheduleError> {
         let mut silences = list(&self.notifier, "silences").await?;
         let json = schedule.spec.to_json();
-        let id = format!("{:016x}", xxhash_rust::xxh3::xxh3_64(json.as_bytes()));
+        let id = format!("{:016x}", simd::xxhash::xxh3_64(json.as_bytes()));
         self.state.put(&self.key(&id), Some(json.into())).await?;
         // The same schedule may have been removed a moment ago.
         silences.retain(|silence| !has_expired(silence));

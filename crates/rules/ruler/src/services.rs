@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use model::TenantId;
 use parking_lot::Mutex;
+use simd::xxhash::xxh3_64_with_seed;
 use stdx::Clock;
 use tokio::sync::Semaphore;
-use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::config::{Config, Environment};
 use crate::metrics::Metrics;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rules::{Alert, AlertState, Group, Reason, Rule, Undivided};
-use xxhash_rust::xxh3::xxh3_64;
+use simd::xxhash::xxh3_64;
 
 use crate::groups::division::Subgroup;
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use model::{Labels, METRIC_NAME, Matcher, Selector};
 use promql::preserves;
-use xxhash_rust::xxh3::xxh3_64;
+use simd::xxhash::xxh3_64;
 
 pub use self::reason::Reason;
 use self::spreading::Spreading;

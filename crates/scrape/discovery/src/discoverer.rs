@@ -11,9 +11,9 @@ use futures::future::BoxFuture;
 use http_client::rest::CloudClient;
 use http_client::{HttpClient, HttpClientConfig, HttpError, Transport};
 use kubernetes::Kubernetes;
+use simd::xxhash::xxh3_64;
 use stdx::{Clock, Tasks};
 use tokio::sync::watch;
-use xxhash_rust::xxh3::xxh3_64;
 
 use crate::config::MechanismConfig;
 use crate::group::TargetGroup;

@@ -5,9 +5,9 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use kubernetes::{Metadata, Requests};
 use serde_json::{Value, json};
+use simd::xxhash::xxh3_64;
 use stdx::Clock;
 use tokio::sync::watch;
-use xxhash_rust::xxh3::xxh3_64;
 
 use crate::resources::{GROUP, Resource};
 

@@ -8,7 +8,7 @@ use exposition::Options;
 use go_compat::quote;
 use model::{Labels, LabelsBuilder, ParseDurationError, TargetId, TenantId, format_duration, parse_duration};
 use relabel::Keep;
-use xxhash_rust::xxh3::Xxh3;
+use simd::xxhash::Xxh3_128;
 
 use crate::job::Job;
 use crate::url::url;
@@ -171,7 +171,7 @@ impl Target {
 /// The ID of a target. Labels that control scraping only matter if they are part of the URL, so that a target keeps its ID if
 /// its interval changes.
 fn target_id(tenant: &TenantId, job: &str, labels: &Labels, url: &str) -> TargetId {
-    let mut hash = Xxh3::new();
+    let mut hash = Xxh3_128::new();
     for text in [tenant.as_str().as_bytes(), job.as_bytes(), labels.canonical_bytes(), url.as_bytes()] {
         // Lengths keep ("a", "bc") and ("ab", "c") apart.
         hash.update(&(text.len() as u64).to_le_bytes());

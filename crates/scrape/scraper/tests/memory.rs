@@ -17,7 +17,7 @@ type Line = fn(usize) -> String;
 const KINDS: [(&str, Format, Line); 7] = [
     ("short", Format::Text, |at| format!("a{{b=\"{at}\"}} 1\n")),
     ("ordinary", Format::Text, |at| {
-        let user = xxhash_rust::xxh3::xxh3_128(&at.to_le_bytes());
+        let user = simd::xxhash::xxh3_128(&at.to_le_bytes());
         format!("requests_total{{handler=\"/api/v1/orders\",method=\"GET\",status=\"200\",user=\"{user:x}\"}} {at}\n")
     }),
     ("repeated", Format::Text, |at| format!("a {at}\n")),

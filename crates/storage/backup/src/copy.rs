@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bucket::{Bucket, BucketConfig, BucketError, ErrorKind, Scratch, upload_file};
 use runs::{RunFile, RunKeys};
-use xxhash_rust::xxh3::Xxh3;
+use simd::xxhash::Xxh3_128;
 
 use crate::BackupError;
 
@@ -24,7 +24,7 @@ pub(crate) async fn read_verified(bucket: &Bucket, file: &RunFile, output: &mut 
         let what = format!("it has {size_bytes} bytes instead of {}", file.size_bytes);
         return Err(BackupError::Damaged { place: place(), what });
     }
-    let mut hash = Xxh3::new();
+    let mut hash = Xxh3_128::new();
     for start in (0..size_bytes).step_by(BucketConfig::PART_BYTES) {
         let end = size_bytes.min(start + BucketConfig::PART_BYTES as u64);
         let part = bucket.read_range(&file.key, start..end).await.map_err(failed)?;

@@ -11,7 +11,7 @@ use prost::Message;
 use proto::backup::{Document, Period, Value};
 use runs::{Manifest, RunFile};
 use shared_state::Key;
-use xxhash_rust::xxh3::xxh3_64;
+use simd::xxhash::xxh3_64;
 use zstd::zstd_safe;
 
 use crate::Settings;

@@ -11,9 +11,9 @@ use cluster_state::{DAY_MS, Deletion, Lifecycle, Policy, day_range};
 use model::{BlockId, Matcher, Selector, TenantId};
 use runs::{AggregatedDay, Aggregates, Manifest, Run, RunFile, RunKeys};
 use shared_state::{Key, Space};
+use simd::xxhash::xxh3_128;
 use stdx::{Clock, RealDisk, Rng};
 use telemetry::Registry;
-use xxhash_rust::xxh3::xxh3_128;
 
 use crate::copy::copy;
 use crate::create::has_lost_deletion;

@@ -39,7 +39,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use chunk::wire::{Reader, put_signed, put_varint};
 use model::{TimeRange, Timestamp};
-use xxhash_rust::xxh3::xxh3_64;
+use simd::xxhash::xxh3_64;
 
 use crate::column::{self, Column};
 use crate::error::{Damage, WriteError};

@@ -9,7 +9,7 @@ use futures::stream::TryStreamExt;
 use model::{Labels, Matcher, TimeRange};
 use proptest::prelude::*;
 use series::{Budget, Hints, LabelQuery, QueryError, Samples, Select, Series};
-use xxhash_rust::xxh3::xxh3_64;
+use simd::xxhash::xxh3_64;
 
 use crate::footer::{Footer, MAGIC, PageEntry, Trailer, seal};
 use crate::page::compress;

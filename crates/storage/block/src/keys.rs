@@ -1,7 +1,7 @@
 //! Key ranges in a block: the series that are in one, and a sample of series from which their bounds are chosen.
 
 use series::{Budget, Charge, KeyRange, KeySample, QueryError, Select};
-use xxhash_rust::xxh3::xxh3_64_with_seed;
+use simd::xxhash::xxh3_64_with_seed;
 
 use crate::BlockReader;
 use crate::overlap::Overlap;

@@ -2,7 +2,7 @@
 
 use model::{BlockId, ShardId, TenantId, TimeRange, Timestamp};
 use serde::{Deserialize, Serialize};
-use xxhash_rust::xxh3::Xxh3;
+use simd::xxhash::Xxh3_128;
 
 use crate::BlockSummary;
 
@@ -59,7 +59,7 @@ impl BlockOrigin {
     /// The id of the block with this origin, which does not depend on the node that builds it; its cut ends at
     /// `end_ms`.
     pub fn block_id(&self, end_ms: i64) -> BlockId {
-        let mut hash = Xxh3::new();
+        let mut hash = Xxh3_128::new();
         hash.update(&self.cluster_id.to_le_bytes());
         hash.update(&self.shard.0.to_le_bytes());
         hash.update(&self.cut.to_le_bytes());

@@ -19,7 +19,7 @@ use chunk::DecodeError;
 use chunk::times::Times;
 use chunk::wire::{Reader, put_signed};
 use foldhash::fast::FixedState;
-use xxhash_rust::xxh3::xxh3_128;
+use simd::xxhash::xxh3_128;
 
 use crate::column::{self, Column};
 use crate::error::{Damage, WriteError};

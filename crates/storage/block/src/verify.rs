@@ -10,7 +10,7 @@ use chunk::presence::State;
 use chunk::{Chunk, Kind};
 use model::{Histogram, Labels};
 use series::QueryError;
-use xxhash_rust::xxh3::Xxh3;
+use simd::xxhash::Xxh3_128;
 
 use self::hints::HintsCheck;
 use crate::error::{Damage, ensure};
@@ -65,7 +65,7 @@ fn footer_is_wrong(index: &Index, message: &'static str) -> QueryError {
 /// The hash of all bytes, which must start with the magic.
 async fn hash(index: &Index) -> Result<u128, QueryError> {
     let length = index.pages.source().len();
-    let mut hash = Xxh3::new();
+    let mut hash = Xxh3_128::new();
     for start in (0..length).step_by(STEP_BYTES as usize) {
         let bytes = index.pages.read_range(start..length.min(start + STEP_BYTES)).await?;
         if start == 0 && !bytes.starts_with(&MAGIC) {

@@ -6,7 +6,7 @@ use std::io::Write;
 use chunk::Chunk;
 use chunk::presence::State;
 use model::Labels;
-use xxhash_rust::xxh3::{Xxh3, xxh3_64};
+use simd::xxhash::{Xxh3_128, xxh3_64};
 
 use crate::error::WriteError;
 use crate::footer::{Footer, LabelEntry, MAGIC, PageEntry, StripeEntry};
@@ -57,7 +57,7 @@ impl<W: Write> BlockWriter<W> {
     /// # Errors
     /// If writing to `out` fails.
     pub fn new(out: W) -> Result<Self, WriteError> {
-        let mut out = Output { to: out, hash: Xxh3::new(), written: 0 };
+        let mut out = Output { to: out, hash: Xxh3_128::new(), written: 0 };
         out.write(&MAGIC)?;
         Ok(Self {
             out,
@@ -232,7 +232,7 @@ impl<W: Write> BlockWriter<W> {
 /// The output of a block, with its position and hash.
 struct Output<W> {
     to: W,
-    hash: Xxh3,
+    hash: Xxh3_128,
     written: u64,
 }
 
@@ -283,7 +283,7 @@ mod tests {
 
     use bytes::Bytes;
     use futures::executor::block_on;
-    use xxhash_rust::xxh3::xxh3_128;
+    use simd::xxhash::xxh3_128;
 
     use super::*;
     use crate::BlockReader;

@@ -8,10 +8,10 @@ use std::{fs, io};
 use bytes::Bytes;
 use moka::policy::EvictionPolicy;
 use moka::sync::Cache;
+use simd::xxhash::xxh3_128;
 use stdx::{CpuPool, Tasks};
 use telemetry::{Counter, Gauge, Registry};
 use tokio::sync::mpsc;
-use xxhash_rust::xxh3::xxh3_128;
 
 /// The room of a file is counted in whole blocks of a file system.
 const BLOCK_BYTES: u64 = 4096;

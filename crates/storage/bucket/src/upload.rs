@@ -10,7 +10,7 @@ use block::{BlockMeta, BlockOrigin, BlockSummary};
 use bytes::Bytes;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use model::BlockId;
-use xxhash_rust::xxh3::{Xxh3, xxh3_128};
+use simd::xxhash::{Xxh3_128, xxh3_128};
 
 use crate::error::Failure;
 use crate::keys::BLOCKS;
@@ -169,7 +169,7 @@ pub async fn upload_file(
 /// # Errors
 /// If a request fails.
 pub async fn hash_of(bucket: &Bucket, key: &str, size_bytes: u64) -> Result<u128, BucketError> {
-    let mut hash = Xxh3::new();
+    let mut hash = Xxh3_128::new();
     let mut start = 0;
     while start < size_bytes {
         let end = size_bytes.min(start + STEP_BYTES);

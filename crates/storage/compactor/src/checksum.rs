@@ -4,7 +4,7 @@ use std::ops::{Add, AddAssign, Sub};
 
 use model::{Histogram, Labels};
 use series::Samples;
-use xxhash_rust::xxh3::Xxh3;
+use simd::xxhash::Xxh3_64;
 
 /// The number of some samples, and the sum of their hashes. It covers labels, timestamps, start timestamps and the bits of values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -18,7 +18,7 @@ pub struct Checksum {
 impl Checksum {
     /// That of the samples of a series.
     pub fn of(labels: &Labels, samples: &Samples) -> Self {
-        let mut series = Xxh3::new();
+        let mut series = Xxh3_64::new();
         for text in labels.into_iter().flat_map(|(name, value)| [name, value]) {
             series.update(&(text.len() as u64).to_le_bytes());
             series.update(text.as_bytes());

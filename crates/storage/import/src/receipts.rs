@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use cluster_state::day_range;
 use runs::{Filter, Run};
-use xxhash_rust::xxh3::xxh3_128;
+use simd::xxhash::xxh3_128;
 
 use crate::Options;
 use crate::target::DayState;

@@ -3,7 +3,7 @@
 use bucket::{Bucket, ErrorKind};
 use bytes::Bytes;
 use prost::Message;
-use xxhash_rust::xxh3::xxh3_64;
+use simd::xxhash::xxh3_64;
 
 use crate::{DocumentError, RunsError};
 

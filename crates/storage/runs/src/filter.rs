@@ -8,7 +8,7 @@ use cluster_state::wire::{WireError, deletion_from_proto, deletion_to_proto, pol
 use cluster_state::{Deletion, Lifecycle, Policy, day_range};
 use model::{Labels, Selector, TenantId, TimeRange};
 use proto::compaction as wire;
-use xxhash_rust::xxh3::xxh3_64;
+use simd::xxhash::xxh3_64;
 
 use crate::{Manifest, Run, RunFile};
 

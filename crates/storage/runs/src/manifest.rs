@@ -10,7 +10,7 @@ use cluster_state::wire::{WireError, id_from_proto, id_to_proto, range_from_prot
 use cluster_state::{ManifestRef, day_of, day_range};
 use model::{BlockId, Matcher, TenantId, TimeRange, Timestamp};
 use proto::runs as wire;
-use xxhash_rust::xxh3::xxh3_128;
+use simd::xxhash::xxh3_128;
 
 use crate::filter::FLOATS_ID;
 use crate::{Aggregates, DocumentError, Edges, document};

@@ -14,12 +14,12 @@ use proto::gateway::gateway_client::GatewayClient;
 use proto::gateway::scraper_message::Message;
 use proto::gateway::{PageReply, PageRequest, ScraperHello, ScraperMessage};
 use proto::peer::{ReadReply, ReadRequest};
+use simd::xxhash::xxh3_64;
 use stdx::{Classified, Clock, ErrorClass, Tasks};
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 use transport::{Nodes, RpcError, check_writer};
-use xxhash_rust::xxh3::xxh3_64;
 
 use crate::MESSAGE_BYTES;
 

@@ -106,7 +106,7 @@ impl Round {
 mod tests {
     use std::ops::Range;
 
-    use xxhash_rust::xxh3::xxh3_64;
+    use simd::xxhash::xxh3_64;
 
     use super::*;
 

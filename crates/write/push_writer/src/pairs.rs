@@ -12,7 +12,7 @@ use proto::entry::record::Record as Body;
 use proto::entry::{Claim, RecordAnswer};
 use record::{PushedBatch, PushedRef, WAITS_FOR_ROOM};
 use ring::{SITE_LABEL, SiteId, SiteLabel, Sites};
-use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
+use simd::xxhash::{xxh3_64, xxh3_128};
 
 use crate::collisions::Sent;
 use crate::members::{Kind, Member, PATH_LABEL, PairLabels};

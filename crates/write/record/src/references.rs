@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use model::{LabelsRef, Slot};
 use proto::entry;
 use ring::SiteId;
-use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
+use simd::xxhash::{xxh3_64, xxh3_128};
 
 use crate::decode::{Malformed, times};
 use crate::definition::encode_series;

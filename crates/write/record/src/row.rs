@@ -204,7 +204,7 @@ impl LayoutDefinition {
     /// The hash of the layout that results from `base` without the slots in `removed`, and with this definition's series
     /// appended.
     pub fn hash_as_delta(&self, base: LayoutHash, removed: &[u32]) -> LayoutHash {
-        let mut hash = xxhash_rust::xxh3::Xxh3::new();
+        let mut hash = simd::xxhash::Xxh3_128::new();
         hash.update(&base.0.to_le_bytes());
         removed.iter().for_each(|slot| hash.update(&slot.to_le_bytes()));
         hash.update(&self.hash().0.to_le_bytes());
@@ -213,7 +213,7 @@ impl LayoutDefinition {
 
     /// The hash of this layout.
     pub fn hash(&self) -> LayoutHash {
-        let mut hash = xxhash_rust::xxh3::Xxh3::new();
+        let mut hash = simd::xxhash::Xxh3_128::new();
         let mut text = |bytes: &[u8]| {
             hash.update(&(bytes.len() as u64).to_le_bytes());
             hash.update(bytes);
@@ -371,7 +371,7 @@ impl RecordResult {
 
 /// The hash of a reference row's values by their bits; never 0.
 pub fn reference_hash(values: &[f64]) -> u64 {
-    let mut hash = xxhash_rust::xxh3::Xxh3::new();
+    let mut hash = simd::xxhash::Xxh3_64::new();
     let mut bytes = [[0; 8]; 128];
     for some in values.chunks(bytes.len()) {
         bytes.iter_mut().zip(some).for_each(|(bytes, value)| *bytes = value.to_le_bytes());

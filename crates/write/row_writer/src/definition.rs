@@ -6,7 +6,7 @@ use bytes::Bytes;
 use model::{Labels, LayoutHash, Metadata};
 use proto::entry;
 use record::encode_definition;
-use xxhash_rust::xxh3::Xxh3;
+use simd::xxhash::Xxh3_128;
 
 /// What a shard has of a layout.
 #[derive(Clone, Debug, PartialEq)]
@@ -133,7 +133,7 @@ pub(crate) fn delta(
 
 /// A hash of the metadata of a result's families.
 pub(crate) fn families_hash(families: &[(Box<str>, Metadata)]) -> u128 {
-    let mut hash = Xxh3::new();
+    let mut hash = Xxh3_128::new();
     for (name, metadata) in families {
         for text in [name, metadata.metric_type.as_str(), &metadata.help, &metadata.unit] {
             hash.update(&(text.len() as u64).to_le_bytes());

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use model::{Exemplar, LayoutHash, Timestamp};
 use proto::entry;
-use xxhash_rust::xxh3::Xxh3;
+use simd::xxhash::Xxh3_64;
 
 use crate::definition::{Definition, LayoutState};
 use crate::handshake::Reference;
@@ -147,7 +147,7 @@ impl SentExemplars {
     }
 
     fn is_new(&mut self, slot: u32, exemplar: &NumberedExemplar) -> bool {
-        let mut hash = Xxh3::new();
+        let mut hash = Xxh3_64::new();
         hash.update(exemplar.labels.canonical_bytes());
         hash.update(&exemplar.value.to_bits().to_le_bytes());
         if let Some(time) = exemplar.timestamp {

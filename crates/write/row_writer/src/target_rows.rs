@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use model::{Labels, Metadata};
-use xxhash_rust::xxh3::Xxh3;
+use simd::xxhash::Xxh3_128;
 
 use crate::definition::families_hash;
 use crate::families::{Families, KnownFamilies};
@@ -294,7 +294,7 @@ impl TargetRows {
 
 /// A hash of everything that the slots of a target depend on.
 fn series_hash(result: ResultSeries<'_>) -> u128 {
-    let mut hash = Xxh3::new();
+    let mut hash = Xxh3_128::new();
     hash.update(&(result.report.len() as u64).to_le_bytes());
     hash.update(&families_hash(result.families).to_le_bytes());
     let series = result.series.iter().map(|(labels, sample)| (labels, *sample));

@@ -41,7 +41,7 @@ impl EntryId {
         words.sort_unstable();
         words.dedup();
         words.push(tenant.map_or("", TenantId::as_str).to_owned());
-        Self(xxhash_rust::xxh3::xxh3_64(words.join("\0").as_bytes()))
+        Self(simd::xxhash::xxh3_64(words.join("\0").as_bytes()))
     }
 }
 

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use membership::{Identity, ItemDigest, LeaseKeeper, Ownership, ScraperReport, WorkReport, Worker};
 use model::{RingName, TargetId};
+use simd::xxhash::xxh3_128;
 use stdx::Tasks;
 use tokio::sync::watch;
 use transport::{Nodes, RequestIdentity};
-use xxhash_rust::xxh3::xxh3_128;
 
 use super::Env;
 

@@ -92,7 +92,7 @@ impl<'a> LabelsRef<'a> {
 
     /// See [`Labels::series_hash`].
     pub fn series_hash(self) -> SeriesHash {
-        SeriesHash(xxhash_rust::xxh3::xxh3_64(self.0.as_bytes()))
+        SeriesHash(simd::xxhash::xxh3_64(self.0.as_bytes()))
     }
 
     /// See [`Labels::canonical_bytes`].

@@ -7,7 +7,7 @@ use cluster_state::{EXCESSIVE_SKEW_MS, LATE_AFTER_MS, LONGEST_REPLAY_MS, Ring, S
 use model::RingName;
 use prost::Message;
 use proto::meta::{AllRingLabels, LatePeriod, LateRing, LeaseReply, RingLabels, RingReport};
-use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+use simd::xxhash::{xxh3_64, xxh3_64_with_seed};
 
 use super::ring_progress::RingProgress;
 use super::ring_reports::is_named;

@@ -132,7 +132,7 @@ fn parts(command: Vec<u8>) -> Vec<AppendPart> {
 }
 
 fn noise(bytes: usize) -> Vec<u8> {
-    (0..bytes).map(|at| xxhash_rust::xxh3::xxh3_64(&at.to_le_bytes()) as u8).collect()
+    (0..bytes).map(|at| simd::xxhash::xxh3_64(&at.to_le_bytes()) as u8).collect()
 }
 
 #[test]

@@ -10,7 +10,7 @@ use prost::Message;
 use proto::raft;
 use raftlog::{GroupState, entry_from_proto};
 use rocksdb::{ColumnFamilyDescriptor, DB, DBRecoveryMode, IteratorMode, Options, ReadOptions};
-use xxhash_rust::xxh3::xxh3_64_with_seed;
+use simd::xxhash::xxh3_64_with_seed;
 
 use super::synced::SyncedMark;
 use super::{COMMITTED, LOG, PROMISED, PURGED, STATE, VOTE, handle, log_options, records, state_options, to_io};

@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use xxhash_rust::xxh3::xxh3_64;
+use simd::xxhash::xxh3_64;
 
 /// Stores, in a file beside the database, the sequence number up to which the database was synced.
 ///

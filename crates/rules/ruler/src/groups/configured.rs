@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use model::Labels;
 use rules::{ChosenClass, Group, Rule, SiteRules};
-use xxhash_rust::xxh3::Xxh3;
+use simd::xxhash::Xxh3_128;
 
 use super::division::Subgroup;
 use super::ids::{add, add_restriction};
@@ -63,7 +63,7 @@ pub(crate) enum Successor {
 
 impl Identity {
     pub(crate) fn for_rule(rule: &Rule) -> Self {
-        let mut hash = Xxh3::new();
+        let mut hash = Xxh3_128::new();
         add(&mut hash, &rule.name);
         rule.labels.iter().flat_map(|(name, value)| [name, value]).for_each(|text| add(&mut hash, text));
         add_restriction(&mut hash, &rule.restriction);

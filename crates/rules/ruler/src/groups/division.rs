@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use model::{Labels, MatchOp, Matcher, TargetId};
 use rules::Rule;
-use xxhash_rust::xxh3::xxh3_64;
+use simd::xxhash::xxh3_64;
 
 use super::ids::derived_id;
 use crate::failure::Failure;

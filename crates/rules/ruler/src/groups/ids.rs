@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use model::TargetId;
 use rules::{Group, Restriction, Rule};
-use xxhash_rust::xxh3::Xxh3;
+use simd::xxhash::Xxh3_128;
 
 /// The ids of a group's rules. A rule keeps its id while its group, its name and its labels stay the same.
 pub(crate) fn ids_of(group: &Group) -> Vec<TargetId> {
@@ -38,14 +38,14 @@ pub(crate) fn late_id(id: TargetId) -> TargetId {
 
 /// The id of another target that writes the series of a rule for a purpose.
 pub(crate) fn derived_id(id: TargetId, purpose: &str) -> TargetId {
-    let mut hash = Xxh3::new();
+    let mut hash = Xxh3_128::new();
     hash.update(&id.0.to_le_bytes());
     add(&mut hash, purpose);
     TargetId(hash.digest128())
 }
 
-fn group_hash(group: &Group) -> Xxh3 {
-    let mut hash = Xxh3::new();
+fn group_hash(group: &Group) -> Xxh3_128 {
+    let mut hash = Xxh3_128::new();
     add(&mut hash, &group.file);
     add(&mut hash, &group.name);
     add_restriction(&mut hash, &group.restriction);
@@ -53,7 +53,7 @@ fn group_hash(group: &Group) -> Xxh3 {
 }
 
 /// Users with different matchers must not continue each other's alerts. No matchers leave the hash as it is.
-pub(crate) fn add_restriction(hash: &mut Xxh3, restriction: &Restriction) {
+pub(crate) fn add_restriction(hash: &mut Xxh3_128, restriction: &Restriction) {
     if !restriction.is_empty() {
         // No text has this length.
         hash.update(&u64::MAX.to_le_bytes());
@@ -61,7 +61,7 @@ pub(crate) fn add_restriction(hash: &mut Xxh3, restriction: &Restriction) {
     }
 }
 
-pub(crate) fn add(hash: &mut Xxh3, text: &str) {
+pub(crate) fn add(hash: &mut Xxh3_128, text: &str) {
     hash.update(&(text.len() as u64).to_le_bytes());
     hash.update(text.as_bytes());
 }

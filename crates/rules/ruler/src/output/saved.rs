@@ -8,7 +8,7 @@ use futures::future::try_join_all;
 use model::TenantId;
 use rules::{Alerts, Restoring, Rule};
 use shared_state::{Entry, Found, Key, SharedState, Space, StateError, Version};
-use xxhash_rust::xxh3::xxh3_64;
+use simd::xxhash::xxh3_64;
 
 use self::format::{Times, decode, encode, essence};
 use crate::groups::configured::{Configured, Identity};

@@ -11,8 +11,8 @@ use model::TenantId;
 use re2::Allowance;
 use rules::{Defaults, SingleGroup};
 use shared_state::{Key, Listing, SharedState, Space, StateError, Version};
+use simd::xxhash::xxh3_128;
 use stdx::CpuPool;
-use xxhash_rust::xxh3::xxh3_128;
 
 use self::error::MAX_NAME_BYTES;
 pub use self::error::{InvalidGroup, NotEvaluated, StoreError};

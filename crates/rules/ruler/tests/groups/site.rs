@@ -52,7 +52,7 @@ impl Site {
         let site = Self { link: Arc::new(Mutex::new(link)), owners: Arc::new(Mutex::new(1)) };
         let (this, clock, cluster) = (site.clone(), world.clock.clone(), world.cluster.clone());
         let sink: Arc<dyn Sink> = world.storage.clone();
-        let id = TargetId(u128::from(xxhash_rust::xxh3::xxh3_64(ring.as_bytes())));
+        let id = TargetId(u128::from(simd::xxhash::xxh3_64(ring.as_bytes())));
         let mut target = ComputedSeries::new(RingName::default(), TenantId::default(), id);
         let labels = format!("{{cluster=\"{name}\", environment=\"of {name}\"}}");
         let scrape = async move {

@@ -8,7 +8,7 @@ use std::collections::{HashMap, HashSet};
 use foldhash::fast::RandomState;
 use model::{Labels, Metadata, MetricType};
 use series_filter::EntryId;
-use xxhash_rust::xxh3::xxh3_128;
+use simd::xxhash::xxh3_128;
 
 use crate::filters::SeriesByEntry;
 

@@ -20,7 +20,7 @@
 
 use bytes::Bytes;
 use chunk::wire::{Reader, put_varint};
-use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+use simd::xxhash::{xxh3_64, xxh3_64_with_seed};
 
 use super::{FRAME_HEADER_BYTES, label_numbers, skippable_frame};
 use crate::column::{self, Column};

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use chunk::wire::put_varint;
 use model::METRIC_NAME;
-use xxhash_rust::xxh3::xxh3_64;
+use simd::xxhash::xxh3_64;
 
 use super::builder::{NewChunk, NewSeries};
 use crate::error::WriteError;

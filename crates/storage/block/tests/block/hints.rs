@@ -8,7 +8,7 @@ use futures::TryStreamExt;
 use futures::executor::block_on;
 use model::{Labels, MatchOp, Matcher, TimeRange, Timestamp};
 use series::{Budget, Hints, LabelQuery, QueryError, Select};
-use xxhash_rust::xxh3::xxh3_64;
+use simd::xxhash::xxh3_64;
 
 use crate::source::{Counting, open};
 use crate::world::{Cell, Rows, World, read, samples_of, select, write};

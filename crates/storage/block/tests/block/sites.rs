@@ -8,7 +8,7 @@ use futures::TryStreamExt;
 use futures::executor::block_on;
 use model::{Labels, MatchOp, Matcher, TimeRange, Timestamp};
 use series::{Budget, Hints, LabelQuery, QueryError, Select};
-use xxhash_rust::xxh3::xxh3_128;
+use simd::xxhash::xxh3_128;
 
 use crate::hints::without_hints;
 use crate::source::Counting;

@@ -11,8 +11,8 @@ use bucket::{
 use bytes::Bytes;
 use futures::future::join_all;
 use model::{BlockId, ShardId, TenantId, TimeRange, Timestamp};
+use simd::xxhash::xxh3_128;
 use stdx::Rng;
-use xxhash_rust::xxh3::xxh3_128;
 
 use crate::stores::open;
 

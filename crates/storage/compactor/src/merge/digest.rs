@@ -2,11 +2,11 @@
 
 use model::{Histogram, Labels};
 use series::{Hour, Samples};
-use xxhash_rust::xxh3::Xxh3;
+use simd::xxhash::Xxh3_128;
 
 #[derive(Default)]
 pub(super) struct Digest {
-    hash: Xxh3,
+    hash: Xxh3_128,
     buffer: Vec<u8>,
 }
 

@@ -27,7 +27,7 @@ use chunk::DecodeError;
 use chunk::wire::{Reader, put_signed, put_varint};
 use model::TenantId;
 use parking_lot::Mutex;
-use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
+use simd::xxhash::{xxh3_64, xxh3_128};
 
 use super::error::SegmentError;
 use super::frame::Frame;

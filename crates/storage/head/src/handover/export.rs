@@ -31,7 +31,7 @@ pub struct SlotExport {
 
 impl SlotExport {
     pub(crate) fn new(pieces: Vec<Vec<u8>>) -> Self {
-        let mut hash = xxhash_rust::xxh3::Xxh3::new();
+        let mut hash = simd::xxhash::Xxh3_64::new();
         for piece in &pieces {
             hash.update(&(piece.len() as u64).to_le_bytes());
             hash.update(piece);

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use model::TenantId;
 use prost::Message;
 use proto::{entry, head};
-use xxhash_rust::xxh3::xxh3_128;
+use simd::xxhash::xxh3_128;
 
 use super::Head;
 use super::view::HeadView;

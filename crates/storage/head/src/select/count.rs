@@ -8,7 +8,7 @@ use foldhash::fast::RandomState;
 use index::{Index, PairId};
 use model::{Labels, TimeRange, is_stale};
 use series::{Chunk, CountPart, CountedSeries, QueryError, Samples, Select, Series};
-use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
+use simd::xxhash::{xxh3_64, xxh3_128_with_seed};
 
 use super::cancel::{ITEMS_PER_CHECK, IsWanted};
 use super::reading::Reading;

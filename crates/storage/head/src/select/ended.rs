@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use index::{Postings, RoaringBitmap};
 use model::{METRIC_NAME, Matcher, TenantId, TimeRange, Timestamp};
 use ring::{Item, SiteLabel};
-use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+use simd::xxhash::{xxh3_64, xxh3_64_with_seed};
 
 use super::census::{IsOwn, is_marker};
 use crate::encoding::bits::Bits;

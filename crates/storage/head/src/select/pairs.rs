@@ -6,7 +6,7 @@ use foldhash::fast::RandomState;
 use index::PairId;
 use model::{Matcher, TimeRange};
 use series::{PairCount, PairsPart};
-use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+use simd::xxhash::{xxh3_64, xxh3_64_with_seed};
 
 use super::cancel::{ITEMS_PER_CHECK, IsWanted, collect_while};
 use super::presence::present_series;

@@ -9,7 +9,7 @@ use foldhash::fast::RandomState;
 use index::{Index, PairId};
 use model::Labels;
 use series::{IDENTITY_LABEL, NeededLabels, Select, Series};
-use xxhash_rust::xxh3::xxh3_128;
+use simd::xxhash::xxh3_128;
 
 use super::cancel::{ITEMS_PER_CHECK, IsWanted};
 use super::count::hash_of_pair;

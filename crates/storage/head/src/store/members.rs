@@ -7,7 +7,7 @@ use index::{Index, PairId};
 use model::Labels;
 use proto::head;
 use record::LayoutDefinition;
-use xxhash_rust::xxh3::xxh3_64;
+use simd::xxhash::xxh3_64;
 
 /// Marks a missing number: for a member without a column, or a slot without a member.
 pub(crate) const NONE: u32 = u32::MAX;

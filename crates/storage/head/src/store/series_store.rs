@@ -259,7 +259,7 @@ impl SeriesStore {
 
     /// The copy of some metadata that all layouts with these metadata share.
     pub(crate) fn families(&mut self, all_families: &[(Box<str>, model::Metadata)]) -> Families {
-        let mut hash = xxhash_rust::xxh3::Xxh3::new();
+        let mut hash = simd::xxhash::Xxh3_64::new();
         for (name, metadata) in all_families {
             for field in [name, metadata.metric_type.as_str(), &metadata.help, &metadata.unit] {
                 hash.update(&(field.len() as u64).to_le_bytes());

@@ -9,7 +9,7 @@ mod tests;
 use std::collections::BTreeSet;
 
 use model::{METRIC_NAME, MatchOp, Matcher, TimeRange, Timestamp};
-use xxhash_rust::xxh3::xxh3_64_with_seed;
+use simd::xxhash::xxh3_64_with_seed;
 
 /// A time range is not divided below this length, in ms. A server returns whole chunks anyway.
 const SHORTEST_MS: u64 = 60_000;

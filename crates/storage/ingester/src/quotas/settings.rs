@@ -1,8 +1,8 @@
 //! What shards need to know of the settings of a tenant.
 
 use record::SeriesLimits;
+use simd::xxhash::Xxh3_64;
 use tenant_settings::Settings;
-use xxhash_rust::xxh3::Xxh3;
 
 /// For how long a series of a tenant stays active, in ms.
 pub(crate) fn idle_ms(settings: &Settings) -> i64 {
@@ -14,7 +14,7 @@ pub(crate) fn series_limits(settings: &Settings) -> SeriesLimits {
     if !settings.limits_series() {
         return SeriesLimits::None;
     }
-    let mut hash = Xxh3::new();
+    let mut hash = Xxh3_64::new();
     hash.update(&settings.max_global_series_per_user.to_le_bytes());
     hash.update(&settings.max_global_series_per_metric.to_le_bytes());
     for (selector, limit) in &settings.max_global_series_per_selector {

@@ -115,7 +115,7 @@ mod tests {
                 sample_count: samples.len() as u64,
                 chunk_count: 1,
                 size_bytes: samples.len() as u64,
-                hash: xxhash_rust::xxh3::xxh3_128(samples.as_bytes()),
+                hash: simd::xxhash::xxh3_128(samples.as_bytes()),
             };
             uploads.add(BlockMeta::new(origin.block_id(1000), origin, summary), vec![samples.into()]).await.unwrap();
         }

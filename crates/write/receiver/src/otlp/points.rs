@@ -9,7 +9,7 @@ use model::{
 };
 use record::DeltaRange;
 use series::Charge;
-use xxhash_rust::xxh3::xxh3_128;
+use simd::xxhash::xxh3_128;
 
 use super::histograms::{of_explicit, of_exponential};
 use super::labels::{Family, LabelSource};

@@ -1,7 +1,7 @@
 //! Identifies the streams of data points: by their resource, their scope, their metric and their attributes.
 
 use prost::Message;
-use xxhash_rust::xxh3::{xxh3_128, xxh3_128_with_seed};
+use simd::xxhash::{xxh3_128, xxh3_128_with_seed};
 
 use super::messages::{Attribute, ScopeMetrics};
 

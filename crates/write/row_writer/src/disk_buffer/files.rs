@@ -9,8 +9,8 @@ use bytes::{Buf, Bytes};
 use model::LayoutHash;
 use prost::Message;
 use proto::entry::{LayoutDefinition, Record};
+use simd::xxhash::Xxh3_64;
 use stdx::Disk;
-use xxhash_rust::xxh3::Xxh3;
 
 use crate::definition::Definition;
 use crate::shipment::{InvalidRecord, StoredRecord, layout_of};
@@ -230,7 +230,7 @@ fn put_length(body: &mut Vec<u8>, length: usize) {
 }
 
 fn hash_of(body: &[u8]) -> u64 {
-    let mut hash = Xxh3::new();
+    let mut hash = Xxh3_64::new();
     hash.update(body);
     hash.digest()
 }

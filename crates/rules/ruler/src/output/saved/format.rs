@@ -4,7 +4,7 @@ use model::Labels;
 use prost::Message;
 use proto::alerts::{SavedAlert, SavedRule};
 use rules::{Alert, Alerts, SavedAlerts};
-use xxhash_rust::xxh3::Xxh3;
+use simd::xxhash::Xxh3_64;
 
 /// When alerts were saved, as ticks in ms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,7 +66,7 @@ pub(super) fn decode(bytes: &[u8]) -> Option<(Times, u128, SavedAlerts)> {
 
 /// A hash of everything that is saved of alerts, except for their values and annotations.
 pub(super) fn essence(alerts: &Alerts) -> u64 {
-    let mut hash = Xxh3::new();
+    let mut hash = Xxh3_64::new();
     for alert in alerts.confirmed() {
         hash.update(&alert.labels.series_hash().0.to_le_bytes());
         let times = [alert.fired_at_ms, alert.resolved_at_ms, alert.keep_firing_since_ms, alert.no_data_since_ms];

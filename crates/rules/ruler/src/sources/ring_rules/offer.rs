@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{Labels, RingName};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use xxhash_rust::xxh3::xxh3_128;
+use simd::xxhash::xxh3_128;
 
 /// The file with the changes to alerts. No object has this name, which lacks a namespace.
 pub(super) const ALERT_CHANGES: &str = "alert-changes";

@@ -3,7 +3,7 @@
 use model::{Labels, TenantId};
 use proto::pressure::Culprit;
 use ring::SiteLabel;
-use xxhash_rust::xxh3::xxh3_64;
+use simd::xxhash::xxh3_64;
 
 /// The series of a histogram or a summary explode together, so these endings of their names are ignored.
 const FAMILY_SUFFIXES: [&str; 4] = ["_bucket", "_sum", "_count", "_created"];

@@ -8,8 +8,8 @@ use head::{HeadView, NewSeries, SeriesKind};
 use model::{ShardId, TenantId};
 use proto::pressure as wire;
 use ring::SiteLabel;
+use simd::xxhash::xxh3_64_with_seed;
 use stdx::{ByteSize, Instant, event};
-use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::census::{Census, Heads, ShardCount};
 use super::culprit::{Culprit, Evidence};
