@@ -20,7 +20,7 @@ use model::{TenantId, Timestamp};
 use parking_lot::Mutex;
 use proto::{entry, quota};
 use record::SeriesLimits;
-use stdx::{Account, Clock, Tasks};
+use stdx::{Account, Backoff, Clock, Tasks};
 use telemetry::Registry;
 use tenant_settings::{Activity, Tenants};
 
@@ -32,8 +32,8 @@ use crate::memory::growth::TenantEndings;
 
 /// How long a node waits for a round that it has asked for.
 const ROUND_LIMIT: Duration = Duration::from_secs(30);
-/// The pause before a node asks again after a failed round.
-const RETRY_PAUSE: Duration = Duration::from_millis(250);
+/// The longest pause before a failed request is repeated.
+const LONGEST_PAUSE: Duration = Duration::from_millis(250);
 
 /// The limits of tenants on one node. Cheap to clone.
 #[derive(Clone)]
@@ -117,6 +117,7 @@ impl Quotas {
 
     async fn ask_for_rounds(self, tenant: TenantId) {
         let Inner { client, clock, asking, .. } = &*self.0;
+        let mut backoff = Backoff::up_to(LONGEST_PAUSE);
         loop {
             if let Some(shard) = round::coordinating_shard(client, &tenant).await {
                 let request = || quota::DivideRequest { shard: shard.0, tenant: tenant.to_string() };
@@ -124,7 +125,7 @@ impl Quotas {
                     .ask_quotas(shard, ROUND_LIMIT, |mut leader| async move { leader.divide_limits(request()).await });
                 if let Err(error) = asked.await {
                     tracing::debug!(%tenant, %error, "the series limits could not be divided yet");
-                    clock.sleep(RETRY_PAUSE).await;
+                    clock.sleep(backoff.next_pause()).await;
                 }
             }
             let mut asking = asking.lock();

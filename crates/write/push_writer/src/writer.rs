@@ -15,7 +15,7 @@ use record::{
     BACKLOG_MS, COLLIDING_SAMPLE, OUT_OF_BOUNDS, OUT_OF_ORDER_SAMPLE, POSTPONED, PushedBatch, StartUse, TOO_OLD_SAMPLE,
     WAITS_FOR_ROOM,
 };
-use stdx::Clock;
+use stdx::{Backoff, Clock};
 use telemetry::{Counter, Family, Registry};
 use transport::RECEIVERS;
 
@@ -383,7 +383,7 @@ impl Writer {
             return Ok(Vec::new());
         }
         let ring = RingName::new(RECEIVERS).expect("the name is valid");
-        let mut pause = ROOM_PAUSES.0;
+        let mut backoff = Backoff::without_jitter(ROOM_PAUSES.0, ROOM_PAUSES.1);
         let until = self.clock.now() + LIMIT / 2;
         loop {
             let sent = self.distributor.push_batch(tenant, &ring, pushed, settings);
@@ -391,12 +391,11 @@ impl Writer {
             let has = |reason: &&str| answers.iter().flat_map(|answer| &answer.rejected).any(|it| it.reason == *reason);
             match [POSTPONED, WAITS_FOR_ROOM].into_iter().find(has) {
                 None => return Ok(rejections(&answers, pushed.iter().map(|series| series.labels))),
-                Some(WAITS_FOR_ROOM) if self.clock.now() < until => self.clock.sleep(pause).await,
+                Some(WAITS_FOR_ROOM) if self.clock.now() < until => self.clock.sleep(backoff.next_pause()).await,
                 Some(why) => {
                     return Err(WriteError::Unavailable(format!("{why}; the samples of known series are stored")));
                 }
             }
-            pause = (pause * 3 / 2).min(ROOM_PAUSES.1);
         }
     }
 

@@ -11,7 +11,7 @@ use receiver::{GroupLabels, PushedFamily, PushedGroup};
 use record::WAITS_FOR_ROOM;
 use row_writer::{ComputedSeries, Sink};
 use shared_state::StateError;
-use stdx::Clock;
+use stdx::{Backoff, Clock};
 
 use crate::filtering::Filtering;
 use crate::store::{Known, id_of, site_of};
@@ -84,12 +84,12 @@ impl Reserving {
         site: Option<&str>,
         series: &[Labels],
     ) -> Result<(), StateError> {
-        let mut pause = ROOM_PAUSES.0;
+        let mut backoff = Backoff::without_jitter(ROOM_PAUSES.0, ROOM_PAUSES.1);
         loop {
             let target = ComputedSeries::new(self.ring.clone(), tenant.clone(), id).of_site(site);
             match target.reserve(&self.sink, self.clock.wall_ms(), series).await {
                 Ok(None) => return Ok(()),
-                Ok(Some((_, why))) if why == WAITS_FOR_ROOM => self.clock.sleep(pause).await,
+                Ok(Some((_, why))) if why == WAITS_FOR_ROOM => self.clock.sleep(backoff.next_pause()).await,
                 Ok(Some((count, why))) => {
                     return Err(StateError::Refused(format!(
                         "the push is not stored, because {count} series are refused: {why}"
@@ -97,7 +97,6 @@ impl Reserving {
                 }
                 Err(error) => return Err(StateError::Unavailable(format!("the series are not admitted: {error}"))),
             }
-            pause = (pause * 3 / 2).min(ROOM_PAUSES.1);
         }
     }
 }
