@@ -1,4 +1,4 @@
-# For docker-compose.yml and `make cluster`. The Helm chart has this alert in rules/kubernetes.yml.
+# For docker-compose.yml and `make cluster`. The Helm chart has this alert in rules/kubernetes/alert-monitoring.yml.
 groups:
   - name: watchdog
     rules:
@@ -7,5 +7,5 @@ groups:
         labels: {severity: none}
         annotations:
           summary: "This alert always fires. A receiver that stops getting it knows that no alert arrives."
-          runbook: docs/kubernetes-alerts.md#watchdog
-          runbook_url: "{{ $externalURL }}/docs/kubernetes-alerts.md#watchdog"
+          runbook: docs/kubernetes-runbooks/monitoring.md#watchdog
+          runbook_url: "{{ $externalURL }}/docs/kubernetes-runbooks/monitoring.md#watchdog"

@@ -33,30 +33,23 @@ mode: cluster
 
 # The cluster's name: the ring of its scrapers, and the label `cluster` of its series. Needed with mode: edge.
 clusterName: ""
-# Without a name, a new installation labels its alerts and remote writes with `cluster`: the UID of the namespace kube-system.
+# Without a name, the release labels its alerts and remote writes with `cluster`: the UID of the namespace kube-system.
 # Helm must be able to read that namespace, so `helm template` sets no label.
 defaultClusterLabel: true
 
 # eks: kubeScheduler and kubeControllerManager are scraped through the API server, where Amazon EKS has their metrics.
 platform: ""
-# Not needed, and accepted for earlier values files: the chart works with the pod addresses of IPv4 and of IPv6.
-ipFamily: IPv4
 
 crds:
   # Scrapers create the definitions of ServiceMonitor and the other kinds if they are missing. They never change or delete one.
   enabled: true
 
-# Set it to "0.5" for a new release under Argo CD or `helm template`, and keep it in upgrades. The release then has the defaults that
-# `helm install` gives it. Where Helm can see the cluster, it finds the version itself.
-installedWith: ""
-# Whether the first generation of this chart installed the release: see "Earlier releases" in the chart's README.
-# `helm upgrade` finds that out, Argo CD does not.
-earlierRelease: false
-
 upgradeJob:
-  # A Job before each upgrade and rollback enlarges volumes, replaces pending claims, copies the stand-in's blocks, and refuses too
-  # few ingesters.
+  # A Job before each upgrade and rollback enlarges volumes, replaces pending claims and copies the stand-in's blocks. It refuses an
+  # upgrade that would lose something: see the chart's README.
   enabled: true
+  # Claims and service accounts that the release may stop using, such as [pvc/ringwood-grafana, serviceaccount/ringwood].
+  leaveBehind: []
 
 # Settings for mode: edge.
 edge:
@@ -69,8 +62,7 @@ edge:
   # Size of the volume that keeps samples while the gateway is not reachable.
   bufferSize: 10Gi
   # Whether the site's external labels replace those of series, such as Ceph's `cluster`, which is then stored as `exported_cluster`.
-  # Default: true for a release that 0.5 or later installed.
-  enforceExternalLabels: null
+  enforceExternalLabels: true
   # For a second centre: the edge release in this namespace whose node-exporter and kube-state-metrics are scraped. This one then
   # brings only scrapers, and selects monitors and rules with that name in their label `release`.
   exportersOf: ""
@@ -184,13 +176,13 @@ ingester:
     # Above 80 % of it, new series are refused. A size below 1Gi is taken as nominal, and limits nothing.
     size: 20Gi
     storageClassName: ""
-  # In a new release, the default memory limit is three times the request, and at least 2Gi.
+  # The default memory limit is three times the request, and at least 2Gi.
   # Recent samples may take half of the limit. Beyond that, new series are refused.
   # Unless you change these, prometheus.prometheusSpec.resources replaces them.
   resources:
     requests: {cpu: 200m, memory: 768Mi}
-  # A pod that was removed by scaling down moves its data to the others before it stops. Default: in a new release or beside Karpenter,
-  # enough to copy a full volume twice, which is 22 minutes for 20Gi. Otherwise twelve hours. See docs/operate/kubernetes.md.
+  # A pod that was removed by scaling down moves its data to the others before it stops. Default: enough to copy a full volume
+  # twice, which is 22 minutes for 20Gi. See docs/operate/kubernetes.md.
   terminationGracePeriodSeconds: null
   # The replicas of a shard are spread over the values of this label of the nodes. A node without it is a zone of its own.
   # All roles learn their zone from it. Queriers and rulers read from replicas in their own zone.
@@ -309,7 +301,7 @@ metricsApi:
 
 # Compactors merge the blocks in the bucket. While there is none, ingesters do that.
 compactor:
-  # Default: 1. It is 0 if the bucket is a folder, and in an earlier release with tls.provider: secrets.
+  # Default: 1. It is 0 if the bucket is a folder.
   replicas: null
   # A compactor uses at most one core, about 400Mi of memory, and about 300Mi of an emptyDir.
   # The default memory limit follows the request, as for ingesters.
@@ -375,9 +367,8 @@ prometheus:
     annotations: {}
     # Further Services with the same pods, such as prometheus-operated, for clients that use these names.
     aliases: []
-    # Whether the Service has the labels by which Lens, Headlamp and KRR find a Prometheus. Default: true in a new release, and with
-    # the alias prometheus-operated.
-    discoveryLabels: null
+    # Whether the Service has the labels by which Lens, Headlamp and KRR find a Prometheus.
+    discoveryLabels: true
   ingress:
     enabled: false
     ingressClassName: ""
@@ -424,14 +415,9 @@ prometheus:
 # Alerts and recording rules for Kubernetes and for Ringwood itself. docs/kubernetes-rules.md has the further values.
 defaultRules:
   create: true
-  # The alerts about Kubernetes:
-  # - standard: those with the names of kube-prometheus-stack. The default of a new release.
-  # - legacy: the 15 of the previous chart. The default of a release that it installed.
-  # - both: the default where Helm can't see the cluster, as under Argo CD, unless installedWith is set.
-  alerts: ""
   # Alerts to leave out: {KubePodNotReady: true}.
   disabled: {}
-  # Whether `disabled`, `customRules` and switched-off components of an edge release apply to its site. Default: on in a new release.
+  # Whether `disabled`, `customRules` and switched-off components of an edge release apply to its site. Default: true.
   allowSiteChanges: null
   additionalRuleLabels: {}
 # Changes to default alerts: {KubePodNotReady: {for: 30m, severity: info}}.
@@ -442,6 +428,9 @@ additionalPrometheusRulesMap: {}
 alertmanager:
   enabled: true
   image: {registry: "", repository: prom/alertmanager, tag: v0.34.1, digest: "", pullPolicy: IfNotPresent}
+  # Accepts a StatefulSet whose name has more than 52 characters, although Kubernetes may refuse its pods. It is for a release that
+  # already has such a name.
+  allowLongName: false
   # The configuration file. Without a receiver, no notification is sent. The alert Watchdog, which always fires, is
   # sent only if a route below the top one matches it.
   config:
@@ -460,7 +449,8 @@ alertmanager:
   templateFiles: {}
   # AlertmanagerConfig objects: see docs/operate/alertmanager-configs.md.
   configObjects:
-    # Default: on in a new release, and if alertmanagerSpec has values for such objects.
+    # Default: on if alertmanagerSpec has values for such objects, and otherwise unless scraper.readSecrets or
+    # alertmanager.serviceAccount.create is false.
     enabled: null
     # The clusters whose alerts the objects of a namespace get, such as {ops: ".*"}. The key "*" is for all others. Default: this cluster.
     clusters: {}

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::accepted::check;
+use crate::default_rules::loaded;
 use crate::release::{Release, items, parse, with};
 
 fn config(release: &Release) -> Value {
@@ -11,7 +12,10 @@ fn config(release: &Release) -> Value {
 
 #[test]
 fn alertmanager_gets_its_secrets() {
-    let values = "alertmanager: {alertmanagerSpec: {secrets: [chat], configMaps: [texts], configSecret: routing, useExistingSecret: true}}";
+    let values = "
+alertmanager:
+  configObjects: {enabled: false}
+  alertmanagerSpec: {secrets: [chat], configMaps: [texts], configSecret: routing, useExistingSecret: true}";
     let Some(release) = Release::new(values) else { return };
     let volume = |path| release.volume_at("-alertmanager", path);
     assert_eq!(volume("/etc/alertmanager/secrets/chat")["secret"]["secretName"], "chat");
@@ -23,11 +27,10 @@ fn alertmanager_gets_its_secrets() {
 #[test]
 fn a_configuration_inherits_templates_inhibit_rules_and_the_null_receiver() {
     let values = "
-defaultRules: {alerts: legacy}
 alertmanager:
   templateFiles: {chat.tmpl: '{{ define \"title\" }}a{{ end }}'}
   config:
-    route: {routes: [{receiver: chat, matchers: [alertname=KubePodCrashLooping]}]}
+    route: {routes: [{receiver: chat, matchers: [alertname=PodCrashLooping]}]}
     receivers: [{name: chat, webhook_configs: [{url: 'http://chat'}]}]";
     let Some(release) = Release::new(values) else { return };
     let config = config(&release);
@@ -35,7 +38,7 @@ alertmanager:
     assert_eq!(config["inhibit_rules"][0]["source_matchers"], json!(["severity=\"critical\""]));
     with(&config["receivers"], "name", "null");
     assert!(release.secret_file("-alertmanager", "chat.tmpl").contains("{{ define"));
-    assert!(release.notes.contains("routes name KubePodCrashLooping") && !release.notes.contains("no notification"));
+    assert!(release.notes.contains("routes name PodCrashLooping") && !release.notes.contains("no notification"));
 }
 
 #[test]
@@ -83,10 +86,10 @@ prometheus:
 #[test]
 fn rule_files_of_one_name_are_all_kept() {
     let values = "
-additionalPrometheusRulesMap: {kubernetes: {groups: [{name: a, rules: [{alert: OfMap, expr: up}]}]}}
-additionalPrometheusRules: [{name: kubernetes, groups: [{name: a, rules: [{alert: OfList, expr: up}]}]}]";
+additionalPrometheusRulesMap: {ringwood: {groups: [{name: a, rules: [{alert: OfMap, expr: up}]}]}}
+additionalPrometheusRules: [{name: ringwood, groups: [{name: a, rules: [{alert: OfList, expr: up}]}]}]";
     let Some(release) = Release::new(values) else { return };
-    for (file, alert) in [("kubernetes", "OfMap"), ("kubernetes-2", "OfList"), ("kubernetes-3", "PodCrashLooping")] {
+    for (file, alert) in [("ringwood", "OfMap"), ("ringwood-2", "OfList"), ("ringwood-3", "RingwoodDown")] {
         assert!(release.file(&format!("rules-{file}.yml")).contains(alert), "{file}");
     }
 }
@@ -96,11 +99,10 @@ fn settings_for_groups_of_default_rules_reach_their_alerts() {
     let values =
         "defaultRules: {rules: {kubernetesStorage: false}, additionalRuleGroupLabels: {kubernetesApps: {team: apps}}}";
     let Some(release) = Release::new(values) else { return };
-    let file = parse(&release.file("rules-kubernetes.yml"));
-    let rules = &with(&file["groups"], "name", "kubernetes-alerts")["rules"];
-    assert_eq!(with(rules, "alert", "PodNotReady")["labels"], json!({"severity": "warning", "team": "apps"}));
-    assert!(with(rules, "alert", "NodeNotReady")["labels"]["team"].is_null());
-    assert!(items(rules).all(|rule| rule["alert"] != "VolumeFilling"));
+    let rules = &loaded(&release);
+    assert_eq!(with(rules, "alert", "KubePodNotReady")["labels"], json!({"severity": "warning", "team": "apps"}));
+    assert!(with(rules, "alert", "KubeNodeNotReady")["labels"]["team"].is_null());
+    assert!(items(rules).all(|rule| rule["alert"] != "KubePersistentVolumeFillingUp"));
 }
 
 #[test]
@@ -127,8 +129,10 @@ alertmanager:
     assert_eq!(parse(flag("--settings=")), expected);
     assert!(items(&release.container("-alertmanager")["volumeMounts"]).all(|mount| mount["name"] != "kube-api-access"));
 
-    // Without the cluster, the release may be an existing one.
-    assert!(Release::new("").unwrap().pod("-alertmanager")["initContainers"].is_null());
+    // Without such values, the sidecar runs unless the release may not read Secrets.
+    for (values, runs) in [("", true), ("scraper: {readSecrets: false}", false)] {
+        assert_eq!(Release::new(values).unwrap().pod("-alertmanager")["initContainers"].is_array(), runs, "{values}");
+    }
 }
 
 const FOR_ONE_CLUSTER: &str = r#"{

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::release::{Release, UPGRADE, items, parse, with};
+use crate::release::{Release, items, parse, with};
 
 fn replicas(release: &Release) -> &Value {
     &release.object("Deployment", "-compactor")["spec"]["replicas"]
@@ -84,33 +84,13 @@ fn compactors_are_scaled_or_left_out() {
 
 #[test]
 fn a_compactor_that_could_not_work_runs_only_on_request() {
-    for (values, lacking) in [
-        ("tls: {provider: secrets}", "the Secret r-ringwood-tls-compactor"),
-        ("objectStorage: {url: 'file:///shared'}", "the folder file:///shared"),
-    ] {
-        let Some(release) = Release::with(values, UPGRADE) else { return };
-        assert_eq!(*replicas(&release), 0);
-        assert!(release.notes.contains(lacking), "{}", release.notes);
+    let (values, lacking) = ("objectStorage: {url: 'file:///shared'}", "the folder file:///shared");
+    let Some(release) = Release::new(values) else { return };
+    assert_eq!(*replicas(&release), 0);
+    assert!(release.notes.contains(lacking), "{}", release.notes);
 
-        let asked = Release::with(&format!("{values}\ncompactor: {{replicas: 1}}"), UPGRADE).unwrap();
-        assert_eq!(*replicas(&asked), 1);
-        assert!(!asked.notes.contains(lacking), "{}", asked.notes);
-    }
+    let asked = Release::new(&format!("{values}\ncompactor: {{replicas: 1}}")).unwrap();
+    assert_eq!(*replicas(&asked), 1);
+    assert!(!asked.notes.contains(lacking), "{}", asked.notes);
     assert_eq!(*replicas(&Release::new("tls: {provider: secrets}").unwrap()), 1);
-}
-
-/// Null removes the defaults of values.yaml, which an upgrade with `--reuse-values` lacks too.
-#[test]
-fn reused_values_without_compactors_get_the_defaults() {
-    let Some(plain) = Release::with("", UPGRADE) else { return };
-    let reused = Release::with("compactor: null", UPGRADE).unwrap();
-    assert_eq!(*replicas(&reused), 1);
-    for kind in ["Deployment", "PodDisruptionBudget"] {
-        assert_eq!(reused.object(kind, "-compactor"), plain.object(kind, "-compactor"));
-    }
-    let autoscaler = |values| Release::new(values).unwrap().object("HorizontalPodAutoscaler", "-compactor").clone();
-    let bare = "
-compactor:
-  autoscaling: {enabled: true, minReplicas: null, maxReplicas: null, targetCPUUtilizationPercentage: null}";
-    assert_eq!(autoscaler(bare), autoscaler("compactor: {autoscaling: {enabled: true}}"));
 }

@@ -9,7 +9,7 @@ use promql::ast::Cardinality;
 use promql::{BinaryOp, Expr, ParseOptions};
 use serde_json::{Value, json};
 
-use crate::release::{NEW, Release, UPGRADE, chart, items, parse, with};
+use crate::release::{Release, chart, items, parse, with};
 
 pub(crate) fn read(path: &Path) -> Value {
     parse(&fs::read_to_string(path).unwrap())
@@ -23,10 +23,6 @@ pub(crate) fn standard_rules() -> Vec<Value> {
     let files = fs::read_dir(chart().join("rules/kubernetes")).unwrap();
     let paths: BTreeSet<_> = files.map(|file| file.unwrap().path()).collect();
     paths.iter().flat_map(|path| rules_of(&read(path))).collect()
-}
-
-pub(crate) fn legacy_rules() -> Vec<Value> {
-    rules_of(&read(&chart().join("rules/kubernetes.yml")))
 }
 
 pub(crate) fn name(rule: &Value) -> &str {
@@ -82,7 +78,7 @@ fn is_divisible(rule: &Value) -> bool {
 #[test]
 fn rules_that_mix_clusters_are_alone_in_their_groups() {
     let files = fs::read_dir(chart().join("rules/kubernetes")).unwrap().map(|file| file.unwrap().path());
-    for file in files.chain([chart().join("rules/kubernetes.yml")]).map(|path| read(&path)) {
+    for file in files.map(|path| read(&path)) {
         for group in items(&file["groups"]).filter(|group| !items(&group["rules"]).all(is_divisible)) {
             let names: Vec<_> = items(&group["rules"]).map(name).collect();
             assert!(names == ["Watchdog"] || names == ["KubeClusterSilent"], "{}: {names:?}", group["name"]);
@@ -98,17 +94,16 @@ fn each_recorded_series_keeps_or_gets_the_labels_of_its_site() {
         syntax: ParseOptions::default(),
         names: model::NameScheme::Utf8,
     };
-    for set in [standard_rules(), legacy_rules()] {
-        let records: Vec<_> = set.iter().filter(|rule| rule["record"].is_string()).collect();
-        let text = json!({"groups": [{"name": "all", "rules": records}]}).to_string();
-        let file = rules::read_file(&text, &rules::FileOptions::default()).unwrap();
-        let mut all = rules::Group::new("", &file.groups[0], &defaults).unwrap().rules;
-        all.iter_mut().for_each(|rule| rule.gets_site_labels = true);
-        let labeled = rules::SiteLabeled::new(&all, "cluster");
-        let has_it = |rule: &&rules::Rule| labeled.gets(&rule.name, "environment") || keeps(&rule.expr, &labeled);
-        let lacking: Vec<_> = all.iter().filter(|rule| !has_it(rule)).map(|rule| &rule.name).collect();
-        assert!(lacking.is_empty(), "{lacking:?}");
-    }
+    let set = standard_rules();
+    let records: Vec<_> = set.iter().filter(|rule| rule["record"].is_string()).collect();
+    let text = json!({"groups": [{"name": "all", "rules": records}]}).to_string();
+    let file = rules::read_file(&text, &rules::FileOptions::default()).unwrap();
+    let mut all = rules::Group::new("", &file.groups[0], &defaults).unwrap().rules;
+    all.iter_mut().for_each(|rule| rule.gets_site_labels = true);
+    let labeled = rules::SiteLabeled::new(&all, "cluster");
+    let has_it = |rule: &&rules::Rule| labeled.gets(&rule.name, "environment") || keeps(&rule.expr, &labeled);
+    let lacking: Vec<_> = all.iter().filter(|rule| !has_it(rule)).map(|rule| &rule.name).collect();
+    assert!(lacking.is_empty(), "{lacking:?}");
 }
 
 /// Whether the results have the label `environment` of the scraped series.
@@ -147,17 +142,21 @@ fn names_severities_and_durations_are_those_of_kube_prometheus_stack() {
 }
 
 #[test]
-fn a_value_chooses_the_alerts() {
-    for (set, standard, legacy) in [("standard", 1, 0), ("legacy", 0, 1), ("''", 1, 1)] {
-        let Some(release) = Release::new(&format!("defaultRules: {{alerts: {set}}}")) else { return };
-        let rules = loaded(&release);
-        let counts = ["KubePodNotReady", "PodNotReady", "Watchdog", "count:up0"].map(|name| count(&rules, name));
-        assert_eq!(counts, [standard, legacy, 1, 1], "{set}");
-        assert_eq!(release.notes.contains("some failures give two alerts"), set == "''");
-        assert_eq!(release.volume_at("", "/etc/ringwood-rules")["configMap"]["name"], "r-ringwood-rules");
-        if set == "legacy" {
-            assert_eq!(parse(&release.file("rules-kubernetes.yml")), read(&chart().join("rules/kubernetes.yml")));
-        }
+fn each_default_rule_is_loaded_once() {
+    let Some(release) = Release::new("") else { return };
+    let rules = loaded(&release);
+    for name in ["KubePodNotReady", "InfoInhibitor", "RingwoodRemoteWriteFailing", "Watchdog", "count:up0"] {
+        assert_eq!(count(&rules, name), 1, "{name}");
+    }
+    assert_eq!(release.volume_at("", "/etc/ringwood-rules")["configMap"]["name"], "r-ringwood-rules");
+}
+
+#[test]
+fn each_removed_alert_is_gone_and_its_successors_exist() {
+    let rules = Value::from(standard_rules());
+    for (removed, successors) in read(&chart().join("known/removed-alerts.yaml")).as_object().unwrap() {
+        assert_eq!(count(&rules, removed), 0, "{removed}");
+        assert!(items(successors).all(|name| count(&rules, name.as_str().unwrap()) > 0), "{removed}");
     }
 }
 
@@ -166,7 +165,7 @@ fn each_group_can_be_switched_off() {
     let upstream = read(&chart().join("known/kube-prometheus-stack.yaml"));
     let keys = upstream["defaultRules"]["rules"].as_object().unwrap().keys();
     let off: Value = keys.map(|key| (key, false)).collect();
-    let values = json!({"defaultRules": {"alerts": "standard", "rules": off}});
+    let values = json!({"defaultRules": {"rules": off}});
     let Some(release) = Release::new(&values.to_string()) else { return };
     assert!(items(&loaded(&release)).all(|rule| rule["alert"].is_null()));
     let files = release.object("ConfigMap", "-rules")["data"].as_object().unwrap();
@@ -177,10 +176,9 @@ fn each_group_can_be_switched_off() {
 fn values_change_the_rules() {
     let values = r#"
 kubeApiServer: {enabled: false}
-customRules: {PodNotReady: {for: 47m, severity: ticket}}
+customRules: {KubePodNotReady: {for: 47m, severity: ticket}}
 defaultRules:
-  alerts: standard
-  disabled: {JobFailed: true, etcdNoLeader: true, NodeClockWrong: true, NodeClockSkewDetected: false}
+  disabled: {KubeJobFailed: true, etcdNoLeader: true, NodeClockSkewDetected: false}
   labels: {owner: ops}
   keepFiringFor: 3m
   runbookUrl: https://example.org/books
@@ -231,14 +229,6 @@ additionalPrometheusRulesMap:
 }
 
 #[test]
-fn info_alerts_are_not_muted_until_a_value_chooses() {
-    for (set, expected) in [("''", 0), ("both", 1)] {
-        let Some(release) = Release::new(&format!("defaultRules: {{alerts: {set}}}")) else { return };
-        assert_eq!(count(&loaded(&release), "InfoInhibitor"), expected, "{set}");
-    }
-}
-
-#[test]
 fn labels_of_targets_do_not_change_the_joins() {
     let Some(plain) = Release::new("defaultRules: {additionalAggregationLabels: []}") else { return };
     let changed = Release::new("defaultRules: {additionalAggregationLabels: [node, namespace]}").unwrap();
@@ -266,7 +256,7 @@ fn assert_results(rules: &[&Value], series: &[(&str, &str)], results: &[(&str, &
 
 #[test]
 fn a_part_that_is_switched_off_is_forgotten_only_in_the_own_cluster() {
-    let Some(release) = Release::with("{clusterName: hub.1, kubeProxy: {enabled: false}}", NEW) else { return };
+    let Some(release) = Release::new("{clusterName: hub.1, kubeProxy: {enabled: false}}") else { return };
     let rules = loaded(&release);
     let record = with(&rules, "record", "cluster_job:up:last_success_timestamp_seconds");
     let series = [
@@ -291,7 +281,7 @@ fn kube_state_metrics_reports_scheduling_gates() {
 
 #[test]
 fn each_alert_names_its_cluster() {
-    for rule in [standard_rules(), legacy_rules()].concat().iter().filter(|rule| rule["alert"].is_string()) {
+    for rule in standard_rules().iter().filter(|rule| rule["alert"].is_string()) {
         let text = rule["annotations"].get("description").unwrap_or(&rule["annotations"]["summary"]).as_str().unwrap();
         let names_it = match name(rule) {
             "Watchdog" => true,
@@ -308,7 +298,7 @@ fn a_rule_label_renames_only_the_own_cluster() {
     let values = |more: &str| {
         let labels =
             "additionalRuleLabels: {cluster: old}, additionalRuleGroupLabels: {kubePrometheusGeneral: {cluster: old}}";
-        format!("{{defaultRules: {{alerts: both, {labels}}}, {more}}}")
+        format!("{{defaultRules: {{{labels}}}, {more}}}")
     };
     let Some(single) = Release::new(&values("clusterName: hub")) else { return };
     assert_eq!(with(&loaded(&single), "alert", "TargetDown")["labels"]["cluster"], "old");
@@ -333,42 +323,34 @@ fn a_rule_label_renames_only_the_own_cluster() {
 const EDGE: &str = "mode: edge, clusterName: east, edge: {gateway: 'centre:9095'}";
 
 #[test]
-fn an_edge_passes_on_its_changes_under_the_names_of_both_sets() {
+fn an_edge_passes_on_its_changes() {
     let Some(plain) = Release::new(&format!("{{{EDGE}}}")) else { return };
     assert!(!plain.container("-scraper")["env"].to_string().contains("ALERT_CHANGES"));
-    let values = "kubeProxy: {enabled: false}, kubeScheduler: {enabled: false}, customRules: {PodNotReady: {for: 47m, severity: ticket}}, \
-                  defaultRules: {disabled: {JobFailed: true, KubeSchedulerDown: false, KubeClusterSilent: true, Unknown: true}}";
+    let values = "kubeProxy: {enabled: false}, kubeScheduler: {enabled: false}, customRules: {KubePodNotReady: {for: 47m, severity: ticket}}, \
+                  defaultRules: {disabled: {KubeJobFailed: true, KubeSchedulerDown: false, KubeClusterSilent: true, Unknown: true}}";
     let edge = Release::new(&format!("{{{EDGE}, {values}}}")).unwrap();
     let (off, slow) = (json!({"disabled": true}), json!({"for": "47m", "severity": "ticket"}));
     let expected = json!({
-        "JobFailed": off, "KubeJobFailed": off, "KubeProxyDown": off, "KubeClusterSilent": off, "Unknown": off,
-        "PodNotReady": slow, "KubePodNotReady": slow,
+        "KubeJobFailed": off, "KubeProxyDown": off, "KubeClusterSilent": off, "Unknown": off,
+        "KubePodNotReady": slow,
     });
     assert_eq!(parse(edge.variable("-scraper", "RINGWOOD_RULES_ALERT_CHANGES").as_str().unwrap()), expected);
     let is_reported =
-        ["JobFailed", "PodNotReady", "KubeClusterSilent", "Unknown"].map(|name| edge.notes.contains(name));
+        ["KubeJobFailed", "KubePodNotReady", "KubeClusterSilent", "Unknown"].map(|name| edge.notes.contains(name));
     assert_eq!(is_reported, [false, false, true, true], "{}", edge.notes);
 }
 
 #[test]
-fn only_a_new_release_lets_sites_change_alerts_and_only_the_default_ones() {
+fn sites_may_change_only_the_default_alerts() {
     let name = "RINGWOOD_RULES_SITES_MAY_CHANGE";
-    for (value, arguments, is_allowed) in
-        [("null", NEW, true), ("false", NEW, false), ("null", UPGRADE, false), ("true", UPGRADE, true)]
-    {
-        let Some(release) = Release::with(&format!("defaultRules: {{allowSiteChanges: {value}}}"), arguments) else {
-            return;
-        };
+    for (value, is_allowed) in [("null", true), ("false", false), ("true", true)] {
+        let Some(release) = Release::new(&format!("defaultRules: {{allowSiteChanges: {value}}}")) else { return };
         let variables = release.container("")["env"].to_string();
-        assert_eq!(
-            (variables.contains(name), variables.contains("FOR_ALL_TENANTS")),
-            (is_allowed, false),
-            "{value} {arguments:?}"
-        );
+        assert_eq!((variables.contains(name), variables.contains("FOR_ALL_TENANTS")), (is_allowed, false), "{value}");
     }
     let values =
         "{querier: {tenantRules: {defaultRules: true}}, additionalPrometheusRulesMap: {ringwood: {groups: []}}}";
-    let release = Release::with(values, NEW).unwrap();
+    let release = Release::new(values).unwrap();
     for name in [name, "RINGWOOD_RULES_FOR_ALL_TENANTS", "RINGWOOD_RULES_WITH_SITE_LABELS"] {
         assert_eq!(release.variable("", name), r"/etc/ringwood-rules/.*|/etc/ringwood/rules-ringwood-2\.yml");
     }

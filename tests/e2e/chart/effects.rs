@@ -1,6 +1,6 @@
 //! A value is applied, refused, or listed as without effect.
 
-use crate::release::{Release, UPGRADE};
+use crate::release::Release;
 
 /// The part of the notes below a heading.
 fn section<'a>(release: &'a Release, heading: &str) -> &'a str {
@@ -16,7 +16,7 @@ fn paths(section: &str) -> Vec<&str> {
 fn values_without_effect_are_listed_at_any_depth() {
     let values = "
 additionalPrometheusRulesMap: {mine: {groups: [], additionalLabels: {team: a}}}
-defaultRules: {disabled: {PrometheusBadConfig: true, JobFailed: true}}
+defaultRules: {disabled: {PrometheusBadConfig: true, KubeJobFailed: true}}
 grafana: {persistence: {enabled: true, inMemory: {enabled: true}}}
 ingester: {resources: {limits: {memory: 2Gi}}, persistentVolume: {annotations: {backup: daily}}}
 kube-state-metrics: {collectors: [pods, verticalpodautoscalers]}
@@ -73,7 +73,7 @@ fn all_defaults_of_the_chart_are_applied() {
 }
 
 #[test]
-fn a_new_release_is_refused_what_an_earlier_one_is_warned_of() {
+fn values_whose_loss_would_do_harm_are_refused() {
     let values = "
 alertmanager:
   configObjects: {enabled: false}
@@ -85,7 +85,6 @@ prometheus:
   prometheusSpec:
     additionalAlertManagerConfigsSecret: {name: others, key: all}
     containers: [{name: oauth2-proxy}]
-    tolerations: [{key: monitoring, operator: Exists}]
 windowsMonitoring: {enabled: true}";
     let refused = [
         "alertmanager.alertmanagerSpec.alertmanagerConfiguration",
@@ -100,12 +99,6 @@ windowsMonitoring: {enabled: true}";
     let Some(rendered) = Release::render(values, &[], "0.1.0") else { return };
     let error = rendered.err().unwrap();
     assert!(refused.iter().all(|path| error.contains(&format!("{path} is not supported"))), "{error}");
-
-    let upgraded = Release::with(values, UPGRADE).unwrap();
-    assert_eq!(paths(section(&upgraded, "a new release would be refused")), refused);
-    assert!(paths(section(&upgraded, "newly take effect")).contains(&"prometheus.prometheusSpec.tolerations"));
-    let with_argo = Release::with(values, &["--set", "earlierRelease=true"]).unwrap();
-    assert_eq!(with_argo.manifest, upgraded.manifest);
 }
 
 #[test]
@@ -149,9 +142,7 @@ fn mistakes_in_values_are_named() {
         ("prometheus.prometheusSpec.thanos.objectStorageConfig.name=a", "Set objectStorage.url"),
         ("ingester.resources.limits.memory=4GB", "4GB is not a size"),
         ("scraper.buffer.size=1Mi", "needs at least 64Mi"),
-        ("installedWith=0.3", "installedWith: 0.3 is not known"),
-        ("installedWith=0.4,earlierRelease=true", "set only one"),
-        ("installedWith=0.4,fullnameOverride=platform-observability-prod-eu4-ringwood", "more than 52 characters"),
+        ("fullnameOverride=platform-observability-prod-eu4-ringwood", "more than 52 characters"),
         ("prometheus.service.discoveryLabels=yes", "discoveryLabels"),
         ("prometheus.prometheusSpec.scrapeClasses=a", "scrapeClasses: must be a list"),
         (

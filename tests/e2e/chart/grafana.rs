@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::release::{Release, UPGRADE, items, parse, with};
+use crate::release::{Release, items, parse, with};
 
 fn data_sources(release: &Release) -> Value {
     parse(release.secret_file("-grafana", "provisioning_datasources_ringwood-chart.yaml"))["datasources"].clone()
@@ -14,17 +14,10 @@ fn shared_data_source(release: &Release) -> Value {
 }
 
 #[test]
-fn grafana_is_installed_unless_it_is_disabled_or_an_earlier_release_has_no_values_for_it() {
-    let off = "grafana: {enabled: false, ingress: {enabled: true}}";
-    for (values, arguments, expected) in [
-        ("", &[][..], true),
-        (off, &[][..], false),
-        ("", UPGRADE, false),
-        ("grafana: {adminPassword: a}", UPGRADE, true),
-        (off, UPGRADE, true),
-    ] {
-        let Some(release) = Release::with(values, arguments) else { return };
-        assert_eq!(release.find("Deployment", "-grafana").is_some(), expected, "{values} {arguments:?}");
+fn grafana_is_installed_unless_it_is_disabled() {
+    for (values, expected) in [("", true), ("grafana: {enabled: false, ingress: {enabled: true}}", false)] {
+        let Some(release) = Release::new(values) else { return };
+        assert_eq!(release.find("Deployment", "-grafana").is_some(), expected, "{values}");
     }
 }
 
@@ -55,7 +48,8 @@ grafana:
 #[test]
 fn the_notes_say_that_labelled_data_sources_are_not_loaded() {
     for (values, expected) in [
-        ("", true),
+        ("", false),
+        ("grafana: {forceDeployDatasources: true}", true),
         ("grafana: {sidecar: {datasources: {enabled: false}}}", false),
         ("grafana: {enabled: false}", false),
     ] {
@@ -73,17 +67,17 @@ fn the_data_source_for_other_grafanas_does_not_collide() {
 }
 
 #[test]
-fn an_earlier_release_keeps_its_data_source_and_its_claim() {
-    let values = "grafana: {enabled: true, persistence: {enabled: true, existingClaim: other}, sidecar: {datasources: {uid: new}}}";
-    let Some(release) = Release::with(values, UPGRADE) else { return };
-    assert_eq!(shared_data_source(&release)["uid"], "prometheus");
-    assert_eq!(with(&data_sources(&release), "name", "Ringwood")["uid"], "prometheus");
-    release.object("PersistentVolumeClaim", "-grafana");
-    assert_eq!(
-        release.volume_at("-grafana", "/var/lib/grafana")["persistentVolumeClaim"]["claimName"],
-        "r-ringwood-grafana"
-    );
-    assert!(release.notes.contains("grafana.persistence.existingClaim: Grafana keeps the claim"));
+fn values_give_both_data_sources_a_name_and_a_uid() {
+    let values = "
+grafana: {forceDeployDatasources: true, sidecar: {datasources: {name: Ringwood, uid: prometheus, isDefaultDatasource: true}}}";
+    let Some(release) = Release::new(values) else { return };
+    for source in [&shared_data_source(&release), with(&data_sources(&release), "name", "Ringwood")] {
+        assert_eq!(
+            json!([source["name"], source["uid"], source["isDefault"]]),
+            json!(["Ringwood", "prometheus", true])
+        );
+    }
+    assert!(release.pod("-grafana")["initContainers"].is_null(), "a sidecar would load that data source again");
 }
 
 #[test]
@@ -108,7 +102,4 @@ fn a_sidecar_loads_labelled_data_sources() {
     );
     assert_eq!(release.object("Role", "-grafana")["rules"][0]["resources"][0], "secrets");
     assert!(!release.notes.contains("no effect"), "{}", release.notes);
-
-    // An earlier release has a labelled ConfigMap with its default data source.
-    assert!(Release::with(values, UPGRADE).unwrap().pod("-grafana")["initContainers"].is_null());
 }

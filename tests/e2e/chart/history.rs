@@ -52,10 +52,7 @@ fn only_the_values_of_the_import_start_another_one() {
     let recorded = object["metadata"]["annotations"]["ringwood/spec"].as_str().unwrap();
     assert_eq!(serde_json::from_str::<Value>(recorded).unwrap(), object["spec"]);
 
-    // Null removes the defaults of values.yaml, which an upgrade with `--reuse-values` lacks too.
-    let reused =
-        ["--set", "import.attempt=null,import.resources=null,import.thanos=null,import.prometheus.subPath=null"];
-    let later = Release::render(CLAIM, &reused, "0.9.0").unwrap().unwrap();
+    let later = Release::render(CLAIM, &[], "0.9.0").unwrap().unwrap();
     assert_eq!(later.object("Job", JOB)["spec"], object["spec"]);
     assert_eq!(job(&Release::with(CLAIM, &["--is-upgrade", "--set", "image.tag=2,ingester.replicas=1"]).unwrap()), JOB);
 

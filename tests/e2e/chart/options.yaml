@@ -1,14 +1,13 @@
 # Values that the chart has to convert.
 platform: eks
-ipFamily: IPv6
 kubeScheduler: {enabled: true}
 global: {imageRegistry: mirror.example.org, imagePullSecrets: [mirror]}
 ingester: {resources: {limits: {memory: 1.5Gi}}}
 scraper: {autoscaling: {enabled: true, targetSamplesPerSecond: 2000000}}
 gateway: {enabled: true, rings: [east], autoscaling: {enabled: true}}
 grafana: {enabled: true, admin: {existingSecret: grafana}}
-defaultRules: {disabled: {JobFailed: true, KubeJobFailed: true}}
-customRules: {PodNotReady: {for: 47m, severity: ticket}}
+defaultRules: {disabled: {KubeJobFailed: true}}
+customRules: {KubePodNotReady: {for: 47m, severity: ticket}}
 prometheus:
   prometheusSpec:
     secrets: [etcd]

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::release::{Release, UPGRADE, items, with};
+use crate::release::{Release, items, with};
 
 #[test]
 fn the_values_for_the_pod_of_prometheus_reach_those_of_ringwood() {
@@ -121,11 +121,6 @@ grafana:
     assert_eq!(spec("HTTPRoute", "")["rules"][0]["backendRefs"][0]["name"], "r-ringwood");
     assert_eq!(spec("HTTPRoute", "-grafana")["rules"][0]["backendRefs"][0]["port"], 3000);
     assert_eq!(spec("HTTPRoute", "-alertmanager-plain")["rules"][0]["filters"][0]["type"], "RequestRedirect");
-
-    // The address of a Service can't change.
-    let upgraded = Release::with(values, UPGRADE).unwrap();
-    assert!(upgraded.object("Service", "")["spec"]["clusterIP"].is_null());
-    assert!(upgraded.notes.contains("prometheus.service.clusterIP: this release keeps"));
 }
 
 #[test]

@@ -12,10 +12,8 @@ use yaml::{Content, Node};
 
 /// `helm template` does not print the notes, so a copy of the chart has them as an object.
 const NOTES: &str = r#"{kind: Notes, text: {{ include (print .Template.BasePath "/NOTES.txt") . | quote }}}"#;
-/// Helm can't look at a cluster here, so the chart takes an upgrade for that of an earlier release.
+/// The arguments with which Helm renders an upgrade.
 pub(crate) const UPGRADE: &[&str] = &["--is-upgrade"];
-/// The release has the defaults of a new one.
-pub(crate) const NEW: &[&str] = &["--set", "installedWith=0.5"];
 
 pub(crate) fn chart() -> PathBuf {
     testkit::workspace_root().join("deploy/helm/ringwood")

@@ -7,7 +7,6 @@
 //! - `labels`, which all series and results have unless they set their own.
 //! - `alert`, or `any` for all but Watchdog, and `fires`: exactly the alerts that fire after `minutes`, in the failing cluster.
 //! - or `records`: exactly the recorded series of these names, in the notation of `series`. `_` is no series.
-//! - `legacy: true`, if it is about the rules in `rules/kubernetes.yml`.
 //! - `sums_scrapes: true`, if its records are totals in which a target counts once for each job that scrapes it.
 //! - `scrapes_succeed: true`, if a failed scrape changes its result.
 //!
@@ -20,7 +19,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::default_rules::{legacy_rules, name, read, rules_of, standard_rules};
+use crate::default_rules::{name, read, rules_of, standard_rules};
 use crate::release::{chart, items};
 
 type Labels<'a> = BTreeMap<&'a str, &'a str>;
@@ -139,10 +138,7 @@ fn input(scene: &Value, trouble: Trouble<'_>) -> Vec<Value> {
             labels.insert("copy", "yes");
             push(&labels, &samples);
         }
-        if labels.get("job") == Some(&"kube-state-metrics")
-            && !labels.contains_key("instance")
-            && scene["legacy"] != true
-        {
+        if labels.get("job") == Some(&"kube-state-metrics") && !labels.contains_key("instance") {
             labels.insert("instance", "second");
             push(&labels, &samples);
         }
@@ -193,13 +189,11 @@ fn needed<'a>(scene: &Value, rules: &'a [Value]) -> Vec<&'a Value> {
 fn run_scenes(program: PathBuf, arguments: &[&str], troubles: fn(&Value) -> Vec<Trouble<'_>>) {
     let folder = tempfile::tempdir().unwrap();
     let rules = [standard_rules(), rules_of(&read(&chart().join("rules/ringwood.yml")))].concat();
-    let legacy = legacy_rules();
     let mut command = Command::new(program);
     command.args(arguments).current_dir(&folder);
     for (index, scene) in scenes().iter().enumerate() {
         let rule_file = format!("rules-{index}.yml");
-        let rules = if scene["legacy"] == true { &legacy } else { &rules };
-        let groups = json!({"groups": [{"name": "all", "rules": needed(scene, rules)}]});
+        let groups = json!({"groups": [{"name": "all", "rules": needed(scene, &rules)}]});
         fs::write(folder.path().join(&rule_file), groups.to_string()).unwrap();
         let step = scene["step"].as_u64().unwrap_or(1);
         let (interval, time) = (format!("{step}m"), format!("{}m", step * scene["minutes"].as_u64().unwrap()));
@@ -240,7 +234,7 @@ fn each_alert_fires_in_a_scene_with_each_severity() {
     for scene in scenes() {
         fired.extend(items(&scene["fires"]).map(|alert| format!("{} {}", scene["alert"], alert["severity"])));
     }
-    for rule in [standard_rules(), legacy_rules()].concat().iter().filter(|rule| rule["alert"].is_string()) {
+    for rule in standard_rules().iter().filter(|rule| rule["alert"].is_string()) {
         let alert = format!("{} {}", rule["alert"], rule["labels"]["severity"]);
         assert!(fired.contains(&alert), "{alert}");
     }
@@ -249,11 +243,9 @@ fn each_alert_fires_in_a_scene_with_each_severity() {
 #[test]
 fn each_recorded_series_has_a_value_in_a_scene() {
     let scenes = scenes();
-    for (rules, is_legacy) in [(standard_rules(), false), (legacy_rules(), true)] {
-        let scenes = scenes.iter().filter(|scene| (scene["legacy"] == true) == is_legacy);
-        let records = scenes.flat_map(|scene| series(scene, "records"));
-        let tested: BTreeSet<_> = records.map(|(labels, _)| labels["__name__"]).collect();
-        let missing = rules.iter().filter_map(|rule| rule["record"].as_str()).filter(|name| !tested.contains(name));
-        assert_eq!(missing.collect::<BTreeSet<_>>(), BTreeSet::new(), "legacy: {is_legacy}");
-    }
+    let records = scenes.iter().flat_map(|scene| series(scene, "records"));
+    let tested: BTreeSet<_> = records.map(|(labels, _)| labels["__name__"]).collect();
+    let rules = standard_rules();
+    let missing = rules.iter().filter_map(|rule| rule["record"].as_str()).filter(|name| !tested.contains(name));
+    assert_eq!(missing.collect::<BTreeSet<_>>(), BTreeSet::new());
 }

@@ -60,9 +60,9 @@ kubeEtcd:
   service: {port: 2379, targetPort: 2379}
   serviceMonitor: {scheme: https, certFile: /etc/prometheus/secrets/etcd/crt, keyFile: /etc/prometheus/secrets/etcd/key}
 kubeScheduler: {service: {selector: {k8s-app: scheduler}}, serviceMonitor: {interval: 10s, scrapeTimeout: 1m}}
+kubeProxy: {enabled: false}
 kubelet: {serviceMonitor: {probes: false, cAdvisorMetricRelabelings: [{action: labeldrop, regex: id}]}}";
-    // An earlier release gets only the jobs that it has values for.
-    let Some(release) = Release::with(values, UPGRADE) else { return };
+    let Some(release) = Release::new(values) else { return };
     check(&release);
     let jobs = jobs(&release);
     let job = |name| with(&jobs, "job_name", name);
@@ -226,7 +226,7 @@ prometheus:
     let own = with(&jobs, "job_name", "apiserver");
     assert_eq!(items(&own["relabel_configs"]).last().unwrap()["replacement"], "own");
     assert_eq!(own["metric_relabel_configs"][1]["action"], "drop");
-    assert!(own["tls_config"]["server_name"].is_null());
+    assert_eq!(own["tls_config"]["server_name"], "kubernetes");
     for path in [&own["tls_config"]["ca_file"], &own["authorization"]["credentials_file"]] {
         assert!(path.as_str().unwrap().starts_with("/var/run/secrets/"), "{path}");
     }

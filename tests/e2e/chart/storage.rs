@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::release::{Release, UPGRADE, items};
+use crate::release::{Release, items};
 
 fn claim<'a>(release: &'a Release, ending: &str) -> &'a Value {
     &release.object("StatefulSet", ending)["spec"]["volumeClaimTemplates"][0]["spec"]
@@ -21,7 +21,7 @@ fn spec(size: &str, class: Option<&str>) -> Value {
 }
 
 #[test]
-fn class_and_size_reach_the_history_unless_the_release_is_an_earlier_one() {
+fn class_and_size_reach_the_history() {
     let values = storage_spec("storageClassName: safe, resources: {requests: {storage: 200Gi}}");
     let Some(release) = Release::new(&values) else { return };
     assert_eq!(*claim(&release, "-store"), spec("200Gi", Some("safe")));
@@ -30,9 +30,10 @@ fn class_and_size_reach_the_history_unless_the_release_is_an_earlier_one() {
         Release::new(&format!("{values}store: {{persistentVolume: {{size: 1Ti, storageClassName: slow}}}}")).unwrap();
     assert_eq!(*claim(&own, "-store"), spec("1Ti", Some("slow")));
 
-    let upgraded = Release::with(&values, UPGRADE).unwrap();
-    assert_eq!(*claim(&upgraded, "-store"), spec("50Gi", None));
-    assert_eq!(*claim(&upgraded, "-ingester"), spec("200Gi", Some("safe")));
+    // This is how the default size is kept, although `storageSpec` has a larger one.
+    let kept = Release::new(&format!("{values}store: {{persistentVolume: {{size: 51200Mi}}}}")).unwrap();
+    assert_eq!(*claim(&kept, "-store"), spec("51200Mi", Some("safe")));
+    assert_eq!(*claim(&kept, "-ingester"), spec("200Gi", Some("safe")));
 }
 
 #[test]

@@ -168,12 +168,7 @@ fn promtool_passes_the_alerts_and_their_tests() {
     let Some(promtool) = testkit::tool("promtool") else {
         return testkit::skip("the alerts", "there is no promtool: `make real-parts` builds it");
     };
-    for arguments in [
-        ["check", "rules", "rules.yml"],
-        ["check", "rules", "kubernetes.yml"],
-        ["test", "rules", "rules_test.yml"],
-        ["test", "rules", "kubernetes_test.yml"],
-    ] {
+    for arguments in [["check", "rules", "rules.yml"], ["test", "rules", "rules_test.yml"]] {
         let checked = Command::new(&promtool)
             .args(arguments)
             .current_dir(testkit::workspace_root().join("deploy/monitoring"))

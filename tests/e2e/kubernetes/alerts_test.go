@@ -1,7 +1,6 @@
 package kubernetes
 
 import (
-	"strings"
 	"testing"
 
 	"ringwood/tests/e2e/kubernetes/cluster"
@@ -28,22 +27,13 @@ func (r *release) checkAlertmanagerConfigs(t *testing.T) {
 	waitForReceiver("null")
 }
 
-// checkDefaultAlerts compares a new release with one of the previous chart, which has no record of its origin.
+// checkDefaultAlerts checks that the queriers have loaded the default alerts.
 func (r *release) checkDefaultAlerts(t *testing.T) {
 	rules, err := r.send("GET", "/api/v1/rules", "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(string(rules), `"KubePodNotReady"`) || strings.Contains(string(rules), `"PodNotReady"`) {
-		t.Error("a new release should have only the standard alerts, also after an upgrade")
-	}
-	r.Do(t, "kubectl", "annotate", "configmap/ringwood-monitors", "ringwood/origin-")
-	manifest := r.Do(t, "helm", "upgrade", "ringwood", chart, "--reuse-values", "--dry-run=server")
-	for text, isExpected := range map[string]bool{
-		"alert: PodNotReady": true, "ringwood/origin: previous": true, "alert: KubePodNotReady": false, "name: config-objects": false,
-	} {
-		if strings.Contains(manifest, text) != isExpected {
-			t.Errorf("a release of the previous chart has %q: %v", text, !isExpected)
-		}
+	if err := contains(string(rules), `"KubePodNotReady"`); err != nil {
+		t.Error(err)
 	}
 }

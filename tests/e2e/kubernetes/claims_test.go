@@ -35,7 +35,10 @@ func TestInstallWithoutDefaultClass(t *testing.T) {
 		t.Errorf("ingester, store and Alertmanager have the claims %s", claims)
 	}
 
-	// Bound claims stay, and a release of this chart is refused new values that would silence alerts.
+	// The Job asks the running processes for their memory, also below the queriers' route prefix.
+	r.refuse(t, "querier.resources.limits.memory=1Mi", "its limit would be 1Mi. Set querier.resources.limits.memory")
+
+	// Bound claims stay, and values that would silence alerts are refused.
 	r.upgrade(t, class+"other")
 	if after := r.Do(t, "kubectl", "get", "pvc", "--output=jsonpath={..uid}"); after != claims {
 		t.Errorf("the claims were %s, and are %s", claims, after)

@@ -37,7 +37,7 @@ pub(crate) enum Command {
     TestRules(test_rules::Options),
     /// Check that jobs have targets, that queries find samples, and that the bucket works. `helm test` runs this.
     CheckCluster(check_cluster::Options),
-    /// Prepare a release of the Helm chart for new values: enlarge its volumes, and copy its blocks to a new bucket. Runs in a pod.
+    /// Prepare a release of the Helm chart for new values: check them, enlarge its volumes, and copy its blocks to a new bucket. Runs in a pod.
     KubernetesUpgrade(kubernetes_upgrade::Options),
     /// Add the AlertmanagerConfig objects of a cluster to the configuration of an Alertmanager. Runs in its pod.
     KubernetesAlertmanager(kubernetes_alertmanager::Options),

@@ -1,5 +1,9 @@
 //! `ringwood tool kubernetes-upgrade`: the steps of an upgrade that Helm can't take.
 
+mod left_behind;
+mod level;
+mod memory;
+mod release;
 mod stand_in;
 mod volumes;
 
@@ -13,7 +17,8 @@ use serde_json::Value;
 use shared_flags::setting;
 use stdx::Clock;
 
-use self::volumes::{Change, Claims, Wanted};
+use self::release::Release;
+use self::volumes::{Change, Claims};
 
 /// The default of `--replication-factor`.
 const REPLICATION_FACTOR: u64 = 3;
@@ -35,14 +40,32 @@ pub(crate) struct Options {
     /// Time in which three ingesters can drain. Removing more is refused, unless their pods have a longer grace period.
     #[arg(long)]
     drain_seconds: Option<u64>,
-    /// Size of the volumes of a component after the upgrade, such as ingester=30Gi. Can be specified multiple times.
-    #[arg(long = "volume", value_name = "COMPONENT=SIZE", value_parser = setting)]
-    volumes: Vec<(String, String)>,
+    /// Label that all pods of the release have. Can be specified multiple times.
+    #[arg(long = "label", required = true, value_name = "NAME=VALUE", value_parser = setting)]
+    labels: Vec<(String, String)>,
+    /// Service account of a component after the upgrade. A change is refused. Can be specified multiple times.
+    #[arg(long = "account", value_name = "COMPONENT=NAME", value_parser = setting)]
+    accounts: Vec<(String, String)>,
+    /// Memory limit of a component after the upgrade. One that falls below what a pod uses is refused. Can be specified multiple times.
+    #[arg(long = "memory-limit", value_name = "COMPONENT=SIZE", value_parser = setting)]
+    memory_limits: Vec<(String, String)>,
+    /// Claim of Grafana's database after the upgrade.
+    #[arg(long)]
+    grafana_claim: Option<String>,
+    /// Folder of the database on that claim.
+    #[arg(long)]
+    grafana_sub_path: Option<String>,
+    /// Claim or service account that the release may stop using, as pvc/NAME or serviceaccount/NAME. Can be specified multiple times.
+    #[arg(long, value_name = "OBJECT")]
+    leave_behind: Vec<String>,
+    /// Token for the HTTP API of the release's processes, if they have access control.
+    #[arg(long, env = "RINGWOOD_PROCESS_TOKEN", hide_env_values = true)]
+    process_token: Option<String>,
     /// Spec of the claims of a component after the upgrade as JSON, or {} for none. Pending claims that differ from it are replaced.
     /// Can be specified multiple times.
     #[arg(long = "claim", value_name = "COMPONENT=SPEC", value_parser = claim)]
     claims: Vec<(String, Value)>,
-    /// Accept smaller sizes. They apply only to new volumes.
+    /// Accept smaller sizes, which apply only to new volumes. Do not check the feature level, accounts, memory limits and unused claims.
     #[arg(long)]
     rollback: bool,
     /// Object storage after the upgrade. If the release has a stand-in for it, its objects are copied there.
@@ -88,6 +111,9 @@ impl StatefulSet {
 pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     let clock = Clock::system();
     let requests = Requests::in_cluster(&clock)?;
+    if !options.rollback {
+        check_release(&requests, options, &clock).await?;
+    }
     if let Some(wanted) = options.ingesters
         && let Some(set) = StatefulSet::read(&requests, options, "ingester").await?
     {
@@ -96,10 +122,8 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
             check_grace_period(&set.spec, wanted, drain_seconds)?;
         }
     }
-    let sizes = options.volumes.iter().map(|(component, size)| (component, Wanted::Size(size)));
-    let specs = options.claims.iter().map(|(component, spec)| (component, Wanted::Spec(spec)));
     let mut changes = Vec::new();
-    for (component, wanted) in sizes.chain(specs).collect::<Vec<_>>() {
+    for (component, wanted) in &options.claims {
         if let Some(set) = StatefulSet::read(&requests, options, component).await? {
             changes.extend(Change::plan(set, wanted, options.rollback).await?);
         }
@@ -124,6 +148,20 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     }
     println!("the release is ready for the new values");
     Ok(ExitCode::SUCCESS)
+}
+
+/// Refuses an upgrade that would stall or lose something.
+///
+/// The error has all reasons at once, because the memory of pods can't be measured after they are stopped for the first reason.
+async fn check_release(requests: &Requests, options: &Options, clock: &Clock) -> Result<()> {
+    let release = Release::read(requests, options, clock).await?;
+    let mut reasons = Vec::from_iter(level::check(&release, &options.namespace).await);
+    reasons.extend(left_behind::check(&release, options));
+    reasons.extend(memory::check(&release, &options.memory_limits).await?);
+    if !reasons.is_empty() {
+        bail!("the upgrade is refused, and nothing has changed.\n\n{}", reasons.join("\n\n"));
+    }
+    Ok(())
 }
 
 /// Refuses to remove ingesters whose replicas have no other place. 0 only stops the cluster.

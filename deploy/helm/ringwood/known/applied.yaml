@@ -1,13 +1,15 @@
 # The values that the chart applies, each with everything below it. A path is a key of this file followed by a name of its list, and
 # `*` stands for any name. The notes list all other values that are set.
 
-# Applied by every generation of the chart.
-first:
-  "": [clusterName, commonLabels, compactor, defaultClusterLabel, earlierRelease, edge, extraManifests, fullnameOverride, gateway, ipFamily,
-    metricsApi, mode, nameOverride, namespaceOverride, networkPolicy, objectStorage, openshift, platform, querier, scraper, serviceAccount, tls,
-    upgradeJob, additionalPrometheusRules, downsampling, import, access, installedWith]
+# The chart's own values, most of which have defaults in values.yaml. `ipFamily` and `defaultRules.alerts` pass only with
+# the one value that describes the chart: see templates/withdrawn.yaml.
+own:
+  "": [access, additionalPrometheusRules, clusterName, commonLabels, compactor, defaultClusterLabel, downsampling, edge, extraManifests,
+    fullnameOverride, gateway, import, ipFamily, metricsApi, mode, nameOverride, namespaceOverride, networkPolicy, objectStorage, openshift,
+    platform, querier, scraper, serviceAccount, tls, upgradeJob]
   additionalPrometheusRulesMap.*: [groups]
-  alertmanager: [affinity, config, configObjects, enabled, image, nodeSelector, priorityClassName, resources, separateSites, templateFiles, tolerations]
+  alertmanager: [affinity, allowLongName, config, configObjects, enabled, image, nodeSelector, priorityClassName, resources, separateSites,
+    templateFiles, tolerations]
   alertmanager.alertmanagerSpec: [externalUrl, replicas, resources, retention, routePrefix]
   alertmanager.alertmanagerSpec.storage.volumeClaimTemplate: [spec]
   alertmanager.ingress: &ingress [annotations, enabled, hosts, ingressClassName, labels, path, pathType, paths, tls]
@@ -61,8 +63,8 @@ resource: [apiserverConfig, arbitraryFSAccessThroughSMs, bodySizeLimit, convertC
   overrideHonorTimestamps, podTargetLabels, sampleLimit, scrapeClasses, scrapeClassicHistograms, scrapeInterval, scrapeNativeHistograms,
   scrapeProtocols, scrapeTimeout, serviceDiscoveryRole, targetLimit]
 
-# Applied from the second generation on. The notes of an upgrade from the first one list those that are set.
-second:
+# Further values of kube-prometheus-stack. The notes list those that are set for a part that is switched off.
+inherited:
   alertmanager: [enableFeatures, extraSecret, stringConfig, tplConfig]
   alertmanager.alertmanagerSpec: [additionalArgs, additionalPeers, affinity, alertmanagerConfigMatcherStrategy,
     alertmanagerConfigNamespaceSelector, alertmanagerConfigSelector, alertmanagerConfiguration, clusterGossipInterval, clusterLabel, clusterPeerTimeout,
@@ -144,7 +146,7 @@ second:
   prometheus.route.*: *route
   prometheus.serviceAccount: [create, name]
 
-# Names that the second generation applies below each of several paths.
+# Inherited names that are applied below each of several paths.
 shared:
   - paths: [alertmanager.service, grafana.service, prometheus.service]
     names: [annotations, clusterIP, externalIPs, externalTrafficPolicy, ipDualStack, ipFamilies, ipFamilyPolicy, labels, loadBalancerClass,

@@ -1,6 +1,5 @@
 # Values that can't be applied, and without whose effect data would be lost, alerts silenced or a port opened; with what to do instead.
 
-# These are refused for every release.
 always:
   prometheus.prometheusSpec.web.tlsConfig: the API would be plain HTTP. Use prometheus.ingress.tls
   prometheus.prometheusSpec.web.basicAuthUsers: the API would have no passwords. Authenticate at the ingress
@@ -8,11 +7,6 @@ always:
   prometheus.networkPolicy.enabled: the API would be open to all pods. Put the policy into extraManifests
   ingester.persistentVolume.existingClaim: each ingester gets a new claim of its own. For the claim of a Prometheus, see import.prometheus
   store.persistentVolume.existingClaim: the stand-in gets a new claim
-withoutBucket:
-  prometheus.prometheusSpec.thanos.objectStorageConfig: blocks would not reach that bucket. Set objectStorage.url, and import.thanos.url for the history
-
-# For the rest, an earlier release gets a warning.
-others:
   alertmanager.alertmanagerSpec.additionalConfig: &fields these settings would be missing. Write them directly into the spec
   alertmanager.alertmanagerSpec.additionalConfigString: *fields
   alertmanager.alertmanagerSpec.clusterTLS: Alertmanagers would accept any peer. Restrict port 9094 with a NetworkPolicy in extraManifests
@@ -46,6 +40,8 @@ others:
   prometheus.prometheusSpec.alerting: these Alertmanagers would get no alerts. Use alertingEndpoints
   thanosRuler.enabled: its rules might not be evaluated. Queriers evaluate those that prometheus.prometheusSpec.ruleSelector selects
   windowsMonitoring.enabled: Windows nodes would not be scraped. Install the chart prometheus-windows-exporter, whose monitor is found
+withoutBucket:
+  prometheus.prometheusSpec.thanos.objectStorageConfig: blocks would not reach that bucket. Set objectStorage.url, and import.thanos.url for the history
 withoutConfigObjects:
   alertmanager.alertmanagerSpec.alertmanagerConfiguration: &objects >-
     AlertmanagerConfig objects are not read, so their receivers would get nothing. Set alertmanager.configObjects.enabled

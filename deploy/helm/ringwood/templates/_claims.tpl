@@ -40,23 +40,19 @@
 {{- if eq .Values.mode "cluster" -}}
 {{- $theirs := ((.Values.prometheus.prometheusSpec.storageSpec).volumeClaimTemplate).spec | default dict -}}
 {{- $size := (($theirs.resources).requests).storage -}}
-{{- $isEarlier := include "ringwood.isEarlier" . -}}
 {{- /* A certain volume is meant for the history, which the stand-in has. */ -}}
-{{- $isPinned := and (or $theirs.volumeName $theirs.selector) (not $isEarlier) (not .Values.objectStorage.url) -}}
+{{- $isPinned := and (or $theirs.volumeName $theirs.selector) (not .Values.objectStorage.url) -}}
 {{- $own := .Values.ingester.persistentVolume -}}
 {{- $class := and $isPinned $own.storageClassName | default $theirs.storageClassName | default $own.storageClassName -}}
 {{- $ingester := dict "size" ($size | default $own.size) "storageClassName" $class "accessModes" $theirs.accessModes -}}
 {{- $_ := set $claims "ingester" $ingester -}}
 {{- if .Values.objectStorage.url -}}
-{{- if not $isEarlier }}{{ $_ := set $ingester "selector" $theirs.selector }}{{ end -}}
+{{- $_ := set $ingester "selector" $theirs.selector -}}
 {{- else -}}
 {{- $store := pick .Values.store.persistentVolume "size" "storageClassName" -}}
-{{- /* Without a look at the cluster, the claim of an earlier release counts as bound. */ -}}
-{{- if and (not $store.storageClassName) (or (not $isEarlier) (include "ringwood.recordedGeneration" .)) -}}
-{{- $_ := set $store "storageClassName" $theirs.storageClassName -}}
-{{- end -}}
+{{- if not $store.storageClassName }}{{ $_ := set $store "storageClassName" $theirs.storageClassName }}{{ end -}}
 {{- $isLarger := and $size (gt (include "ringwood.bytes" $size | int64) (include "ringwood.bytes" $store.size | int64)) -}}
-{{- if and $size (not $isEarlier) (eq $store.size "50Gi") (or $isPinned $isLarger) }}{{ $_ := set $store "size" $size }}{{ end -}}
+{{- if and $size (eq $store.size "50Gi") (or $isPinned $isLarger) }}{{ $_ := set $store "size" $size }}{{ end -}}
 {{- if $isPinned }}{{ $store = merge $store (pick $theirs "volumeName" "selector" "accessModes") (dict "isClassless" (eq (toString $theirs.storageClassName) "")) }}{{ end -}}
 {{- $_ := set $claims "store" $store -}}
 {{- end -}}

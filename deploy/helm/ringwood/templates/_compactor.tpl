@@ -2,21 +2,14 @@
 {{- define "ringwood.compactorLacks" -}}
 {{- if hasPrefix "file:" (include "ringwood.bucket" .) -}}
 the folder {{ include "ringwood.bucket" . }}, which the chart does not mount
-{{- else if and (eq .Values.tls.provider "secrets") (include "ringwood.isEarlier" .) -}}
-the Secret {{ include "ringwood.fullname" . }}-tls-compactor, with a certificate that has the URI ringwood:compactor
 {{- end -}}
 {{- end -}}
 
-{{/* The values of compactors. The defaults repeat values.yaml, because `helm upgrade --reuse-values` does not read that file. */}}
+{{/* The values of compactors. */}}
 {{- define "ringwood.compactor" -}}
-{{- $own := deepCopy (.Values.compactor | default dict) -}}
+{{- $own := deepCopy .Values.compactor -}}
 {{- if kindIs "invalid" $own.replicas }}{{ $_ := set $own "replicas" (empty (include "ringwood.compactorLacks" .) | ternary 1 0) }}{{ end -}}
-{{- if not (hasKey $own "resources") }}{{ $_ := set $own "resources" (dict "requests" (dict "cpu" "100m" "memory" "512Mi")) }}{{ end -}}
-{{- $defaults := dict
-  "autoscaling" (dict "enabled" false "minReplicas" 1 "maxReplicas" 4 "targetCPUUtilizationPercentage" 80)
-  "terminationGracePeriodSeconds" 30
-  "podDisruptionBudget" (dict "enabled" true "maxUnavailable" 1) -}}
-{{- mergeOverwrite $defaults $own | toYaml -}}
+{{- toYaml $own -}}
 {{- end -}}
 
 {{/*

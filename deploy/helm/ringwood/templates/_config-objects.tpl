@@ -1,13 +1,13 @@
 {{/* AlertmanagerConfig objects: docs/operate/alertmanager-configs.md. */}}
 
-{{/* Whether they are read. The previous chart refused the values for them, unless the release is an earlier one. */}}
+{{/* Whether they are read. */}}
 {{- define "ringwood.readsConfigObjects" -}}
 {{- $spec := .Values.alertmanager.alertmanagerSpec -}}
 {{- $enabled := (.Values.alertmanager.configObjects).enabled -}}
 {{- $isAsked := or $spec.alertmanagerConfiguration $spec.alertmanagerConfigSelector $spec.alertmanagerConfigNamespaceSelector $spec.alertmanagerConfigMatcherStrategy -}}
 {{- if kindIs "bool" $enabled }}{{ if $enabled }}yes{{ end -}}
-{{- else if and $isAsked (not (include "ringwood.isEarlier" .)) }}yes
-{{- else if and (eq (include "ringwood.origin" .) "current") .Values.scraper.readSecrets (include "ringwood.isOn" (.Values.alertmanager.serviceAccount).create) }}yes
+{{- else if $isAsked }}yes
+{{- else if and .Values.scraper.readSecrets (include "ringwood.isOn" (.Values.alertmanager.serviceAccount).create) }}yes
 {{- end -}}
 {{- end -}}
 

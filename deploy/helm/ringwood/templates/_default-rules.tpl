@@ -1,10 +1,5 @@
 {{/* The default rules: docs/kubernetes-rules.md. These templates change rules in place, since YAML for each rule would be slow. */}}
 
-{{/* The alerts about Kubernetes: standard, legacy or both. */}}
-{{- define "ringwood.alertSet" -}}
-{{- .Values.defaultRules.alerts | default (get (dict "current" "standard" "previous" "legacy" "unknown" "both") (include "ringwood.origin" .)) -}}
-{{- end -}}
-
 {{/* The name of the release's own cluster, if the values have one. */}}
 {{- define "ringwood.ownCluster" -}}
 {{- (include "ringwood.expand" (list . (.Values.prometheus.prometheusSpec.externalLabels | default dict)) | fromYaml).cluster | default .Values.clusterName -}}
@@ -57,11 +52,8 @@ of the own cluster. A template is left alone. Arguments: root, rule.
 {{- define "ringwood.changeAlert" -}}
 {{- $values := .root.Values.defaultRules -}}
 {{- $rule := .rule -}}
-{{- $legacyName := get .known.legacyNames $rule.alert -}}
-{{- $disabled := $values.disabled | default dict -}}
-{{- if dig $rule.alert (get $disabled $legacyName) $disabled }}disabled{{ end -}}
-{{- $customs := .root.Values.customRules | default dict -}}
-{{- $custom := get $customs $rule.alert | default (get $customs $legacyName) | default dict -}}
+{{- if get ($values.disabled | default dict) $rule.alert }}disabled{{ end -}}
+{{- $custom := get (.root.Values.customRules | default dict) $rule.alert | default dict -}}
 {{- $_ := mergeOverwrite $rule (pick $custom "for") -}}
 {{- with $values.keepFiringFor }}{{ $_ := set $rule "keep_firing_for" . }}{{ end -}}
 {{- $_ := mergeOverwrite $rule.labels ($values.additionalRuleLabels | default dict) (get ($values.additionalRuleGroupLabels | default dict) .key | default dict) -}}
@@ -115,12 +107,8 @@ of the own cluster. A template is left alone. Arguments: root, rule.
 {{- toYaml $changes -}}
 {{- end -}}
 
-{{/* The standard alerts that would be wrong in this release. */}}
+{{/* The alerts that would be wrong in this release. */}}
 {{- define "ringwood.needlessAlerts" -}}
-{{- /* It would mute the info alerts of an existing release that has not asked for the standard alerts. */}}
-{{- if and (not .Values.defaultRules.alerts) (eq (include "ringwood.origin" .) "unknown") }}
-- InfoInhibitor
-{{- end }}
 {{- if .Values.objectStorage.url }}
 - RingwoodStoreFilling
 {{- end }}
@@ -141,13 +129,7 @@ of the own cluster. A template is left alone. Arguments: root, rule.
 {{- join "|" $paths -}}
 {{- end -}}
 
-{{/* Whether edge sites may change their default alerts. */}}
-{{- define "ringwood.allowsSiteChanges" -}}
-{{- $allowed := .Values.defaultRules.allowSiteChanges -}}
-{{- if kindIs "bool" $allowed | ternary $allowed (include "ringwood.installedWith" .) }}yes{{ end -}}
-{{- end -}}
-
-{{/* What an edge site changes in its default alerts, as JSON, or nothing. It does not know which set the central release has. */}}
+{{/* What an edge site changes in its default alerts, as JSON, or nothing. */}}
 {{- define "ringwood.alertChanges" -}}
 {{- $disabled := dict -}}
 {{- $absent := include "ringwood.absentParts" . | fromYamlArray -}}
@@ -156,13 +138,11 @@ of the own cluster. A template is left alone. Arguments: root, rule.
 {{- end -}}
 {{- range $alert, $value := .Values.defaultRules.disabled }}{{ $_ := set $disabled $alert $value }}{{ end -}}
 {{- $customs := .Values.customRules | default dict -}}
-{{- $legacyNames := (.Files.Get "known/rule-groups.yaml" | fromYaml).legacyNames -}}
 {{- $changes := dict -}}
-{{- range $alert := keys $disabled $customs $legacyNames | uniq -}}
-{{- $legacyName := get $legacyNames $alert -}}
-{{- $custom := get $customs $alert | default (get $customs $legacyName) | default dict -}}
+{{- range $alert := keys $disabled $customs | uniq -}}
+{{- $custom := get $customs $alert | default dict -}}
 {{- $change := dict -}}
-{{- if dig $alert (get $disabled $legacyName) $disabled }}{{ $_ := set $change "disabled" true }}{{ end -}}
+{{- if get $disabled $alert }}{{ $_ := set $change "disabled" true }}{{ end -}}
 {{- if not (kindIs "invalid" $custom.for) }}{{ with toString $custom.for }}{{ $_ := set $change "for" . }}{{ end }}{{ end -}}
 {{- with $custom.severity }}{{ $_ := set $change "severity" (toString .) }}{{ end -}}
 {{- with $change }}{{ $_ := set $changes $alert . }}{{ end -}}
@@ -172,20 +152,17 @@ of the own cluster. A template is left alone. Arguments: root, rule.
 
 {{/*
 Sets `defaultRules` of the root, once: {standard, inConfig} with the groups by file, and `alerts` with the names that values may use.
-Of a name that both sets have, the first file that keeps it wins.
+Of an alert that is in rules/ringwood.yml and in rules/kubernetes, the first file that keeps it wins.
 */}}
 {{- define "ringwood.loadDefaultRules" -}}
 {{- if not (hasKey . "defaultRules") -}}
 {{- $loaded := dict "standard" dict "inConfig" dict "alerts" dict -}}
 {{- $values := .Values.defaultRules -}}
-{{- $set := include "ringwood.alertSet" . -}}
 {{- $known := .Files.Get "known/rule-groups.yaml" | fromYaml -}}
 {{- $changes := include "ringwood.expressionChanges" . | fromYaml -}}
 {{- $needless := include "ringwood.needlessAlerts" . | fromYamlArray -}}
 {{- $paths := list "rules/ringwood.yml" -}}
-{{- if eq $set "legacy" }}{{ $paths = append $paths "rules/kubernetes.yml" }}{{ end -}}
 {{- range $path, $_ := .Files.Glob "rules/kubernetes/*.yml" }}{{ $paths = append $paths $path }}{{ end -}}
-{{- if eq $set "both" }}{{ $paths = append $paths "rules/kubernetes.yml" }}{{ end -}}
 {{- if not (and (eq .Values.mode "cluster") (include "ringwood.isOn" $values.create)) }}{{ $paths = list }}{{ end -}}
 {{- if eq .Values.mode "edge" -}}
 {{- range $path, $_ := .Files.Glob "rules/**.yml" -}}
@@ -204,14 +181,13 @@ Of a name that both sets have, the first file that keeps it wins.
 {{- $name := $rule.alert | default $rule.record -}}
 {{- $key := splitList "." $group.name | first -}}
 {{- if $isStandard -}}
-{{- if and $rule.alert (eq $set "legacy") }}{{ continue }}{{ end -}}
 {{- range $old, $new := $changes }}{{ $_ := set $rule "expr" (replace $old $new $rule.expr) }}{{ end -}}
-{{- else -}}
-{{- range $candidate, $pattern := $known.groups }}{{ if regexMatch $pattern $name }}{{ $key = $candidate }}{{ end }}{{ end -}}
+{{- else if $rule.alert -}}
+{{- /* kube-prometheus-stack has its alerts about Prometheus under this key. */ -}}
+{{- $key = "prometheus" -}}
 {{- end -}}
 {{- if $rule.alert -}}
 {{- $_ := set $loaded.alerts $name true -}}
-{{- with get $known.legacyNames $name }}{{ $_ := set $loaded.alerts . true }}{{ end -}}
 {{- if include "ringwood.changeAlert" (dict "root" $ "known" $known "key" $key "rule" $rule) }}{{ continue }}{{ end -}}
 {{- else -}}
 {{- with get ($values.additionalRuleGroupLabels | default dict) $key }}{{ $_ := set $rule "labels" (merge (dict) ($rule.labels | default dict) .) }}{{ end -}}

@@ -10,18 +10,16 @@ default. This is twice that time, and ten minutes for the changes of membership.
 {{- define "ringwood.drainSeconds" -}}
 {{- $own := .Values.ingester -}}
 {{- $size := (include "ringwood.claims" . | fromYaml).ingester.resources.requests.storage -}}
-{{- $hasFlag := regexMatch `(?i)copy.rate.limit|move.bytes.per.second|storage.disk.limit` (toJson (list $own.extraArgs $own.extraEnv)) -}}
+{{- $hasFlag := regexMatch `(?i)copy.rate.limit|storage.disk.limit` (toJson (list $own.extraArgs $own.extraEnv)) -}}
 {{- if not (or $hasFlag (include "ringwood.isNominal" $size)) -}}
 {{- $minutes := divf (mulf (include "ringwood.bytes" $size) 0.8 2) 50000000 60 | ceil | add 10 -}}
 {{- mul $minutes 60 -}}
 {{- end -}}
 {{- end -}}
 
-{{/* That time, if it is the default grace period: in a new release, and in an older one if the cluster has Karpenter. */}}
+{{/* That time, if it is less than twelve hours. It is then the default grace period. */}}
 {{- define "ringwood.shortGracePeriod" -}}
-{{- if or (include "ringwood.installedWith" .) (.Capabilities.APIVersions.Has "karpenter.sh/v1") -}}
 {{- with include "ringwood.drainSeconds" . }}{{ if lt (int .) 43200 }}{{ . }}{{ end }}{{ end -}}
-{{- end -}}
 {{- end -}}
 
 {{- define "ringwood.ingesterGracePeriod" -}}

@@ -6,22 +6,8 @@
 {{- $spec := $values.prometheus.prometheusSpec -}}
 {{- $reasons := dict -}}
 {{- $claim := "prometheus.prometheusSpec.storageSpec.volumeClaimTemplate.spec" -}}
-{{- if include "ringwood.isEarlier" . -}}
-{{- $kept := list "prometheus.serviceAccount.name" "prometheus.serviceAccount.create" "alertmanager.alertmanagerSpec.image" (printf "%s.selector" $claim) (printf "%s.volumeName" $claim) "grafana.sidecar.datasources.name" "grafana.sidecar.datasources.uid" "grafana.persistence.volumeName" "grafana.persistence.selectorLabels" -}}
-{{- range $part := list "prometheus" "alertmanager" "grafana" -}}
-{{- range list "clusterIP" "ipDualStack" "ipFamilies" "ipFamilyPolicy" "loadBalancerClass" }}{{ $kept = append $kept (printf "%s.service.%s" $part .) }}{{ end -}}
-{{- end -}}
-{{- $own := printf "%s-grafana" (include "ringwood.fullname" .) -}}
-{{- if eq (include "ringwood.grafanaClaim" .) $own -}}
-{{- $kept = append $kept "grafana.persistence.subPath" -}}
-{{- $_ := set $reasons "grafana.persistence.existingClaim" (printf "Grafana keeps the claim %s until you delete it and upgrade again" $own) -}}
-{{- end -}}
-{{- range $kept }}{{ $_ := set $reasons . "this release keeps what it was installed with" }}{{ end -}}
-{{- else if $values.objectStorage.url -}}
+{{- if $values.objectStorage.url -}}
 {{- $_ := set $reasons (printf "%s.volumeName" $claim) "each ingester needs a volume of its own, and the history is in the bucket" -}}
-{{- end -}}
-{{- if and $values.installedWith (gt (toString $values.installedWith) (include "ringwood.installedWith" .)) -}}
-{{- $_ := set $reasons "installedWith" "an earlier chart installed this release" -}}
 {{- end -}}
 {{- with include "ringwood.scrapeTimeout" . -}}
 {{- if ne . (toString $spec.scrapeTimeout) }}{{ $_ := set $reasons "prometheus.prometheusSpec.scrapeTimeout" (printf "it is longer than scrapeInterval, so the timeout is %s" .) }}{{ end -}}
@@ -88,25 +74,22 @@
 {{- end -}}
 
 {{/*
-Sorts a value and those below it into the maps of `found`: idle (without effect), idleDefault (the same, but as kube-prometheus-stack has
-it by default) and new (applied from the second generation on). Arguments: known, found, path, pattern, value, upstream, isIdle, why.
+Sorts a value and those below it into the maps of `found`: idle (without effect) and idleDefault (the same, but as kube-prometheus-stack
+has it by default). Arguments: known, found, path, pattern, value, upstream, isIdle, why.
 */}}
 {{- define "ringwood.sortValue" -}}
 {{- $known := .known -}}
 {{- $why := get $known.overridden .path | default (get $known.instead .path) | default .why -}}
 {{- $isIdle := or .isIdle (hasKey $known.overridden .path) -}}
 {{- $part := splitList "." .path | first -}}
-{{- /* The values of the first generation have defaults in values.yaml, so that it is unknown whether they were set. */ -}}
-{{- if and (has $part $known.absent) (eq (get $known.applied .pattern) "second") (not (regexMatch `^grafana\.(sidecar|forceDeploy)` .path)) -}}
+{{- /* The chart's own values have defaults in values.yaml, so that it is unknown whether they were set. */ -}}
+{{- if and (has $part $known.absent) (eq (get $known.applied .pattern) "inherited") (not (regexMatch `^grafana\.(sidecar|forceDeploy)` .path)) -}}
 {{- $isIdle = true -}}
 {{- $why = "this part is switched off" -}}
 {{- end -}}
-{{- $generation := and (not $isIdle) (get $known.applied .pattern) -}}
 {{- $isSet := or .value (and .upstream (or (kindIs "bool" .value) (kindIs "float64" .value) (kindIs "int64" .value))) -}}
 {{- $isDefault := eq (toJson .value) (toJson .upstream) -}}
-{{- if hasKey $known.refused .path -}}
-{{- else if $generation -}}
-{{- if and $isSet (not $isDefault) (eq $generation "second") }}{{ $_ := set .found.new .path true }}{{ end -}}
+{{- if and (not $isIdle) (hasKey $known.applied .pattern) -}}
 {{- range $path, $why := $known.overridden }}{{ if hasPrefix (printf "%s." $.path) $path }}{{ $_ := set $.found.idle $path $why }}{{ end }}{{ end -}}
 {{- /* Both charts also take a list of rule files here. */ -}}
 {{- else if and (eq .path "additionalPrometheusRulesMap") (kindIs "slice" .value) -}}
@@ -129,24 +112,23 @@ it by default) and new (applied from the second generation on). Arguments: known
 {{- end -}}
 {{- end -}}
 
-{{/* The result for all values: {idle, idleDefault, new}. */}}
+{{/* The result for all values: {idle, idleDefault}. */}}
 {{- define "ringwood.effects" -}}
 {{- $file := .Files.Get "known/applied.yaml" | fromYaml -}}
-{{- $groups := list (dict "generation" "first" "paths" (list "prometheus.prometheusSpec") "names" $file.resource) -}}
-{{- range $generation := list "first" "second" -}}
-{{- range $path, $names := get $file $generation }}{{ $groups = append $groups (dict "generation" $generation "paths" (list $path) "names" $names) }}{{ end -}}
+{{- $groups := list (dict "section" "own" "paths" (list "prometheus.prometheusSpec") "names" $file.resource) -}}
+{{- range $section := list "own" "inherited" -}}
+{{- range $path, $names := get $file $section }}{{ $groups = append $groups (dict "section" $section "paths" (list $path) "names" $names) }}{{ end -}}
 {{- end -}}
-{{- $known := dict "applied" dict "parents" (dict "" true) "refused" dict "instead" $file.instead "overridden" (include "ringwood.overridden" . | fromYaml) -}}
+{{- $known := dict "applied" dict "parents" (dict "" true) "instead" $file.instead "overridden" (include "ringwood.overridden" . | fromYaml) -}}
 {{- $_ := set $known "absent" (include "ringwood.absentParts" . | fromYamlArray) -}}
 {{- range $group := concat $file.shared $groups -}}
 {{- range $path := $group.paths -}}
-{{- range $group.names }}{{ $_ := set $known.applied (printf "%s.%s" $path . | trimPrefix ".") ($group.generation | default "second") }}{{ end -}}
+{{- range $group.names }}{{ $_ := set $known.applied (printf "%s.%s" $path . | trimPrefix ".") ($group.section | default "inherited") }}{{ end -}}
 {{- $parts := splitList "." $path -}}
 {{- range until (len $parts) }}{{ $_ := set $known.parents (slice $parts 0 (add1 .) | join ".") true }}{{ end -}}
 {{- end -}}
 {{- end -}}
-{{- range include "ringwood.refusals" . | fromYamlArray }}{{ $_ := set $known.refused .path true }}{{ end -}}
-{{- $found := dict "idle" dict "idleDefault" dict "new" dict -}}
+{{- $found := dict "idle" dict "idleDefault" dict -}}
 {{- $upstream := .Files.Get "known/kube-prometheus-stack.yaml" | fromYaml -}}
 {{- include "ringwood.sortValue" (dict "known" $known "found" $found "path" "" "pattern" "" "value" .Values.AsMap "upstream" $upstream "why" "") -}}
 {{- $theirs := get .Values "kube-state-metrics" | default dict -}}

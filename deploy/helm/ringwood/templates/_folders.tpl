@@ -74,7 +74,7 @@ data:{{ if not $data }} {}{{ end }}
 {{- else }}{{ first $sources | toYaml }}{{ end -}}
 {{- end -}}
 
-{{/* The arguments for /etc/ringwood. "ringwood.defaultCluster" looks for prometheus.yml in the first object. */}}
+{{/* The arguments for /etc/ringwood. */}}
 {{- define "ringwood.configFolder" -}}
 {{- $folder := dict "name" (printf "%s-config" (include "ringwood.fullname" .)) "files" (include "ringwood.configFiles" . | fromYaml) -}}
 {{- $_ := set $folder "first" (list "prometheus.yml" "prometheus-resource.yaml" "querier.yml") -}}

@@ -1,15 +1,5 @@
 {{- define "ringwood.hasGrafana" -}}
-{{- $own := .Values.grafana -}}
-{{- if eq .Values.mode "cluster" -}}
-{{- if and ($own.ingress).enabled (include "ringwood.isEarlier" .) -}}
-{{- /* The first generation installed Grafana for its Ingress, and --reuse-values has kept its default `enabled: false`. */ -}}
-yes
-{{- else -}}
-{{- $others := omit $own "enabled" "image" "adminPassword" "admin" "defaultDashboardsEnabled" "defaultDashboardsTimezone" "persistence" "ingress" "resources" "sidecar" "forceDeployDashboards" "forceDeployDatasources" -}}
-{{- $configured := or $others $own.adminPassword ($own.admin).existingSecret ($own.persistence).enabled -}}
-{{- include "ringwood.inherits" (dict "root" . "enabled" $own.enabled "configured" $configured) -}}
-{{- end -}}
-{{- end -}}
+{{- if eq .Values.mode "cluster" }}{{ include "ringwood.isOn" .Values.grafana.enabled }}{{ end -}}
 {{- end -}}
 
 {{- define "ringwood.grafanaScheme" -}}
@@ -83,9 +73,7 @@ yes
 {{- $theirs := ($own.sidecar).datasources | default dict -}}
 {{- $name := include "ringwood.fullname" . -}}
 {{- if and (eq .Values.mode "cluster") (include "ringwood.isOn" $theirs.defaultDatasourceEnabled) -}}
-{{- if and (include "ringwood.isEarlier" .) $own.defaultDashboardsEnabled -}}
-{{- include "ringwood.dataSource" (dict "root" . "name" "Ringwood" "uid" "prometheus" "isDefault" true "isFixed" true) -}}
-{{- else if or $own.forceDeployDatasources (and (not (include "ringwood.hasGrafana" .)) (include "ringwood.isOn" $theirs.enabled)) -}}
+{{- if or $own.forceDeployDatasources (and (not (include "ringwood.hasGrafana" .)) (include "ringwood.isOn" $theirs.enabled)) -}}
 {{- $isTaken := false -}}
 {{- if pick $theirs "uid" "name" "isDefaultDatasource" -}}
 {{- range (lookup "v1" "ConfigMap" (include "ringwood.namespace" .) "").items -}}
@@ -103,7 +91,6 @@ yes
 {{- define "ringwood.dataSources" -}}
 {{- $own := .Values.grafana -}}
 {{- $theirs := ($own.sidecar).datasources | default dict -}}
-{{- $isEarlier := include "ringwood.isEarlier" . -}}
 {{- $sources := concat ($own.additionalDataSources | default list) (tpl ($own.additionalDataSourcesString | default "") . | fromYamlArray) -}}
 {{- range $sources }}{{ if not (kindIs "map" .) }}{{ fail (printf "grafana.additionalDataSources: %v is not a data source" .) }}{{ end }}{{ end -}}
 {{- $sources = tpl (toYaml $sources) . | fromYamlArray -}}
@@ -111,8 +98,7 @@ yes
 {{- range $own.datasources }}{{ $others = concat $others ((.secret | default .).datasources | default list) }}{{ end -}}
 {{- $added := list -}}
 {{- if include "ringwood.isOn" $theirs.defaultDatasourceEnabled -}}
-{{- $name := empty $isEarlier | ternary "Prometheus" "Ringwood" -}}
-{{- $source := include "ringwood.dataSource" (dict "root" . "name" $name "uid" "prometheus" "isDefault" true "isFixed" $isEarlier) | fromYaml -}}
+{{- $source := include "ringwood.dataSource" (dict "root" . "name" "Prometheus" "uid" "prometheus" "isDefault" true) | fromYaml -}}
 {{- if and (include "ringwood.hasAccess" .) (not $theirs.url) -}}
 {{- /* Grafana reads numbered headers up to the first gap. */ -}}
 {{- $number := 1 -}}
@@ -128,9 +114,9 @@ yes
 {{- $data := merge (pick $alertmanager "implementation" "handleGrafanaManagedAlerts") (dict "implementation" "prometheus") -}}
 {{- $added = append $added (merge (pick $alertmanager "name" "uid" "url") (dict "name" "Alertmanager" "uid" "alertmanager" "url" $url "type" "alertmanager" "access" "proxy" "jsonData" $data)) -}}
 {{- end -}}
-{{- $deleted := $own.deleteDatasources | default list -}}
-{{- /* Grafana does not start with two defaults, or with a uid under two names. The data sources of the values come first. */ -}}
-{{- if not $isEarlier }}{{ $deleted = append $deleted (dict "name" "Ringwood" "orgId" 1) }}{{ end -}}
+{{- /* Grafana does not start with a uid under two names, and its database may have the uid prometheus under the name Ringwood. */ -}}
+{{- $deleted := append ($own.deleteDatasources | default list) (dict "name" "Ringwood" "orgId" 1) -}}
+{{- /* Nor does it start with two defaults. The data sources of the values come first. */ -}}
 {{- range $source := $added -}}
 {{- $isReplaced := false -}}
 {{- range $others -}}
@@ -144,15 +130,14 @@ yes
 
 {{/* Whether a sidecar loads the dashboards of labelled ConfigMaps. */}}
 {{- define "ringwood.hasDashboardSidecar" -}}
-{{- $sidecar := (.Values.grafana.sidecar).dashboards | default dict -}}
-{{- include "ringwood.inherits" (dict "root" . "enabled" $sidecar.enabled "configured" $sidecar) -}}
+{{- include "ringwood.isOn" ((.Values.grafana.sidecar).dashboards).enabled -}}
 {{- end -}}
 
 {{/* Whether a sidecar loads labelled data sources. It would also find the release's own, which Grafana must not get twice. */}}
 {{- define "ringwood.hasDataSourceSidecar" -}}
 {{- if and (include "ringwood.hasGrafana" .) (not (include "ringwood.sharedDataSource" .)) -}}
 {{- $enabled := ((.Values.grafana.sidecar).datasources).enabled -}}
-{{- if and (not (kindIs "bool" $enabled)) (eq (include "ringwood.origin" .) "current") -}}
+{{- if not (kindIs "bool" $enabled) -}}
 {{- $enabled = true -}}
 {{- /* Beside kube-prometheus-stack, Grafana would get two defaults, and not start. */ -}}
 {{- range (lookup "v1" "ConfigMap" (include "ringwood.namespace" .) "").items -}}
@@ -238,18 +223,12 @@ resources:
 {{- toYaml $files -}}
 {{- end -}}
 
-{{/* The claim of Grafana's database, or nothing. An earlier release keeps the one that it has, until that is deleted. */}}
+{{/* The claim of Grafana's database, or nothing. */}}
 {{- define "ringwood.grafanaClaim" -}}
 {{- $persistence := .Values.grafana.persistence | default dict -}}
-{{- $name := printf "%s-grafana" (include "ringwood.fullname" .) -}}
-{{- if and $persistence.enabled $persistence.existingClaim -}}
-{{- $keeps := include "ringwood.isEarlier" . -}}
-{{- if and $keeps (include "ringwood.recordedGeneration" .) -}}
-{{- $present := lookup "v1" "PersistentVolumeClaim" (include "ringwood.namespace" .) $name -}}
-{{- $keeps = and $present (not $present.metadata.deletionTimestamp) -}}
+{{- if $persistence.enabled -}}
+{{- include "ringwood.grafanaText" (list . ($persistence.existingClaim | default (printf "%s-grafana" (include "ringwood.fullname" .)))) -}}
 {{- end -}}
-{{- if $keeps }}{{ $name }}{{ else }}{{ include "ringwood.grafanaText" (list . $persistence.existingClaim) }}{{ end -}}
-{{- else if $persistence.enabled }}{{ $name }}{{ end -}}
 {{- end -}}
 
 {{/* Grafana's environment: {env, envFrom}. */}}

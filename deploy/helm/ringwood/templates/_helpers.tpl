@@ -80,11 +80,11 @@ annotations:
 {{- if $digest }}{{ printf "%s@%s" $name $digest }}{{ else }}{{ printf "%s:%v" $name $tag }}{{ end -}}
 {{- end -}}
 
-{{/* The service account of Ringwood's pods: {create, name}. An earlier release keeps the account that its bucket trusts. */}}
+{{/* The service account of Ringwood's pods: {create, name}. */}}
 {{- define "ringwood.account" -}}
 {{- $account := .Values.serviceAccount -}}
 {{- $theirs := .Values.prometheus.serviceAccount -}}
-{{- if and ($theirs).name (not $account.name) (not (include "ringwood.isEarlier" .)) -}}
+{{- if and ($theirs).name (not $account.name) -}}
 {{- $account = dict "name" $theirs.name "create" (and $account.create (include "ringwood.isOn" $theirs.create)) -}}
 {{- end -}}
 {{- $name := $account.name | default (empty $account.create | ternary "default" (include "ringwood.fullname" .)) -}}

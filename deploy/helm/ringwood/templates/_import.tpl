@@ -3,14 +3,9 @@ The import of a Prometheus' history, which must run once: a second run could bri
 Its Job is no hook, because Helm waits for hooks, and Argo CD runs them at each sync.
 */}}
 
-{{/* The values of the import, or nothing without a source. The defaults repeat values.yaml, which `--reuse-values` does not read. */}}
+{{/* The values of the import, or nothing without a source. */}}
 {{- define "ringwood.import" -}}
-{{- $defaults := dict
-  "prometheus" (dict "subPath" "prometheus-db" "runAsUser" 1000 "runAsGroup" 2000)
-  "thanos" dict
-  "attempt" 1
-  "resources" (dict "requests" (dict "cpu" "200m" "memory" "512Mi")) -}}
-{{- $own := mergeOverwrite $defaults (deepCopy (.Values.import | default dict)) -}}
+{{- $own := .Values.import -}}
 {{- if or $own.prometheus.existingClaim $own.thanos.url }}{{ toYaml $own }}{{ end -}}
 {{- end -}}
 

@@ -176,7 +176,7 @@ relabel_configs:
 {{- range $parts }}
 {{- $values := get $.Values .key | default dict }}
 {{- $monitor := $values.serviceMonitor | default dict }}
-{{- if include "ringwood.inherits" (dict "root" $ "enabled" $values.enabled "configured" (omit $values "enabled")) }}
+{{- if include "ringwood.isOn" $values.enabled }}
 - job_name: {{ .job }}
   monitor: {{ toJson $monitor }}
   mayBeEmpty: {{ not $values.enabled }}
@@ -221,9 +221,8 @@ relabel_configs:
 {{- if .Values.kubeApiServer.enabled }}
 - job_name: apiserver
   monitor: {{ .Values.kubeApiServer.serviceMonitor | default dict | toJson }}
-  {{- $tls := .Values.kubeApiServer.tlsConfig | default dict }}
-  {{- if eq (include "ringwood.origin" .) "current" }}{{ $tls = merge (dict) $tls (dict "insecureSkipVerify" false) }}{{ end }}
-  {{- include "ringwood.withToken" (merge (pick $tls "insecureSkipVerify" "serverName") (empty $tls | ternary dict (dict "serverName" "kubernetes"))) | nindent 2 }}
+  {{- $tls := pick (.Values.kubeApiServer.tlsConfig | default dict) "insecureSkipVerify" "serverName" }}
+  {{- include "ringwood.withToken" (merge $tls (dict "insecureSkipVerify" false "serverName" "kubernetes")) | nindent 2 }}
   {{- include "ringwood.apiServerTargets" . | nindent 2 }}
     - {source_labels: [__meta_kubernetes_namespace], target_label: namespace}
     - {source_labels: [__meta_kubernetes_service_name], target_label: service}

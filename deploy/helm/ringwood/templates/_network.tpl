@@ -4,18 +4,14 @@
 {{- define "ringwood.service" -}}
 {{- $service := .service | default dict -}}
 {{- $type := $service.type | default "ClusterIP" -}}
-{{- $isEarlier := include "ringwood.isEarlier" .root -}}
 {{- $fields := pick $service "externalIPs" "sessionAffinity" -}}
 {{- if eq (toString $service.sessionAffinity) "ClientIP" }}{{ $fields = merge $fields (pick $service "sessionAffinityConfig") }}{{ end -}}
 {{- if ne $type "ClusterIP" }}{{ $fields = merge $fields (pick $service "externalTrafficPolicy") }}{{ end -}}
 {{- if eq $type "LoadBalancer" }}{{ $fields = merge $fields (pick $service "loadBalancerIP" "loadBalancerSourceRanges") }}{{ end -}}
-{{- /* Kubernetes does not allow to change these. */ -}}
-{{- if not $isEarlier -}}
 {{- $fields = merge $fields (pick $service "clusterIP" "ipFamilies" "ipFamilyPolicy") -}}
 {{- if eq $type "LoadBalancer" }}{{ $fields = merge $fields (pick $service "loadBalancerClass") }}{{ end -}}
 {{- if ($service.ipDualStack).enabled -}}
 {{- $fields = merge $fields (omit $service.ipDualStack "enabled") (dict "ipFamilies" (list "IPv6" "IPv4") "ipFamilyPolicy" "PreferDualStack") -}}
-{{- end -}}
 {{- end -}}
 apiVersion: v1
 kind: Service
@@ -34,19 +30,12 @@ spec:
     - name: http-web
       port: {{ $service.port | default .port }}
       targetPort: http-web
-      {{- with and (ne $type "ClusterIP") ($service.nodePort | default (and (eq $type "NodePort") (not $isEarlier) .nodePort)) }}
+      {{- with and (ne $type "ClusterIP") ($service.nodePort | default (and (eq $type "NodePort") .nodePort)) }}
       nodePort: {{ . }}
       {{- end }}
     {{- range .otherPorts }}
     - {{ toJson . }}
     {{- end }}
-{{- end -}}
-
-{{/* Whether tools that search for a Prometheus find the queriers. A release with the operator's Service has taken its place. */}}
-{{- define "ringwood.hasDiscoveryLabels" -}}
-{{- $service := .Values.prometheus.service -}}
-{{- if kindIs "bool" $service.discoveryLabels }}{{ if $service.discoveryLabels }}yes{{ end -}}
-{{- else if or (include "ringwood.installedWith" .) (has "prometheus-operated" ($service.aliases | default list)) }}yes{{ end -}}
 {{- end -}}
 
 {{/* What a service mesh is told about the port `grpc`. By its name alone, Istio would take it for HTTP/2 in plain text. */}}
@@ -81,8 +70,7 @@ spec:
 {{- end -}}
 
 {{- define "ringwood.ingress" -}}
-{{- /* An earlier release keeps the path that it has. */ -}}
-{{- $path := .ingress.path | default (and (not (include "ringwood.isEarlier" .root)) .prefix) | default "/" -}}
+{{- $path := .ingress.path | default .prefix | default "/" -}}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:

@@ -108,7 +108,7 @@ spec:
       securityContext:
         {{- include "ringwood.containerSecurity" .root | nindent 8 }}
       resources:
-        {{- include "ringwood.withMemoryLimit" (dict "root" .root "own" .own "resources" (.resources | default .own.resources)) | nindent 8 }}
+        {{- include "ringwood.withMemoryLimit" (dict "own" .own "resources" (.resources | default .own.resources)) | nindent 8 }}
       volumeMounts:
         {{- if not (include "ringwood.mountsTmp" .mounts) }}
         - {name: tmp, mountPath: /tmp}

@@ -20,15 +20,14 @@
 
 {{/*
 The values that are set, can't be applied, and without whose effect data would be lost, alerts silenced or a port opened: a list of
-{path, why, always}. Without `always`, an earlier release only gets a warning.
+{path, why}.
 */}}
 {{- define "ringwood.refusals" -}}
 {{- $known := .Files.Get "known/refused.yaml" | fromYaml -}}
 {{- $spec := .Values.prometheus.prometheusSpec -}}
 {{- $alertmanager := .Values.alertmanager.alertmanagerSpec -}}
-{{- $always := $known.always -}}
-{{- if not .Values.objectStorage.url }}{{ $always = merge $always $known.withoutBucket }}{{ end -}}
-{{- $reasons := merge (dict) $always $known.others (eq .Values.mode "edge" | ternary $known.inEdgeMode dict) -}}
+{{- $reasons := merge (dict) $known.always (eq .Values.mode "edge" | ternary $known.inEdgeMode dict) -}}
+{{- if not .Values.objectStorage.url }}{{ $reasons = merge $reasons $known.withoutBucket }}{{ end -}}
 {{- if not (include "ringwood.readsConfigObjects" .) }}{{ $reasons = merge $reasons $known.withoutConfigObjects }}{{ end -}}
 {{- if not ((get .Values "prometheus-node-exporter" | default dict).kubeRBACProxy).enabled }}{{ $_ := unset $reasons "prometheus-node-exporter.kubeRBACProxy.tls.enabled" }}{{ end -}}
 {{- $found := dict -}}
@@ -80,7 +79,7 @@ The values that are set, can't be applied, and without whose effect data would b
 {{- $absent := include "ringwood.absentParts" . | fromYamlArray -}}
 {{- $refusals := list -}}
 {{- range $path, $why := $found -}}
-{{- if not (has (splitList "." $path | first) $absent) }}{{ $refusals = append $refusals (dict "path" $path "why" $why "always" (hasKey $always $path)) }}{{ end -}}
+{{- if not (has (splitList "." $path | first) $absent) }}{{ $refusals = append $refusals (dict "path" $path "why" $why) }}{{ end -}}
 {{- end -}}
 {{- toYaml $refusals -}}
 {{- end -}}

@@ -95,8 +95,8 @@ Arguments: own, theirs, and the cpu and memory that values.yaml requests.
 {{- end -}}
 
 {{/*
-The resources of a Ringwood process, which in a new release have a memory limit. Without one, each process would plan with the memory
-of its node. Arguments: root, own, resources.
+The resources of a Ringwood process, with a memory limit. Without one, each process would plan with the memory of its node.
+Arguments: own, resources.
 */}}
 {{- define "ringwood.withMemoryLimit" -}}
 {{- $resources := deepCopy (.resources | default dict) -}}
@@ -104,7 +104,7 @@ of its node. Arguments: root, own, resources.
 {{- /* Kubernetes would take the limit for a missing request, and the budget of a flag may exceed it. */ -}}
 {{- $request := ($resources.requests).memory -}}
 {{- $hasFlag := regexMatch `(?i)(--|RINGWOOD_)(storage.)?memory.limit` (toJson (list .own.extraArgs .own.extraEnv)) -}}
-{{- if and (include "ringwood.installedWith" .root) $request (not $limits.memory) (not $hasFlag) -}}
+{{- if and $request (not $limits.memory) (not $hasFlag) -}}
 {{- $mebibytes := div (mul 3 (include "ringwood.bytes" $request)) 1048576 | max 2048 -}}
 {{- $limit := mod $mebibytes 1024 | empty | ternary (printf "%dGi" (div $mebibytes 1024)) (printf "%dMi" $mebibytes) -}}
 {{- $_ := set $resources "limits" (set $limits "memory" $limit) -}}

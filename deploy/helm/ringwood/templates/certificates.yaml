@@ -160,8 +160,7 @@ spec:
     # Queriers evaluate rules and receive samples, and store both.
     - ringwood:scraper?ring=_rulers
     - ringwood:scraper?ring=_receivers
-    # Release 0.2.0 ignores this form, and would refuse the certificate for ringwood:ruler.
-    - urn:ringwood:ruler
+    - ringwood:ruler
     {{- end }}
     {{- if eq . "ingester" }}
     # For `ringwood ctl` in a pod of the cluster.

@@ -7,14 +7,10 @@
 {{- if get .Values "kube-prometheus-stack" }}
 {{- fail "kube-prometheus-stack: these are the values of a subchart, which would all be lost. Move them to the top level" }}
 {{- end }}
-{{- if and .Values.installedWith (not (has (toString .Values.installedWith) (list "0.4" "0.5"))) }}
-{{- fail (printf "installedWith: %v is not known. Use \"0.5\" for a new release, \"0.4\" for one that 0.4 installed, and no value for one that an earlier chart installed" .Values.installedWith) }}
+{{- if not .Values.alertmanager.allowLongName }}
+{{- with include "ringwood.longName" . }}
+{{- fail (printf "%s. Give a new release a shorter name or fullnameOverride. An existing release keeps its names and claims with alertmanager.allowLongName: true" .) }}
 {{- end }}
-{{- if and .Values.installedWith .Values.earlierRelease }}
-{{- fail "installedWith is for a new release, and earlierRelease for one that the first generation of this chart installed: set only one" }}
-{{- end }}
-{{- if include "ringwood.installedWith" . }}
-{{- with include "ringwood.longName" . }}{{ fail (printf "%s. Use a shorter release name, or set fullnameOverride" .) }}{{ end }}
 {{- end }}
 {{- if and (eq .Values.mode "edge") (or (not .Values.edge.gateway) (not .Values.clusterName)) }}
 {{- fail "mode: edge needs edge.gateway, the address of the gateway, and clusterName, which tells the clusters apart" }}
@@ -55,7 +51,7 @@
 {{- $given := $.Values.AsMap }}
 {{- $theirs := $upstream }}
 {{- range splitList "." $path | compact }}{{ $given = get $given . | default dict }}{{ $theirs = get $theirs . | default dict }}{{ end }}
-{{- $names := concat (keys $theirs) (get $applied.first $path | default list) (eq $path "prometheus.prometheusSpec" | ternary $applied.resource list) }}
+{{- $names := concat (keys $theirs) (get $applied.own $path | default list) (eq $path "prometheus.prometheusSpec" | ternary $applied.resource list) }}
 {{- if not $path }}{{ $names = concat $names (list "image" "ingester" "metricsApi" "store") }}{{ end }}
 {{- range $key := keys $given | sortAlpha }}
 {{- if not (has $key $names) }}
@@ -69,6 +65,6 @@
 {{- end }}
 {{- $refused := list }}
 {{- range include "ringwood.refusals" . | fromYamlArray }}
-{{- if or .always (not (include "ringwood.isEarlier" $)) }}{{ $refused = append $refused (printf "%s is not supported: %s" .path .why) }}{{ end }}
+{{- $refused = append $refused (printf "%s is not supported: %s" .path .why) }}
 {{- end }}
 {{- with $refused }}{{ fail (join "\n" .) }}{{ end }}

@@ -4,7 +4,6 @@
 {{- $namespace := include "ringwood.namespace" . }}
 {{- $name := printf "%s-grafana" $full }}
 {{- $object := dict "root" . "component" "grafana" "name" $name "own" $own }}
-{{- $isEarlier := include "ringwood.isEarlier" . }}
 {{- $persistence := $own.persistence | default dict }}
 {{- $claim := include "ringwood.grafanaClaim" . }}
 {{- $extra := include "ringwood.grafanaVolumes" . | fromYaml }}
@@ -37,10 +36,10 @@ spec:
   {{- with $persistence.storageClassName }}
   storageClassName: {{ eq . "-" | ternary "" . | quote }}
   {{- end }}
-  {{- with and (not $isEarlier) $persistence.volumeName }}
+  {{- with $persistence.volumeName }}
   volumeName: {{ . }}
   {{- end }}
-  {{- with and (not $isEarlier) $persistence.selectorLabels }}
+  {{- with $persistence.selectorLabels }}
   selector: {matchLabels: {{ toJson . }}}
   {{- end }}
   resources:
@@ -120,7 +119,7 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/grafana
-              {{- with and (or (not $isEarlier) (ne $claim $name)) $persistence.subPath }}
+              {{- with $persistence.subPath }}
               subPath: {{ quote . }}
               {{- end }}
             {{- if not (include "ringwood.mountsTmp" $extra.mounts) }}
@@ -187,5 +186,5 @@ spec:
         {{- range $extra.volumes }}
         - {{ toJson . }}
         {{- end }}
-{{- include "ringwood.entrances" (merge (dict "values" $own "port" (($own.service).port | default 80) "pathType" (empty $isEarlier | ternary "Prefix" "")) $object) }}
+{{- include "ringwood.entrances" (merge (dict "values" $own "port" (($own.service).port | default 80) "pathType" "Prefix") $object) }}
 {{- end }}

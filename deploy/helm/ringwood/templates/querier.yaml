@@ -57,9 +57,9 @@
 {{- $sections := cat (include "ringwood.querierSections" .) (include "ringwood.alertmanagers" .) }}
 {{- $files := include "ringwood.files" (dict "root" . "sections" $sections) | fromYaml }}
 {{- /* The default rules also cover objects that a cluster may not have. */}}
-{{- $defaults := dict "RULES_OPTIONAL_METRICS_IN" "/etc/ringwood-rules/.*|/etc/ringwood/rules-(ringwood|kubernetes).yml" }}
+{{- $defaults := dict "RULES_OPTIONAL_METRICS_IN" "/etc/ringwood-rules/.*|/etc/ringwood/rules-ringwood.yml" }}
 {{- $_ := set $defaults "RULES_WITH_SITE_LABELS" (include "ringwood.defaultRulePaths" .) }}
-{{- if include "ringwood.allowsSiteChanges" . }}{{ $_ := set $defaults "RULES_SITES_MAY_CHANGE" (include "ringwood.defaultRulePaths" .) }}{{ end }}
+{{- if include "ringwood.isOn" .Values.defaultRules.allowSiteChanges }}{{ $_ := set $defaults "RULES_SITES_MAY_CHANGE" (include "ringwood.defaultRulePaths" .) }}{{ end }}
 {{- if ($own.tenantRules).defaultRules }}{{ $_ := set $defaults "RULES_FOR_ALL_TENANTS" (include "ringwood.defaultRulePaths" .) }}{{ end }}
 {{- if not $spec.externalUrl }}
 {{- $_ := set $defaults "WEB_EXTERNAL_URL" (include "ringwood.entranceUrl" (dict "root" . "values" .Values.prometheus "prefix" $prefix)) }}
@@ -79,7 +79,7 @@
 {{- end }}
 {{- $service := .Values.prometheus.service }}
 {{- $labelled := deepCopy $service }}
-{{- if include "ringwood.hasDiscoveryLabels" . }}
+{{- if include "ringwood.isOn" $service.discoveryLabels }}
 {{- /* Lens, Headlamp and KRR search for these. KRR tries this `app` after those of the charts of Prometheus. */}}
 {{- $labels := dict "operated-prometheus" "true" "headlamp-prometheus" "true" "app" "prometheus-prometheus" }}
 {{- $_ := set $labelled "labels" (merge (dict) ($service.labels | default dict) $labels) }}

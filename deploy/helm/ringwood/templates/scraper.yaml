@@ -38,8 +38,7 @@
 {{- if $isEdge }}
 {{- $args = append $args (printf "--cluster.gateway=%s" .Values.edge.gateway) }}
 {{- $args = append $args (printf "--kubernetes.rules=%s" (include "ringwood.ruleLabels" .)) }}
-{{- $enforces := .Values.edge.enforceExternalLabels }}
-{{- $_ := set $defaults "SCRAPE_ENFORCE_EXTERNAL_LABELS" (kindIs "bool" $enforces | ternary $enforces (ge (include "ringwood.installedWith" .) "0.5")) }}
+{{- $_ := set $defaults "SCRAPE_ENFORCE_EXTERNAL_LABELS" (include "ringwood.isOn" .Values.edge.enforceExternalLabels | empty | not) }}
 {{- $_ := set $defaults "SCRAPE_TENANT" .Values.edge.tenant }}
 {{- $_ := set $defaults "RULES_ALERT_CHANGES" (include "ringwood.alertChanges" .) }}
 {{- with .Values.edge.tlsSecret | default (and (include "ringwood.joins" .) (printf "%s-tls-edge" (include "ringwood.fullname" .))) }}

@@ -1,10 +1,11 @@
 {{- /* The steps of an upgrade or rollback that Helm can't take: see `ringwood tool kubernetes-upgrade --help`. */ -}}
-{{- if dig "enabled" true (.Values.upgradeJob | default dict) }}
+{{- if include "ringwood.isOn" (.Values.upgradeJob).enabled }}
 {{- $full := include "ringwood.fullname" . }}
 {{- $name := printf "%s-upgrade" $full }}
 {{- $object := dict "root" . "component" "upgrade" "name" $name }}
 {{- $hook := dict "helm.sh/hook" "pre-upgrade,pre-rollback" "helm.sh/hook-weight" "-1" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 {{- $args := list "tool" "kubernetes-upgrade" (printf "--namespace=%s" (include "ringwood.namespace" .)) (printf "--prefix=%s" $full) }}
+{{- $args = concat $args (include "ringwood.upgradeChecks" . | fromYamlArray) }}
 {{- $claims := include "ringwood.claims" . | fromYaml }}
 {{- if include "ringwood.hasAlertmanager" . }}{{ $claims = merge $claims (dict "alertmanager" dict) }}{{ end }}
 {{- range $set, $spec := $claims }}
@@ -33,6 +34,10 @@ metadata:
   annotations:
     {{- toYaml $hook | nindent 4 }}
 rules:
+  # The checks find workloads and pods by their labels, because the upgrade may change their names.
+  - apiGroups: [apps]
+    resources: [statefulsets, deployments]
+    verbs: [list]
   - apiGroups: [apps]
     resources: [statefulsets]
     resourceNames: [{{ $full }}-ingester, {{ $full }}-scraper, {{ $full }}-pv-scraper, {{ $full }}-store, {{ $full }}-alertmanager]
@@ -47,7 +52,7 @@ rules:
   # A pending claim is replaced together with its pod.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, delete]
+    verbs: [get, list, delete]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -59,6 +64,11 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ include "ringwood.namespace" . }}}
 {{- $pod := include "ringwood.toolSpec" (dict "root" . "account" $name "args" $args) | fromYaml }}
+{{- with (.Values.access).secret }}
+{{- $container := first $pod.containers }}
+{{- $token := dict "name" "RINGWOOD_PROCESS_TOKEN" "valueFrom" (dict "secretKeyRef" (dict "name" . "key" "ringwood")) }}
+{{- $_ := set $container "env" (append $container.env $token) }}
+{{- end }}
 {{- include "ringwood.detachHook" (dict "root" . "name" $name "hook" $hook "pod" $pod) }}
 {{- range $event, $arguments := dict "upgrade" $args "rollback" (append $args "--rollback") }}
 ---

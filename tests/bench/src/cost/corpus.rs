@@ -70,9 +70,7 @@ impl Rules {
     /// The rules of Ringwood's Helm chart for a Kubernetes cluster.
     pub(super) fn load_chart() -> anyhow::Result<Self> {
         let folder = std::path::absolute(CHART_RULES)?;
-        let mut files: Vec<_> = files_below(&folder.join("kubernetes")).collect();
-        files.push(folder.join("kubernetes.yml"));
-        Self::read(files)
+        Self::read(files_below(&folder.join("kubernetes")).collect())
     }
 
     fn read(files: Vec<PathBuf>) -> anyhow::Result<Self> {

@@ -16,15 +16,6 @@ const POLL_PAUSE: Duration = Duration::from_millis(500);
 /// The fields of a claim that decide which volume it gets, beside its size.
 const KIND: [&str; 4] = ["storageClassName", "accessModes", "volumeName", "selector"];
 
-/// The volumes of a StatefulSet after the upgrade.
-#[derive(Clone, Copy)]
-pub(super) enum Wanted<'a> {
-    /// The present ones, with this size.
-    Size(&'a str),
-    /// Claims with this spec, or none if it is empty.
-    Spec(&'a Value),
-}
-
 /// The claims of a StatefulSet, including those that were kept after scaling down.
 pub(super) struct Claims {
     /// These have no volume yet, and so no data.
@@ -76,22 +67,13 @@ pub(super) struct Change {
 }
 
 impl Change {
-    /// `None` if the claims stay the same.
-    pub(super) async fn plan(set: StatefulSet, wanted: Wanted<'_>, may_shrink: bool) -> Result<Option<Self>> {
+    /// `None` if the claims stay the same. `wanted` is the spec of the claims after the upgrade, and is empty if there are none.
+    pub(super) async fn plan(set: StatefulSet, wanted: &Value, may_shrink: bool) -> Result<Option<Self>> {
         let present = &set.spec["volumeClaimTemplates"][0]["spec"];
-        let wanted = match wanted {
-            Wanted::Spec(spec) => spec.clone(),
-            Wanted::Size(_) if present.is_null() => return Ok(None),
-            Wanted::Size(size) => {
-                let mut spec = present.clone();
-                spec["resources"] = json!({"requests": {"storage": size}});
-                spec
-            }
-        };
         let claims = Claims::list(&set).await?;
-        let differs = claims.need_change(present, &wanted, may_shrink);
+        let differs = claims.need_change(present, wanted, may_shrink);
         let differs = differs.with_context(|| format!("the volumes of {}", set.name))?;
-        Ok(differs.then(|| Self { set, claims, size: size_of(&wanted).map(str::to_owned) }))
+        Ok(differs.then(|| Self { set, claims, size: size_of(wanted).map(str::to_owned) }))
     }
 
     /// Enlarges the bound claims.
@@ -161,7 +143,7 @@ fn size_of(spec: &Value) -> Option<&str> {
 }
 
 /// The value of a Kubernetes quantity.
-fn bytes_of(quantity: &str) -> Result<u64> {
+pub(super) fn bytes_of(quantity: &str) -> Result<u64> {
     let number = quantity.trim_end_matches(char::is_alphabetic);
     let unit = &quantity[number.len()..];
     let power = |units: [&str; 7]| units.iter().position(|known| *known == unit).map(|power| power as i32);

@@ -1,1 +1,0 @@
-../helm/ringwood/rules/kubernetes.yml
