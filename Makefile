@@ -213,9 +213,12 @@ containers: $(if $(BINARY),,release) packages s3-server alertmanager helm ## Run
 	tests/e2e/containers/guest/make-inputs $(RELEASE) target/containers
 	go test -C tests/e2e/containers -v -timeout=90m -run "$$(echo $(ONLY) | tr ' ' '|')" $(WITH)
 
-upgrade: ## Test a rolling upgrade from the previous version, with both versions in one cluster.
-	tests/e2e/upgrade/build
-	UPGRADE_FROM=$(CURDIR)/target/upgrade/ringwood-$$(cat tests/e2e/upgrade/PREVIOUS) \
+PREVIOUS = $(file < tests/e2e/upgrade/PREVIOUS)
+OLDER = $(file < tests/e2e/upgrade/OLDER)
+upgrade: ## Test a rolling upgrade from the previous release, and a stopped upgrade from an older release.
+	tests/e2e/upgrade/build $(PREVIOUS)
+	tests/e2e/upgrade/build $(OLDER)
+	UPGRADE_FROM=$(CURDIR)/target/upgrade/ringwood-$(PREVIOUS) UPGRADE_FROM_OLDER=$(CURDIR)/target/upgrade/ringwood-$(OLDER) \
 		cargo test --workspace --test cluster upgrade:: -- --include-ignored --nocapture --test-threads=1
 
 ##@ Inject faults

@@ -57,7 +57,7 @@ impl Default for Options {
 }
 
 impl Options {
-    /// The default settings without compaction, for tests that count blocks. Earlier releases do not have this flag.
+    /// The default settings without compaction, for tests that count blocks.
     pub(crate) fn without_compaction() -> Self {
         Self { flags: vec!["--compaction.enabled=false".to_owned()], ..Self::default() }
     }
@@ -389,6 +389,11 @@ impl Cluster {
     /// Ends a process and starts it again from another binary.
     pub(crate) fn replace_binary(&mut self, name: &str, binary: PathBuf) {
         self.end(name);
+        self.restart_from(name, binary);
+    }
+
+    /// Starts a stopped process from another binary.
+    pub(crate) fn restart_from(&mut self, name: &str, binary: PathBuf) {
         self.processes.get_mut(name).unwrap().binary = binary;
         self.restart(name);
     }
@@ -406,6 +411,14 @@ impl Cluster {
         let web = self.processes[name].web;
         wait_until(&format!("{name} is ready"), TIMEOUT, || {
             get_at(web, "/-/ready").filter(|(status, _)| *status == 200)
+        });
+    }
+
+    /// Waits until a process says that it is not ready, for a reason that has this text.
+    pub(crate) fn wait_until_not_ready(&self, name: &str, reason: &str) {
+        let web = self.processes[name].web;
+        wait_until(&format!("{name} is not ready, because {reason}"), TIMEOUT, || {
+            get_at(web, "/-/ready").filter(|(status, text)| *status == 503 && text.contains(reason))
         });
     }
 

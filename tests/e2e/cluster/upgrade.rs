@@ -2,6 +2,7 @@
 //!
 //! `tests/e2e/upgrade/PREVIOUS` names the commit of the previous binary, and the variable `UPGRADE_FROM` has its path.
 
+mod stopped;
 mod workloads;
 
 use std::path::PathBuf;
@@ -14,7 +15,7 @@ use workloads::{WORKERS, Workloads};
 
 const TARGETS: usize = 24;
 /// The feature level of the previous binary.
-const PREVIOUS: u64 = 8;
+const PREVIOUS: u64 = cluster_state::OLDEST_LIVE_LEVEL as u64;
 /// The feature level of the current binary.
 const TODAY: u64 = cluster_state::FEATURE_LEVEL as u64;
 
@@ -41,11 +42,9 @@ fn rolling_upgrades_lose_no_data_and_fail_no_query() {
         cluster.wait_for_more_scrapes(3 * TARGETS);
         check(&cluster, &fleet);
     }
-    if cluster.feature_level() < TODAY {
-        // The previous querier still follows the state.
-        let (code, refused) = cluster.ctl(&["finalize"]);
-        assert!(code == 1 && refused["error"].as_str().unwrap().contains("such as a querier"), "{refused}");
-    }
+    // The previous querier still follows the state.
+    let (code, refused) = cluster.ctl(&["finalize"]);
+    assert!(code == 1 && refused["error"].as_str().unwrap().contains("such as a querier"), "{refused}");
     assert_eq!(cluster.feature_level(), PREVIOUS, "the querier does not support more");
     cluster.use_current_binary();
     cluster.add_querier("querier-2");
@@ -54,7 +53,6 @@ fn rolling_upgrades_lose_no_data_and_fail_no_query() {
     wait_until("the feature level can be raised", TIMEOUT, || (cluster.ctl(&["finalize"]).0 == 0).then_some(()));
     cluster.wait_for_feature_level(TODAY);
     cluster.wait_for_more_scrapes(3 * TARGETS);
-    // New features work: a scraper hands over, and all samples can be read.
     cluster.end("scraper-1");
     cluster.wait_for_more_scrapes(3 * TARGETS);
     check(&cluster, &fleet);

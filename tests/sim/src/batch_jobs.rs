@@ -63,7 +63,7 @@ impl BatchJobs {
         };
         let environment = pushgateway::Environment {
             tenants: tenant_settings::Tenants::default(),
-            state: SharedState::new(client.clone(), &world.bucket, CpuPool::inline(), clock.clone()),
+            state: SharedState::new(client.clone(), CpuPool::inline(), clock.clone()),
             cluster: client,
             client: process.client.clone(),
             sink: Arc::new(sink),

@@ -91,9 +91,8 @@ impl Rulers {
     }
 
     async fn note_saved(&mut self) {
-        let Shared { outsider, world, clock, .. } = &self.shared;
-        let state =
-            SharedState::new(Arc::new(outsider.client.clone()), &world.bucket, CpuPool::inline(), clock.clone());
+        let Shared { outsider, clock, .. } = &self.shared;
+        let state = SharedState::new(Arc::new(outsider.client.clone()), CpuPool::inline(), clock.clone());
         let state = state.with_limit(Duration::from_millis(100));
         let mut listing = Listing::default();
         if state.list(Space::Alerts, Some(&self.tenant), &mut listing).await.is_ok()

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
 use bucket::Bucket;
-use cluster_state::{Client, ClientConfig, ClusterState, LifecycleChange};
+use cluster_state::{Client, ClientConfig, ClusterState, LifecycleChange, Outdated};
 use cluster_status::{ClusterStatus, NodeState};
 use http_client::HttpError;
 use model::TenantId;
@@ -87,7 +87,11 @@ impl Cluster {
     pub async fn state(&self) -> Result<Arc<ClusterState>> {
         // The client's state may be stale, so wait for the current version of meta.
         let status = self.client.status(ORDER_LIMIT).await;
-        let version = status.map_err(|error| failed("load the catalog from meta", &error))?.version;
+        let status = status.map_err(|error| failed("load the catalog from meta", &error))?;
+        if status.cluster.is_some() {
+            Outdated::check(status.feature_level)?;
+        }
+        let version = status.version;
         let reached = self.clock.timeout(ORDER_LIMIT, self.client.reached(version)).await;
         reached.with_context(|| {
             format!("no ingester sent version {version} of the cluster's state within {ORDER_LIMIT:?}")
@@ -126,10 +130,8 @@ impl Cluster {
         self.guard(bucket).into_bucket()
     }
 
-    /// The shared state. Below feature level 5, that is in `bucket`.
-    pub(crate) fn shared_state(&self, bucket: &Bucket) -> SharedState {
-        SharedState::new(Arc::new(self.client.clone()), bucket, CpuPool::inline(), self.clock.clone())
-            .with_limit(ORDER_LIMIT)
+    pub(crate) fn shared_state(&self) -> SharedState {
+        SharedState::new(Arc::new(self.client.clone()), CpuPool::inline(), self.clock.clone()).with_limit(ORDER_LIMIT)
     }
 
     pub(crate) fn guard(&self, bucket: &Bucket) -> Guard {
@@ -269,7 +271,6 @@ pub(crate) fn failed(what: &str, error: &RpcError) -> anyhow::Error {
             "{what}: {error}. Set --cluster.tls-cert and --cluster.tls-key to a valid certificate for an operator, and \
              --cluster.tls-ca to the authority of the cluster. If they are right, renew the certificate of the ingester"
         ),
-        _ if error.is_unimplemented() => anyhow!("{what}: not supported by meta, whose nodes run an older version"),
         _ => anyhow!(
             "{what}: {error}. Meta answers as long as most of its nodes run and reach each other: see shard 0 in \
              docs/runbooks/RingwoodShardWithoutLeader.md; --cluster.peers sets the ingesters to connect to"

@@ -1,7 +1,6 @@
 //! Loads the events of a cluster, and adds those of commands.
 
 use anyhow::{Context, Result};
-use cluster_state::PROTECTED_HISTORY;
 use cluster_status::{Event, add_events};
 use peers::ApiClient;
 use stdx::{Clock, error_chain, event};
@@ -34,11 +33,7 @@ pub async fn note_change(cluster: &Cluster, text: &str) {
     add(cluster, event::CHANGE, false, text).await;
 }
 
-/// The client must have the state of the cluster.
 async fn add(cluster: &Cluster, name: &'static str, is_warning: bool, text: &str) {
-    if cluster.client.state().feature_level < PROTECTED_HISTORY {
-        return;
-    }
     let event = proto::health::Event {
         time_ms: cluster.clock.wall_ms(),
         kind: event::kind(name).to_owned(),

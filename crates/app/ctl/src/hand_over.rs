@@ -3,7 +3,6 @@
 use anyhow::{Context, Result, bail};
 use bucket::Bucket;
 use bytes::Bytes;
-use cluster_state::{PROTECTED_HISTORY, how_to_raise};
 use ownership::{NotOwner, Ownership, OwnershipError, Records, WATCH_LIMIT, is_running};
 use proto::ownership::{Claim, Incarnation};
 use shared_state::{Key, SettingsFolder};
@@ -43,8 +42,6 @@ impl HandOver {
         let state = cluster.state().await?;
         let guard = cluster.guard(bucket);
         let reason = match guard.confirm().await {
-            // Below that level, only the status shows that the leader of meta has found its directory to be a copy.
-            Ok(()) if state.feature_level < PROTECTED_HISTORY && is_reported_as_copy(cluster).await? => NotOwner::Copy,
             Ok(()) => return Ok(None),
             Err(OwnershipError::NotOwner(reason)) => reason,
             Err(error) => return Err(error.into()),
@@ -52,12 +49,6 @@ impl HandOver {
         let records = Records::read(bucket, state.cluster_id).await?;
         if let Some(adopter) = records.adopters.last() {
             bail!("{}. If that cluster is lost, adopt its history in a new one", NotOwner::Adopted(*adopter));
-        }
-        if state.feature_level < PROTECTED_HISTORY {
-            bail!(
-                "another state of this cluster owns its data, and has to hand them over: {}",
-                how_to_raise(&state, PROTECTED_HISTORY)
-            );
         }
         check_same_bucket(cluster, bucket).await?;
         progress(output, &watching(state.cluster_id));
@@ -88,7 +79,7 @@ impl HandOver {
         if self.reason != NotOwner::Outdated {
             return Ok(Vec::new());
         }
-        let (state, folder) = (cluster.shared_state(&self.bucket), SettingsFolder::Of(self.cluster_id));
+        let (state, folder) = (cluster.shared_state(), SettingsFolder::Of(self.cluster_id));
         let changes = state.changes_to_later(folder, &self.bucket, self.claim.settings_version).await;
         let mut settings = Vec::new();
         for (key, value) in changes.context("compare the settings with the saved ones")? {
@@ -123,10 +114,6 @@ impl HandOver {
 /// The line before a watch.
 pub(crate) fn watching(cluster_id: u128) -> String {
     format!("watching the bucket for {} seconds, to see whether cluster {cluster_id:032x} runs", WATCH_LIMIT.as_secs())
-}
-
-async fn is_reported_as_copy(cluster: &Cluster) -> Result<bool> {
-    Ok(cluster.status().await?.history_warnings.contains(&NotOwner::Copy.to_string()))
 }
 
 /// Checks that the leader of meta finds an object that is written to `bucket`.

@@ -21,12 +21,11 @@ mod undelivered;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use cluster_state::{PROTECTED_HISTORY, SITES};
 use cluster_status::add_events;
 use model::{NodeId, Timestamp};
 use ownership::Reporter;
 use parking_lot::Mutex;
-use proto::health::{self as wire, ActivityKind, Check, Event};
+use proto::health::{self as wire, Check, Event};
 use telemetry::FloatGauge;
 use transport::ErrorKind;
 
@@ -79,7 +78,6 @@ impl Health {
         let (pushing_sites, clock) = (services.pushing_sites.clone(), process.clock.clone());
         let dropped_pushes = services.tenants.dropped_pushes().clone();
         let lease_problems = services.lease_problems.clone();
-        let states = client.watch();
         let standing = process.standing.subscribe();
         let help =
             "Wall clock of this process minus the cluster's time, in seconds. Not for scrapers behind a gateway.";
@@ -94,10 +92,6 @@ impl Health {
             report.dropped_pushes = dropped
                 .map(|(entry, hashes)| wire::DroppedPushes { entry: entry.0, hashes: Vec::from_iter(hashes) })
                 .collect();
-            // A leader of an earlier release refuses large reports.
-            if states.borrow().feature_level < SITES {
-                report.activities.retain(|activity| activity.kind() == ActivityKind::Role);
-            }
             wire::Process {
                 memory_bytes: stdx::Machine::default().anonymous_bytes().unwrap_or(0),
                 is_stopping: ending.get() == Some(&End::Stop),
@@ -126,7 +120,7 @@ impl Health {
             End::Failure(_) => EVENT_LIMIT,
         };
         let Reporter { client, clock, .. } = &self.reporter;
-        if client.state().feature_level >= PROTECTED_HISTORY {
+        if client.state().version > 0 {
             let events = self.take_events();
             let both = async { tokio::try_join!(self.reporter.report_last(limit), add_events(client, &events, limit)) };
             let outcome = clock.timeout(limit, both).await;
@@ -142,7 +136,7 @@ impl Health {
             if unsent.is_empty() {
                 unsent = self.take_events();
             }
-            if unsent.is_empty() || client.state().feature_level < PROTECTED_HISTORY {
+            if unsent.is_empty() || client.state().version == 0 {
                 continue;
             }
             match add_events(client, &unsent, EVENT_LIMIT).await {

@@ -118,7 +118,7 @@ impl Process {
 
     /// The state that this process shares with others.
     pub(crate) fn shared_state(&self, client: &Client) -> SharedState {
-        SharedState::new(Arc::new(client.clone()), &self.bucket, self.pools.scraping.clone(), self.clock.clone())
+        SharedState::new(Arc::new(client.clone()), self.pools.scraping.clone(), self.clock.clone())
     }
 }
 

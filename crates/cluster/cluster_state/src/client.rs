@@ -30,6 +30,7 @@ use crate::mend::CatalogMend;
 use crate::outside::{GATEWAY, ThroughGateway};
 use crate::runs::Replacement;
 use crate::state::ClusterState;
+use crate::upgrade::Outdated;
 use crate::wire;
 
 pub use refusals::Refused;
@@ -42,7 +43,7 @@ const TRY_LIMIT: Duration = Duration::from_secs(2);
 const QUEUED_LEASE_LIMIT: Duration = Duration::from_secs(8);
 /// How often unused connections are looked for. They are closed after 30 to 40 seconds.
 const UNUSED_INTERVAL: Duration = Duration::from_secs(10);
-/// The largest message: earlier releases send the whole catalog in one.
+/// The largest message from meta.
 const MESSAGE_BYTES: usize = 256 << 20;
 
 /// The configuration of a client.
@@ -82,6 +83,7 @@ pub struct Client {
     follows_successor: Arc<AtomicBool>,
     former_cluster: Arc<RwLock<Option<u128>>>,
     refusals: Arc<RwLock<BTreeMap<Refused, String>>>,
+    outdated: Arc<RwLock<Option<Outdated>>>,
 }
 
 /// A node that may lead meta. It gets a connection only when it is asked, since that would keep an unused one open.
@@ -108,6 +110,7 @@ impl Client {
             follows_successor: Arc::default(),
             former_cluster: Arc::default(),
             refusals: Arc::default(),
+            outdated: Arc::default(),
         };
         tasks.spawn_until_stopped("meta-client", client.clone().follow(sender));
         let ClientConfig { nodes, clock, .. } = ClientConfig::clone(&client.config);
@@ -126,8 +129,16 @@ impl Client {
     }
 
     /// The latest known state; version 0 until the first one is received.
+    ///
+    /// The state of an [outdated](Self::outdated) cluster is withheld. So every role waits for that cluster as it does for one that
+    /// it can't reach, and no other code has to consider older feature levels.
     pub fn state(&self) -> Arc<ClusterState> {
         self.state.borrow().clone()
+    }
+
+    /// Why the state that has arrived is withheld, with the steps that end this.
+    pub fn outdated(&self) -> Option<Outdated> {
+        *self.outdated.read()
     }
 
     /// A number that changes with the settings in shared state; `None` without a current message that has it.
@@ -242,6 +253,10 @@ impl Client {
     /// # Errors
     /// When no leader answered within `limit`.
     pub async fn lease(&self, request: meta::LeaseRequest, limit: Duration) -> Result<meta::LeaseReply, RpcError> {
+        // A member without the state would own targets that it does not scrape.
+        if self.config.clock.timeout(limit, self.reached(1)).await.is_none() {
+            return Err(RpcError::new(ErrorKind::Unavailable, "the state of the cluster is not loaded yet"));
+        }
         if self.config.gateway.is_some()
             && let Some(gateway) = self.candidates().pop().and_then(|gateway| self.connect(gateway))
         {

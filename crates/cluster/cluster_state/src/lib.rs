@@ -17,17 +17,15 @@ mod retention;
 mod runs;
 mod scrapers;
 mod state;
+mod upgrade;
 #[expect(missing_docs, reason = "each function converts the type in its name")]
 pub mod wire;
 
 pub use catalog::Catalog;
 pub use client::{Client, ClientConfig, KnownStatus, Refused, Relay, Relayed, status_without_leader};
 pub use feature::{
-    BRIEF_ALERTS, DIVIDED_RULES, ELECTIONS_BY_PATH, EXTENDED_LEASES, FEATURE_LEVEL, FORGOTTEN_TENANTS,
-    INHERITED_FENCES, JOIN_TOKENS, LEAVING_SCRAPERS, LIFECYCLE, LOWERED_ROOMS, MOVING_SLOTS, NAMED_RINGS,
-    OLDEST_LIVE_LEVEL, PROTECTED_HISTORY, PUSHING_SITES, RELEASED_TOKENS, RESHARDING, RULE_OWNERS, RUNS,
-    SERIES_FILTERS, SHARED_SLICES, SHARED_STATE, SITE_QUERIES, SITES, SMALL_TENANTS, STANDING_STREAMS, TENANT_LIMITS,
-    UNORDERED_GROUPS, WHOLE_GROUPS, check_level, how_to_raise, is_at_birth, level_of,
+    FEATURE_LEVEL, JOIN_TOKENS, LIFECYCLE, OLDEST_LIVE_LEVEL, PROTECTED_HISTORY, PUSHING_SITES, RESHARDING, RUNS,
+    SHARED_STATE, SITES, check_level, how_to_raise, level_of,
 };
 pub use heads::{oldest_in_shards_ms, tenants_in_shards};
 pub use lateness::{EXCESSIVE_SKEW_MS, LATE_AFTER_MS, LONGEST_REPLAY_MS};
@@ -42,3 +40,4 @@ pub use runs::{
 };
 pub use scrapers::{Ring, ScraperId, ScraperMember, Scrapers};
 pub use state::{Block, Change, ClusterParams, ClusterState, NO_SHARD, Node, NodeState};
+pub use upgrade::{Outdated, UpgradeStep};

@@ -59,7 +59,7 @@ pub struct Lifecycle {
     pub deletions: Vec<Arc<Deletion>>,
     /// The policies that operators have set by command.
     pub policies: Policies,
-    /// The rest of the retention. `None` below feature level 6: the limits of the leader of meta then apply beside all policies.
+    /// The rest of the retention. `None` until the leader of meta has stored it, and nothing is removed until then.
     pub retention: Option<RetentionState>,
     /// The version of the state that has last added or canceled a deletion.
     pub deletions_version: u64,
@@ -84,7 +84,7 @@ impl Lifecycle {
         [tenant, &None].into_iter().find_map(|tenant| self.policies.get(tenant).or_else(|| of_file(tenant)))
     }
 
-    /// The limits that are in effect; `None` below feature level 6.
+    /// The limits that are in effect; `None` until the leader of meta has stored them.
     pub fn limits(&self) -> Option<Limits> {
         self.retention.as_ref().map(|retention| retention.configured.limits)
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::{NodeId, RingName, ShardId};
+use model::{NodeId, RingName};
 use ring::Shard;
 
 use crate::scrapers::Scrapers;
@@ -27,8 +27,6 @@ impl ClusterState {
         let shard_map = self.shard_map.as_ref().map(|map| {
             let mut map = ring::ShardMap::clone(map);
             map.shards = map.shards.keys().map(|id| (*id, Shard::initial(vec![GATEWAY]))).collect();
-            // Scrapers of 0.2.0 never send their backlog for a shard that the map lacks. The gateway refuses it as moved.
-            map.shards.extend((1..=map.scaling.last_removed).map(|id| (ShardId(id), Shard::initial(vec![GATEWAY]))));
             map.moves.clear();
             map.moved.clear();
             // The gateway routes the records of sites and of resized tenants. Else new records could overtake those of an outage.

@@ -245,8 +245,7 @@ impl ClusterState {
         changes.extend(self.shard_map.clone().map(Change::ShardMap));
         changes.push(Change::Scrapers(self.scrapers.clone()));
         changes.extend(self.adopted_before_ms.map(Change::Adopted));
-        // Binaries without feature levels must not receive the first one.
-        changes.extend((self.feature_level > 0).then_some(Change::FeatureLevel(self.feature_level)));
+        changes.push(Change::FeatureLevel(self.feature_level));
         changes.extend(self.retention_limits.map(Change::RetentionLimits));
         changes.extend((*self.edge_rings != EdgeRings::default()).then(|| Change::EdgeRings(self.edge_rings.clone())));
         if catalog && (self.runs.history.sequence > 0 || self.lifecycle.retention.is_some()) {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster_state::{Client, GATEWAY, KnownStatus, RUNS, SITES};
+use cluster_state::{Client, GATEWAY, KnownStatus};
 use meta::LEASE;
 use proto::meta::StatusReply;
 use stdx::{Classified, ErrorClass};
@@ -27,7 +27,6 @@ impl ClusterStatus {
             Ok(status.examined(&reply.findings.unwrap_or_default(), client.clock().wall_ms()))
         };
         match client.known_status(limit).await? {
-            KnownStatus::Current(reply) if reply.feature_level < RUNS => examined(Self::from(&reply), reply),
             KnownStatus::Current(reply) => {
                 // The leader may have changed just now, and the rest of the status is still worth showing.
                 let compaction = compactor::status(client, limit.min(COMPACTION_LIMIT)).await.ok().map(Into::into);
@@ -72,11 +71,11 @@ impl ClusterStatus {
         self
     }
 
-    /// The shards whose leaders only meta can't reach. From feature level 7 on, a replica names a leader only while it hears from it.
+    /// The shards whose leaders only meta can't reach. A replica names a leader only while it hears from it.
     pub(crate) fn led_by_silent_nodes(&self) -> impl Iterator<Item = u32> {
         let silent: Vec<u64> = self.nodes.iter().filter(|node| node.is_silent).map(|node| node.id).collect();
         let answering = self.nodes.iter().filter(|node| node.state != NodeState::Gone && !node.is_silent);
-        let replicas = answering.filter(|node| node.feature_level >= SITES).flat_map(|node| &node.replicas);
+        let replicas = answering.flat_map(|node| &node.replicas);
         replicas.filter(move |replica| silent.contains(&replica.leader)).map(|replica| replica.shard)
     }
 
@@ -181,9 +180,9 @@ mod tests {
     fn a_shard_has_a_leader_while_a_follower_hears_from_it() {
         let follows = |shard: u32, leader: u64| json!({"shard": shard, "leader": leader});
         let status = json!({"shards": [{"shard": 1}, {"shard": 2}, {"shard": 3}], "nodes": [
-            {"id": 1, "featureLevel": 7, "sinceHeartbeatMs": 9000, "replicas": [follows(2, 1)]},
-            {"id": 2, "featureLevel": 7, "replicas": [follows(1, 1), follows(2, 0)]},
-            {"id": 3, "featureLevel": 6, "replicas": [follows(3, 1)]},
+            {"id": 1, "sinceHeartbeatMs": 9000, "replicas": [follows(2, 1)]},
+            {"id": 2, "replicas": [follows(1, 1), follows(2, 0)]},
+            {"id": 3, "replicas": [follows(3, 0)]},
         ]});
         assert_eq!(ClusterStatus::from_json(status).unwrap().leaderless(), [2, 3]);
     }

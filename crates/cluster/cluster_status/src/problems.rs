@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use cluster_state::Outdated;
 use proto::health::{self as wire, Check};
 use proto::ownership::Findings;
 use serde::{Deserialize, Serialize};
@@ -83,6 +84,11 @@ fn rank(check: Check) -> usize {
 struct Problems(Vec<Problem>);
 
 impl ClusterStatus {
+    /// Why this binary does not work in the cluster, if the cluster is formed and its feature level is too low.
+    fn outdated(&self) -> Option<Outdated> {
+        if self.cluster_id.is_empty() { None } else { Outdated::check(self.feature_level).err() }
+    }
+
     /// Runs all checks.
     pub(crate) fn examined(self, findings: &Findings, now_ms: i64) -> Self {
         let mut found = Problems::default();
@@ -93,6 +99,9 @@ impl ClusterStatus {
         findings.missing.iter().map(problem_of).for_each(|(check, text)| found.add(check, text));
         if let Some(refusal) = &self.refusal {
             found.add(Check::ConnectionRefused, format!("The cluster can't be examined from here: {refusal}."));
+        } else if let Some(outdated) = self.outdated() {
+            // The shards have no leaders on purpose, and nothing must be recovered.
+            found.0.push(Problem::new(Check::VersionsDiffer, format!("The upgrade is not finished: {outdated}.")));
         } else {
             found.of_shards(&self);
             found.of_rings(&self, now_ms);
@@ -100,15 +109,17 @@ impl ClusterStatus {
         found.of_compaction(&self);
         found.of_processes(&findings.processes);
         found.of_links(&self, &findings.processes);
-        if findings.processes.is_empty() {
-            found.of_levels(&self);
-        }
         found.of_backups(&findings.backups, now_ms);
         found.0.sort_by_key(|problem| rank(problem.check));
         // `ctl status` shows these, too: they wait for an operator.
         let waiting =
             found.0.iter().filter(|it| matches!(it.check, Check::ZoneDown | Check::RetentionNeedsConfirmation));
-        let warnings = self.warnings.iter().cloned().chain(waiting.map(|it| it.text.clone())).collect();
+        let outdated = self.outdated().map(|outdated| outdated.to_string());
+        let warnings = outdated
+            .into_iter()
+            .chain(self.warnings.iter().cloned())
+            .chain(waiting.map(|it| it.text.clone()))
+            .collect();
         Self { seen: seen(&self, findings), warnings, problems: Some(found.0), ..self }
     }
 }
@@ -163,11 +174,8 @@ impl Problems {
         // Reports lag behind a transfer of leadership, and behind a change of meta's leader.
         let has_lost_leader = |shard: u32| {
             let mut answering = status.replicas_of(shard).filter(|(node, _)| !node.is_silent);
-            let answers = |id| status.nodes.iter().any(|node| node.id == id && !node.is_silent);
-            // A replica of this level names only a leader that it is in contact with, even if meta can't reach that one.
-            let is_in_contact = |node: &NodeStatus, leader| node.feature_level >= cluster_state::SITES && leader != 0;
-            let is_led =
-                answering.any(|(node, replica)| answers(replica.leader) || is_in_contact(node, replica.leader));
+            // A replica names only a leader that it is in contact with, even if meta can't reach that one.
+            let is_led = answering.any(|(_, replica)| replica.leader != 0);
             status.replicas_of(shard).next().is_some() && !is_led
         };
         let text = match shards.filter(|it| has_lost_leader(it.shard)).count() {
@@ -287,19 +295,6 @@ impl Problems {
         }
     }
 
-    /// Until an upgrade from an earlier release is final, processes report their feature levels, but not their versions.
-    fn of_levels(&mut self, status: &ClusterStatus) {
-        let nodes =
-            status.nodes.iter().filter(|node| node.state != NodeState::Gone).map(|it| (it.feature_level, &it.address));
-        let members = status.scrapers.iter().chain(&status.rulers).map(|it| (it.feature_level, &it.address));
-        let levels: BTreeMap<_, _> = nodes.chain(members).filter(|(level, _)| *level > 0).collect();
-        if levels.len() > 1 {
-            let each: Vec<_> =
-                levels.iter().map(|(level, address)| format!("feature level {level} at {address}")).collect();
-            self.add(Check::VersionsDiffer, format!("The processes run different versions: {}.", each.join(", ")));
-        }
-    }
-
     /// The schedule is not known, so it is inferred from at least three backups.
     fn of_backups(&mut self, backups: &[wire::Event], now_ms: i64) {
         let Some(last) = backups.last() else { return };
@@ -343,7 +338,7 @@ mod tests {
     #[test]
     fn causes_come_before_symptoms() {
         let nodes = json!([
-            {"id": 1, "address": "a", "replicas": [{"shard": 0, "isLeader": true, "unshippedCuts": 2}, {"shard": 1, "leader": 2}]},
+            {"id": 1, "address": "a", "replicas": [{"shard": 0, "isLeader": true, "unshippedCuts": 2}, {"shard": 1}]},
             {"id": 2, "address": "b", "bucket": "denied", "isBucketUnusable": true, "sinceHeartbeatMs": 60_000},
             {"id": 3, "address": "c", "state": "gone", "sinceHeartbeatMs": 60_000},
         ]);
@@ -368,8 +363,8 @@ mod tests {
         let with_leader = |leader| {
             let replicas = json!([{"shard": 0, "isLeader": true}, {"shard": 1, "leader": leader}]);
             let nodes = json!([
-                {"id": 1, "address": "a", "featureLevel": 7, "replicas": replicas},
-                {"id": 2, "address": "b", "featureLevel": 7, "sinceHeartbeatMs": 60_000},
+                {"id": 1, "address": "a", "replicas": replicas},
+                {"id": 2, "address": "b", "sinceHeartbeatMs": 60_000},
             ]);
             texts(nodes, &Findings::default(), 0)
         };
@@ -403,10 +398,16 @@ mod tests {
     }
 
     #[test]
-    fn an_earlier_release_is_found_by_its_feature_level() {
-        let nodes = json!([{"address": "a", "featureLevel": 5}, {"address": "b", "featureLevel": 6}, {"address": "c"}]);
-        let expected = "The processes run different versions: feature level 5 at a, feature level 6 at b.";
-        assert_eq!(texts(nodes, &Findings::default(), 0), [expected]);
+    fn an_unfinished_upgrade_is_reported_instead_of_its_shards_without_leaders() {
+        let examined = |level: u32| {
+            let nodes = json!([{"id": 1, "address": "a", "replicas": [{"shard": 1}]}]);
+            let status = json!({"clusterId": "ab", "featureLevel": level, "nodes": nodes, "shards": [{"shard": 1}]});
+            ClusterStatus::from_json(status).unwrap().examined(&Findings::default(), 0)
+        };
+        let checks = |status: ClusterStatus| Vec::from_iter(status.problems.unwrap().into_iter().map(|it| it.check));
+        assert_eq!(checks(examined(cluster_state::OLDEST_LIVE_LEVEL)), [Check::ShardWithoutLeader]);
+        assert_eq!(checks(examined(7)), [Check::VersionsDiffer]);
+        assert!(examined(7).warnings[0].contains("Stop all processes"));
     }
 
     #[test]

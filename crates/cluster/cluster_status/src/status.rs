@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster_state::NAMED_RINGS;
 use cluster_state::wire::shard_count_from_proto;
 use membership::WorkerRing;
 use model::{NodeId, ShardId};
@@ -54,7 +53,7 @@ pub struct ClusterStatus {
     pub history_warnings: Vec<String>,
     /// The values in effect of the settings that all processes must agree on, by name.
     pub settings: BTreeMap<String, String>,
-    /// The checks that have failed, causes first; `None` from an earlier release, which has no checks.
+    /// The checks that have failed, causes first; `None` until the checks have run.
     pub problems: Option<Vec<Problem>>,
     /// The work that the checks have seen done.
     pub seen: Vec<String>,
@@ -88,7 +87,7 @@ pub struct ClusterStatus {
     pub rulers: Vec<ScraperStatus>,
     /// The size of the catalog.
     pub blocks: Blocks,
-    /// `None`: it is not known, because meta has no leader or the cluster has an earlier feature level.
+    /// `None`: it is not known, because meta has no leader.
     pub compaction: Option<CompactionStatus>,
 }
 
@@ -220,7 +219,7 @@ pub struct ScraperStatus {
     pub external_labels: String,
     /// How many targets it has discovered, whichever scraper owns them.
     pub discovered: u32,
-    /// A digest of these targets; empty for older versions.
+    /// A digest of these targets; empty without a lease.
     pub discovered_digest: String,
     /// -1: no heartbeat since the leader of meta was elected.
     pub since_heartbeat_ms: i64,
@@ -326,19 +325,11 @@ fn node_of(status: &wire::NodeStatus, process_memory: &BTreeMap<u64, u64>) -> Op
         received_bytes: status.received_bytes,
         receives_bytes_per_second: status.receives_bytes_per_second,
         bucket: status.bucket.clone(),
-        is_bucket_unusable: is_bucket_unusable(status),
+        is_bucket_unusable: status.is_bucket_usable == Some(false),
         feature_level: status.feature_level,
         replicas: status.replicas.iter().map(replica_of).collect(),
         refused_series: status.pressure.as_ref().map(|pressure| pressure.refused.clone()).unwrap_or_default(),
     })
-}
-
-fn is_bucket_unusable(status: &wire::NodeStatus) -> bool {
-    match status.is_bucket_usable {
-        Some(is_usable) => !is_usable,
-        // An ingester or a leader of meta of an earlier release sends only the text.
-        None => !status.bucket.is_empty() && !status.bucket.starts_with("blocks can be written"),
-    }
 }
 
 fn replica_of(replica: &wire::ReplicaStatus) -> ReplicaStatus {
@@ -365,13 +356,12 @@ fn scrapers_of(reply: &StatusReply) -> Vec<ScraperStatus> {
         reply.scraper_status.iter().map(|scraper| ((&*scraper.ring, &*scraper.name), scraper)).collect();
     let scrapers = reply.scrapers.iter().flat_map(|scrapers| &scrapers.scrapers).map(|scraper| {
         let lease = leases.get(&(&*scraper.ring, &*scraper.name));
-        let digest = lease.filter(|lease| lease.feature_level >= NAMED_RINGS);
         ScraperStatus {
             ring: scraper.ring.clone(),
             tenant: lease.map_or_else(String::new, |lease| lease.tenant.clone()),
             external_labels: lease.map_or_else(String::new, |lease| lease.external_labels.clone()),
             discovered: lease.map_or(0, |lease| lease.discovered),
-            discovered_digest: digest.map_or_else(String::new, |lease| format!("{:016x}", lease.discovered_hash)),
+            discovered_digest: lease.map_or_else(String::new, |lease| format!("{:016x}", lease.discovered_hash)),
             name: scraper.name.clone(),
             address: scraper.address.clone(),
             is_leaving: scraper.leaving,
@@ -466,20 +456,6 @@ mod tests {
         assert_eq!(ClusterStatus::from_json(json).unwrap(), status);
         let older = json!({"nodes": [{"id": 3, "silentMs": 20}], "shards": [{"shard": 1, "byHand": true}]});
         assert_eq!(ClusterStatus::from_json(older).unwrap(), status);
-    }
-
-    #[test]
-    fn the_text_of_a_probe_counts_only_without_its_result() {
-        for (is_bucket_usable, text, expected) in [
-            (Some(true), "other words", false),
-            (Some(false), "other words", true),
-            (None, "", false),
-            (None, "blocks can be written, read and deleted", false),
-            (None, "blocks can't be read: denied", true),
-        ] {
-            let status = wire::NodeStatus { is_bucket_usable, bucket: text.to_owned(), ..Default::default() };
-            assert_eq!(is_bucket_unusable(&status), expected, "{status:?}");
-        }
     }
 
     #[test]

@@ -9,9 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster_state::{
-    ClusterState, EXCESSIVE_SKEW_MS, EXTENDED_LEASES, FEATURE_LEVEL, LEAVING_SCRAPERS, NAMED_RINGS, how_to_raise,
-};
+use cluster_state::{ClusterState, EXCESSIVE_SKEW_MS, FEATURE_LEVEL};
 use model::TargetId;
 use proto::meta::{LeaseReply, LeaseRequest, LeaveRequest};
 use ring::ScraperRing;
@@ -47,8 +45,6 @@ const RENEWAL_LIMIT: Duration = Duration::from_secs(1);
 /// How long this worker waits for others to report that they work on its former items. A worker that has not discovered them
 /// by then is not expected to.
 const HANDOVER_LIMIT: Duration = Duration::from_secs(60);
-/// How long it waits if this cannot be reported, because some worker or meta has an older version.
-const BLIND_HANDOVER_DELAY: Duration = Duration::from_secs(2);
 /// A clock that is off by more is reported.
 const SUSPICIOUS_SKEW_MS: i64 = 2_000;
 
@@ -76,8 +72,6 @@ pub struct LeaseKeeper {
     returned: Option<(Instant, Duration)>,
     /// The last membership that this worker had before it was started, and when to continue with it.
     resuming: Option<(Instant, ScraperRing)>,
-    /// Whether it was logged that the cluster does not support rings with names yet.
-    is_ring_refused: bool,
     skew: Skew,
     /// How far this clock is ahead of the cluster's time; `None` until that is measured.
     clock_ahead_ms: Option<u32>,
@@ -130,7 +124,6 @@ impl LeaseKeeper {
             cut_off_since: None,
             returned: None,
             resuming: None,
-            is_ring_refused: false,
             skew: Skew::Fine,
             clock_ahead_ms: None,
             cluster_time: None,
@@ -165,7 +158,7 @@ impl LeaseKeeper {
             () = stopped => {}
         }
         self.is_leaving = true;
-        if self.supports_leaving() {
+        if self.knows_cluster() {
             tokio::select! {
                 () = self.renew() => {}
                 () = work.wait() => {}
@@ -173,12 +166,7 @@ impl LeaseKeeper {
             self.leave().await;
         } else {
             self.leave().await;
-            // Without items there is nothing to hand over.
-            let has_items = self.worker.report().owned > 0;
             self.ownership.send_modify(Ownership::release_all);
-            if has_items {
-                self.clock.sleep(BLIND_HANDOVER_DELAY).await;
-            }
             self.ownership.send_if_modified(|ownership| ownership.settle(u64::MAX));
             work.wait().await;
         }
@@ -191,20 +179,6 @@ impl LeaseKeeper {
             tracing::info!(%error, "cannot release the lease, it will expire");
         }
         self.worker.observe(LeaseEvent::Held(false));
-    }
-
-    /// Waits until the cluster supports rings with names, if this worker's has one. An older leader of meta would ignore the
-    /// ring, and mix the items of different rings.
-    async fn wait_for_ring_support(&mut self) {
-        while self.identity.ring.is_named() && self.state.borrow().feature_level < NAMED_RINGS {
-            let state = self.state.borrow().clone();
-            if state.version > 0 && !std::mem::replace(&mut self.is_ring_refused, true) {
-                let why = how_to_raise(&state, NAMED_RINGS);
-                tracing::warn!(ring = %self.identity.ring, why, "this process can't join its ring yet");
-            }
-            let pause = self.clock.clone();
-            self.meanwhile(async move { pause.sleep_about(RENEWAL).await }).await;
-        }
     }
 
     fn request(&mut self) -> LeaseRequest {
@@ -227,8 +201,7 @@ impl LeaseKeeper {
         }
         let hash_ring = self.ownership.borrow().ring.clone();
         let load = hash_ring.map_or(0, |hash_ring| self.balance.load(&hash_ring, &name, now, || self.worker.costs()));
-        let may_be_extended = is_behind_gateway && self.state.borrow().feature_level >= EXTENDED_LEASES;
-        let longest_extension = if may_be_extended { longest_extension(shortest_interval) } else { Duration::ZERO };
+        let longest_extension = if is_behind_gateway { longest_extension(shortest_interval) } else { Duration::ZERO };
         let is_quiet = !longest_extension.is_zero() && !has_backlog && self.is_steady(applied_epoch);
         LeaseRequest {
             longest_extension_ms: longest_extension.as_millis() as u32,
@@ -242,7 +215,7 @@ impl LeaseKeeper {
             address,
             targets: owned,
             // With such a clock no work is done here: other workers take over.
-            leaving: (self.is_leaving || self.skew == Skew::Excessive) && self.supports_leaving(),
+            leaving: self.is_leaving || self.skew == Skew::Excessive,
             acting_epoch: Some(applied_epoch.min(self.ownership.borrow().epoch())),
             ring: ring.as_str().to_owned(),
             tenant: tenant.as_str().to_owned(),
@@ -284,9 +257,9 @@ impl LeaseKeeper {
         self.returned.is_some_and(|(at, away)| self.clock.now() < at + away.min(limit))
     }
 
-    /// Whether all nodes support leaving workers.
-    fn supports_leaving(&self) -> bool {
-        self.state.borrow().feature_level >= LEAVING_SCRAPERS
+    /// Whether the state of the cluster has arrived. Without it, this worker knows no other worker that could take its items.
+    fn knows_cluster(&self) -> bool {
+        self.state.borrow().version > 0
     }
 
     /// Runs `work`, and handles membership changes and the end of the lease meanwhile.
@@ -405,12 +378,10 @@ impl LeaseKeeper {
         });
     }
 
-    /// Handles the membership version that all workers have applied, as reported by meta; `None` if meta does not support
-    /// that.
+    /// Handles the membership version that all workers have applied, as reported by meta.
     fn settle(&self, settled: Option<u64>) {
         let (epoch, since) = self.known_since;
-        let limit = if settled.is_some() { HANDOVER_LIMIT } else { BLIND_HANDOVER_DELAY };
-        let is_over = self.clock.now().duration_since(since) > limit;
+        let is_over = self.clock.now().duration_since(since) > HANDOVER_LIMIT;
         let settled = if is_over { epoch } else { settled.unwrap_or(0) };
         self.ownership.send_if_modified(|ownership| ownership.settle(settled));
     }

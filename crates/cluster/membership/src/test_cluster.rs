@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use cluster_state::{ClusterState, FEATURE_LEVEL, ScraperId, ScraperMember};
+use cluster_state::{ClusterState, ScraperId, ScraperMember};
 use futures::FutureExt;
 use futures::future::{BoxFuture, ok};
 use proto::meta::{LeaseReply, LeaseRequest, LeaveRequest};
@@ -28,7 +28,7 @@ pub(crate) fn identity(name: &str) -> Identity {
 
 impl TestCluster {
     pub(crate) fn new() -> Arc<Self> {
-        let state = watch::Sender::new(Arc::new(ClusterState { feature_level: FEATURE_LEVEL, ..Default::default() }));
+        let state = watch::Sender::new(Arc::new(ClusterState { version: 1, ..Default::default() }));
         Arc::new(Self { state, request: watch::Sender::default(), settled: AtomicU64::new(0) })
     }
 

@@ -1,6 +1,5 @@
 //! The reserved rings: those of other workers than scrapers.
 
-use cluster_state::SHARED_STATE;
 use model::{RingName, TenantId};
 use transport::{QUERIERS, RECEIVERS, RULERS, SENDERS, without_tenant};
 use xxhash_rust::xxh3::xxh3_64;
@@ -31,13 +30,9 @@ impl WorkerRing {
         RingName::new(self.as_str()).expect("the reserved names are valid")
     }
 
-    /// The ring in which the workers of a tenant share their items. Below [`SHARED_STATE`] all tenants have the same one, because
-    /// older ingesters refuse other rings with the certificate for it.
-    pub fn of_tenant(self, tenant: &TenantId, feature_level: u32) -> RingName {
-        if matches!(self, Self::Queriers | Self::Receivers)
-            || feature_level < SHARED_STATE
-            || *tenant == TenantId::default()
-        {
+    /// The ring in which the workers of a tenant share their items.
+    pub fn of_tenant(self, tenant: &TenantId) -> RingName {
+        if matches!(self, Self::Queriers | Self::Receivers) || *tenant == TenantId::default() {
             return self.name();
         }
         let workers = self.as_str();
@@ -62,16 +57,15 @@ mod tests {
 
     #[test]
     fn tenants_have_their_own_rings_of_rulers_and_senders() {
-        let ring = |workers: WorkerRing, tenant: &str, level| {
-            let ring = workers.of_tenant(&TenantId::new(tenant).unwrap(), level);
+        let ring = |workers: WorkerRing, tenant: &str| {
+            let ring = workers.of_tenant(&TenantId::new(tenant).unwrap());
             assert_eq!(WorkerRing::of(ring.as_str()), Some(workers));
             ring.as_str().to_owned()
         };
-        assert_eq!(ring(WorkerRing::Rulers, "team-a", SHARED_STATE), "_rulers.team-a");
-        assert_eq!(ring(WorkerRing::Rulers, "team-a", SHARED_STATE - 1), "_rulers");
-        assert_eq!(ring(WorkerRing::Senders, TenantId::DEFAULT, SHARED_STATE), "_senders");
-        assert_eq!(ring(WorkerRing::Senders, "a!", SHARED_STATE), format!("_senders.{:016x}", xxh3_64(b"a!")));
-        assert_eq!(ring(WorkerRing::Receivers, "team-a", SHARED_STATE), "_receivers");
+        assert_eq!(ring(WorkerRing::Rulers, "team-a"), "_rulers.team-a");
+        assert_eq!(ring(WorkerRing::Senders, TenantId::DEFAULT), "_senders");
+        assert_eq!(ring(WorkerRing::Senders, "a!"), format!("_senders.{:016x}", xxh3_64(b"a!")));
+        assert_eq!(ring(WorkerRing::Receivers, "team-a"), "_receivers");
         assert_eq!(["", "east", "east._rulers"].map(WorkerRing::of), [None; 3]);
     }
 }

@@ -24,6 +24,7 @@ mod sites;
 mod slots;
 mod stand_ins;
 mod tenants;
+mod upgrade;
 mod zones;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,7 +32,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster_state::{CatalogMend, ClusterState, Node, NodeState, RUNS, ScraperId, how_to_raise, wire};
+use cluster_state::{CatalogMend, ClusterState, Node, NodeState, ScraperId, wire};
 use consensus::{Group, RaftRole, Step};
 use futures::future::BoxFuture;
 use model::{BlockId, NodeId, RingName, ShardId, TenantId};
@@ -44,7 +45,7 @@ use stdx::{Clock, event};
 use tokio::time::Instant;
 use transport::{ErrorKind, RpcError};
 
-use crate::machine::MetaMachine;
+use crate::machine::{MetaMachine, MetaView};
 use crate::placement::ids;
 use crate::placement::{self, Trend};
 use heartbeats::Heartbeat;
@@ -154,6 +155,8 @@ struct LeaderObservations {
     /// Since when the number of series is steady, and that number then.
     steady: Option<(Instant, u64)>,
     sites: sites::Observed,
+    /// Since when claims tell the elections of an upgraded cluster their sites.
+    naming_elections_since: Option<Instant>,
     site_hints: site_hints::Observed,
     /// The feature level that all processes support, and since when.
     supported_by_all: Option<(u32, Instant)>,
@@ -228,6 +231,9 @@ impl Leader {
             self.clock.sleep_about(CHECK_INTERVAL).await;
             if self.group.role() == RaftRole::Leader {
                 let state = self.group.view().await.1.into_state();
+                if state.check_live().is_err() {
+                    continue;
+                }
                 if planning.begin(&state, self.clock.now()) {
                     self.send_hot_slots(&state).await;
                     self.begin_resize(&state).await;
@@ -254,6 +260,12 @@ impl Leader {
             };
             let state = self.group.view().await.1.into_state();
             self.drop_gone_nodes(&state);
+            if state.check_live().is_err() {
+                self.lead_outdated(&state).await;
+                // Processes get the usual time to report and to renew their leases after the level has risen.
+                self.observed.lock().led_since = None;
+                continue;
+            }
             self.observe_for_queriers(&state);
             self.log_changes(&state).await;
             self.observed.lock().ingesters = state.nodes.values().filter(|node| node.state != NodeState::Gone).count();
@@ -272,6 +284,9 @@ impl Leader {
 
     /// Proposes a command and returns its answer.
     pub(crate) async fn propose(&self, command: Command) -> Result<meta::CommandAnswer, RpcError> {
+        if !upgrade::is_of_membership(&command) {
+            self.group.view().await.1.state().check_live()?;
+        }
         let command = meta::Command { command: Some(command) };
         let proposed = self.group.propose(Bytes::from(command.encode_to_vec())).await?;
         let answer = meta::CommandAnswer::decode(proposed.answer);
@@ -283,10 +298,18 @@ impl Leader {
     /// The newest state and the cluster's time in ms, if this node is the leader and knows the time.
     pub async fn leading(&self) -> Option<(ClusterState, i64)> {
         let wall_ms = self.wall_ms();
-        if wall_ms == 0 || self.group.role() != RaftRole::Leader {
+        if wall_ms == 0 {
             return None;
         }
-        Some((self.group.view().await.1.into_state(), wall_ms))
+        Some((self.live_view().await?.into_state(), wall_ms))
+    }
+
+    /// The newest view, if this node leads a cluster that is not outdated. All work with the bucket begins here.
+    async fn live_view(&self) -> Option<MetaView> {
+        if self.group.role() != RaftRole::Leader {
+            return None;
+        }
+        Some(self.group.view().await.1).filter(|view| view.state().check_live().is_ok())
     }
 
     /// Removes blocks from the catalog.
@@ -304,11 +327,6 @@ impl Leader {
     /// [`ErrorKind::Rejected`] if the catalog is not as expected; other kinds if this node is not the leader, or the group has no
     /// majority.
     pub async fn replace(&self, request: meta::ReplaceRequest) -> Result<u64, RpcError> {
-        // Replicas of an earlier release would stop at the command.
-        let state = self.group.view().await.1.into_state();
-        if state.feature_level < RUNS {
-            return Err(RpcError::new(ErrorKind::Rejected, how_to_raise(&state, RUNS)));
-        }
         Ok(self.propose(Command::Replace(request)).await?.version)
     }
 

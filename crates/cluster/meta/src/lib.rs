@@ -17,6 +17,11 @@
 //! - A damaged replica is rebuilt only if the others form a majority. It leaves its group, drops its data, and joins
 //!   again.
 //!
+//! # An outdated cluster
+//!
+//! Below the feature level of the previous release, the leader changes only the list of nodes and the level (`leader::upgrade`).
+//! The state machine applies the commands of all levels, because a log has no age limit.
+//!
 //! # A slot moves
 //!
 //! 1. The move is recorded in the shard map. The leader, or its successor, asks the old shard to carry it out until it

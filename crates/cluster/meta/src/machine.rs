@@ -3,7 +3,7 @@
 mod catalog;
 mod claim;
 pub(crate) mod edge_rings;
-pub(crate) mod lifecycle;
+mod lifecycle;
 mod reshard;
 mod site_hints;
 

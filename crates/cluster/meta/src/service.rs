@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use cluster_state::{Client, ClusterState, NAMED_RINGS, Relay, SITES, check_level, how_to_raise, level_of, wire};
+use cluster_state::{Client, ClusterState, OLDEST_LIVE_LEVEL, Relay, check_level, level_of, wire};
 use consensus::{Group, RaftRole};
 use futures::Stream;
 use futures::future::BoxFuture;
@@ -353,12 +353,9 @@ impl Meta for MetaService {
     ) -> Result<Response<meta::RemoveRingReply>, Status> {
         let replica = self.leading().await?;
         let state = replica.group.view().await.1.into_state();
-        if state.feature_level < NAMED_RINGS {
-            return Err(RpcError::new(ErrorKind::Rejected, how_to_raise(&state, NAMED_RINGS)).into());
-        }
         let (_, client, meta::RemoveRingRequest { ring }) = request.into_parts();
         audit(&client, &format!("remove ring {ring}"));
-        let has_joined = state.feature_level >= SITES && state.edge_rings.joined.contains_key(&ring);
+        let has_joined = state.edge_rings.joined.contains_key(&ring);
         if !has_joined || state.scrapers.rings().any(|(name, _)| name.as_str() == ring) {
             replica.leader.propose(Command::RemoveRing(ring.clone())).await?;
         }
@@ -391,6 +388,10 @@ impl Meta for MetaService {
         };
         let state = source.current(request.version, request.takes_last_known).await?.state;
         check_level(&state, "a client that watches the cluster's state", request.feature_level)?;
+        if request.feature_level < OLDEST_LIVE_LEVEL {
+            // The watcher runs a release before 0.6.0, which only the nodes of such a release serve.
+            state.check_live().map_err(RpcError::from)?;
+        }
         let start = watch::Start::of(&request, self.0.incarnation, &state)?;
         if request.route() == meta::WatchRoute::ReplicaOrRelay && self.0.watchers.len() >= relays::DIRECT_WATCHERS {
             let relays = relays::relays_for(&state, watcher, || self.0.relay_turns.fetch_add(1, Ordering::Relaxed));
@@ -493,11 +494,10 @@ impl Meta for MetaService {
         request: Request<meta::ShardCount>,
     ) -> Result<Response<meta::SetShardCountReply>, Status> {
         let replica = self.leading().await?;
-        let state = replica.group.view().await.1.into_state();
         if let Ok(count) = cluster_state::wire::shard_count_from_proto(request.get_ref()) {
             audit(request.extensions(), &format!("the number of shards: {count}"));
         }
-        let version = replica.leader.set_shard_count(&state, request.into_inner()).await?;
+        let version = replica.leader.set_shard_count(request.into_inner()).await?;
         Ok(Response::new(meta::SetShardCountReply { version }))
     }
 

@@ -1,4 +1,4 @@
-//! Values as objects in the bucket: all shared state below feature level 5, and the saved settings from then on.
+//! Values as objects in the bucket: the saved settings, and all shared state of releases below feature level 5.
 //!
 //! Objects are never overwritten, so a change creates the next version, and then deletes the older ones. Schedules have no
 //! versions: their name is a hash of their content.
@@ -29,7 +29,7 @@ const SETTINGS_FOLDER: &str = "settings";
 /// Where settings are saved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SettingsFolder {
-    /// In folders that all clusters of the bucket share, below feature level 6.
+    /// In the folders that all clusters of the bucket shared below feature level 6. They are only read.
     Common,
     /// In the folder of the cluster with this id.
     Of(u128),
@@ -114,40 +114,6 @@ impl InBucket {
     ) -> Result<BTreeMap<Key, Version>, BucketError> {
         let objects = self.objects(space, tenant.map_or("", TenantId::as_str)).await?;
         Ok(objects.into_iter().map(|object| (object.key, Version::InBucket(object.version))).collect())
-    }
-
-    pub(crate) async fn swap(&self, key: &Key, expected: Version, value: Option<Bytes>) -> Result<Version, StateError> {
-        let before = self.versions(key).await?;
-        let newest = before.last().map(|newest| newest.version);
-        if newest.map_or(Version::Absent, Version::InBucket) != expected {
-            return Err(StateError::Conflict);
-        }
-        let mut swapped = Version::Absent;
-        let mut created = None;
-        if let Some(value) = value {
-            let version = if separator(key.space).is_none() { 1 } else { newest.unwrap_or(0) + 1 };
-            let path = self.path(key, version).ok_or_else(|| StateError::Refused(format!("{key} needs meta")))?;
-            match self.bucket.create(&path, value).await {
-                Err(error) if error.kind() == ErrorKind::AlreadyExists => return Err(StateError::Conflict),
-                created => created?,
-            }
-            // Faster writers may have created this version, replaced it and deleted it. Then they have not seen this value.
-            if self.versions(key).await?.last().map(|newest| newest.version) != Some(version) {
-                return Err(StateError::Conflict);
-            }
-            swapped = Version::InBucket(version);
-            created = Some(path);
-        }
-        for old in before.iter().filter(|old| Some(&old.path) != created.as_ref()) {
-            match self.bucket.delete(&old.path).await {
-                // The next change deletes it.
-                Err(error) if created.is_some() => {
-                    tracing::warn!(%error, "can't delete an old version of shared state")
-                }
-                deleted => deleted?,
-            }
-        }
-        Ok(swapped)
     }
 
     /// The objects of a space below a path in its folder; those of one value with ascending versions.

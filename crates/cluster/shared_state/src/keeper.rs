@@ -32,14 +32,12 @@ const WATCH_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The replica of meta on this node.
 pub trait Leader: Send + Sync {
-    /// The id of the cluster and its table, if this replica is the leader and the cluster has reached the feature level.
+    /// The id of the cluster and its table, if this replica is the leader of a cluster that is not outdated.
     fn table(&self) -> BoxFuture<'_, Option<(u128, Table)>>;
 
     /// A watch that changes whenever the result of [`Self::table`] may have. A new leader applies an entry, too.
     fn watch_applied(&self) -> watch::Receiver<u64>;
 
-    /// Where the cluster saves its settings at its feature level.
-    fn settings_folder(&self) -> BoxFuture<'_, SettingsFolder>;
 
     /// Returns once the table has all committed changes. Fails if this replica is not the leader any more.
     fn confirm(&self) -> BoxFuture<'_, Result<(), RpcError>>;
@@ -68,7 +66,7 @@ impl Keeper {
     }
 
     async fn keep(&self, space: Space) {
-        // The folder and the version of the space when the bucket was last found to be as it should.
+        // The version of the space when the bucket was last found to be as it should.
         let mut finished = None;
         let mut applied = self.leader.watch_applied();
         let mut is_done = false;
@@ -86,8 +84,8 @@ impl Keeper {
                 continue;
             };
             let objects =
-                InBucket { bucket: self.bucket.clone(), cluster, settings: self.leader.settings_folder().await };
-            let version = (objects.settings, table.version_of(space));
+                InBucket { bucket: self.bucket.clone(), cluster, settings: SettingsFolder::Of(cluster) };
+            let version = table.version_of(space);
             let outcome = match SETTINGS.contains(&space) {
                 _ if table.is_pending(space) => self.take_over(cluster, &table, space).await.map(|()| None),
                 true if finished != Some(version) => self.save(&objects, space).await.map(|()| Some(version)),

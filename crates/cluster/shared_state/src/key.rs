@@ -101,7 +101,7 @@ pub fn ring_of(space: Space) -> Option<&'static str> {
 }
 
 /// The feature level from which meta has a space.
-pub fn first_level_of(space: Space) -> u32 {
+pub(crate) fn first_level_of(space: Space) -> u32 {
     match space {
         Space::EdgeClusters => JOIN_TOKENS,
         Space::Events => PROTECTED_HISTORY,

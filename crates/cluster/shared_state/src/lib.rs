@@ -1,8 +1,8 @@
 //! State that several processes change: values with compare-and-swap, replicated by meta.
 //!
 //! [`SharedState`] reads and changes values by their [`Key`]. [`Table`] is the part of meta's state machine that has them.
-//! Below feature level 5 the values are objects in the bucket, as earlier releases keep them; [`Keeper`] takes these over when the
-//! level rises, and saves settings in the bucket. `docs/formats/shared-state.md` has the limits.
+//! [`Keeper`] saves settings in the bucket, and takes over the values that releases below feature level 5 have kept there.
+//! `docs/formats/shared-state.md` has the limits.
 
 mod in_bucket;
 mod keeper;
@@ -19,7 +19,7 @@ mod value;
 
 pub use in_bucket::SettingsFolder;
 pub use keeper::{Keeper, Leader};
-pub use key::{Key, Space, first_level_of, label_of, purpose, ring_of};
+pub use key::{Key, Space, label_of, purpose, ring_of};
 pub use memory::MemoryMeta;
 pub use meta::Meta;
 pub use restore::restored;

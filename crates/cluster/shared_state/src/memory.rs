@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use cluster_state::SHARED_STATE;
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 use parking_lot::Mutex;
@@ -12,7 +11,6 @@ use stdx::Clock;
 use tokio::sync::watch;
 use transport::{ErrorKind, RpcError};
 
-use crate::SettingsFolder;
 use crate::keeper::Leader;
 use crate::key::{SETTINGS, Space};
 use crate::meta::Meta;
@@ -24,8 +22,7 @@ const CLUSTER: u128 = 1;
 
 /// A table in memory that answers like the leader of meta.
 pub struct MemoryMeta {
-    /// `None` below the feature level.
-    table: Mutex<Option<Table>>,
+    table: Mutex<Table>,
     is_away: Mutex<bool>,
     generation: Mutex<u64>,
     /// Counts what may have changed the table.
@@ -41,29 +38,27 @@ impl MemoryMeta {
             let change = state::Change { now_ms: 0, change: Some(Change::TakenOver(space.into())) };
             table.apply(change).expect("the space exists");
         }
-        Self { table: Mutex::new(Some(table)), ..Self::of_previous_release(clock) }
+        Self::with_table(table, clock)
     }
 
     /// The meta of a new cluster, whose [`Keeper`](crate::Keeper) has to take over the settings in the bucket.
     pub fn without_settings(clock: Clock) -> Self {
-        Self { table: Mutex::new(Some(Table::of_new_cluster())), ..Self::of_previous_release(clock) }
+        Self::with_table(Table::of_new_cluster(), clock)
     }
 
-    /// The meta of a cluster that keeps shared state in the bucket.
-    pub fn of_previous_release(clock: Clock) -> Self {
+    /// The meta of a cluster that has kept its shared state in the bucket. A [`Keeper`](crate::Keeper) has to take that over.
+    pub fn of_upgraded_cluster(clock: Clock) -> Self {
+        Self::with_table(Table::of_upgraded_cluster(), clock)
+    }
+
+    fn with_table(table: Table, clock: Clock) -> Self {
         Self {
-            table: Mutex::default(),
+            table: Mutex::new(table),
             is_away: Mutex::default(),
             generation: Mutex::default(),
             applied: watch::Sender::default(),
             clock,
         }
-    }
-
-    /// Raises the feature level. A [`Keeper`](crate::Keeper) has to take the state over.
-    pub fn finalize(&self) {
-        self.table.lock().get_or_insert_with(Table::of_upgraded_cluster);
-        self.note_change();
     }
 
     /// Lets all requests fail, or ends that.
@@ -83,21 +78,16 @@ impl MemoryMeta {
         self.applied.send_modify(|count| *count += 1);
     }
 
-    fn level(&self) -> u32 {
-        SHARED_STATE - u32::from(self.table.lock().is_none())
-    }
-
     fn answer<T: Send + 'static>(
         &self,
         space: Option<Space>,
         answer: impl FnOnce(&mut Table, i64) -> Result<T, TableError>,
     ) -> BoxFuture<'_, Result<T, RpcError>> {
         let mut table = self.table.lock();
-        let table =
-            table.as_mut().filter(|table| !*self.is_away.lock() && space.is_none_or(|it| !table.is_pending(it)));
-        let answered = match table {
-            Some(table) => answer(table, self.clock.wall_ms()).map_err(RpcError::from),
-            None => Err(RpcError::new(ErrorKind::Unavailable, "meta is away")),
+        let answered = if *self.is_away.lock() || space.is_some_and(|space| table.is_pending(space)) {
+            Err(RpcError::new(ErrorKind::Unavailable, "meta is away"))
+        } else {
+            answer(&mut table, self.clock.wall_ms()).map_err(RpcError::from)
         };
         self.note_change();
         // Other tasks run between two requests, as they do with a network.
@@ -106,8 +96,8 @@ impl MemoryMeta {
 }
 
 impl Meta for MemoryMeta {
-    fn cluster(&self) -> BoxFuture<'_, (u128, u32)> {
-        ready((CLUSTER, self.level())).boxed()
+    fn followed(&self) -> BoxFuture<'_, ()> {
+        ready(()).boxed()
     }
 
     fn generation(&self) -> u64 {
@@ -115,11 +105,8 @@ impl Meta for MemoryMeta {
     }
 
     fn announced_settings(&self) -> Option<u64> {
-        self.table.lock().as_ref().filter(|_| !*self.is_away.lock()).map(Table::settings_version)
-    }
-
-    fn newest_level(&self, _: Duration) -> BoxFuture<'_, Result<u32, RpcError>> {
-        ready(Ok(self.level())).boxed()
+        let is_away = *self.is_away.lock();
+        (!is_away).then(|| self.table.lock().settings_version())
     }
 
     fn get(&self, request: GetRequest, _: Duration) -> BoxFuture<'_, Result<GetReply, RpcError>> {
@@ -138,15 +125,11 @@ impl Meta for MemoryMeta {
 
 impl Leader for MemoryMeta {
     fn table(&self) -> BoxFuture<'_, Option<(u128, Table)>> {
-        ready(self.table.lock().clone().map(|table| (CLUSTER, table))).boxed()
+        ready(Some((CLUSTER, self.table.lock().clone()))).boxed()
     }
 
     fn watch_applied(&self) -> watch::Receiver<u64> {
         self.applied.subscribe()
-    }
-
-    fn settings_folder(&self) -> BoxFuture<'_, SettingsFolder> {
-        ready(SettingsFolder::Common).boxed()
     }
 
     fn confirm(&self) -> BoxFuture<'_, Result<(), RpcError>> {

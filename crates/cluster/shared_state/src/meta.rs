@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_state::{Client, level_of};
+use cluster_state::Client;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use proto::state::shared_state_client::SharedStateClient;
@@ -13,8 +13,8 @@ use crate::table::MESSAGE_BYTES;
 
 /// The connection to meta. Requests fail if no leader has answered within their limit.
 pub trait Meta: Send + Sync {
-    /// The id and the feature level of the cluster as far as this process knows, once it knows them.
-    fn cluster(&self) -> BoxFuture<'_, (u128, u32)>;
+    /// Returns once this process follows the state of the cluster.
+    fn followed(&self) -> BoxFuture<'_, ()>;
 
     /// How often this process has seen another state replace the one that it knew. Versions of different states say nothing about
     /// each other.
@@ -22,9 +22,6 @@ pub trait Meta: Send + Sync {
 
     /// The [version of the settings](crate::Table::settings_version) that meta has just announced, if it has.
     fn announced_settings(&self) -> Option<u64>;
-
-    /// The feature level that the leader has.
-    fn newest_level(&self, limit: Duration) -> BoxFuture<'_, Result<u32, RpcError>>;
 
     /// Reads values.
     fn get(&self, request: GetRequest, limit: Duration) -> BoxFuture<'_, Result<GetReply, RpcError>>;
@@ -41,8 +38,8 @@ fn service(leader: transport::Client) -> SharedStateClient<transport::Client> {
 }
 
 impl Meta for Client {
-    fn cluster(&self) -> BoxFuture<'_, (u128, u32)> {
-        self.reached(1).map(|state| (state.cluster_id, level_of(state.feature_level))).boxed()
+    fn followed(&self) -> BoxFuture<'_, ()> {
+        self.reached(1).map(drop).boxed()
     }
 
     fn generation(&self) -> u64 {
@@ -51,10 +48,6 @@ impl Meta for Client {
 
     fn announced_settings(&self) -> Option<u64> {
         self.settings_version()
-    }
-
-    fn newest_level(&self, limit: Duration) -> BoxFuture<'_, Result<u32, RpcError>> {
-        async move { Ok(level_of(self.status(limit).await?.feature_level)) }.boxed()
     }
 
     fn get(&self, request: GetRequest, limit: Duration) -> BoxFuture<'_, Result<GetReply, RpcError>> {

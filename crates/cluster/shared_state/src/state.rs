@@ -4,16 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bucket::{Bucket, BucketError};
+use bucket::BucketError;
 use bytes::Bytes;
-use cluster_state::SHARED_STATE;
 use futures::future::BoxFuture;
 use model::TenantId;
 use proto::state::{GetRequest, ListRequest, SwapRequest};
 use stdx::{Classified, Clock, CpuPool, ErrorClass};
 use transport::{ErrorKind, RpcError};
 
-use crate::in_bucket::{InBucket, SettingsFolder};
 use crate::key::{Key, Space};
 use crate::meta::Meta;
 use crate::value::{compress, decompress, plain_bytes};
@@ -27,7 +25,6 @@ const SHORT_BYTES: u64 = 64 << 10;
 #[derive(Clone)]
 pub struct SharedState {
     meta: Arc<dyn Meta>,
-    bucket: Bucket,
     cpu: CpuPool,
     clock: Clock,
     limit: Duration,
@@ -39,7 +36,7 @@ pub enum Version {
     /// There is no value.
     #[default]
     Absent,
-    /// The value is in the bucket, because the cluster has not reached the feature level of shared state.
+    /// The value is an object in the bucket, with this number.
     InBucket(u64),
     /// Meta has the value.
     Replicated {
@@ -71,7 +68,7 @@ pub struct Entry {
 pub struct Found {
     /// Those that exist, by name.
     pub entries: BTreeMap<String, Entry>,
-    /// How long ago the cluster began to replicate shared state: zero if it has not yet, and `None` if it always has.
+    /// How long ago the cluster began to replicate shared state: `None` if it always has.
     pub upgraded_ago: Option<Duration>,
 }
 
@@ -131,21 +128,13 @@ impl From<BucketError> for StateError {
 
 impl SharedState {
     /// The state that `meta` has. `cpu` compresses large values.
-    pub fn new(meta: Arc<dyn Meta>, bucket: &Bucket, cpu: CpuPool, clock: Clock) -> Self {
-        Self { meta, bucket: bucket.clone(), cpu, clock, limit: DEFAULT_LIMIT }
+    pub fn new(meta: Arc<dyn Meta>, cpu: CpuPool, clock: Clock) -> Self {
+        Self { meta, cpu, clock, limit: DEFAULT_LIMIT }
     }
 
     /// The same state, with another limit for the retries of each request.
     pub fn with_limit(&self, limit: Duration) -> Self {
         Self { limit, ..self.clone() }
-    }
-
-    /// Whether meta has the state. Until then, values must have formats that the previous release reads.
-    ///
-    /// # Errors
-    /// If this process does not know the cluster yet.
-    pub async fn is_replicated(&self) -> Result<bool, StateError> {
-        Ok(self.in_bucket().await?.is_none())
     }
 
     /// A mark that changes with every setting, known without a request; `None` unless meta has just announced one. What is read
@@ -154,17 +143,10 @@ impl SharedState {
         Some(SettingsMark { generation: self.meta.generation(), version: self.meta.announced_settings()? })
     }
 
-    /// The feature level of the cluster, which decides the formats of values.
-    ///
-    /// # Errors
-    /// If meta has not answered yet.
-    pub async fn feature_level(&self) -> Result<u32, StateError> {
-        Ok(self.cluster().await?.1)
-    }
-
-    async fn cluster(&self) -> Result<(u128, u32), StateError> {
+    /// Waits for the state of the cluster, which has the generation of versions, and which an outdated cluster withholds.
+    async fn wait_for_cluster(&self) -> Result<(), StateError> {
         let unknown = || StateError::Unavailable("meta has not answered yet".to_owned());
-        self.clock.timeout(self.limit, self.meta.cluster()).await.ok_or_else(unknown)
+        self.clock.timeout(self.limit, self.meta.followed()).await.ok_or_else(unknown)
     }
 
     /// Reads a value.
@@ -188,13 +170,7 @@ impl SharedState {
     ) -> BoxFuture<'a, Result<Found, StateError>> {
         Box::pin(async move {
             let mut found = Found::default();
-            if let Some(objects) = self.in_bucket().await? {
-                for name in names {
-                    let entry = objects.get(&Key { space, tenant: tenant.clone(), name: name.clone() }).await?;
-                    found.entries.extend(entry.map(|entry| (name, entry)));
-                }
-                return Ok(Found { upgraded_ago: Some(Duration::ZERO), ..found });
-            }
+            self.wait_for_cluster().await?;
             while !names.is_empty() {
                 let request =
                     GetRequest { space: space.into(), tenant: tenant.as_str().to_owned(), names: names.clone() };
@@ -228,10 +204,7 @@ impl SharedState {
         listing: &'a mut Listing,
     ) -> BoxFuture<'a, Result<bool, StateError>> {
         Box::pin(async move {
-            if let Some(objects) = self.in_bucket().await? {
-                *listing = Listing { versions: objects.list(space, tenant).await?, ..Listing::default() };
-                return Ok(true);
-            }
+            self.wait_for_cluster().await?;
             let tenant = tenant.map_or("", TenantId::as_str).to_owned();
             let generation = self.meta.generation();
             let known_version = if listing.generation == generation { listing.version } else { 0 };
@@ -278,15 +251,7 @@ impl SharedState {
         keep_for: Duration,
     ) -> BoxFuture<'a, Result<Version, StateError>> {
         Box::pin(async move {
-            if let Some(objects) = self.in_bucket().await? {
-                let version = objects.swap(key, expected, value).await?;
-                // Meta lists the bucket after the level has risen. So it takes this change over if the level has not risen yet.
-                return if self.meta.newest_level(self.limit).await? < SHARED_STATE {
-                    Ok(version)
-                } else {
-                    Err(StateError::Conflict)
-                };
-            }
+            self.wait_for_cluster().await?;
             let generation = self.meta.generation();
             let expected_version = match expected {
                 Version::Absent => 0,
@@ -324,15 +289,5 @@ impl SharedState {
                 swapped => return swapped.map(drop),
             }
         }
-    }
-
-    /// The objects in the bucket, unless meta has the state.
-    async fn in_bucket(&self) -> Result<Option<InBucket>, StateError> {
-        let (cluster, level) = self.cluster().await?;
-        Ok((level < SHARED_STATE).then(|| InBucket {
-            bucket: self.bucket.with_deadline(self.limit),
-            cluster,
-            settings: SettingsFolder::Common,
-        }))
     }
 }

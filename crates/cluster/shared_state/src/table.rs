@@ -72,7 +72,7 @@ impl Table {
         Self { pending: SPACES.into_iter().collect(), upgraded_ms: Some(0), ..Self::at_version(1) }
     }
 
-    /// Takes over only the spaces of a feature level. Binaries of that level can't read a table that names others.
+    /// Takes over only the spaces of a feature level, as the replicas of that level did when they applied the same command.
     #[must_use]
     pub fn at_level(self, level: u32) -> Self {
         Self { pending: self.pending.into_iter().filter(|space| first_level_of(*space) <= level).collect(), ..self }

@@ -15,7 +15,9 @@ use stdx::{Clock, CpuPool, Rng, Tasks};
 use telemetry::Registry;
 
 use crate::value::compress;
-use crate::{Keeper, Key, Listing, MAX_PLAIN_BYTES, MemoryMeta, SharedState, Space, StateError, Table, Version};
+use crate::{
+    Keeper, Key, Listing, MAX_PLAIN_BYTES, MemoryMeta, SettingsFolder, SharedState, Space, StateError, Table, Version,
+};
 
 /// Delays each request at random, so that concurrent writers overtake each other.
 struct Jitter(Rng);
@@ -26,20 +28,26 @@ impl Faults for Jitter {
     }
 }
 
+fn jittering_bucket(seed: u64) -> Bucket {
+    let rng = Rng::from_seed(seed);
+    let bucket = Bucket::open(BucketConfig::new("memory://"), Clock::system(), &rng, &Registry::new()).unwrap();
+    bucket.with_faults(Arc::new(Jitter(rng)))
+}
+
+/// Where the cluster of [`MemoryMeta`] saves its settings.
+const SAVED: SettingsFolder = SettingsFolder::Of(1);
+
 struct World {
     meta: Arc<MemoryMeta>,
     bucket: Bucket,
     state: SharedState,
     clock: Clock,
-    tasks: Tasks,
+    _tasks: Tasks,
 }
 
 impl World {
     fn new(meta: fn(Clock) -> MemoryMeta, seed: u64) -> Self {
-        let clock = Clock::system();
-        let rng = Rng::from_seed(seed);
-        let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &rng, &Registry::new()).unwrap();
-        Self::with_bucket(meta, bucket.with_faults(Arc::new(Jitter(rng))))
+        Self::with_bucket(meta, jittering_bucket(seed))
     }
 
     fn with_bucket(meta: fn(Clock) -> MemoryMeta, bucket: Bucket) -> Self {
@@ -50,11 +58,11 @@ impl World {
             Keeper { leader: meta.clone(), bucket: bucket.clone(), cpu: CpuPool::inline(), clock: clock.clone() };
         tasks.spawn_until_stopped("keeper", keeper.run());
         Self {
-            state: SharedState::new(meta.clone(), &bucket, CpuPool::inline(), clock.clone()),
+            state: SharedState::new(meta.clone(), CpuPool::inline(), clock.clone()),
             meta,
             bucket,
             clock,
-            tasks,
+            _tasks: tasks,
         }
     }
 
@@ -96,28 +104,25 @@ fn noise(length: usize) -> Bytes {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_concurrent_change_is_lost_before_during_or_after_the_takeover() {
+async fn no_concurrent_change_is_lost_during_or_after_the_takeover() {
     for seed in 0..20 {
-        let world = &World::new(MemoryMeta::of_previous_release, seed);
+        let bucket = jittering_bucket(seed);
+        bucket.create(&format!("pushed/{:032x}/a/group/{:020}", 1, 1), vec![80].into()).await.unwrap();
+        let world = &World::with_bucket(MemoryMeta::of_upgraded_cluster, bucket);
         let key = &key(Space::BatchJobs, "a", "group");
         let writers = (0..8).map(|writer| async move {
             for step in 0..10 {
                 world.add(key, writer * 10 + step).await;
             }
         });
-        let finalizing = async {
-            world.clock.sleep(Duration::from_secs(seed)).await;
-            world.meta.finalize();
-        };
-        futures::join!(join_all(writers), finalizing);
-        world.wait().await;
-        assert_eq!(world.value(key).await.unwrap(), (0..80).collect::<Vec<u8>>(), "seed {seed}");
+        join_all(writers).await;
+        assert_eq!(world.value(key).await.unwrap(), (0..=80).collect::<Vec<u8>>(), "seed {seed}");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn objects_of_the_previous_release_are_taken_over_and_only_settings_stay_in_the_bucket() {
-    let world = World::new(MemoryMeta::of_previous_release, 1);
+async fn objects_of_an_older_release_are_taken_over_and_only_settings_stay_in_the_bucket() {
+    let bucket = jittering_bucket(1);
     let cluster = format!("{:032x}", 1);
     let version = format!("{:020}", 1);
     let values = [
@@ -126,44 +131,32 @@ async fn objects_of_the_previous_release_are_taken_over_and_only_settings_stay_i
         (key(Space::RingRules, "b-c", "ring-d-1"), format!("ring-rules/{cluster}/b-c/ring-d-1/{version}")),
         (key(Space::Schedules, "a", "ff"), "silence-schedules/a/ff".to_owned()),
     ];
-    for (key, path) in &values {
-        world.state.put(key, Some(path.clone().into())).await.unwrap();
+    for (_, path) in &values {
+        bucket.create(path, path.clone().into()).await.unwrap();
     }
-    assert_eq!(world.objects().await, values.clone().map(|(_, path)| path));
-    world.meta.finalize();
+    let world = World::with_bucket(MemoryMeta::of_upgraded_cluster, bucket);
     world.wait().await;
     for (key, path) in &values {
         assert_eq!(world.value(key).await.unwrap(), path);
     }
-    assert_eq!(world.objects().await, ["silence-schedules/a/ff"]);
+    assert_eq!(world.objects().await, [format!("settings/{cluster}/silence-schedules/a/ff"), values[3].1.clone()]);
 
     world.state.put(&values[3].0, None).await.unwrap();
     world.state.put(&key(Space::Schedules, "b", "ee"), Some("new".into())).await.unwrap();
     world.wait().await;
-    assert_eq!(world.objects().await, ["silence-schedules/b/ee"]);
-    world.tasks.stop();
-    let next = World::with_bucket(MemoryMeta::of_previous_release, world.bucket.clone());
-    next.meta.finalize();
-    next.wait().await;
-    assert_eq!(next.value(&key(Space::Schedules, "b", "ee")).await.unwrap(), "new");
+    assert_eq!(world.objects().await, [format!("settings/{cluster}/silence-schedules/b/ee"), values[3].1.clone()]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_cluster_takes_over_the_last_version_of_a_setting() {
-    let mut world = World::new(MemoryMeta::new, 1);
+async fn only_the_last_version_of_a_setting_is_saved() {
+    let world = World::new(MemoryMeta::new, 1);
     let key = key(Space::RuleGroups, "a", "group");
-    for values in [&["first", "second", "third"][..], &["fourth"]] {
-        for value in values {
-            world.state.put(&key, Some((*value).into())).await.unwrap();
-            world.wait().await;
-        }
-        assert_eq!(world.objects().await.len(), 1);
-        world.tasks.stop();
-        world = World::with_bucket(MemoryMeta::of_previous_release, world.bucket.clone());
-        world.meta.finalize();
+    for value in ["first", "second", "third"] {
+        world.state.put(&key, Some(value.into())).await.unwrap();
         world.wait().await;
-        assert_eq!(world.value(&key).await.unwrap(), values[values.len() - 1]);
     }
+    assert_eq!(world.objects().await.len(), 1);
+    assert_eq!(SAVED.read(&world.bucket).await.unwrap(), [(key, Bytes::from("third"))].into());
 }
 
 #[tokio::test(start_paused = true)]
@@ -252,7 +245,7 @@ async fn a_new_cluster_takes_over_settings_only_from_its_one_predecessor() {
         for id in predecessors {
             bucket.create(&format!("settings/{id:032x}/silence-schedules/a/ff"), id.to_string().into()).await.unwrap();
         }
-        let inherited = match crate::SettingsFolder::inherited(&bucket, 1).await.unwrap() {
+        let inherited = match SettingsFolder::inherited(&bucket, 1).await.unwrap() {
             Some(folder) => folder.read(&bucket).await.unwrap().remove(&key),
             None => None,
         };
@@ -305,7 +298,7 @@ async fn a_restored_state_gets_the_later_settings_and_keeps_its_own_changes() {
         put(&restored, name, value).await;
     }
     later.wait().await;
-    let changes = restored.state.changes_to_later(crate::SettingsFolder::Common, &later.bucket, common).await.unwrap();
+    let changes = restored.state.changes_to_later(SAVED, &later.bucket, common).await.unwrap();
     let expected = [("added", Some("later")), ("changed", Some("later")), ("deleted", None)];
     assert_eq!(changes, expected.map(|(name, value)| (group(name), value.map(Bytes::from))).into());
 }

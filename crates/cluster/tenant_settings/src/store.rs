@@ -101,11 +101,8 @@ pub fn for_scraper(table: &Table, may_write: &dyn Fn(&str) -> bool) -> BTreeMap<
 /// Changes the document of a source. `edit` may be called several times. Returns whether the document has changed.
 ///
 /// # Errors
-/// If meta does not answer, or the cluster has not reached the feature level of shared state.
+/// If meta does not answer.
 pub async fn change(state: &SharedState, source: Source, edit: impl Fn(&mut Document)) -> Result<bool, StateError> {
-    if !state.is_replicated().await? {
-        return Err(StateError::Refused("settings of tenants need feature level 5: finish the upgrade".to_owned()));
-    }
     for _ in 0..ATTEMPTS {
         let (version, before) = match state.get(&source.key()).await? {
             Some(entry) => (entry.version, Document::parse_stored(&entry.value)),

@@ -132,7 +132,7 @@ impl Tenants {
         known: &mut Option<Stored>,
     ) -> Result<(), StateError> {
         let mut current = listing.clone();
-        if state.is_replicated().await? && state.list(Space::TenantSettings, None, &mut current).await? {
+        if state.list(Space::TenantSettings, None, &mut current).await? {
             let stored = Stored::read(state).await?;
             self.set(&stored);
             if let Some(before) = known {

@@ -3,11 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bucket::{Bucket, BucketConfig};
 use model::TenantId;
 use shared_state::{Leader, MemoryMeta, SharedState};
-use stdx::{Clock, CpuPool, Rng};
-use telemetry::Registry;
+use stdx::{Clock, CpuPool};
 
 use crate::{Document, Layer, Source, Tenants, change};
 
@@ -32,9 +30,7 @@ fn tenant(name: &str) -> TenantId {
 #[tokio::test(start_paused = true)]
 async fn overrides_replace_defaults_and_commands_replace_the_file() {
     let clock = Clock::system();
-    let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &Rng::from_seed(1), &Registry::new());
-    let state =
-        SharedState::new(Arc::new(MemoryMeta::new(clock.clone())), &bucket.unwrap(), CpuPool::inline(), clock.clone());
+    let state = SharedState::new(Arc::new(MemoryMeta::new(clock.clone())), CpuPool::inline(), clock.clone());
     let tenants = Tenants::default();
     let changing = async {
         let file = Document::parse(format!("\u{feff}{}", FILE.replace('\n', "\r\n")).as_bytes()).unwrap();
@@ -62,9 +58,8 @@ async fn overrides_replace_defaults_and_commands_replace_the_file() {
 #[tokio::test(start_paused = true)]
 async fn settings_are_requested_only_after_a_change() {
     let clock = Clock::system();
-    let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &Rng::from_seed(1), &Registry::new());
     let meta = Arc::new(MemoryMeta::new(clock.clone()));
-    let state = SharedState::new(meta.clone(), &bucket.unwrap(), CpuPool::inline(), clock.clone());
+    let state = SharedState::new(meta.clone(), CpuPool::inline(), clock.clone());
     let tenants = Tenants::default();
     // This meta counts every request as applied.
     let requests = meta.watch_applied();

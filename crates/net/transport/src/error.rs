@@ -52,11 +52,6 @@ impl RpcError {
         Self { kind, message: message.into(), status: None }
     }
 
-    /// Whether the server does not know the method, as one of an earlier release may not.
-    pub fn is_unimplemented(&self) -> bool {
-        self.status.as_deref().is_some_and(|status| status.code() == Code::Unimplemented)
-    }
-
     /// Whether the two sides reach each other, but their certificates or clusters do not match.
     pub fn is_mismatch(&self) -> bool {
         self.class() == ErrorClass::Setup || self.is_misaddressed()

@@ -151,7 +151,7 @@ struct Assigning {
 impl Assigning {
     async fn run(mut self, cluster: Arc<dyn Cluster>, tasks: Tasks) {
         let mut states = cluster.watch();
-        let ring = WorkerRing::Senders.of_tenant(&self.shared.config.tenant, cluster_state::OLDEST_LIVE_LEVEL);
+        let ring = WorkerRing::Senders.of_tenant(&self.shared.config.tenant);
         while !self.stop.is_stopped() {
             let is_ready = async {
                 let is_known = states.wait_for(|state| state.version > 0).await.is_ok();

@@ -74,7 +74,7 @@ impl World {
         let server = Arc::new(Server::new(clock.clone()));
         let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &rng, &registry).unwrap();
         let meta = Arc::new(MemoryMeta::new(clock.clone()));
-        let state = SharedState::new(meta, &bucket, CpuPool::inline(), clock.clone());
+        let state = SharedState::new(meta, CpuPool::inline(), clock.clone());
         let env = Environment { storage: Arc::new(stored.clone()), state, cpu: CpuPool::inline(), clock, rng };
         let late_window = Duration::from_secs(3 * 3600);
         let config = Config { name: "a".into(), address: String::new(), tenant: TenantId::default(), late_window };

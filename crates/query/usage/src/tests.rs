@@ -2,19 +2,16 @@
 
 use std::sync::Arc;
 
-use bucket::{Bucket, BucketConfig};
 use model::{MatchOp, Matcher, TenantId, Timestamp};
 use shared_state::{MemoryMeta, SharedState};
 use stdx::{Clock, CpuPool, Rng};
-use telemetry::Registry;
 
 use crate::{Counts, Owner, Usage, Used};
 
 fn process(meta: &Arc<MemoryMeta>) -> Usage {
     let clock = Clock::system();
     let rng = Rng::from_entropy();
-    let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &rng, &Registry::new()).unwrap();
-    Usage::new(Some(SharedState::new(meta.clone(), &bucket, CpuPool::inline(), clock.clone())), clock, rng)
+    Usage::new(Some(SharedState::new(meta.clone(), CpuPool::inline(), clock.clone())), clock, rng)
 }
 
 fn owner(tenant: &str) -> Owner {

@@ -67,7 +67,7 @@ pub(crate) async fn follow(services: Arc<Services>, sources: Sources, configured
 }
 
 async fn first_findings(services: &Services, mut states: watch::Receiver<Arc<ClusterState>>) -> Findings {
-    drop(states.wait_for(|state| state.version > 0 || state.feature_level > 0).await);
+    drop(states.wait_for(|state| state.version > 0).await);
     Findings::load(&services.alert_store).await
 }
 

@@ -56,8 +56,7 @@ impl Env {
     }
 
     pub(crate) fn shared_state(&self) -> SharedState {
-        SharedState::new(Arc::new(self.client.clone()), &self.bucket, self.cpu.clone(), self.clock.clone())
-            .with_limit(META_LIMIT)
+        SharedState::new(Arc::new(self.client.clone()), self.cpu.clone(), self.clock.clone()).with_limit(META_LIMIT)
     }
 
     /// The newest manifest of a period; an empty one if there is none.

@@ -80,11 +80,6 @@ impl BackupError {
     pub(crate) fn is_of_file(&self) -> bool {
         matches!(self, Self::Missing(_) | Self::Damaged { .. })
     }
-
-    /// Whether the feature level is too low for a day to have both aggregates and other raw floats.
-    pub(crate) fn is_of_level(&self) -> bool {
-        matches!(self, Self::Destination(DestinationError::Level(_) | DestinationError::Runs(RunsError::RawGone)))
-    }
 }
 
 impl Classified for BackupError {

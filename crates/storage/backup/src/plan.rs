@@ -139,7 +139,6 @@ impl Plan {
         let mut lifecycle = Lifecycle::clone(&state.lifecycle);
         let set = policies.iter().filter(|(.., outcome)| *outcome == PolicyOutcome::Set);
         lifecycle.policies.extend(set.map(|(tenant, policy, _)| (tenant.clone(), policy.clone())));
-        let flag_ms = compactor::storage(&env.client, "").await?.retention_ms;
 
         let is_repeated = options.is_repeated || matches!(pass, Pass::ReadBack(_));
         let is_own = backup.cluster_id == state.cluster_id;
@@ -149,13 +148,13 @@ impl Plan {
             let lifecycle = deletions::with_those_left_out(&lifecycle, &deletions, pass);
             let mut plan = TenantPlan { deletions, lifecycle, ..TenantPlan::default() };
             let recent = extents.get(tenant).map_or(&[][..], Vec::as_slice);
-            let age_limit_ms = limits::age_limit_ms(&plan.lifecycle, tenant, flag_ms);
+            let age_limit_ms = limits::age_limit_ms(&plan.lifecycle, tenant);
             let mut planner =
                 Planner { env, repository, tenant, recent, age_limit_ms, is_repeated, is_own, plan: &mut plan };
             for ((_, period), saved) in backup.periods_of(tenant) {
                 planner.add_period(*period, saved).await?;
             }
-            limits::note_removals(env, &state, backup, tenant, flag_ms, &mut plan).await?;
+            limits::note_removals(env, &state, backup, tenant, &mut plan).await?;
             if !plan.has_work() {
                 plan.deletions.retain(|(_, outcome)| *outcome != DeletionOutcome::Added);
             }

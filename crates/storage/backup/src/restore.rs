@@ -81,11 +81,11 @@ struct Restore<'a> {
 }
 
 impl Restore<'_> {
-    /// Returns the faults for which days are left out: of files of the repository, or of a feature level that is too low.
+    /// Returns the faults of files of the repository, for which days are left out.
     async fn run(&self) -> Result<Vec<BackupError>, BackupError> {
         let mut faults = Vec::new();
         let mut note = |outcome: Result<(), BackupError>| match outcome {
-            Err(fault) if fault.is_of_file() || fault.is_of_level() => {
+            Err(fault) if fault.is_of_file() => {
                 faults.push(fault);
                 Ok(())
             }

@@ -6,7 +6,7 @@ use bucket::ErrorKind;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::TenantId;
-use shared_state::{Key, Listing, Space, first_level_of, restored};
+use shared_state::{Key, Listing, Space, restored};
 
 use crate::{BackupError, Env};
 
@@ -100,9 +100,7 @@ impl Settings {
 
 async fn keys(env: &Env) -> Result<Vec<Key>, BackupError> {
     let mut keys = Vec::new();
-    // Below the level of shared state, its spaces are in the bucket.
-    let level = env.shared_state().feature_level().await?.max(cluster_state::SHARED_STATE);
-    for space in Settings::SPACES.into_iter().filter(|space| first_level_of(*space) <= level) {
+    for space in Settings::SPACES {
         let mut listing = Listing::default();
         env.shared_state().list(space, None, &mut listing).await?;
         keys.extend(listing.versions.into_keys());

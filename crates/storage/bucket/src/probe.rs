@@ -15,7 +15,7 @@ const FIRST: Bytes =
 const SECOND: Bytes =
     Bytes::from_static(b"Ringwood probes whether this bucket overwrites objects: this object can be deleted.\n");
 
-/// How the message begins if blocks can be stored. Earlier releases recognize a usable bucket by these words.
+/// How the message begins if blocks can be stored.
 const USABLE: &str = "blocks can be written";
 
 /// Whether a store can be used for blocks.

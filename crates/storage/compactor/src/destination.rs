@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bucket::{Bucket, BucketError};
-use cluster_state::{Client, ClusterState, LIFECYCLE, PROTECTED_HISTORY, day_range, how_to_raise, period_of};
+use cluster_state::{Client, ClusterState};
 use model::{BlockId, TenantId, TimeRange};
 use proto::compaction as wire;
 use proto::compaction::compaction_client::CompactionClient;
@@ -30,9 +30,6 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// Why runs can't be added to a cluster.
 #[derive(Debug, thiserror::Error)]
 pub enum DestinationError {
-    /// The feature level is too low. It says how to raise it.
-    #[error("{0}")]
-    Level(String),
     /// The cluster does not see what is written to the bucket.
     #[error("the cluster does not use the bucket {own}: its ingesters know theirs as {theirs}")]
     OtherBucket {
@@ -68,7 +65,7 @@ pub enum DestinationError {
 impl Classified for DestinationError {
     fn class(&self) -> ErrorClass {
         match self {
-            Self::Level(_) | Self::OtherBucket { .. } | Self::Size(..) => ErrorClass::Setup,
+            Self::OtherBucket { .. } | Self::Size(..) => ErrorClass::Setup,
             Self::Meta(error) => error.class(),
             Self::Bucket(error) => error.class(),
             Self::Runs(error) => error.class(),
@@ -85,8 +82,6 @@ pub enum Verdict {
     Wanted,
     /// Retention would remove the day at once.
     BeyondRetention,
-    /// The raw floats of the day are gone, and the feature level is too low for it to take others.
-    RawGone,
 }
 
 /// A cluster and its bucket.
@@ -94,14 +89,13 @@ pub struct Destination {
     catalog: ThroughClient,
     editor: Editor,
     keys: RunKeys,
-    retention_ms: Option<i64>,
     rng: Rng,
 }
 
 /// The bucket and the retention of the leader of meta, and whether that bucket has the object `key`.
 ///
 /// # Errors
-/// If no leader of meta answers, or it is of an earlier release.
+/// If no leader of meta answers.
 pub async fn storage(client: &Client, key: &str) -> Result<wire::StorageReply, RpcError> {
     let ask = |leader| {
         let request = wire::StorageRequest { key: key.to_owned() };
@@ -124,15 +118,12 @@ async fn configured_storage(client: &Client, clock: &Clock, key: &str) -> Result
 }
 
 impl Destination {
-    /// Checks that the cluster accepts runs, and that it finds an object that is written to `bucket`.
+    /// Checks that the cluster finds an object that is written to `bucket`.
     ///
     /// # Errors
     /// If it does not, or a request fails.
     pub async fn open(client: Client, bucket: Bucket, clock: Clock, rng: Rng) -> Result<Self, DestinationError> {
         let state = client.newest_state(REQUEST_LIMIT).await?;
-        if state.feature_level < LIFECYCLE {
-            return Err(DestinationError::Level(how_to_raise(&state, LIFECYCLE)));
-        }
         let keys = RunKeys(state.cluster_id);
         let probe = format!("{}/probe-{:032x}", keys.folder(), rng.u128());
         bucket.create(&probe, bytes::Bytes::new()).await?;
@@ -140,12 +131,12 @@ impl Destination {
         if let Err(error) = bucket.delete(&probe).await {
             tracing::warn!(%error, "can't delete the empty probe object; it stays in the bucket");
         }
-        let wire::StorageReply { bucket_url, has_key, retention_ms, .. } = reply?;
+        let wire::StorageReply { bucket_url, has_key, .. } = reply?;
         if !has_key {
             return Err(DestinationError::OtherBucket { own: bucket.url().to_owned(), theirs: bucket_url });
         }
         let editor = Editor::new(Manifests::new(bucket), rng.fork());
-        Ok(Self { catalog: ThroughClient(client, clock), editor, keys, retention_ms, rng })
+        Ok(Self { catalog: ThroughClient(client, clock), editor, keys, rng })
     }
 
     /// The bucket.
@@ -165,19 +156,11 @@ impl Destination {
     pub async fn verdict(&self, tenant: &TenantId, day: i64) -> Result<Verdict, DestinationError> {
         let state = self.state().await?;
         let now_ms = self.catalog.1.wall_ms();
-        let times = day_range(day);
-        if self.retention_ms.is_some_and(|limit_ms| now_ms.saturating_sub(times.end().as_ms()) >= limit_ms)
-            || Filter::new(&state.lifecycle, tenant, now_ms).of_day(day).removes_all()
-        {
-            return Ok(Verdict::BeyondRetention);
-        }
-        let Some(reference) = state.runs.manifest(tenant, period_of(times.start())) else { return Ok(Verdict::Wanted) };
-        let manifest = self.editor.manifests().load(reference).await?;
-        let is_closed = state.feature_level < PROTECTED_HISTORY && manifest.raw_gone_days().contains(&day);
-        Ok(if is_closed { Verdict::RawGone } else { Verdict::Wanted })
+        let is_beyond = Filter::new(&state.lifecycle, tenant, now_ms).of_day(day).removes_all();
+        Ok(if is_beyond { Verdict::BeyondRetention } else { Verdict::Wanted })
     }
 
-    /// Adds the files of a day as a run, unless the verdict has changed. The samples of earlier runs are preferred to these.
+    /// Adds the files of a day as a run. The samples of earlier runs are preferred to these.
     ///
     /// # Errors
     /// If a request fails. The run may have been added nevertheless.
@@ -186,9 +169,9 @@ impl Destination {
         tenant: &TenantId,
         day: i64,
         files: Vec<Arc<RunFile>>,
-    ) -> Result<Verdict, DestinationError> {
+    ) -> Result<(), DestinationError> {
         let Some(range) = files.iter().map(|file| file.range).reduce(TimeRange::union) else {
-            return Ok(Verdict::Wanted);
+            return Ok(());
         };
         if let Err(error) = self.check_room(tenant, files.iter().map(|file| file.size_bytes).sum()).await {
             for file in &files {
@@ -201,10 +184,7 @@ impl Destination {
         // The id recognizes an attempt whose answer was lost, also after compaction.
         let imported = Some((day, vec![run.id.0]));
         let edit = Edit { tenant: tenant.clone(), added: vec![Arc::new(run)], imported, ..Edit::default() };
-        match self.add_once(&edit).await {
-            Err(DestinationError::Runs(RunsError::RawGone)) => self.discard(&edit).await.map(|()| Verdict::RawGone),
-            added => added.map(|()| Verdict::Wanted),
-        }
+        self.add_once(&edit).await
     }
 
     /// Adds keys to those that the manifest has for the imports of a day, unless it has one of them.
@@ -248,20 +228,6 @@ impl Destination {
             }
         }
         self.editor.commit(&self.catalog, edit).await
-    }
-
-    /// Deletes the files of a refused edit. A repair of the catalog would list them, with the samples of completed deletions.
-    async fn discard(&self, edit: &Edit) -> Result<(), DestinationError> {
-        let state = self.state().await?;
-        for run in &edit.added {
-            // A request that was repeated may have been refused because its first attempt succeeded.
-            let Some(reference) = state.runs.manifest(&edit.tenant, period_of(run.range().start())) else { continue };
-            let manifest = self.editor.manifests().load(reference).await?;
-            for file in run.files.iter().filter(|file| manifest.files().all(|listed| listed.key != file.key)) {
-                self.bucket().delete(&file.key).await?;
-            }
-        }
-        Ok(())
     }
 
     /// The state with all changes that are made so far.

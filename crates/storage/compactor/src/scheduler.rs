@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use block::MetricRange;
-use cluster_state::{ClusterState, RUNS, how_to_raise, period_of};
+use cluster_state::{ClusterState, period_of};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{BlockId, TimeRange};
@@ -111,7 +111,7 @@ impl Scheduler {
                 // Plans must see what was just committed.
                 let Some((state, now_ms)) = self.env.catalog.leading().await else { continue };
                 planning.note_expiry(self.expiry_ms(&state));
-                if self.why_paused(&state).is_none() && planning.is_due(&state, &self.settings, self.env.clock.now()) {
+                if self.why_paused().is_none() && planning.is_due(&state, &self.settings, self.env.clock.now()) {
                     let has_planned = self.plan(&state, now_ms, &mut planning).await;
                     let versions = (state.version, planning.settled_version);
                     planning.fruitless = (!has_planned).then(|| (versions, self.env.clock.now()));
@@ -125,7 +125,7 @@ impl Scheduler {
     pub fn status(&self, state: &ClusterState) -> wire::StatusReply {
         let now = self.env.clock.now();
         wire::StatusReply {
-            paused: self.why_paused(state).unwrap_or_default(),
+            paused: self.why_paused().unwrap_or_default(),
             block_count: state.blocks.len() as u64,
             block_bytes: state.blocks.size_bytes(),
             run_count: state.runs.manifests().map(|manifest| manifest.run_count).sum(),
@@ -138,10 +138,7 @@ impl Scheduler {
         self.board.lock().as_mut().map(work)
     }
 
-    fn why_paused(&self, state: &ClusterState) -> Option<String> {
-        if state.feature_level < RUNS {
-            return Some(how_to_raise(state, RUNS));
-        }
+    fn why_paused(&self) -> Option<String> {
         (!self.settings.is_enabled).then(|| "it is turned off on the leader of meta".to_owned())
     }
 

@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{Client, RUNS};
+use cluster_state::Client;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use proto::compaction as wire;
@@ -34,10 +34,7 @@ pub struct ThroughMeta(pub Client);
 impl WorkSource for ThroughMeta {
     fn work(&self, request: wire::WorkRequest) -> BoxFuture<'_, Result<wire::WorkReply, RpcError>> {
         async move {
-            // A leader of an earlier release has no scheduler.
-            if self.0.state().feature_level < RUNS {
-                return Ok(wire::WorkReply { wait_ms: PAUSE.as_millis() as u32, ..wire::WorkReply::default() });
-            }
+            self.0.reached(1).await;
             let ask = |leader| {
                 let mut client = CompactionClient::new(leader).max_decoding_message_size(MESSAGE_BYTES);
                 let request = request.clone();
@@ -52,7 +49,7 @@ impl WorkSource for ThroughMeta {
 /// The status of compaction, for operators.
 ///
 /// # Errors
-/// If no leader of meta answers within `limit`, or it is of an earlier release.
+/// If no leader of meta answers within `limit`.
 pub async fn status(client: &Client, limit: Duration) -> Result<wire::StatusReply, RpcError> {
     let ask = |leader| async move { CompactionClient::new(leader).status(wire::StatusRequest {}).await };
     client.ask_leader(limit, ask).await

@@ -118,7 +118,8 @@ impl Day<'_> {
             false => self.write_missing(files, &folder).await?,
         };
         let added = destination.add_files(self.tenant, self.day, uploaded).await;
-        Ok(added.map_err(failed("add a day to the cluster"))? == Verdict::Wanted)
+        added.map_err(failed("add a day to the cluster"))?;
+        Ok(true)
     }
 
     /// Writes the missing samples to a folder of the cluster's bucket.

@@ -26,6 +26,9 @@ pub enum IngesterError {
 /// What an ingester waits for before it is ready.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotReady {
+    /// The cluster's feature level is too low for this binary.
+    #[error(transparent)]
+    Outdated(#[from] cluster_state::Outdated),
     /// The state of meta has not arrived.
     #[error("the shard map is not loaded yet")]
     NoShardMap,

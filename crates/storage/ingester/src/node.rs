@@ -294,6 +294,9 @@ impl Ingester {
     /// # Errors
     /// The first thing that is missing.
     pub fn readiness(&self) -> Result<(), NotReady> {
+        if let Some(outdated) = self.client.outdated() {
+            return Err(outdated.into());
+        }
         let state = self.client.state();
         let Some(map) = &state.shard_map else { return Err(NotReady::NoShardMap) };
         for (shard, held) in map.shards.iter().filter(|(shard, _)| **shard != ShardId::META) {

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bucket::{Bucket, Denial, ErrorKind, WriteGuard};
-use cluster_state::{Client, PROTECTED_HISTORY};
+use cluster_state::Client;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use proto::ownership::owner_client::OwnerClient;
@@ -68,10 +68,6 @@ impl Guard {
         for _ in 0..ATTEMPTS {
             let records = Records::read(&self.bucket, self.client.state().cluster_id).await?;
             let Err(reason) = records.check(&claim) else { return Ok(()) };
-            if claim.current.is_none() {
-                // The feature level may have been raised just now.
-                self.client.newest_state(REQUEST_LIMIT).await?;
-            }
             // The next incarnation may have begun while the records were read.
             let before = std::mem::replace(&mut claim, self.owner_claim().await?);
             if before == claim {
@@ -84,18 +80,14 @@ impl Guard {
         Err(OwnershipError::Undecided)
     }
 
-    /// Waits for the decision of the leader of meta. Below the feature level of owners it has no claim, and objects to nothing.
+    /// Waits for the decision of the leader of meta.
     ///
     /// # Errors
     /// If it has not decided within a minute.
     pub async fn decision(&self) -> Result<(Ownership, Claim), OwnershipError> {
         let end = self.clock.now() + DECISION_LIMIT;
         loop {
-            let state = self.client.state();
-            if state.params.is_some() && state.feature_level < PROTECTED_HISTORY {
-                return Ok((Ownership::Owner, Claim::default()));
-            }
-            if state.params.is_some() {
+            if self.client.state().params.is_some() {
                 let ask = |leader| async move { OwnerClient::new(leader).check(CheckRequest {}).await };
                 let reply = self.client.ask_leader(REQUEST_LIMIT, ask).await?;
                 match Ownership::from_proto(&reply) {

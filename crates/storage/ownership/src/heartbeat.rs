@@ -27,7 +27,7 @@ const KEYS: u64 = 64;
 pub(crate) const MOST_RECORDS: usize = 8;
 const NOTICE: &str = "This cluster has feature level 7 or higher. Releases before 0.4.0 can't tell whether it runs.\n";
 
-/// The heartbeat of a leader from feature level 7 on.
+/// The heartbeat of a leader of meta.
 #[derive(Default)]
 pub(crate) struct Heartbeat {
     /// The key that it writes, and how often it has done that.
@@ -101,12 +101,8 @@ async fn delete_others(key: &str, records: &Records, bucket: &Bucket) {
     }
 }
 
-/// Writes the heartbeat that earlier releases watch.
-pub(crate) async fn write_first(records: &Records, bucket: &Bucket, rng: &Rng) -> Result<(), BucketError> {
-    bucket.overwrite(&records.first_heartbeat_key(), content(rng)).await
-}
-
-/// Makes that object too large for them, so that they fail instead of taking the owner for stopped.
+/// Makes the heartbeat that releases before 0.4.0 watch too large for them. A copy of the cluster that still runs such a release
+/// then fails, instead of taking the owner for stopped and deleting its data.
 pub(crate) async fn retire_first(records: &Records, bucket: &Bucket) -> Result<(), BucketError> {
     if records.is_first_heartbeat_retired {
         return Ok(());

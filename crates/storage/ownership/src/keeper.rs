@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bucket::{Bucket, BucketError, ErrorKind, Operation};
-use cluster_state::{ClusterState, PROTECTED_HISTORY, SITES};
+use cluster_state::ClusterState;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::ownership::{Claim, Findings, Incarnation};
@@ -144,7 +144,7 @@ impl Keeper {
     pub async fn reply(&self) -> proto::ownership::CheckReply {
         let claim = self.meta.leading().await.map(|(_, claim)| claim);
         match (self.ownership(), claim) {
-            // The feature level has just been raised, and the first incarnation is not recorded yet.
+            // An owner whose first incarnation is not recorded yet could not prove anything to a guard.
             (Ownership::Owner, Some(Claim { current: None, .. })) | (_, None) => Default::default(),
             (ownership, Some(claim)) => ownership.to_proto(claim),
         }
@@ -225,14 +225,13 @@ impl Keeper {
             sequence: state.runs.history.sequence,
             block_count: state.blocks.len(),
             block_bytes: state.blocks.size_bytes(),
-            // Replicas of an earlier release would drop it from the claim.
-            settings_version: if state.feature_level >= SITES { self.meta.settings_version().await } else { 0 },
+            settings_version: self.meta.settings_version().await,
         }
     }
 
     /// Whether a copy of the state from before now could not be told from the state.
     async fn needs_incarnation(&self, term: &Term, state: &ClusterState) -> bool {
-        state.feature_level >= PROTECTED_HISTORY && term.catalog != Some(self.mark(state).await)
+        term.catalog != Some(self.mark(state).await)
     }
 
     async fn is_due(&self, term: &Term, state: &ClusterState) -> bool {
@@ -289,7 +288,7 @@ impl Keeper {
             begun?;
         }
         if self.has_passed(term.heartbeat, HEARTBEAT_INTERVAL) {
-            self.beat(term, &state, &records).await;
+            self.beat(term, &records).await;
         }
         Ok(())
     }
@@ -317,21 +316,16 @@ impl Keeper {
     }
 
     /// Shows that the owner runs. The ownership does not depend on it: on a full disk, the owner has to delete first.
-    async fn beat(&self, term: &mut Term, state: &ClusterState, records: &Records) {
+    async fn beat(&self, term: &mut Term, records: &Records) {
         let Self { bucket, clock, rng, .. } = self;
-        let (written, for_earlier_releases) = if state.feature_level >= SITES {
-            let retired = heartbeat::retire_first(records, bucket).await;
-            (self.writes.observe(clock, term.heartbeat_key.write(records, bucket, rng)).await, retired)
-        } else {
-            let written = self.writes.observe(clock, heartbeat::write_first(records, bucket, rng)).await;
-            (written.clone(), written)
-        };
-        let errors = [written.as_ref().err(), for_earlier_releases.as_ref().err(), term.heartbeat_key.refusal()];
+        let retired = heartbeat::retire_first(records, bucket).await;
+        let written = self.writes.observe(clock, term.heartbeat_key.write(records, bucket, rng)).await;
+        let errors = [written.as_ref().err(), retired.as_ref().err(), term.heartbeat_key.refusal()];
         // Other failures are an outage if they last.
         let refusal = errors.into_iter().flatten().find(|error| error.kind() == ErrorKind::Rejected || error.is_full());
         *self.heartbeat_refusal.lock() = refusal.cloned();
         // All releases also watch the incarnations, each of which has a new key.
-        let is_refused = for_earlier_releases.is_err_and(|error| error.kind() == ErrorKind::Rejected);
+        let is_refused = retired.is_err_and(|error| error.kind() == ErrorKind::Rejected);
         let has_substitute = is_refused && (1..MOST_RECORDS).contains(&records.incarnations.len());
         if has_substitute {
             term.catalog = None;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bucket::Bucket;
-use cluster_state::{Client, PROTECTED_HISTORY};
+use cluster_state::Client;
 use model::NodeId;
 use proto::health::{ActivityState, Check, Problem, Process};
 use proto::ownership::owner_client::OwnerClient;
@@ -64,9 +64,7 @@ pub struct Reporter {
 impl Reporter {
     /// Never returns.
     pub async fn run(&self) {
-        if self.client.watch().wait_for(|state| state.feature_level >= PROTECTED_HISTORY).await.is_err() {
-            return;
-        }
+        self.client.reached(1).await;
         let other_bucket_url = watch::Sender::new(String::new());
         tokio::join!(self.prove_bucket(&other_bucket_url), self.report(other_bucket_url.subscribe()));
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bucket::{Bucket, BucketConfig, Fault, Faults, Operation, RandomFaults};
-use cluster_state::{Change, ClusterState, ManifestRef, PROTECTED_HISTORY};
+use cluster_state::{Change, ClusterState, ManifestRef};
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 use model::{NodeId, TenantId, TimeRange, Timestamp};
@@ -23,7 +23,7 @@ struct Stored(Mutex<(ClusterState, Claim)>);
 
 impl Stored {
     fn new(cluster_id: u128) -> Arc<Self> {
-        let state = ClusterState { cluster_id, feature_level: PROTECTED_HISTORY, ..ClusterState::default() };
+        let state = ClusterState { cluster_id, ..ClusterState::default() };
         Arc::new(Self(Mutex::new((state, Claim::default()))))
     }
 
@@ -331,21 +331,6 @@ async fn keys_match_the_documented_layout() {
     );
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_clone_is_recognized_below_the_feature_level_of_incarnations() {
-    let bucket = bucket();
-    let stored = Stored::new(1);
-    stored.0.lock().0.feature_level = PROTECTED_HISTORY - 1;
-    let original = Process::start(&stored, &bucket, Directory::Unknown, 1);
-    assert_eq!(original.settled().await, Ownership::Owner);
-    let cloned = stored.copy();
-    let clone = Process::start(&cloned, &bucket, Directory::Unknown, 2);
-    assert_eq!(clone.settled().await, Ownership::ReadOnly(NotOwner::Copy));
-    cloned.0.lock().0.feature_level = PROTECTED_HISTORY;
-    assert_eq!(clone.settled().await, Ownership::ReadOnly(NotOwner::Copy));
-    assert_eq!(original.keeper.ownership(), Ownership::Owner);
-}
-
 fn warnings_of(process: &Process) -> Vec<String> {
     process.auditor.findings().problems.into_iter().map(|problem| problem.text).collect()
 }
@@ -364,16 +349,10 @@ impl Faults for Versions {
     }
 }
 
-fn newest_cluster() -> Arc<Stored> {
-    let stored = Stored::new(1);
-    stored.0.lock().0.feature_level = cluster_state::SITES;
-    stored
-}
-
 #[tokio::test(start_paused = true)]
 async fn no_key_gets_many_versions_and_earlier_releases_can_not_read_the_heartbeat() {
     let (bucket, versions) = (bucket(), Arc::new(Versions::default()));
-    let process = Process::start(&newest_cluster(), &bucket.with_faults(versions.clone()), Directory::Original, 1);
+    let process = Process::start(&Stored::new(1), &bucket.with_faults(versions.clone()), Directory::Original, 1);
     sleep(3_600_000).await;
     assert_eq!(versions.writes.lock().values().max(), Some(&60));
     let records = Records::read(&bucket, 1).await.unwrap();
@@ -386,7 +365,7 @@ async fn no_key_gets_many_versions_and_earlier_releases_can_not_read_the_heartbe
 
 #[tokio::test(start_paused = true)]
 async fn heartbeats_use_the_same_keys_again_also_after_restarts() {
-    let (bucket, stored, versions) = (bucket(), newest_cluster(), Arc::new(Versions::default()));
+    let (bucket, stored, versions) = (bucket(), Stored::new(1), Arc::new(Versions::default()));
     for seed in 0..40 {
         let _process = Process::start(&stored, &bucket.with_faults(versions.clone()), Directory::Original, seed);
         sleep(615_000).await;
@@ -398,7 +377,7 @@ async fn heartbeats_use_the_same_keys_again_also_after_restarts() {
 
 #[tokio::test(start_paused = true)]
 async fn a_store_that_fails_to_delete_has_an_owner_and_few_heartbeats() {
-    let (bucket, stored) = (bucket(), newest_cluster());
+    let (bucket, stored) = (bucket(), Stored::new(1));
     let first = Process::start(&stored, &bucket, Directory::Original, 1);
     assert_eq!(first.settled().await, Ownership::Owner);
     drop(first);
@@ -412,7 +391,7 @@ async fn a_store_that_fails_to_delete_has_an_owner_and_few_heartbeats() {
 
 #[tokio::test(start_paused = true)]
 async fn a_copy_from_before_a_change_of_settings_is_outdated() {
-    let (bucket, stored) = (bucket(), newest_cluster());
+    let (bucket, stored) = (bucket(), Stored::new(1));
     let process = Process::start(&stored, &bucket, Directory::Original, 1);
     assert_eq!(process.settled().await, Ownership::Owner);
     let copy = stored.copy();
@@ -440,21 +419,20 @@ impl Faults for VersionLimit {
 
 #[tokio::test(start_paused = true)]
 async fn a_refused_heartbeat_is_a_problem_although_other_records_stand_in() {
-    for stored in [Stored::new(1), newest_cluster()] {
-        let limit = Arc::new(VersionLimit { most: Mutex::new(20), versions: Versions::default() });
-        let bucket = bucket();
-        let process = Process::start(&stored, &bucket.with_faults(limit.clone()), Directory::Original, 1);
-        assert_eq!(process.settled().await, Ownership::Owner);
-        assert_eq!(warnings_of(&process), [""; 0]);
-        sleep(150_000).await;
-        for _ in 0..100 {
-            sleep(7000).await;
-            let warnings = warnings_of(&process);
-            assert!(warnings.len() == 1 && warnings[0].contains("refuses the heartbeat"), "{warnings:?}");
-        }
-        assert!(is_running(&bucket, 1, &Clock::system()).await.unwrap());
-        *limit.most.lock() = u32::MAX;
-        sleep(240_000).await;
-        assert_eq!(warnings_of(&process), [""; 0]);
+    let stored = Stored::new(1);
+    let limit = Arc::new(VersionLimit { most: Mutex::new(20), versions: Versions::default() });
+    let bucket = bucket();
+    let process = Process::start(&stored, &bucket.with_faults(limit.clone()), Directory::Original, 1);
+    assert_eq!(process.settled().await, Ownership::Owner);
+    assert_eq!(warnings_of(&process), [""; 0]);
+    sleep(150_000).await;
+    for _ in 0..100 {
+        sleep(7000).await;
+        let warnings = warnings_of(&process);
+        assert!(warnings.len() == 1 && warnings[0].contains("refuses the heartbeat"), "{warnings:?}");
     }
+    assert!(is_running(&bucket, 1, &Clock::system()).await.unwrap());
+    *limit.most.lock() = u32::MAX;
+    sleep(240_000).await;
+    assert_eq!(warnings_of(&process), [""; 0]);
 }

@@ -26,7 +26,7 @@ pub use deletions::{Progress, Stage, progress};
 pub use discard::Discarder;
 pub use pause::while_paused;
 pub use plan::{Loss, LossKind, Planner, TenantPlan};
-pub use records::{confirm, is_adopting, is_held, removed_blocks, withdraw_confirmation};
+pub use records::{confirm, is_held, removed_blocks, withdraw_confirmation};
 pub use replaced::{replaced_blocks, replaced_keys};
 pub use retention::{Retention, RetentionError, Settings};
 pub use time::{believed_ms, confirm_time};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster_state::{Client, ClusterState, LifecycleChange, PROTECTED_HISTORY, PauseKind};
+use cluster_state::{Client, ClusterState, LifecycleChange, PauseKind};
 use stdx::{Clock, Instant, Rng};
 use transport::RpcError;
 
@@ -12,8 +12,7 @@ const RENEWAL_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a pause lasts after its last renewal: several renewals may fail during an election.
 const LEASE: Duration = Duration::from_secs(60);
 
-/// Does some work while retention removes nothing. If the process ends meanwhile, the pause ends a minute later. Below feature level
-/// 6 there are no pauses, and the work is done without one.
+/// Does some work while retention removes nothing. If the process ends meanwhile, the pause ends a minute later.
 ///
 /// # Errors
 /// If meta does not begin the pause. The work is not begun then.
@@ -24,9 +23,6 @@ pub async fn while_paused<T>(
     kind: PauseKind,
     work: impl Future<Output = T>,
 ) -> Result<T, RpcError> {
-    if client.newest_state(RENEWAL_INTERVAL).await?.feature_level < PROTECTED_HISTORY {
-        return Ok(work.await);
-    }
     let id = rng.u64();
     let pause = LifecycleChange::Pause(id, kind);
     client.change_lifecycle(&pause, LEASE).await?;

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cluster_state::{Block, ClusterState, FOREVER_MS, Lifecycle, Limits, Policy, day_of};
+use cluster_state::{Block, ClusterState, FOREVER_MS, Lifecycle, Policy, day_of};
 use model::{BlockId, TenantId, TimeRange, Timestamp};
 use runs::{Aggregates, Filter, Manifest, Manifests, RemovedRecord, RemovedRecords, Run, RunsError};
 
@@ -15,8 +15,6 @@ pub struct Planner<'a> {
     pub state: &'a ClusterState,
     /// The retention: that of `state`, or one that it may get.
     pub lifecycle: &'a Lifecycle,
-    /// The limits that apply beside all policies if `lifecycle` has none, which is below feature level 6.
-    pub leader_limits: Limits,
     /// Loads the manifests.
     pub manifests: &'a Manifests,
     /// What can be brought back.
@@ -143,13 +141,12 @@ impl Planner<'_> {
     }
 
     fn periods_of(&self, tenant: &TenantId) -> Periods {
-        let stored = self.lifecycle.limits();
-        let limits = stored.unwrap_or(self.leader_limits);
+        let limits = self.lifecycle.limits().unwrap_or_default();
         let limit_ms = limits.time_ms();
         let filter = Filter::new(self.lifecycle, tenant, self.now_ms).of_retention();
         let is_default = self.lifecycle.policy_of(tenant).is_none_or(|policy| policy.inherits_raw);
         let is_longest = filter.policy.as_ref().is_none_or(|policy| policy.longest_ms() <= limit_ms);
-        let applies = limits.time.is_some() && (stored.is_none() || is_default && is_longest);
+        let applies = limits.time.is_some() && is_default && is_longest;
         let oldest_ms = if applies { self.now_ms.saturating_sub(limit_ms) } else { i64::MIN };
         Periods { filter, oldest_ms, limit_bytes: limits.size_bytes() }
     }

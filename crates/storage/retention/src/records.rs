@@ -13,9 +13,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bucket::{BlockKeys, Bucket, BucketError, ErrorKind, RETENTION_FOLDER};
+use bucket::{Bucket, BucketError, ErrorKind, RETENTION_FOLDER};
 use bytes::Bytes;
-use cluster_state::Block;
 use model::{BlockId, TenantId};
 use runs::RunKeys;
 
@@ -30,7 +29,7 @@ pub(crate) struct Records {
     /// Whether a recovery waits for its confirmation.
     pub(crate) is_held: bool,
     pub(crate) times: Vec<NotedTime>,
-    /// Whether the limits of the leader apply, below feature level 6.
+    /// Whether the limits of the leader were in effect below feature level 6, so that they stay in effect after the upgrade.
     pub(crate) is_confirmed: bool,
     /// Whether the cluster adopts blocks, or has adopted some since the last confirmation.
     pub(crate) is_adopting: bool,
@@ -93,16 +92,23 @@ impl Records {
     }
 }
 
-/// Writes that a block is about to be removed from the catalog.
+/// Writes that a block is about to be removed from the catalog, as releases below feature level 6 did.
+#[cfg(test)]
 pub(crate) async fn record(
     bucket: &Bucket,
     cluster_id: u128,
     at_ms: i64,
     id: BlockId,
-    block: &Block,
+    block: &cluster_state::Block,
 ) -> Result<(), BucketError> {
-    let pack = BlockKeys::pack_of(&block.key).map(|pack| format!("/{pack}")).unwrap_or_default();
+    let pack = bucket::BlockKeys::pack_of(&block.key).map(|pack| format!("/{pack}")).unwrap_or_default();
     create(bucket, &format!("{}/{REMOVED}/{at_ms:020}/{}/{id}{pack}", folder(cluster_id), block.tenant)).await
+}
+
+/// Writes that the limits of the leader apply, as releases below feature level 6 did.
+#[cfg(test)]
+pub(crate) async fn confirm_limits(bucket: &Bucket, cluster_id: u128) -> Result<(), BucketError> {
+    create(bucket, &format!("{}/{CONFIRMED}", folder(cluster_id))).await
 }
 
 /// Writes a [`NotedTime`], and returns its key.
@@ -122,19 +128,13 @@ fn parse_time(name: &str) -> Option<(i64, u64)> {
     Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?))
 }
 
-/// Ends the hold after a recovery. Below feature level 6 it also lets the limits apply.
+/// Ends the hold after a recovery.
 ///
 /// # Errors
 /// If the store can't be asked, or refuses.
 pub async fn confirm(bucket: &Bucket, cluster_id: u128) -> Result<(), BucketError> {
-    confirm_own(bucket, cluster_id).await?;
     bucket.delete(&format!("{}/{ADOPTED}", folder(cluster_id))).await?;
     bucket.delete(&RunKeys(cluster_id).hold()).await
-}
-
-/// Allows the cluster to delete blocks, unless it adopts some: that may have begun since the records were read.
-pub(crate) async fn confirm_own(bucket: &Bucket, cluster_id: u128) -> Result<(), BucketError> {
-    create(bucket, &format!("{}/{CONFIRMED}", folder(cluster_id))).await
 }
 
 /// Holds all removals of a cluster that is about to be recovered or to adopt history, until [`confirm`]: its retention was chosen
@@ -144,17 +144,7 @@ pub(crate) async fn confirm_own(bucket: &Bucket, cluster_id: u128) -> Result<(),
 /// If the store can't be asked, or refuses.
 pub async fn withdraw_confirmation(bucket: &Bucket, cluster_id: u128) -> Result<(), BucketError> {
     create(bucket, &RunKeys(cluster_id).hold()).await?;
-    create(bucket, &format!("{}/{ADOPTED}", folder(cluster_id))).await?;
-    // Earlier versions read only this record.
-    bucket.delete(&format!("{}/{CONFIRMED}", folder(cluster_id))).await
-}
-
-/// Whether a cluster has begun to adopt blocks, and has not been allowed to delete them since.
-///
-/// # Errors
-/// If the store can't be asked.
-pub async fn is_adopting(bucket: &Bucket, cluster_id: u128) -> Result<bool, BucketError> {
-    Ok(Records::read(bucket, cluster_id).await?.is_adopting)
+    create(bucket, &format!("{}/{ADOPTED}", folder(cluster_id))).await
 }
 
 /// Whether a recovery of a cluster waits for its confirmation.

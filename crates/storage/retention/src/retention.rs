@@ -158,7 +158,6 @@ struct Term {
 struct Inputs {
     configured: Configured,
     lifecycle: Arc<Lifecycle>,
-    feature_level: u32,
     adopted_before_ms: Option<i64>,
 }
 
@@ -251,7 +250,6 @@ impl Retention {
         Some(Inputs {
             configured: Configured { limits, policies },
             lifecycle: state.lifecycle.clone(),
-            feature_level: state.feature_level,
             adopted_before_ms: state.adopted_before_ms,
         })
     }
@@ -323,14 +321,14 @@ impl Retention {
         }
 
         let decision = self.decide(state, &records, &wanted, is_credible, now_ms).await?;
-        let may_remove = matches!(decision, Decision::Remove(_));
+        let may_remove = decision == Decision::Remove;
         self.expiry_ms.send_replace(if may_remove && has_retention { now_ms } else { Filter::HELD_MS });
         let mut ended = Ok(());
         match decision {
-            Decision::Remove(leader_limits) => {
-                match self.remove_due(state, leader_limits, now_ms).await {
+            Decision::Remove => {
+                match self.remove_due(state, now_ms).await {
                     Err(error) if error.is_full_store() => {
-                        return self.discard_stuck(state, leader_limits, now_ms).await.and(Err(error));
+                        return self.discard_stuck(state, now_ms).await.and(Err(error));
                     }
                     removed => removed?,
                 }

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use bucket::{Bucket, BucketError};
-use cluster_state::{ClusterState, NodeState, PROTECTED_HISTORY};
+use cluster_state::{ClusterState, NodeState, UpgradeStep};
 use runs::RunKeys;
 use stdx::Instant;
 
@@ -62,16 +62,21 @@ impl Observation<'_> {
         self.noted.iter().min_by_key(|it| (it.believed_ms.abs_diff(self.now_ms), std::cmp::Reverse(it.waited_ms)))
     }
 
-    /// Earlier releases have noted no time, so the last change of their catalog stands for it, if that was long ago.
-    fn time_before_upgrade(&self) -> Option<i64> {
-        let manifests = self.state.runs.manifests().filter_map(|manifest| RunKeys::time_of_manifest(&manifest.key));
-        // The samples of a block may be much older than its cut. But after an upgrade, a wrong clock may have dated a cut already.
-        let is_upgraded = self.state.feature_level < PROTECTED_HISTORY;
-        let block = self.state.blocks.iter().next_back();
-        let block = block.map(|(id, block)| if is_upgraded { block.range.end().as_ms() } else { id.time_ms() });
-        let is_first_check = self.state.lifecycle.retention.is_none();
-        let last_change = manifests.chain(block).max();
-        last_change.filter(|time_ms| is_first_check && self.now_ms.saturating_sub(*time_ms) > UNCHANGED_MS)
+    /// No time is noted before the first check, so the last change of the catalog stands for it, if that was long ago.
+    fn time_before_first_check(&self) -> Option<i64> {
+        let ClusterState { blocks, runs, lifecycle, .. } = self.state;
+        let last_change_ms = if self.state.upgrade_step() == Some(UpgradeStep::StoreRetention) {
+            // The upgraded cluster may have dated a cut or a manifest by a wrong clock already, so only samples count.
+            let ranges =
+                runs.manifests().map(|manifest| manifest.range).chain(blocks.values().map(|block| block.range));
+            ranges.map(|range| range.end().as_ms()).max()
+        } else {
+            // The samples of a block may be much older than its cut.
+            let manifests = runs.manifests().filter_map(|manifest| RunKeys::time_of_manifest(&manifest.key));
+            manifests.chain(blocks.iter().next_back().map(|(id, _)| id.time_ms())).max()
+        };
+        let is_first_check = lifecycle.retention.is_none();
+        last_change_ms.filter(|time_ms| is_first_check && self.now_ms.saturating_sub(*time_ms) > UNCHANGED_MS)
     }
 
     /// Notes a time instead of the earlier ones, and returns its key.
@@ -89,7 +94,7 @@ impl TimeCheck {
     pub(crate) async fn is_credible(&mut self, seen: Observation<'_>) -> Result<bool, BucketError> {
         let nearest = seen.nearest();
         let believed_ms = nearest.map(|it| it.believed_ms).or(self.believed.map(|it| it.wall_ms));
-        let Some(believed_ms) = believed_ms.or_else(|| seen.time_before_upgrade()) else { return Ok(true) };
+        let Some(believed_ms) = believed_ms.or_else(|| seen.time_before_first_check()) else { return Ok(true) };
         let jump_ms = believed_ms.abs_diff(seen.now_ms);
         if jump_ms <= TOLERANCE_MS || self.believed.is_some_and(|believed| believed.agrees(seen)) {
             return Ok(true);

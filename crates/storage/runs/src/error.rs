@@ -67,7 +67,7 @@ pub enum RunsError {
     #[error("these samples were imported before")]
     Imported,
     /// An edit imports samples into a day without raw floats, and they were not compared with its aggregates.
-    #[error("the raw samples of that day are gone, and it takes others only from feature level 6 on")]
+    #[error("the raw samples of that day were removed while these were added: try again")]
     RawGone,
     /// The new files of an edit are being deleted.
     #[error("a deletion of series has discarded the new files before they were added to the catalog: try again")]

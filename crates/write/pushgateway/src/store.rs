@@ -227,12 +227,10 @@ fn refused(why: impl Display) -> StateError {
 
 #[cfg(test)]
 mod tests {
-    use bucket::{Bucket, BucketConfig};
     use futures::future::join_all;
     use receiver::{read_group, read_pushed};
     use shared_state::MemoryMeta;
     use stdx::{Instant, TimeSource};
-    use telemetry::Registry;
 
     use super::*;
 
@@ -248,9 +246,7 @@ mod tests {
     fn receivers() -> [Store; 3] {
         let clock = Clock::new(Wall(Clock::system(), Clock::system().now()));
         let rng = Rng::from_seed(1);
-        let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &rng, &Registry::new()).unwrap();
-        let state =
-            SharedState::new(Arc::new(MemoryMeta::new(clock.clone())), &bucket, CpuPool::inline(), clock.clone());
+        let state = SharedState::new(Arc::new(MemoryMeta::new(clock.clone())), CpuPool::inline(), clock.clone());
         [(); 3].map(|()| Store::new(state.clone(), CpuPool::inline(), clock.clone(), rng.fork()))
     }
 

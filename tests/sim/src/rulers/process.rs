@@ -93,7 +93,7 @@ pub(crate) fn start(
     add_alertmanager(&notifier);
     let engine = Engine::new(options, clock.clone(), CpuPool::inline());
     let environment = ruler::Environment {
-        state: SharedState::new(client.clone(), &world.bucket, CpuPool::inline(), clock.clone()),
+        state: SharedState::new(client.clone(), CpuPool::inline(), clock.clone()),
         cluster: client,
         sink: Arc::new(sink),
         engine: Box::new(move |_| engine.clone()),

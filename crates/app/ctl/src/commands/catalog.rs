@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context, Result};
-use cluster_state::{Block, CatalogMend, ClusterState, ManifestRef, NO_SHARD, RUNS, RunHistory};
+use cluster_state::{Block, CatalogMend, ClusterState, ManifestRef, NO_SHARD, RunHistory};
 use model::BlockId;
 use runs::SavedCatalog;
 use serde_json::{Value, json};
@@ -78,16 +78,14 @@ pub(crate) async fn rebuild(
             let withdrawn = retention::withdraw_confirmation(&bucket, state.cluster_id).await;
             withdrawn.context("protect the history from the retention")?;
         }
-        if state.feature_level >= RUNS {
-            let history = is_recovery.then_some(&*repaired.runs.history);
-            let adopted_before_ms = forgotten_before_ms(&difference, history);
-            repair_catalog(cluster, CatalogMend { adopted_before_ms, ..CatalogMend::default() }).await?;
-        }
+        let history = is_recovery.then_some(&*repaired.runs.history);
+        let adopted_before_ms = forgotten_before_ms(&difference, history);
+        repair_catalog(cluster, CatalogMend { adopted_before_ms, ..CatalogMend::default() }).await?;
         if let Some(lifecycle) = &lifecycle {
             lifecycle.apply(cluster).await?;
         }
         for LaterSetting { key, name, value } in &settings {
-            cluster.shared_state(&bucket).put(key, value.clone()).await.with_context(|| format!("restore {name}"))?;
+            cluster.shared_state().put(key, value.clone()).await.with_context(|| format!("restore {name}"))?;
         }
         if let Some(saved) = &later {
             restore(cluster, &state, saved).await?;

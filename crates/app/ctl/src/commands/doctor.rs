@@ -5,7 +5,6 @@ mod bundle;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
-use cluster_state::PROTECTED_HISTORY;
 use cluster_status::{ClusterStatus, EXPECTED, Problem, activity_id};
 use model::TenantId;
 use prost::Message;
@@ -14,13 +13,13 @@ use serde_json::json;
 use shared_state::{Key, Space};
 
 use crate::cluster::{self, Cluster};
-use crate::flags::{BucketSettings, Place};
+use crate::flags::Place;
 use crate::output::CommandOutput;
 
 pub(crate) async fn run(place: &Place, bundle: Option<&Path>) -> Result<CommandOutput> {
     let status = cluster::status(place).await?;
     let problems =
-        status.problems.as_ref().context("the process at --url runs an earlier release: set --cluster.peers")?;
+        status.problems.as_ref().context("the status of the process at --url has no checks: set --cluster.peers")?;
     let mut output = CommandOutput {
         data: json!({"problems": problems, "seen": status.seen, "checkedProcesses": status.processes.len()}),
         text: text_of(problems, &status),
@@ -40,8 +39,7 @@ pub(crate) async fn run(place: &Place, bundle: Option<&Path>) -> Result<CommandO
 pub(crate) async fn forget(cluster: &Cluster, ids: &[String]) -> Result<CommandOutput> {
     // It names the cause if meta can't be reached.
     cluster.state().await?;
-    let unused = crate::open_bucket::open("memory://", &BucketSettings { settings: Vec::new() })?;
-    let state = cluster.shared_state(&unused);
+    let state = cluster.shared_state();
     let key = Key { space: Space::Events, tenant: TenantId::default(), name: EXPECTED.to_owned() };
     let saved = state.get(&key).await.context("read what is expected")?;
     let (version, value) = saved.map(|saved| (saved.version, saved.value)).unwrap_or_default();
@@ -76,9 +74,6 @@ fn text_of(problems: &[Problem], status: &ClusterStatus) -> String {
     lines.extend(status.seen.iter().map(|what| format!("seen: {what}")));
     lines.push(match status.processes.len() {
         0 if status.refusal.is_some() => "Nothing else was checked.".to_owned(),
-        0 if (1..PROTECTED_HISTORY).contains(&status.feature_level) => {
-            "Clocks, disks, memory, certificates and rules are not checked until the upgrade is finalized.".to_owned()
-        }
         0 => "No process has reported to meta, so clocks, disks, memory, certificates and rules are not checked."
             .to_owned(),
         count => format!("Processes checked: {count}"),

@@ -11,7 +11,6 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
 use clap::{Args, Subcommand};
-use cluster_state::{SERIES_FILTERS, how_to_raise};
 use model::{TenantId, Timestamp};
 use serde_json::json;
 use series_filter::EntryId;
@@ -22,7 +21,7 @@ use yaml::Text;
 use self::rings::{LaggingRings, load_reports};
 use crate::cluster::Cluster;
 use crate::events::note_change;
-use crate::flags::{BucketChoice, BucketSettings, Place, tenant};
+use crate::flags::{BucketChoice, Place, tenant};
 use crate::output::{CommandOutput, Consent, Output, confirm, progress};
 
 /// The context of errors from meta.
@@ -90,13 +89,8 @@ pub(crate) async fn run(place: &Place, command: DropCommand, output: Output) -> 
 
 async fn connect(place: &Place) -> Result<(Cluster, SharedState)> {
     let cluster = Cluster::with_catalog(place).await?;
-    let state = cluster.state().await?;
-    if state.feature_level < SERIES_FILTERS {
-        bail!("no series can be dropped yet: {}", how_to_raise(&state, SERIES_FILTERS));
-    }
-    // At this level, the shared state is in meta and not in the bucket.
-    let unused = crate::open_bucket::open("memory://", &BucketSettings { settings: Vec::new() })?;
-    let shared = cluster.shared_state(&unused);
+    cluster.state().await?;
+    let shared = cluster.shared_state();
     Ok((cluster, shared))
 }
 

@@ -67,14 +67,6 @@ pub(crate) async fn remove(cluster: &Cluster, node: NodeId, force: bool) -> Resu
 pub(crate) async fn finalize(cluster: &Cluster) -> Result<CommandOutput> {
     let raised = cluster.client.finalize(ORDER_LIMIT).await;
     let level = raised.map_err(|error| failed("raise the feature level", &error))?;
-    // Until the retention is stored, a restart with lower limits would apply them without a confirmation.
-    let until = cluster.clock.now() + HAND_OVER_LIMIT;
-    while level >= cluster_state::PROTECTED_HISTORY
-        && cluster.state().await?.lifecycle.retention.is_none()
-        && cluster.clock.now() < until
-    {
-        cluster.clock.sleep(POLL_INTERVAL).await;
-    }
     let text = format!("the cluster is at feature level {level}: older binaries are refused, except at edge sites\n");
     Ok(CommandOutput::good(json!({"featureLevel": level}), text))
 }

@@ -6,9 +6,9 @@ mod show;
 
 use std::sync::Arc;
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use clap::Args;
-use cluster_state::{ClusterState, FOREVER_MS, Hold, Lifecycle, LifecycleChange, Policies, Policy, RetentionState};
+use cluster_state::{Hold, Lifecycle, LifecycleChange, Policies, Policy, RetentionState};
 use model::TenantId;
 use serde_json::json;
 use tenant_settings::PolicyEntry;
@@ -35,6 +35,8 @@ pub(crate) struct PolicyChange {
     #[command(flatten)]
     bucket: BucketChoice,
 }
+
+const UNDO_NOTE: &str = "`ringwood ctl retention undo` brings them back until --compaction.undo-period ends.";
 
 /// What becomes of the current policy.
 pub(crate) enum Update {
@@ -89,26 +91,20 @@ pub(crate) async fn change(
         unmatched.iter().for_each(|selector| progress(output, &format!("warning: {selector} matches no series")));
         losses = preview.losses(&tenants).await?;
         progress(output, &format!("It removes now:\n  {}", lines_or_nothing(&losses)));
-        if !losses.is_empty() && lifecycle.retention.is_some() {
+        if !losses.is_empty() {
             progress(output, FREEING_NOTE);
         }
     }
-    let notes = notes_of(&current);
+    let notes = notes_of(&current.stored);
     let data = json!({"entries": after.entries(), "deletes": losses, "unmatched": unmatched, "notes": notes});
     let notes: String = notes.iter().map(|note| format!("{note}\n")).collect();
     if dry_run {
         return Ok(CommandOutput::good(data, notes));
     }
-    confirm(
-        yes || keeps_all,
-        &format!("From now on, samples are removed when their period ends. {}", undo_note(lifecycle)),
-    )?;
+    confirm(yes || keeps_all, &format!("From now on, samples are removed when their period ends. {UNDO_NOTE}"))?;
     let expected = lifecycle.policies.get(&tenant).map(|policy| Policy::clone(policy));
     cluster.change_lifecycle("change the policy", LifecycleChange::SetPolicy { tenant, expected, new }).await?;
-    let is_overruled =
-        current.leader_limits.time_ms() != FOREVER_MS && after.longest_ms() > current.leader_limits.time_ms();
-    let result = if is_overruled { "the policy is stored" } else { "the policy is in effect" };
-    Ok(CommandOutput::good(data, format!("{result}\n{notes}")))
+    Ok(CommandOutput::good(data, format!("the policy is in effect\n{notes}")))
 }
 
 /// Lets what waits take effect, and ends all holds.
@@ -119,18 +115,16 @@ pub(crate) async fn confirm_removal(
     output: Output,
 ) -> Result<CommandOutput> {
     let current = Current::of(cluster).await?;
-    let state = &current.state;
+    let Current { state, stored } = &current;
     let bucket = cluster.bucket(choice).await?;
     if choice.url.is_some() {
-        check_is_of_cluster(cluster, &bucket, state).await?;
+        check_is_of_cluster(cluster, &bucket).await?;
     }
-    let stored = state.lifecycle.retention.as_ref();
-    let confirmed =
-        Lifecycle { retention: stored.map(RetentionState::confirmed), ..Lifecycle::clone(&state.lifecycle) };
-    let notes = notes_of(&current);
+    let confirmed = Lifecycle { retention: Some(stored.confirmed()), ..Lifecycle::clone(&state.lifecycle) };
+    let notes = notes_of(&current.stored);
     notes.iter().for_each(|note| progress(output, note));
     let now_ms = cluster.clock.wall_ms();
-    let has_jumped = stored.is_none_or(|stored| stored.holds.contains(&Hold::Clock));
+    let has_jumped = stored.holds.contains(&Hold::Clock);
     if has_jumped {
         progress(
             output,
@@ -146,15 +140,10 @@ pub(crate) async fn confirm_removal(
     if consent.dry_run {
         return Ok(CommandOutput::good(data, ""));
     }
-    confirm_on_terminal(
-        consent.yes,
-        &format!("Samples are removed when their period ends. {}", undo_note(&state.lifecycle)),
-    )?;
+    confirm_on_terminal(consent.yes, &format!("Samples are removed when their period ends. {UNDO_NOTE}"))?;
     // Meta refuses the change if the retention is not the one that was shown. The bucket keeps its holds until then.
-    if let Some(stored) = stored {
-        let holds = stored.holds.iter().copied().filter(|hold| *hold != Hold::Undo).collect();
-        set_retention(cluster, RetentionState { holds, ..stored.confirmed() }).await?;
-    }
+    let holds = stored.holds.iter().copied().filter(|hold| *hold != Hold::Undo).collect();
+    set_retention(cluster, RetentionState { holds, ..stored.confirmed() }).await?;
     retention::confirm(&bucket, state.cluster_id).await?;
     if has_jumped {
         retention::confirm_time(&bucket, state.cluster_id, now_ms).await?;
@@ -187,23 +176,12 @@ async fn set_retention(cluster: &Cluster, new: RetentionState) -> Result<()> {
 }
 
 /// Fails unless the leader of meta finds an object that is written to a bucket.
-async fn check_is_of_cluster(cluster: &Cluster, bucket: &bucket::Bucket, state: &ClusterState) -> Result<()> {
-    if state.feature_level >= cluster_state::LIFECYCLE {
-        let rng = stdx::Rng::from_entropy();
-        compactor::Destination::open(cluster.client.clone(), bucket.clone(), cluster.clock.clone(), rng).await?;
-    } else if bucket.list(bucket::BlockKeys::FOLDER).await?.is_empty() {
-        bail!("{} has no blocks: is it the right bucket?", bucket.url());
-    }
+async fn check_is_of_cluster(cluster: &Cluster, bucket: &bucket::Bucket) -> Result<()> {
+    let rng = stdx::Rng::from_entropy();
+    compactor::Destination::open(cluster.client.clone(), bucket.clone(), cluster.clock.clone(), rng).await?;
     Ok(())
 }
 
 fn lines_or_nothing(lines: &[String]) -> String {
     if lines.is_empty() { "nothing".to_owned() } else { lines.join("\n  ") }
-}
-
-fn undo_note(lifecycle: &Lifecycle) -> &'static str {
-    match lifecycle.retention {
-        Some(_) => "`ringwood ctl retention undo` brings them back until --compaction.undo-period ends.",
-        None => "Below feature level 6 they can't be brought back.",
-    }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use api::rfc3339;
 use bucket::Uploaded;
-use cluster_state::{CatalogMend, NO_SHARD, RUNS};
+use cluster_state::{CatalogMend, NO_SHARD};
 use model::{ShardId, Timestamp};
 use ownership::History;
 use proto::meta::RecoverShard;
@@ -108,7 +108,7 @@ pub(crate) async fn bucket(
     let withdrawn = retention::withdraw_confirmation(&store, state.cluster_id).await;
     withdrawn.context("protect the blocks from the retention")?;
     lifecycle.apply(cluster).await?;
-    add_settings(cluster, &store, settings).await?;
+    add_settings(cluster, settings).await?;
     let LeftOut(left_out) = runs.adopt(cluster, &store).await?;
     left_out.iter().for_each(|what| progress(output, &format!("! {what}")));
     unread.extend(left_out);
@@ -116,9 +116,7 @@ pub(crate) async fn bucket(
     let entries = blocks.iter().map(entry_of).collect();
     repair_catalog(cluster, CatalogMend { blocks: entries, removed: Vec::new(), adopted_before_ms: before_ms }).await?;
     // This comes last: a shard that saw how far its runs reach, and no adoption yet, would hide its later blocks from queries.
-    if state.feature_level >= RUNS {
-        end_adoption(cluster, lineage.clone(), &saved).await?;
-    }
+    end_adoption(cluster, lineage.clone(), &saved).await?;
     note_change(cluster, &format!("adopted {plan}")).await;
     let text = format!("the catalog has {plan}, with all its remaining samples before {before}\n");
     Ok(CommandOutput { data, text, is_good: unread.is_empty() })

@@ -11,7 +11,7 @@ use tenant_settings::{DROP_SERIES, Document, Layer, Source, Stored};
 
 use crate::cluster::Cluster;
 use crate::events::note_change;
-use crate::flags::{BucketSettings, tenant};
+use crate::flags::tenant;
 use crate::output::CommandOutput;
 use crate::table::Table;
 
@@ -64,9 +64,7 @@ fn setting(text: &str) -> Result<Layer> {
 pub(crate) async fn run(cluster: &Cluster, command: TenantCommand) -> Result<CommandOutput> {
     // It names the cause if meta can't be reached.
     cluster.state().await?;
-    // Clusters that keep their shared state in the bucket have no settings of tenants.
-    let unused = crate::open_bucket::open("memory://", &BucketSettings { settings: Vec::new() })?;
-    let state = cluster.shared_state(&unused);
+    let state = cluster.shared_state();
     let what = "the settings of tenants";
     let shown = match command {
         TenantCommand::Show { tenant } => tenant,

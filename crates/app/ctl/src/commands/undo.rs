@@ -5,11 +5,11 @@ pub(crate) mod end;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use backup::date_of;
 use bucket::{Bucket, ErrorKind};
 use clap::Args;
-use cluster_state::{Block, CatalogMend, ClusterState, PROTECTED_HISTORY, PauseKind, day_of, how_to_raise};
+use cluster_state::{Block, CatalogMend, ClusterState, PauseKind, day_of};
 use model::{BlockId, TenantId, Timestamp};
 use retention::Planner;
 use runs::{
@@ -97,22 +97,13 @@ fn listing(records: &[Arc<RemovedRecord>]) -> CommandOutput {
     CommandOutput { is_good: damaged.is_empty(), data: json!({"removed": data, "damaged": damaged}), text }
 }
 
-/// The state of a cluster whose feature level has the undo. `action` begins the error otherwise.
-async fn state_with_undo(cluster: &Cluster, action: &str) -> Result<Arc<ClusterState>> {
-    let state = cluster.state().await?;
-    if state.feature_level < PROTECTED_HISTORY {
-        bail!("{action}: {}", how_to_raise(&state, PROTECTED_HISTORY));
-    }
-    Ok(state)
-}
-
 pub(crate) async fn bring_back(
     cluster: &Cluster,
     choice: &RemovedChoice,
     consent: Consent,
     output: Output,
 ) -> Result<CommandOutput> {
-    let state = state_with_undo(cluster, "bring removed data back").await?;
+    let state = cluster.state().await?;
     let bucket = cluster.bucket(&choice.bucket).await?;
     let combiner = Combiner::open(cluster, &bucket).await?;
     let records = choice.records(&bucket, &state).await?;
@@ -235,7 +226,6 @@ impl Undo<'_> {
         let planner = Planner {
             state: &state,
             lifecycle: &state.lifecycle,
-            leader_limits: retention::Limits::default(),
             manifests: self.editor.manifests(),
             removed: &RemovedRecords::default(),
             now_ms: self.cluster.clock.wall_ms(),

@@ -97,8 +97,7 @@ impl ProcessBackend {
             return RuleGroups { groups: groups.into_values().collect(), warnings: own_warnings };
         }
         // The rulers of this process' tenant may have rules of all tenants, and a tenant may have rulers of its own.
-        let rings = [&self.flags.scrape.tenant, tenant]
-            .map(|tenant| WorkerRing::Rulers.of_tenant(tenant, cluster_state::OLDEST_LIVE_LEVEL));
+        let rings = [&self.flags.scrape.tenant, tenant].map(|tenant| WorkerRing::Rulers.of_tenant(tenant));
         let is_this = |id: &ScraperId| ruler.is_some() && id.ring == rings[0] && id.name == self.scraper.name;
         let is_other = |id: &ScraperId| rings.contains(&id.ring) && !is_this(id);
         let ask = |ruler| self.peers.rule_groups(ruler, tenant);

@@ -34,6 +34,9 @@ impl StatusBackend for ProcessBackend {
         if self.is_stopping.load(Ordering::Relaxed) {
             return Err(NotReady::Stopping);
         }
+        if let Some(outdated) = self.client.outdated() {
+            return Err(NotReady::Starting(outdated.to_string()));
+        }
         if self.client.state().shard_map.is_none() {
             return Err(NotReady::Starting("the state of the cluster is not loaded yet".to_owned()));
         }

@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use anyhow::{Context, Error, Result, ensure};
-use cluster_state::{NodeState, PROTECTED_HISTORY};
+use cluster_state::NodeState;
 use cluster_status::add_events;
 use proto::health as wire;
 use rocks_device::OpenError;
@@ -39,7 +39,6 @@ async fn report(process: &Process, why: &str) -> Result<()> {
     ensure!(!is_new, "this node has never run");
     let client = services::connect(process, false)?;
     let state = client.reached(1).await;
-    ensure!(state.feature_level >= PROTECTED_HISTORY, "the cluster takes no reports yet");
     // The disk with the id of the node may be what has failed.
     let address = grpc_address(&process.flags);
     let own = state.nodes.iter().find(|(_, node)| node.address == address && node.state != NodeState::Gone);

@@ -56,7 +56,7 @@ impl Store {
             before.expired += std::mem::take(&mut before.missing);
         }
         written.known += before.present;
-        if before.missing.samples == 0 || verdict != Verdict::Wanted {
+        if before.missing.samples == 0 {
             written.comparison += before;
             return Ok(false);
         }

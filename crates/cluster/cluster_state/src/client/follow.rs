@@ -42,8 +42,6 @@ pub(super) enum Expected {
     Continuation,
     /// It replaces that.
     Replacement,
-    /// It replaces that if the server says so. A gateway of an earlier release does not check the ring, and never does.
-    InvitedReplacement,
 }
 
 /// What the earlier messages of one stream had.
@@ -51,6 +49,8 @@ pub(super) enum Expected {
 struct Received {
     /// The state of a version whose last message has not arrived yet.
     partial: Option<ClusterState>,
+    /// The newest state of an outdated cluster, to which the next changes apply.
+    withheld: Option<Arc<ClusterState>>,
     /// The changes that have led to it, unless it arrives as a whole.
     partial_changes: Vec<Change>,
     scrapers: Arc<Scrapers>,
@@ -205,6 +205,7 @@ impl Client {
             version,
             catalog,
             ring,
+            // Ingesters of 0.6.0 read the next three fields.
             takes_parts: true,
             takes_scraper_changes: true,
             takes_map_changes: true,
@@ -260,11 +261,6 @@ impl Client {
     ) -> Result<(), RpcError> {
         let changes = earlier.changes(&mut reply)?;
         let replaces = reply.replaces || earlier.expected == Expected::Replacement;
-        if earlier.expected == Expected::InvitedReplacement && !replaces {
-            let why =
-                "the gateway belongs to another cluster, of an earlier release: restart this process to follow it";
-            return Err(RpcError::new(ErrorKind::Rejected, why));
-        }
         if replaces && earlier.partial.is_none() {
             self.leaders.write().clear();
         }
@@ -282,7 +278,7 @@ impl Client {
                 tracing::info!("following the cluster's state again");
             }
         }
-        let old = self.state();
+        let old = earlier.withheld.clone().unwrap_or_else(|| self.state());
         if reply.version < old.version && !replaces {
             // This replica lags behind the one before, so its state is already known.
             return Ok(());
@@ -314,10 +310,19 @@ impl Client {
         }
         let state = Arc::new(state);
         let changes = std::mem::take(&mut earlier.partial_changes);
+        if let Err(outdated) = state.check_live() {
+            if self.outdated.write().replace(outdated).is_none() {
+                tracing::warn!(why = %outdated, "this process waits for the upgrade of the cluster");
+            }
+            earlier.withheld = Some(state);
+            return Ok(());
+        }
+        *self.outdated.write() = None;
+        let continues_published = earlier.withheld.take().is_none() && !reply.whole;
         // The lock is held until the state is published, so that a new relay begins either before this version or after it.
         let mut relayed = self.relayed.write();
         if let Some(relayed) = &mut *relayed {
-            relayed.take_state(state.clone(), (!reply.whole).then_some(changes));
+            relayed.take_state(state.clone(), continues_published.then_some(changes));
         }
         sender.send_replace(state);
         Ok(())

@@ -127,7 +127,7 @@ impl Client {
             }
             let replies = join_all(addresses.iter().map(|address| self.status_at(address))).await;
             for (address, reply) in addresses.into_iter().zip(replies) {
-                // A node with an older binary says that it does not lead.
+                // A node that has no replica of meta yet answers with an error of its own.
                 let failure =
                     reply.as_ref().err().filter(|error| error.kind == ErrorKind::Unknown || error.is_mismatch());
                 answers.insert(address.clone(), failure.cloned().map_or(Ok(()), Err));

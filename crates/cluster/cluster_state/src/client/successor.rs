@@ -49,7 +49,7 @@ impl Client {
     ) -> Result<(), RpcError> {
         let request = WatchRequest { is_of_other_cluster: true, ..self.watch_request(WatchRoute::Replica) };
         let gateway = self.config.nodes.client_of_any_cluster(address);
-        self.follow_one(gateway, request, Expected::InvitedReplacement, sender).await.map(drop)
+        self.follow_one(gateway, request, Expected::Continuation, sender).await.map(drop)
     }
 
     /// Follows the cluster of the seeds, if that is allowed and another one.

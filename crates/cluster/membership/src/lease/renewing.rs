@@ -62,7 +62,6 @@ impl LeaseKeeper {
         let mut newest_answered = clock.now();
         let mut wake = Wake::Due;
         loop {
-            self.wait_for_ring_support().await;
             let epoch = self.known_since.0;
             let mut request = self.request();
             request.idle_ms.take_if(|_| wake == Wake::Changed);

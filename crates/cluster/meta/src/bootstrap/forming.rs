@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::pin::pin;
 
-use cluster_state::{PUSHING_SITES, is_at_birth, level_of, wire};
+use cluster_state::{level_of, wire};
 use futures::future::join_all;
 use model::NodeId;
 use proto::meta;
@@ -30,12 +30,12 @@ impl Bootstrap {
         };
         let supported = replies.values().map(|reply| level_of(reply.feature_level)).fold(self.feature_level, u32::min);
         let founding = Founding {
-            feature_level: if is_at_birth(supported) { supported } else { 0 },
+            feature_level: supported,
             members: (1..).zip(&places).map(member).collect(),
             shards: self.params.shards,
             replication: self.params.replication,
             block_window_ms: self.params.block_window_ms,
-            site_label: if supported >= PUSHING_SITES { self.site_label.encode() } else { String::new() },
+            site_label: self.site_label.encode(),
             tell: true,
         };
         let own = founding.members.iter().find(|member| member.address == self.address);

@@ -76,7 +76,6 @@ impl Leader {
     pub(super) async fn keep_activities(&self, state: &ClusterState) {
         let (version, saved) = self.saved::<Expected>(EXPECTED).await;
         let adopted = state.runs.history.adopted_clusters.iter().map(|id| format!("{id:032x}")).collect();
-        let has_all_reports = self.processes().iter().all(|process| process.is_silent || process.run_id != 0);
         let now = self.clock.now();
         let expected = {
             let observed = &mut *self.observed.lock();
@@ -87,10 +86,6 @@ impl Leader {
             let rings: BTreeSet<_> =
                 working.map(|(_, lease)| (lease.tenant.as_str(), lease.external_labels.as_str())).collect();
             observed.activities.note(tenants_of(scrapers, &saved), now);
-            // An earlier release does not report what it does.
-            if !has_all_reports {
-                observed.activities.restart();
-            }
             let mut expected = observed.activities.compare(&saved, adopted, now);
             observed.activities.drop_replaced(&mut expected, &rings, &state.site_label(), now);
             expected

@@ -36,7 +36,7 @@ impl Leader {
         }
     }
 
-    async fn raise_to(&self, level: u32) {
+    pub(super) async fn raise_to(&self, level: u32) {
         if self.try_propose(Command::RaiseFeatureLevel(level)).await {
             tracing::info!(name: event::CHANGE, level, "raised the cluster's feature level");
         }

@@ -1,6 +1,6 @@
 //! Requests for deletions and retention policies.
 
-use cluster_state::{ClusterState, Deletion, PROTECTED_HISTORY, how_to_raise, oldest_in_shards_ms};
+use cluster_state::{ClusterState, Deletion, oldest_in_shards_ms};
 use model::TenantId;
 use proto::lifecycle;
 use proto::lifecycle::change::Change;
@@ -8,7 +8,6 @@ use proto::meta::command::Command;
 use transport::{ErrorKind, RpcError};
 
 use super::{LEASE, Leader};
-use crate::machine::lifecycle::needed_level;
 
 impl Leader {
     /// Makes the change that a client asks for. Queriers may only do what their admin API does.
@@ -19,9 +18,8 @@ impl Leader {
     ) -> Result<u64, RpcError> {
         let rejected = |why: &str| Err(RpcError::new(ErrorKind::Rejected, why));
         let state = self.group.view().await.1.into_state();
-        let is_upgrading = state.feature_level >= PROTECTED_HISTORY && state.lifecycle.retention.is_none();
         match &mut request.change {
-            Some(Change::Pause(_)) if is_operator && is_upgrading => {
+            Some(Change::Pause(_)) if is_operator && state.lifecycle.retention.is_none() => {
                 return Err(RpcError::new(
                     ErrorKind::Unavailable,
                     "the leader of meta has not stored its retention yet",
@@ -51,12 +49,6 @@ impl Leader {
     /// # Errors
     /// [`ErrorKind::Rejected`] with the reason; other kinds if this node is not the leader, or the group has no majority.
     pub async fn change_lifecycle(&self, change: lifecycle::Change) -> Result<u64, RpcError> {
-        // Replicas of an earlier release would stop at the command.
-        let state = self.group.view().await.1.into_state();
-        let level = needed_level(&change);
-        if state.feature_level < level {
-            return Err(RpcError::new(ErrorKind::Rejected, how_to_raise(&state, level)));
-        }
         self.propose(Command::Lifecycle(change)).await?;
         Ok(self.group.view().await.1.state().lifecycle.deletions_version)
     }

@@ -1,11 +1,10 @@
 //! What the leader keeps for the owner of the cluster's data in the bucket.
 
-use cluster_state::{ClusterState, PROTECTED_HISTORY, how_to_raise};
-use consensus::RaftRole;
+use cluster_state::ClusterState;
 use proto::meta::command::Command;
 use proto::ownership::{Claim, ClaimChange, Findings};
 use stdx::event;
-use transport::{ErrorKind, RpcError};
+use transport::RpcError;
 
 use super::Leader;
 
@@ -15,10 +14,7 @@ const SHOWN_BACKUPS: usize = 8;
 impl Leader {
     /// The newest state and its claim, if this node is the leader of a cluster that is formed.
     pub async fn claim(&self) -> Option<(ClusterState, Claim)> {
-        if self.group.role() != RaftRole::Leader {
-            return None;
-        }
-        let view = self.group.view().await.1;
+        let view = self.live_view().await?;
         let claim = view.claim();
         view.state().params.is_some().then(|| (view.into_state(), claim))
     }
@@ -34,11 +30,6 @@ impl Leader {
     /// [`ErrorKind::Rejected`] if it is not the expected one; other kinds if this node is not the leader, or the group has no
     /// majority.
     pub async fn change_claim(&self, expected: Claim, new: Claim) -> Result<(), RpcError> {
-        // Replicas of an earlier release would stop at the command.
-        let state = self.group.view().await.1.into_state();
-        if state.feature_level < PROTECTED_HISTORY {
-            return Err(RpcError::new(ErrorKind::Rejected, how_to_raise(&state, PROTECTED_HISTORY)));
-        }
         self.propose(Command::Claim(ClaimChange { expected: Some(expected), new: Some(new) })).await.map(drop)
     }
 

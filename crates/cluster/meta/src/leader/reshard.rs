@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use cluster_state::{ClusterState, NodeState, RESHARDING, how_to_raise, wire};
+use cluster_state::{ClusterState, NodeState, wire};
 use model::{NodeId, ShardId};
 use proto::meta;
 use proto::meta::command::Command;
 use proto::meta::reshard::{Configured, Remove, ShardIds, SlotOrders, Step};
 use ring::{ShardCount, ShardMap, Stage};
 use stdx::event;
-use transport::{ErrorKind, RpcError};
+use transport::RpcError;
 
 use super::slots::SLOT_MOVES;
 use super::{LEASE, Leader, LeaderObservations};
@@ -30,16 +30,13 @@ impl Leader {
     ///
     /// # Errors
     /// [`ErrorKind::Rejected`] with the reason.
-    pub(crate) async fn set_shard_count(&self, state: &ClusterState, count: meta::ShardCount) -> Result<u64, RpcError> {
-        if state.feature_level < RESHARDING {
-            return Err(RpcError::new(ErrorKind::Rejected, how_to_raise(state, RESHARDING)));
-        }
+    pub(crate) async fn set_shard_count(&self, count: meta::ShardCount) -> Result<u64, RpcError> {
         Ok(self.propose(Command::Reshard(meta::Reshard { step: Some(Step::Want(count)), map_epoch: 0 })).await?.version)
     }
 
     /// Takes the next step, if one is due.
     pub(super) async fn reshard(&self, state: &ClusterState) {
-        let Some(map) = state.shard_map.as_deref().filter(|_| state.feature_level >= RESHARDING) else { return };
+        let Some(map) = state.shard_map.as_deref() else { return };
         let step = self.configured(state, map).or_else(|| self.removal(map)).or_else(|| self.start(map));
         let Some(step) = step.or_else(|| self.spread(state, map)) else { return };
         if !self.try_propose(Command::Reshard(meta::Reshard { step: Some(step.clone()), map_epoch: map.epoch })).await {

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cluster_state::{JOIN_TOKENS, SERIES_FILTERS, SITES};
 use proto::health::Problem;
 use proto::meta::command::Command;
 use proto::meta::{LeaseRequest, RingReport, RingReports};
@@ -75,7 +74,7 @@ impl Leader {
         let state = view.state();
         let edges = &state.edge_rings;
         let unseen = |name: &String| {
-            let is_awaited = state.feature_level >= SITES && !edges.retired.contains(name);
+            let is_awaited = !edges.retired.contains(name);
             (name.clone(), RingReport { is_awaited, ..RingReport::default() })
         };
         let mut rings: BTreeMap<_, _> =
@@ -125,14 +124,11 @@ impl Leader {
         if self.has_unsaved_silence(&view) {
             self.observed.lock().ring_reports.saved_at = None;
         }
-        if view.state().feature_level < JOIN_TOKENS
-            || !is_due(&mut self.observed.lock().ring_reports.saved_at, now, SAVE_INTERVAL)
-        {
+        if !is_due(&mut self.observed.lock().ring_reports.saved_at, now, SAVE_INTERVAL) {
             return;
         }
         let named = self.ring_reports(&view).rings.into_iter().filter(|(name, _)| is_named(name));
-        let level = view.state().feature_level;
-        let reports = RingReports { rings: named.map(|(name, report)| (name, to_save(report, level))).collect() };
+        let reports = RingReports { rings: named.map(|(name, report)| (name, to_save(report))).collect() };
         if reports != *view.ring_reports() {
             self.try_propose(Command::RingReports(reports)).await;
         }
@@ -174,7 +170,7 @@ impl Leader {
             let delivered_ms = match (lease.request.has_backlog, lease.request.backlog_age_ms) {
                 (false, _) => Some(contact_ms),
                 (true, Some(age_ms)) => Some(contact_ms.saturating_sub_unsigned(age_ms).max(0)),
-                // An earlier release does not say how far it has come.
+                // Rulers and other workers do not report the age of their backlog.
                 (true, None) => before.and_then(|report| report.delivered_ms),
             };
             let with_idle_ms = delivered_ms.map(|time_ms| time_ms + extension.idle.as_millis() as i64);
@@ -212,21 +208,16 @@ pub(super) fn is_named(ring: &str) -> bool {
     !ring.is_empty() && !ring.starts_with('_')
 }
 
-/// The fields that are saved at a feature level. Replicas of an earlier release would drop the others.
-fn to_save(report: RingReport, level: u32) -> RingReport {
-    let report = RingReport {
+/// The fields of a report that are saved for the next leader.
+fn to_save(report: RingReport) -> RingReport {
+    RingReport {
         is_renewal_overdue: false,
         is_awaited: false,
         problems: Vec::new(),
         refused_series: 0,
         dropped_series: BTreeMap::new(),
-        applies_filters: report.applies_filters && level >= SERIES_FILTERS,
         ..report
-    };
-    if level >= SITES {
-        return report;
     }
-    RingReport { delivered_ms: None, tenant: String::new(), external_labels: String::new(), shortfall: None, ..report }
 }
 
 /// Whether an interval has passed since `last`, which then becomes `now`.
@@ -296,6 +287,6 @@ mod tests {
             add(&mut sum, &LeaseRequest { refused_series, ..LeaseRequest::default() });
         }
         assert_eq!(sum.refused_series, 42);
-        assert_eq!(to_save(sum, cluster_state::FEATURE_LEVEL).refused_series, 0);
+        assert_eq!(to_save(sum).refused_series, 0);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_state::{ClusterState, PROTECTED_HISTORY};
+use cluster_state::ClusterState;
 use proto::health::{Process, Roster};
 use proto::ownership::Findings;
 use stdx::Instant;
@@ -37,7 +37,7 @@ impl Leader {
     pub(super) async fn keep_roster(&self, state: &ClusterState, led_since: Instant) {
         let now = self.clock.now();
         let is_due = self.observed.lock().roster.compared_at.is_none_or(|at| now >= at + INTERVAL);
-        if !is_due || state.feature_level < PROTECTED_HISTORY || !self.group.is_in_touch(MAJORITY_TIMEOUT).await {
+        if !is_due || !self.group.is_in_touch(MAJORITY_TIMEOUT).await {
             return;
         }
         let _turn = self.keeping_roster.lock().await;

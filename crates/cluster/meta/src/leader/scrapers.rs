@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster_state::{ClusterState, RELEASED_TOKENS, ScraperId};
+use cluster_state::{ClusterState, ScraperId};
 use model::RingName;
 use proto::meta;
 use proto::meta::command::Command;
@@ -68,7 +68,7 @@ impl Leader {
     }
 
     /// The newest membership version of a ring whose targets are all scraped by their new owners: all scrapers had applied it
-    /// while it was the latest version. `None`: some scraper does not report its version.
+    /// while it was the latest version. `None`: the ring does not exist.
     ///
     /// A superseded version can't become settled later, even if all scrapers have applied newer ones: a target may have been
     /// reassigned again before its first new owner scraped it, and the next owner may not have begun.
@@ -88,7 +88,7 @@ impl Leader {
         for (scraper, member) in ring.members.iter().filter(|(_, member)| !member.is_leaving) {
             let id = ScraperId { ring: name.clone(), name: scraper.clone() };
             match leases.get(&id).filter(|lease| lease.request.incarnation == member.incarnation) {
-                Some(lease) => is_settled &= lease.request.acting_epoch? >= ring.epoch,
+                Some(lease) => is_settled &= lease.request.acting_epoch >= Some(ring.epoch),
                 // The scraper has not renewed its lease since this node became the leader.
                 None => is_settled = false,
             }
@@ -102,7 +102,7 @@ impl Leader {
 
     /// See [`meta::LeaseReply::mean_load`].
     pub(crate) fn mean_load(&self, state: &ClusterState, name: &RingName) -> Option<u64> {
-        let ring = state.scrapers.ring(name).filter(|_| state.feature_level >= RELEASED_TOKENS)?;
+        let ring = state.scrapers.ring(name)?;
         let now = self.clock.now();
         let mut observed = self.observed.lock();
         let LeaderObservations { leases, rings, .. } = &mut *observed;

@@ -1,13 +1,11 @@
 //! Changes of the state that several processes share.
 
-use cluster_state::PROTECTED_HISTORY;
-use consensus::RaftRole;
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
 use proto::meta::command::Command;
 use proto::state::change::Change;
 use proto::state::{self, SwapReply};
-use shared_state::{SettingsFolder, Table};
+use shared_state::Table;
 use tokio::sync::watch;
 use transport::RpcError;
 
@@ -28,10 +26,7 @@ impl Leader {
 impl shared_state::Leader for Leader {
     fn table(&self) -> BoxFuture<'_, Option<(u128, Table)>> {
         async {
-            if self.group.role() != RaftRole::Leader {
-                return None;
-            }
-            let view = self.group.view().await.1;
+            let view = self.live_view().await?;
             Some((view.state().cluster_id, view.into_shared_state()?))
         }
         .boxed()
@@ -39,18 +34,6 @@ impl shared_state::Leader for Leader {
 
     fn watch_applied(&self) -> watch::Receiver<u64> {
         self.group.watch_applied()
-    }
-
-    fn settings_folder(&self) -> BoxFuture<'_, SettingsFolder> {
-        async {
-            let state = self.group.view().await.1.into_state();
-            if state.feature_level >= PROTECTED_HISTORY {
-                SettingsFolder::Of(state.cluster_id)
-            } else {
-                SettingsFolder::Common
-            }
-        }
-        .boxed()
     }
 
     fn confirm(&self) -> BoxFuture<'_, Result<(), RpcError>> {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cluster_state::{ClusterState, PUSHING_SITES, SITES, wire};
+use cluster_state::{ClusterState, wire};
 use model::{ShardId, TenantId};
 use proto::meta::ReplicaStatus;
 use proto::meta::command::Command;
@@ -25,14 +25,12 @@ pub(super) struct Observed {
     checked_at: Option<Instant>,
     /// Since when some sites have too many slots, or the load is uneven.
     improvable_since: Option<Instant>,
-    /// Since when claims tell the elections of an upgraded cluster their sites.
-    naming_since: Option<Instant>,
 }
 
 impl Leader {
     /// Begins a change of sites, if one is due.
     pub(super) async fn begin_site_change(&self, state: &ClusterState) {
-        let Some(map) = state.shard_map.as_ref().filter(|map| state.feature_level >= SITES && map.is_settled()) else {
+        let Some(map) = state.shard_map.as_ref().filter(|map| map.is_settled()) else {
             return;
         };
         let now = self.clock.now();
@@ -50,37 +48,27 @@ impl Leader {
                 size.is_late = late.iter().any(|ring| SiteId::of(size.tenant.as_str(), ring) == Some(*site));
             }
         }
-        let places_elections = state.feature_level >= PUSHING_SITES && self.are_elections_due(&fleet);
-        let due = if places_elections { Some(Vec::new()) } else { self.due_change(&fleet) };
-        let Some(sites) = due else { return };
-        let change = SiteChange { id: 0, sites, places_elections };
+        let of_upgrade = state.upgrade_step().and_then(|step| self.site_change_of(step, &fleet));
+        let of_sizes = || Some(SiteChange { id: 0, sites: self.due_change(&fleet)?, places_elections: false });
+        let Some(change) = of_upgrade.or_else(of_sizes) else { return };
         self.try_propose(Command::PlaceSites(wire::site_change_to_proto(&change))).await;
     }
 
-    /// Whether the elections of an upgraded cluster can move to their sites. Each learns its site from its next claim, and one that
-    /// has had none begins again there.
-    fn are_elections_due(&self, fleet: &Fleet<'_>) -> bool {
-        let sites = &fleet.map.sites;
-        if sites.places_elections || sites.version.is_none() || !fleet.leaderless.is_empty() {
-            return false;
-        }
-        let now = self.clock.now();
-        let since = *self.observed.lock().sites.naming_since.get_or_insert(now);
-        now.duration_since(since) >= self.delays.tenants.shrink_after
+    /// Whether the number of series has been steady for long enough to judge sites by their shares of it.
+    pub(super) fn is_steady_for_sites(&self) -> bool {
+        self.steady_for() >= STEADY_FOR.min(self.delays.tenants.shrink_after)
     }
 
     fn due_change(&self, fleet: &Fleet<'_>) -> Option<Vec<(SiteId, SiteSlots)>> {
+        // An upgrade has yet to begin the placement by site.
+        fleet.map.sites.version?;
         if !fleet.leaderless.is_empty() {
             // Shares and loads are unknown, so only sites with full slots change.
             return Some(fleet.growth(false)).filter(|growth| !growth.is_empty());
         }
         let now = self.clock.now();
         let shrink_after = self.delays.tenants.shrink_after;
-        let is_steady = self.steady_for() >= STEADY_FOR.min(shrink_after);
-        if fleet.map.sites.version.is_none() {
-            // The sites of an upgraded cluster stay where they are at first, so that only the buckets of histograms move.
-            return is_steady.then(|| fleet.sites.keys().map(|site| (*site, SiteSlots::ALL)).collect());
-        }
+        let is_steady = self.is_steady_for_sites();
         let growth = fleet.growth(is_steady);
         if !growth.is_empty() {
             return Some(growth);
@@ -139,7 +127,6 @@ impl Leader {
                 }
                 sum.series += size.series_count;
                 sum.largest_target = match size.largest_target_series {
-                    _ if state.feature_level < PUSHING_SITES => 0,
                     series if slots.has_whole_targets() => sum.largest_target.max(series),
                     series => sum.largest_target + series,
                 };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{ClusterState, MOVING_SLOTS, RESHARDING, how_to_raise, level_of, wire};
+use cluster_state::{ClusterState, wire};
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
@@ -41,9 +41,6 @@ impl Leader {
         request: meta::MoveSlotRequest,
     ) -> Result<meta::MoveSlotReply, RpcError> {
         let refused = |why: String| RpcError::new(ErrorKind::Rejected, why);
-        if level_of(state.feature_level) < MOVING_SLOTS {
-            return Err(refused(how_to_raise(state, MOVING_SLOTS)));
-        }
         let slot = wire::slot_from_proto(request.slot).map_err(|error| refused(error.to_string()))?;
         let to = ShardId(request.to);
         // Without a leader of both shards the move could not finish, and the slot's samples would have to wait.
@@ -67,9 +64,6 @@ impl Leader {
     /// Begins to move the hottest slot of a shard that has been overloaded for long enough.
     pub(super) async fn send_hot_slots(&self, state: &ClusterState) {
         let (Some(after), Some(map)) = (self.delays.move_slots_after, &state.shard_map) else { return };
-        if level_of(state.feature_level) < MOVING_SLOTS {
-            return;
-        }
         let now = self.clock.now();
         let loads = placement::settled(map, &self.loads());
         let hot = placement::hot_shards(map, &loads);
@@ -129,9 +123,7 @@ impl Leader {
                     moves.extend(next);
                 }
             };
-            if state.feature_level >= RESHARDING {
-                self.clock.timeout(END_LINGER, others).await;
-            }
+            self.clock.timeout(END_LINGER, others).await;
             self.end_moves(map, moves).await;
         }
     }

@@ -5,7 +5,7 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{ClusterState, FORGOTTEN_TENANTS, SMALL_TENANTS, wire};
+use cluster_state::{ClusterState, wire};
 use futures::future::{BoxFuture, join_all};
 use model::{NodeId, SLOT_COUNT, ShardId, TenantId};
 use proto::meta::command::Command;
@@ -32,12 +32,12 @@ pub struct TenantSizing {
 impl Leader {
     /// Begins to resize a tenant whose slots do not fit its number of series, or takes a step to forget one without series.
     pub(super) async fn begin_resize(&self, state: &ClusterState) {
-        let Some(map) = state.shard_map.as_ref().filter(|_| state.feature_level >= SMALL_TENANTS) else { return };
+        let Some(map) = state.shard_map.as_ref() else { return };
         if !map.is_settled() {
             return;
         }
         let Some(series) = self.tenant_series(map) else { return };
-        let idle = self.idle_tenant(map, &series).filter(|_| state.feature_level >= FORGOTTEN_TENANTS);
+        let idle = self.idle_tenant(map, &series);
         let resize = |tenant: TenantId, count: u16| {
             Command::ResizeTenant(meta::Tenant {
                 name: tenant.as_str().to_owned(),

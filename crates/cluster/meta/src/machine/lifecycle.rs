@@ -19,7 +19,7 @@ const LIMIT_BYTES: usize = 64 << 10;
 const RETENTION_LIMIT_BYTES: usize = 1 << 20;
 
 /// The feature level that a change needs.
-pub(crate) fn needed_level(message: &proto::lifecycle::Change) -> u32 {
+fn needed_level(message: &proto::lifecycle::Change) -> u32 {
     match &message.change {
         Some(Wire::SetRetention(_) | Wire::Pause(_) | Wire::Resume(_)) => PROTECTED_HISTORY,
         Some(Wire::SetPolicy(set)) if set.new.as_ref().is_some_and(|new| new.inherits_raw) => PROTECTED_HISTORY,

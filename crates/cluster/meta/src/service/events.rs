@@ -1,6 +1,5 @@
 //! The gRPC service for the events of the cluster.
 
-use cluster_state::{PROTECTED_HISTORY, how_to_raise};
 use prost::Message;
 use proto::health::event_log_server::{EventLog, EventLogServer};
 use proto::health::{AddReply, Events, ListRequest};
@@ -33,12 +32,7 @@ impl EventLog for MetaService {
         if !is_ingester_or_operator(&client) && events.iter().any(|it| of_operators.contains(&&*it.kind)) {
             return rejected("these events need the certificate of an ingester or an operator".to_owned());
         }
-        // Replicas of an earlier release would refuse a change that the others apply.
-        let state = self.leader_state().await?;
-        if state.feature_level < PROTECTED_HISTORY {
-            return rejected(how_to_raise(&state, PROTECTED_HISTORY));
-        }
-        self.replica()?.leader.add_events(events).await?;
+        self.leading().await?.leader.add_events(events).await?;
         Ok(Response::new(AddReply {}))
     }
 

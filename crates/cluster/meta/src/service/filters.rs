@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use bytes::Bytes;
-use cluster_state::SERIES_FILTERS;
 use parking_lot::Mutex;
 use prost::Message;
 use proto::meta::{Filters, LeaseRequest};
@@ -36,9 +35,6 @@ impl FilterCache {
     pub(super) fn changed_for(&self, request: &LeaseRequest, view: &MetaView) -> Option<Filters> {
         let known_digest = request.filters_digest?;
         let reduce = self.reduce.get()?;
-        if view.state().feature_level < SERIES_FILTERS {
-            return (known_digest != 0).then(Filters::default);
-        }
         // Settings that are still being taken over from the bucket must not look like settings that were removed.
         let table = view.shared_state().filter(|table| !table.is_pending(Space::TenantSettings))?;
         let settings_version = table.version_of(Space::TenantSettings);

@@ -1,6 +1,5 @@
 //! The gRPC service for join tokens and the certificates of edge clusters.
 
-use cluster_state::{JOIN_TOKENS, SITES, how_to_raise};
 use join::{Applicant, Authority, JoinError, Registry};
 use model::RingName;
 use proto::join::join_server::{Join, JoinServer};
@@ -48,9 +47,7 @@ impl MetaService {
         let view = replica.group.view().await.1;
         let state = view.state().clone();
         let unavailable = |why| RpcError::new(ErrorKind::Unavailable, why);
-        if state.params.is_some() && state.feature_level < JOIN_TOKENS {
-            return Err(RpcError::new(ErrorKind::Rejected, how_to_raise(&state, JOIN_TOKENS)));
-        }
+        state.check_live()?;
         let table = view.into_shared_state().filter(|table| !table.is_pending(Space::EdgeClusters));
         let table = table.ok_or_else(|| unavailable("the edge clusters are being taken over from the bucket"))?;
         let (expected_version, before) = registry_of(&table)?;
@@ -94,10 +91,6 @@ impl Join for JoinService {
         let (_, client, request) = request.into_parts();
         let terms = request.terms.clone().unwrap_or_default();
         if terms.replaces_key {
-            let state = self.meta.leader_state().await?;
-            if state.feature_level < SITES {
-                return Err(RpcError::new(ErrorKind::Rejected, how_to_raise(&state, SITES)).into());
-            }
             self.check_removable(&terms.rings).await?;
         }
         let invited = self.meta.change_registry(|registry, now_ms, _| {

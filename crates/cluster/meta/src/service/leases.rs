@@ -1,9 +1,6 @@
 //! Grants and renews the leases of scrapers and other workers.
 
-use cluster_state::{
-    ClusterState, EXTENDED_LEASES, LEAVING_SCRAPERS, NAMED_RINGS, SITES, ScraperId, ScraperMember, check_level,
-    how_to_raise, wire,
-};
+use cluster_state::{ClusterState, ScraperId, ScraperMember, check_level, wire};
 use futures::future::join_all;
 use model::TargetId;
 use proto::meta;
@@ -46,8 +43,8 @@ impl MetaService {
         let replica = self.replica()?;
         let view = replica.group.view().await.1;
         let state = view.state().clone();
-        let may_be_extended = request.behind_gateway && state.feature_level >= EXTENDED_LEASES;
-        let limit_ms = if may_be_extended { Uplink::LONGEST_EXTENSION.as_millis() as u32 } else { 0 };
+        state.check_live()?;
+        let limit_ms = if request.behind_gateway { Uplink::LONGEST_EXTENSION.as_millis() as u32 } else { 0 };
         request.longest_extension_ms = request.longest_extension_ms.min(limit_ms);
         let extension = Extension::of(&request).length;
         let filters = self.0.filters.changed_for(&request, &view);
@@ -69,14 +66,6 @@ impl MetaService {
         }
         let level = request.feature_level.saturating_add(request.behind_gateway.into());
         check_level(&state, format_args!("scraper {id}"), level)?;
-        if request.leaving && state.feature_level < LEAVING_SCRAPERS {
-            let message = "not all nodes support leaving scrapers yet: leave at once";
-            return Err(RpcError::new(ErrorKind::Rejected, message));
-        }
-        if id.ring.is_named() && state.feature_level < NAMED_RINGS {
-            let message = format!("scraper {id} can't join a ring with a name: {}", how_to_raise(&state, NAMED_RINGS));
-            return Err(RpcError::new(ErrorKind::Rejected, message));
-        }
         if state.edge_rings.retired.contains(&request.ring) {
             self.set_retired(&request.ring, false).await?;
         }
@@ -110,7 +99,7 @@ impl MetaService {
 /// The version of the membership that a scraper acts on, if only a former state of the cluster can have had it.
 fn former_epoch(request: &meta::LeaseRequest, id: &ScraperId, state: &ClusterState) -> Option<u64> {
     let later = state.scrapers.epoch_of(&id.ring) + 1..IMPOSSIBLE_EPOCH;
-    request.acting_epoch.filter(|epoch| state.feature_level >= SITES && later.contains(epoch))
+    request.acting_epoch.filter(|epoch| later.contains(epoch))
 }
 
 pub(super) fn scraper_id(ring: &str, name: &str) -> Result<ScraperId, RpcError> {

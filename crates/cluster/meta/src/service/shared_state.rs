@@ -1,10 +1,9 @@
 //! The gRPC service for the state that several processes change.
 
-use cluster_state::{SHARED_STATE, how_to_raise};
 use proto::state::change::Change;
 use proto::state::shared_state_server::{SharedState, SharedStateServer};
 use proto::state::{GetReply, GetRequest, ListReply, ListRequest, SwapReply, SwapRequest};
-use shared_state::{MESSAGE_BYTES, Space, Table, first_level_of, purpose, rewrite_value, ring_of};
+use shared_state::{MESSAGE_BYTES, Space, Table, purpose, rewrite_value, ring_of};
 use tonic::{Extensions, Request, Response, Status};
 use transport::{ErrorKind, QUERIERS, RECEIVERS, RpcError, is_ingester_or_operator, may_share_state};
 
@@ -52,10 +51,7 @@ impl MetaService {
         let what = purpose(space);
         let replica = self.leading().await?;
         let view = replica.group.view().await.1;
-        // Replicas of an earlier release would refuse a change that the others apply.
-        if (SHARED_STATE..first_level_of(space)).contains(&view.state().feature_level) {
-            return Err(RpcError::new(ErrorKind::Rejected, how_to_raise(view.state(), first_level_of(space))));
-        }
+        view.state().check_live()?;
         let table = view.into_shared_state().filter(|table| !table.is_pending(space));
         let pending =
             || RpcError::new(ErrorKind::Unavailable, format!("the {what} are being taken over from the bucket"));

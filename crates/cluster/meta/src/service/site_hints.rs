@@ -1,13 +1,12 @@
 //! The gRPC service for the sites that each shard may hold.
 
-use cluster_state::{SITES, how_to_raise};
 use model::ShardId;
 use proto::meta::command::Command;
 use proto::site::hints_server::{Hints, HintsServer};
 use proto::site::{LeaseReply, LeaseRequest, RegisterReply, RegisterRequest};
 use shared_state::MESSAGE_BYTES;
 use tonic::{Request, Response, Status};
-use transport::{ErrorKind, RpcError};
+use transport::RpcError;
 
 use super::MetaService;
 use crate::leader::HINTS_LEASE;
@@ -25,11 +24,7 @@ impl Hints for MetaService {
         let request = request.into_inner();
         let shard = ShardId(request.shard);
         let replica = self.leading().await?;
-        let state = replica.group.view().await.1.into_state();
-        // Replicas of an earlier release would stop at the command.
-        if state.feature_level < SITES {
-            return Err(RpcError::new(ErrorKind::Rejected, how_to_raise(&state, SITES)).into());
-        }
+        replica.group.view().await.1.state().check_live().map_err(RpcError::from)?;
         if request.sites.is_some() {
             replica.leader.propose(Command::RegisterSites(request)).await?;
         }
@@ -43,6 +38,7 @@ impl Hints for MetaService {
         self.replica()?.leader.lease_hints();
         let replica = self.leading().await?;
         let view = replica.group.view().await.1;
+        view.state().check_live().map_err(RpcError::from)?;
         let last_move = view.state().shard_map.as_ref().map_or(0, |map| map.last_move);
         let hints = view.into_site_hints();
         Ok(Response::new(LeaseReply {

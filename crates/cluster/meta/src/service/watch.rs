@@ -66,17 +66,17 @@ struct Sent {
 
 impl Sent {
     /// The message for some changes, of which at most one is of the scrapers, and one of the shard map.
-    fn reply(&mut self, changes: impl Iterator<Item = Change>, request: &meta::WatchRequest) -> meta::WatchReply {
+    fn reply(&mut self, changes: impl Iterator<Item = Change>) -> meta::WatchReply {
         let mut reply = meta::WatchReply::default();
         for change in changes {
             match &change {
-                Change::Scrapers(new) if request.takes_scraper_changes => {
+                Change::Scrapers(new) => {
                     if let Some(old) = self.scrapers.replace(new.clone()) {
                         reply.scrapers = Some(wire::scraper_changes(&old, new));
                         continue;
                     }
                 }
-                Change::ShardMap(new) if request.takes_map_changes => {
+                Change::ShardMap(new) => {
                     if let Some(old) = self.shard_map.replace(new.clone()) {
                         reply.shard_map = Some(self.map_changes.between(&old, new));
                         continue;
@@ -152,12 +152,11 @@ pub(super) async fn send_changes(
         };
         let (whole, changes) = changes_since(&mut current, version, request.catalog);
         let mut changes = changes.peekable();
-        let part = if request.takes_parts { PART_CHANGES } else { usize::MAX };
         version = current.state.version;
         let settings_version = current.settings_version;
         let mut has_more = true;
         while has_more {
-            let part = sent.reply(changes.by_ref().take(part), &request);
+            let part = sent.reply(changes.by_ref().take(PART_CHANGES));
             has_more = changes.peek().is_some();
             let leaders = sent.leaders(current.leaders.clone(), clock.now());
             let reply = meta::WatchReply { version, whole, replaces, leaders, has_more, settings_version, ..part };
@@ -212,34 +211,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_first_message_has_all_scrapers_if_the_watcher_takes_changes() {
-        for takes_scraper_changes in [true, false] {
-            let request = meta::WatchRequest { takes_scraper_changes, ..meta::WatchRequest::default() };
-            let mut sent = Sent::default();
-            let mut scrapers = Scrapers::default();
-            for number in 0..3 {
-                let member = ScraperMember { incarnation: 1, ..ScraperMember::default() };
-                scrapers.set(ScraperId { name: number.to_string(), ..ScraperId::default() }, Some(member));
-                let reply = sent.reply([Change::Scrapers(Arc::new(scrapers.clone()))].into_iter(), &request);
-                let expected = if takes_scraper_changes && number > 0 { (0, Some(1)) } else { (1, None) };
-                assert_eq!((reply.changes.len(), reply.scrapers.map(|changes| changes.scrapers.len())), expected);
-            }
+    fn only_the_first_message_has_all_scrapers() {
+        let mut sent = Sent::default();
+        let mut scrapers = Scrapers::default();
+        for number in 0..3 {
+            let member = ScraperMember { incarnation: 1, ..ScraperMember::default() };
+            scrapers.set(ScraperId { name: number.to_string(), ..ScraperId::default() }, Some(member));
+            let reply = sent.reply([Change::Scrapers(Arc::new(scrapers.clone()))].into_iter());
+            let expected = if number > 0 { (0, Some(1)) } else { (1, None) };
+            assert_eq!((reply.changes.len(), reply.scrapers.map(|changes| changes.scrapers.len())), expected);
         }
     }
 
     #[test]
-    fn only_the_first_message_has_the_whole_map_if_the_watcher_takes_changes() {
-        for takes_map_changes in [true, false] {
-            let request = meta::WatchRequest { takes_map_changes, ..meta::WatchRequest::default() };
-            let shards = (0..3).map(|id| (ShardId(id), ring::Shard::initial(vec![NodeId(1)])));
-            let mut sent = Sent::default();
-            let mut map = ShardMap::initial(shards.collect());
-            for number in 0..3 {
-                map.shards.insert(ShardId(3 + number), ring::Shard::initial(vec![NodeId(2)]));
-                let reply = sent.reply([Change::ShardMap(Arc::new(map.clone()))].into_iter(), &request);
-                let expected = if takes_map_changes && number > 0 { (0, Some(1)) } else { (1, None) };
-                assert_eq!((reply.changes.len(), reply.shard_map.and_then(|it| Some(it.map?.shards.len()))), expected);
-            }
+    fn only_the_first_message_has_the_whole_map() {
+        let shards = (0..3).map(|id| (ShardId(id), ring::Shard::initial(vec![NodeId(1)])));
+        let mut sent = Sent::default();
+        let mut map = ShardMap::initial(shards.collect());
+        for number in 0..3 {
+            map.shards.insert(ShardId(3 + number), ring::Shard::initial(vec![NodeId(2)]));
+            let reply = sent.reply([Change::ShardMap(Arc::new(map.clone()))].into_iter());
+            let expected = if number > 0 { (0, Some(1)) } else { (1, None) };
+            assert_eq!((reply.changes.len(), reply.shard_map.and_then(|it| Some(it.map?.shards.len()))), expected);
         }
     }
 

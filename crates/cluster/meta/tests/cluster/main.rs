@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
+mod levels;
 mod node;
 mod orders;
 
@@ -12,7 +13,6 @@ use meta::LEASE;
 use model::{NodeId, ShardId};
 use node::{Host, World};
 use proto::meta as wire;
-use transport::ErrorKind;
 
 const SOON: Duration = Duration::from_secs(10);
 
@@ -25,88 +25,6 @@ fn lease(name: &str, incarnation: u64) -> wire::LeaseRequest {
         feature_level: FEATURE_LEVEL,
         ..wire::LeaseRequest::default()
     }
-}
-
-/// Lets a scraper and nodes report their own feature levels and those of their watchers for a while. Returns the cluster's
-/// level.
-async fn report_levels(nodes: &[Host], levels: [u32; 3], watchers: u32, scraper: u32) -> u32 {
-    let client = &nodes[0].client;
-    for _ in 0..30 {
-        for (node, feature_level) in nodes.iter().zip(levels) {
-            let heartbeat =
-                wire::HeartbeatRequest { node_id: node.identity.node.0, feature_level, ..Default::default() };
-            client
-                .heartbeat(wire::HeartbeatRequest { watchers_level: Some(watchers), ..heartbeat }, SOON)
-                .await
-                .unwrap();
-        }
-        client.lease(wire::LeaseRequest { feature_level: scraper, ..lease("one", 1) }, SOON).await.unwrap();
-        tokio::time::sleep(Duration::from_millis(500)).await;
-    }
-    client.state().feature_level
-}
-
-#[tokio::test(start_paused = true)]
-async fn the_feature_level_rises_once_all_processes_support_it() {
-    let world = World::new(&["a", "b", "c"]).with_feature_level(2);
-    let nodes = world.start_all(3).await;
-    let new = FEATURE_LEVEL;
-    assert_eq!(report_levels(&nodes, [new, new, 0], new, new).await, 0, "a node is old");
-    assert_eq!(report_levels(&nodes, [new; 3], 1, new).await, 0, "a watcher is old");
-    assert_eq!(report_levels(&nodes, [new; 3], new, 0).await, 0, "a scraper is old");
-    assert_eq!(report_levels(&nodes[..2], [new; 3], new, new).await, 0, "a node sends no heartbeats");
-    assert_eq!(report_levels(&nodes, [new; 3], new + 1, new).await, new);
-    assert_eq!(nodes[0].client.status(SOON).await.unwrap().feature_level, new);
-    // Older binaries are refused at the new level.
-    let client = &nodes[1].client;
-    let id = nodes[1].identity.node.0;
-    let old = wire::LeaseRequest { feature_level: 0, ..lease("one", 1) };
-    let refused = [
-        client.lease(old, SOON).await.map(drop),
-        client.heartbeat(wire::HeartbeatRequest { node_id: id, ..Default::default() }, SOON).await.map(drop),
-        client.register(wire::RegisterRequest { node_id: id, ..Default::default() }, SOON).await.map(drop),
-    ];
-    let needed = format!("supports feature level 1, and the cluster is at level {new}: upgrade it");
-    for refused in refused {
-        let why = refused.unwrap_err();
-        assert!(why.kind == ErrorKind::Rejected && why.message.contains(&needed), "{why}");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_operator_raises_the_feature_level_at_once() {
-    let world = World::new(&["a", "b", "c"]).with_feature_level(2);
-    let nodes = world.start_all(3).await;
-    let client = &nodes[0].client;
-    let east = wire::LeaseRequest { ring: "east".to_owned(), ..lease("one", 1) };
-    let refused = client.lease(east.clone(), SOON).await.unwrap_err();
-    assert!(refused.message.contains("`ringwood ctl finalize`"), "{refused}");
-    let report = async |node: &Host, feature_level, watchers| {
-        let node_id = node.identity.node.0;
-        let watchers_level = Some(watchers);
-        let heartbeat = wire::HeartbeatRequest { node_id, feature_level, watchers_level, ..Default::default() };
-        client.heartbeat(heartbeat, SOON).await.unwrap();
-    };
-    for node in &nodes[..2] {
-        report(node, FEATURE_LEVEL, FEATURE_LEVEL).await;
-    }
-    let finalize = async || client.finalize(SOON).await.map_err(|error| error.message);
-    let last = &nodes[2];
-    let only = |process: &str, level: u32| {
-        Err(format!(
-            "the cluster can't be raised to feature level {FEATURE_LEVEL}: {process} supports level {level} only"
-        ))
-    };
-    let node = last.identity.node;
-    assert_eq!(finalize().await, only(&format!("node {node}, which is unreachable,"), 1));
-    report(last, 2, FEATURE_LEVEL).await;
-    assert_eq!(finalize().await, only(&format!("node {node}"), 2));
-    report(last, FEATURE_LEVEL, 2).await;
-    assert_eq!(finalize().await, only(&format!("a process that is connected to node {node}, such as a querier,"), 2));
-    report(last, FEATURE_LEVEL, FEATURE_LEVEL).await;
-    assert_eq!(finalize().await, Ok(FEATURE_LEVEL));
-    assert_eq!(finalize().await, Ok(FEATURE_LEVEL), "a repeated order has no effect");
-    client.lease(east, SOON).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
@@ -212,8 +130,6 @@ async fn a_membership_change_is_settled_once_all_scrapers_have_applied_it() {
     let applied = ask(wire::LeaseRequest { acting_epoch: Some(5), ..east }).await;
     assert_eq!((applied.epoch, applied.settled_epoch), (5, Some(5)));
     assert_eq!(renew("one", Some(4), false).await, (4, Some(4)));
-    // A scraper of an older version does not report its epoch.
-    assert_eq!(renew("four", None, false).await, (6, None));
 }
 
 #[tokio::test(start_paused = true)]

@@ -60,7 +60,14 @@ impl World {
             "version": 1,
             "cluster_id": format!("{cluster_id:032x}"),
             "node_id": 1 + self.names.iter().position(|other| other == name).unwrap(),
-            "founding": {"members": members, "shards": 2, "replication": 3, "block_window_ms": 7_200_000, "tell": true},
+            "founding": {
+                "members": members,
+                "shards": 2,
+                "replication": 3,
+                "block_window_ms": 7_200_000,
+                "tell": true,
+                "feature_level": self.feature_level,
+            },
         });
         std::fs::write(self.disks[name].0.path().join("identity.json"), stored.to_string()).unwrap();
     }

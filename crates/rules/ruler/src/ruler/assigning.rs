@@ -44,13 +44,10 @@ impl Assigning {
     pub(super) async fn run(self, identity: Identity, mut leaving: watch::Receiver<Option<Duration>>) {
         let mut states = self.cluster.watch();
         tokio::select! {
-            _ = states.wait_for(|state| state.version > 0 || state.feature_level > 0) => {}
+            _ = states.wait_for(|state| state.version > 0) => {}
             _ = leaving.wait_for(Option::is_some) => return,
         }
-        let identity = Identity {
-            ring: WorkerRing::Rulers.of_tenant(&self.services.storage.tenant, cluster_state::OLDEST_LIVE_LEVEL),
-            ..identity
-        };
+        let identity = Identity { ring: WorkerRing::Rulers.of_tenant(&self.services.storage.tenant), ..identity };
         let cluster = self.cluster.clone();
         let clock = self.services.clock.clone();
         let tenants = self.tenants.clone();

@@ -62,7 +62,7 @@ pub(super) async fn follow(
 ) {
     let key = Key { space: Space::Alerts, tenant: services.storage.tenant.clone(), name: "sites".to_owned() };
     let mut intervals = services.sites.interval.subscribe();
-    drop(states.wait_for(|state| state.version > 0 || state.feature_level > 0).await);
+    drop(states.wait_for(|state| state.version > 0).await);
     for round in (0..=u32::MAX).cycle() {
         let interval = *intervals.borrow_and_update();
         // Undivided groups need the list too, to wait for pushing sites after an outage of the centre.

@@ -65,7 +65,7 @@ pub(super) async fn follow(
         publish_none();
         return std::future::pending().await;
     }
-    drop(states.wait_for(|state| state.version > 0 || state.feature_level > 0).await);
+    drop(states.wait_for(|state| state.version > 0).await);
     let backlog = &services.storage.outage.backlog;
     backlog.set_pushes_pending(true);
     let saved = loop {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{ClusterState, FEATURE_LEVEL, Node, NodeState, ScraperId, ScraperMember};
+use cluster_state::{ClusterState, Node, NodeState, ScraperId, ScraperMember};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use membership::{Cluster, WorkerRing};
@@ -24,7 +24,7 @@ pub(crate) struct FakeCluster {
 
 impl FakeCluster {
     pub(crate) fn new() -> Arc<Self> {
-        let state = ClusterState { feature_level: FEATURE_LEVEL, ..ClusterState::default() };
+        let state = ClusterState { version: 1, ..ClusterState::default() };
         Arc::new(Self {
             state: watch::channel(Arc::new(state)).0,
             is_away: Mutex::default(),

@@ -18,7 +18,7 @@ const RULES: &str = "{alert: Busy, expr: up, for: 1h}";
 #[tokio::test(start_paused = true)]
 async fn old_alerts_of_the_rest_do_not_replace_those_that_their_sites_have_saved() {
     let world = World::new();
-    let state = SharedState::new(world.meta.clone(), &world.bucket, CpuPool::inline(), world.clock.clone());
+    let state = SharedState::new(world.meta.clone(), CpuPool::inline(), world.clock.clone());
     // With this many sites, the group has two slices, which can have different owners.
     let sites: Vec<_> = (0..64).map(|number| Site::start(&world, format!("site-{number}").leak(), Link::Up)).collect();
     let start = |name| (name, world.start_named(name, RULES, Duration::from_secs(3600)));

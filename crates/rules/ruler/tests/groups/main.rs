@@ -158,7 +158,7 @@ impl World {
         let environment = Environment {
             cluster: self.cluster.clone(),
             sink: self.storage.clone(),
-            state: SharedState::new(self.meta.clone(), &self.bucket, CpuPool::inline(), clock.clone()),
+            state: SharedState::new(self.meta.clone(), CpuPool::inline(), clock.clone()),
             engine: Box::new(move |_| engine.clone()),
             query_log: tokio::sync::watch::channel(None).1,
             query_memory: ByteSize(64 << 20),

@@ -29,8 +29,7 @@ async fn stop(world: &mut World, running: Running, left: Left) {
     running.kill().await;
     if matches!(left, Left::OnlySeries) {
         let clock = world.clock.clone();
-        world.meta = Arc::new(MemoryMeta::of_previous_release(clock.clone()));
-        world.meta.finalize();
+        world.meta = Arc::new(MemoryMeta::of_upgraded_cluster(clock.clone()));
         let keeper = Keeper { leader: world.meta.clone(), bucket: world.bucket.clone(), cpu: CpuPool::inline(), clock };
         world.scrapers.spawn_until_stopped("keeper", keeper.run());
     }

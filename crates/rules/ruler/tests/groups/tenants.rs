@@ -45,7 +45,7 @@ async fn ask(world: &World, name: &str, expression: &str) -> Vec<String> {
 }
 
 fn store(world: &World, user: Restriction) -> RuleStore {
-    let state = SharedState::new(world.meta.clone(), &world.bucket, CpuPool::inline(), world.clock.clone());
+    let state = SharedState::new(world.meta.clone(), CpuPool::inline(), world.clock.clone());
     RuleStore {
         state,
         cpu: CpuPool::inline(),

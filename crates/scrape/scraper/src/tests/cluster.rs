@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{ClusterState, FEATURE_LEVEL, ScraperId, ScraperMember};
+use cluster_state::{ClusterState, ScraperId, ScraperMember};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use membership::Cluster;
@@ -36,7 +36,7 @@ pub(crate) struct Behaviour {
 
 impl FakeCluster {
     pub(crate) fn new(clock: Clock) -> Self {
-        let state = ClusterState { feature_level: FEATURE_LEVEL, ..ClusterState::default() };
+        let state = ClusterState { version: 1, ..ClusterState::default() };
         Self {
             state: watch::channel(Arc::new(state)).0,
             acting: Mutex::default(),

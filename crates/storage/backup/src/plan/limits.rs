@@ -1,8 +1,6 @@
 //! What the limits of the retention remove of a backup. Unlike policies, they apply to whole files and to all samples of a tenant.
 
-use std::time::Duration;
-
-use cluster_state::{ClusterState, Lifecycle, Limits};
+use cluster_state::{ClusterState, Lifecycle};
 use model::TenantId;
 use retention::LossKind;
 use runs::RemovedRecords;
@@ -10,10 +8,10 @@ use runs::RemovedRecords;
 use super::TenantPlan;
 use crate::{Backup, BackupError, Env};
 
-/// The age at which a file of a tenant is removed, also in the middle of a day. `flag_ms` is set below feature level 6.
-pub(super) fn age_limit_ms(lifecycle: &Lifecycle, tenant: &TenantId, flag_ms: Option<i64>) -> Option<i64> {
+/// The age at which a file of a tenant is removed, also in the middle of a day.
+pub(super) fn age_limit_ms(lifecycle: &Lifecycle, tenant: &TenantId) -> Option<i64> {
     let default = lifecycle.limits().filter(|limits| limits.time.is_some() && lifecycle.policy_of(tenant).is_none());
-    flag_ms.or(default.map(|limits| limits.time_ms()))
+    default.map(|limits| limits.time_ms())
 }
 
 /// Notes the days of the backup that the retention removes from the catalog, and whether the added files exceed its limit by size.
@@ -22,13 +20,11 @@ pub(super) async fn note_removals(
     state: &ClusterState,
     backup: &Backup,
     tenant: &TenantId,
-    flag_ms: Option<i64>,
     plan: &mut TenantPlan,
 ) -> Result<(), BackupError> {
     let planner = retention::Planner {
         state,
         lifecycle: &plan.lifecycle,
-        leader_limits: Limits { time: flag_ms.map(|ms| Duration::from_millis(ms.unsigned_abs())), size: None },
         manifests: &env.querier.manifests(),
         removed: &RemovedRecords::default(),
         now_ms: env.clock.wall_ms(),

@@ -60,7 +60,6 @@ async fn a_probe_finds_each_missing_permission() {
         let probe = bucket.probe("1-a").await;
         assert!(probe.usability == usability && probe.message.contains(expected), "{quirk:?}: {probe:?}");
         assert_eq!(probe.is_usable(), usability == Usability::Limited, "{probe:?}");
-        // Earlier releases read only the message.
         assert_eq!(probe.message.starts_with("blocks can be written"), usability == Usability::Limited, "{probe:?}");
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use block::MetricRange;
 use bucket::Bucket;
-use cluster_state::{ClusterState, PERIOD_DAYS, PROTECTED_HISTORY, day_range, how_to_raise};
+use cluster_state::{ClusterState, PERIOD_DAYS, day_range};
 use model::{TenantId, TimeRange};
 use runs::{AggregatedDay, Aggregates, AggregatesChange, Edit, Manifest, RunFile, RunsError};
 use series::Samples;
@@ -59,7 +59,7 @@ impl Destination {
     /// Makes an edit that adds runs, and returns what the aggregates of days without raw floats cover of these.
     ///
     /// # Errors
-    /// As [`Self::commit`] and [`Self::compare_run`]; [`RunsError::RawGone`] if the feature level is too low for such a day.
+    /// As [`Self::commit`] and [`Self::compare_run`].
     pub async fn add_runs(&self, edit: &Edit) -> Result<Overlap, DestinationError> {
         let mut attempt = 1;
         loop {
@@ -70,9 +70,6 @@ impl Destination {
                 let day = run.day();
                 let manifest = self.manifest(&state, &edit.tenant, day.div_euclid(PERIOD_DAYS)).await?;
                 if manifest.raw_gone_days().contains(&day) {
-                    if state.feature_level < PROTECTED_HISTORY && run.has_floats() {
-                        return Err(RunsError::RawGone.into());
-                    }
                     compared.compared_days.insert(day, manifest.version_of(day));
                 }
                 overlap += self.overlap_of(&manifest, day, self.bucket(), &run.files).await?;
@@ -112,7 +109,7 @@ impl Destination {
     /// Days that get aggregates count as days without raw floats. The runs that the cluster has of them stay.
     ///
     /// # Errors
-    /// If a request fails, a file is damaged, or the feature level is too low for a day to have both aggregates and other raw floats.
+    /// If a request fails, or a file is damaged.
     pub async fn add_aggregates(
         &self,
         incoming: &Incoming<'_>,
@@ -125,15 +122,6 @@ impl Destination {
             let edit = match combine.extended_days.is_empty() {
                 true if !incoming.removes_files => return Ok(combine.overlap),
                 true => incoming.edit(),
-                false
-                    if own.state.feature_level < PROTECTED_HISTORY
-                        && !combine.extended_days.is_disjoint(&combine.raw_days) =>
-                {
-                    let how = how_to_raise(&own.state, PROTECTED_HISTORY);
-                    return Err(DestinationError::Level(format!(
-                        "add aggregates to a day with other raw floats: {how}"
-                    )));
-                }
                 false => {
                     let folder = self.new_folder(incoming.tenant);
                     self.edit_of(incoming, &own, self.combine(incoming, &own, workspace, Some(&folder)).await?)

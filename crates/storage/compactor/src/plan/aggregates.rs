@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cluster_state::{PROTECTED_HISTORY, day_range, period_of};
+use cluster_state::{day_range, period_of};
 use model::{BlockId, Timestamp};
 use runs::{AggregatedDay, Aggregates, AggregatesChange, Edit, Filter, Run};
 
@@ -55,12 +55,8 @@ impl Planner {
         for (day, runs) in manifest.days().into_iter().filter(|(day, _)| !aggregated.contains(day)) {
             let is_late = days.contains_key(&day);
             let is_due = match is_late {
-                // Later floats stay raw as long as they may. Workers of earlier releases would skip them.
-                true => {
-                    self.state.feature_level >= PROTECTED_HISTORY
-                        && runs.iter().any(|run| run.has_floats())
-                        && self.may_drop_floats(period, day)
-                }
+                // Later floats stay raw as long as they may.
+                true => runs.iter().any(|run| run.has_floats()) && self.may_drop_floats(period, day),
                 false => self.wants_aggregates(filter) && self.is_over(&reference.tenant, day_range(day)),
             };
             if !is_due || runs.iter().any(|run| !self.is_free(run.id)) {

@@ -176,7 +176,6 @@ async fn expired_runs_leave_a_full_store_and_the_others_stay() {
     let planner = retention::Planner {
         state: &state,
         lifecycle: &lifecycle,
-        leader_limits: retention::Limits::default(),
         manifests: &manifests,
         removed: &RemovedRecords::default(),
         now_ms: cluster.days_ago(0),

@@ -69,9 +69,7 @@ impl CompactionService {
     /// Whether meta still has the retention from before a start or a reload of this node.
     fn is_reconfiguring(&self, state: &ClusterState) -> bool {
         let Some(policies) = self.policies.borrow().clone() else { return false };
-        let Some(stored) = &state.lifecycle.retention else {
-            return state.feature_level >= cluster_state::PROTECTED_HISTORY;
-        };
+        let Some(stored) = &state.lifecycle.retention else { return true };
         let own = self.limits.borrow().map(|limits| Configured { limits, policies });
         own.as_ref() != Some(stored.waiting.as_ref().unwrap_or(&stored.configured))
     }
@@ -97,14 +95,10 @@ impl Compaction for CompactionService {
                 Err(error) if error.kind() == bucket::ErrorKind::NotFound => false,
                 Err(error) => return Err(RpcError::new(ErrorKind::Unavailable, stdx::error_chain(&error)).into()),
             };
-        // Once meta has the limit, it is the default of the policies there, and does not apply beside them.
-        let limits = if state.lifecycle.retention.is_none() { *self.limits.borrow() } else { None };
-        let retention_ms = limits.and_then(|limits| limits.time.map(|_| limits.time_ms()));
         Ok(Response::new(wire::StorageReply {
             bucket_url: self.bucket.url().to_owned(),
             bucket_location: self.bucket.location(),
             has_key,
-            retention_ms,
             is_reconfiguring: self.is_reconfiguring(&state),
         }))
     }

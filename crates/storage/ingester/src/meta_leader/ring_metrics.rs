@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{Client, ClusterState, SITES};
+use cluster_state::{Client, ClusterState};
 use meta::Leader;
 use parking_lot::Mutex;
 use proto::health::Check;
@@ -92,8 +92,7 @@ impl RingMetrics {
 /// A ring that has joined counts from then on, also in a recovered cluster that has never seen it.
 fn scrapers_by_ring(state: &ClusterState) -> BTreeMap<String, usize> {
     let edges = &state.edge_rings;
-    let is_awaited =
-        |ring: &&String| state.feature_level >= SITES && !edges.revoked.contains(ring) && !edges.retired.contains(ring);
+    let is_awaited = |ring: &&String| !edges.revoked.contains(ring) && !edges.retired.contains(ring);
     let mut counts: BTreeMap<_, _> = edges.joined.keys().filter(is_awaited).map(|ring| (ring.clone(), 0)).collect();
     // The ring of senders is empty whenever no `remote_write` is configured, and that of queriers if they share no slices.
     // Neither is a reason for an alert.

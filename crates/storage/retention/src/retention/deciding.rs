@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cluster_state::{
-    ClusterState, Configured, Hold, Lifecycle, LifecycleChange, Limits, PROTECTED_HISTORY, PauseKind, Policies,
-    RetentionState,
+    ClusterState, Configured, Hold, Lifecycle, LifecycleChange, Limits, PauseKind, Policies, RetentionState,
 };
 use model::TenantId;
 use runs::RunsError;
@@ -13,17 +12,16 @@ use stdx::event;
 use transport::ErrorKind;
 
 use super::{Retention, RetentionError};
-use crate::records::{self, Records};
+use crate::records::Records;
 use crate::{Planner, configure};
 
 /// The interval of warnings about what waits for a confirmation.
 const WARNING_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// Whether a check removes what is due.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Decision {
-    /// It does. Below feature level 6, these limits apply beside the policies.
-    Remove(Limits),
+    Remove,
     Hold,
     /// The state has changed, or something is not known yet.
     Repeat,
@@ -37,16 +35,9 @@ pub(super) struct Waiting {
 }
 
 impl Retention {
-    pub(super) fn planner<'a>(&'a self, state: &'a ClusterState, leader_limits: Limits, now_ms: i64) -> Planner<'a> {
+    pub(super) fn planner<'a>(&'a self, state: &'a ClusterState, now_ms: i64) -> Planner<'a> {
         let manifests = self.editor.manifests();
-        Planner {
-            state,
-            lifecycle: &state.lifecycle,
-            leader_limits,
-            manifests,
-            removed: &self.removals.removed,
-            now_ms,
-        }
+        Planner { state, lifecycle: &state.lifecycle, manifests, removed: &self.removals.removed, now_ms }
     }
 
     pub(super) async fn decide(
@@ -60,9 +51,6 @@ impl Retention {
         let mut holds = BTreeSet::new();
         holds.extend(records.is_held.then_some(Hold::Recovery));
         holds.extend((!is_time_credible).then_some(Hold::Clock));
-        if state.feature_level < PROTECTED_HISTORY {
-            return self.decide_before_upgrade(state, records, wanted, holds, now_ms).await;
-        }
         let (current, mut policies) = match &state.lifecycle.retention {
             Some(current) => (current.clone(), Policies::new()),
             None if records.is_confirmed => configure::upgraded(&state.lifecycle, wanted.limits),
@@ -70,10 +58,10 @@ impl Retention {
         };
         let mut lifecycle = Lifecycle { retention: Some(current.clone()), ..Lifecycle::clone(&state.lifecycle) };
         lifecycle.policies.extend(policies.clone());
-        let planner = Planner { lifecycle: &lifecycle, ..self.planner(state, Limits::default(), now_ms) };
+        let planner = Planner { lifecycle: &lifecycle, ..self.planner(state, now_ms) };
         configure::spare_aggregates(planner, &mut policies).await?;
         lifecycle.policies.extend(policies.clone());
-        let planner = Planner { lifecycle: &lifecycle, ..self.planner(state, Limits::default(), now_ms) };
+        let planner = Planner { lifecycle: &lifecycle, ..self.planner(state, now_ms) };
         let Some(configured) = configure::accepted(planner, &*self.catalog, wanted).await? else {
             return Ok(Decision::Repeat);
         };
@@ -93,38 +81,7 @@ impl Retention {
         let waits = waiting.has_settings || !waiting.holds.is_empty();
         let count = if waits { due_count(Planner { lifecycle: &confirmed, ..planner }).await? } else { 0 };
         self.report(waiting, count, wanted.limits);
-        Ok(if new.is_held() { Decision::Hold } else { Decision::Remove(Limits::default()) })
-    }
-
-    /// Below feature level 6 the limits of this node apply beside all policies, from their first confirmation on.
-    async fn decide_before_upgrade(
-        &mut self,
-        state: &ClusterState,
-        records: &Records,
-        wanted: &Configured,
-        holds: BTreeSet<Hold>,
-        now_ms: i64,
-    ) -> Result<Decision, RetentionError> {
-        let limits = wanted.limits;
-        let mut is_unconfirmed = limits.is_set() && !records.is_confirmed;
-        let planner = self.planner(state, limits, now_ms);
-        let mut count = 0;
-        if !holds.is_empty() {
-            count = due_count(planner).await?;
-        } else if is_unconfirmed {
-            count = due_count(Planner { lifecycle: &Lifecycle::default(), ..planner }).await?;
-            // Nothing was there before the limits that would be lost.
-            if count == 0 && !records.is_adopting {
-                records::confirm_own(&self.bucket, state.cluster_id).await?;
-                is_unconfirmed = false;
-            }
-        }
-        let decision = match holds.is_empty() {
-            true => Decision::Remove(if is_unconfirmed { Limits::default() } else { limits }),
-            false => Decision::Hold,
-        };
-        self.report(Waiting { holds, has_settings: is_unconfirmed && count > 0 }, count, limits);
-        Ok(decision)
+        Ok(if new.is_held() { Decision::Hold } else { Decision::Remove })
     }
 
     async fn store(&self, state: &ClusterState, new: RetentionState, policies: Policies) -> Result<(), RetentionError> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cluster_state::{ClusterState, Limits};
+use cluster_state::ClusterState;
 use stdx::{ByteSize, event};
 
 use super::{Retention, RetentionError};
@@ -36,14 +36,9 @@ impl Retention {
     }
 
     /// Deletes what has been due for the undo period, but could not be removed. Until then, a longer retention keeps it.
-    pub(super) async fn discard_stuck(
-        &mut self,
-        state: &ClusterState,
-        limits: Limits,
-        now_ms: i64,
-    ) -> Result<(), RetentionError> {
+    pub(super) async fn discard_stuck(&mut self, state: &ClusterState, now_ms: i64) -> Result<(), RetentionError> {
         let now = self.clock.now();
-        let planner = self.planner(state, limits, now_ms);
+        let planner = self.planner(state, now_ms);
         let mut stuck = BTreeMap::new();
         let mut plans = Vec::new();
         for tenant in planner.tenants() {

@@ -4,27 +4,21 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cluster_state::{Block, ClusterState, Limits};
-use futures::future::try_join_all;
 use model::{BlockId, TenantId};
 use runs::{AggregatesChange, Edit, RunsError};
 use stdx::event;
 
-use super::{BLOCKS_PER_CHANGE, REQUESTS, Retention, RetentionError, has_retention};
-use crate::{TenantPlan, records};
+use super::{BLOCKS_PER_CHANGE, Retention, RetentionError, has_retention};
+use crate::TenantPlan;
 
 impl Retention {
     /// Carries out the plans of all tenants, as far as they need no job.
-    pub(super) async fn remove_due(
-        &mut self,
-        state: &ClusterState,
-        limits: Limits,
-        now_ms: i64,
-    ) -> Result<(), RetentionError> {
-        if !has_retention(state, limits) {
+    pub(super) async fn remove_due(&mut self, state: &ClusterState, now_ms: i64) -> Result<(), RetentionError> {
+        if !has_retention(state, Limits::default()) {
             return Ok(());
         }
-        for tenant in self.planner(state, limits, now_ms).tenants() {
-            let plan = self.planner(state, limits, now_ms).plan_whole_files(&tenant).await?;
+        for tenant in self.planner(state, now_ms).tenants() {
+            let plan = self.planner(state, now_ms).plan_whole_files(&tenant).await?;
             match self.carry_out(state, &tenant, plan, now_ms).await {
                 // Something has changed since the plan. The next check sees the result.
                 Err(RetentionError::Runs(RunsError::Gone(_))) => {}
@@ -49,7 +43,7 @@ impl Retention {
             self.editor.release(state.cluster_id, record, record.at_ms).await?;
         }
         for part in plan.blocks.chunks(BLOCKS_PER_CHANGE) {
-            self.remove_blocks(state, part, now_ms).await?;
+            self.remove_blocks(part, now_ms).await?;
         }
         let edit = Edit { tenant: tenant.clone(), is_by_retention: true, ..Edit::default() };
         if !plan.runs.is_empty() {
@@ -71,23 +65,11 @@ impl Retention {
         Ok(())
     }
 
-    async fn remove_blocks(
-        &mut self,
-        state: &ClusterState,
-        blocks: &[(BlockId, Arc<Block>)],
-        now_ms: i64,
-    ) -> Result<(), RetentionError> {
+    async fn remove_blocks(&mut self, blocks: &[(BlockId, Arc<Block>)], now_ms: i64) -> Result<(), RetentionError> {
         self.term.is_clean = false;
         let (newest, _) = self.catalog.leading().await.ok_or(RunsError::NotLeader)?;
         // The records come first: without them, the files would stay if this process ended now.
         self.editor.record_blocks(&newest, now_ms, blocks).await?;
-        if newest.lifecycle.retention.is_none() {
-            for some in blocks.chunks(REQUESTS) {
-                let record =
-                    some.iter().map(|(id, block)| records::record(&self.bucket, state.cluster_id, now_ms, *id, block));
-                try_join_all(record.collect::<Vec<_>>()).await?;
-            }
-        }
         let ids = blocks.iter().map(|(id, _)| *id).collect();
         self.catalog.remove(ids).await.map_err(RetentionError::Catalog)?;
         self.metrics.removed_blocks.inc_by(blocks.len() as u64);

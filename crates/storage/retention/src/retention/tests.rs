@@ -3,7 +3,7 @@
 use block::{BlockMeta, BlockOrigin, BlockSummary};
 use bucket::{BlockKeys, BucketConfig, Uploaded, upload_block, upload_pack};
 use bytes::Bytes;
-use cluster_state::{Block, Change, DAY_MS, Hold, PROTECTED_HISTORY, Policy, Replacement, RetentionState};
+use cluster_state::{Block, Change, DAY_MS, Hold, Policy, Replacement, RetentionState};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{BlockId, ShardId, TenantId, TimeRange, Timestamp};
@@ -113,6 +113,21 @@ impl Fixture {
         }
     }
 
+    /// Removes a block from the catalog at some hour, as releases below feature level 6 did.
+    async fn remove_as_before_upgrade(&self, id: BlockId, hour: i64) {
+        let block = self.catalog.0.lock().blocks[&id].clone();
+        records::record(&self.bucket, CLUSTER, hour * HOUR_MS, id, &block).await.unwrap();
+        self.catalog.remove(vec![id]).await.unwrap();
+    }
+
+    /// Checks until the files of what has ended are deleted.
+    async fn settle(&mut self, now_ms: i64) -> (usize, usize) {
+        for _ in 0..3 {
+            self.check(now_ms).await;
+        }
+        self.blocks().await
+    }
+
     /// How many blocks are in the catalog, and how many have files.
     async fn blocks(&self) -> (usize, usize) {
         let listed = bucket::list_blocks(&self.bucket).await.unwrap();
@@ -164,26 +179,22 @@ fn hours(count: u64) -> Limits {
 }
 
 #[tokio::test]
-async fn files_are_deleted_an_hour_after_their_block_was_removed() {
+async fn nothing_is_removed_without_limits() {
     let mut fixture = Fixture::new(4).await;
-    fixture.check(100 * HOUR_MS).await;
-    assert_eq!(fixture.blocks().await, (4, 4), "nothing is deleted without limits");
+    fixture.check(100_000 * HOUR_MS).await;
+    assert_eq!(fixture.blocks().await, (4, 4));
+}
 
-    fixture.limits.send_replace(Some(hours(3)));
-    fixture.check(5 * HOUR_MS).await;
-    assert_eq!(fixture.blocks().await, (4, 4), "existing blocks are kept until that is confirmed");
-    assert_eq!(fixture.retention.metrics.unconfirmed_blocks.get(), 2);
-
-    crate::confirm(&fixture.bucket, CLUSTER).await.unwrap();
-    fixture.check(5 * HOUR_MS).await;
-    assert_eq!(fixture.blocks().await, (2, 4));
-    assert_eq!(crate::removed_blocks(&fixture.bucket).await.unwrap().len(), 2);
-
-    // Another leader goes on, even without limits.
-    fixture.limits.send_replace(Some(Limits::default()));
-    fixture.retention.term = Term::default();
+#[tokio::test]
+async fn files_are_deleted_an_hour_after_an_older_release_has_removed_their_block() {
+    let mut fixture = Fixture::new(4).await;
+    let oldest: Vec<BlockId> = fixture.catalog.0.lock().blocks.keys().take(2).copied().collect();
+    for id in oldest {
+        fixture.remove_as_before_upgrade(id, 5).await;
+    }
     fixture.check(6 * HOUR_MS - 1).await;
     assert_eq!(fixture.blocks().await, (2, 4));
+    assert_eq!(crate::removed_blocks(&fixture.bucket).await.unwrap().len(), 2);
     fixture.check(6 * HOUR_MS).await;
     assert_eq!(fixture.blocks().await, (2, 2));
     assert!(crate::removed_blocks(&fixture.bucket).await.unwrap().is_empty());
@@ -232,16 +243,33 @@ async fn files_of_interrupted_uploads_are_deleted() {
     assert_eq!(fixture.retention.metrics.unknown_blocks.get(), 1);
 }
 
-#[tokio::test]
-async fn a_pack_is_deleted_an_hour_after_its_last_block_was_removed() {
-    let mut fixture = Fixture::new(1).await;
+/// A block, and a pack with two more blocks whose ids are returned.
+async fn with_pack() -> (Fixture, [BlockId; 2]) {
+    let fixture = Fixture::new(1).await;
     let packed = upload_pack(&fixture.bucket, &[block("a", 0), block("b", 5)]).await.unwrap();
     let again = upload_pack(&fixture.bucket, &[block("a", 0), block("c", 5)]).await.unwrap();
     assert_eq!((&again, packed[1].offset_bytes), (&packed, 6), "the first upload is the pack");
+    let ids = [packed[0].meta.id, packed[1].meta.id];
     fixture.catalog.0.lock().apply(2, packed.into_iter().map(entry).map(|(id, block)| Change::Block(id, block.into())));
-    crate::confirm(&fixture.bucket, CLUSTER).await.unwrap();
+    (fixture, ids)
+}
+
+#[tokio::test]
+async fn a_pack_is_deleted_after_the_undo_period_of_its_last_block() {
+    let (mut fixture, _) = with_pack().await;
     fixture.limits.send_replace(Some(hours(3)));
-    for (hour, blocks, records) in [(5, (1, 3), 2), (7, (1, 2), 1), (10, (0, 2), 2), (10, (0, 2), 2), (11, (0, 0), 0)] {
+    fixture.check(HOUR_MS).await;
+    for (hour, blocks) in [(5, (1, 3)), (10, (0, 3)), (81, (0, 2)), (82, (0, 0))] {
+        assert_eq!(fixture.settle(hour * HOUR_MS).await, blocks, "hour {hour}");
+    }
+}
+
+#[tokio::test]
+async fn a_pack_is_deleted_an_hour_after_an_older_release_has_removed_its_last_block() {
+    let (mut fixture, [first, second]) = with_pack().await;
+    fixture.remove_as_before_upgrade(first, 5).await;
+    fixture.remove_as_before_upgrade(second, 10).await;
+    for (hour, blocks, records) in [(10, (1, 3), 2), (11, (1, 1), 0)] {
         fixture.check(hour * HOUR_MS).await;
         assert_eq!(fixture.blocks().await, blocks, "hour {hour}");
         assert_eq!(crate::removed_blocks(&fixture.bucket).await.unwrap().len(), records, "hour {hour}");
@@ -253,7 +281,7 @@ async fn adopted_blocks_need_a_confirmation_of_their_own() {
     let mut fixture = Fixture::new(0).await;
     fixture.catalog.0.lock().cluster_id = CLUSTER;
     fixture.limits.send_replace(Some(hours(3)));
-    // The new cluster has no blocks, so that it confirms its limits by itself: before the adoption, and again while that runs.
+    // The new cluster has no blocks, so its limits take effect before the adoption.
     fixture.check(5 * HOUR_MS).await;
     crate::withdraw_confirmation(&fixture.bucket, CLUSTER).await.unwrap();
     fixture.check(5 * HOUR_MS).await;

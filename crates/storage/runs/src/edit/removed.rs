@@ -83,10 +83,6 @@ impl Editor {
 
     async fn record(&self, state: &ClusterState, at_ms: i64, records: Vec<Removed>) -> Result<(), RunsError> {
         check_not_held(self.manifests.bucket(), state).await?;
-        // Below feature level 6 there is no undo: leaders of an earlier release would delete the files.
-        if state.lifecycle.retention.is_none() {
-            return Ok(());
-        }
         for some in records.chunks(REQUESTS) {
             let writes: Vec<_> =
                 some.iter().map(|removed| self.write_record(state.cluster_id, at_ms, at_ms, removed)).collect();

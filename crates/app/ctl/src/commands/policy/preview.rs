@@ -57,14 +57,7 @@ impl<'a> Preview<'a> {
 
     fn planner(&self) -> Planner<'_> {
         let Self { current, lifecycle, manifests, removed, now_ms, .. } = self;
-        Planner {
-            state: &current.state,
-            lifecycle,
-            leader_limits: current.leader_limits,
-            manifests,
-            removed,
-            now_ms: *now_ms,
-        }
+        Planner { state: &current.state, lifecycle, manifests, removed, now_ms: *now_ms }
     }
 
     /// The tenants that have samples.
@@ -103,7 +96,7 @@ impl<'a> Preview<'a> {
     /// The same for the policies of the tenants' file that are not in effect yet.
     pub(super) async fn unmatched_of_file(&self) -> Result<Vec<String>> {
         let mut unmatched = Vec::new();
-        let Some(stored) = &self.current.state.lifecycle.retention else { return Ok(unmatched) };
+        let stored = &self.current.stored;
         for (owner, policy) in stored.waiting.iter().flat_map(|waiting| &waiting.policies) {
             if stored.configured.policies.get(owner) != Some(policy) {
                 unmatched.extend(self.unmatched(policy, &self.tenants_of(owner)).await?);

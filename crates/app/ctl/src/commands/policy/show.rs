@@ -42,7 +42,7 @@ fn name_of(tenant: &Option<TenantId>) -> &str {
 pub(crate) async fn show(cluster: &Cluster) -> Result<CommandOutput> {
     let current = Current::of(cluster).await?;
     let lifecycle = &current.state.lifecycle;
-    let stored = lifecycle.retention.clone().unwrap_or_default();
+    let stored = &current.stored;
     let limits = stored.configured.limits;
     let mut tenants: BTreeSet<_> = lifecycle.policies.keys().chain(stored.configured.policies.keys()).collect();
     tenants.extend(limits.time.map(|_| &None));
@@ -64,14 +64,13 @@ pub(crate) async fn show(cluster: &Cluster) -> Result<CommandOutput> {
         policies.push(json!({"tenant": tenant.as_ref().map(TenantId::as_str), "entries": entries, "source": source}));
     }
     let mut text = if policies.is_empty() { "there is no retention policy\n".to_owned() } else { table.to_text() };
-    let mut notes = origin_notes(&current, &stored);
-    notes.extend(notes_of(&current));
+    let mut notes = origin_notes(&current);
+    notes.extend(notes_of(stored));
     notes.iter().for_each(|note| text.push_str(&format!("{note}\n")));
-    let limits = lifecycle.limits().unwrap_or(current.leader_limits);
     let data = json!({
         "policies": policies,
         "limits": {"timeMs": limits.time.map(|_| limits.time_ms()), "sizeBytes": limits.size.map(|size| size.bytes())},
-        "waiting": waiting_of(&stored),
+        "waiting": waiting_of(stored),
         "holds": stored.holds.iter().map(|hold| hold.name()).collect::<Vec<_>>(),
         "paused": !stored.pauses.is_empty(),
         "notes": notes,
@@ -80,7 +79,8 @@ pub(crate) async fn show(cluster: &Cluster) -> Result<CommandOutput> {
 }
 
 /// Where settings that an operator has made are not the ones in effect.
-fn origin_notes(current: &Current, stored: &RetentionState) -> Vec<String> {
+fn origin_notes(current: &Current) -> Vec<String> {
+    let stored = &current.stored;
     let mut notes = Vec::new();
     let limits = stored.configured.limits;
     notes.extend(limits.time.map(|_| {
@@ -106,17 +106,8 @@ fn origin_notes(current: &Current, stored: &RetentionState) -> Vec<String> {
 }
 
 /// What else decides whether samples are removed, for a person.
-pub(super) fn notes_of(current: &Current) -> Vec<String> {
+pub(super) fn notes_of(stored: &RetentionState) -> Vec<String> {
     let mut notes = Vec::new();
-    let Some(stored) = &current.state.lifecycle.retention else {
-        notes.extend(current.leader_limits.time.map(|_| {
-            format!(
-                "{TIME_FLAG}={} applies beside all policies until the cluster is at feature level 6",
-                current.leader_limits
-            )
-        }));
-        return notes;
-    };
     let limit = stored.configured.limits.size;
     notes.extend(limit.map(|size| format!("{SIZE_FLAG}={size} applies to each tenant, whatever its periods are")));
     notes.extend(waiting_of(stored).iter().map(|what| format!("waits for `ringwood ctl retention confirm`: {what}")));

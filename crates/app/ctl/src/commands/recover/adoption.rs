@@ -111,7 +111,7 @@ impl Adoption {
         if saved.is_empty() && !has_own {
             saved = SettingsFolder::Common.read(&self.bucket).await.context(what)?;
         }
-        let state = cluster.shared_state(&self.bucket);
+        let state = cluster.shared_state();
         let mut missing = BTreeMap::new();
         for (key, value) in saved {
             let present = state.get(&key).await.with_context(|| format!("read {key}"))?;
@@ -124,8 +124,8 @@ impl Adoption {
 }
 
 /// Stores settings in the cluster.
-pub(crate) async fn add_settings(cluster: &Cluster, bucket: &Bucket, settings: BTreeMap<Key, Bytes>) -> Result<()> {
-    let state = cluster.shared_state(bucket);
+pub(crate) async fn add_settings(cluster: &Cluster, settings: BTreeMap<Key, Bytes>) -> Result<()> {
+    let state = cluster.shared_state();
     for (key, value) in settings {
         state.restore(&key, &value).await.with_context(|| format!("adopt {key}"))?;
     }

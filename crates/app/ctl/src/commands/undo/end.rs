@@ -8,12 +8,12 @@ use backup::date_of;
 use cluster_state::{CatalogMend, ClusterState};
 use futures::FutureExt;
 use model::TenantId;
-use retention::{Discarder, Limits, LossKind, Planner, TenantPlan};
+use retention::{Discarder, LossKind, Planner, TenantPlan};
 use runs::{Editor, Manifests, RemovedRecord, RemovedRecords, RunsError, ThroughClient, check_not_held};
 use serde_json::json;
 use stdx::{ByteSize, Rng};
 
-use super::{RemovedChoice, listing, state_with_undo};
+use super::{RemovedChoice, listing};
 use crate::cluster::{Cluster, ORDER_LIMIT};
 use crate::events::note_change;
 use crate::output::{CommandOutput, Consent, Output, REPEAT, confirm, progress, with_advice};
@@ -24,7 +24,7 @@ pub(crate) async fn end(
     consent: Consent,
     output: Output,
 ) -> Result<CommandOutput> {
-    let state = state_with_undo(cluster, "end the undo").await?;
+    let state = cluster.state().await?;
     let bucket = cluster.bucket(&choice.bucket).await?;
     let editor = Editor::new(Manifests::new(bucket.clone()), Rng::from_entropy());
     let is_held = match check_not_held(&bucket, &state).await {
@@ -74,7 +74,6 @@ async fn due(
     let planner = Planner {
         state,
         lifecycle: &state.lifecycle,
-        leader_limits: Limits::default(),
         manifests,
         removed: &RemovedRecords::default(),
         now_ms: believed_ms.unwrap_or(0).min(cluster.clock.wall_ms()),

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use cluster_state::{Client, PROTECTED_HISTORY};
+use cluster_state::Client;
 use ownership::{Directory, Guard};
 use serde::{Deserialize, Serialize};
 use stdx::{Disk, RealDisk};
@@ -61,13 +61,11 @@ impl Location {
         let json = serde_json::to_vec(&Self::of(process)?)?;
         let file = file_of(process);
         let guard = Guard::new(client, &process.bucket, &process.clock);
-        let client = client.clone();
         let clock = process.clock.clone();
         let pool = process.pools.applying.clone();
         process.tasks.spawn_until_stopped("location", async move {
             let confirmed = async {
-                // Below that level, the guard does not ask the leader of meta.
-                while client.state().feature_level < PROTECTED_HISTORY || guard.confirm().await.is_err() {
+                while guard.confirm().await.is_err() {
                     clock.sleep(INTERVAL).await;
                 }
             };

@@ -1,11 +1,14 @@
-//! Confirmations, holds and the undo, from feature level 6 on.
+//! Confirmations, holds and the undo.
 
 use super::*;
 use crate::{LossKind, Planner};
 
 impl Fixture {
-    fn upgrade(&self) {
-        self.catalog.0.lock().feature_level = PROTECTED_HISTORY;
+    /// Makes this a cluster that was below feature level 6 until now, with limits that were in effect.
+    async fn upgrade_with_confirmed_limits(&self) {
+        let shards = [0, 1].map(|id| (ShardId(id), ring::Shard::initial(vec![model::NodeId(1)])));
+        self.catalog.0.lock().shard_map = Some(Arc::new(ring::ShardMap::initial(shards.into())));
+        records::confirm_limits(&self.bucket, CLUSTER).await.unwrap();
     }
 
     fn stored(&self) -> RetentionState {
@@ -18,18 +21,10 @@ impl Fixture {
         self.check(now_ms).await;
     }
 
-    /// Checks until the files of what has ended are deleted.
-    async fn settle(&mut self, now_ms: i64) -> (usize, usize) {
-        for _ in 0..3 {
-            self.check(now_ms).await;
-        }
-        self.blocks().await
-    }
-
     /// Four blocks, of which a limit of three hours has removed two at five o'clock.
     async fn with_removed() -> Self {
         let mut fixture = Self::new(4).await;
-        fixture.upgrade();
+
         fixture.limits.send_replace(Some(hours(3)));
         fixture.check(2 * HOUR_MS).await;
         fixture.check(5 * HOUR_MS).await;
@@ -46,7 +41,7 @@ fn raw(days: i64) -> Arc<Policy> {
 #[tokio::test]
 async fn only_the_settings_wait_that_would_remove_existing_samples() {
     let mut fixture = Fixture::new(4).await;
-    fixture.upgrade();
+
     fixture.limits.send_replace(Some(hours(24 * 30)));
     let other = TenantId::new("other");
     fixture.policies.send_replace(Some([(None, raw(2)), (other.clone(), raw(1))].into()));
@@ -69,8 +64,7 @@ async fn a_policy_outlasts_the_limit_unless_it_is_from_before_the_upgrade() {
         if is_from_before {
             set_policy(&fixture);
         }
-        fixture.check(DAY_MS).await;
-        fixture.upgrade();
+        fixture.upgrade_with_confirmed_limits().await;
         assert_eq!(fixture.settle(14 * DAY_MS).await, (4, 4));
         if !is_from_before {
             set_policy(&fixture);
@@ -84,8 +78,6 @@ async fn a_policy_outlasts_the_limit_unless_it_is_from_before_the_upgrade() {
 async fn a_limit_that_was_never_confirmed_still_waits_after_the_upgrade() {
     let mut fixture = Fixture::new(4).await;
     fixture.limits.send_replace(Some(hours(3)));
-    fixture.check(5 * HOUR_MS).await;
-    fixture.upgrade();
     assert_eq!(fixture.settle(5 * HOUR_MS).await, (4, 4));
     assert!(fixture.stored().waiting.is_some());
 }
@@ -125,7 +117,7 @@ async fn a_record_that_was_rewritten_during_a_slow_check_gets_the_whole_deletion
 async fn a_wrong_clock_removes_nothing_at_the_first_start_after_an_upgrade() {
     let mut fixture = Fixture::new(4).await;
     fixture.limits.send_replace(Some(hours(100)));
-    crate::confirm(&fixture.bucket, CLUSTER).await.unwrap();
+    fixture.upgrade_with_confirmed_limits().await;
     fixture.check_unconfirmed(400 * DAY_MS).await;
     assert_eq!(fixture.blocks().await, (4, 4));
     fixture.check(400 * DAY_MS).await;
@@ -138,7 +130,7 @@ async fn a_cut_by_a_wrong_clock_does_not_confirm_that_clock_after_an_upgrade() {
     let mut fixture = Fixture::in_bucket(&format!("file://{}", folder.path().display()), 0).await;
     fixture.catalog.0.lock().cluster_id = CLUSTER;
     fixture.limits.send_replace(Some(hours(15 * 24)));
-    crate::confirm(&fixture.bucket, CLUSTER).await.unwrap();
+    fixture.upgrade_with_confirmed_limits().await;
     // The host's clock stands for one that is 400 days ahead.
     let now_ms = Clock::system().wall_ms();
     let (meta, parts) = block(TenantId::DEFAULT, now_ms / HOUR_MS - 400 * 24);
@@ -156,9 +148,7 @@ async fn old_samples_in_the_last_cut_are_no_jump_of_the_clock() {
     let folder = tempfile::tempdir().unwrap();
     let mut fixture = Fixture::in_bucket(&format!("file://{}", folder.path().display()), 0).await;
     fixture.catalog.0.lock().cluster_id = CLUSTER;
-    fixture.upgrade();
     fixture.limits.send_replace(Some(hours(100)));
-    crate::confirm(&fixture.bucket, CLUSTER).await.unwrap();
     let now_ms = Clock::system().wall_ms();
     let (meta, parts) = block(TenantId::DEFAULT, now_ms / HOUR_MS - 72);
     let id = meta.origin.block_id(now_ms - HOUR_MS);
@@ -177,9 +167,9 @@ async fn a_downtime_is_believed_if_the_store_agrees_or_after_an_hour_for_each_da
     let url = |name: &str| format!("file://{}/{name}", folder.path().display());
     for (url, waited_hours, left) in [("memory://".to_owned(), 0, 0), (url("a"), 1, 1), (url("b"), 3, 0)] {
         let mut fixture = Fixture::in_bucket(&url, 1).await;
-        fixture.upgrade();
+
         fixture.limits.send_replace(Some(hours(3)));
-        crate::confirm(&fixture.bucket, CLUSTER).await.unwrap();
+        fixture.upgrade_with_confirmed_limits().await;
         records::note_time(&fixture.bucket, CLUSTER, now_ms - 3 * DAY_MS, waited_hours * 3_600_000, 0).await.unwrap();
         fixture.check_unconfirmed(now_ms).await;
         assert_eq!(fixture.blocks().await, (left, 1), "{url}");
@@ -194,8 +184,7 @@ async fn removed_data_give_way_to_a_lowered_size_only_after_a_confirmation() {
     assert_eq!(fixture.settle(7 * HOUR_MS).await, (2, 4));
     let state = fixture.catalog.0.lock().clone();
     let lifecycle = Lifecycle { retention: Some(fixture.stored().confirmed()), ..Lifecycle::default() };
-    let planner =
-        Planner { lifecycle: &lifecycle, ..fixture.retention.planner(&state, Limits::default(), 7 * HOUR_MS) };
+    let planner = Planner { lifecycle: &lifecycle, ..fixture.retention.planner(&state, 7 * HOUR_MS) };
     assert_eq!(Vec::from_iter(planner.plan(&TenantId::default()).await.unwrap().losses.into_keys()), [LossKind::Undo]);
 
     fixture.confirm(7 * HOUR_MS).await;
@@ -216,7 +205,7 @@ async fn removed_data_give_way_to_a_full_disk() {
 async fn the_oldest_blocks_of_a_tenant_are_beyond_its_size() {
     let mut fixture = Fixture::new(0).await;
     fixture.catalog.0.lock().cluster_id = CLUSTER;
-    fixture.upgrade();
+
     fixture.limits.send_replace(Some(Limits { time: None, size: Some(ByteSize(15)) }));
     fixture.check(HOUR_MS).await;
     for (tenant, hour) in [("a", 0), ("a", 1), ("a", 2), ("b", 0), ("b", 1)] {
@@ -257,9 +246,9 @@ async fn an_upgrade_keeps_the_aggregates_that_the_limit_has_kept() {
         let lifecycle = Lifecycle { policies: [(None, Arc::new(policy))].into(), ..Lifecycle::default() };
         let changes = [Change::Manifest(Arc::new(reference)), Change::Lifecycle(Arc::new(lifecycle))];
         fixture.catalog.0.lock().apply(2, changes);
-        crate::confirm(&fixture.bucket, CLUSTER).await.unwrap();
+        fixture.upgrade_with_confirmed_limits().await;
         fixture.limits.send_replace(Some(hours(24 * 15)));
-        fixture.upgrade();
+
         fixture.check(30 * DAY_MS).await;
         let stored = fixture.catalog.0.lock().lifecycle.policies[&None].clone();
         assert_eq!((stored.raw_ms, stored.hourly_ms), (2 * DAY_MS, Some(hourly_days * DAY_MS)));
@@ -300,7 +289,7 @@ impl Fixture {
             fixture.catalog.0.lock().apply(1, [Change::Block(id, Arc::new(block))]);
         }
         fixture.catalog.0.lock().cluster_id = CLUSTER;
-        fixture.upgrade();
+
         fixture.check(202 * HOUR_MS).await;
         fixture.fill_store();
         fixture.set_policy(raw(7));
@@ -347,7 +336,7 @@ async fn a_full_store_loses_nothing_during_a_hold_or_under_a_longer_policy() {
 async fn a_plan_is_not_discarded_after_the_retention_has_changed() {
     let fixture = Fixture::full_with_new_policy().await;
     let (state, tenant) = (fixture.catalog.0.lock().clone(), TenantId::default());
-    let plan = fixture.retention.planner(&state, Limits::default(), 202 * HOUR_MS).plan(&tenant).await.unwrap();
+    let plan = fixture.retention.planner(&state, 202 * HOUR_MS).plan(&tenant).await.unwrap();
     let catalog = &*fixture.catalog;
     let discarder =
         crate::Discarder { editor: &fixture.retention.editor, catalog, remove_blocks: &|ids| catalog.remove(ids) };
