@@ -1,6 +1,4 @@
 //! The status of a cluster, as `/api/v1/status/cluster` and `ctl --output=json` show it, and as `ctl` reads it.
-//!
-//! A renamed field keeps its former name as well.
 
 mod checks;
 mod compaction;

@@ -16,14 +16,6 @@ use crate::states::{NodeState, ShardStage};
 use crate::tenants::{TenantStatus, tenants_of};
 use crate::{CompactionStatus, Problem, ProcessStatus};
 
-/// Lists whose objects have a field that was renamed: the list, the name and the former name, which stays as an alias.
-const RENAMED: [(&str, &str, &str); 4] = [
-    ("nodes", "sinceHeartbeatMs", "silentMs"),
-    ("scrapers", "sinceHeartbeatMs", "silentMs"),
-    ("shards", "pinned", "byHand"),
-    ("shards", "recovering", "forced"),
-];
-
 /// The state of the cluster, as reported by the leader of meta, or as it was last known.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -374,30 +366,16 @@ fn scrapers_of(reply: &StatusReply) -> Vec<ScraperStatus> {
 }
 
 impl ClusterStatus {
-    /// As JSON. Renamed fields are there under their former names, too.
+    /// As JSON.
     pub fn to_json(&self) -> Value {
-        let mut json = serde_json::to_value(self).unwrap_or_default();
-        for (list, name, former) in RENAMED {
-            for object in json.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten() {
-                object[former] = object[name].clone();
-            }
-        }
-        json
+        serde_json::to_value(self).unwrap_or_default()
     }
 
     /// Parses the JSON of [`Self::to_json`], of this version or an older one.
     ///
     /// # Errors
     /// If the JSON is not a cluster status.
-    pub fn from_json(mut json: Value) -> Result<Self, serde_json::Error> {
-        for (list, name, former) in RENAMED {
-            let objects = json.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
-            for object in objects.filter_map(Value::as_object_mut) {
-                if let Some(value) = object.remove(former) {
-                    object.entry(name).or_insert(value);
-                }
-            }
-        }
+    pub fn from_json(json: Value) -> Result<Self, serde_json::Error> {
         serde_json::from_value(json).map(Self::with_living_leaders)
     }
 
@@ -444,18 +422,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn renamed_fields_have_both_names_and_are_read_by_either() {
+    fn the_json_is_read_back_and_unknown_fields_are_ignored() {
         let status = ClusterStatus {
             nodes: vec![NodeStatus { id: 3, since_heartbeat_ms: 20, ..NodeStatus::default() }],
             shards: vec![ShardStatus { shard: 1, pinned: true, ..ShardStatus::default() }],
             ..ClusterStatus::default()
         };
-        let json = status.to_json();
-        assert_eq!((&json["nodes"][0]["silentMs"], &json["nodes"][0]["sinceHeartbeatMs"]), (&json!(20), &json!(20)));
-        assert_eq!((&json["shards"][0]["byHand"], &json["shards"][0]["forced"]), (&json!(true), &json!(false)));
+        let mut json = status.to_json();
+        assert_eq!((&json["nodes"][0]["sinceHeartbeatMs"], &json["shards"][0]["pinned"]), (&json!(20), &json!(true)));
+        json["nodes"][0]["ofAnotherRelease"] = json!(20);
         assert_eq!(ClusterStatus::from_json(json).unwrap(), status);
-        let older = json!({"nodes": [{"id": 3, "silentMs": 20}], "shards": [{"shard": 1, "byHand": true}]});
-        assert_eq!(ClusterStatus::from_json(older).unwrap(), status);
     }
 
     #[test]
