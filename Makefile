@@ -102,11 +102,13 @@ SHARED = $(shell RINGWOOD_SHARED='$(RINGWOOD_SHARED)' tests/support/find-shared)
 SLOTS ?= $(shell echo $$((3 * $$(nproc))))
 RUN_TESTS = $(NEXTEST) nextest run --cargo-quiet --test-threads=$(SLOTS)
 
-# nextest does not run the examples in the documentation.
+# nextest does not run the examples in the documentation. `cargo test --doc` ignores `doctest = false`, and would start rustdoc for
+# each library. `cargo xtask tidy` checks that the libraries with that setting have no examples.
+WITHOUT_EXAMPLES = $(shell sed -n 's/^name = "\(ringwood-.*\)"/\1/p' $$(grep -l '^doctest = false' crates/*/*/Cargo.toml))
 test: test-packages web-packages $(NEXTEST) ## Run the unit tests, the tests within one process, and a few of the binary. `.ci/run` runs all checks.
 	$(CLEAR_SKIPPED)
 	cd web && npm run --silent test
-	cargo test --workspace --quiet --doc
+	@echo "cargo test --doc" && cargo test --workspace $(addprefix --exclude=,$(WITHOUT_EXAMPLES)) --quiet --doc
 	RINGWOOD_HIDE_TOOLS=1 $(RUN_TESTS) --profile=quick --workspace --exclude=ringwood-bench --exclude=ringwood-compare-promql
 	$(REPORT_SKIPPED)
 
@@ -147,12 +149,18 @@ deny: $(CARGO_DENY) ## Check the licences and sources of all crates against deny
 	@if [ -x $(CARGO_DENY) ]; then $(CARGO_DENY) --locked check licenses sources; \
 		else $(call skip,it needs micromamba); fi
 
+# rustdoc needs the metadata of all dependencies, which Clippy has just written. Cargo reuses them if it sees the wrapper and the
+# environment of `cargo clippy`, and if the dependencies have the same features, which `--examples` gives them.
+# The other binaries have the names of libraries, so rustdoc can't have pages for both.
+AS_CLIPPY = RUSTC_WORKSPACE_WRAPPER="$$(rustc --print sysroot)/bin/clippy-driver" CLIPPY_ARGS=
+DOCUMENTED = --lib --examples $(addprefix --bin=,ringwood bench fuzz-promql xtask)
+
 lint: web-packages lint-scripts ## Check the formatting, the types, the linters, the layers and the links.
 	cd web && npm run --silent check
 	cargo fmt --all --check
 	cargo xtask tidy
-	cargo clippy --workspace --all-targets --features ringwood-fuzz/targets --quiet -- -D warnings
-	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --quiet
+	CARGO_BUILD_WARNINGS=deny cargo clippy --workspace --all-targets --features ringwood-fuzz/targets --quiet
+	$(AS_CLIPPY) RUSTDOCFLAGS="-D warnings" cargo doc --workspace $(DOCUMENTED) --no-deps --quiet
 
 lint-scripts: test-packages $(LINTERS)/ruff
 	@if [ -x $(LINTERS)/ruff ]; then PATH=$(CURDIR)/$(LINTERS):$$PATH cargo xtask scripts; \
@@ -187,10 +195,11 @@ test-neon: ## Compare the functions for NEON with their scalar twins under an em
 screenshots: packages web-packages real-parts ## Save all web pages in both themes in target/screenshots.
 	RINGWOOD_SCREENSHOTS=$(CURDIR)/target/screenshots cargo test --workspace --test cluster browser::
 
-# $(call kubernetes-test,BINARY) needs Go, and root for its namespaces. It leaves the logs of all programs in target/kubernetes.
+# $(call kubernetes-test,BINARY...) needs Go, and root for its namespaces. It leaves the logs of all programs in target/kubernetes.
+# Without debug information, it shares the compiled standard library with the programs of `make real-parts`.
 kubernetes-test = tests/support/tools/kubernetes/install $(CURDIR)/target/tools/kubernetes && \
-	PATH=$(dir $(abspath $(1))):$(CURDIR)/target/tools:$(CURDIR)/target/tools/kubernetes/bin:$$PATH \
-	RINGWOOD_SHARED='$(SHARED)' go test -C tests/e2e/kubernetes -v -timeout=2h
+	PATH=$(subst / /,/:/,$(dir $(abspath $(1)))):$(CURDIR)/target/tools:$(CURDIR)/target/tools/kubernetes/bin:$$PATH \
+	RINGWOOD_SHARED='$(SHARED)' go test -C tests/e2e/kubernetes -gcflags=all=-dwarf=false -v -timeout=2h
 
 # Compiling a control plane would take longer than all other tests, so this needs micromamba, or the programs of `make kubernetes`.
 kubernetes-short: test-binaries real-parts
@@ -366,8 +375,8 @@ bench-explosion: bench-programs ## Let a label explode at one of ten sites, unde
 bench-access: bench-programs ## Measure the time that access control adds to a request.
 	$(BENCH) access
 
-bench-kubernetes: bench-programs packages real-parts ## Compare CPU and memory with Prometheus for 100 monitors: make bench-kubernetes PODS=10000.
-	$(call kubernetes-test,$(RELEASE)) -run Scale -pods=$${PODS:-10000}
+bench-kubernetes: bench-programs packages real-parts $(KUBERNETES_PROMETHEUS) ## Compare CPU and memory with Prometheus for 100 monitors: make bench-kubernetes PODS=10000.
+	$(call kubernetes-test,$(RELEASE) $(KUBERNETES_PROMETHEUS)) -run Scale -pods=$${PODS:-10000}
 
 figures: bench-programs ## Measure the recovery times of a cluster and its idle resource use: make figures SERIES=100000 LOSSES=30.
 	$(BENCH) recovery --series=$${SERIES:-1000000} --losses=$${LOSSES:-30}
