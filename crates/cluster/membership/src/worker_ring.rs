@@ -1,8 +1,8 @@
 //! The reserved rings: those of other workers than scrapers.
 
 use model::{RingName, TenantId};
+use simd::xxhash::xxh3_64;
 use transport::{QUERIERS, RECEIVERS, RULERS, SENDERS, without_tenant};
-use xxhash_rust::xxh3::xxh3_64;
 
 /// A ring that scrapers can't join. The names are spelled in `transport`, because certificates have them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use model::NodeId;
 use serde::{Deserialize, Serialize};
+use simd::xxhash::xxh3_64;
 use stdx::{Classified, Disk, ErrorClass};
-use xxhash_rust::xxh3::xxh3_64;
 
 /// The identity of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use model::{Labels, TimeRange, Timestamp};
-use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+use simd::xxhash::{xxh3_64, xxh3_64_with_seed};
 
 use crate::progress::{SLICE_MS, slice_of};
 

@@ -4,7 +4,7 @@ use bytes::{Buf, Bytes};
 use prost::Message;
 use proto::remote_write::{self as stored, Newest};
 use shared_state::{Key, SharedState, Space, StateError, Version};
-use xxhash_rust::xxh3::xxh3_64;
+use simd::xxhash::xxh3_64;
 
 use crate::census::{CLASSES, Census};
 use crate::endpoint::Endpoint;

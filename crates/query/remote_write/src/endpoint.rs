@@ -11,9 +11,9 @@ use http::HeaderValue;
 use http_client::{HttpClient, HttpClientConfig, Method, Request, parse_headers, parse_url};
 use model::{Labels, NameScheme, TargetId, TenantId};
 use parking_lot::Mutex;
+use simd::xxhash::xxh3_128;
 use stdx::{Clock, Instant};
 use tokio::sync::Semaphore;
-use xxhash_rust::xxh3::xxh3_128;
 
 use crate::cloud::Cloud;
 use crate::combiner::Combiner;

@@ -15,8 +15,8 @@ use std::sync::Arc;
 use cluster_state::{Deletion, Lifecycle, Policy};
 use model::TenantId;
 use runs::{Aggregates, Run, RunFile};
+use simd::xxhash::Xxh3_128;
 use stdx::Instant;
-use xxhash_rust::xxh3::Xxh3;
 
 pub use self::damage::{Damage, Remedy};
 pub use self::deletions::DeletionOutcome;
@@ -208,7 +208,7 @@ impl TenantPlan {
 
 /// The key by which a manifest records that these files were restored.
 pub(crate) fn key_of(files: &[Arc<RunFile>]) -> u128 {
-    let mut hash = Xxh3::new();
+    let mut hash = Xxh3_128::new();
     hash.update(b"restored");
     files.iter().for_each(|file| hash.update(&file.hash.to_le_bytes()));
     hash.digest128()

@@ -11,9 +11,9 @@ use model::{TargetId, TenantId};
 use parking_lot::Mutex;
 use receiver::{GroupChange, GroupLabels, PushedGroup};
 use shared_state::{Entry, Key, Listing, SharedState, Space, StateError, Version};
+use simd::xxhash::Xxh3_128;
 use stdx::{Backoff, Clock, CpuPool, Rng};
 use tokio::sync::{Mutex as Turn, Notify};
-use xxhash_rust::xxh3::Xxh3;
 
 use crate::format::{decode, encode};
 
@@ -212,7 +212,7 @@ pub(crate) fn site_of<'a>(labels: &'a GroupLabels, sink: &dyn row_writer::Sink) 
 
 /// The id of a group, which decides its owner and its key.
 pub(crate) fn id_of(tenant: &TenantId, labels: &GroupLabels) -> TargetId {
-    let mut hash = Xxh3::new();
+    let mut hash = Xxh3_128::new();
     let pairs = labels.iter().flat_map(|(name, value)| [name.as_str(), value.as_str()]);
     for text in std::iter::once(tenant.as_str()).chain(pairs) {
         hash.update(&(text.len() as u64).to_le_bytes());

@@ -56,5 +56,5 @@ fn with_digest(filters: Filters) -> Filters {
     if filters.documents.is_empty() {
         return Filters::default();
     }
-    Filters { digest: xxhash_rust::xxh3::xxh3_64(&filters.encode_to_vec()), ..filters }
+    Filters { digest: simd::xxhash::xxh3_64(&filters.encode_to_vec()), ..filters }
 }

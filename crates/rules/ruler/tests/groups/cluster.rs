@@ -75,7 +75,7 @@ impl FakeCluster {
             rules_digest: 0,
         });
         let rings: Vec<RingLabels> = rings.collect();
-        let digest = xxhash_rust::xxh3::xxh3_64(format!("{rings:?}").as_bytes());
+        let digest = simd::xxhash::xxh3_64(format!("{rings:?}").as_bytes());
         LeaseReply {
             backlog_is_pending: *self.is_backlog_pending.lock(),
             ring_labels: Some(AllRingLabels { digest, rings }),

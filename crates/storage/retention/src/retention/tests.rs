@@ -10,8 +10,8 @@ use model::{BlockId, ShardId, TenantId, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use runs::Catalog;
 use runs::Manifests;
+use simd::xxhash::xxh3_128;
 use stdx::{ByteSize, Rng};
-use xxhash_rust::xxh3::xxh3_128;
 
 use super::*;
 use crate::records;
