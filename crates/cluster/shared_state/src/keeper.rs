@@ -38,7 +38,6 @@ pub trait Leader: Send + Sync {
     /// A watch that changes whenever the result of [`Self::table`] may have. A new leader applies an entry, too.
     fn watch_applied(&self) -> watch::Receiver<u64>;
 
-
     /// Returns once the table has all committed changes. Fails if this replica is not the leader any more.
     fn confirm(&self) -> BoxFuture<'_, Result<(), RpcError>>;
 
@@ -83,8 +82,7 @@ impl Keeper {
                 finished = None;
                 continue;
             };
-            let objects =
-                InBucket { bucket: self.bucket.clone(), cluster, settings: SettingsFolder::Of(cluster) };
+            let objects = InBucket { bucket: self.bucket.clone(), cluster, settings: SettingsFolder::Of(cluster) };
             let version = table.version_of(space);
             let outcome = match SETTINGS.contains(&space) {
                 _ if table.is_pending(space) => self.take_over(cluster, &table, space).await.map(|()| None),

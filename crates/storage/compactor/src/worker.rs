@@ -75,11 +75,13 @@ impl Worker {
     /// Never returns. It can be dropped at any time: the scheduler then gives its task to another worker.
     pub async fn run(self) {
         let mut request = self.request(&[], None);
+        let mut backoff = stdx::Backoff::up_to(PAUSE);
         loop {
             let Some(reply) = self.ask(request.clone()).await else {
-                self.clock.sleep(PAUSE).await;
+                self.clock.sleep(backoff.next_pause()).await;
                 continue;
             };
+            backoff.reset();
             let pause = Duration::from_millis(reply.wait_ms.into());
             request = match reply.task {
                 Some(task) => self.run_task(&task, pause).await,

@@ -152,11 +152,12 @@ impl Client {
         let mut client = MetaClient::new(self.config.nodes.client_at(address)).max_decoding_message_size(MESSAGE_BYTES);
         let clock = &self.config.clock;
         let until = clock.now() + RETRY_LIMIT;
+        let mut backoff = stdx::Backoff::up_to(RETRY_PAUSE);
         loop {
             match deadline(clock, NODE_LIMIT, client.status(meta::StatusRequest { stale_ok: true })).await {
                 // A node that refuses a connection may close it before the request is sent, and its reason is then lost.
                 Err(error) if error.kind == ErrorKind::Unknown && !error.is_mismatch() && clock.now() < until => {
-                    clock.sleep(RETRY_PAUSE).await
+                    clock.sleep(backoff.next_pause()).await
                 }
                 reply => return reply,
             }

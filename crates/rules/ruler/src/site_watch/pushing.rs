@@ -68,13 +68,14 @@ pub(super) async fn follow(
     drop(states.wait_for(|state| state.version > 0).await);
     let backlog = &services.storage.outage.backlog;
     backlog.set_pushes_pending(true);
+    let mut backoff = stdx::Backoff::up_to(RETRY_PAUSE);
     let saved = loop {
         match saving::load(&services.alert_store).await {
             Ok((_, saved)) => break saved,
             Err(error) => tracing::debug!(%error, "can't read the pushing sites"),
         }
         publish_none();
-        services.clock.sleep(RETRY_PAUSE).await;
+        services.clock.sleep(backoff.next_pause()).await;
     };
     let is_centre_starting = backlog.is_pending_centrally().await;
     let now = Timestamp(services.clock.wall_ms());
