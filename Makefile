@@ -230,6 +230,10 @@ upgrade: ## Test a rolling upgrade from the previous release, and a stopped upgr
 	UPGRADE_FROM=$(CURDIR)/target/upgrade/ringwood-$(PREVIOUS) UPGRADE_FROM_OLDER=$(CURDIR)/target/upgrade/ringwood-$(OLDER) \
 		cargo test --workspace --test cluster upgrade:: -- --include-ignored --nocapture --test-threads=1
 
+.PHONY: recording
+recording: $(if $(BINARY),,release) ## Record a killed cluster of a release, whose data all later versions must open (needs Python): make recording BINARY=PATH VERSION=0.6.0.
+	python3 -B tests/e2e/recording/record.py $(RELEASE) $(or $(VERSION),$$(deploy/version))
+
 ##@ Inject faults
 
 sim: ## Simulate clusters with injected faults, one run per seed: make sim SEEDS=1000 FIRST=1.
