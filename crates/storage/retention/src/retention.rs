@@ -359,10 +359,14 @@ fn has_retention(state: &ClusterState, own: Limits) -> bool {
         || stored.is_some_and(|stored| stored.configured.limits.is_set() || stored.waiting.is_some())
 }
 
-/// Whether a period is in effect that ends.
+/// Whether a period that ends is in effect, or waits for a confirmation. The operator who confirms must hear of a jump of the clock.
 fn removes_by_time(state: &ClusterState, own: Limits) -> bool {
     let lifecycle = &state.lifecycle;
-    let of_file = lifecycle.retention.iter().flat_map(|retention| retention.configured.policies.values());
-    lifecycle.limits().unwrap_or(own).time.is_some()
-        || lifecycle.policies.values().chain(of_file).any(|policy| policy.shortest_ms() != FOREVER_MS)
+    let ends = |policies: &Policies| policies.values().any(|policy| policy.shortest_ms() != FOREVER_MS);
+    let is_limited = |configured: &Configured| configured.limits.time.is_some() || ends(&configured.policies);
+    let is_configured = match &lifecycle.retention {
+        Some(stored) => is_limited(&stored.configured) || stored.waiting.as_ref().is_some_and(is_limited),
+        None => own.time.is_some(),
+    };
+    is_configured || ends(&lifecycle.policies)
 }

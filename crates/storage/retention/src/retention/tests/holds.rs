@@ -143,6 +143,17 @@ async fn a_cut_by_a_wrong_clock_does_not_confirm_that_clock_after_an_upgrade() {
 }
 
 #[tokio::test]
+async fn a_jump_of_the_clock_is_reported_while_a_limit_waits_for_its_confirmation() {
+    let mut fixture = Fixture::new(4).await;
+    fixture.limits.send_replace(Some(hours(100)));
+    for _ in 0..3 {
+        fixture.check_unconfirmed(400 * DAY_MS).await;
+    }
+    assert!(fixture.stored().waiting.is_some());
+    assert_eq!(fixture.stored().holds, [Hold::Clock].into());
+}
+
+#[tokio::test]
 async fn old_samples_in_the_last_cut_are_no_jump_of_the_clock() {
     // A folder has no clock of its own that could confirm the time.
     let folder = tempfile::tempdir().unwrap();
