@@ -194,6 +194,14 @@ impl MetaService {
         replica.group.applied(count).await;
         Ok(replica)
     }
+
+    /// The leader's replica for an operator's order. An outdated cluster refuses the order for good, so that the command ends at once.
+    async fn leading_for_order(&self) -> Result<&Replica, RpcError> {
+        let replica = self.leading().await?;
+        let is_live = replica.group.view().await.1.state().check_live();
+        is_live.map_err(|outdated| RpcError::new(ErrorKind::Rejected, outdated.to_string()))?;
+        Ok(replica)
+    }
 }
 
 /// The founders of a cluster, who initialize the metadata group.
@@ -351,7 +359,7 @@ impl Meta for MetaService {
         &self,
         request: Request<meta::RemoveRingRequest>,
     ) -> Result<Response<meta::RemoveRingReply>, Status> {
-        let replica = self.leading().await?;
+        let replica = self.leading_for_order().await?;
         let state = replica.group.view().await.1.into_state();
         let (_, client, meta::RemoveRingRequest { ring }) = request.into_parts();
         audit(&client, &format!("remove ring {ring}"));
@@ -450,7 +458,7 @@ impl Meta for MetaService {
     }
 
     async fn drain(&self, request: Request<meta::DrainRequest>) -> Result<Response<meta::DrainReply>, Status> {
-        let leader = &self.leading().await?.leader;
+        let leader = &self.leading_for_order().await?.leader;
         let what = if request.get_ref().cancel { "stop draining" } else { "drain" };
         audit(request.extensions(), &format!("{what} node {}", request.get_ref().node_id));
         leader.propose(Command::Drain(request.into_inner())).await?;
@@ -464,7 +472,8 @@ impl Meta for MetaService {
         let node = NodeId(request.node_id);
         let held = state.replicas_on(node);
         if held > 0 && !request.force {
-            let message = format!("node {node} holds {held} replicas: drain it first");
+            let advice = if state.check_live().is_ok() { "drain it first" } else { "add --force if it is lost" };
+            let message = format!("node {node} holds {held} replicas: {advice}");
             return Err(RpcError::new(ErrorKind::Rejected, message).into());
         }
         audit(&client, &format!("remove node {node}"));
@@ -473,7 +482,7 @@ impl Meta for MetaService {
     }
 
     async fn place(&self, request: Request<meta::PlaceRequest>) -> Result<Response<meta::PlaceReply>, Status> {
-        let replica = self.leading().await?;
+        let replica = self.leading_for_order().await?;
         let state = replica.group.view().await.1.into_state();
         audit(request.extensions(), &placement_text(request.get_ref()));
         Ok(Response::new(replica.leader.place(&state, request.into_inner()).await?))
@@ -483,7 +492,7 @@ impl Meta for MetaService {
         &self,
         request: Request<meta::MoveSlotRequest>,
     ) -> Result<Response<meta::MoveSlotReply>, Status> {
-        let replica = self.leading().await?;
+        let replica = self.leading_for_order().await?;
         let state = replica.group.view().await.1.into_state();
         audit(request.extensions(), &format!("move slot {} to shard {}", request.get_ref().slot, request.get_ref().to));
         Ok(Response::new(replica.leader.move_slot(&state, request.into_inner()).await?))
@@ -493,7 +502,7 @@ impl Meta for MetaService {
         &self,
         request: Request<meta::ShardCount>,
     ) -> Result<Response<meta::SetShardCountReply>, Status> {
-        let replica = self.leading().await?;
+        let replica = self.leading_for_order().await?;
         if let Ok(count) = cluster_state::wire::shard_count_from_proto(request.get_ref()) {
             audit(request.extensions(), &format!("the number of shards: {count}"));
         }

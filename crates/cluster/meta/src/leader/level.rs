@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use cluster_state::{ClusterState, FEATURE_LEVEL, NodeState, level_of};
-use proto::meta;
+use cluster_state::{ClusterState, FEATURE_LEVEL, NodeState, OLDEST_LIVE_LEVEL, ScraperId, level_of};
+use model::NodeId;
 use proto::meta::command::Command;
 use stdx::event;
 use transport::{ErrorKind, RpcError};
@@ -14,8 +14,29 @@ use super::{LEASE, Leader};
 /// just ended may be restarted.
 const SHORTEST_DELAY: Duration = Duration::from_secs(10);
 
-/// A process that does not support the highest level, by which the operator recognizes it.
-type Older = (String, u32);
+/// A process that keeps the level from rising, with the level that it supports.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Obstacle {
+    #[error("node {0} supports level {1} only")]
+    Node(NodeId, u32),
+    #[error("a process that is connected to node {0}, such as a querier, supports level {1} only")]
+    Watcher(NodeId, u32),
+    #[error("scraper {0} supports level {1} only")]
+    Scraper(ScraperId, u32),
+    #[error("node {0} is unreachable, and may come back with any binary")]
+    UnreachableNode(NodeId),
+    #[error("scraper {0} has not renewed its lease with this leader of meta")]
+    SilentScraper(ScraperId),
+}
+
+impl Obstacle {
+    fn supported_level(&self) -> u32 {
+        match self {
+            Self::Node(_, level) | Self::Watcher(_, level) | Self::Scraper(_, level) => *level,
+            Self::UnreachableNode(_) | Self::SilentScraper(_) => level_of(0),
+        }
+    }
+}
 
 impl Leader {
     /// Raises the level to the highest one that all processes have supported for long enough.
@@ -24,7 +45,7 @@ impl Leader {
             return;
         }
         let now = self.clock.now();
-        let known = self.supported_by_all(state).0;
+        let known = self.supported_level(state);
         {
             let mut observed = self.observed.lock();
             if observed.supported_by_all.is_none_or(|(level, _)| level != known) {
@@ -47,24 +68,27 @@ impl Leader {
     /// # Errors
     /// [`ErrorKind::Rejected`] if some process does not support a higher level. The message names it.
     pub(crate) async fn finalize(&self, state: &ClusterState) -> Result<u32, RpcError> {
-        let (known, older) = self.supported_by_all(state);
-        let level = level_of(state.feature_level);
-        if let Some((process, supported)) = older.filter(|_| level < FEATURE_LEVEL) {
-            let message = format!(
-                "the cluster can't be raised to feature level {FEATURE_LEVEL}: {process} supports level {supported} only"
-            );
+        let (level, obstacle) = match state.check_live() {
+            Ok(()) => (FEATURE_LEVEL, self.obstacle(state)),
+            Err(_) => (OLDEST_LIVE_LEVEL, self.awaited_node(state)),
+        };
+        if state.feature_level >= level {
+            return Ok(level);
+        }
+        if let Some(obstacle) = obstacle {
+            let how =
+                if level == OLDEST_LIVE_LEVEL { " until every ingester runs the binary of meta's leader" } else { "" };
+            let message = format!("the cluster can't be raised to feature level {level}{how}: {obstacle}");
             return Err(RpcError::new(ErrorKind::Rejected, message));
         }
-        if known > level {
-            self.propose(Command::RaiseFeatureLevel(known)).await?;
-            tracing::info!(level = known, "raised the cluster's feature level by order of an operator");
-        }
-        Ok(known.max(level))
+        self.propose(Command::RaiseFeatureLevel(level)).await?;
+        tracing::info!(level, "raised the cluster's feature level by order of an operator");
+        Ok(level)
     }
 
-    /// The highest level that all processes support, for operators.
+    /// The highest level that all processes support.
     pub(crate) fn supported_level(&self, state: &ClusterState) -> u32 {
-        self.supported_by_all(state).0
+        self.obstacle(state).map_or(FEATURE_LEVEL, |obstacle| obstacle.supported_level())
     }
 
     /// The time until the level is raised; `None` if not all processes support a higher one.
@@ -74,39 +98,30 @@ impl Leader {
         (level > level_of(state.feature_level)).then(|| (since + delay).saturating_duration_since(self.clock.now()))
     }
 
-    /// The highest level that all members, all watchers of the state, and all scrapers except those behind gateways support, and the
-    /// process that supports no higher one. A node without a recent heartbeat may come back with any binary, so it counts as the
-    /// lowest level.
-    fn supported_by_all(&self, state: &ClusterState) -> (u32, Option<Older>) {
+    /// The process with the lowest level, unless all support [`FEATURE_LEVEL`]. All members, all watchers of the state, and all
+    /// scrapers except those behind gateways count.
+    fn obstacle(&self, state: &ClusterState) -> Option<Obstacle> {
         let heartbeats = self.heartbeats();
         let leases = self.leases();
         let now = self.clock.now();
         let members = state.nodes.iter().filter(|(_, node)| node.state != NodeState::Gone);
         let nodes = members.map(|(id, _)| {
             let heartbeat = heartbeats.get(id).filter(|heartbeat| now.duration_since(heartbeat.at) < LEASE);
-            match heartbeat.map(|heartbeat| supported_by(&heartbeat.request)) {
-                Some((level, true)) => (format!("node {id}"), level),
-                Some((level, false)) => {
-                    (format!("a process that is connected to node {id}, such as a querier,"), level)
-                }
-                None => (format!("node {id}, which is unreachable,"), 0),
+            let Some(heartbeat) = heartbeat else { return Obstacle::UnreachableNode(*id) };
+            let own = level_of(heartbeat.request.feature_level);
+            match heartbeat.request.watchers_level {
+                Some(level) if level < own => Obstacle::Watcher(*id, level),
+                _ => Obstacle::Node(*id, own),
             }
         });
         let scrapers = state.scrapers.iter().filter_map(|(id, member)| {
-            let lease = leases.get(&id).filter(|lease| lease.request.incarnation == member.incarnation);
-            let is_behind_gateway = lease.is_some_and(|lease| lease.request.behind_gateway);
-            let level = lease.map_or(0, |lease| lease.request.feature_level);
-            (!is_behind_gateway).then(|| (format!("scraper {id}"), level))
+            match leases.get(&id).filter(|lease| lease.request.incarnation == member.incarnation) {
+                None => Some(Obstacle::SilentScraper(id)),
+                Some(lease) if lease.request.behind_gateway => None,
+                Some(lease) => Some(Obstacle::Scraper(id, level_of(lease.request.feature_level))),
+            }
         });
-        let levels = nodes.chain(scrapers).map(|(process, level)| (process, level_of(level)));
-        let lowest = levels.min_by_key(|(_, level)| *level).filter(|(_, level)| *level < FEATURE_LEVEL);
-        (lowest.as_ref().map_or(FEATURE_LEVEL, |(_, level)| *level), lowest)
+        let lowest = nodes.chain(scrapers).min_by_key(Obstacle::supported_level);
+        lowest.filter(|obstacle| obstacle.supported_level() < FEATURE_LEVEL)
     }
-}
-
-/// The highest level that a node and all processes that watch the state through it support, and whether that is the node's own.
-fn supported_by(heartbeat: &meta::HeartbeatRequest) -> (u32, bool) {
-    let own = level_of(heartbeat.feature_level);
-    let watchers = heartbeat.watchers_level.unwrap_or(u32::MAX);
-    (own.min(watchers), own <= watchers)
 }

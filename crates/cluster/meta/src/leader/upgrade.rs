@@ -1,10 +1,11 @@
 //! What the leader does for a cluster that an older release has run. [`cluster_state::UpgradeStep`] has the order of the steps.
 
-use cluster_state::{ClusterState, FEATURE_LEVEL, NodeState, OLDEST_LIVE_LEVEL, UpgradeStep};
+use cluster_state::{ClusterState, FEATURE_LEVEL, NodeState, OLDEST_LIVE_LEVEL, UpgradeStep, level_of};
 use model::NodeId;
 use proto::meta::command::Command;
 use ring::{SiteChange, SiteSlots};
 
+use super::level::Obstacle;
 use super::{LEASE, Leader};
 use crate::placement::Fleet;
 
@@ -22,8 +23,9 @@ impl Leader {
     /// If a voter still runs an older release, the operator has begun a rolling upgrade by mistake. That voter gets the leadership,
     /// because it grants the leases and takes the blocks that this binary refuses.
     pub(super) async fn lead_outdated(&self, state: &ClusterState) {
-        let mut members = state.nodes.iter().filter(|(_, node)| node.state != NodeState::Gone);
-        if members.all(|(node, _)| self.level_of_running(*node).is_some_and(|level| level >= FEATURE_LEVEL)) {
+        // The status shows a lost node by its silence, which is counted from the first call.
+        self.silences(state);
+        if self.awaited_node(state).is_none() {
             return self.raise_to(OLDEST_LIVE_LEVEL).await;
         }
         let voters = self.group.status().voters;
@@ -36,10 +38,20 @@ impl Leader {
         }
     }
 
+    /// The first node for which the level of an outdated cluster waits.
+    pub(super) fn awaited_node(&self, state: &ClusterState) -> Option<Obstacle> {
+        let mut members = state.nodes.iter().filter(|(_, node)| node.state != NodeState::Gone);
+        members.find_map(|(node, _)| match self.level_of_running(*node) {
+            None => Some(Obstacle::UnreachableNode(*node)),
+            Some(level) if level < FEATURE_LEVEL => Some(Obstacle::Node(*node, level)),
+            Some(_) => None,
+        })
+    }
+
     /// The feature level that the binary of a node supports; `None` without a recent heartbeat.
     fn level_of_running(&self, node: NodeId) -> Option<u32> {
         let heartbeat = self.heartbeat_of(node)?;
-        (self.clock.now().duration_since(heartbeat.at) < LEASE).then_some(heartbeat.request.feature_level)
+        (self.clock.now().duration_since(heartbeat.at) < LEASE).then_some(level_of(heartbeat.request.feature_level))
     }
 
     /// The change of sites that carries out a step, if the step is due.

@@ -89,6 +89,7 @@ impl JoinService {
 impl Join for JoinService {
     async fn invite(&self, request: Request<InviteRequest>) -> Result<Response<InviteReply>, Status> {
         let (_, client, request) = request.into_parts();
+        self.meta.leading_for_order().await?;
         let terms = request.terms.clone().unwrap_or_default();
         if terms.replaces_key {
             self.check_removable(&terms.rings).await?;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cluster_state::{FEATURE_LEVEL, OLDEST_LIVE_LEVEL};
+use meta::LEASE;
 use proto::meta as wire;
 use transport::ErrorKind;
 
@@ -72,12 +73,14 @@ async fn an_operator_raises_the_level_at_once() {
         report(node, NEW, NEW).await;
     }
     let finalize = async || nodes[0].client.finalize(SOON).await.map_err(|error| error.message);
-    let only = |process: &str, level: u32| {
-        Err(format!("the cluster can't be raised to feature level {NEW}: {process} supports level {level} only"))
-    };
+    let refusal = format!("the cluster can't be raised to feature level {NEW}");
+    let only = |process: &str, level: u32| Err(format!("{refusal}: {process} supports level {level} only"));
     let last = &nodes[2];
     let node = last.identity.node;
-    assert_eq!(finalize().await, only(&format!("node {node}, which is unreachable,"), 1));
+    assert_eq!(
+        finalize().await,
+        Err(format!("{refusal}: node {node} is unreachable, and may come back with any binary"))
+    );
     report(last, PREVIOUS, NEW).await;
     assert_eq!(finalize().await, only(&format!("node {node}"), PREVIOUS));
     report(last, NEW, PREVIOUS).await;
@@ -95,6 +98,10 @@ async fn an_outdated_cluster_changes_nothing_until_a_lost_node_is_removed() {
     assert_eq!(report_levels(&nodes[..2], [NEW; 3], NEW, None).await, OLDER);
     assert_eq!(client.state().version, 0, "the state is withheld from all roles");
     assert!(client.outdated().unwrap().to_string().contains("the cluster is at feature level 7"));
+    let lost = nodes[2].identity.node;
+    let refused = client.finalize(SOON).await.unwrap_err().message;
+    assert!(refused.contains("level 9") && refused.contains(&format!("node {lost} is unreachable")), "{refused}");
+    assert_eq!(client.drain(lost, false, SOON).await.unwrap_err().kind, ErrorKind::Rejected);
     let version = client.status(SOON).await.unwrap().version;
     let cut = wire::AddBlocksRequest { shard: 1, cut: 1, blocks: Vec::new() };
     for refused in [client.lease(lease("one", 1), SOON).await.map(drop), client.add_blocks(cut, SOON).await.map(drop)] {
@@ -102,13 +109,23 @@ async fn an_outdated_cluster_changes_nothing_until_a_lost_node_is_removed() {
     }
     assert_eq!(client.status(SOON).await.unwrap().version, version);
 
-    client.remove(nodes[2].identity.node, true, SOON).await.unwrap();
+    client.remove(lost, true, SOON).await.unwrap();
     for node in &nodes[..2] {
         report(node, NEW, NEW).await;
     }
     let state = tokio::time::timeout(Duration::from_secs(2), client.reached(1)).await.unwrap();
     assert_eq!((state.feature_level, state.nodes.len(), client.outdated()), (PREVIOUS, 3, None));
     client.lease(lease("one", 1), SOON).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_status_of_an_outdated_cluster_shows_which_node_is_silent() {
+    let nodes = start_at(OLDER).await;
+    tokio::time::sleep(SOON).await;
+    report(&nodes[0], NEW, NEW).await;
+    let status = nodes[0].client.status(SOON).await.unwrap();
+    let silent = status.nodes.iter().filter(|node| node.silent_ms > LEASE.as_millis() as i64);
+    assert_eq!(silent.count(), 2);
 }
 
 #[tokio::test(start_paused = true)]
