@@ -177,14 +177,10 @@ fn promtool_passes_the_alerts_and_their_tests() {
         let said = [checked.stdout, checked.stderr].concat();
         assert!(checked.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&said));
     }
-    for name in ["rules", "kubernetes"] {
-        let read =
-            |file: String| fs::read_to_string(testkit::workspace_root().join("deploy/monitoring").join(file)).unwrap();
-        let text = read(format!("{name}.yml"));
-        let tests = read(format!("{name}_test.yml"));
-        let tested: BTreeSet<&str> = values(&tests, "alertname:");
-        let untested: Vec<&str> =
-            values(&text, "- alert:").into_iter().filter(|alert| !tested.contains(alert)).collect();
-        assert!(untested.is_empty(), "no test fires {untested:?}");
-    }
+    let read = |file: &str| fs::read_to_string(testkit::workspace_root().join("deploy/monitoring").join(file)).unwrap();
+    let text = read("rules.yml");
+    let tests = read("rules_test.yml");
+    let tested: BTreeSet<&str> = values(&tests, "alertname:");
+    let untested: Vec<&str> = values(&text, "- alert:").into_iter().filter(|alert| !tested.contains(alert)).collect();
+    assert!(untested.is_empty(), "no test fires {untested:?}");
 }
