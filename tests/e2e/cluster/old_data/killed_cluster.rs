@@ -40,10 +40,11 @@ pub(super) fn check(name: &str) {
     let port = cluster.port;
 
     // Shards forget an election, and a total of deltas, at the end of the local retention.
-    let processes = cluster.start("6h");
+    let mut processes = cluster.start("6h", "1h");
     cluster.check_samples("pushed");
     recording.check_answers(port);
     cluster.check_election_holds();
+    cluster.repeat_last_scrape();
     cluster.push_counters();
     cluster.check_deltas();
     // A scraper delivers in order, so its disk buffer comes before its new scrapes.
@@ -52,6 +53,9 @@ pub(super) fn check(name: &str) {
     cluster.check_alerts();
     stored::check_batch_job(port, cluster.restart_ms);
     if cluster.fact("featureLevel") < LEVEL_OF_MOVED_ELECTIONS {
+        // The elections may move only now: an election that has had no claim since the upgrade begins again at its site.
+        drop(processes);
+        processes = cluster.start("6h", "1s");
         cluster.wait_until_elections_have_moved();
         cluster.check_election_holds();
     }
@@ -59,7 +63,7 @@ pub(super) fn check(name: &str) {
     wait_until_shipped(port, "team-a", "new_total");
 
     drop(processes);
-    let processes = cluster.start("0s");
+    let processes = cluster.start("0s", "1h");
     ["pushed", "scraped"].into_iter().for_each(|kind| cluster.check_samples(kind));
     recording.check_answers(port);
     for selector in [r#"requests_total{n="0"}"#, "new_total"] {
@@ -111,13 +115,15 @@ impl<'a> RecordedCluster<'a> {
         self.facts[name].as_i64().unwrap()
     }
 
-    fn start(&self, local_retention: &str) -> Vec<Running> {
+    /// `move_delay` is the time before the elections of HA pairs move to their sites, and before sites or tenants shrink.
+    fn start(&self, local_retention: &str, move_delay: &str) -> Vec<Running> {
         let command = [
             format!("LD_PRELOAD={}", self.faketime.display()),
             format!("FAKETIME={:+}", self.clock_offset_s),
             "FAKETIME_DONT_FAKE_MONOTONIC=1".to_owned(),
             format!("RINGWOOD_BUCKET_URL=file://{}", self.folder.join("bucket").display()),
             format!("RINGWOOD_STORAGE_LOCAL_RETENTION={local_retention}"),
+            format!("RINGWOOD_PLACEMENT_SHRINK_TENANTS_AFTER={move_delay}"),
             binary().display().to_string(),
         ];
         let start = |(name, flags): &(&str, String)| {
@@ -169,6 +175,13 @@ impl<'a> RecordedCluster<'a> {
             self.push_scrape("b", time_ms + TICK_MS / 2);
         }
         assert_eq!(samples(self.port, "anonymous", "replica"), before);
+    }
+
+    /// The elected replica sends its last scrape again, which tells the election its site. A claim of the other replica is logged
+    /// only together with a later entry, which may never come in this test.
+    fn repeat_last_scrape(&self) {
+        let (time_ms, _) = *samples(self.port, "anonymous", "replica").last().unwrap();
+        self.push_scrape("a", time_ms);
     }
 
     fn wait_until_elections_have_moved(&self) {
@@ -251,11 +264,10 @@ fn flags(centre_port: u16) -> Vec<(&'static str, String)> {
     let address = || format!("127.0.0.1:{}", free_ports(1)[0]);
     let (peers, gateway) = (INGESTERS.map(|_| address()), address());
     let member = format!("--cluster.peers={}", peers.join(","));
-    // `--placement.shrink-tenants-after` is also the delay before the elections of HA pairs move.
     let ingesters = INGESTERS.into_iter().zip(&peers).map(|((name, zone), peer)| {
         let flags = format!(
             "--role=ingester {member} --cluster.bootstrap-expect=3 --cluster.zone={zone} --grpc.listen-address={peer} \
-             --shards=4 --durability=memory --placement.shrink-tenants-after=10s"
+             --shards=4 --durability=memory"
         );
         (name, flags)
     });
