@@ -27,7 +27,7 @@ impl Leader {
     /// Replaces the claim.
     ///
     /// # Errors
-    /// [`ErrorKind::Rejected`] if it is not the expected one; other kinds if this node is not the leader, or the group has no
+    /// [`transport::ErrorKind::Rejected`] if it is not the expected one; other kinds if this node is not the leader, or the group has no
     /// majority.
     pub async fn change_claim(&self, expected: Claim, new: Claim) -> Result<(), RpcError> {
         self.propose(Command::Claim(ClaimChange { expected: Some(expected), new: Some(new) })).await.map(drop)
