@@ -156,7 +156,10 @@ impl Page {
             }
         }
         let reason = "namespace='shop',pod='loop',uid='loop',container='c',reason='CrashLoopBackOff'";
-        self.gauge(&format!("kube_pod_container_status_waiting_reason{{{reason}}}"), 1.0);
+        // This alert fires in minute 18, three minutes after the last alert of the node's group has ended. A third group counts
+        // the alerts, and may read each of the two groups a tick late. If one alert began while another ended, the count
+        // could then have a value that the other system never has.
+        self.flag(&format!("kube_pod_container_status_waiting_reason{{{reason}}}"), self.minute >= 3);
         self.flag("kube_node_status_condition{node='n',condition='Ready',status='true'}", !self.during(8, 15));
         self.gauge("kube_node_status_allocatable{node='n',resource='cpu'}", 2.5 * self.size);
         self.gauge("kube_node_status_allocatable{node='n',resource='memory'}", 100.0);
