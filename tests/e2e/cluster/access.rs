@@ -116,7 +116,7 @@ fn check_routes(querier: u16, others: [u16; 2]) {
                 (all.contains(HIDDEN) && own.contains(OWN)).then(|| filled.insert(endpoint.path.clone()))
             });
         }
-        let methods = endpoint.methods.iter().filter(|method| method.is_safe() || !endpoint.is_changing);
+        let methods = endpoint.methods.iter().filter(|method| method.is_safe() || !endpoint.is_changing());
         for method in methods.map(|method| method.as_str()) {
             for port in others.into_iter().chain([querier]) {
                 let [of_part, of_stranger] = ["part", "stranger"].map(|user| ask(port, user, method, &path).1);

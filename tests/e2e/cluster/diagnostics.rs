@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, Options, TIMEOUT, binary, wait_until};
 use crate::fleet::Fleet;
-use crate::http::{get, get_json, post_with, query};
+use crate::http::{get, get_json, post_with, query, request};
 use crate::running::Running;
 use crate::store::Store;
 
@@ -193,4 +193,13 @@ fn a_querier_lists_the_queries_of_another_for_their_tenant() {
             .filter(|it| !it.is_empty())
     });
     assert_eq!(listed, [json!(["41", "nodes"])]);
+
+    // The other querier accepts the call for a local request. Otherwise the message would name only those that have answered.
+    let end = |headers: &[(&str, &str)]| {
+        request(cluster.querier_port, "DELETE", "/api/v1/status/queries/0", headers, b"").unwrap()
+    };
+    let (status, body) = end(&[]);
+    assert!(status == 404 && body.contains(r#"query 0 is not running""#), "{status}: {body}");
+    let (status, body) = end(&[("X-Forwarded-For", "192.0.2.1")]);
+    assert!(status == 403 && body.contains("--web.enable-ending-queries"), "{status}: {body}");
 }

@@ -1,6 +1,7 @@
 /** Silences that are repeated every week. */
 
 import { Code, Failure } from "../parts/basics.tsx";
+import { ChangeButton } from "../parts/change-button.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
 import type { Loaded } from "../state/answer.ts";
 import { formatTime, readTime } from "../text/time.ts";
@@ -50,7 +51,7 @@ export function WeeklyInput({ value, change }: { value: Weekly; change: (value: 
   );
 }
 
-export function Schedules({ loaded, remove }: { loaded: Loaded<Scheduled[]>; remove: (id: string) => void }) {
+export function Schedules({ loaded, refusal, remove }: { loaded: Loaded<Scheduled[]>; refusal: string | undefined; remove: (id: string) => void }) {
   if (!loaded.answer?.data.length) return <Failure error={loaded.error} again={loaded.again} />;
   return (
     <>
@@ -68,9 +69,9 @@ export function Schedules({ loaded, remove }: { loaded: Loaded<Scheduled[]>; rem
           {
             title: "",
             cell: ({ id }) => (
-              <button type="button" onClick={() => remove(id)}>
+              <ChangeButton refusal={refusal} onClick={() => remove(id)}>
                 Remove
-              </button>
+              </ChangeButton>
             ),
           },
         ]}

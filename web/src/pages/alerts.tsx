@@ -10,6 +10,7 @@ import { AlertFrequency } from "../alerts/frequency.tsx";
 import { AlertHistory } from "../alerts/history.tsx";
 import { type ManagedAlert, type Muting, mutingOf } from "../alerts/muting.ts";
 import { Ago, Code, Failure, Filter, LabelList, LinkedText, PageLink, queryParameters, Remarks, State, Wrapped } from "../parts/basics.tsx";
+import { ChangeButton } from "../parts/change-button.tsx";
 import { Disclosure } from "../parts/disclosure.tsx";
 import { NoMatch, Nothing, Toggles } from "../parts/filters.tsx";
 import { GrowingTable, useGrowing } from "../parts/growing.tsx";
@@ -20,6 +21,7 @@ import { isBehind, type Site } from "../sites/site.ts";
 import { useAnswer } from "../state/answer.ts";
 import { usePublishedCount } from "../state/counts.ts";
 import { useListParameter, useParameter } from "../state/location.ts";
+import { useRefusal } from "../state/refusals.ts";
 import { formatDuration } from "../text/duration.ts";
 import { search } from "../text/filter.ts";
 import { count, plain, whole } from "../text/number.ts";
@@ -39,12 +41,15 @@ interface Row {
 interface Context {
   fleet: Fleet;
   canSilence: boolean;
+  /** Why the server would refuse a silence from this browser. */
+  refusal: string | undefined;
 }
 
 export default function AlertsPage() {
   const { answer, error, again } = useAnswer<{ groups: RuleGroup[] }>("rules", { type: "alert", lint: true }, 15);
   const managed = useAnswer<ManagedAlert[]>("alertmanagers/alerts", {}, 30);
   const { canSilence, absence } = availability(managed);
+  const refusal = useRefusal("silences");
   const fleet = useFleet();
   const [site] = useParameter("site");
   const [filter, setFilter] = useParameter("search");
@@ -88,12 +93,13 @@ export default function AlertsPage() {
           managed={managed.answer?.data ?? []}
           fleet={fleet}
           canSilence={canSilence}
+          refusal={refusal}
         />
       ))}
       {end}
       {answer?.data.groups.length === 0 && <Nothing what="alerting rules">The configuration names them in rule_files.</Nothing>}
       {answer && answer.data.groups.length > 0 && found.length === 0 && <NoMatch what="alert" />}
-      {found.some((row) => row.alerts.length > 0) && <Remarks infos={absence} />}
+      {found.some((row) => row.alerts.length > 0) && <Remarks infos={canSilence && refusal ? [refusal] : absence} />}
     </>
   );
 }
@@ -115,7 +121,7 @@ function narrow(rows: Row[], filter: string, states: string[]): Row[] {
   return [...found.values()];
 }
 
-function RuleView({ rule, group, alerts, managed, fleet, canSilence }: Row & Context & { managed: ManagedAlert[] }) {
+function RuleView({ rule, group, alerts, managed, fleet, canSilence, refusal }: Row & Context & { managed: ManagedAlert[] }) {
   const [isOpen, open] = useState(rule.state === "firing" && !isWatchdog(rule.name));
   const [hasHistory, showHistory] = useState(false);
   const all = rule.alerts?.length ?? 0;
@@ -155,7 +161,7 @@ function RuleView({ rule, group, alerts, managed, fleet, canSilence }: Row & Con
           <Failure error={rule.lastError ? new Error(rule.lastError) : undefined} />
           <Remarks warnings={rule.warnings} />
           {hasHistory && <AlertHistory rule={rule} />}
-          {alerts.length > 0 ? <AlertTable rule={rule} alerts={alerts} mutings={mutings} fleet={fleet} canSilence={canSilence} /> : <Annotations annotations={rule.annotations} />}
+          {alerts.length > 0 ? <AlertTable rule={rule} alerts={alerts} mutings={mutings} fleet={fleet} canSilence={canSilence} refusal={refusal} /> : <Annotations annotations={rule.annotations} />}
         </div>
       )}
     </details>
@@ -182,7 +188,7 @@ function Evaluated({ rule, alerts, fleet }: { rule: AlertingRule; alerts: Alert[
   );
 }
 
-function AlertTable({ rule, alerts, mutings, fleet, canSilence }: Context & { rule: AlertingRule; alerts: Alert[]; mutings: Map<Alert, Muting | null> }) {
+function AlertTable({ rule, alerts, mutings, fleet, canSilence, refusal }: Context & { rule: AlertingRule; alerts: Alert[]; mutings: Map<Alert, Muting | null> }) {
   // A label of the rule with a template has another value in each alert.
   const own = (alert: Alert) => ["alertname", ...Object.keys(rule.labels).filter((name) => rule.labels[name] === alert.labels[name])];
   return (
@@ -206,11 +212,14 @@ function AlertTable({ rule, alerts, mutings, fleet, canSilence }: Context & { ru
         {
           title: "",
           cell: (alert) =>
-            canSilence && (
+            canSilence &&
+            (refusal ? (
+              <ChangeButton refusal={refusal}>Silence</ChangeButton>
+            ) : (
               <PageLink page="silences" class="button" parameters={{ new: JSON.stringify(alert.labels) }}>
                 Silence
               </PageLink>
-            ),
+            )),
         },
       ]}
     />

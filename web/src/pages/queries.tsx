@@ -3,9 +3,11 @@
 import { useState } from "preact/hooks";
 
 import { tell } from "../api/client.ts";
-import { Code, Failure, PageLink, queryParameters } from "../parts/basics.tsx";
+import { Code, Failure, PageLink, queryParameters, Remarks } from "../parts/basics.tsx";
+import { ChangeButton } from "../parts/change-button.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
+import { useRefusal } from "../state/refusals.ts";
 import { roughDuration } from "../text/duration.ts";
 import { whole } from "../text/number.ts";
 
@@ -30,6 +32,7 @@ const SENDER = [
 
 export default function QueriesPage() {
   const { answer, error, again } = useAnswer<Queries>("status/queries", {}, 2);
+  const refusal = useRefusal("endingQueries");
   const [failure, setFailure] = useState<Error>();
   const end = async (id: number) => {
     try {
@@ -52,6 +55,7 @@ export default function QueriesPage() {
       <Failure error={error ?? failure} />
       {answer?.data.unanswered && <p class="remark warning">The lists are incomplete: {answer.data.unanswered.join("; ")}</p>}
       <h2>Running</h2>
+      {refusal && <Remarks infos={[refusal]} />}
       <GrowingTable
         label="Running queries"
         rows={answer?.data.running ?? []}
@@ -64,9 +68,9 @@ export default function QueriesPage() {
           {
             title: "",
             cell: (row) => (
-              <button type="button" onClick={() => end(row.id)}>
+              <ChangeButton refusal={refusal} onClick={() => end(row.id)}>
                 End
-              </button>
+              </ChangeButton>
             ),
           },
         ]}

@@ -10,10 +10,12 @@ import { type Scheduled, Schedules } from "../alerts/schedules.tsx";
 import { matchersText, muted, type Silence } from "../alerts/silence.ts";
 import { SilenceForm } from "../alerts/silence-form.tsx";
 import { Choice, Code, Failure, Filter, Remarks, State } from "../parts/basics.tsx";
+import { ChangeButton } from "../parts/change-button.tsx";
 import { Disclosure } from "../parts/disclosure.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { setParameters, useParameter } from "../state/location.ts";
+import { useRefusal } from "../state/refusals.ts";
 import { useSettings } from "../state/settings.ts";
 import { filterFault, search } from "../text/filter.ts";
 import { formatTime, readTime } from "../text/time.ts";
@@ -24,6 +26,7 @@ export default function SilencesPage() {
   useSettings();
   const silences = useAnswer<Silence[]>("alertmanagers/silences", {}, 15);
   const { canSilence, absence } = availability(silences);
+  const refusal = useRefusal("silences");
   const schedules = useAnswer<Scheduled[]>("alertmanagers/schedules", {}, 60);
   const alerts = useAnswer<{ alerts: Alert[] }>("alerts", {}, 15).answer?.data.alerts ?? [];
   const [wanted] = useParameter("new");
@@ -53,12 +56,13 @@ export default function SilencesPage() {
         <Filter value={filter} change={setFilter} placeholder="Text, or job=node" />
         <Choice label="State" value={state} options={[["current", "Current"], ["expired", "Expired"]]} change={setState} />
         {canSilence && (
-          <button type="button" aria-expanded={wanted !== ""} onClick={() => setParameters({ new: wanted ? "" : "{}" })}>
+          <ChangeButton refusal={refusal} aria-expanded={wanted !== ""} onClick={() => setParameters({ new: wanted ? "" : "{}" })}>
             New silence
-          </button>
+          </ChangeButton>
         )}
       </div>
-      {wanted && canSilence && (
+      {canSilence && refusal && <Remarks infos={[refusal]} />}
+      {wanted && canSilence && !refusal && (
         <SilenceForm
           key={wanted}
           labels={readLabels(wanted)}
@@ -105,15 +109,15 @@ export default function SilencesPage() {
               title: "",
               cell: (silence) =>
                 silence.status.state === "expired" ? null : (
-                  <button type="button" onClick={() => remove("silences", silence.id)}>
+                  <ChangeButton refusal={refusal} onClick={() => remove("silences", silence.id)}>
                     End
-                  </button>
+                  </ChangeButton>
                 ),
             },
           ]}
         />
       )}
-      {silences.answer && <Schedules loaded={schedules} remove={(id) => remove("schedules", id)} />}
+      {silences.answer && <Schedules loaded={schedules} refusal={refusal} remove={(id) => remove("schedules", id)} />}
     </>
   );
 }

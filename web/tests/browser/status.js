@@ -143,6 +143,18 @@ test("a running query is ended", () =>
     await sees(page, "No query is running.");
   }));
 
+test("behind a proxy, the button that ends a query is disabled, and the page names its flag", () =>
+  open(
+    "queries",
+    async (page) => {
+      const running = [{ id: 7, query: "sum(x)", tenant: "anonymous", seconds: 75 }];
+      await page.route("**/status/queries", (route) => route.fulfill({ json: { status: "success", data: { running, slowest: [] } } }));
+      await sees(page, "--web.enable-ending-queries");
+      await page.getByRole("button", { name: "End", disabled: true }).waitFor();
+    },
+    { extraHTTPHeaders: { "X-Forwarded-For": "192.0.2.1" } },
+  ));
+
 test("a server that starts or is away is reported, and pages recover", () =>
   open("flags", async (page) => {
     await sees(page, "--config.file");

@@ -9,6 +9,7 @@ use stdx::ByteSize;
 use tokio::sync::watch;
 
 use crate::backend::BuildInfo;
+use crate::description::Control;
 
 /// The configuration of the API. The defaults are those of a Prometheus server.
 #[derive(Clone, Debug)]
@@ -19,7 +20,7 @@ pub struct ApiConfig {
     pub external_path: String,
     /// The allowed CORS origins: a regular expression for the whole origin.
     pub cors_origin: String,
-    /// Who may do what. Without it, every request may do everything.
+    /// Who may do what. Without it, every request may read, and flags decide about changes.
     pub access: Option<Access>,
     /// The maximum number of concurrent queries. Others are queued.
     pub max_concurrent_queries: usize,
@@ -29,7 +30,9 @@ pub struct ApiConfig {
     pub receiving_memory: ByteSize,
     /// How long queries are sliced and cached.
     pub frontend: FrontendConfig,
-    /// Whether `/-/reload` is enabled.
+    /// The controls whose flag is set, so that requests need not be local.
+    pub open_controls: Vec<Control>,
+    /// Whether local requests and users may reload the configuration and change the log level without the flags for that.
     pub lifecycle_is_enabled: bool,
     /// Whether the routes that delete series and write snapshots are enabled.
     pub admin_is_enabled: bool,
@@ -105,6 +108,7 @@ impl Default for ApiConfig {
             query_memory: ByteSize::mib(512),
             receiving_memory: ByteSize::mib(512),
             frontend: FrontendConfig::default(),
+            open_controls: Vec::new(),
             lifecycle_is_enabled: false,
             admin_is_enabled: false,
             rule_config_is_enabled: false,

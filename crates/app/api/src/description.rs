@@ -46,16 +46,62 @@ pub struct Endpoint {
     pub flag: Option<&'static str>,
     /// Whether it is in the OpenAPI document, answers cross-origin requests, and also exists below `/prometheus`.
     pub is_in_api: bool,
-    /// Whether it changes something, which web pages of other origins may not.
-    pub is_changing: bool,
+    /// What its methods other than `GET` change; `None` if they only read.
+    pub effect: Option<Effect>,
     /// Whether it answers with status 503 while the process starts or stops.
     pub needs_readiness: bool,
 }
 
 impl Endpoint {
+    /// Whether the route changes something, which web pages of other origins may not.
+    pub fn is_changing(&self) -> bool {
+        self.effect.is_some()
+    }
+
     /// The path relative to [`API`]; `None` for a route that is no part of the API.
     pub(crate) fn path_in_api(&self) -> Option<&str> {
         self.path.strip_prefix(API).filter(|_| self.is_in_api)
+    }
+}
+
+/// What a route changes. That decides what keeps a client without credentials from making the change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    /// The operation of the process or of its Alertmanagers. The router refuses requests that are not local.
+    Control(Control),
+    /// Samples, snapshots or stored rules. The route is off for all clients without its [`Endpoint::flag`].
+    Data,
+    /// The short links. Every client may add one, up to a limit on their total size.
+    ShortLinks,
+    /// The cookies of the client itself.
+    Session,
+}
+
+/// A change that only local requests may make, unless the process has the flag of the change or an access file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Control {
+    /// Creating and ending silences and their schedules.
+    Silences,
+    /// Reloading the configuration.
+    Reloads,
+    /// Changing the log level.
+    LogLevels,
+    /// Ending a query by its id. A client ends its own query by closing the request, which needs no flag.
+    EndingQueries,
+}
+
+impl Control {
+    /// All controls.
+    pub const ALL: [Self; 4] = [Self::Silences, Self::Reloads, Self::LogLevels, Self::EndingQueries];
+
+    /// The flag that allows the change to all clients.
+    pub fn flag(self) -> &'static str {
+        match self {
+            Self::Silences => "--web.enable-silences",
+            Self::Reloads => "--web.enable-lifecycle",
+            Self::LogLevels => "--web.enable-log-levels",
+            Self::EndingQueries => "--web.enable-ending-queries",
+        }
     }
 }
 

@@ -49,7 +49,7 @@ impl Guard {
             admits: endpoint.admits,
             reach,
             is_page,
-            is_changing: endpoint.is_changing,
+            is_changing: endpoint.is_changing(),
         }
     }
 

@@ -38,6 +38,7 @@ mod app;
 mod backend;
 mod caller;
 mod config;
+mod control;
 mod description;
 pub mod endpoint;
 mod error;

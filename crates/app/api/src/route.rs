@@ -12,7 +12,7 @@ use http::Method;
 
 use crate::app::App;
 use crate::config::ApiConfig;
-use crate::description::{API, Admits, Endpoint, Origin, Parameter, Returns, Right, RouteScope};
+use crate::description::{API, Admits, Effect, Endpoint, Origin, Parameter, Returns, Right, RouteScope};
 
 /// A route. It can't be made without a scope, which also decides who may use it until it says otherwise.
 pub(crate) struct Route {
@@ -58,7 +58,7 @@ impl Route {
             origin: Origin::Ringwood,
             flag: None,
             is_in_api: path.starts_with(API),
-            is_changing: false,
+            effect: None,
             needs_readiness: true,
         };
         Self { endpoint, handlers: MethodRouter::new(), has_cors: true, names_its_right: false, is_enabled: |_| true }
@@ -112,8 +112,8 @@ impl Route {
     }
 
     /// The route changes something, which pages of other origins may not. Unless it names its right, it needs that of an admin.
-    pub(crate) fn changing(mut self) -> Self {
-        self.endpoint.is_changing = true;
+    pub(crate) fn changing(mut self, effect: Effect) -> Self {
+        self.endpoint.effect = Some(effect);
         if !self.names_its_right && self.endpoint.scope != RouteScope::Public {
             self.endpoint.admits = Admits::holders(Right::Admin);
         }

@@ -42,7 +42,7 @@ const SUBJECTS: [(&str, &[Declare]); 9] = [
         ],
     ),
     ("The process", &[process::routes, process::self_metrics::routes, process::debug::routes]),
-    ("Web pages", &[pages::routes, pages::links::routes, pages::login::routes]),
+    ("Web pages", &[pages::routes, pages::links::routes, pages::login::routes, pages::refusals::routes]),
 ];
 
 /// All routes that a configuration may enable.

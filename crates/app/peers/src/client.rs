@@ -11,11 +11,12 @@ use proto::peer::read_request::Subject;
 use proto::peer::{self, EvaluateRequest, ReadReply, ReadRequest};
 use ruler::Offer;
 use stdx::Clock;
-use tonic::{Response, Status};
+use tonic::{Request, Response, Status};
 use transport::{Client, ErrorKind, RpcError, WebPort};
 
 use crate::api_client::{ANSWER_BYTES, ApiClient, LIMIT, url_of};
 use crate::error::PeerError;
+use crate::membership::INCARNATION;
 use crate::over_http::{HttpCall, HttpFallback};
 use crate::wire::Wire;
 
@@ -164,12 +165,17 @@ impl Peers {
     }
 
     /// Lists the queries of a querier, or cancels one. The HTTP API can't do that for another user.
+    ///
+    /// `incarnation` is that in the lease of the querier. It shows that a caller without a certificate belongs to the cluster.
     pub fn queries(
         &self,
         querier: Callee,
+        incarnation: u64,
         request: peer::QueriesRequest,
     ) -> BoxFuture<'_, Result<peer::QueriesReply, PeerError>> {
         Box::pin(async move {
+            let mut request = Request::new(request);
+            request.metadata_mut().insert(INCARNATION, incarnation.into());
             let call = |client: PeerClient<Client>| async move {
                 client.max_decoding_message_size(ANSWER_BYTES).queries(request).await
             };

@@ -9,6 +9,7 @@
 mod api_client;
 mod client;
 mod error;
+mod membership;
 mod over_http;
 mod service;
 mod wire;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use api::endpoint::Control;
 use api::{Backend, NotReady, PoolSource, QueryLists, Scope, Slices, TargetStates};
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt};
@@ -17,6 +18,7 @@ use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 use transport::{ErrorKind, RpcError, check_reader};
 
+use crate::membership::is_from_cluster;
 use crate::over_http::{self, HttpPages};
 use crate::wire::Wire;
 
@@ -32,6 +34,8 @@ pub struct PeerService {
     pub slices: Slices,
     /// The queries of this process.
     pub queries: QueryLists,
+    /// The incarnation in its lease among the queriers, if it has one.
+    pub querier_incarnation: Option<u64>,
     /// The ring of its scraper.
     pub ring: RingName,
     /// The PrometheusRule objects of that ring.
@@ -133,6 +137,11 @@ impl Peer for PeerService {
     }
 
     async fn queries(&self, request: Request<QueriesRequest>) -> Result<Response<QueriesReply>, Status> {
+        let may_cancel = self.queries.anyone_may_cancel() || is_from_cluster(&request, self.querier_incarnation);
+        if request.get_ref().cancel.is_some() && !may_cancel {
+            let flag = Control::EndingQueries.flag();
+            return Err(rejected(&format!("a caller outside of the cluster may end queries only with {flag}")).into());
+        }
         Ok(Response::new(self.queries.answer(request.get_ref())))
     }
 

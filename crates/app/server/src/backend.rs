@@ -25,6 +25,7 @@ use pushgateway::Pushgateway;
 use querier::Querier;
 use telemetry::Registry;
 
+pub(crate) use self::query::links::Links;
 pub(crate) use self::query::snapshots::Snapshots;
 pub(crate) use self::stored_rules::StoredRules;
 use crate::external_url::ExternalUrl;
@@ -52,6 +53,7 @@ pub(crate) struct ProcessBackend {
     /// Keeps the metrics of batch jobs.
     pub(crate) pushgateway: Option<Arc<Pushgateway>>,
     pub(crate) bucket: Bucket,
+    pub(crate) links: Links,
     pub(crate) peers: Peers,
     pub(crate) external_url: ExternalUrl,
     pub(crate) active_queries: Option<ActiveQueries>,
@@ -80,6 +82,18 @@ impl ProcessBackend {
     where
         F: Future<Output = Result<T, PeerError>>,
     {
+        self.ask_members(is_other, |callee, _| ask(callee)).await
+    }
+
+    /// Like [`Self::ask_others`], for calls that need the incarnation in the lease of the callee.
+    async fn ask_members<T, F>(
+        &self,
+        is_other: impl Fn(&ScraperId) -> bool,
+        ask: impl Fn(Callee, u64) -> F,
+    ) -> (Vec<T>, Vec<String>)
+    where
+        F: Future<Output = Result<T, PeerError>>,
+    {
         let state = self.client.state();
         let others = state.scrapers.iter().filter(|(id, _)| is_other(id)).map(|(id, member)| {
             let what = match WorkerRing::of(id.ring.as_str()) {
@@ -88,7 +102,7 @@ impl ProcessBackend {
                 _ => format!("scraper {id}"),
             };
             let silent = move |error| format!("{what} at {} did not answer: {error}", member.address);
-            ask(Callee { ring: id.ring.clone(), address: member.address.clone() }).map_err(silent)
+            ask(Callee { ring: id.ring.clone(), address: member.address.clone() }, member.incarnation).map_err(silent)
         });
         let mut answers = Vec::new();
         let mut silent = Vec::new();

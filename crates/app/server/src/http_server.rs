@@ -14,7 +14,7 @@ use peers::PeerService;
 use transport::{Io, Listener, Net, ServerLimits, TcpNet};
 
 use crate::addresses::{external_url, member_name};
-use crate::backend::{ProcessBackend, Snapshots, StoredRules};
+use crate::backend::{Links, ProcessBackend, Snapshots, StoredRules};
 use crate::flags::ServerFlags;
 use crate::process::Process;
 use crate::roles::Roles;
@@ -41,6 +41,7 @@ pub(crate) async fn start(
         backend: backend.clone(),
         slices,
         queries,
+        querier_incarnation: roles.querier.as_ref().and_then(|role| role.ring.as_ref()).map(|ring| ring.incarnation),
         ring: flags.scrape.ring.clone(),
         offering: roles.settings.offering.clone(),
         discovery: roles.services.discovery.clone(),
@@ -129,6 +130,7 @@ fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Re
         pushing_sites: services.pushing_sites.clone(),
         pushgateway: roles.receiver.as_ref().and_then(|role| role.pushgateway.clone()),
         bucket: process.bucket.clone(),
+        links: Links::new(&process.bucket),
         peers: process.peers.clone(),
         external_url: external_url(flags)?,
         active_queries: roles.querier.as_ref().and_then(|role| role.active_queries.clone()),
@@ -165,7 +167,8 @@ fn api_config(process: &Process, roles: &Roles, external_path: String) -> ApiCon
         },
         admin_is_enabled: flags.web.enable_admin_api,
         rule_config_is_enabled: flags.rules.enables_config_api,
-        lifecycle_is_enabled: flags.web.enable_lifecycle,
+        open_controls: flags.web.open_controls(),
+        lifecycle_is_enabled: flags.web.enable_lifecycle != Some(false),
         per_step_stats: flags.enables("promql-per-step-stats"),
         query_cost_is_enabled: flags.enables("query-cost"),
         search_is_enabled: flags.enables("search-api"),

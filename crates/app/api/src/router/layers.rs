@@ -6,15 +6,16 @@ use axum::Router;
 use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn, from_fn_with_state, map_response};
 use axum::response::{IntoResponse, Response};
-use http::Method;
+use http::{Method, StatusCode};
 
 use super::accounting::{Accounting, charge};
 use super::bodies;
 use super::own_origin::own_origin;
 use crate::app::App;
 use crate::caller::names_tenant;
-use crate::description::{Admits, Right, RouteScope};
-use crate::error::{ApiError, ErrorKind, without_cors};
+use crate::control;
+use crate::description::{Admits, Control, Effect, Right, RouteScope};
+use crate::error::{ApiError, ErrorKind, failure, without_cors};
 use crate::guard::{Guard, guard};
 use crate::route::Route;
 
@@ -38,8 +39,12 @@ pub(crate) fn router_of(routes: Vec<Route>, app: &Arc<App>) -> Router<Arc<App>> 
         if endpoint.scope == RouteScope::Cluster {
             handlers = handlers.layer(from_fn(operators_only));
         }
-        if endpoint.is_changing {
+        if endpoint.is_changing() {
             handlers = handlers.layer(from_fn(own_origin));
+        }
+        if let Some(Effect::Control(control)) = endpoint.effect {
+            let route = ControlRoute { app: app.clone(), control, is_in_api: endpoint.is_in_api };
+            handlers = handlers.layer(from_fn_with_state(route, when_allowed));
         }
         if endpoint.needs_readiness {
             handlers = handlers.layer(from_fn_with_state(app.clone(), when_ready));
@@ -58,6 +63,27 @@ async fn operators_only(request: Request, next: Next) -> Response {
         return ApiError::new(ErrorKind::Forbidden, why).into_response();
     }
     next.run(request).await
+}
+
+/// A route whose changes need a local request or a flag.
+#[derive(Clone)]
+struct ControlRoute {
+    app: Arc<App>,
+    control: Control,
+    /// Errors of the API are JSON, and others are text.
+    is_in_api: bool,
+}
+
+async fn when_allowed(State(route): State<ControlRoute>, request: Request, next: Next) -> Response {
+    if request.method().is_safe() {
+        return next.run(request).await;
+    }
+    let (parts, body) = request.into_parts();
+    match control::check(route.control, &route.app.config, &parts) {
+        Ok(()) => next.run(Request::from_parts(parts, body)).await,
+        Err(refusal) if route.is_in_api => ApiError::new(ErrorKind::Forbidden, refusal).into_response(),
+        Err(refusal) => failure(StatusCode::FORBIDDEN, &refusal.to_string()),
+    }
 }
 
 async fn when_ready(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {

@@ -13,14 +13,16 @@ use crate::answer::success;
 use crate::app::App;
 use crate::backend::{BackendError, DeletionStatus};
 use crate::caller::Caller;
-use crate::description::{Origin, Parameter};
+use crate::description::{Effect, Origin, Parameter};
 use crate::error::{ApiError, ErrorKind};
 use crate::json::{Json, ToJson};
 use crate::params::{FormParams, Params};
 use crate::route::Route;
 
 pub(crate) fn routes() -> Vec<Route> {
-    let admin = |route: Route| route.origin(Origin::Prometheus).changing().refused_without("--web.enable-admin-api");
+    let admin = |route: Route| {
+        route.origin(Origin::Prometheus).changing(Effect::Data).refused_without("--web.enable-admin-api")
+    };
     vec![
         admin(
             Route::of_tenant("/api/v1/admin/tsdb/delete_series", "Delete the samples of series.").applying_matchers(),

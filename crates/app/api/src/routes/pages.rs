@@ -5,6 +5,7 @@ pub(crate) mod links;
 pub(super) mod login;
 mod manual;
 mod redirect;
+pub(super) mod refusals;
 mod small;
 
 use std::sync::Arc;

@@ -12,7 +12,7 @@ use telemetry::to_text_format;
 
 use crate::app::App;
 use crate::backend::NotReady;
-use crate::description::{Origin, Right};
+use crate::description::{Control, Effect, Origin, Right};
 use crate::error::failure;
 use crate::format::{Encoding, Format};
 use crate::route::Route;
@@ -30,13 +30,11 @@ pub(crate) fn routes() -> Vec<Route> {
         Route::of_cluster("/-/reload", "Reload the configuration.")
             .post_or_put(reload)
             .refusing_get(wrong_method)
-            .changing()
-            .refused_without("--web.enable-lifecycle")
-            .note("`--web.enable-lifecycle` is on by default."),
+            .changing(Effect::Control(Control::Reloads))
+            .note("`--web.enable-lifecycle=false` refuses all reloads, also those of local requests and of users."),
         Route::of_cluster("/-/quit", "Stop the process. Not enabled.")
             .post_or_put(not_enabled)
-            .refusing_get(wrong_method)
-            .changing(),
+            .refusing_get(wrong_method),
         Route::of_cluster("/metrics", "Scrape the metrics of this process.").needs(Right::Read).get(metrics),
     ];
     let routes = readiness.into_iter().chain(others.map(Route::also_unready));
@@ -56,16 +54,13 @@ async fn ready(State(app): State<Arc<App>>) -> Result<&'static str, NotReady> {
 
 /// `/-/reload`
 async fn reload(State(app): State<Arc<App>>) -> Response {
-    if !app.config.lifecycle_is_enabled {
-        return not_enabled().await;
-    }
     match app.backend.reload().await {
         Ok(()) => StatusCode::OK.into_response(),
         Err(fault) => failure(StatusCode::INTERNAL_SERVER_ERROR, &format!("failed to reload config: {fault}")),
     }
 }
 
-/// The response if lifecycle requests are not enabled.
+/// `/-/quit`, which no flag enables.
 async fn not_enabled() -> Response {
     (StatusCode::FORBIDDEN, "Lifecycle API is not enabled.").into_response()
 }

@@ -15,7 +15,7 @@ use crate::answer::{success, success_with};
 use crate::app::App;
 use crate::backend::{Alert, AlertingRule, Alertmanagers, Backfilled, Rule, RuleGroup, SiteSet, WriteError};
 use crate::caller::Caller;
-use crate::description::{Origin, Parameter, Right};
+use crate::description::{Effect, Origin, Parameter, Right};
 use crate::error::{ApiError, ErrorKind};
 use crate::json::{Json, Raw, ToJson};
 use crate::params::{FormParams, Params};
@@ -59,7 +59,7 @@ pub(crate) fn routes() -> Vec<Route> {
             .needs(Right::Rules)
             .applying_matchers()
             .post(backfill)
-            .changing()
+            .changing(Effect::Data)
             .refused_without("--rules.enable-backfill")
             .parameters([
                 Parameter::text("record", "The recorded metric.").required(),

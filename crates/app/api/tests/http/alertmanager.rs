@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use api::ApiConfig;
+use api::endpoint::Control;
 use axum::body::Body;
 use http::{Method, Request};
 
@@ -11,7 +12,7 @@ use crate::server::{Answer, Process, Server, block_on};
 fn ask(answer: Option<(u16, &'static str)>, method: Method, path: &str, origin: &str) -> (Answer, Vec<String>) {
     let process = Process { alertmanager: answer, ..Process::default() };
     let asked = Arc::clone(&process.asked);
-    let server = Server::new(process, ApiConfig::default());
+    let server = Server::new(process, ApiConfig { open_controls: vec![Control::Silences], ..ApiConfig::default() });
     let request = Request::builder().method(method).uri(format!("/api/v1/alertmanagers/{path}")).header("host", "a");
     let request = if origin.is_empty() { request } else { request.header("origin", origin) };
     let answer = block_on(server.ask(request.body(Body::from("{}")).unwrap()));

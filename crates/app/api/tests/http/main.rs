@@ -4,6 +4,7 @@
 
 mod access;
 mod alertmanager;
+mod changes;
 mod costs;
 mod documents;
 mod federation;

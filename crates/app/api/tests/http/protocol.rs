@@ -230,7 +230,8 @@ fn unlisted_queries_are_neither_among_the_slowest_nor_a_use_of_metrics() {
 
 #[test]
 fn running_queries_are_listed_and_can_be_canceled() {
-    let server = Server::new(Process { answers_never: true, ..Process::default() }, ApiConfig::default());
+    let config = ApiConfig { open_controls: vec![api::endpoint::Control::EndingQueries], ..ApiConfig::default() };
+    let server = Server::new(Process { answers_never: true, ..Process::default() }, config);
     block_on(async {
         let mut request = Box::pin(server.get("/api/v1/query?query=x"));
         assert!(futures::poll!(&mut request).is_pending());

@@ -1,6 +1,6 @@
 //! The page `docs/reference/http-api.md`, which is generated from the declarations of the routes. `UPDATE_EXPECT=1` rewrites it.
 
-use api::endpoint::{Admits, Endpoint, Kind, Origin, Parameter, Place, Returns, RouteScope, Subject, subjects};
+use api::endpoint::{Admits, Effect, Endpoint, Kind, Origin, Parameter, Place, Returns, RouteScope, Subject, subjects};
 
 const UPDATE: &str = "UPDATE_EXPECT=1 cargo test --workspace --test http reference::";
 
@@ -23,6 +23,7 @@ curl http://localhost:9090/api/v1/query --data-urlencode 'query=up == 0'
 
 If `--web.config.file` has [users](../../SECURITY.md), each route needs the password of one of them.
 With [`--access.file`](../operate/access.md), the column *right* says what a user needs instead.
+Without that file, a route with *changes: local* in the column *enabled by* needs a [local request or a flag](../operate/access.md#without-an-access-file) for each method but `GET`.
 The column *access* of the tables says what else applies.
 
 | access | meaning |
@@ -106,7 +107,7 @@ fn row(paths: &str, endpoint: &Endpoint) -> String {
         RouteScope::Cluster => "operator",
         RouteScope::Public => "public",
     };
-    let same_origin = if endpoint.is_changing { ", same origin" } else { "" };
+    let same_origin = if endpoint.is_changing() { ", same origin" } else { "" };
     let unready = if endpoint.needs_readiness { "" } else { ", also when not ready" };
     let right = match endpoint.admits {
         Admits::Anyone => "none".to_owned(),
@@ -119,7 +120,10 @@ fn row(paths: &str, endpoint: &Endpoint) -> String {
         Admits::Holders { otherwise, .. } => format!("`{otherwise}`"),
     };
     let matchers = if endpoint.applies_matchers { ", with matchers" } else { "" };
-    let flag = endpoint.flag.map_or_else(String::new, |flag| format!("`{flag}`"));
+    let flag = match endpoint.effect {
+        Some(Effect::Control(control)) => format!("changes: local, or `{}`", control.flag()),
+        _ => endpoint.flag.map_or_else(String::new, |flag| format!("`{flag}`")),
+    };
     format!(
         "| {paths} | {methods} | {} | {origin} | {scope}{same_origin}{unready} | {right}{matchers} | {flag} |\n",
         endpoint.summary

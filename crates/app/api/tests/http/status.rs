@@ -233,10 +233,12 @@ fn requests_are_rejected_until_the_server_is_ready() {
 
 #[test]
 fn the_configuration_is_reloaded_if_lifecycle_is_enabled() {
-    let enabled = ApiConfig { lifecycle_is_enabled: true, ..ApiConfig::default() };
+    let enabled = ApiConfig { open_controls: vec![api::endpoint::Control::Reloads], ..ApiConfig::default() };
+    let off = "Lifecycle API is not enabled: the server has --web.enable-lifecycle=false. Reloading the configuration needs \
+               --web.enable-lifecycle.\n";
     let broken = Process { reload_fault: Some("no such file".to_owned()), ..Process::default() };
     for (process, config, status, body) in [
-        (Process::default(), ApiConfig::default(), 403, "Lifecycle API is not enabled."),
+        (Process::default(), ApiConfig::default(), 403, off),
         (Process::default(), enabled.clone(), 200, ""),
         (broken, enabled, 500, "failed to reload config: no such file\n"),
     ] {

@@ -1,6 +1,6 @@
 //! Storage, the limits and logs of queries, and short links.
 
-mod links;
+pub(super) mod links;
 pub(super) mod snapshots;
 
 use std::sync::Arc;
@@ -79,7 +79,8 @@ impl QueryBackend for ProcessBackend {
 
     fn queries_of_others<'a>(&'a self, request: &'a QueriesRequest) -> BoxFuture<'a, (Vec<QueriesReply>, Vec<String>)> {
         let is_other = |id: &ScraperId| id.ring == WorkerRing::Queriers.name() && id.name != self.scraper.name;
-        self.ask_others(is_other, |querier| self.peers.queries(querier, request.clone())).boxed()
+        self.ask_members(is_other, |querier, incarnation| self.peers.queries(querier, incarnation, request.clone()))
+            .boxed()
     }
 
     fn usage(&self) -> Option<usage::Usage> {
@@ -102,10 +103,10 @@ impl QueryBackend for ProcessBackend {
     }
 
     fn save_link<'a>(&'a self, id: &'a str, target: &'a str) -> BoxFuture<'a, Result<(), BackendError>> {
-        links::save(&self.bucket, id, target).boxed()
+        self.links.save(id, target).boxed()
     }
 
     fn link<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<Option<String>, BackendError>> {
-        links::load(&self.bucket, id).boxed()
+        self.links.load(id).boxed()
     }
 }

@@ -53,6 +53,7 @@ impl ServerFlags {
             ("compaction.undo-period", span(self.compaction.undo_period())),
             ("shutdown.deadline", span(self.shutdown_deadline.unwrap_or(SHUTDOWN_DEADLINE))),
             ("storage.agent.path", self.storage.path.display().to_string()),
+            ("web.enable-lifecycle", self.web.enable_lifecycle.unwrap_or(false).to_string()),
             ("web.read-timeout", span(api::ServeConfig::default().read_timeout)),
             ("web.route-prefix", format!("/{}", self.web.route_prefix.trim_matches('/'))),
         ];

@@ -176,9 +176,9 @@ pub(super) fn values_without_effect() -> impl Iterator<Item = (&'static str, &'s
 
 /// The flag with this name, if it turns something on or off.
 fn switch<'a>(command: &'a Command, name: &str) -> Option<&'a Arg> {
-    let is_on_by_default = |flag: &Arg| flag.get_default_values().iter().any(|value| value == "true");
+    let takes_false = |flag: &Arg| flag.get_possible_values().iter().any(|value| value.get_name() == "false");
     let flag = command.get_arguments().find(|flag| flag.get_long() == Some(name));
-    flag.filter(|flag| matches!(flag.get_action(), ArgAction::SetTrue) || is_on_by_default(flag))
+    flag.filter(|flag| matches!(flag.get_action(), ArgAction::SetTrue) || takes_false(flag))
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use api::endpoint::Control;
 use clap::Args;
 
 use super::listen::listen_address;
@@ -28,7 +29,7 @@ pub(crate) struct WebFlags {
     )]
     pub(crate) config_file: Option<PathBuf>,
     /// File with the users of the HTTP API, and their tenants, rights and matchers. It is read again on reload. Without it, every
-    /// client may do everything.
+    /// client may read all tenants, and the flags `--web.enable-*` decide about changes.
     #[arg(long = "access.file", env = "RINGWOOD_ACCESS_FILE")]
     pub(crate) access_file: Option<PathBuf>,
     /// URL under which this process is reachable from outside, for links; or only its path. Default: `http://`, the host name and the port.
@@ -40,16 +41,28 @@ pub(crate) struct WebFlags {
     /// Regular expression for the origins that cross-origin requests may come from.
     #[arg(long = "web.cors.origin", env = "RINGWOOD_WEB_CORS_ORIGIN", default_value = ".*")]
     pub(crate) cors_origin: String,
-    /// Enable reload via HTTP request to `/-/reload`. SIGHUP always reloads.
+    /// Let every client reload the configuration with `/-/reload`. By default, only local requests may, or the admins of an access
+    /// file. With `false`, nobody may. SIGHUP always reloads.
     #[arg(
         long = "web.enable-lifecycle",
         env = "RINGWOOD_WEB_ENABLE_LIFECYCLE",
-        default_value_t = true,
         num_args = 0..=1,
         default_missing_value = "true",
         action = clap::ArgAction::Set
     )]
-    pub(crate) enable_lifecycle: bool,
+    pub(crate) enable_lifecycle: Option<bool>,
+    /// Let every client create and end silences and their schedules, with the credentials that this process has for Alertmanager.
+    /// By default, only local requests may. With an access file, rights decide instead.
+    #[arg(long = "web.enable-silences", env = "RINGWOOD_WEB_ENABLE_SILENCES")]
+    pub(crate) enable_silences: bool,
+    /// Let every client change the log level with `/-/log-level`. By default, only local requests may. With an access file, rights
+    /// decide instead.
+    #[arg(long = "web.enable-log-levels", env = "RINGWOOD_WEB_ENABLE_LOG_LEVELS")]
+    pub(crate) enable_log_levels: bool,
+    /// Let every client end the running queries of other clients. By default, only local requests may. With an access file, rights
+    /// decide instead.
+    #[arg(long = "web.enable-ending-queries", env = "RINGWOOD_WEB_ENABLE_ENDING_QUERIES")]
+    pub(crate) enable_ending_queries: bool,
     /// Enable the routes that delete series and write snapshots. Each client of a querier can then delete the samples of its tenant.
     #[arg(long = "web.enable-admin-api", env = "RINGWOOD_WEB_ENABLE_ADMIN_API")]
     pub(crate) enable_admin_api: bool,
@@ -78,5 +91,41 @@ impl WebFlags {
     /// The first address of the HTTP server.
     pub(crate) fn listen_address(&self) -> SocketAddr {
         self.listen_addresses[0]
+    }
+
+    /// The changes that the flags allow to requests that are not local.
+    pub(crate) fn open_controls(&self) -> Vec<Control> {
+        let is_open = |control: &Control| match control {
+            Control::Silences => self.enable_silences,
+            Control::Reloads => self.enable_lifecycle == Some(true),
+            Control::LogLevels => self.enable_log_levels,
+            Control::EndingQueries => self.enable_ending_queries,
+        };
+        Control::ALL.into_iter().filter(is_open).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ffi::OsString;
+
+    use super::*;
+    use crate::flags::ServerFlags;
+    use crate::flags::shown::read_command_line;
+
+    fn read(flag: Option<&str>) -> WebFlags {
+        let arguments = ["ringwood"].into_iter().chain(flag).map(OsString::from);
+        read_command_line::<ServerFlags>(arguments, |flags| flags).unwrap().web
+    }
+
+    #[test]
+    fn each_control_is_opened_only_by_the_flag_that_its_refusal_names() {
+        for control in Control::ALL {
+            assert_eq!(read(Some(control.flag())).open_controls(), [control]);
+        }
+        for flag in [None, Some("--web.enable-lifecycle=false"), Some("--no-web.enable-lifecycle")] {
+            assert_eq!(read(flag).open_controls(), []);
+            assert_eq!(read(flag).enable_lifecycle, flag.map(|_| false));
+        }
     }
 }

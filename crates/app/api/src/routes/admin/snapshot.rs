@@ -10,7 +10,7 @@ use crate::answer::{Annotations, success_with};
 use crate::app::App;
 use crate::backend::{Snapshot, SnapshotError};
 use crate::caller::Caller;
-use crate::description::{Origin, Parameter};
+use crate::description::{Effect, Origin, Parameter};
 use crate::error::{ApiError, ErrorKind};
 use crate::json::{Json, ToJson};
 use crate::params::{FormParams, parse_bool};
@@ -20,7 +20,7 @@ pub(crate) fn routes() -> Vec<Route> {
     vec![
         Route::of_tenant("/api/v1/admin/tsdb/snapshot", "Write all samples as blocks of Prometheus.")
             .post_or_put(snapshot)
-            .changing()
+            .changing(Effect::Data)
             .refused_without("--web.enable-admin-api")
             .origin(Origin::Prometheus)
             .parameters([Parameter::boolean("skip_head", "Leave out the samples that are not in the bucket yet.")])

@@ -6,11 +6,12 @@ use axum::extract::{Path, State};
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
 use sha2::{Digest, Sha256};
+use stdx::{Classified, ErrorClass};
 
 use super::PAGES;
 use crate::answer::success;
 use crate::app::App;
-use crate::description::Parameter;
+use crate::description::{Effect, Parameter};
 use crate::error::{ApiError, ErrorKind, failure};
 use crate::params::FormParams;
 use crate::route::Route;
@@ -24,7 +25,7 @@ pub(crate) fn routes() -> Vec<Route> {
     vec![
         Route::public("/api/v1/links", "Create a short link.")
             .post(create)
-            .changing()
+            .changing(Effect::ShortLinks)
             .parameters([Parameter::text("target", "A web page with its parameters.").required()])
             .returns_json("The path of the link."),
         // The id is a hash of the link, so it can't be guessed.
@@ -36,7 +37,10 @@ pub(crate) fn routes() -> Vec<Route> {
 async fn create(State(app): State<Arc<App>>, FormParams(params): FormParams) -> Result<Response, ApiError> {
     let target = params.first("target");
     let id = id_of(target)?;
-    app.backend.save_link(&id, target).await.map_err(|why| ApiError::new(ErrorKind::Unavailable, why))?;
+    app.backend.save_link(&id, target).await.map_err(|why| match why.class() {
+        ErrorClass::Input => ApiError::bad_data(why),
+        _ => ApiError::new(ErrorKind::Unavailable, why),
+    })?;
     Ok(success(format!("s/{id}")))
 }
 

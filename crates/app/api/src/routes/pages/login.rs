@@ -10,7 +10,7 @@ use http::{HeaderMap, StatusCode};
 
 use crate::answer::success;
 use crate::app::App;
-use crate::description::Parameter;
+use crate::description::{Effect, Parameter};
 use crate::error::failure;
 use crate::guard::redirect::{cookies, redirect};
 use crate::json::{Json, Raw, ToJson};
@@ -31,7 +31,7 @@ pub(crate) fn routes() -> Vec<Route> {
                 Parameter::text("code", "The authorization code.").required(),
                 Parameter::text("state", "The state of the login.").required(),
             ]),
-        of_login(Route::public("/logout", "End the session of a browser.")).post(end).changing(),
+        of_login(Route::public("/logout", "End the session of a browser.")).post(end).changing(Effect::Session),
         Route::public("/api/v1/status/user", "Get the user of the request.").get(user).also_unready().returns_json(
             "The name, and the tenants, rights and matchers of each entry that applies; null without access control.",
         ),

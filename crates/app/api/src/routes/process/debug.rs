@@ -9,7 +9,7 @@ use http::{StatusCode, header};
 
 use crate::app::App;
 use crate::backend::Profile;
-use crate::description::{Origin, Parameter};
+use crate::description::{Control, Effect, Origin, Parameter};
 use crate::error::{ApiError, failure};
 use crate::params::FormParams;
 use crate::route::Route;
@@ -44,8 +44,8 @@ pub(crate) fn routes() -> Vec<Route> {
             .returns("text/plain", "The lines."),
         Route::of_cluster("/-/log-level", "Change the log level of this process.")
             .post_or_put(set_level)
-            .changing()
-            .refused_without("--web.enable-lifecycle")
+            .changing(Effect::Control(Control::LogLevels))
+            .note("With `--web.enable-lifecycle=false`, local requests and users need `--web.enable-log-levels` too.")
             .parameters([Parameter::text("level", "As for `--log.level`.").required()]),
     ];
     routes.map(Route::also_unready).into()
@@ -87,10 +87,7 @@ async fn log(State(app): State<Arc<App>>) -> Response {
     ([(header::X_CONTENT_TYPE_OPTIONS, "nosniff")], app.backend.recent_log()).into_response()
 }
 
-async fn set_level(State(app): State<Arc<App>>, FormParams(params): FormParams) -> Result<Response, ApiError> {
-    if !app.config.lifecycle_is_enabled {
-        return Ok(failure(StatusCode::FORBIDDEN, "Lifecycle API is not enabled."));
-    }
+async fn set_level(FormParams(params): FormParams) -> Result<Response, ApiError> {
     let level = params.first("level");
     let changed = telemetry::check_log_level(level).and_then(|()| telemetry::set_log_level(level));
     changed.map_err(|error| ApiError::parameter("level", error))?;

@@ -12,7 +12,7 @@ use crate::answer::success;
 use crate::app::App;
 use crate::app::running::MAX_LISTED;
 use crate::caller::Caller;
-use crate::description::Parameter;
+use crate::description::{Control, Effect, Parameter};
 use crate::error::{ApiError, ErrorKind};
 use crate::json::{Json, ToJson};
 use crate::route::Route;
@@ -26,6 +26,11 @@ impl QueryLists {
     pub fn answer(&self, request: &QueriesRequest) -> QueriesReply {
         self.0.queries.answer(request, self.0.clock.now())
     }
+
+    /// Whether a flag lets every client cancel the queries of this process.
+    pub fn anyone_may_cancel(&self) -> bool {
+        self.0.config.open_controls.contains(&Control::EndingQueries)
+    }
 }
 
 pub(crate) fn routes() -> Vec<Route> {
@@ -37,7 +42,8 @@ pub(crate) fn routes() -> Vec<Route> {
         Route::of_tenant("/api/v1/status/queries/{id}", "Cancel a query.")
             .applying_matchers()
             .delete(cancel)
-            .changing()
+            .changing(Effect::Control(Control::EndingQueries))
+            .note("A client ends its own query by closing the request, which needs no flag and no right.")
             .parameters([Parameter::ID])
             .returns_nothing("The query is canceled."),
     ]

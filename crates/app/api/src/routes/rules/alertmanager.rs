@@ -15,7 +15,7 @@ use crate::app::App;
 use crate::backend::{AlertmanagerError, AlertmanagerRequest as Request};
 use crate::caller::Caller;
 use crate::caller::tenants::TENANT;
-use crate::description::{Parameter, Right};
+use crate::description::{Control, Effect, Parameter, Right};
 use crate::error::{ApiError, ErrorKind};
 use crate::json::Raw;
 use crate::params::Params;
@@ -45,13 +45,13 @@ pub(crate) fn routes() -> Vec<Route> {
             .applying_matchers()
             .get(silences)
             .post(create_silence)
-            .changing()
+            .changing(Effect::Control(Control::Silences))
             .returns_json(forwarded),
         Route::of_tenant("/api/v1/alertmanagers/silences/{id}", "End a silence.")
             .needs_to_change(Right::Silences)
             .applying_matchers()
             .delete(end_silence)
-            .changing()
+            .changing(Effect::Control(Control::Silences))
             .parameters([Parameter::ID])
             .returns_nothing("The silence has expired."),
         Route::of_tenant("/api/v1/alertmanagers/schedules", of_schedules)
@@ -59,13 +59,13 @@ pub(crate) fn routes() -> Vec<Route> {
             .applying_matchers()
             .get(schedules)
             .post(add_schedule)
-            .changing()
+            .changing(Effect::Control(Control::Silences))
             .returns_json("The schedules, or the id of the new one."),
         Route::of_tenant("/api/v1/alertmanagers/schedules/{id}", "Remove a schedule.")
             .needs_to_change(Right::Silences)
             .applying_matchers()
             .delete(remove_schedule)
-            .changing()
+            .changing(Effect::Control(Control::Silences))
             .parameters([Parameter::ID])
             .returns_nothing("It is removed, and its silences have expired."),
     ]

@@ -14,7 +14,7 @@ use http_body_util::{BodyExt, LengthLimitError, Limited};
 use crate::app::App;
 use crate::backend::{RuleConfigError, RuleConfigRequest as Request, RuleConfigUser, Scope};
 use crate::caller::Caller;
-use crate::description::{Origin, Parameter, Right};
+use crate::description::{Effect, Origin, Parameter, Right};
 use crate::error::failure;
 use crate::restriction::rules::visible_groups;
 use crate::route::Route;
@@ -43,14 +43,14 @@ pub(crate) fn routes() -> Vec<Route> {
     let all = both("", "List the stored rule groups.")
         .map(|route| route.get(list_all).returns(YAML, "The groups of each namespace."));
     let namespace = both("/{namespace}", of_namespace).map(|route| {
-        let route = route.get(list).post(put).delete(delete_namespace).changing().parameters([NAMESPACE]);
+        let route = route.get(list).post(put).delete(delete_namespace).changing(Effect::Data).parameters([NAMESPACE]);
         route.returns(YAML, "The namespace with its groups.").note(accepted)
     });
     let group = both("/{namespace}/{group}", "Get or delete a stored group.").map(|route| {
         route
             .get(get)
             .delete(delete)
-            .changing()
+            .changing(Effect::Data)
             .parameters([NAMESPACE, GROUP])
             .returns(YAML, "The group.")
             .note(accepted)

@@ -11,7 +11,7 @@ use receiver::{Faults, Precision, Protocol, Received, Refusal, read_influx};
 use super::receive::{Push, compression_of, read_samples, refuse, store, tenant_of};
 use crate::app::App;
 use crate::caller::Caller;
-use crate::description::{Origin, Parameter, Right};
+use crate::description::{Effect, Origin, Parameter, Right};
 use crate::error::failure;
 use crate::influxql::{VERSION, answer_to};
 use crate::params::Params;
@@ -29,7 +29,7 @@ pub(crate) fn routes() -> Vec<Route> {
             .needs(Right::Write)
             .applying_matchers()
             .post(write)
-            .changing()
+            .changing(Effect::Data)
             .parameters(parameters)
     };
     let routes = [
@@ -37,7 +37,7 @@ pub(crate) fn routes() -> Vec<Route> {
         write("/api/v2/write"),
         Route::public("/query", "Answer clients that list or create a database before they write.")
             .post(query)
-            .changing()
+            .changing(Effect::Data)
             .parameters([Parameter::text("q", "A statement of InfluxQL. It has no effect.")])
             .note("The page `/query` answers a `GET` request with this parameter in the same way."),
         Route::public("/ping", "Answer clients that check the connection.").get(ping),

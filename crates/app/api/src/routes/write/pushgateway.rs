@@ -14,7 +14,7 @@ use super::receive::{compression_of, read_body, refuse, tenant_of};
 use crate::answer::success;
 use crate::app::App;
 use crate::caller::Caller;
-use crate::description::{Origin, Parameter, Right};
+use crate::description::{Effect, Origin, Parameter, Right};
 use crate::json::{Json, ToJson};
 use crate::restriction;
 use crate::route::Route;
@@ -28,7 +28,7 @@ pub(crate) fn routes() -> Vec<Route> {
             .put(replace)
             .post(merge)
             .delete(delete)
-            .changing()
+            .changing(Effect::Data)
             .parameters([group])
             .note(
                 "`PUT` replaces all metrics of the group, `POST` those with the pushed names, and `DELETE` deletes it.",

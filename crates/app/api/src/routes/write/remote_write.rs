@@ -12,7 +12,7 @@ use super::other_cluster;
 use super::receive::{Push, read_samples, refuse, store, tenant_of};
 use crate::app::App;
 use crate::caller::Caller;
-use crate::description::{Origin, Right};
+use crate::description::{Effect, Origin, Right};
 use crate::error::failure;
 use crate::restriction;
 use crate::route::Route;
@@ -27,7 +27,7 @@ pub(crate) fn routes() -> Vec<Route> {
             .applying_matchers()
             .post(write)
             .origin(Origin::Prometheus)
-            .changing()
+            .changing(Effect::Data)
             .refused_without(flag)
             .without_cors()
             .returns_nothing("All samples are stored."),
@@ -36,7 +36,7 @@ pub(crate) fn routes() -> Vec<Route> {
             .applying_matchers()
             .post(write)
             .origin(Origin::Mimir)
-            .changing()
+            .changing(Effect::Data)
             .refused_without(flag)
             .outside_of_api(),
     ]

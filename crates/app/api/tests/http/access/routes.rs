@@ -124,7 +124,7 @@ fn only_probes_and_the_login_need_no_credentials() {
     for Call { endpoint, method, .. } in calls().into_iter().filter(|call| call.endpoint.scope != RouteScope::Public) {
         let right = endpoint.admits.right_for(&method).unwrap();
         assert!(
-            right != Right::Read || method.is_safe() || !endpoint.is_changing,
+            right != Right::Read || method.is_safe() || !endpoint.is_changing(),
             "readers may {method} {}",
             endpoint.path
         );
@@ -231,7 +231,7 @@ async fn a_user_with_matchers_sees_only_what_passes_them() {
         for call in calls() {
             if call.endpoint.scope != RouteScope::Public && !call.endpoint.applies_matchers {
                 call.check_refused(&fixture, headers, 403).await;
-            } else if !call.endpoint.is_changing || call.method.is_safe() {
+            } else if !call.endpoint.is_changing() || call.method.is_safe() {
                 let (_, text) = call.send(&fixture, headers).await;
                 // Users may know their own matchers.
                 assert!(!text.contains(HIDDEN) || call.endpoint.path == "/api/v1/status/user", "{headers:?}: {text}");

@@ -1,6 +1,7 @@
 //! The ring in which queriers share the slices of long queries.
 
 use std::fmt;
+use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -22,6 +23,8 @@ const LEAVE_LIMIT: Duration = Duration::from_secs(5);
 /// This querier as a member of the ring.
 pub(crate) struct QuerierRing {
     own: Member,
+    /// The id in its lease. A process without a certificate names it to end a query of this querier.
+    pub(crate) incarnation: u64,
     client: Client,
     peers: Peers,
     /// Set once it has joined.
@@ -36,9 +39,16 @@ impl QuerierRing {
         let tasks = process.tasks.clone();
         let own = Member { name: member_name(flags), address: http_address(flags) };
         let Member { name, address } = own.clone();
-        let identity = Identity { ring: WorkerRing::Queriers.name(), name, incarnation: process.rng.u64(), address };
-        let ring =
-            Arc::new(Self { own, client: client.clone(), peers: process.peers.clone(), leaving: OnceLock::new() });
+        // The hash has a key from the operating system. The process' generator is predictable from the ids of queries.
+        let incarnation = RandomState::new().hash_one(&name);
+        let identity = Identity { ring: WorkerRing::Queriers.name(), name, incarnation, address };
+        let ring = Arc::new(Self {
+            own,
+            incarnation,
+            client: client.clone(),
+            peers: process.peers.clone(),
+            leaving: OnceLock::new(),
+        });
         let joining = ring.clone();
         process.tasks.spawn_until_stopped("querier-ring", async move {
             let client = joining.client.clone();
