@@ -142,6 +142,8 @@ fn prometheus_gives_the_same_answers_from_exports_and_snapshots() {
     let export = |more: &[&str]| run(&binary(), folder, &[&["tool", "export", &url, "--tenant=team"], more].concat());
     let (is_good, _, said) = export(&["all/blocks"]);
     assert!(is_good && said.contains("in 4 blocks"), "{said}");
+    let (is_good, _, said) = export(&["all/blocks"]);
+    assert!(is_good && said.contains("more days already"), "{said}");
     let (is_good, analysis, said) = run(&promtool, folder, &["tsdb", "analyze", "--extended", "all/blocks"]);
     assert!(is_good && analysis.contains("Total Series: "), "{analysis}{said}");
     let (status, body) = post_with(port, "/api/v1/admin/tsdb/snapshot", &[("X-Scope-OrgID", "team")], b"").unwrap();
@@ -176,7 +178,13 @@ fn prometheus_gives_the_same_answers_from_exports_and_snapshots() {
 
     assert!(export(&["all.parquet"]).0 && fs::read(folder.join("all.parquet")).unwrap().ends_with(b"PAR1"));
     for (arguments, fault) in [
-        (&["all/blocks"][..], "is not empty"),
+        (&["all/blocks", "--match=level"][..], "is not empty"),
+        (&["server/data/bucket/blocks/team"], "is in the bucket of the cluster"),
+        (&["ftp://thanos/blocks"], "ftp"),
+        (&["s3:/thanos"], "looks like a URL"),
+        (&["s3://thanos/all.parquet"], "only blocks go to a bucket"),
+        (&["memory://"], "would be gone"),
+        (&["none", "--scratch-dir=s3://thanos"], "--scratch-dir: expected a local path"),
         (&["all.parquet"], "exists already"),
         (&["none.om.gz"], "does not compress; use `ringwood tool export - | gzip > none.om.gz`"),
         (&["none.parquet", "--match=secret"], "tenant team has no such samples"),

@@ -1,15 +1,13 @@
 //! The location of backups, for the commands that write and read them.
 
-use std::io;
-use std::path::{Component, Path, PathBuf};
-
 use anyhow::{Context, Result, anyhow};
 use backup::Repository;
-use bucket::{Bucket, BucketConfig};
+use bucket::Bucket;
 use clap::Args;
 use shared_flags::setting;
 use stdx::{Clock, Rng};
-use telemetry::Registry;
+
+use crate::location::Location;
 
 /// Where backups are.
 #[derive(Debug, Args)]
@@ -24,9 +22,8 @@ pub(crate) struct BackupPlace {
 }
 
 impl BackupPlace {
-    /// The URL of the location.
-    pub(crate) fn url(&self) -> Result<String> {
-        canonical_url(&self.location)
+    pub(crate) fn resolve(&self) -> Result<Location> {
+        Location::new(&self.location, &self.settings)
     }
 
     /// Opens the location, which must exist.
@@ -35,19 +32,13 @@ impl BackupPlace {
     }
 
     pub(crate) fn bucket(&self) -> Result<Bucket> {
-        let url = self.url()?;
+        let location = self.resolve()?;
+        let url = location.url();
         // Opening creates a missing directory, which would hide a mistyped path.
-        if let Some(folder) = bucket::folder_of(&url) {
+        if let Some(folder) = bucket::folder_of(url) {
             std::fs::metadata(folder).with_context(|| format!("look for the bucket {url}"))?;
         }
-        let config = BucketConfig::beside(&url, self.settings.iter().cloned().collect());
-        Ok(Bucket::open(config, Clock::system(), &Rng::from_entropy(), &Registry::new())?)
-    }
-
-    /// Whether the location is in another bucket, or is that bucket. Stores at different endpoints may use the same names.
-    pub(crate) fn is_in(&self, other: &Bucket) -> Result<bool> {
-        let has_its_url = format!("{}/", self.url()?).starts_with(&format!("{}/", canonical_url(other.url())?));
-        Ok(has_its_url && (other.is_folder() || self.bucket()?.endpoint() == other.endpoint()))
+        location.open()
     }
 
     /// The ids of its backups, oldest first.
@@ -55,32 +46,4 @@ impl BackupPlace {
         let ids = repository.ids().await?;
         if ids.is_empty() { Err(anyhow!("{} has no backup", self.location)) } else { Ok(ids) }
     }
-}
-
-/// The URL of a bucket or a folder, in a form in which two of them can be compared.
-fn canonical_url(location: &str) -> Result<String> {
-    let Some(folder) = bucket::folder_of(location).or_else(|| (!location.contains("://")).then(|| Path::new(location)))
-    else {
-        return Ok(location.trim_end_matches('/').to_owned());
-    };
-    let folder = resolved(folder).with_context(|| format!("{location:?}"))?;
-    Ok(format!("file://{}", folder.display()).trim_end_matches('/').to_owned())
-}
-
-/// An absolute path without `..` and symbolic links. It need not exist.
-fn resolved(path: &Path) -> io::Result<PathBuf> {
-    let mut resolved = PathBuf::new();
-    for component in std::path::absolute(path)?.components() {
-        if component == Component::ParentDir {
-            resolved.pop();
-            continue;
-        }
-        resolved.push(component);
-        match resolved.canonicalize() {
-            Ok(real) => resolved = real,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(resolved)
 }

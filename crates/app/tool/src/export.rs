@@ -8,16 +8,18 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use bucket::Bucket;
 use clap::{Args, ValueEnum};
-use ctl::{BucketChoice, Cluster, Place, until_interrupted};
-use export::{BlockOptions, Export, ExportError, Progress, Summary, days_within};
-use model::{Matcher, TenantId, TimeRange, Timestamp};
+use ctl::{BucketChoice, Cluster, Location, Place, until_interrupted};
+use export::{BlockOptions, Destination, Export, ExportError, Progress, Summary, days_within};
+use model::{Labels, Matcher, TenantId, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use promql::ParseOptions;
 use series::{Budget, Consistency};
-use stdx::{Clock, CpuPool, RealDisk, Rng};
+use stdx::{Clock, CpuPool, RealDisk};
 
+use crate::import::{ScratchFolder, label};
 use crate::time_range::check_order;
 
 /// The least time between two lines of progress.
@@ -30,8 +32,9 @@ const COMPRESSORS: [(&str, &str); 4] = [("gz", "gzip"), ("zst", "zstd"), ("xz", 
 /// The arguments of `ringwood tool export`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Options {
-    /// A new or empty folder for blocks. For the other formats a new file, or - for stdout.
-    destination: PathBuf,
+    /// For blocks a new or empty folder, s3://bucket/prefix, gs://… or az://…; the same command continues an interrupted export.
+    /// For the other formats a new file, or - for stdout.
+    destination: String,
     /// The format. Default: parquet for a destination that ends with .parquet; openmetrics for .om, .txt and -; otherwise blocks.
     #[arg(long, value_enum)]
     format: Option<Format>,
@@ -47,6 +50,16 @@ pub(crate) struct Options {
     /// Tenant whose series are read.
     #[arg(long, default_value = TenantId::DEFAULT, value_parser = shared_flags::tenant)]
     tenant: TenantId,
+    /// External label of the blocks, which the compactor of Thanos needs. Can be specified multiple times.
+    #[arg(long = "external-label", value_name = "NAME=VALUE", value_parser = label)]
+    external_labels: Vec<(String, String)>,
+    /// Setting of the client for a destination that is a bucket, as --bucket.setting is for the bucket of the cluster.
+    #[arg(long = "destination.setting", value_name = "NAME=VALUE", env = "RINGWOOD_DESTINATION_SETTING")]
+    #[arg(value_delimiter = ',', value_parser = shared_flags::setting, hide_env_values = true)]
+    destination_settings: Vec<(String, String)>,
+    /// Directory in which blocks for a bucket are built, one at a time. It needs up to 5 GiB. Default: $TMPDIR or /tmp.
+    #[arg(long, value_name = "DIRECTORY")]
+    scratch_dir: Option<PathBuf>,
     #[command(flatten)]
     place: Place,
     #[command(flatten)]
@@ -56,12 +69,20 @@ pub(crate) struct Options {
 /// What is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Format {
-    /// Blocks for the data directory of Prometheus, one for each UTC day.
+    /// Blocks for Prometheus, Thanos or Mimir, one for each UTC day.
     Blocks,
     /// OpenMetrics text, without native histograms.
     Openmetrics,
     /// A Parquet file with one row for each sample.
     Parquet,
+}
+
+/// Where the export goes.
+enum Output {
+    Stdout,
+    File(PathBuf),
+    Folder(PathBuf),
+    Bucket(Bucket),
 }
 
 /// Writes the samples of a tenant.
@@ -72,9 +93,15 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     let format = options.format();
     let range = options.range()?;
     let selectors = options.selectors()?;
-    check_destination(&options.destination, format)?;
+    let location = Location::new(&options.destination, &options.destination_settings).context("the destination")?;
+    let output = options.output(&location)?;
     let cluster = Cluster::with_catalog(&options.place).await?;
-    let querier = cluster.querier(cluster.bucket(&options.bucket).await?).await?;
+    let bucket = cluster.bucket(&options.bucket).await?;
+    if !matches!(output, Output::Stdout) && location.is_in(&bucket).await? {
+        bail!("{} is in the bucket of the cluster: an export needs another bucket, prefix or folder", location.url());
+    }
+    let source = format!("{:x} {}", cluster.state().await?.cluster_id, options.tenant);
+    let querier = cluster.querier(bucket).await?;
     let storage = querier.storage(&options.tenant, Consistency::Strong);
     let mut days = BTreeSet::new();
     for matchers in selectors.iter().map(Vec::as_slice).chain(selectors.is_empty().then_some(&[][..])) {
@@ -88,7 +115,7 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     let budget = Budget::unlimited();
     let cpu = CpuPool::new(1);
     let export = Export { storage, selectors, days, budget, cpu, on_progress: Arc::new(progress()) };
-    let summary = until_interrupted(write(&export, format, &options.destination)).await?;
+    let summary = until_interrupted(options.write(&export, output, source)).await?;
     if summary == Summary::default() {
         bail!(nothing);
     }
@@ -101,12 +128,21 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
 
 impl Options {
     fn format(&self) -> Format {
-        self.format.unwrap_or(match self.destination.extension().and_then(|it| it.to_str()) {
+        self.format.unwrap_or(match self.extension() {
             Some("parquet") => Format::Parquet,
             Some("om" | "txt") => Format::Openmetrics,
-            _ if self.destination == Path::new(STDOUT) => Format::Openmetrics,
+            _ if self.destination == STDOUT => Format::Openmetrics,
             _ => Format::Blocks,
         })
+    }
+
+    fn extension(&self) -> Option<&str> {
+        // The name of a bucket may have dots, as in s3://metrics.example.om.
+        let path = self
+            .destination
+            .split_once("://")
+            .map_or(&*self.destination, |(_, rest)| rest.trim_start_matches(|it| it != '/'));
+        Path::new(path).extension()?.to_str()
     }
 
     fn range(&self) -> Result<TimeRange> {
@@ -125,39 +161,54 @@ impl Options {
         };
         self.selectors.iter().map(parse).collect()
     }
-}
 
-/// An export replaces nothing, does not mix its blocks with others, and has no name that promises compression.
-fn check_destination(path: &Path, format: Format) -> Result<()> {
-    if let Some((_, program)) = COMPRESSORS.iter().find(|(ending, _)| path.extension().is_some_and(|it| it == *ending))
-    {
-        let path = path.display();
-        bail!("{path}: the export does not compress; use `ringwood tool export - | {program} > {path}`");
+    /// An export replaces no file, and has no name that promises compression.
+    fn output(&self, location: &Location) -> Result<Output> {
+        let name = &self.destination;
+        if let Some((_, program)) = COMPRESSORS.iter().find(|(ending, _)| self.extension() == Some(*ending)) {
+            bail!("{name}: the export does not compress; use `ringwood tool export - | {program} > {name}`");
+        }
+        let has_blocks = self.format() == Format::Blocks;
+        ensure!(has_blocks || self.external_labels.is_empty(), "--external-label is only for blocks");
+        match bucket::folder_of(location.url()) {
+            _ if name == STDOUT && has_blocks => Err(anyhow!("blocks need a folder or a bucket, not stdout")),
+            _ if name == STDOUT => Ok(Output::Stdout),
+            Some(path) if has_blocks => Ok(Output::Folder(path.to_owned())),
+            Some(path) if path.try_exists().with_context(|| name.clone())? => Err(anyhow!("{name} exists already")),
+            Some(path) => Ok(Output::File(path.to_owned())),
+            None if name.starts_with("memory://") => {
+                Err(anyhow!("an export in memory would be gone when this command ends"))
+            }
+            None if has_blocks => Ok(Output::Bucket(location.open()?)),
+            None => {
+                Err(anyhow!("{name}: only blocks go to a bucket; name a local file, or - for a pipe to an uploader"))
+            }
+        }
     }
-    let name = || path.display().to_string();
-    match format {
-        Format::Blocks if path == Path::new(STDOUT) => Err(anyhow!("blocks need a folder, not stdout")),
-        _ if path == Path::new(STDOUT) || !path.try_exists().with_context(name)? => Ok(()),
-        Format::Blocks if std::fs::read_dir(path).with_context(name)?.next().is_none() => Ok(()),
-        Format::Blocks => Err(anyhow!("{} is not empty: name a new folder, and move its blocks later", path.display())),
-        _ => Err(anyhow!("{} exists already", path.display())),
-    }
-}
 
-async fn write(export: &Export, format: Format, path: &Path) -> Result<Summary> {
-    let stream = async |output: Box<dyn Write + Send>| match format {
-        Format::Parquet => export.to_parquet(output).await,
-        _ => export.to_openmetrics(output).await,
-    };
-    let written = if format == Format::Blocks {
-        let options = BlockOptions::new(Arc::new(RealDisk), path.to_owned(), Clock::system(), Rng::from_entropy());
-        export.to_blocks(options).await
-    } else if path == Path::new(STDOUT) {
-        stream(Box::new(std::io::stdout())).await
-    } else {
-        to_file(path, stream).await
-    };
-    Ok(written?)
+    /// `source` names the cluster and the tenant.
+    async fn write(&self, export: &Export, output: Output, source: String) -> Result<Summary> {
+        let stream = async |output: Box<dyn Write + Send>| match self.format() {
+            Format::Parquet => export.to_parquet(output).await,
+            _ => export.to_openmetrics(output).await,
+        };
+        let blocks = |destination| {
+            let external_labels: Labels =
+                self.external_labels.iter().map(|(name, value)| (&**name, &**value)).collect();
+            let options = BlockOptions::new(Arc::new(RealDisk), destination, source, Clock::system());
+            export.to_blocks(BlockOptions { external_labels, ..options })
+        };
+        let written = match output {
+            Output::Stdout => stream(Box::new(std::io::stdout())).await,
+            Output::File(path) => to_file(&path, stream).await,
+            Output::Folder(path) => blocks(Destination::Folder(path)).await,
+            Output::Bucket(bucket) => {
+                let scratch = ScratchFolder::create(self.scratch_dir.as_deref())?;
+                blocks(Destination::Bucket { bucket, scratch: scratch.path().to_owned() }).await
+            }
+        };
+        Ok(written?)
+    }
 }
 
 /// The file gets its name only if the export succeeds, and has found something.
@@ -190,9 +241,12 @@ fn progress() -> impl Fn(Progress) + Send + Sync {
 }
 
 fn text_of(summary: Summary, format: Format) -> String {
-    let Summary { samples, blocks, omitted_markers, omitted_histograms, .. } = summary;
+    let Summary { samples, blocks, kept_days, omitted_markers, omitted_histograms, .. } = summary;
     let lacks = "which the format can't express";
     match format {
+        Format::Blocks if kept_days > 0 => {
+            format!("Exported {samples} samples in {blocks} blocks. The destination had {kept_days} more days already.")
+        }
         Format::Blocks => format!("Exported {samples} samples in {blocks} blocks."),
         _ if omitted_markers + omitted_histograms == 0 => format!("Exported {samples} samples."),
         Format::Parquet => {

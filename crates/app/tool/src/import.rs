@@ -19,7 +19,7 @@ use stdx::{Clock, CpuPool, RealDisk, Rng, error_chain};
 use telemetry::Registry;
 
 use self::printer::Printer;
-use self::scratch::ScratchFolder;
+pub(crate) use self::scratch::ScratchFolder;
 use crate::time_range::check_order;
 
 /// The arguments of `ringwood tool import`.
@@ -78,7 +78,7 @@ fn selector(text: &str) -> Result<Selector, promql::ParseError> {
     promql::parse_selector(text, &ParseOptions::ALL).map(Selector::from)
 }
 
-fn label(text: &str) -> Result<(String, String)> {
+pub(crate) fn label(text: &str) -> Result<(String, String)> {
     match shared_flags::setting(text)? {
         (name, value) if name.is_empty() || value.is_empty() => Err(anyhow!("a label needs a name and a value")),
         label => Ok(label),
@@ -102,12 +102,10 @@ async fn import_all(options: &Options) -> Result<ExitCode> {
     let wanted = options.wanted()?;
     let sources: Vec<_> =
         options.sources.iter().map(|text| options.source(text, &clock, &rng)).collect::<Result<_, _>>()?;
-    let scratch_dir = options.scratch_dir.clone().unwrap_or_else(std::env::temp_dir);
     let mut connection = None;
     let mut is_complete = true;
     for (number, (name, source)) in sources.into_iter().enumerate() {
-        let scratch = ScratchFolder::create(&scratch_dir)
-            .with_context(|| format!("--scratch-dir: create a folder in {}", scratch_dir.display()))?;
+        let scratch = ScratchFolder::create(options.scratch_dir.as_deref())?;
         let context = Context {
             clock: clock.clone(),
             rng: rng.fork(),

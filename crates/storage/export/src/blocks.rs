@@ -1,20 +1,26 @@
 //! Blocks in the format of Prometheus.
 
 mod chunks;
+mod destination;
 mod file;
+mod id;
 mod index;
+mod resume;
 
-use std::path::PathBuf;
 use std::sync::Arc;
 
-use model::Labels;
+use model::{BlockId, Labels, Selector};
 use serde_json::json;
 use series::Samples;
-use stdx::{Clock, Disk, Rng};
+use stdx::{Clock, Disk};
 
 use self::chunks::ChunkFiles;
+pub use self::destination::Destination;
+use self::destination::{Built, CHUNKS, INDEX, META, Store};
 use self::file::File;
+use self::id::{DayKey, Origin};
 use self::index::{ChunkMeta, Index};
+use self::resume::Step;
 use crate::export::Sink;
 use crate::{Export, ExportError, Summary, Temporary};
 
@@ -29,12 +35,18 @@ const NO_TOMBSTONES: [u8; 9] = [0x01, 0x30, 0xba, 0x30, 1, 0, 0, 0, 0];
 pub struct BlockOptions {
     /// The disk.
     pub disk: Arc<dyn Disk>,
-    /// The folder that gets the blocks.
-    pub folder: PathBuf,
+    /// Where the blocks go.
+    pub destination: Destination,
+    /// Names the storage, such as by its cluster and tenant. An export continues only one of the same source, selectors and
+    /// external labels.
+    pub source: String,
+    /// The labels by which Thanos tells the blocks of different sources apart.
+    pub external_labels: Labels,
     /// Gives the time in the ids of blocks.
     pub clock: Clock,
-    /// Gives the rest of these ids.
-    pub rng: Rng,
+    /// The size of the chunks at which the further series of the day go into another block. It bounds the local space that an export
+    /// to a bucket takes.
+    pub block_bytes: u64,
     /// The memory for the index of a block. When it is full, the further series of the day go into another block.
     pub index_bytes: usize,
     /// The size at which a file of chunks ends.
@@ -42,56 +54,117 @@ pub struct BlockOptions {
 }
 
 impl BlockOptions {
-    /// Options with 512 MiB for an index, and for a file of chunks.
-    pub fn new(disk: Arc<dyn Disk>, folder: PathBuf, clock: Clock, rng: Rng) -> Self {
-        Self { disk, folder, clock, rng, index_bytes: 512 << 20, chunk_file_bytes: 512 << 20 }
+    /// Options with 4 GiB for the chunks of a block, and 512 MiB for an index and for a file of chunks.
+    pub fn new(disk: Arc<dyn Disk>, destination: Destination, source: String, clock: Clock) -> Self {
+        Self {
+            disk,
+            destination,
+            source,
+            external_labels: Labels::empty(),
+            clock,
+            block_bytes: 4 << 30,
+            index_bytes: 512 << 20,
+            chunk_file_bytes: 512 << 20,
+        }
     }
 }
 
 impl Export {
-    /// Writes a block for each day that has samples, or several if the day has too many series for one.
+    /// Writes a block for each day that has samples, or several if the day is too large for one.
+    ///
+    /// A day that an earlier run has finished is skipped. The blocks of any other day are replaced: that run was interrupted, or
+    /// the day had not ended.
     ///
     /// # Errors
-    /// If the storage can't be read, or a block can't be written. The blocks that were complete by then stay.
+    /// If the storage can't be read, the destination has blocks that are in the way, or a block can't be written. The blocks that
+    /// were complete by then stay.
     pub async fn to_blocks(&self, options: BlockOptions) -> Result<Summary, ExportError> {
-        let mut blocks = Blocks { options, open: None, summary: Summary::default() };
-        for (at, day) in self.days.iter().enumerate() {
-            let mut fed = self.feed(blocks, self.matchers(), *day).await?;
-            blocks = self.cpu.run(move || fed.close().map(|()| fed)).await?;
-            self.report_day(at, blocks.summary);
+        let origin = self.origin(&options);
+        let store =
+            Store { destination: options.destination.clone(), disk: options.disk.clone(), cpu: self.cpu.clone() };
+        let steps = resume::plan(origin, &self.days, &store.blocks(origin).await?)?;
+        let mut summary = Summary::default();
+        for (at, (&range, step)) in self.days.iter().zip(steps).enumerate() {
+            match step {
+                Step::Keep => summary.kept_days += 1,
+                Step::Write { outdated } => {
+                    for id in outdated {
+                        store.remove(id).await?;
+                    }
+                    let day = Day::new(&options, &store, origin.day(range), summary);
+                    let mut fed = self.feed(day, self.matchers(), range).await?;
+                    let mut closed = self.cpu.run(move || fed.close(true).map(|()| fed)).await?;
+                    closed.flush().await?;
+                    summary = closed.summary;
+                }
+            }
+            self.report_day(at, summary);
         }
-        Ok(blocks.summary)
+        Ok(summary)
+    }
+
+    fn origin(&self, options: &BlockOptions) -> Origin {
+        let mut selectors: Vec<String> = self.matchers().into_iter().map(|it| Selector(it).to_string()).collect();
+        selectors.sort();
+        Origin::new(&format!("{}\n{}\n{}", options.source, options.external_labels, selectors.join("\n")))
     }
 }
 
-struct Blocks {
+/// The blocks of the day that is being written.
+struct Day {
     options: BlockOptions,
+    store: Store,
+    key: DayKey,
+    read_at_ms: i64,
+    /// The number of the open block.
+    number: u16,
     open: Option<Block>,
+    unpublished: Vec<Built>,
     summary: Summary,
 }
 
-impl Blocks {
-    fn close(&mut self) -> Result<(), ExportError> {
+impl Day {
+    fn new(options: &BlockOptions, store: &Store, key: DayKey, summary: Summary) -> Self {
+        let (options, store) = (options.clone(), store.clone());
+        let read_at_ms = options.clock.wall_ms();
+        Self { options, store, key, read_at_ms, number: 0, open: None, unpublished: Vec::new(), summary }
+    }
+
+    fn id(&self, is_last: bool) -> BlockId {
+        self.key.block(self.read_at_ms, self.number, is_last)
+    }
+
+    fn close(&mut self, is_last: bool) -> Result<(), ExportError> {
         let Some(block) = self.open.take() else { return Ok(()) };
         self.summary.blocks += 1;
         self.summary.samples += block.floats + block.histograms;
-        block.finish(&*self.options.disk)
+        self.unpublished.push(block.finish(self.id(is_last), &self.options)?);
+        self.number = self.number.checked_add(1).ok_or(ExportError::TooManyBlocks)?;
+        Ok(())
     }
 }
 
-impl Sink for Blocks {
+impl Sink for Day {
     fn summary(&mut self) -> &mut Summary {
         &mut self.summary
     }
 
     fn add(&mut self, labels: &Labels, samples: &Samples) -> Result<(), ExportError> {
+        // A full block stays open until a further series shows that it is not the last one.
+        if self.open.as_ref().is_some_and(|block| block.is_full(&self.options)) {
+            self.close(false)?;
+        }
+        let id = self.id(false);
         let block = match &mut self.open {
             Some(block) => block,
-            None => self.open.insert(Block::create(&self.options)?),
+            None => self.open.insert(Block::create(id, &self.options)?),
         };
-        block.add(labels, samples)?;
-        if block.index.memory_bytes() >= self.options.index_bytes.min(MAX_INDEX_BYTES) {
-            self.close()?;
+        block.add(labels, samples)
+    }
+
+    async fn flush(&mut self) -> Result<(), ExportError> {
+        for block in std::mem::take(&mut self.unpublished) {
+            self.store.publish(block).await?;
         }
         Ok(())
     }
@@ -99,7 +172,6 @@ impl Sink for Blocks {
 
 /// A block that is being written.
 struct Block {
-    id: String,
     chunks: ChunkFiles,
     index: Index,
     folder: Temporary,
@@ -111,12 +183,10 @@ struct Block {
 }
 
 impl Block {
-    fn create(options: &BlockOptions) -> Result<Self, ExportError> {
-        let id = ulid(options.clock.wall_ms(), options.rng.u128());
-        let folder = Temporary::create(options.disk.clone(), &options.folder, id.clone())?;
+    fn create(id: BlockId, options: &BlockOptions) -> Result<Self, ExportError> {
+        let folder = Temporary::create(options.disk.clone(), options.destination.building_folder(), id.to_string())?;
         Ok(Self {
-            id,
-            chunks: ChunkFiles::create(options.disk.clone(), folder.path().join("chunks"), options.chunk_file_bytes)?,
+            chunks: ChunkFiles::create(options.disk.clone(), folder.path().join(CHUNKS), options.chunk_file_bytes)?,
             index: Index::default(),
             folder,
             first_ms: i64::MAX,
@@ -142,9 +212,15 @@ impl Block {
         self.index.add(labels, &metas)
     }
 
-    fn finish(self, disk: &dyn Disk) -> Result<(), ExportError> {
-        let meta = json!({
-            "ulid": self.id,
+    fn is_full(&self, options: &BlockOptions) -> bool {
+        self.index.memory_bytes() >= options.index_bytes.min(MAX_INDEX_BYTES)
+            || self.chunks.written_bytes >= options.block_bytes
+    }
+
+    fn finish(self, id: BlockId, options: &BlockOptions) -> Result<Built, ExportError> {
+        let disk = &*options.disk;
+        let mut meta = json!({
+            "ulid": id.to_string(),
             "minTime": self.first_ms,
             // Not the end of the day: Prometheus refuses new samples that are older than the end of its newest block.
             "maxTime": self.last_ms + 1,
@@ -155,23 +231,21 @@ impl Block {
                 "numSeries": self.index.series_count(),
                 "numChunks": self.chunk_count,
             },
-            "compaction": {"level": 1, "sources": [self.id]},
+            "compaction": {"level": 1, "sources": [id.to_string()]},
             "version": 1,
         });
+        if matches!(options.destination, Destination::Bucket { .. }) || !options.external_labels.is_empty() {
+            let labels: serde_json::Value = options.external_labels.iter().collect();
+            meta["thanos"] =
+                json!({"version": 1, "labels": labels, "downsample": {"resolution": 0}, "source": "ringwood"});
+        }
         self.chunks.finish()?;
-        self.index.write(File::create(disk, self.folder.path().join("index"))?)?;
-        for (name, bytes) in [("tombstones", &NO_TOMBSTONES[..]), ("meta.json", format!("{meta:#}\n").as_bytes())] {
+        self.index.write(File::create(disk, self.folder.path().join(INDEX))?)?;
+        for (name, bytes) in [("tombstones", &NO_TOMBSTONES[..]), (META, format!("{meta:#}\n").as_bytes())] {
             let mut file = File::create(disk, self.folder.path().join(name))?;
             file.write(bytes)?;
             file.finish()?;
         }
-        self.folder.keep()
+        Ok(Built { id, folder: self.folder })
     }
-}
-
-/// 48 bits of time and 80 random ones, in Crockford's base 32.
-fn ulid(time_ms: i64, random: u128) -> String {
-    const DIGITS: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
-    let id = u128::from(time_ms.unsigned_abs()) << 80 | random >> 48;
-    (0..26).rev().map(|digit| char::from(DIGITS[(id >> (5 * digit)) as usize & 31])).collect()
 }

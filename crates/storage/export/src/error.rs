@@ -3,7 +3,9 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use model::Labels;
+use bucket::BucketError;
+use go_compat::{Decimals, format_rfc3339};
+use model::{BlockId, Labels, TimeRange};
 use series::QueryError;
 use stdx::{Classified, ErrorClass};
 
@@ -21,6 +23,44 @@ pub enum ExportError {
         /// The reason.
         source: io::Error,
     },
+    /// A request to the bucket of the destination has failed.
+    #[error(transparent)]
+    Bucket(#[from] BucketError),
+    /// The folder for blocks has something that this export has not written.
+    #[error(
+        "{} is not empty: it has {entry}, which is no block of an export of these series. Name a new folder, and move its blocks later",
+        folder.display()
+    )]
+    NotEmpty {
+        /// The folder.
+        folder: PathBuf,
+        /// The name of a file or folder in it.
+        entry: String,
+    },
+    /// A block of the destination can't be read, so it is unknown which samples it has.
+    #[error("the block {block} of the destination has an invalid meta.json: {reason}")]
+    Meta {
+        /// The block.
+        block: BlockId,
+        /// What is wrong.
+        reason: tsdb::MetaError,
+    },
+    /// The export would repeat samples of a block that it can't replace.
+    #[error(
+        "the block {block} of the destination has samples of these series from {} until before {}, and the export would repeat some: \
+         leave that time out with --start and --end, or name another destination",
+        format_rfc3339(range.start().as_ms(), Decimals::Shortest),
+        format_rfc3339(range.end().as_ms(), Decimals::Shortest)
+    )]
+    Overlap {
+        /// The block, which an export of another time range has written, or a compactor has merged.
+        block: BlockId,
+        /// The time range of its samples.
+        range: TimeRange,
+    },
+    /// A day needs more blocks than their ids can count.
+    #[error("a day needs more than {} blocks: export fewer series at a time", u16::MAX)]
+    TooManyBlocks,
     /// The stream of the caller can't be written.
     #[error("write the output: {0}")]
     Output(#[from] io::Error),
@@ -36,7 +76,14 @@ impl Classified for ExportError {
     fn class(&self) -> ErrorClass {
         match self {
             Self::Read(error) => error.class(),
-            Self::File { .. } | Self::Output(_) | Self::Parquet(_) => ErrorClass::Setup,
+            Self::Bucket(error) => error.class(),
+            Self::File { .. }
+            | Self::NotEmpty { .. }
+            | Self::Meta { .. }
+            | Self::Overlap { .. }
+            | Self::TooManyBlocks
+            | Self::Output(_)
+            | Self::Parquet(_) => ErrorClass::Setup,
             Self::Order(_) => ErrorClass::Bug,
         }
     }

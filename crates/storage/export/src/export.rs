@@ -47,6 +47,8 @@ pub struct Summary {
     pub samples: u64,
     /// The number of blocks, if that is the format.
     pub blocks: u64,
+    /// The number of days whose blocks an earlier run has written.
+    pub kept_days: u64,
     /// The number of staleness markers that were left out.
     pub omitted_markers: u64,
     /// The number of native histograms that were left out.
@@ -75,6 +77,11 @@ pub(crate) trait Sink: Send + 'static {
 
     /// What it has written so far.
     fn summary(&mut self) -> &mut Summary;
+
+    /// Passes on what is complete. Is called after each batch of series.
+    fn flush(&mut self) -> impl Future<Output = Result<(), ExportError>> + Send {
+        std::future::ready(Ok(()))
+    }
 }
 
 impl Export {
@@ -114,6 +121,7 @@ impl Export {
                 Ok::<_, ExportError>(sink)
             });
             sink = writing.await?;
+            sink.flush().await?;
         }
         Ok(sink)
     }

@@ -4,7 +4,8 @@
 //! [OpenMetrics text](Export::to_openmetrics) or [Parquet](Export::to_parquet). Series are decoded and written one at a time, and the
 //! [`Summary`] counts what a format can't express. `docs/operate/export-and-backup.md` describes the results.
 //!
-//! A block gets its final name only when it is complete.
+//! Blocks go to a folder or a bucket, where each becomes visible only when it is complete. A repeated export skips the days that
+//! its [`Destination`] has already.
 
 mod blocks;
 mod days;
@@ -16,7 +17,7 @@ mod temporary;
 #[cfg(test)]
 mod tests;
 
-pub use blocks::BlockOptions;
+pub use blocks::{BlockOptions, Destination};
 pub use days::days_within;
 pub use error::ExportError;
 pub use export::{Export, Progress, Summary};

@@ -8,7 +8,7 @@ use stdx::Disk;
 use crate::error::{ExportError, at};
 
 /// Ends the name of a folder that is being written. Prometheus removes such blocks when it starts.
-const SUFFIX: &str = ".tmp-for-creation";
+pub(crate) const SUFFIX: &str = ".tmp-for-creation";
 
 /// A folder under a temporary name. It is removed when this is dropped, unless it was [kept](Self::keep).
 pub struct Temporary {
@@ -54,7 +54,13 @@ impl Temporary {
     /// # Errors
     /// If it can't be synced or renamed.
     pub fn keep(self) -> Result<(), ExportError> {
-        let path = self.parent.join(&self.name);
+        let name = self.name.clone();
+        self.keep_as(&name)
+    }
+
+    /// Like [`Self::keep`], for a folder whose name was not known at its creation.
+    pub(crate) fn keep_as(self, name: &str) -> Result<(), ExportError> {
+        let path = self.parent.join(name);
         self.disk.sync_folder(&self.path).map_err(at(&self.path))?;
         self.disk.rename(&self.path, &path).map_err(at(&path))?;
         self.disk.sync_folder(&self.parent).map_err(at(&self.parent))

@@ -1,5 +1,7 @@
 //! Exports of series in memory. Tests of whole clusters pass blocks to Prometheus itself.
 
+mod resuming;
+
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
@@ -13,9 +15,9 @@ use series::{
     LabelQuery, QueryError, QueryFuture, Queryable, Samples, Select, Series, SeriesExemplars, SeriesStream,
     ShardResult, ShardWork, Texts, Times, unsupported,
 };
-use stdx::{Clock, CpuPool, RealDisk, Rng};
+use stdx::{Clock, CpuPool, RealDisk};
 
-use crate::{BlockOptions, Export, ExportError, Summary, days_within};
+use crate::{BlockOptions, Destination, Export, ExportError, Summary, days_within};
 
 const DAY_MS: i64 = 86_400_000;
 
@@ -104,7 +106,7 @@ async fn text_of(export: &Export) -> (String, Summary) {
 }
 
 fn options(folder: &Path) -> BlockOptions {
-    BlockOptions::new(Arc::new(RealDisk), folder.to_owned(), Clock::system(), Rng::from_seed(1))
+    BlockOptions::new(Arc::new(RealDisk), Destination::Folder(folder.to_owned()), "a".to_owned(), Clock::system())
 }
 
 /// The times and the numbers of series and samples of each block, and its number of chunk files.
@@ -134,10 +136,7 @@ up NaN 1.0011
 # EOF
 "#;
     assert_eq!(text, expected);
-    assert_eq!(
-        summary,
-        Summary { samples: 4, blocks: 0, omitted_markers: 1, omitted_histograms: 1, aggregated_floats: 0 }
-    );
+    assert_eq!(summary, Summary { samples: 4, omitted_markers: 1, omitted_histograms: 1, ..Summary::default() });
 }
 
 #[tokio::test]
@@ -205,6 +204,7 @@ async fn a_failure_leaves_only_complete_blocks() {
     let error = export_of(mixed(), true).to_blocks(options(folder.path())).await.unwrap_err();
     assert!(matches!(error, ExportError::Read(QueryError::Unavailable(_))), "{error}");
     assert_eq!(blocks_in(folder.path()).len(), 2);
+    let folder = tempfile::tempdir().unwrap();
     let unsorted = export_of(mixed().into_iter().rev().collect(), false).to_blocks(options(folder.path())).await;
     assert_eq!(unsorted.unwrap_err().to_string(), "the storage has returned the series latency out of order");
 }

@@ -53,9 +53,10 @@ pub(crate) async fn create(place: &Place, options: &BackupOptions, output: Outpu
 }
 
 async fn back_up(cluster: &Cluster, options: &BackupOptions, output: Output) -> Result<CommandOutput> {
-    let url = options.place.url()?;
+    let location = options.place.resolve()?;
+    let url = location.url().to_owned();
     let bucket = cluster.bucket(&options.bucket).await?;
-    if options.place.is_in(&bucket)? {
+    if location.is_in(&bucket).await? {
         bail!("{url} is in the bucket of the cluster: a backup needs another bucket, prefix or folder");
     }
     if url.starts_with("memory://") {

@@ -1,24 +1,30 @@
-//! The folder for the temporary files of an import.
+//! The folder for the temporary files of an import or an export.
 
 use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
+use anyhow::{Context, Result};
 use tempfile::TempDir;
 
 const PREFIX: &str = "ringwood-import-";
 /// A file that is locked as long as the folder is in use.
 const LOCK: &str = "lock";
 
-/// A folder that is removed when it is dropped, or else by the next import.
-pub(super) struct ScratchFolder {
+/// A folder that is removed when it is dropped, or else by the next import or export.
+pub(crate) struct ScratchFolder {
     folder: TempDir,
     _lock: File,
 }
 
 impl ScratchFolder {
-    /// Creates a folder in `parent`, and removes those of imports that were killed.
-    pub(super) fn create(parent: &Path) -> io::Result<Self> {
+    /// Creates a folder in that of `--scratch-dir`, and removes those of commands that were killed.
+    pub(crate) fn create(scratch_dir: Option<&Path>) -> Result<Self> {
+        let parent = scratch_dir.map_or_else(std::env::temp_dir, Path::to_owned);
+        Self::create_in(&parent).with_context(|| format!("--scratch-dir: create a folder in {}", parent.display()))
+    }
+
+    fn create_in(parent: &Path) -> io::Result<Self> {
         fs::create_dir_all(parent)?;
         for entry in fs::read_dir(parent)? {
             let entry = entry?;
@@ -27,11 +33,11 @@ impl ScratchFolder {
                 && File::open(entry.path().join(LOCK)).is_ok_and(|lock| lock.try_lock().is_ok())
                 && let Err(error) = fs::remove_dir_all(entry.path())
             {
-                eprintln!("Note: can't remove {}, which an earlier import has left: {error}", entry.path().display());
+                eprintln!("Note: can't remove {}, which an earlier command has left: {error}", entry.path().display());
             }
         }
         let folder = tempfile::Builder::new().prefix(PREFIX).tempdir_in(parent)?;
-        // The file gets its name once it is locked, so that no other import finds it unlocked.
+        // The file gets its name once it is locked, so that no other command finds it unlocked.
         let unnamed = folder.path().join("new");
         let lock = File::create_new(&unnamed)?;
         lock.lock()?;
@@ -39,7 +45,7 @@ impl ScratchFolder {
         Ok(Self { folder, _lock: lock })
     }
 
-    pub(super) fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         self.folder.path()
     }
 }

@@ -22,6 +22,8 @@ pub(super) struct ChunkFiles {
     file: File,
     /// The number of finished files.
     finished: u64,
+    /// The size of all chunks.
+    pub(super) written_bytes: u64,
     scratch: Vec<u8>,
 }
 
@@ -29,7 +31,15 @@ impl ChunkFiles {
     pub(super) fn create(disk: Arc<dyn Disk>, folder: PathBuf, limit_bytes: u32) -> Result<Self, ExportError> {
         disk.create_folder(&folder).map_err(at(&folder))?;
         let file = begin(&*disk, &folder, 1)?;
-        Ok(Self { disk, folder, limit_bytes: limit_bytes.into(), file, finished: 0, scratch: Vec::new() })
+        Ok(Self {
+            disk,
+            folder,
+            limit_bytes: limit_bytes.into(),
+            file,
+            finished: 0,
+            written_bytes: 0,
+            scratch: Vec::new(),
+        })
     }
 
     /// Writes a chunk, and returns its reference for the index.
@@ -47,6 +57,7 @@ impl ChunkFiles {
         self.scratch.extend_from_slice(&chunk.bytes);
         self.file.write(&self.scratch[..checked_from])?;
         self.file.write_checked(&self.scratch[checked_from..])?;
+        self.written_bytes += self.scratch.len() as u64;
         Ok(reference)
     }
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use api::{BackendError, Snapshot, SnapshotError};
-use export::{BlockOptions, Export, ExportError, Summary, Temporary, days_within};
+use export::{BlockOptions, Destination, Export, ExportError, Summary, Temporary, days_within};
 use go_compat::{Decimals, format_rfc3339};
 use model::{TenantId, TimeRange};
 use querier::Querier;
@@ -82,7 +82,8 @@ impl Snapshots {
         let budget = Budget::new(self.memory_bytes);
         let cpu = self.cpu.clone();
         let export = Export { storage, selectors: Vec::new(), days, budget, cpu, on_progress: Arc::new(drop) };
-        let options = BlockOptions::new(Arc::new(RealDisk), folder.path().into(), self.clock.clone(), self.rng.fork());
+        let destination = Destination::Folder(folder.path().into());
+        let options = BlockOptions::new(Arc::new(RealDisk), destination, tenant.to_string(), self.clock.clone());
         let index_bytes = options.index_bytes.min(usize::try_from(self.memory_bytes).unwrap_or(usize::MAX));
         let written = export.to_blocks(BlockOptions { index_bytes, ..options }).await;
         // After a failure, this drops and so removes the folder.
