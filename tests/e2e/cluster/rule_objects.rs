@@ -136,3 +136,44 @@ fn objects_come_with_the_scrapers_of_a_ring_and_see_only_its_series() {
     cluster.restart("ruler");
     wait_until("a ruler that starts has the rules of a silent ring", TIMEOUT, only_local);
 }
+
+#[test]
+fn an_enforced_label_restricts_objects_to_their_namespaces() {
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let server = runtime.block_on(FakeKubernetes::start()).unwrap();
+    let put = |namespace: &str, rules: Value| {
+        let groups = json!([{"name": "g", "interval": "1s", "labels": {"ns": "bank"}, "rules": rules}]);
+        server.put(RESOURCE, json!({"metadata": {"namespace": namespace, "name": "a"}, "spec": {"groups": groups}}));
+    };
+    put("bank", json!([{"record": "errors", "expr": "vector(100)"}]));
+    put("admin", json!([{"record": "total", "expr": "sum(errors)"}]));
+    let alert =
+        json!({"alert": "A", "expr": "sum(errors{ns='bank'})", "labels": {"seen": "{{ query `errors` | len }}"}});
+    put("shop", json!([{"record": "errors", "expr": "vector(1)"}, alert]));
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("kubeconfig"), kubeconfig(&server)).unwrap();
+    let port = free_ports(1)[0];
+    let flags = [
+        "--storage.path=data",
+        "--kubernetes.kubeconfig=kubeconfig",
+        "--kubernetes.rules",
+        "--kubernetes.prometheus=admin/k8s",
+    ];
+    let flags = flags.map(str::to_owned).into_iter().chain([format!("--web.listen-address=127.0.0.1:{port}")]);
+    let _ringwood = Running::ringwood(folder.path(), &flags.collect::<Vec<_>>());
+    let (loaded, _) = wait_until("the missing resource is reported", TIMEOUT, || {
+        rules(port).filter(|(_, warnings)| warnings.iter().any(|warning| warning.contains("admin/k8s")))
+    });
+    assert!(loaded.is_empty(), "{loaded:?}");
+
+    let excluded = json!([{"resource": "prometheusrules", "namespace": "admin"}]);
+    let spec = json!({"enforcedNamespaceLabel": "ns", "excludedFromEnforcement": excluded});
+    let resource = json!({"metadata": {"namespace": "admin", "name": "k8s"}, "spec": spec});
+    server.put("/apis/monitoring.coreos.com/v1/prometheuses", resource);
+    // The second condition holds once the alert was evaluated after the series of both namespaces existed.
+    let after_both = "ALERTS{ns='shop',seen='1'} and on () total offset 5s == 101";
+    for expression in ["total == 101", after_both] {
+        wait_until(expression, TIMEOUT, || query(port, expression)["data"]["result"][0].is_object().then_some(()));
+    }
+    assert_eq!(query(port, "count_over_time(ALERTS{seen='2'}[5m])")["data"]["result"], json!([]));
+}

@@ -44,13 +44,12 @@ pub(crate) fn parse(
     name: &str,
     text: &str,
     defaults: &Defaults,
-    mut regexes: Option<&mut re2::Allowance>,
+    regexes: Option<&mut re2::Allowance>,
 ) -> Result<Vec<Group>, Vec<String>> {
     let options = FileOptions { names: defaults.names, syntax: defaults.syntax, ..FileOptions::default() };
     let with_name = |mistake: Mistake| format!("{name}: {mistake}");
     let file = read_file(text, &options).map_err(|mistakes| mistakes.into_iter().map(with_name).collect::<Vec<_>>())?;
-    let groups = file.groups.iter().map(|group| Group::bounded(name, group, defaults, regexes.as_deref_mut()));
-    groups.collect::<Result<_, _>>().map_err(|mistake| vec![with_name(mistake)])
+    file.prepare(name, defaults, regexes).map_err(|mistake| vec![with_name(mistake)])
 }
 
 /// The text of a rule file, whatever its encoding.

@@ -1,20 +1,24 @@
 //! The PrometheusRule objects of a Kubernetes cluster.
 
+mod enforcing;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use kubernetes::{ApiServer, Failure, Kind, Metadata, Selectors};
 use model::Labels;
+use monitor_watch::{Prometheus, PrometheusWatch};
 use ruler::{Offer, RingRules};
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use self::enforcing::{Enforcing, Resource};
 use crate::edge_alertmanager_configs;
 use crate::flags::ServerFlags;
 use crate::process::Process;
 use crate::reload::Settings;
-use crate::rule_sources::{Offers, Origin, Source};
+use crate::rule_sources::{self, Offers, Origin, Source};
 
 /// How long to wait for further changes after the first.
 const SETTLE_TIME: Duration = Duration::from_secs(1);
@@ -36,6 +40,29 @@ impl Kind for PrometheusRule {
 
     fn metadata(&self) -> &Metadata {
         &self.metadata
+    }
+}
+
+impl PrometheusRule {
+    /// The label that restricts its rules to its namespace, if one does.
+    fn enforced_label<'a>(&self, prometheus: &'a Prometheus) -> Option<&'a str> {
+        prometheus.enforced_label_of_rules(&self.metadata.namespace, &self.metadata.name)
+    }
+
+    fn file(&self, prometheus: &Prometheus) -> String {
+        let mut file = rule_file(&self.spec);
+        // A file of another type has no rules.
+        if let (Some(label), Some(fields)) = (self.enforced_label(prometheus), file.as_object_mut()) {
+            let enforced = json!({"label": label, "namespace": self.metadata.namespace});
+            fields.insert("enforced_namespace".to_owned(), enforced);
+        }
+        file.to_string()
+    }
+
+    /// The file for the rulers of the centre. A ruler of 0.6 either evaluates it as restricted, or refuses it.
+    fn file_for_ring(&self, prometheus: &Prometheus) -> String {
+        let file = self.file(prometheus);
+        self.enforced_label(prometheus).and_then(|_| rules::without_enforced_namespace(&file)).unwrap_or(file)
     }
 }
 
@@ -77,39 +104,64 @@ pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<()> 
     let selectors = Selectors { label, ..Selectors::default() };
     let objects = kubernetes.watch::<PrometheusRule>(&ApiServer::InCluster, None, &selectors);
     let objects = objects.context("--kubernetes.rules")?;
+    let prometheus = process.flags.kubernetes.monitors()?.map(|config| PrometheusWatch::new(&config, kubernetes));
+    let prometheus = prometheus.transpose().context("--kubernetes.prometheus")?;
     let settings = settings.clone();
     let clock = process.clock.clone();
     let cpu = process.pools.evaluating.clone();
     let flags = Arc::new(process.flags.clone());
     process.tasks.spawn_until_stopped("rule-objects", async move {
+        let mut enforcing = Enforcing::new(prometheus);
+        let mut needs_applying = true;
         loop {
+            let is_changed;
+            (enforcing, is_changed) = cpu.run(move || enforcing.updated()).await;
             // A scraper that may not list the objects must not make rulers drop those that they have.
             let status = objects.status();
             // Without their definition there are none, and its changes to alerts need not wait.
             let has_only_changes =
                 flags.rules.alert_changes.is_some() && !status.failure.as_ref().is_some_and(Failure::is_forbidden);
-            if status.is_complete || status.is_settled() && (settings.ruler().is_some() || has_only_changes) {
+            let is_listed =
+                status.is_complete || status.is_settled() && (settings.ruler().is_some() || has_only_changes);
+            if is_listed && (needs_applying || is_changed) {
                 objects.take_changes();
                 let found = objects.objects();
+                let resource = enforcing.resource.clone();
                 let settings = settings.clone();
                 let flags = flags.clone();
-                cpu.run(move || apply(&found, &settings, &flags)).await;
+                cpu.run(move || apply(&found, &resource, &settings, &flags)).await;
             }
-            objects.changed().await;
+            needs_applying = tokio::select! {
+                biased;
+                () = objects.changed() => true,
+                () = enforcing.changed(&clock) => false,
+            };
             clock.sleep(SETTLE_TIME).await;
         }
     });
     Ok(())
 }
 
-fn apply(objects: &[Arc<PrometheusRule>], settings: &Settings, flags: &ServerFlags) {
+fn apply(objects: &[Arc<PrometheusRule>], resource: &Resource, settings: &Settings, flags: &ServerFlags) {
+    let prometheus = match resource {
+        Resource::Known(prometheus) => prometheus,
+        Resource::Loading => return,
+        Resource::Unreadable(why) => {
+            tracing::error!(why, "can't apply the PrometheusRule objects of the Kubernetes cluster");
+            if let Some(ruler) = settings.ruler() {
+                let offer = rule_sources::Offer { warnings: vec![why.clone()], ..Default::default() };
+                ruler.rules.offer(Origin::Objects, [(flags.scrape.tenant.clone(), offer)].into());
+            }
+            return;
+        }
+    };
     if let Some(ruler) = settings.ruler() {
-        ruler.rules.offer(Origin::Objects, by_tenant(objects, flags));
+        ruler.rules.offer(Origin::Objects, by_tenant(objects, prometheus, flags));
         tracing::info!(count = objects.len(), "applied the PrometheusRule objects of the Kubernetes cluster");
         return;
     }
     let name = |object: &Arc<PrometheusRule>| object.metadata.key().to_string();
-    let files = objects.iter().map(|object| (name(object), rule_file(&object.spec))).collect();
+    let files = objects.iter().map(|object| (name(object), object.file_for_ring(prometheus))).collect();
     let global =
         objects.iter().filter(|object| object.metadata.annotations.get(SCOPE).is_some_and(|scope| scope == "global"));
     offer(RingRules { files, global: global.map(name).collect(), ..RingRules::default() }, settings, flags);
@@ -124,7 +176,7 @@ fn offer(mut rules: RingRules, settings: &Settings, flags: &ServerFlags) {
 }
 
 /// Only its namespace decides the tenant of an object: whoever may write the object could set a label or an annotation.
-fn by_tenant(objects: &[Arc<PrometheusRule>], flags: &ServerFlags) -> Offers {
+fn by_tenant(objects: &[Arc<PrometheusRule>], prometheus: &Prometheus, flags: &ServerFlags) -> Offers {
     let mut named: Vec<_> = objects.iter().map(|it| (format!("PrometheusRule {}", it.metadata.key()), it)).collect();
     named.sort_by(|(a, _), (b, _)| a.cmp(b));
     let mut offers = Offers::new();
@@ -135,7 +187,7 @@ fn by_tenant(objects: &[Arc<PrometheusRule>], flags: &ServerFlags) -> Offers {
             Ok(tenant) => {
                 let source = Source::File {
                     name,
-                    text: rule_file(&object.spec).into(),
+                    text: object.file(prometheus).into(),
                     scope: Labels::empty(),
                     is_enforced: false,
                 };
@@ -152,7 +204,7 @@ fn by_tenant(objects: &[Arc<PrometheusRule>], flags: &ServerFlags) -> Offers {
 
 /// The rule file of an object. Like prometheus-operator with its definition, this drops empty fields and those that Prometheus lacks,
 /// such as Thanos' `partial_response_strategy`.
-fn rule_file(spec: &Value) -> String {
+fn rule_file(spec: &Value) -> Value {
     let mut file = spec.clone();
     keep_fields(&mut file, &["groups"]);
     for group in items(&mut file, "groups") {
@@ -161,7 +213,7 @@ fn rule_file(spec: &Value) -> String {
             keep_fields(rule, &["record", "alert", "expr", "for", "keep_firing_for", "labels", "annotations"]);
         }
     }
-    file.to_string()
+    file
 }
 
 fn keep_fields(object: &mut Value, names: &[&str]) {
@@ -185,6 +237,6 @@ mod tests {
         let rule = json!({"alert": "A", "expr": 1, "for": "", "labels": {"team": ""}, "record": ""});
         let group = json!({"interval": "", "name": "a", "partial_response_strategy": "warn", "rules": [rule]});
         let expected = r#"{"groups":[{"name":"a","rules":[{"alert":"A","expr":1,"labels":{"team":""}}]}]}"#;
-        assert_eq!(rule_file(&json!({"groups": [group]})), expected);
+        assert_eq!(rule_file(&json!({"groups": [group]})).to_string(), expected);
     }
 }

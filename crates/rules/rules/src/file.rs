@@ -5,9 +5,12 @@ use std::time::Duration;
 
 use model::NameScheme;
 use promql::ParseOptions;
+use re2::Allowance;
 use yaml::{Library, MistakeKind, Mistakes, Reader, record};
 
 use crate::check::check;
+use crate::enforced_namespace::EnforcedNamespace;
+use crate::group::{Defaults, Group};
 use crate::mistake::Mistake;
 
 record! {
@@ -15,6 +18,30 @@ record! {
     pub struct RuleFile: "rulefmt.RuleGroups" {
         /// Its groups.
         pub groups: Vec<GroupSpec>,
+        /// The namespace to which its rules are restricted. Prometheus lacks this field.
+        pub enforced_namespace: Option<EnforcedNamespace>,
+    }
+}
+
+impl RuleFile {
+    /// Prepares the groups of the file `name`. The costly regular expressions of a tenant count for `regexes`.
+    ///
+    /// # Errors
+    /// As [`Group::bounded`].
+    pub fn prepare(
+        &self,
+        name: &str,
+        defaults: &Defaults,
+        mut regexes: Option<&mut Allowance>,
+    ) -> Result<Vec<Group>, Mistake> {
+        let prepare = |spec: &GroupSpec| match &self.enforced_namespace {
+            None => Group::bounded(name, spec, defaults, regexes.as_deref_mut()),
+            Some(enforced) => {
+                let spec = enforced.rewrite(spec, &defaults.syntax)?;
+                Ok(Group::bounded(name, &spec, defaults, regexes.as_deref_mut())?.restricted(&enforced.restriction()))
+            }
+        };
+        self.groups.iter().map(prepare).collect()
     }
 }
 

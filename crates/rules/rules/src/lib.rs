@@ -21,6 +21,7 @@ mod classes;
 mod comparison;
 mod dependencies;
 mod division;
+mod enforced_namespace;
 mod evaluate;
 mod exported;
 mod file;
@@ -42,6 +43,7 @@ pub use alerts::{
 };
 pub use classes::{Class, InputGroup, Reason, Senders, SiteRules, Source};
 pub use dependencies::{needs, selected_metrics};
+pub use enforced_namespace::{EnforcedNamespace, without_enforced_namespace};
 pub use evaluate::{At, Context, Queries, QueryFailure, RuleError};
 pub use exported::Exported;
 pub use file::{FileOptions, GroupSpec, MetadataSpec, RuleFile, RuleSpec, read_file};

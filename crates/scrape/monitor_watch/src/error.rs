@@ -17,6 +17,8 @@ pub(crate) enum ReadError {
     Empty(PathBuf),
     #[error("{object} in {folder}: {source}")]
     Invalid { object: String, folder: PathBuf, source: Invalid },
+    #[error(transparent)]
+    Field(Invalid),
     #[error("{folder}: {kind:?} is not a kind of monitor")]
     UnknownKind { folder: PathBuf, kind: String },
     #[error("it is not watched")]

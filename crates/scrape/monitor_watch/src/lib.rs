@@ -14,6 +14,7 @@ mod jobs;
 mod manifests;
 mod metrics;
 mod no_targets;
+mod prometheus;
 mod references;
 mod resources;
 mod source;
@@ -21,4 +22,6 @@ mod watches;
 
 pub use alertmanager_config::AlertmanagerConfig;
 pub use events::{Event, Subject, write as write_events};
+pub use monitors::Prometheus;
+pub use prometheus::{PrometheusWatch, UnknownPrometheus};
 pub use source::{Config, Monitored, PrometheusSource, Rejected, start};

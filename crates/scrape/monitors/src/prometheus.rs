@@ -1,4 +1,4 @@
-//! The Prometheus resource, as far as it has meaning for scraping.
+//! The Prometheus resource, as far as it has meaning for scraping, and for the namespaces of rules.
 
 use std::collections::BTreeMap;
 
@@ -70,6 +70,8 @@ object! {
         pub(crate) enforced_body_size_limit: ByteSize = "enforcedBodySizeLimit",
         pub(crate) enforced_namespace_label: String = "enforcedNamespaceLabel",
         pub(crate) excluded_from_enforcement: Vec<ObjectReference> = "excludedFromEnforcement",
+        /// The older form of these exclusions, which kube-prometheus-stack still writes for its default rules.
+        pub(crate) excluded_rules: Vec<RuleReference> = "prometheusRulesExcludedFromEnforce",
         pub(crate) override_honor_labels: bool = "overrideHonorLabels",
         pub(crate) override_honor_timestamps: bool = "overrideHonorTimestamps",
         pub(crate) arbitrary_fs_access: FileAccess = "arbitraryFSAccessThroughSMs",
@@ -116,6 +118,14 @@ object! {
         pub(crate) resource: String = "resource",
         pub(crate) namespace: String = "namespace",
         pub(crate) name: String = "name",
+    }
+}
+
+object! {
+    /// A PrometheusRule.
+    pub(crate) struct RuleReference {
+        pub(crate) namespace: String = "ruleNamespace",
+        pub(crate) name: String = "ruleName",
     }
 }
 

@@ -22,6 +22,20 @@
 {{- range $name, $value := first . }}{{ if or (not (has $name (rest $))) (eq (toString $value) "") }}{{ $_ := unset (first $) $name }}{{ end }}{{ end -}}
 {{- end -}}
 
+{{/*
+The field `enforced_namespace` of a rule file of the values, or nothing. In kube-prometheus-stack such a file is a PrometheusRule in the
+namespace of the release, whose name ends with that of the file. Arguments: root, name.
+*/}}
+{{- define "ringwood.enforcedNamespace" -}}
+{{- $spec := (include "ringwood.resource" .root | fromYaml).spec -}}
+{{- $namespace := include "ringwood.namespace" .root -}}
+{{- $excluded := list -}}
+{{- range $spec.excludedFromEnforcement }}{{ if and (eq (toString .resource) "prometheusrules") (eq (toString .namespace) $namespace) }}{{ $excluded = append $excluded (.name | default "") }}{{ end }}{{ end -}}
+{{- $label := $spec.enforcedNamespaceLabel -}}
+{{- range $excluded }}{{ if or (not .) (hasSuffix (printf "-%v" $.name) (printf "-%v" .)) }}{{ $label = "" }}{{ end }}{{ end -}}
+{{- with $label }}{{ dict "label" . "namespace" $namespace | toYaml }}{{ end -}}
+{{- end -}}
+
 {{/* Rule files by name. Those of the values come first, and a name that is taken gets a number. */}}
 {{- define "ringwood.ruleFiles" -}}
 {{- $all := list -}}
@@ -43,6 +57,9 @@
 {{- range until (len $all) }}{{ if hasKey $files $name }}{{ $name = printf "%s-%d" $wanted (add . 2) }}{{ end }}{{ end -}}
 {{- if $file.isDefault }}{{ $_ := set $.defaultRules "namesInConfig" (append ($.defaultRules.namesInConfig | default list) $name | uniq) }}{{ end -}}
 {{- $_ := set $files $name (dict "groups" ($file.groups | default list)) -}}
+{{- if not $file.isDefault -}}
+{{- with include "ringwood.enforcedNamespace" (dict "root" $ "name" $file.name) }}{{ $_ := set (get $files $name) "enforced_namespace" (fromYaml .) }}{{ end -}}
+{{- end -}}
 {{- end -}}
 {{- toYaml $files -}}
 {{- end -}}

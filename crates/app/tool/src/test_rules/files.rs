@@ -57,8 +57,7 @@ pub(super) fn groups(files: &[PathBuf], options: &FileOptions, defaults: &Defaul
             .and_then(|text| {
                 let file = read_file(&text, options);
                 let file = file.map_err(|mistakes| mistakes.into_iter().map(with_name).collect::<Vec<_>>())?;
-                let groups = file.groups.iter().map(|group| Group::new(&name, group, defaults));
-                groups.collect::<Result<Vec<_>, _>>().map_err(|mistake| vec![with_name(mistake)])
+                file.prepare(&name, defaults, None).map_err(|mistake| vec![with_name(mistake)])
             });
         match read {
             Ok(read) => groups.extend(read),
