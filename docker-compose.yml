@@ -1,6 +1,7 @@
 # Three ingesters, each in a zone of its own, two scrapers, a querier that evaluates rules, a compactor, two
 # Alertmanagers, an S3-compatible store, a node_exporter and Grafana.
 # `make cluster` starts the processes of Ringwood with the same flags on this machine, without containers.
+# The processes require certificates, so run commands in a container: `docker compose exec ingester-1 ringwood ctl status`.
 # To use the image of `make dist` instead of a build, load it, and tag it as ringwood:latest.
 
 x-ringwood: &ringwood

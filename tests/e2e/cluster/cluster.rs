@@ -137,12 +137,14 @@ impl Cluster {
             scrapes: Mutex::new(Journals::new(Fleet::series().len())),
         };
         for ((at, zone), prefix) in ["a", "b", "c"].into_iter().enumerate().zip(prefixes) {
-            let flags = vec![
+            let mut flags = vec![
                 "--role=ingester".to_owned(),
                 "--cluster.bootstrap-expect=3".to_owned(),
                 format!("--cluster.zone={zone}"),
                 format!("--grpc.listen-address={}", peers[at]),
             ];
+            // The machines of a test's own network are not on loopback.
+            flags.extend(cluster.net.is_some().then(|| "--cluster.insecure-full-access".to_owned()));
             cluster.add_at(&format!("ingester-{}", at + 1), webs[at], prefix, flags);
         }
         cluster.add_scraper("scraper-1");

@@ -76,7 +76,7 @@ fn a_cut_link_and_killed_gateways_lose_no_scrape() {
     let peers = format!("--cluster.peers={OUTSIDE}:{STORE}");
     let flags = format!(
         "--role=ingester,querier {peers} --grpc.listen-address={OUTSIDE}:{STORE} --cluster.bootstrap-expect=1 --shards=4 \
-         --replication-factor=1 --bucket.url=memory:// --placement.shrink-tenants-after=3s"
+         --replication-factor=1 --bucket.url=memory:// --placement.shrink-tenants-after=3s --cluster.insecure-full-access"
     );
     let _store = start(&path("store"), Vec::new(), &flags);
     let gateway = |port: u16| {

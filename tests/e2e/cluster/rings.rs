@@ -63,6 +63,7 @@ fn rings_share_nothing_and_an_outage_of_the_link_loses_nothing() {
     let gateway = format!("127.0.0.1:{}", ports[0]);
     let mut flags = certificate(tls.path(), "gateway", &["gateway"]);
     // The ingesters of this cluster have no certificates, and are reached in plain text.
+    flags.push("--cluster.tls=optional".to_owned());
     flags.extend(["--role=gateway".to_owned(), format!("--grpc.listen-address={gateway}")]);
     cluster.add("gateway", ports[1], flags);
     cluster.wait_until_running("gateway");
@@ -139,8 +140,7 @@ fn rings_share_nothing_and_an_outage_of_the_link_loses_nothing() {
 fn a_certificate_is_for_one_ring_and_one_role() {
     let fleet = Fleet::start(1);
     let tls = tempfile::tempdir().unwrap();
-    let mut flags = certificate(tls.path(), "all", &["ingester", "querier", "scraper"]);
-    flags.push("--cluster.tls=required".to_owned());
+    let flags = certificate(tls.path(), "all", &["ingester", "querier", "scraper"]);
     let operator = certificate(tls.path(), "operator", &["operator"]);
     let west = certificate(tls.path(), "west", &["scraper", "--ring=west"]);
     let cluster = Cluster::start(&fleet, Options { flags, ..Options::default() });

@@ -71,6 +71,8 @@ class Installation:
         self.names = {"s3://": f"file://{folder}/"}
         # The variables that the manual exports for servers.
         self.exports = ""
+        # Those of them that commands need, too.
+        self.tls_exports = ""
         # Stands for http://localhost:9090.
         self.url = ""
 
@@ -131,8 +133,11 @@ class Installation:
 
     def form_cluster(self) -> list[Machine]:
         """Follows the steps of Start, and returns the ingesters."""
-        peers, bucket, *starts, other_roles, status = commands("start/cluster.md")["A new cluster"]
-        self.exports = f"{peers}\n{bucket}"
+        certificate, peers, bucket, tls, *starts, other_roles, status = commands("start/cluster.md")["A new cluster"]
+        self.run(certificate)
+        # All machines share the files that the manual copies to each.
+        self.tls_exports = tls.replace("=tls/", f"={self.folder}/tls/")
+        self.exports = f"{peers}\n{bucket}\n{self.tls_exports}"
         ingesters = [self.machine() for _ in starts]
         self.names |= {f"node-{number}:9095": machine.grpc for number, machine in enumerate(ingesters, 1)}
         for machine, command in zip(ingesters, starts):
@@ -157,7 +162,7 @@ class Installation:
         try:
             os.write(keyboard, b"yes\n")
             result = subprocess.run(
-                ["sh", "-ec", f"exec {self._fill(command)}"],
+                ["sh", "-ec", f"{self.tls_exports}\nexec {self._fill(command)}"],
                 cwd=self.folder,
                 env=self._environment(),
                 stdin=terminal,

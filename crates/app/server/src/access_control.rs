@@ -4,6 +4,7 @@ use access::Access;
 use anyhow::{Context, Result};
 use stdx::Clock;
 
+use crate::cluster_port;
 use crate::flags::ServerFlags;
 
 const PLAIN_TEXT: &str = "Access control can be bypassed: without --cluster.tls=required, everybody who reaches the gRPC port of an \
@@ -40,5 +41,5 @@ pub(crate) fn reload(access: Option<&Access>) -> Result<()> {
 
 /// Why the access control of this process protects nothing.
 pub(crate) fn warning(flags: &ServerFlags) -> Option<&'static str> {
-    (flags.web.access_file.is_some() && !flags.tls.is_required()).then_some(PLAIN_TEXT)
+    (flags.web.access_file.is_some() && cluster_port::plain_text_warning(flags).is_some()).then_some(PLAIN_TEXT)
 }

@@ -16,6 +16,7 @@ mod backend;
 mod build;
 mod certificates;
 mod check;
+mod cluster_port;
 mod cut_off;
 mod diagnosing;
 mod edge_alertmanager_configs;

@@ -19,7 +19,7 @@ use transport::{MemoryNet, Net, Nodes, RequestIdentity, TcpNet, WebPort};
 
 use crate::flags::ServerFlags;
 use crate::sizes::{Sizes, resident_memory};
-use crate::{certificates, prometheus_metrics, zone};
+use crate::{certificates, cluster_port, prometheus_metrics, zone};
 
 /// The resources that all roles of a process share.
 pub(crate) struct Process {
@@ -71,16 +71,17 @@ impl Process {
         tasks.spawn_until_stopped("log-repeats", log_repeats(clock.clone()));
         let started = Timestamp(clock.wall_ms());
         let net = net(&flags, &clock).await?;
-        if !flags.is_single_process() && !flags.tls.is_on() {
-            tracing::warn!("connections to other processes are plain text: set --cluster.tls-cert (SECURITY.md)");
+        let plain_text = cluster_port::plain_text_warning(&flags);
+        if let Some(warning) = plain_text {
+            let is_open_to_other_hosts = cluster_port::is_open_to_other_hosts(&flags);
+            tracing::warn!(is_open_to_other_hosts, "{warning}: see SECURITY.md");
         }
         let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let pools = Pools::new(cores);
         pools.register(&registry);
-        let help = "Whether connections to other processes of the cluster use TLS (1) or are plain text (0).";
-        let uses_tls = flags.tls.is_on() || flags.is_single_process();
+        let help = "Whether connections to other processes of the cluster always use TLS (1) or may be plain text (0).";
         let tls: Gauge = registry.register("cluster_tls", help, Gauge::default());
-        tls.set(i64::from(uses_tls));
+        tls.set(i64::from(plain_text.is_none()));
         certificates::watch(net.tls(), &registry, clock.clone(), &tasks);
         let nodes = Nodes::new(net, RequestIdentity::new());
         let web_port = WebPort::new(Arc::new(TcpNet), &nodes, clock.clone());

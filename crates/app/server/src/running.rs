@@ -19,7 +19,7 @@ use crate::build::Build;
 use crate::flags::{RoleFlag, ServerFlags};
 use crate::process::Process;
 use crate::roles::Roles;
-use crate::{http_server, node_exporter, pressure, settings};
+use crate::{cluster_port, http_server, node_exporter, pressure, settings};
 
 /// Runs the server until it is stopped.
 ///
@@ -61,7 +61,7 @@ fn check_flags(flags: &ServerFlags) -> Result<()> {
     }
     if flags.join.authority_key.is_some() && !flags.tls.is_required() {
         tracing::warn!(
-            "--join.authority-key is not used without --cluster.tls=required, because anybody could make join tokens"
+            "--join.authority-key is not used with --cluster.tls=optional, because anybody could make join tokens"
         );
     }
     if flags.tenants_file.is_some() && !flags.has(Role::Ingester) {
@@ -70,7 +70,7 @@ fn check_flags(flags: &ServerFlags) -> Result<()> {
     if flags.enables("otlp-deltatocumulative") && flags.enables("otlp-native-delta-ingestion") {
         bail!("--enable-feature: otlp-deltatocumulative and otlp-native-delta-ingestion exclude each other");
     }
-    Ok(())
+    cluster_port::check(flags)
 }
 
 async fn serve(flags: ServerFlags) -> Result<ExitCode> {

@@ -29,16 +29,15 @@ pub struct ClusterTlsFlags {
     /// File with the certificates that are refused, as lines `ring NAME` and `serial HEXADECIMAL`. It is read again when it changes.
     #[arg(long = "cluster.tls-revoked", env = "RINGWOOD_CLUSTER_TLS_REVOKED", requires = "cluster_tls_cert")]
     cluster_tls_revoked: Option<PathBuf>,
-    /// Whether connections in plain text are refused, or accepted from processes without a certificate.
-    #[arg(long = "cluster.tls", env = "RINGWOOD_CLUSTER_TLS", value_enum, default_value_t)]
-    cluster_tls: PlainText,
+    /// Whether a process with a certificate refuses plain text. Default: required if there is a certificate.
+    #[arg(long = "cluster.tls", env = "RINGWOOD_CLUSTER_TLS", value_enum)]
+    cluster_tls: Option<PlainText>,
 }
 
 /// Whether plain text is accepted between processes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum PlainText {
-    /// Plain text is accepted from processes without a certificate.
-    #[default]
+    /// Plain text is used with processes and clients without a certificate, while certificates are introduced.
     Optional,
     /// All processes need a certificate.
     Required,
@@ -47,7 +46,7 @@ enum PlainText {
 impl ClusterTlsFlags {
     /// Whether connections in plain text are refused.
     pub fn is_required(&self) -> bool {
-        self.cluster_tls == PlainText::Required
+        self.cluster_tls.map_or(self.is_on(), |choice| choice == PlainText::Required)
     }
 
     /// The network for connections to other processes: `plain`, with TLS if there is a certificate.

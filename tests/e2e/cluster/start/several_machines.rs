@@ -24,7 +24,7 @@ fn make_cluster_starts_and_stops_a_cluster() {
         }
     }
 
-    let [commands, _, _, _, _] = Page::read(PAGE).blocks();
+    let [commands, _, _, _, _, _] = Page::read(PAGE).blocks();
     let [up, status, down] = lines(&commands);
     let mut shell = Shell::new();
     let port = free_range(503);
@@ -38,6 +38,8 @@ fn make_cluster_starts_and_stops_a_cluster() {
     shell.run(up);
     wait_for_healthy_status(shell, status);
     wait_until_up(port, 1);
+    let certificate = Page::read(PAGE).quote(". data/cluster/tls.env");
+    shell.run(&format!("{certificate}; target/debug/ringwood ctl retention show"));
     shell.run(down);
     assert!(shell.try_run(status).is_err());
 }
@@ -136,8 +138,13 @@ impl Site {
 
     /// Follows the steps of "A new cluster", with the ingesters' commands changed by `edit`.
     fn form_cluster(&mut self, edit: impl Fn(&str) -> String) -> Vec<Server> {
-        let [_, variables, ingesters, other_roles, status] = self.page.blocks();
+        let [_, certificate, variables, ingesters, other_roles, status] = self.page.blocks();
+        let workstation = Shell::new();
+        workstation.run(&certificate);
+        let files = ["tls/process.pem", "tls/process-key.pem", "tls/ca.pem"].map(|file| self.page.quote(file));
+        let files = files.map(|file| workstation.path(file).display().to_string()).join(" ");
         for machine in &mut self.machines {
+            machine.shell.run(&format!("mkdir tls && cp {files} tls"));
             machine.shell.source(&format!("{variables}{FEW_SHARDS}"));
         }
         let mut servers = Vec::new();

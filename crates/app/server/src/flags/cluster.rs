@@ -43,7 +43,8 @@ pub(crate) struct ClusterFlags {
     /// gRPC address that other processes connect to, if it is not that of `--grpc.listen-address`.
     #[arg(long = "cluster.advertise-address", env = "RINGWOOD_CLUSTER_ADVERTISE_ADDRESS")]
     pub(crate) advertise_address: Option<String>,
-    /// Address to listen on for the other processes of the cluster.
+    /// Address on which an ingester or a gateway listens for the other processes of the cluster. An address other than loopback
+    /// needs --cluster.tls-cert or --cluster.insecure-full-access.
     #[arg(
         long = "grpc.listen-address",
         env = "RINGWOOD_GRPC_LISTEN_ADDRESS",
@@ -51,4 +52,9 @@ pub(crate) struct ClusterFlags {
         value_parser = listen_address
     )]
     pub(crate) grpc_listen_address: SocketAddr,
+    /// Let every host that reaches --grpc.listen-address read, write and delete all data without a certificate. An ingester or a
+    /// gateway needs this flag to accept plain text on an address other than loopback. With a certificate, also set
+    /// --cluster.tls=optional.
+    #[arg(long = "cluster.insecure-full-access", env = "RINGWOOD_CLUSTER_INSECURE_FULL_ACCESS")]
+    pub(crate) insecure_full_access: bool,
 }

@@ -3,7 +3,7 @@
 use std::error::Error;
 use std::io;
 
-use rustls::{AlertDescription, CertificateError};
+use rustls::{AlertDescription, CertificateError, InvalidMessage};
 
 /// The error of TLS among an error and its causes.
 pub(crate) fn cause<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> {
@@ -22,6 +22,9 @@ pub(crate) fn distrust(error: &(dyn Error + 'static)) -> Option<&'static str> {
         rustls::Error::AlertReceived(AlertDescription::UnknownCA | AlertDescription::DecryptError) => {
             Some("the certificate of this process is from an authority that the peer does not trust")
         }
+        rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType) => Some(
+            "the peer answers in plain text: give it a certificate, and until then set --cluster.tls=optional here",
+        ),
         _ => None,
     }
 }
