@@ -85,6 +85,7 @@ mod tenant_limits;
 mod tenant_rules;
 mod tenants;
 mod upgrade;
+mod url_secrets;
 mod watched;
 mod web_config;
 mod zones;

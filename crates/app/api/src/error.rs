@@ -86,7 +86,12 @@ pub(crate) enum ErrorKind {
 
 impl ApiError {
     pub(crate) fn new(kind: ErrorKind, message: impl Display) -> Self {
-        Self { kind, message: message.to_string(), id: None }
+        let message = match kind {
+            // These errors quote the request and the labels of series, but no setting.
+            ErrorKind::BadData | ErrorKind::Execution => message.to_string(),
+            _ => stdx::without_url_secrets(&message.to_string()),
+        };
+        Self { kind, message, id: None }
     }
 
     pub(crate) fn with_id(self, id: ErrorId) -> Self {
@@ -198,6 +203,7 @@ impl IntoResponse for NotReady {
 
 /// An error of an endpoint without JSON, in the format of Go's servers.
 pub(crate) fn failure(status: StatusCode, message: &str) -> Response {
+    let message = stdx::without_url_secrets(message);
     (status, [(header::X_CONTENT_TYPE_OPTIONS, "nosniff")], format!("{message}\n")).into_response()
 }
 

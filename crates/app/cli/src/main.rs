@@ -11,7 +11,7 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 use ctl::Ctl;
 use server::{Build, ServerFlags};
-use stdx::error_chain;
+use stdx::{error_chain, without_url_secrets};
 use tool::Tool;
 
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (revision ", env!("RINGWOOD_REVISION"), ")");
@@ -64,8 +64,9 @@ static ALLOCATOR_SETTINGS: &u8 =
     &b"percpu_arena:percpu,narenas:1024,dirty_decay_ms:1000,prof:true,lg_prof_sample:21\0"[0];
 
 fn main() -> ExitCode {
+    hide_url_secrets_in_panics();
     let cli = server::read_command_line(std::env::args_os(), |cli: &mut Cli| &mut cli.server);
-    let cli = cli.unwrap_or_else(|error| error.exit());
+    let cli = cli.unwrap_or_else(|error| exit_with_usage_error(&error));
     if let Err(error) = server::raise_file_limit() {
         eprintln!("ringwood: can't raise the limit for open files: {error}");
     }
@@ -81,7 +82,7 @@ fn main() -> ExitCode {
     let code = match outcome {
         Ok(code) => code,
         Err(error) => {
-            eprintln!("ringwood: {}", shared_flags::without_passwords(&error_chain(error.as_ref())));
+            eprintln!("ringwood: {}", error_chain(error.as_ref()));
             ExitCode::FAILURE
         }
     };
@@ -90,6 +91,25 @@ fn main() -> ExitCode {
         exit_without_handlers(code);
     }
     code
+}
+
+/// Prints the help, the version, or why the command line is invalid. That message quotes the argument, which may be a URL.
+fn exit_with_usage_error(error: &clap::Error) -> ! {
+    if !error.use_stderr() {
+        error.exit();
+    }
+    eprint!("{}", without_url_secrets(&error.to_string()));
+    std::process::exit(error.exit_code())
+}
+
+/// The default hook, which can add a backtrace, prints only the messages that have nothing to hide.
+fn hide_url_secrets_in_panics() {
+    let print = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        let message = panic.to_string();
+        let shown = without_url_secrets(&message);
+        if shown == message { print(panic) } else { eprintln!("{shown}") }
+    }));
 }
 
 /// Exit handlers destroy RocksDB's static objects, which crashes a thread that is still opening or closing the Raft log.

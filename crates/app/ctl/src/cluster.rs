@@ -220,7 +220,7 @@ pub(crate) async fn status_with_leaders(place: &Place) -> Result<ClusterStatus> 
         if let Err(error) = status
             && report_at.take_if(|at| clock.now() >= *at).is_some()
         {
-            eprintln!("still waiting: {error}");
+            eprintln!("still waiting: {}", stdx::error_chain(error.as_ref()));
         }
         clock.sleep(POLL_INTERVAL).await;
     }

@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use model::{NodeId, ShardId, Slot};
 use proto::meta::MoveReplica;
 use serde_json::json;
-use stdx::error_chain;
+use stdx::{error_chain, without_url_secrets};
 
 use crate::cluster::{self, Cluster};
 use crate::command_line::{CatalogCommand, Ctl, CtlCommand, RecoverCommand, RetentionCommand};
@@ -22,18 +22,20 @@ pub fn run(ctl: Ctl) -> Result<ExitCode> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     let runtime = runtime.context("start the runtime")?;
     let output = ctl.output;
+    // These commands quote the errors of other processes, which may be of an earlier release.
+    let quotes_errors = matches!(ctl.command, CtlCommand::Status { .. } | CtlCommand::Doctor { .. });
     match (runtime.block_on(execute(ctl)), output) {
         (Ok(result), _) => {
-            match output {
-                Output::Table => print(&result.text)?,
-                Output::Json => print(&format!("{}\n", result.data))?,
-            }
+            let text = match output {
+                Output::Table => result.text,
+                Output::Json => format!("{}\n", result.data),
+            };
+            print(&if quotes_errors { without_url_secrets(&text) } else { text })?;
             Ok(if result.is_good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
         }
         (Err(error), Output::Table) => Err(error),
         (Err(error), Output::Json) => {
-            let message = shared_flags::without_passwords(&error_chain(error.as_ref()));
-            print(&format!("{}\n", json!({"error": message})))?;
+            print(&format!("{}\n", json!({"error": error_chain(error.as_ref())})))?;
             Ok(ExitCode::FAILURE)
         }
     }

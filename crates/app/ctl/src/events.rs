@@ -39,7 +39,7 @@ async fn add(cluster: &Cluster, name: &'static str, is_warning: bool, text: &str
         kind: event::kind(name).to_owned(),
         is_warning,
         process: "ctl".to_owned(),
-        text: shared_flags::without_url_secrets(text).chars().take(MAX_TEXT_CHARS).collect(),
+        text: stdx::without_url_secrets(text).chars().take(MAX_TEXT_CHARS).collect(),
     };
     if let Err(error) = add_events(&cluster.client, &[event], ORDER_LIMIT).await {
         eprintln!("warning: this command is missing from the events of the cluster: {error}");

@@ -22,11 +22,11 @@ pub fn check_config(file: &Path, is_syntax_only: bool, features: &[String]) -> R
         Err(errors) => {
             let mut count = 0;
             for (file, mistake) in errors.mistakes() {
-                println!("  {}: {mistake}", file.display());
+                print_finding(&format!("{}: {mistake}", file.display()));
                 count += 1;
             }
             if count == 0 {
-                println!("  {errors}");
+                print_finding(&errors.to_string());
                 count = errors.0.len();
             }
             println!("  FAILED: {count} mistake(s)");
@@ -39,13 +39,18 @@ pub fn check_config(file: &Path, is_syntax_only: bool, features: &[String]) -> R
     let findings =
         if is_syntax_only { Findings::default() } else { Findings::of(&loaded, features_of(features).parse) };
     for warning in loaded.notices.iter().map(ToString::to_string).chain(findings.warnings) {
-        println!("  WARNING: {warning}");
+        print_finding(&format!("WARNING: {warning}"));
     }
     if !findings.mistakes.is_empty() {
-        findings.mistakes.iter().for_each(|mistake| println!("  {mistake}"));
+        findings.mistakes.iter().for_each(|mistake| print_finding(mistake));
         println!("  FAILED: {} mistake(s)", findings.mistakes.len());
         return Ok(ExitCode::FAILURE);
     }
     println!("  SUCCESS: {} is valid, {} scrape configuration(s)", file.display(), loaded.scrape_configs.len());
     Ok(ExitCode::SUCCESS)
+}
+
+/// Prints a mistake or a warning, which may quote a URL of the file.
+fn print_finding(finding: &str) {
+    println!("  {}", stdx::without_url_secrets(finding));
 }

@@ -156,7 +156,7 @@ impl Health {
             kind: kind.to_owned(),
             is_warning,
             process: self.reporter.process.clone(),
-            text: shared_flags::without_url_secrets(&text),
+            text,
         };
         telemetry::take_events().into_iter().map(message).collect()
     }

@@ -2,14 +2,16 @@
 
 use std::error::Error;
 
+use crate::without_url_secrets;
+
 /// An error with its sources: `open the log: permission denied`.
 ///
-/// A source that the message already quotes is not repeated.
+/// A source that the message already quotes is not repeated. The secrets of URLs are [hidden](without_url_secrets).
 pub fn error_chain(error: &dyn Error) -> String {
-    let mut text = error.to_string();
+    let mut text = without_url_secrets(&error.to_string());
     let mut source = error.source();
     while let Some(cause) = source {
-        let message = cause.to_string();
+        let message = without_url_secrets(&cause.to_string());
         if !text.contains(&message) {
             text.push_str(": ");
             text.push_str(&message);

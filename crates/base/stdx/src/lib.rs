@@ -25,6 +25,7 @@ mod rng;
 mod tasks;
 mod text;
 mod throttle;
+mod url_secrets;
 
 pub use account::{Account, Competition};
 pub use backoff::Backoff;
@@ -45,3 +46,4 @@ pub use rng::Rng;
 pub use tasks::Tasks;
 pub use text::{NotText, decode_stream, decode_text, without_byte_order_mark};
 pub use throttle::Throttle;
+pub use url_secrets::without_url_secrets;

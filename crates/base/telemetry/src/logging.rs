@@ -8,11 +8,11 @@ mod recent;
 mod repeats;
 mod streaks;
 
+use std::io::{self, Write};
 use std::str::FromStr;
 use std::sync::OnceLock;
 
 use tracing_subscriber::filter::FilterExt;
-use tracing_subscriber::fmt::writer::MakeWriterExt;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::{SubscriberInitExt, TryInitError};
 use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
@@ -73,7 +73,7 @@ pub fn init_logging(level: &str, format: LogFormat) -> Result<(), LogLevelError>
     // Earlier releases have started with any word.
     let is_known = level::is_known(level);
     let (filter, handle) = reload::Layer::new(level::filter(level)?);
-    let lines = tracing_subscriber::fmt::layer().with_ansi(false).with_writer(std::io::stderr.and(|| recent::Writer));
+    let lines = tracing_subscriber::fmt::layer().with_ansi(false).with_writer(|| Output);
     let lines = match format {
         LogFormat::Text => lines.boxed(),
         LogFormat::Logfmt => lines.fmt_fields(logfmt::Logfmt).event_format(logfmt::Logfmt).boxed(),
@@ -89,6 +89,22 @@ pub fn init_logging(level: &str, format: LogFormat) -> Result<(), LogLevelError>
         );
     }
     Ok(())
+}
+
+/// Writes whole lines to standard error and to the recent log, without the secrets of URLs.
+struct Output;
+
+impl Write for Output {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        let shown = stdx::without_url_secrets(&String::from_utf8_lossy(line));
+        recent::Writer.write_all(shown.as_bytes())?;
+        io::stderr().write_all(shown.as_bytes())?;
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        io::stderr().flush()
+    }
 }
 
 /// Changes the level of the installed logger, if there is one.

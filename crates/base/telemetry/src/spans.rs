@@ -91,7 +91,7 @@ impl Span {
 }
 
 fn shortened(value: &dyn Display) -> String {
-    let text = value.to_string();
+    let text = stdx::without_url_secrets(&value.to_string());
     if text.len() <= MAX_VALUE_BYTES {
         text
     } else {

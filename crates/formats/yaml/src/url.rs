@@ -16,7 +16,7 @@ pub struct Url {
     host: String,
 }
 
-/// Why a text is not a URL. The message is that of Go.
+/// Why a text is not a URL. The message is that of Go, without the secrets of the text.
 #[derive(Debug, thiserror::Error)]
 #[error("parse {}: {problem}", quote(.text))]
 pub struct UrlError {
@@ -185,7 +185,14 @@ impl Text for Url {
     type Error = UrlError;
 
     fn parse(text: &str) -> Result<Self, UrlError> {
-        Self::parse_parts(text).map_err(|problem| UrlError { text: text.to_owned(), problem })
+        let credentials = text.rsplit_once('@').map_or("", |(credentials, _)| credentials);
+        let problem = match Self::parse_parts(text) {
+            Ok(url) => return Ok(url),
+            // These messages would quote a part of the password: in `http://ann:a/b@db`, the port is `:a`.
+            Err(Problem::Port(part) | Problem::Escape(part)) if credentials.contains(&part) => Problem::UserInfo,
+            Err(problem) => problem,
+        };
+        Err(UrlError { text: stdx::without_url_secrets(text), problem })
     }
 
     fn print(&self) -> String {

@@ -79,7 +79,7 @@ impl Endpoint {
             Ok(found) => Ok(Some(found.into_stream())),
             Err(ReadError::Query(error)) => Err(error),
             Err(why) => {
-                budget.trace().warn(format!("remote_read: {}: {why}", self.name));
+                budget.trace().warn(stdx::without_url_secrets(&format!("remote_read: {}: {why}", self.name)));
                 Ok(None)
             }
         }

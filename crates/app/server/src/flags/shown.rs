@@ -94,7 +94,7 @@ fn value_of(matches: &ArgMatches, argument: &str) -> String {
     }
     let values = matches.try_get_raw(argument).ok().flatten().into_iter().flatten();
     let value = values.map(|value| value.to_string_lossy()).collect::<Vec<_>>().join(",");
-    if argument.ends_with("_url") { shared_flags::without_credentials(&value) } else { value }
+    if argument.ends_with("_url") { stdx::without_url_secrets(&value) } else { value }
 }
 
 #[cfg(test)]
@@ -156,7 +156,7 @@ mod tests {
         let shown = read(&["--bucket.setting=aws_region=x,aws_secret_access_key=hush"]).shown;
         assert_eq!(shown["bucket.setting"], "aws_region,aws_secret_access_key");
         for (url, expected) in [
-            ("s3://key:hu/sh@metrics/a", "s3://key:<secret>@metrics/a"),
+            ("s3://key:hu/sh@metrics/a", "s3://<secret>@metrics/a"),
             ("abfs://metrics@account.example/a?sig=hush", "abfs://metrics@account.example/a?<secret>"),
             ("file:///a:b@c?", "file:///a:b@c?"),
         ] {

@@ -20,5 +20,5 @@ pub(super) fn identity(Process { flags, rng, .. }: &Process, node: Option<NodeId
 }
 
 pub(super) fn shown_error(why: &str) -> String {
-    shared_flags::without_url_secrets(why).chars().take(MAX_ERROR_CHARS).collect()
+    stdx::without_url_secrets(why).chars().take(MAX_ERROR_CHARS).collect()
 }

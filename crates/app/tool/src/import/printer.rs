@@ -4,8 +4,7 @@ use std::io::IsTerminal;
 use std::time::Duration;
 
 use import::{Estimate, Event, Plan, Summary};
-use stdx::ByteSize;
-use stdx::{Clock, Instant};
+use stdx::{ByteSize, Clock, Instant, without_url_secrets};
 
 /// The pause between two lines of progress in a terminal, where each replaces the one before it, and in a log.
 const TERMINAL_PAUSE: Duration = Duration::from_millis(250);
@@ -37,8 +36,10 @@ impl Printer {
         match event {
             Event::Progress(progress) => eprint!("{progress}{}", if self.is_terminal { "" } else { "\n" }),
             Event::Day(day) => println!("{day}"),
-            Event::Note(note) => println!("Note: {note}."),
-            Event::Failure(failure) | Event::Expired(failure) => eprintln!("Error: {failure}."),
+            Event::Note(note) => println!("Note: {}.", without_url_secrets(&note)),
+            Event::Failure(failure) | Event::Expired(failure) => {
+                eprintln!("Error: {}.", without_url_secrets(&failure))
+            }
         }
     }
 
@@ -118,6 +119,6 @@ fn print_rest(summary: &Summary) {
     }
     if !summary.failures.is_empty() {
         eprintln!("The import is incomplete:");
-        summary.failures.iter().for_each(|failure| eprintln!("  {failure}"));
+        summary.failures.iter().for_each(|failure| eprintln!("  {}", without_url_secrets(failure)));
     }
 }

@@ -44,8 +44,7 @@ struct Keeper;
 
 impl<S: Subscriber> Layer<S> for Keeper {
     fn on_event(&self, line: &tracing::Event<'_>, _: Context<'_, S>) {
-        let Fields { message, pairs } = Fields::of(line);
-        let mut text = if pairs.is_empty() { message } else { format!("{message}:{pairs}") };
+        let mut text = Fields::of(line).text();
         if text.len() > MAX_TEXT_BYTES {
             text = format!("{}…", &text[..text.floor_char_boundary(MAX_TEXT_BYTES)]);
         }

@@ -19,6 +19,12 @@ impl Fields {
         line.record(&mut fields);
         fields
     }
+
+    /// The message with the other fields, without the secrets of URLs.
+    pub(super) fn text(&self) -> String {
+        let separator = if self.pairs.is_empty() { "" } else { ":" };
+        stdx::without_url_secrets(&format!("{}{separator}{}", self.message, self.pairs))
+    }
 }
 
 impl Visit for Fields {

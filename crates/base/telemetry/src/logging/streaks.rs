@@ -90,8 +90,7 @@ impl<S: Subscriber> Layer<S> for Keeper {
         let mut streaks = STREAKS.lock();
         let streak = streaks.entry(line.metadata().callsite()).or_insert_with(|| Streak::new(now));
         if streak.note(now) {
-            let Fields { message, pairs } = Fields::of(line);
-            streak.text = if pairs.is_empty() { message } else { format!("{message}:{pairs}") };
+            streak.text = Fields::of(line).text();
         }
     }
 }

@@ -36,7 +36,8 @@ impl ScrapeLoop {
     ) {
         let mut status = self.status.lock();
         status.health = if error.is_some() { Health::Down } else { Health::Up };
-        status.last_error = error.map_or_else(String::new, |error| without_middle(error.to_string()));
+        status.last_error =
+            error.map_or_else(String::new, |error| without_middle(stdx::without_url_secrets(&error.to_string())));
         status.lacks_memory = matches!(error, Some(ScrapeError::Memory(_)));
         status.last_scrape_ms = Some(wall_ms);
         status.last_duration = duration;

@@ -11,8 +11,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use futures::{StreamExt, stream};
 use peers::ApiClient;
-use shared_flags::{without_passwords, without_url_secrets};
-use stdx::{Clock, error_chain};
+use stdx::{Clock, error_chain, without_url_secrets};
 
 use crate::cluster::url_of;
 use crate::events;
@@ -52,7 +51,7 @@ pub(super) async fn write(path: &Path, place: &Place, status: &ClusterStatus, re
         .flat_map(|address| PAGES.map(|(name, path)| async move { (address, name, api.get(address, path).await) }));
     let mut responses = stream::iter(requests).buffered(CONCURRENT_REQUESTS);
     while let Some((address, name, response)) = responses.next().await {
-        let folder = without_passwords(address).replace(|c: char| !c.is_ascii_alphanumeric(), "_");
+        let folder = without_url_secrets(address).replace(|c: char| !c.is_ascii_alphanumeric(), "_");
         match response {
             Ok(body) => archive.add(&format!("{folder}/{name}"), &String::from_utf8_lossy(&body))?,
             Err(error) => missing.push(format!("{name} of {address}: {}", error_chain(&error))),
@@ -60,7 +59,7 @@ pub(super) async fn write(path: &Path, place: &Place, status: &ClusterStatus, re
     }
     archive.add("missing.txt", &missing.join("\n"))?;
     archive.0.into_inner()?.finish()?.sync_all()?;
-    Ok(missing.iter().map(|it| without_passwords(it)).collect())
+    Ok(missing.iter().map(|it| without_url_secrets(it)).collect())
 }
 
 fn addresses<'a>(place: &'a Place, status: &'a ClusterStatus) -> BTreeSet<&'a str> {

@@ -53,7 +53,12 @@ impl ProcessBackend {
             Err(error) => problems.push(format!("The state of the cluster is not known: {error}.")),
         }
         let all = public.into_iter().map(|text| (text, true)).chain(problems.into_iter().map(|text| (text, false)));
-        all.map(|(text, is_public)| Notice { text, since: None, is_public }).chain(self.import.get()).collect()
+        let notice = |(text, is_public): (String, bool)| Notice {
+            text: stdx::without_url_secrets(&text),
+            since: None,
+            is_public,
+        };
+        all.map(notice).chain(self.import.get()).collect()
     }
 
     /// The series limits that a tenant has reached.
