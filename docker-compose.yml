@@ -101,6 +101,7 @@ services:
       - ./deploy/helm/ringwood/rules/ringwood.yml:/etc/ringwood/rules/ringwood.yml:ro
       - ./deploy/watchdog.yml:/etc/ringwood/rules/watchdog.yml:ro
       - tls:/tls:ro
+    # Requests to a published port are not local, so silences and reloads need a flag: see docs/operate/access.md.
     ports: ["9090:9090"]
 
   compactor:
@@ -120,7 +121,8 @@ services:
       - --cluster.peer=alertmanager-1:9094
       - --cluster.peer=alertmanager-2:9094
     volumes: ["alertmanager-1:/alertmanager", "./deploy/alertmanager.yml:/etc/alertmanager/alertmanager.yml:ro"]
-    ports: ["9093:9093"]
+    # Every client of this port can silence alerts.
+    ports: ["${ALERTMANAGER_ADDRESS:-127.0.0.1}:9093:9093"]
 
   alertmanager-2:
     <<: *alertmanager

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-const compose = "COMPOSE_HTTP_TIMEOUT=600 docker-compose --file /inputs/ringwood/docker-compose.yml --file /inputs/compose.yml "
+const compose = "ALERTMANAGER_ADDRESS=0.0.0.0 COMPOSE_HTTP_TIMEOUT=600 docker-compose --file /inputs/ringwood/docker-compose.yml --file /inputs/compose.yml "
 
 // TestCompose runs docker-compose.yml with one shard, and without Grafana, which has no stand-in image.
 func TestCompose(t *testing.T) {
