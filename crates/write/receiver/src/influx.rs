@@ -1,4 +1,4 @@
-//! Influx line protocol, read like VictoriaMetrics does.
+//! Influx line protocol, whose series are named as in VictoriaMetrics.
 
 use std::borrow::Cow;
 
@@ -89,7 +89,7 @@ impl Precision {
 }
 
 /// Reads lines, and adds a series for each field: `<measurement>_<field>` with the tags as labels. Invalid lines are left out, each
-/// with a message. Lines without a timestamp have the time `now`.
+/// with a message. String fields without a number are left out and counted. Lines without a timestamp have the time `now`.
 ///
 /// # Errors
 /// If the request is too large.
@@ -209,6 +209,10 @@ fn read_line(
         if received.is_too_large() {
             break;
         }
+        let Some(value) = value else {
+            received.string_fields += 1;
+            continue;
+        };
         let metric = if measurement.is_empty() { field.into_owned() } else { format!("{measurement}_{field}") };
         let mut pairs: Vec<(&str, &str)> = labels.iter().map(|(name, value)| (&**name, &**value)).collect();
         pairs.push((METRIC_NAME, &metric));
@@ -265,21 +269,22 @@ fn field_name(text: &str) -> Cow<'_, str> {
     Cow::Owned(unescape(&plain).into_owned())
 }
 
-/// The value of a field. Texts that are no numbers are 0, as in VictoriaMetrics.
-fn number(value: &str) -> Result<f64, InvalidLine> {
+/// The value of a field. The value is `None` for a string, unless the string is a finite number such as `"2.5"`.
+fn number(value: &str) -> Result<Option<f64>, InvalidLine> {
     if let Some(text) = value.strip_prefix('"') {
         let text = text.strip_suffix('"').ok_or_else(|| InvalidLine::MissingQuote(text.to_owned()))?;
-        return Ok(text.parse().unwrap_or(0.0));
+        return Ok(text.parse().ok().filter(|number: &f64| number.is_finite()));
     }
     let invalid = || InvalidLine::Value(value.to_owned());
-    match value {
+    let number = match value {
         "t" | "T" | "true" | "True" | "TRUE" => Ok(1.0),
         "f" | "F" | "false" | "False" | "FALSE" => Ok(0.0),
         _ => match value.strip_suffix(['i', 'u']) {
             Some(integer) => integer.parse::<i128>().map(|integer| integer as f64).map_err(|_| invalid()),
             None => value.parse().map_err(|_| invalid()),
         },
-    }
+    };
+    number.map(Some)
 }
 
 #[cfg(test)]
@@ -312,7 +317,6 @@ mod tests {
             "cpu_usage_idle{cpu=\"cpu0\", db=\"t\", host=\"a b\"} 99.5@1699999999123",
             "cpu_n{cpu=\"cpu0\", db=\"t\", host=\"a b\"} 3@1699999999123",
             "cpu_up{cpu=\"cpu0\", db=\"t\", host=\"a b\"} 1@1699999999123",
-            "cpu_text{cpu=\"cpu0\", db=\"t\", host=\"a b\"} 0@1699999999123",
             "disk_free{db=\"own\"} 7@1699999999000",
             "z{db=\"t\", x=\"y\"} 2.5@1700000000000",
         ];
@@ -344,7 +348,7 @@ mod tests {
         let lines = b"\xef\xbb\xbftv\",size=55\",a=\"b w\"=1\nlog text=\"a\n# b\nc d=2\",n=3\nbad\nend text=\"\n\",n=4";
         let (series, faults) = read(lines, "");
         let values: Vec<&str> = series.iter().filter_map(|shown| shown.rsplit(' ').next()?.split('@').next()).collect();
-        assert_eq!(values, ["1", "0", "3", "0", "4"], "{series:?}");
+        assert_eq!(values, ["1", "3", "4"], "{series:?}");
         assert!(series[0].contains(r#"a="\"b", size="55\"""#), "{series:?}");
         assert_eq!(faults, "line 5: no fields: \"bad\"");
         assert_eq!(read(b"a b=\"1\nc d=2\n", "").0, ["c_d 2@1700000000000"], "a quote is never closed");

@@ -110,6 +110,8 @@ pub struct Received {
     pub protocol: Protocol,
     /// The number of samples that are left out.
     pub rejected: u64,
+    /// The number of string fields in Influx line protocol that are left out. They are no error.
+    pub string_fields: u64,
     /// Whether start timestamps are stored.
     keeps_starts: bool,
     /// The newest accepted time, in ms.
@@ -168,6 +170,7 @@ impl Received {
             faults: Faults::default(),
             protocol,
             rejected: 0,
+            string_fields: 0,
             keeps_starts,
             latest_ms: now.as_ms().saturating_add(AHEAD_MS),
         }

@@ -16,6 +16,9 @@ pub(crate) struct Metrics {
     too_large: Family<[(&'static str, &'static str); 1], Counter>,
     received_samples: Family<[(&'static str, &'static str); 1], Counter>,
     rejected_samples: Family<[(&'static str, &'static str); 1], Counter>,
+    /// The string fields of Influx line protocol that are left out. Telegraf sends some by default, so they do not count as
+    /// rejected samples, which make an alert fire.
+    pub(crate) skipped_string_fields: Counter,
     /// Queries being evaluated.
     pub(crate) queries_running: Gauge,
     /// Queries in the queue.
@@ -57,6 +60,11 @@ impl Metrics {
                 "Samples that clients wrote and that were rejected, by protocol.",
                 ["protocol"],
                 Family::default(),
+            ),
+            skipped_string_fields: registry.register(
+                "api_skipped_string_fields",
+                "String fields in Influx line protocol that were left out, because a sample needs a number.",
+                Counter::default(),
             ),
             queries_running: registry.register("api_queries_running", "Evaluated queries.", Gauge::default()),
             queries_waiting: registry.register("api_queries_waiting", "Waiting queries.", Gauge::default()),

@@ -130,6 +130,17 @@ fn lines_are_accepted() {
 }
 
 #[test]
+fn string_fields_are_left_out_and_counted() {
+    let (server, writes) = server();
+    let lines = b"system load=1,uptime_format=\"3 days\"\nlog text=\"nan\"\n";
+    assert_eq!(send(&server, "POST", "/write", &[], lines).status, 204);
+    assert_eq!(stored(&writes), ["system_load"]);
+    let metrics = server.registry.encode().unwrap();
+    assert!(metrics.contains("ringwood_api_skipped_string_fields_total 2\n"), "{metrics}");
+    assert!(!metrics.contains("ringwood_api_rejected_samples_total{"), "{metrics}");
+}
+
+#[test]
 fn routes_of_disabled_receivers_do_not_exist() {
     let server = Server::with_series(0);
     for (method, path, status) in [

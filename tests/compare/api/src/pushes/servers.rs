@@ -191,7 +191,10 @@ fn points(port: u16, now: i64) -> Result<Stored, PairError> {
                 let value = match value {
                     Value::Null => continue,
                     Value::Bool(is_true) => f64::from(*is_true),
-                    Value::String(text) => text.parse().unwrap_or(0.0),
+                    Value::String(text) => match text.parse::<f64>() {
+                        Ok(number) if number.is_finite() => number,
+                        _ => continue,
+                    },
                     number => number.as_f64().unwrap_or(f64::NAN),
                 };
                 let [measurement, field] = [&series["name"], field].map(|name| name.as_str().unwrap_or_default());

@@ -117,7 +117,7 @@ pub(crate) async fn store(
     charge: &Charge,
     in_flight: Option<InFlight>,
 ) -> Result<(Counts, Faults), Refusal> {
-    let Received { series, metadata, mut counts, mut faults, rejected, protocol, .. } = received;
+    let Received { series, metadata, mut counts, mut faults, rejected, string_fields, protocol, .. } = received;
     let before = counts.samples + counts.histograms;
     // A large request by itself is no overload: it would never be accepted.
     let is_overloaded = app.receiving.used().saturating_sub(charge.bytes()) > app.receiving.quarters(OVERLOAD_QUARTERS);
@@ -150,6 +150,7 @@ pub(crate) async fn store(
     let stored = counts.samples + counts.histograms;
     let rejected = rejected + before - stored;
     app.metrics.received(protocol.as_str(), stored, rejected);
+    app.metrics.skipped_string_fields.inc_by(string_fields);
     if rejected > 0 {
         tracing::warn!(tenant = %caller.tenant, first = faults.first(), "pushed samples were rejected");
     }
