@@ -98,10 +98,62 @@ fn a_summed_counter_keeps_its_rate_through_a_restart() {
 }
 
 #[test]
+fn relabelling_names_the_sites_and_drops_the_label_of_pairs_after_their_election() {
+    let folder = tempfile::tempdir().unwrap();
+    let rule = "{source_labels: [k8s], regex: '(.+)', target_label: cluster}";
+    let settings = format!("defaults: {{drop_labels: [k8s, pair], metric_relabel_configs: [{rule}]}}");
+    fs::write(folder.path().join("prometheus.yml"), "").unwrap();
+    fs::write(folder.path().join("tenants.yml"), settings).unwrap();
+    let (_process, port) = Running::single(folder.path(), &[&FLAGS[..], &["--receiver.cluster-label=pair"]].concat());
+    let push = |lines: &str| assert_eq!(post_with(port, "/write", &[], lines.as_bytes()).unwrap().0, 204);
+    wait_until("the file is applied", TIMEOUT, || {
+        push("probe,k8s=eu value=1");
+        query(port, r#"probe_value{cluster="eu"}"#)["data"]["result"].get(0).cloned()
+    });
+
+    // The second replica sends another value for the same time, which is an error unless the election drops that value.
+    let time = query(port, "time()")["data"]["result"][0].as_f64().unwrap().floor();
+    for (replica, value) in [("a", 1), ("b", 2)] {
+        for site in ["eu", "us"] {
+            push(&format!(
+                "orders,k8s={site},pair=main,__replica__={replica},job=shop,instance=i value={value} {time}"
+            ));
+        }
+    }
+    wait_for(port, "count(orders_value == 1) == 2");
+    let stored = query(port, "orders_value * 1");
+    let mut labels = Vec::from_iter(stored["data"]["result"].as_array().unwrap().iter().map(|it| it["metric"].clone()));
+    labels.sort_by_key(Value::to_string);
+    assert_eq!(labels, ["eu", "us"].map(|site| json!({"cluster": site, "instance": "i", "job": "shop"})));
+}
+
+#[test]
+fn relabelling_does_not_let_a_user_write_to_another_site() {
+    let folder = tempfile::tempdir().unwrap();
+    let rule = json!({"source_labels": ["k8s"], "regex": "(.+)", "target_label": "cluster"});
+    let user = json!({
+        "name": "eu", "anonymous": true, "tenants": ["anonymous"], "rights": ["write"], "matchers": r#"{cluster="eu"}"#,
+    });
+    for (file, content) in [
+        ("prometheus.yml", json!({})),
+        ("tenants.yml", json!({"defaults": {"metric_relabel_configs": [rule]}})),
+        ("access.yml", json!({"users": [user]})),
+    ] {
+        fs::write(folder.path().join(file), content.to_string()).unwrap();
+    }
+    let (_process, port) = Running::single(folder.path(), &[&FLAGS[..], &["--access.file=access.yml"]].concat());
+    let push = |path: &str, body: &str| post_with(port, path, &[], body.as_bytes()).unwrap();
+    let is_refused = |(status, why): (u16, String)| status == 400 && why.contains(r#"cluster="us""#);
+    wait_until("the file is applied", TIMEOUT, || is_refused(push("/write", "a,cluster=eu,k8s=us b=1")).then_some(()));
+    assert!(is_refused(push("/metrics/job/a/cluster/eu", "a{k8s=\"us\"} 1\n")));
+    assert_eq!(push("/write", "a,cluster=eu,k8s=eu b=1").0, 204);
+}
+
+#[test]
 fn pushes_are_filtered_by_the_settings_of_their_own_tenant() {
     let (folder, pages) = (tempfile::tempdir().unwrap(), Pages::start(1, 1));
     let folder = folder.path();
-    let settings = "overrides: {anonymous: {drop_labels: [pod, cluster], drop_series: [{selector: queue_value}]}}";
+    let settings = "overrides: {anonymous: {drop_labels: [pod], drop_series: [{selector: queue_value}]}}";
     let (_process, port) = start(folder, &pages, settings);
     wait_until("the file is applied", TIMEOUT, || entries(folder, port).get(0).cloned());
     order(folder, port, &["drop", "add", "batch_seconds", "--yes"]);
@@ -130,6 +182,8 @@ fn pushes_are_filtered_by_the_settings_of_their_own_tenant() {
         (&["drop", "add", r#"{__name__=~".+"}"#, "--yes"], "--all-series"),
         (&["drop", "add", r#"{cluster=~".+"}"#, "--yes"], "--all-series"),
         (&["drop", "add", "a", "--without=cluster", "--yes"], "names sites"),
+        (&["drop", "add", "a", "--without=", "--yes"], "can't be summed away"),
+        (&["tenant", "set", "drop_labels: [cluster]"], "would merge the series of different sites"),
         (&["tenant", "set", "metric_relabel_configs: [{action: hashmod}]"], "modulus"),
     ] {
         let (is_good, said) = ctl(folder, port, arguments);

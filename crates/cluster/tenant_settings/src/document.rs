@@ -7,6 +7,7 @@ use cluster_state::Policies;
 use model::TenantId;
 use yaml::{Library, Mistakes, Node, Output, Reader, Record, Value};
 
+use crate::drops::USUAL_SITE_LABEL;
 use crate::mimir;
 use crate::settings::Settings;
 use crate::values::TenantKey;
@@ -16,7 +17,16 @@ yaml::record! {
     pub struct Document: "tenants file" {
         defaults: Layer,
         overrides: BTreeMap<TenantKey, Layer>,
+        ingester_limits: IgnoredSection,
+        distributor_limits: IgnoredSection,
+        multi_kv_config: IgnoredSection,
     }
+}
+
+/// A section of Mimir's runtime file that only protects or tunes Mimir's processes. It is not stored.
+#[derive(Clone, Debug, Default, PartialEq)]
+struct IgnoredSection {
+    is_present: bool,
 }
 
 /// Some settings, as they were written. Each replaces the setting of an earlier layer as a whole, except for `drop_series`.
@@ -30,16 +40,26 @@ struct Written(Option<Arc<Node>>);
 /// The mistakes in some settings. The message has a line for each.
 #[derive(Debug, thiserror::Error)]
 #[error("{}", lines(.0))]
-pub struct InvalidSettings(Mistakes);
+pub struct InvalidSettings(pub(crate) Mistakes);
 
 impl Document {
-    /// Reads a file.
+    /// Reads a file for a cluster whose sites have the [usual label](USUAL_SITE_LABEL).
     ///
     /// # Errors
     /// All its mistakes.
     pub fn parse(bytes: &[u8]) -> Result<Self, InvalidSettings> {
+        Self::parse_for(bytes, USUAL_SITE_LABEL)
+    }
+
+    /// Reads a file for a cluster whose sites are named by `site_label`.
+    ///
+    /// # Errors
+    /// All mistakes in its form, or else all settings that would not do what they say.
+    pub fn parse_for(bytes: &[u8], site_label: &str) -> Result<Self, InvalidSettings> {
         let text = yaml::decode(bytes).map_err(|error| InvalidSettings(error.into()))?;
-        yaml::from_single(&text).map_err(InvalidSettings)
+        let document: Self = yaml::from_single(&text).map_err(InvalidSettings)?;
+        document.check_effects(site_label)?;
+        Ok(document)
     }
 
     /// Reads what meta has. Settings that only a later release knows are kept, and have no effect.
@@ -94,8 +114,14 @@ impl Document {
 
     /// A warning about the limits of Mimir that have no effect, if there are some.
     pub fn warning(&self) -> Option<String> {
-        let keys: BTreeSet<&str> =
+        let mut keys: BTreeSet<&str> =
             self.overrides.values().chain([&self.defaults]).flat_map(Layer::ignored_keys).collect();
+        let sections = [
+            ("ingester_limits", &self.ingester_limits),
+            ("distributor_limits", &self.distributor_limits),
+            ("multi_kv_config", &self.multi_kv_config),
+        ];
+        keys.extend(sections.into_iter().filter(|(_, section)| section.is_present).map(|(key, _)| key));
         let keys = Vec::from_iter(keys).join(", ");
         (!keys.is_empty()).then(|| format!("these limits of Mimir have no effect: {keys}"))
     }
@@ -153,6 +179,11 @@ impl Layer {
     /// The keys, each with its value in YAML.
     pub fn entries(&self) -> impl Iterator<Item = (&str, String)> {
         self.0.iter().map(|(key, value)| (key.as_str(), yaml::to_text(value).trim_end().to_owned()))
+    }
+
+    /// The keys whose values are not null, each with its value as it was written.
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = (&str, &Node)> {
+        self.0.iter().filter_map(|(key, Written(node))| Some((key.as_str(), node.as_deref()?)))
     }
 
     /// The built-in defaults with these settings. Their mistakes were reported when they were read.
@@ -216,6 +247,28 @@ impl Value for Written {
 
     fn go_type(&self) -> String {
         "interface {}".to_owned()
+    }
+}
+
+impl Value for IgnoredSection {
+    fn read(&mut self, _: &Node, _: &mut Reader) {
+        self.is_present = true;
+    }
+
+    fn clear(&mut self) {
+        self.is_present = false;
+    }
+
+    fn is_empty(&self) -> bool {
+        true
+    }
+
+    fn write(&self) -> Output {
+        Written(None).write()
+    }
+
+    fn go_type(&self) -> String {
+        Written(None).go_type()
     }
 }
 

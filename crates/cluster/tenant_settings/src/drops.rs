@@ -18,8 +18,8 @@ pub const MAX_DROP_ENTRIES: usize = 200;
 const MAX_SELECTOR_BYTES: usize = 16 << 10;
 /// The most characters of the reason for an entry, and of the name of its author.
 const MAX_TEXT_CHARS: usize = 200;
-/// Settings are also checked without a cluster that could name its label of sites.
-const USUAL_SITE_LABEL: &str = "cluster";
+/// The label of sites, for settings that are checked without a cluster that could name its own.
+pub const USUAL_SITE_LABEL: &str = "cluster";
 
 /// The key of the entries.
 pub const DROP_SERIES: &str = "drop_series";

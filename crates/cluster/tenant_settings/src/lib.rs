@@ -12,6 +12,7 @@ mod document;
 mod drops;
 mod mimir;
 mod policy;
+mod refusals;
 mod settings;
 mod store;
 mod tenants;
@@ -21,7 +22,7 @@ mod values;
 
 pub use accounts::{Accounts, Activity};
 pub use document::{Document, InvalidSettings, Layer};
-pub use drops::{DROP_SERIES, DropEntry, MAX_DROP_ENTRIES, StoredEntry};
+pub use drops::{DROP_SERIES, DropEntry, MAX_DROP_ENTRIES, StoredEntry, USUAL_SITE_LABEL};
 pub use policy::{InvalidEntry, PolicyEntry, WrittenEntry};
 pub use settings::{AttributedLabel, BlockedQuery, Settings};
 pub use store::{Source, Stored, change, for_receiver, for_scraper};

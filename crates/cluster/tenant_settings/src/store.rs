@@ -114,7 +114,7 @@ pub async fn change(state: &SharedState, source: Source, edit: impl Fn(&mut Docu
         if text == yaml::to_text(&before) {
             return Ok(false);
         }
-        let value = (document != Document::default()).then(|| text.into());
+        let value = (!yaml::Value::is_empty(&document)).then(|| text.into());
         match state.swap(&source.key(), version, value).await {
             Err(StateError::Conflict) => {}
             swapped => return swapped.map(|_| true),

@@ -139,9 +139,21 @@ fn limits_of_mimir_get_a_warning_and_misspelled_ones_an_error() {
     let file = "defaults: &all {out_of_order_time_window: 30s}\noverrides: {a: {<<: *all, ha_max_clusters: 1}}";
     let warning = Document::parse(file.as_bytes()).unwrap().warning().unwrap();
     assert!(warning.ends_with("no effect: ha_max_clusters, out_of_order_time_window"), "{warning}");
-    assert!(Document::parse(b"defaults: {ingestion_rat: 1}").is_err());
+    for key in ["ingestion_rat", "otel_metric_sufixes_enabled", "ha_replica_lable", "ruler_alert_rules_enabled"] {
+        assert!(Document::parse(format!("defaults: {{{key}: 1}}").as_bytes()).is_err(), "{key}");
+    }
     let schema = include_str!("../../../../deploy/helm/ringwood/values.schema.json");
-    assert!(schema.contains(&crate::mimir::PATTERNS.join("|")));
+    assert!(schema.contains(&crate::mimir::key_pattern()));
+}
+
+#[test]
+fn sections_for_the_processes_of_mimir_get_a_warning_and_are_not_stored() {
+    let file =
+        "ingester_limits: {max_series: 9}\ndistributor_limits: {max_ingestion_rate: 9}\ndefaults: {ingestion_rate: 1}";
+    let document = Document::parse(file.as_bytes()).unwrap();
+    assert!(document.warning().unwrap().ends_with("no effect: distributor_limits, ingester_limits"));
+    assert_eq!(yaml::to_text(&document), "defaults:\n  ingestion_rate: 1\n");
+    assert!(Document::parse(b"ingester_limit: {}").is_err());
 }
 
 #[test]

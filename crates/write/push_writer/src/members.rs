@@ -3,6 +3,7 @@
 use model::{LabelsList, LabelsRef, METRIC_NAME};
 use record::{PushedBatch, PushedRef};
 use ring::{Origin, SITE_LABEL};
+use series_filter::SENT_PAIR_LABEL;
 
 /// The series besides `up` that Prometheus stores for each scrape, even a failed one.
 const REPORT_METRICS: [&str; 7] = [
@@ -19,7 +20,7 @@ const REPORT_METRICS: [&str; 7] = [
 /// but their own intervals and failures.
 pub(crate) const PATH_LABEL: &str = "metrics_path";
 
-/// The names of the labels by which series belong to an HA pair. A series needs both.
+/// The names of the labels by which series belong to an HA pair. A series needs both, but [`SENT_PAIR_LABEL`] replaces the first.
 #[derive(Clone, Copy, Debug)]
 pub struct PairLabels<'a> {
     /// Names the pair.
@@ -29,13 +30,23 @@ pub struct PairLabels<'a> {
 }
 
 impl PairLabels<'_> {
-    /// The labels of all series without that of the replica; `None` if no series belongs to a pair.
+    /// The labels of all series without those that only the election needs; `None` if no series belongs to a pair.
     pub(crate) fn without_replicas(self, series: &PushedBatch) -> Option<LabelsList> {
-        series.iter().find(|one| one.labels.get(self.replica).is_some() && one.labels.get(self.cluster).is_some())?;
+        series.iter().find(|one| one.labels.get(self.replica).is_some() && self.pair_of(one.labels).is_some())?;
         let mut all = LabelsList::default();
         all.reserve(series.iter().len(), series.label_bytes());
-        series.iter().for_each(|one| all.push_without(one.labels, self.replica));
+        for one in series.iter() {
+            match one.labels.get(SENT_PAIR_LABEL) {
+                None => all.push_without(one.labels, self.replica),
+                Some(_) => all.push(one.labels.to_labels().without(&[SENT_PAIR_LABEL, self.replica]).borrowed()),
+            }
+        }
         Some(all)
+    }
+
+    /// The name of the pair that has sent a series.
+    pub(crate) fn pair_of<'a>(self, labels: LabelsRef<'a>) -> Option<&'a str> {
+        labels.get(SENT_PAIR_LABEL).or_else(|| labels.get(self.cluster))
     }
 }
 
@@ -66,6 +77,8 @@ impl Kind {
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Source<'a> {
     pair: &'a str,
+    /// The name of the pair before the tenant's relabelling, if that has changed the name.
+    sent_pair: &'a str,
     pub(crate) replica: &'a str,
     cluster: &'a str,
     origin: Origin<'a>,
@@ -108,6 +121,7 @@ impl<'a> Member<'a> {
             match name {
                 _ if is(names.replica) => source.replica = value,
                 METRIC_NAME => metric = value,
+                SENT_PAIR_LABEL => source.sent_pair = value,
                 SITE_LABEL => source.cluster = value,
                 "instance" => source.origin.instance = value,
                 "job" => source.origin.job = value,
@@ -115,7 +129,7 @@ impl<'a> Member<'a> {
                 _ => {}
             }
         }
-        if source.pair.is_empty() || source.replica.is_empty() {
+        if (source.pair.is_empty() && source.sent_pair.is_empty()) || source.replica.is_empty() {
             return None;
         }
         let kind = Kind::of(metric);

@@ -7,11 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use distributor::{PushSettings, samples_of_claim};
-use model::{Labels, LabelsList, LabelsRef, TenantId, Value};
+use model::{Labels, LabelsBuilder, LabelsList, LabelsRef, TenantId, Value};
 use proto::entry::record::Record as Body;
 use proto::entry::{Claim, RecordAnswer};
 use record::{PushedBatch, PushedRef, WAITS_FOR_ROOM};
 use ring::{SITE_LABEL, SiteId, SiteLabel, Sites};
+use series_filter::SENT_PAIR_LABEL;
 use simd::xxhash::{xxh3_64, xxh3_128};
 
 use crate::collisions::Sent;
@@ -124,12 +125,12 @@ impl<'a> Paired<'a> {
         stored_with_claims.map(|(answer, series)| (answer, series.iter().map(|one| one.labels)))
     }
 
-    /// The values of the label `cluster` under which samples are dropped for those of another site, each with a number of samples.
+    /// The names of the pairs under which samples are dropped for those of another site, each with a number of samples.
     /// Samples from before `since_ms` are a backlog, whose series may have ended.
     pub(crate) fn colliding(
         &self,
         answers: &[RecordAnswer],
-        cluster: &str,
+        names: PairLabels<'_>,
         since_ms: i64,
         collides: impl Fn(Sent<&mut dyn Iterator<Item = u64>>) -> bool,
     ) -> Vec<(&str, usize)> {
@@ -141,7 +142,10 @@ impl<'a> Paired<'a> {
             let is_dropped = !answer.terms.iter().any(|term| (term.first_ms..=term.last_ms).contains(&time_ms));
             let series_hashes = &mut series.iter().map(|one| one.hash);
             if collides(Sent { target, replica, is_dropped, series_hashes }) {
-                found.push((series[0].labels.get(cluster).unwrap_or_default(), series.iter().flat_map(times).count()));
+                found.push((
+                    names.pair_of(series[0].sent.labels).unwrap_or_default(),
+                    series.iter().flat_map(times).count(),
+                ));
             }
         }
         found
@@ -226,7 +230,11 @@ fn election_of(member: &Member<'_>, cluster: &str, site_label: &str) -> u128 {
     }
     // Pairs of different sites, or of a site's clusters, may have one name, and their targets one address.
     let names = [cluster, site_label, SITE_LABEL, "job", "instance", PATH_LABEL];
-    xxh3_128(Labels::from_sorted(labels.iter().filter(|(name, _)| names.contains(name))).canonical_bytes())
+    let mut target = Labels::from_sorted(labels.iter().filter(|(name, _)| names.contains(name)));
+    if let Some(pair) = member.sent.labels.get(SENT_PAIR_LABEL) {
+        target = LabelsBuilder::from(target).set(SENT_PAIR_LABEL, pair).build();
+    }
+    xxh3_128(target.canonical_bytes())
 }
 
 fn claim(target: u128, replica: u64, series: &[Member<'_>]) -> Claim {

@@ -265,7 +265,7 @@ impl Writer {
             None
         };
         let answers = self.append(tenant, paired.claims(tenant, false, samples_for_claims)).await?;
-        self.count_unmatched(tenant, &paired, &answers, options.pairs.cluster);
+        self.count_unmatched(tenant, &paired, &answers, options.pairs);
         let stored = paired.stored_with_claims(&answers);
         let rejected = stored.flat_map(|(answer, series)| rejections(std::slice::from_ref(answer), series)).collect();
         let kept = paired.keep_elected(&answers);
@@ -273,10 +273,10 @@ impl Writer {
         Ok((kept, rejected))
     }
 
-    fn count_unmatched(&self, tenant: &TenantId, paired: &Paired<'_>, answers: &[RecordAnswer], cluster: &str) {
+    fn count_unmatched(&self, tenant: &TenantId, paired: &Paired<'_>, answers: &[RecordAnswer], names: PairLabels<'_>) {
         let since_ms = self.clock.wall_ms() - CURRENT_MS;
         for (site, count) in
-            paired.colliding(answers, cluster, since_ms, |sent| self.collisions.note(tenant, sent, self.clock.now()))
+            paired.colliding(answers, names, since_ms, |sent| self.collisions.note(tenant, sent, self.clock.now()))
         {
             let labels = [("tenant", tenant.to_string()), ("site", self.collisions.shown(site))];
             self.unmatched_samples.get_or_create(&labels).inc_by(count as u64);

@@ -5,6 +5,11 @@ use relabel::{Keep, Rule};
 
 use crate::entry::{Entry, EntryId};
 use crate::index::Index;
+use crate::merging::common_value;
+
+/// If the relabelling changes or removes the label that names an HA pair, this label carries the name to the election of a replica.
+/// The series is stored without this label.
+pub const SENT_PAIR_LABEL: &str = "__meta_ha_pair";
 
 /// Relabelling rules find the name of the tenant in this label, as in Mimir.
 const TENANT_LABEL: &str = "__meta_tenant_id";
@@ -22,6 +27,8 @@ pub struct Relabelling {
 #[derive(Debug)]
 pub struct SeriesFilter {
     relabelling: Relabelling,
+    /// The labels that a rule gives one value for all series, each with that value.
+    constants: Vec<(String, String)>,
     entries: Vec<Entry>,
     index: Index,
 }
@@ -31,10 +38,10 @@ pub struct SeriesFilter {
 pub struct Context<'a> {
     /// The tenant of the series.
     pub tenant: &'a TenantId,
-    /// The label of sites. Placement and access control rely on that label, so it is never changed.
+    /// The label of sites. Relabelling can set and change that label, but a series that has a site keeps one.
     pub site_label: &'a str,
-    /// The labels for the cluster and the replica of an HA pair. A series that has both keeps them, because the election of a
-    /// replica follows the filter.
+    /// The labels for the cluster and the replica of an HA pair. The election of a replica follows the filter, so a series that
+    /// has both keeps its replica, and the name of its pair in one label or in [`SENT_PAIR_LABEL`].
     pub pair_labels: Option<[&'a str; 2]>,
     /// The present time, by which entries expire.
     pub now: Timestamp,
@@ -55,7 +62,12 @@ impl SeriesFilter {
     /// Compiles the settings of a tenant; `None` if they change no series.
     pub fn new(relabelling: Relabelling, entries: Vec<Entry>) -> Option<Self> {
         let is_empty = entries.is_empty() && relabelling == Relabelling::default();
-        (!is_empty).then(|| Self { relabelling, index: Index::new(&entries), entries })
+        let constant = |rule: &Rule| {
+            let label = &rule.config().target_label;
+            if label.is_empty() { None } else { Some((label.clone(), common_value(rule, label)?)) }
+        };
+        let constants = relabelling.rules.iter().filter_map(constant).collect();
+        (!is_empty).then(|| Self { relabelling, constants, index: Index::new(&entries), entries })
     }
 
     /// The entries that have not expired at a time.
@@ -115,6 +127,11 @@ impl SeriesFilter {
             return Verdict::Keep;
         }
         let mut changed = LabelsBuilder::from(labels.to_labels());
+        // Mimir elects a replica first, so its rules do not see the label of the replica.
+        let pair_labels = context.pair_labels.filter(|_| context.replica_label(labels).is_some());
+        if let Some([_, replica]) = pair_labels {
+            changed.remove(replica);
+        }
         if !rules.is_empty() {
             changed.set(TENANT_LABEL, context.tenant.as_str());
             if relabel::apply(rules, &mut changed) == Keep::No {
@@ -126,13 +143,25 @@ impl SeriesFilter {
         if changed.get(METRIC_NAME).is_none() {
             return Verdict::Drop(EntryId::RELABELLING);
         }
-        let of_pair = context.pair_labels.filter(|names| names.iter().all(|name| labels.get(name).is_some()));
-        for name in of_pair.into_iter().flatten().chain([context.site_label]) {
-            // An empty value removes the label, so no rule can give a site to a series either.
-            changed.set(name, labels.get(name).unwrap_or_default());
+        // New settings that would merge sites are refused, but stored ones may have such rules.
+        if let Some(site) = labels.get(context.site_label)
+            && self.merges_sites(context.site_label, changed.get(context.site_label))
+        {
+            changed.set(context.site_label, site);
+        }
+        if let Some([cluster, replica]) = pair_labels {
+            if let Some(pair) = labels.get(cluster).filter(|pair| changed.get(cluster) != Some(*pair)) {
+                changed.set(SENT_PAIR_LABEL, pair);
+            }
+            changed.set(replica, labels.get(replica).unwrap_or_default());
         }
         let changed = changed.build();
         if changed.canonical_bytes() == labels.canonical_bytes() { Verdict::Keep } else { Verdict::Relabel(changed) }
+    }
+
+    /// Whether a value that the relabelling has given to the label of sites would be the same for the series of all sites.
+    fn merges_sites(&self, site_label: &str, site: Option<&str>) -> bool {
+        site.is_none_or(|site| self.constants.iter().any(|(label, value)| label == site_label && value == site))
     }
 }
 
@@ -147,7 +176,8 @@ impl<'a> Context<'a> {
     /// The name of the label for the replica, if a series belongs to an HA pair. The series is stored without that label.
     pub fn replica_label(&self, labels: LabelsRef<'_>) -> Option<&'a str> {
         let [cluster, replica] = self.pair_labels?;
-        (labels.get(replica).is_some() && labels.get(cluster).is_some()).then_some(replica)
+        (labels.get(replica).is_some() && labels.get(cluster).or_else(|| labels.get(SENT_PAIR_LABEL)).is_some())
+            .then_some(replica)
     }
 }
 
@@ -218,12 +248,38 @@ mod tests {
         assert_eq!(decide(&filter, r#"a{replica="1"}"#, 0), Verdict::Drop(of_replica.id));
     }
 
+    fn relabelling(rules: Vec<Rule>, dropped: &[&str]) -> SeriesFilter {
+        let dropped_labels = dropped.iter().map(|name| (*name).to_owned()).collect();
+        SeriesFilter::new(Relabelling { rules, dropped_labels }, Vec::new()).unwrap()
+    }
+
     #[test]
-    fn relabelling_changes_neither_the_site_nor_the_replica_of_a_pair() {
-        let rules = vec![rule(Action::Replace, "job", "(.*)", "cluster")];
-        let filter = SeriesFilter::new(Relabelling { rules, dropped_labels: vec!["replica".to_owned()] }, Vec::new());
-        let filter = filter.unwrap();
-        assert_eq!(decide(&filter, r#"a{cluster="eu",job="us",replica="1"}"#, 0), Verdict::Keep);
-        assert_eq!(decide(&filter, r#"a{job="us",replica="1"}"#, 0), Verdict::Relabel(labels(r#"a{job="us"}"#)));
+    fn rules_set_and_change_the_site() {
+        let filter = relabelling(vec![rule(Action::Replace, "k8s", "(.+)", "cluster")], &["k8s"]);
+        for series in [r#"a{k8s="eu"}"#, r#"a{cluster="all",k8s="eu"}"#] {
+            assert_eq!(decide(&filter, series, 0), Verdict::Relabel(labels(r#"a{cluster="eu"}"#)));
+        }
+    }
+
+    #[test]
+    fn stored_rules_do_not_merge_sites() {
+        let config =
+            RuleConfig { target_label: "cluster".to_owned(), replacement: "all".to_owned(), ..RuleConfig::default() };
+        let constant = relabelling(vec![Rule::new(config, NameScheme::Utf8).unwrap()], &["pod"]);
+        for filter in [&constant, &relabelling(Vec::new(), &["cluster", "pod"])] {
+            assert_eq!(decide(filter, r#"a{cluster="eu",pod="1"}"#, 0), Verdict::Relabel(labels(r#"a{cluster="eu"}"#)));
+        }
+        assert_eq!(decide(&constant, "a", 0), Verdict::Relabel(labels(r#"a{cluster="all"}"#)));
+    }
+
+    #[test]
+    fn rules_do_not_see_the_replica_and_the_election_gets_the_pair_as_it_was_sent() {
+        let rules =
+            vec![rule(Action::Replace, "replica", "(.+)", "copy"), rule(Action::Replace, "job", "(.+)", "cluster")];
+        let filter = relabelling(rules, &["replica"]);
+        let for_election = labels(r#"a{__meta_ha_pair="eu",cluster="us",job="us",replica="1"}"#);
+        assert_eq!(decide(&filter, r#"a{cluster="eu",job="us",replica="1"}"#, 0), Verdict::Relabel(for_election));
+        assert_eq!(decide(&filter, r#"a{cluster="eu",replica="1"}"#, 0), Verdict::Keep);
+        assert_eq!(decide(&filter, r#"a{replica="1"}"#, 0), Verdict::Relabel(labels(r#"a{copy="1"}"#)));
     }
 }

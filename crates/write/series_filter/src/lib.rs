@@ -8,7 +8,9 @@ mod dropped_pushes;
 mod entry;
 mod filter;
 mod index;
+mod merging;
 
 pub use dropped_pushes::{DroppedPushes, SeriesSample, estimate_series};
 pub use entry::{Entry, EntryId, UNREMOVABLE_LABELS, matches_everything};
-pub use filter::{Context, Relabelling, SeriesFilter, Verdict};
+pub use filter::{Context, Relabelling, SENT_PAIR_LABEL, SeriesFilter, Verdict};
+pub use merging::common_value;

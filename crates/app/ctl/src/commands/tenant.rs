@@ -47,7 +47,7 @@ pub(crate) enum TenantCommand {
 }
 
 /// It is no `value_parser`, because the errors of those repeat the text, which may have a password.
-fn setting(text: &str) -> Result<Layer> {
+fn setting(text: &str, site_label: &str) -> Result<Layer> {
     let layer = Layer::parse(text).map_err(|mistakes| anyhow!("{mistakes}; a setting is written as 'key: value'"))?;
     if layer.entries().any(|(key, _)| tenant_settings::Settings::RETENTION_KEYS.contains(&key)) {
         bail!("`ringwood ctl retention set` changes the retention, and shows first what that removes");
@@ -55,6 +55,7 @@ fn setting(text: &str) -> Result<Layer> {
     if layer.entries().any(|(key, _)| key == DROP_SERIES) {
         bail!("`ringwood ctl drop add` adds an entry to {DROP_SERIES}, and shows first what that drops");
     }
+    layer.check_effects(site_label)?;
     if let Some(key) = layer.ignored_keys().next() {
         bail!("{key} is a limit of Mimir that has no effect in Ringwood");
     }
@@ -69,7 +70,10 @@ pub(crate) async fn run(cluster: &Cluster, command: TenantCommand) -> Result<Com
     let shown = match command {
         TenantCommand::Show { tenant } => tenant,
         TenantCommand::Set { settings, tenant } => {
-            let read = |(number, text): (u32, &String)| setting(text).with_context(|| format!("setting {number}"));
+            let site_label = cluster.client.state().site_label();
+            let read = |(number, text): (u32, &String)| {
+                setting(text, site_label.as_str()).with_context(|| format!("setting {number}"))
+            };
             let settings: Vec<Layer> = (1..).zip(&settings).map(read).collect::<Result<_>>()?;
             let file = Stored::read(&state).await.context(what)?.file;
             let refusal = OnceLock::new();

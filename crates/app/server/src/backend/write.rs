@@ -24,9 +24,6 @@ impl WriteBackend for ProcessBackend {
             let absent = || WriteError::Unavailable("this process does not store samples".to_owned());
             let writer = self.writer.as_ref().ok_or_else(absent)?;
             let label = self.client.state().site_label();
-            self.pushing_sites.note_request(tenant, &written.series, &label, self.clock.now());
-            let first = written.series.iter().next();
-            let site = first.map(|series| series.labels.get(label.as_str()).unwrap_or("").to_owned());
             let out_of_order_window = self.settings.current().config.storage.out_of_order_window();
             let pairs =
                 PairLabels { cluster: &self.flags.receiver.cluster_label, replica: &self.flags.receiver.replica_label };
@@ -36,6 +33,10 @@ impl WriteBackend for ProcessBackend {
                     Context { tenant, site_label: label.as_str(), pair_labels, now: Timestamp(self.clock.wall_ms()) };
                 written.series = filter_pushed(written.series, &filter, &context, self.tenants.dropped_pushes());
             }
+            // The relabelling may have named the sites.
+            self.pushing_sites.note_request(tenant, &written.series, &label, self.clock.now());
+            let first = written.series.iter().next();
+            let site = first.map(|series| series.labels.get(label.as_str()).unwrap_or("").to_owned());
             let rate = self.tenants.of(tenant).ingestion_rate;
             let start_use = self.flags.start_use().unwrap_or_default();
             let options = WriteOptions { out_of_order_window, pairs, rate, start_use };

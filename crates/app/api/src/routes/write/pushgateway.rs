@@ -94,12 +94,15 @@ async fn push(
     let reading =
         app.pool.run(move || compression.decompress(body).map(|body| read_pushed(&body, &content_type, &labels)));
     let outcome = match reading.await? {
-        Ok(families) => change(app, tenant, &group, of(families)).await.map_err(|mut refusal| {
-            if let Refusal::Invalid(fault) = &mut refusal {
-                restriction::hide_growth(caller.matchers(), fault);
-            }
-            refusal
-        }),
+        Ok(families) => {
+            restriction::writes::check_relabelled(app, caller, &families)?;
+            change(app, tenant, &group, of(families)).await.map_err(|mut refusal| {
+                if let Refusal::Invalid(fault) = &mut refusal {
+                    restriction::hide_growth(caller.matchers(), fault);
+                }
+                refusal
+            })
+        }
         Err(InvalidPush::Syntax(fault)) => Err(Refusal::Invalid(fault)),
         Err(error @ (InvalidPush::Metrics(_) | InvalidPush::Group(_))) => {
             change(app, tenant, &group, GroupChange::Fail).await?;

@@ -14,6 +14,7 @@ use crate::app::receiving::InFlight;
 use crate::caller::Caller;
 use crate::error::{ErrorId, failure};
 use crate::restriction::hide_growth;
+use crate::restriction::writes::admitted_after_relabelling;
 
 /// While other requests take more quarters of the memory than this, new series have to wait: they cost more than known ones.
 const OVERLOAD_QUARTERS: u64 = 2;
@@ -117,7 +118,8 @@ pub(crate) async fn store(
     charge: &Charge,
     in_flight: Option<InFlight>,
 ) -> Result<(Counts, Faults), Refusal> {
-    let Received { series, metadata, mut counts, mut faults, rejected, string_fields, protocol, .. } = received;
+    let Received { series, metadata, mut counts, mut faults, rejected, string_fields, protocol, .. } =
+        admitted_after_relabelling(app, caller, received);
     let before = counts.samples + counts.histograms;
     // A large request by itself is no overload: it would never be accepted.
     let is_overloaded = app.receiving.used().saturating_sub(charge.bytes()) > app.receiving.quarters(OVERLOAD_QUARTERS);

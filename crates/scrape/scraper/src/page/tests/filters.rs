@@ -59,7 +59,7 @@ async fn the_filter_sees_external_labels_and_lets_a_page_pass_its_sample_limit()
     let mut bench = Bench::new(Job { external_labels, limits, ..Job::new("j") });
     let page = "a 1\nb{pod=\"x\"} 2\n";
     assert_eq!(bench.scrape(page).await.error.as_deref(), Some("sample limit exceeded"));
-    let settings = "drop_labels: [pod, cluster], \
+    let settings = "drop_labels: [pod], \
                     metric_relabel_configs: [{source_labels: [cluster, __name__], regex: 'eu;a', action: drop}]";
     bench.pages.set_filter(filter(settings, 0));
     assert_eq!(bench.scrape(page).await.error, None);
