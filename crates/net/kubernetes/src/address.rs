@@ -65,10 +65,19 @@ impl ServiceAccount {
 
     /// The HTTP client settings, which name the files instead of containing their text: the client reads them for each request.
     pub fn client(&self) -> HttpClientConfig {
+        self.client_with(self.directory.join("token"))
+    }
+
+    /// The API server of the pod's cluster, for another service account whose token is in this file.
+    pub fn server_with_token(&self, token: PathBuf) -> ApiServer {
+        ApiServer::Url { url: self.url(), client: Box::new(self.client_with(token)) }
+    }
+
+    fn client_with(&self, token: PathBuf) -> HttpClientConfig {
         HttpClientConfig {
             authentication: Authentication::Credentials {
                 scheme: "Bearer".to_owned(),
-                credentials: Some(Source::File(self.directory.join("token"))),
+                credentials: Some(Source::File(token)),
             },
             tls: TlsConfig { ca: Some(Source::File(self.directory.join("ca.crt"))), ..TlsConfig::default() },
             ..HttpClientConfig::default()

@@ -39,6 +39,10 @@ const FILE_INTERVAL: Duration = Duration::from_secs(30);
 pub struct Config {
     /// The API server.
     pub server: ApiServer,
+    /// The API server with the account that reads Secrets and ConfigMaps.
+    pub secrets_server: ApiServer,
+    /// The directories whose files the objects in the API may name. Those of `objects` may name any file.
+    pub file_directories: Vec<PathBuf>,
     /// The Prometheus resource, which selects objects and has settings for all.
     pub prometheus: PrometheusSource,
     /// A folder with further objects, which are selected always.
@@ -210,13 +214,14 @@ impl Source {
         let objects = self.watches.objects(&mut rejected);
         let known = self.references.known();
         let asked = Asked::new(&known);
-        let options = Options::default();
+        let trusted = Options::default();
+        let restricted = Options { file_directories: Some(self.config.file_directories.clone()), ..Options::default() };
         self.jobs.begin();
         let mut labels = Labels::empty();
         match self.prometheus() {
             Ok(prometheus) => {
-                let run = |prometheus: Result<Prometheus, Invalid>, objects: &Objects| {
-                    translate(&prometheus?, objects, &asked, &options)
+                let run = |prometheus: Result<Prometheus, Invalid>, objects: &Objects, options: &Options| {
+                    translate(&prometheus?, objects, &asked, options)
                 };
                 let mut add = |translation: Result<Translation, Invalid>, jobs: &mut Jobs| match translation {
                     Ok(translation) => {
@@ -227,16 +232,16 @@ impl Source {
                 };
                 if let Some(folder) = &self.config.objects {
                     match in_files(folder, &prometheus) {
-                        Ok(objects) => add(run(selecting_all(&prometheus), &objects), &mut self.jobs),
+                        Ok(objects) => add(run(selecting_all(&prometheus), &objects, &trusted), &mut self.jobs),
                         Err(error) => self.jobs.rejected.push(Rejected::new("files", error.to_string())),
                     }
                 }
-                add(run(Prometheus::from_json(&prometheus), &objects), &mut self.jobs);
+                add(run(Prometheus::from_json(&prometheus), &objects, &restricted), &mut self.jobs);
             }
             Err(error) => rejected.push(Rejected::new("Prometheus", error.to_string())),
         }
         let asked = asked.asked.into_inner();
-        if let Err(error) = self.references.set(asked, &self.kubernetes, &self.config.server) {
+        if let Err(error) = self.references.set(asked, &self.kubernetes, &self.config.secrets_server) {
             tracing::error!(%error, "cannot watch Secrets and ConfigMaps");
         }
         rejected.append(&mut self.jobs.rejected);

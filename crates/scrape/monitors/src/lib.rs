@@ -34,6 +34,7 @@ mod context;
 mod credentials;
 mod discovery;
 mod enforcement;
+mod files;
 mod global;
 mod invalid;
 mod json;

@@ -1,5 +1,7 @@
 //! How objects are translated.
 
+use std::path::PathBuf;
+
 /// What the configuration is for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Flavour {
@@ -37,6 +39,8 @@ pub struct Options {
     pub topology_sharding: bool,
     /// Whether shards may be kept after they were scaled down: the operator's feature gate. Only for [`Flavour::Operator`].
     pub shard_retention: bool,
+    /// The directories whose files objects may name. `None` allows all files, for objects that the administrator has written.
+    pub file_directories: Option<Vec<PathBuf>>,
 }
 
 impl Default for Options {
@@ -48,6 +52,7 @@ impl Default for Options {
             zones_of_pods: false,
             topology_sharding: false,
             shard_retention: false,
+            file_directories: None,
         }
     }
 }

@@ -147,6 +147,8 @@ impl ServiceEndpoint {
             ensure(self.bearer_token_file.is_empty(), reason).at("bearerTokenFile")?;
             ensure(!self.tls.as_ref().is_some_and(FileTls::has_files), reason).at("tlsConfig")?;
         }
+        scope.context.check_file(&self.bearer_token_file).at("bearerTokenFile")?;
+        self.tls.as_ref().map_or(Ok(()), |tls| tls.check_files(scope.context)).at("tlsConfig")?;
         self.endpoint.check(scope)?;
         self.tls.check(scope).at("tlsConfig")
     }

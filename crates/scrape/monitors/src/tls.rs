@@ -2,7 +2,7 @@
 
 mod certificates;
 
-use crate::context::Scope;
+use crate::context::{Context, Scope};
 use crate::invalid::{At, Invalid, ensure};
 use crate::json::object;
 use crate::output::Section;
@@ -45,6 +45,13 @@ impl FileTls {
     /// Whether any file is named.
     pub(crate) fn has_files(&self) -> bool {
         [&self.ca_file, &self.cert_file, &self.key_file].into_iter().any(|file| !file.is_empty())
+    }
+
+    /// Checks that an object may name these files.
+    pub(crate) fn check_files(&self, context: &Context<'_>) -> Result<(), Invalid> {
+        context.check_file(&self.ca_file).at("caFile")?;
+        context.check_file(&self.cert_file).at("certFile")?;
+        context.check_file(&self.key_file).at("keyFile")
     }
 
     /// Takes the files of `class` for certificates and keys that these settings lack.

@@ -2,11 +2,14 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use clap::Args;
-use kubernetes::ApiServer;
+use kubernetes::{ApiServer, ServiceAccount};
 use monitor_watch::{Config, PrometheusSource};
 use shared_flags::name_in_namespace;
+
+/// The directories whose files all monitors may name: the pod's service account, and ConfigMaps at the path of prometheus-operator.
+const SHARED_DIRECTORIES: [&str; 2] = ["/var/run/secrets/kubernetes.io/serviceaccount", "/etc/prometheus/configmaps"];
 
 /// Which ServiceMonitors, PodMonitors, Probes and ScrapeConfigs a scraper follows.
 #[derive(Clone, Debug, Args)]
@@ -26,6 +29,14 @@ pub(crate) struct KubernetesFlags {
     /// Directory with further ServiceMonitors, PodMonitors, Probes and ScrapeConfigs as YAML files.
     #[arg(long = "kubernetes.monitors-path", env = "RINGWOOD_KUBERNETES_MONITORS_PATH")]
     monitors_path: Option<PathBuf>,
+    /// Directories, separated by commas, whose files any monitor may send to its targets, use for TLS or read targets from. Those of
+    /// the pod's service account and of /etc/prometheus/configmaps are always allowed.
+    #[arg(long = "kubernetes.monitor-files", env = "RINGWOOD_KUBERNETES_MONITOR_FILES", value_delimiter = ',')]
+    monitor_files: Vec<PathBuf>,
+    /// Token of another service account, which reads the Secrets and ConfigMaps that monitors refer to. The pod's own account, whose
+    /// token targets get, then needs no right to Secrets.
+    #[arg(long = "kubernetes.secrets-token-file", env = "RINGWOOD_KUBERNETES_SECRETS_TOKEN_FILE")]
+    secrets_token_file: Option<PathBuf>,
     /// Create the CustomResourceDefinitions of monitors, PrometheusRule and AlertmanagerConfig that the cluster lacks. Existing ones are never changed.
     #[arg(long = "kubernetes.create-definitions", env = "RINGWOOD_KUBERNETES_CREATE_DEFINITIONS")]
     create_definitions: bool,
@@ -76,13 +87,39 @@ impl KubernetesFlags {
             (None, None) if self.create_definitions => {
                 bail!("--kubernetes.create-definitions needs {needed}");
             }
+            (None, None) if self.secrets_token_file.is_some() || !self.monitor_files.is_empty() => {
+                bail!("--kubernetes.secrets-token-file and --kubernetes.monitor-files need {needed}");
+            }
             (None, None) => return Ok(None),
         };
         Ok(Some(Config {
             server: ApiServer::InCluster,
+            secrets_server: self.secrets_server()?,
+            file_directories: self.file_directories()?,
             prometheus,
             objects: self.monitors_path.clone(),
             creates_definitions: self.create_definitions,
         }))
+    }
+
+    fn secrets_server(&self) -> Result<ApiServer> {
+        let Some(token) = &self.secrets_token_file else { return Ok(ApiServer::InCluster) };
+        let account = ServiceAccount::from_environment().filter(|_| self.kubeconfig.is_none());
+        let account = account.context("--kubernetes.secrets-token-file needs a pod, and no --kubernetes.kubeconfig")?;
+        Ok(account.server_with_token(token.clone()))
+    }
+
+    fn file_directories(&self) -> Result<Vec<PathBuf>> {
+        let directories: Vec<_> =
+            SHARED_DIRECTORIES.iter().map(PathBuf::from).chain(self.monitor_files.clone()).collect();
+        for directory in &directories {
+            if !directory.is_absolute() {
+                bail!("--kubernetes.monitor-files: \"{}\" is not an absolute path", directory.display());
+            }
+            if self.secrets_token_file.as_ref().is_some_and(|token| token.starts_with(directory)) {
+                bail!("--kubernetes.secrets-token-file is in {}, whose files monitors may name", directory.display());
+            }
+        }
+        Ok(directories)
     }
 }

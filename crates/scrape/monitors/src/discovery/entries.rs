@@ -67,7 +67,7 @@ impl Setting for Lower {
 
 /// A list that is written even if it is empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Required(Vec<String>);
+pub(super) struct Required(pub(super) Vec<String>);
 
 impl Json for Required {
     fn read(value: &Value) -> Result<Self, Invalid> {

@@ -173,8 +173,14 @@ impl Setting for RecordType {
 }
 
 impl Mechanism for StaticConfig {}
-impl Mechanism for FileSd {}
 impl Mechanism for EurekaSd {}
+
+impl Mechanism for FileSd {
+    fn check_entry(&self, scope: Scope<'_>) -> Result<(), Invalid> {
+        let mut files = self.files.0.iter().enumerate();
+        files.try_for_each(|(index, file)| scope.context.check_file(file).at_item(index)).at("files")
+    }
+}
 
 impl Mechanism for HttpSd {
     fn check_entry(&self, _scope: Scope<'_>) -> Result<(), Invalid> {

@@ -153,3 +153,40 @@ fn nothing_is_translated_if_nothing_is_selected() {
     let translation = cluster.translate(&Options::default()).unwrap();
     assert!(translation.jobs.is_empty() && translation.rejected.is_empty());
 }
+
+#[test]
+fn objects_name_only_the_files_of_allowed_directories() {
+    let folder = tempfile::tempdir().unwrap();
+    let root = folder.path().to_str().unwrap();
+    std::fs::create_dir_all(format!("{root}/shared/..data")).unwrap();
+    for file in ["key", "shared/..data/token"] {
+        std::fs::write(format!("{root}/{file}"), "secret").unwrap();
+    }
+    for (link, target) in [("token", "..data/token"), ("escape", "../key"), ("up", "..")] {
+        std::os::unix::fs::symlink(target, format!("{root}/shared/{link}")).unwrap();
+    }
+    let options = Options { file_directories: Some(vec![folder.path().join("shared")]), ..Options::default() };
+    let allowed = ["shared/token", "shared/later", "shared/*.json"].map(|file| (format!("{root}/{file}"), true));
+    let denied = ["key", "shared/../key", "shared/escape", "shared/up/key", "shared/up/*.json", "shared-2/token"];
+    let denied = denied.map(|file| format!("{root}/{file}")).into_iter();
+    let denied = denied.chain([format!("/proc/self/root{root}/key"), "key".to_owned()]);
+    for (file, is_allowed) in allowed.into_iter().chain(denied.map(|file| (file, false))) {
+        let token = format!("{root}/shared/token");
+        let monitor = |endpoint: Value| ("ServiceMonitor", json!({"selector": {}, "endpoints": [endpoint]}));
+        for (field, (kind, spec)) in [
+            ("bearerTokenFile", monitor(json!({"bearerTokenFile": file}))),
+            ("tlsConfig.caFile", monitor(json!({"tlsConfig": {"caFile": file}}))),
+            ("tlsConfig.certFile", monitor(json!({"tlsConfig": {"certFile": file, "keyFile": token}}))),
+            ("tlsConfig.keyFile", monitor(json!({"tlsConfig": {"certFile": token, "keyFile": file}}))),
+            ("files[0]", ("ScrapeConfig", json!({"fileSDConfigs": [{"files": [file]}]}))),
+        ] {
+            let selectors = json!({"serviceMonitorSelector": {}, "scrapeConfigSelector": {}});
+            let translation = cluster(selectors, kind, spec).translate(&options).unwrap();
+            assert_eq!(translation.jobs.len(), usize::from(is_allowed), "{field}: {file}");
+            for rejected in translation.rejected {
+                let message = rejected.invalid.to_string();
+                assert!(message.contains(&format!("{field}: monitors may not name the file {file}.")), "{message}");
+            }
+        }
+    }
+}
