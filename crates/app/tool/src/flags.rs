@@ -39,7 +39,7 @@ pub(crate) enum ToolCommand {
     /// Make a certificate for a process of the cluster, for --cluster.tls-cert, -key and -ca. The authority is made first, if it does
     /// not exist.
     Certificate(Certificate),
-    /// Make certificates for the processes of a cluster in Kubernetes, and renew them. Runs in a pod until it is stopped.
+    /// Make the certificates and passwords of a cluster in Kubernetes, and renew the certificates. Runs in a pod until it is stopped.
     KubernetesCertificates(KubernetesCertificates),
     /// Register queriers as metrics APIs of Kubernetes, except for APIs that something else serves, and keep a certificate for them.
     /// Runs in a pod until it is stopped.
@@ -131,8 +131,14 @@ pub(crate) struct Certificate {
 #[derive(Clone, Debug, Args)]
 pub(crate) struct KubernetesCertificates {
     /// Roles of the processes: each gets a certificate of its own.
-    #[arg(required = true, value_parser = clap::value_parser!(transport::Role))]
+    #[arg(required_unless_present_any = ["store_key", "grafana_password"], value_parser = clap::value_parser!(transport::Role))]
     pub(crate) roles: Vec<transport::Role>,
+    /// Generate the key of the chart's store, in the Secret PREFIX-store-keys.
+    #[arg(long)]
+    pub(crate) store_key: bool,
+    /// Generate the password of Grafana's admin, in the Secret PREFIX-grafana-admin.
+    #[arg(long)]
+    pub(crate) grafana_password: bool,
     /// Ring of the scrapers.
     #[arg(long, default_value = "", hide_default_value = true, value_parser = ring)]
     pub(crate) ring: model::RingName,

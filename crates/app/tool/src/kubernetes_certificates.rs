@@ -15,13 +15,14 @@ use x509_parser::pem::parse_x509_pem;
 
 use crate::certificate::{Pair, authority, issue};
 use crate::flags::KubernetesCertificates;
+use crate::kubernetes_passwords::{keep_grafana_password, keep_store_key};
 
 /// How often the certificates are checked.
 const INTERVAL: Duration = Duration::from_secs(60);
 /// The longest pause after a failure.
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 
-/// Makes the missing certificates, and renews each when less than a third of its time is left.
+/// Makes the missing certificates and passwords, and renews each certificate when less than a third of its time is left.
 pub(crate) async fn run(options: &KubernetesCertificates) -> Result<ExitCode> {
     let clock = Clock::system();
     let (namespace, prefix) = &options.secrets;
@@ -45,12 +46,25 @@ pub(crate) async fn run(options: &KubernetesCertificates) -> Result<ExitCode> {
 }
 
 async fn keep(options: &KubernetesCertificates, secrets: &Secrets, clock: &Clock) -> Result<()> {
+    if !options.roles.is_empty() || !options.edge_rings.is_empty() {
+        keep_certificates(options, secrets, clock).await?;
+    }
+    if options.grafana_password {
+        keep_grafana_password(secrets).await?;
+    }
+    if options.store_key {
+        keep_store_key(secrets).await?;
+    }
+    Ok(())
+}
+
+async fn keep_certificates(options: &KubernetesCertificates, secrets: &Secrets, clock: &Clock) -> Result<()> {
     let Authority { issuer, trusted } = &secrets.authority().await?;
     let ring_of = |role| if role == Role::Scraper { options.ring.as_str() } else { "" };
     let own = options.roles.iter().map(|role| (role.to_string(), *role, ring_of(*role)));
     let edges = options.edge_rings.iter().map(|ring| (format!("ring-{ring}"), Role::Scraper, ring.as_str()));
     for (suffix, role, ring) in own.chain(edges) {
-        let name = format!("{}-tls-{suffix}", secrets.prefix);
+        let name = secrets.name(&format!("tls-{suffix}"));
         let known = secrets.read(&name).await?;
         let roles = match role {
             // For `ringwood ctl` in a pod of the cluster.
@@ -109,17 +123,43 @@ pub(crate) struct Secrets {
     requests: Requests,
     /// The path of all Secrets.
     path: String,
+    namespace: String,
     prefix: String,
 }
 
 impl Secrets {
     pub(crate) fn new(requests: Requests, namespace: &str, prefix: &str) -> Self {
-        Self { requests, path: format!("/api/v1/namespaces/{namespace}/secrets"), prefix: prefix.to_owned() }
+        let path = format!("/api/v1/namespaces/{namespace}/secrets");
+        Self { requests, path, namespace: namespace.to_owned(), prefix: prefix.to_owned() }
+    }
+
+    /// The name of an object of the release.
+    pub(crate) fn name(&self, suffix: &str) -> String {
+        format!("{}-{suffix}", self.prefix)
+    }
+
+    /// The pods of Ringwood in the namespace, which may use its Secrets.
+    pub(crate) async fn pods(&self) -> Result<Vec<Value>> {
+        let path =
+            format!("/api/v1/namespaces/{}/pods?labelSelector=app.kubernetes.io/part-of%3Dringwood", self.namespace);
+        let list = self.requests.get(&path).await.context("list pods")?;
+        Ok(list.and_then(|list| list["items"].as_array().cloned()).unwrap_or_default())
+    }
+
+    /// A Secret, which is created with `data` if it is missing. If another process is faster, its Secret is returned.
+    pub(crate) async fn read_or_create(&self, name: &str, data: Value) -> Result<Value> {
+        if let Some(known) = self.read(name).await? {
+            return Ok(known);
+        }
+        if self.put(name, None, "Opaque", data).await? {
+            println!("made Secret {name}");
+        }
+        self.read(name).await?.with_context(|| format!("Secret {name} was removed"))
     }
 
     /// The authority, which is made if it is missing.
     pub(crate) async fn authority(&self) -> Result<Authority> {
-        let name = format!("{}-authority", self.prefix);
+        let name = self.name("authority");
         let mut known = self.read(&name).await?;
         if known.is_none() {
             let made = authority()?;

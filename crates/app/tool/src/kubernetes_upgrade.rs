@@ -19,6 +19,7 @@ use stdx::Clock;
 
 use self::release::Release;
 use self::volumes::{Change, Claims};
+use crate::kubernetes_certificates::Secrets;
 
 /// The default of `--replication-factor`.
 const REPLICATION_FACTOR: u64 = 3;
@@ -132,13 +133,17 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
         change.enlarge_claims().await?;
     }
     if let Some(store) = StatefulSet::read(&requests, options, "store").await? {
+        let secrets = Secrets::new(requests.clone(), &options.namespace, &options.prefix);
         match &options.bucket_url {
             Some(_) if Claims::list(&store).await?.are_all_pending() => {
                 println!("{} has never had a volume", store.name)
             }
-            Some(url) => stand_in::move_to(&ctl::open(url, &options.settings)?, &store, &clock).await?,
-            // An upgrade that named a bucket may have been given up.
-            None => stand_in::set_read_only(&store, false).await?,
+            Some(url) => stand_in::move_to(&ctl::open(url, &options.settings)?, &store, &secrets, &clock).await?,
+            None => {
+                // An upgrade that named a bucket may have been given up.
+                stand_in::set_read_only(&store, false).await?;
+                stand_in::accept_generated_key(&store, &secrets).await?;
+            }
         }
     }
     // This is last, because pods have no controller until Helm goes on.

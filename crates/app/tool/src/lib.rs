@@ -16,6 +16,7 @@ mod joining;
 mod kubernetes_alertmanager;
 mod kubernetes_certificates;
 mod kubernetes_metrics_api;
+mod kubernetes_passwords;
 mod kubernetes_upgrade;
 mod promqltest;
 mod query;

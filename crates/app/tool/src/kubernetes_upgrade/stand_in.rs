@@ -1,4 +1,4 @@
-//! The move from the chart's S3 server to a real bucket.
+//! Changes to the chart's S3 server: the move to a real bucket, and the change to a generated key.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -7,10 +7,12 @@ use anyhow::{Context, Result, anyhow, bail};
 use bucket::{Bucket, BucketError, ErrorKind, Listed, Usability};
 use ctl::BucketSettings;
 use futures::{StreamExt, TryStreamExt, stream};
-use serde_json::json;
+use serde_json::{Value, json};
 use stdx::{Clock, Rng, error_chain};
 
 use super::StatefulSet;
+use crate::kubernetes_certificates::Secrets;
+use crate::kubernetes_passwords::{StoreKey, accept_both_keys, store_key};
 
 /// How many objects are in memory at a time.
 const CONCURRENCY: usize = 4;
@@ -23,12 +25,16 @@ const POLL_PAUSE: Duration = Duration::from_secs(2);
 /// Copies all objects, and leaves the stand-in read-only.
 ///
 /// Ingesters use the stand-in until they are replaced. Since it refuses their blocks, they keep them for the new bucket.
-pub(super) async fn move_to(bucket: &Bucket, store: &StatefulSet, clock: &Clock) -> Result<()> {
+pub(super) async fn move_to(bucket: &Bucket, store: &StatefulSet, secrets: &Secrets, clock: &Clock) -> Result<()> {
     let probe = bucket.probe(&probe_name()).await;
     if !probe.is_usable() {
         bail!("objectStorage.url {}: {}", bucket.url(), probe.message);
     }
-    let stand_in = open(store)?;
+    let key = match key_in_spec(store) {
+        Some(key) => key,
+        None => store_key(secrets).await?,
+    };
+    let stand_in = open(store, &key)?;
     let what = || format!("copy the objects of {}", store.name);
     let copied = copy(&stand_in, bucket, &BTreeSet::new()).await.with_context(what)?;
     set_read_only(store, true).await?;
@@ -49,25 +55,39 @@ pub(super) async fn set_read_only(store: &StatefulSet, is_read_only: bool) -> Re
     let (key, value) = if is_read_only { ("value", "true") } else { ("$patch", "delete") };
     let container = json!({"name": "store", "env": [{"name": "VGW_READ_ONLY", key: value}]});
     let patch = json!({"spec": {"template": {"spec": {"containers": [container]}}}});
-    let patched = store.requests.patch(&store.path, &patch).await;
+    change(store, &patch).await
+}
+
+/// Makes a stand-in that has its key in its spec accept the generated key as well, before the first pod uses that key.
+pub(super) async fn accept_generated_key(store: &StatefulSet, secrets: &Secrets) -> Result<()> {
+    let Some(former) = key_in_spec(store) else { return Ok(()) };
+    change(store, &accept_both_keys(secrets, &former).await?).await
+}
+
+async fn change(store: &StatefulSet, patch: &Value) -> Result<()> {
+    let patched = store.requests.patch(&store.path, patch).await;
     patched.with_context(|| format!("change StatefulSet {}", store.name))
 }
 
-/// Opens the bucket of the chart's `store.yaml`. The settings override the environment, which is meant for the new bucket.
-fn open(store: &StatefulSet) -> Result<Bucket> {
+/// The key of a stand-in that chart 0.6.0 or an earlier one has made. Later charts refer to a Secret.
+fn key_in_spec(store: &StatefulSet) -> Option<StoreKey> {
     let variable = |name: &str| {
-        let mut all = store.spec["template"]["spec"]["containers"][0]["env"].as_array().into_iter().flatten();
-        let value = all.find(|variable| variable["name"] == name).and_then(|variable| variable["value"].as_str());
-        value.with_context(|| format!("StatefulSet {} has no variable {name}", store.name))
+        let mut all = store.spec["template"]["spec"]["containers"][0]["env"].as_array()?.iter();
+        all.find(|variable| variable["name"] == name)?["value"].as_str().map(str::to_owned)
     };
+    Some(StoreKey { id: variable("ROOT_ACCESS_KEY")?, secret: variable("ROOT_SECRET_KEY")? })
+}
+
+/// Opens the bucket of the chart's `store.yaml`. The settings override the environment, which is meant for the new bucket.
+fn open(store: &StatefulSet, key: &StoreKey) -> Result<Bucket> {
     let endpoint = format!("http://{}.{}.svc:9000", store.name, store.namespace);
     let settings = [
         ("aws_endpoint", endpoint.as_str()),
         ("aws_endpoint_url_s3", endpoint.as_str()),
         ("aws_region", "us-east-1"),
         ("aws_virtual_hosted_style_request", "false"),
-        ("aws_access_key_id", variable("ROOT_ACCESS_KEY")?),
-        ("aws_secret_access_key", variable("ROOT_SECRET_KEY")?),
+        ("aws_access_key_id", key.id.as_str()),
+        ("aws_secret_access_key", key.secret.as_str()),
     ];
     let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
     ctl::open("s3://ringwood", &BucketSettings { settings })
