@@ -62,6 +62,7 @@ edge:
   # Size of the volume that keeps samples while the gateway is not reachable.
   bufferSize: 10Gi
   # Whether the site's external labels replace those of series, such as Ceph's `cluster`, which is then stored as `exported_cluster`.
+  # With mode: cluster and a clusterName, false also leaves the label `cluster` of a series as it is.
   enforceExternalLabels: true
   # For a second centre: the edge release in this namespace whose node-exporter and kube-state-metrics are scraped. This one then
   # brings only scrapers, and selects monitors and rules with that name in their label `release`.
@@ -82,7 +83,7 @@ tls:
   # - cert-manager: cert-manager does, which must be installed.
   # - secrets: you provide the Secrets <release>-tls-<role> with tls.crt, tls.key and ca.crt, for ingester, scraper, querier
   #   and compactor, and for gateway if it is enabled.
-  # - none: connections are plain text.
+  # - none: connections are plain text, and every pod that reaches them can read, write and delete.
   provider: ringwood
   # Certificates that are refused, such as ["ring eu-west-1", "serial 4f1c09"]. A change restarts no pod.
   revoked: []
@@ -205,8 +206,12 @@ ingester:
 scraper:
   # Scrapers divide the targets among themselves. Default: prometheus.prometheusSpec.shards, and at least 2.
   replicas: null
-  # Whether scrapers may read Secrets and ConfigMaps, which monitors refer to for credentials.
+  # Whether scrapers may read Secrets and ConfigMaps, which monitors refer to for credentials. They do that with the token of a
+  # second service account, which no target gets.
   readSecrets: true
+  # Directories whose files any monitor may send to its targets or use for TLS, such as [/etc/prometheus/secrets/etcd-client].
+  # Those of the scrapers' service account and of prometheusSpec.configMaps are always allowed.
+  monitorFiles: []
   # Keeps samples on disk while ingesters are not reachable. Scrapers fill 80 % of it, and then drop the oldest.
   buffer:
     # With mode: edge, there is always a claim, of edge.bufferSize.
@@ -251,6 +256,15 @@ querier:
   extraConfig: {}
   # Each client of the queriers may delete series and make snapshots. prometheusSpec.enableAdminAPI does not allow that.
   enableAdminAPI: false
+  # Each client may change silences and their schedules. Without access.users, this and the next three values are needed for all
+  # clients except those of `kubectl port-forward`.
+  enableSilences: false
+  # Each client may reload the configuration. The chart itself needs no reloads.
+  enableLifecycle: false
+  # Each client may change log levels.
+  enableLogLevels: false
+  # Each client may end the queries of other clients.
+  enableEndingQueries: false
   # Queriers accept metrics of OpenTelemetry by gRPC, on the port 4317 of their Service.
   enableOTLPOverGRPC: false
   # Selectors for the series `up` of pushing sites that rules never wait for: ['{cluster=~"laptop-.*"}'].
@@ -350,7 +364,7 @@ gateway:
   priorityClassName: ""
   podDisruptionBudget: {enabled: true, maxUnavailable: 1}
 
-# The stand-in for object storage.
+# The stand-in for object storage. Its key is generated, in the Secret <release>-store-keys.
 store:
   image: {registry: "", repository: versity/versitygw, tag: v1.8.0, digest: "", pullPolicy: IfNotPresent}
   # Unless you change these, it gets the class of prometheus.prometheusSpec.storageSpec, and its size if that is larger.
@@ -520,7 +534,7 @@ kubeStateMetrics:
 # Installed unless `enabled` is false. A sidecar loads the dashboards of all ConfigMaps with the label grafana_dashboard: "1".
 grafana:
   image: {registry: "", repository: grafana/grafana, tag: 12.3.0, digest: "", pullPolicy: IfNotPresent}
-  # Default: admin.
+  # Default: a generated one, in the Secret <release>-grafana-admin.
   adminPassword: ""
   admin: {existingSecret: "", userKey: admin-user, passwordKey: admin-password}
   defaultDashboardsEnabled: true

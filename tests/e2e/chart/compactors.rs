@@ -18,7 +18,7 @@ fn a_compactor_has_a_scratch_folder_and_a_certificate_and_is_scraped() {
     assert_eq!(*replicas(&release), 1);
     assert_eq!(flags(&release, "-compactor")[..2], ["--role=compactor", "--storage.path=/tmp/ringwood"]);
     assert!(release.volume_at("-compactor", "/tmp")["emptyDir"].is_object());
-    assert_eq!(release.variable("-compactor", "AWS_ACCESS_KEY_ID"), "ringwood");
+    assert_eq!(release.volume_at("-compactor", "/etc/bucket")["secret"]["secretName"], "r-ringwood-store-keys");
     assert_eq!(release.container("-compactor")["ports"], json!([{"name": "http-web", "containerPort": 9090}]));
 
     let secret = &release.volume_at("-compactor", "/tls")["secret"]["secretName"];

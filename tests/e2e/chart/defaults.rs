@@ -50,15 +50,12 @@ fn removed_values_are_refused_with_the_upgrade_step() {
 
 #[test]
 fn edge_releases_enforce_their_labels() {
-    for (more, expected) in [("", true), ("enforceExternalLabels: null", true), ("enforceExternalLabels: false", false)]
+    for (more, expected) in
+        [("", "true"), ("enforceExternalLabels: null", "true"), ("enforceExternalLabels: false", "false")]
     {
         let values = format!("{{mode: edge, clusterName: a, edge: {{gateway: 'centre:9095', {more}}}}}");
         let Some(release) = Release::new(&values) else { return };
-        assert_eq!(
-            release.variable("-scraper", "RINGWOOD_SCRAPE_ENFORCE_EXTERNAL_LABELS") == "true",
-            expected,
-            "{more}"
-        );
+        assert_eq!(release.variable("-scraper", "RINGWOOD_SCRAPE_ENFORCE_EXTERNAL_LABELS"), expected, "{more}");
     }
 }
 

@@ -1,6 +1,8 @@
 //! A value is applied, refused, or listed as without effect.
 
-use crate::release::Release;
+use serde_json::Value;
+
+use crate::release::{Release, chart, items, parse};
 
 /// The part of the notes below a heading.
 fn section<'a>(release: &'a Release, heading: &str) -> &'a str {
@@ -70,6 +72,96 @@ prometheus: {fullnameOverride: a, prometheusSpec: {podAnnotation: b}}";
 fn all_defaults_of_the_chart_are_applied() {
     let Some(release) = Release::new("") else { return };
     assert!(!release.notes.contains("no effect"), "{}", release.notes);
+}
+
+/// An empty default, such as `tenants.defaults: {}`, is not listed in the notes even if `known/applied.yaml` lacks it.
+#[test]
+fn every_value_of_the_chart_is_known_as_applied() {
+    fn unknown(path: &str, value: &Value, applied: &[String]) -> Vec<String> {
+        let below = if path.is_empty() { String::new() } else { format!("{path}.") };
+        match value.as_object() {
+            _ if applied.iter().any(|known| known == path) => Vec::new(),
+            Some(map) if applied.iter().any(|known| known.starts_with(&below)) => {
+                map.iter().flat_map(|(key, value)| unknown(&format!("{below}{key}"), value, applied)).collect()
+            }
+            _ => vec![path.to_owned()],
+        }
+    }
+    let read = |name| parse(&std::fs::read_to_string(chart().join(name)).unwrap());
+    let known = read("known/applied.yaml");
+    let sections = ["own", "inherited"].into_iter().flat_map(|section| known[section].as_object().unwrap());
+    let lists = sections.map(|(path, names)| (path.as_str(), names));
+    let applied: Vec<_> = lists
+        .chain([("prometheus.prometheusSpec", &known["resource"])])
+        .flat_map(|(path, names)| items(names).map(move |name| format!("{path}.{}", name.as_str().unwrap())))
+        .map(|path| path.trim_start_matches('.').to_owned())
+        .collect();
+    assert_eq!(unknown("", &read("values.yaml"), &applied), [""; 0]);
+}
+
+#[test]
+fn the_objects_are_the_same_without_the_values_that_the_notes_list() {
+    let own = "
+tenants: {defaults: {max_global_series_per_user: 1000}, overrides: {a: {retention_policy: ['raw: 30d']}}}
+prometheus: {prometheusSpec: {walCompression: false}}";
+    let files = testkit::shared_files("corpus/helm-values", ".yaml");
+    for values in files.iter().map(|file| std::fs::read_to_string(file).unwrap()).chain([own.to_owned()]) {
+        let Some(release) = Release::new(&values) else { return };
+        let heading = "These values have no effect here:";
+        if !release.notes.contains(heading) {
+            continue;
+        }
+        let mut fewer = parse(&values);
+        for path in paths(section(&release, heading)) {
+            remove(&mut fewer, path);
+        }
+        let without = Release::new(&fewer.to_string()).unwrap();
+        assert!(without.objects == release.objects, "{}", section(&release, heading));
+    }
+}
+
+/// Removes the value at a path of the notes. Names may have dots themselves.
+fn remove(values: &mut Value, path: &str) {
+    let Some(map) = values.as_object_mut() else { return };
+    map.remove(path);
+    for (key, value) in map {
+        if let Some(rest) = path.strip_prefix(&format!("{key}.")) {
+            remove(value, rest);
+        }
+    }
+}
+
+#[test]
+fn values_that_would_change_targets_alerts_or_rights_are_refused() {
+    let refused = [
+        "coreDns.serviceMonitor.selector.matchLabels.app=dns",
+        "grafana.rbac.namespaced=true",
+        "grafana.serviceMonitor.scheme=https",
+        "kube-state-metrics.prometheus.monitor.http.bearerTokenSecret.name=a",
+        "kubeApiServer.jobNameOverride=api",
+        "kubelet.serviceMonitor.attachMetadata.node=true",
+        "prometheus.agentMode=true",
+        "prometheus.prometheusSpec.prometheusExternalLabelName=cluster",
+        "prometheus.prometheusSpec.ruleNamespaceSelector.matchLabels.team=a",
+        "prometheus.thanosService.enabled=true",
+        "prometheusOperator.namespaces.releaseNamespace=true",
+        "edge.tenant=a",
+    ];
+    let Some(rendered) = Release::render("", &["--set", &refused.join(",")], "0.1.0") else { return };
+    let error = rendered.err().unwrap();
+    for (path, _) in refused.iter().filter_map(|value| value.split_once('=')) {
+        assert!(error.contains(&format!("{path} is not supported")), "{path}: {error}");
+    }
+
+    // The chart does this anyway, or the part is switched off.
+    let harmless = "
+alertmanager: {serviceMonitor: {scheme: http}}
+grafana: {enabled: false, rbac: {namespaced: true}}
+kubeProxy: {serviceMonitor: {enabled: false, port: other}}
+prometheus-node-exporter:
+  kubeRBACProxy: {enabled: true}
+  prometheus: {monitor: {scheme: https, tlsConfig: {insecureSkipVerify: true}}}";
+    assert!(Release::new(harmless).unwrap().notes.contains("kubeProxy.serviceMonitor.port"));
 }
 
 #[test]

@@ -49,7 +49,7 @@ fn an_edge_cluster_makes_its_own_secrets_and_another_token_restarts_no_scraper()
 }
 
 #[test]
-fn a_gateway_has_no_token_of_an_account_that_reads_secrets() {
+fn a_gateway_has_no_token_of_a_service_account() {
     let values = "{gateway: {enabled: true}, serviceAccount: {create: false, name: shared}}";
     let Some(release) = Release::new(values) else { return };
     let pod = &release.object("Deployment", "-gateway")["spec"]["template"]["spec"];

@@ -8,6 +8,7 @@ mod api_server;
 mod argo_cd;
 mod autoscaling;
 mod compactors;
+mod credentials;
 mod default_rules;
 mod defaults;
 mod effects;

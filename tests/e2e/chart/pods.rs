@@ -94,8 +94,8 @@ fn zones_follow_the_values() {
 #[test]
 fn queriers_do_not_sign_with_the_keys_of_the_stand_in() {
     let Some(release) = Release::new("") else { return };
-    assert!(release.variable("", "AWS_ACCESS_KEY_ID").is_null());
-    assert!(items(&release.container("")["args"]).any(|flag| flag == "--bucket.setting=aws_access_key_id=ringwood"));
+    assert!(!release.container("")["env"].to_string().contains("AWS_") && release.container("")["envFrom"].is_null());
+    assert_eq!(release.volume_at("", "/etc/bucket")["secret"]["secretName"], "r-ringwood-store-keys");
 }
 
 #[test]

@@ -48,6 +48,7 @@ func TestShort(t *testing.T) {
 	r.connect(t, "/metrics-store")
 	r.apply(t, "shop.yaml")
 	r.waitFor(t, `sum(up{namespace="shop"})`, shopTargets)
+	t.Run("token", r.checkScraperToken)
 	start, load := time.Now(), startLoad(t, r.server)
 	r.upgrade(t, "scraper.replicas=2")
 	r.Do(t, "helm", "test", "ringwood", "--logs")

@@ -1,12 +1,12 @@
 # The values that the chart applies, each with everything below it. A path is a key of this file followed by a name of its list, and
-# `*` stands for any name. The notes list all other values that are set.
+# `*` stands for any name. Other values that are set are refused by known/refused.yaml, or else listed in the notes.
 
 # The chart's own values, most of which have defaults in values.yaml. `ipFamily` and `defaultRules.alerts` pass only with
 # the one value that describes the chart: see templates/withdrawn.yaml.
 own:
   "": [access, additionalPrometheusRules, clusterName, commonLabels, compactor, defaultClusterLabel, downsampling, edge, extraManifests,
     fullnameOverride, gateway, import, ipFamily, metricsApi, mode, nameOverride, namespaceOverride, networkPolicy, objectStorage, openshift,
-    platform, querier, scraper, serviceAccount, tls, upgradeJob]
+    platform, querier, scraper, serviceAccount, tenants, tls, upgradeJob]
   additionalPrometheusRulesMap.*: [groups]
   alertmanager: [affinity, allowLongName, config, configObjects, enabled, image, nodeSelector, priorityClassName, resources, separateSites,
     templateFiles, tolerations]
@@ -165,13 +165,11 @@ instead:
   grafana.replicas: there is one pod
   kube-state-metrics.image: see kubeStateMetrics.image
   prometheus-node-exporter.image: see nodeExporter.image
-  prometheus.agentMode: "samples are stored here; see mode: edge"
   prometheus.podDisruptionBudget: see podDisruptionBudget of ingester, scraper and querier
   prometheus.prometheusSpec.additionalArgs: see extraArgs of ingester, scraper and querier
   prometheus.prometheusSpec.enableAdminAPI: alone it does nothing; querier.enableAdminAPI opens the admin routes
   prometheus.prometheusSpec.image: see image
   prometheus.prometheusSpec.replicas: ingesters replicate samples; see ingester.replicas
-  prometheus.prometheusSpec.ruleNamespaceSelector: the rules of all namespaces are evaluated
   prometheus.prometheusSpec.storageSpec.emptyDir: samples are always on claims
   prometheus.prometheusSpec.thanos: blocks are in object storage; see objectStorage, and import.thanos for the history
   prometheusOperator: there is no operator

@@ -1,4 +1,5 @@
-# Values that can't be applied, and without whose effect data would be lost, alerts silenced or a port opened; with what to do instead.
+# Values that can't be applied, and that would find targets, deliver alerts, authenticate, isolate, change results or keep data; with
+# what to do instead.
 
 always:
   prometheus.prometheusSpec.web.tlsConfig: the API would be plain HTTP. Use prometheus.ingress.tls
@@ -55,6 +56,82 @@ inEdgeMode:
   prometheus.prometheusSpec.additionalRemoteWrite: *home
   prometheus.prometheusSpec.alertingEndpoints: *home
   prometheus.prometheusSpec.remoteWrite: *home
+  prometheus.prometheusSpec.additionalAlertRelabelConfigs: &centre with mode edge, it would not apply. Set it in the release with the queriers
+  prometheus.prometheusSpec.additionalRemoteRead: *centre
+  prometheus.prometheusSpec.enableOTLPReceiver: *centre
+  prometheus.prometheusSpec.enableRemoteWriteReceiver: *centre
+  prometheus.prometheusSpec.remoteRead: *centre
+  tenants.defaults: *centre
+  tenants.overrides: *centre
+  tls.revoked: *centre
+inClusterMode:
+  edge.gateway: &edge "it applies only with mode: edge"
+  edge.tenant: *edge
+  edge.tlsSecret: *edge
+withoutCertificates:
+  tls.revoked: no certificate is checked. Choose another tls.provider
+
+# Values that are refused if the notes would list them as changed and without effect. So the defaults of kube-prometheus-stack pass,
+# and so do the values of a part that is switched off. `path` is a regular expression for a value or one above it, in which MONITOR
+# stands for the section of one of the chart's jobs. A value also passes if it equals `unless`, which is what the chart does anyway.
+ifIdle:
+  - path: 'MONITOR\.scheme'
+    unless: http
+    why: &job >-
+      the chart's job would ignore it. Switch that job off, and describe its targets in prometheus.additionalServiceMonitors or
+      prometheus.prometheusSpec.additionalScrapeConfigs
+  - path: 'MONITOR\.(authorization|basicAuth|bearerTokenSecret|oauth2|tlsConfig)'
+    why: *job
+  - path: 'MONITOR\.bearerTokenFile'
+    unless: /var/run/secrets/kubernetes.io/serviceaccount/token
+    why: *job
+  - path: 'MONITOR\.(additionalEndpoints|attachMetadata|namespaceSelector|port|selector|selectorOverride)'
+    why: *job
+  - path: 'MONITOR\.(podTargetLabels|targetLabels)'
+    why: &labels the series would lack these labels. Use the monitor's relabelings
+  - path: 'MONITOR\.jobLabel|nodeExporter\.jobLabel'
+    unless: jobLabel
+    why: &name the label job would keep its default, which the default rules select. Use the monitor's relabelings
+  - path: '(coreDns|kube[A-Za-z]+)\.jobNameOverride'
+    why: *name
+  - path: 'kube-state-metrics\.prometheus\.(monitor\.metrics|scrapeconfig)\.(metricRelabelings|relabelings|staticConfigLabels|proxyUrl|tlsConfig)'
+    why: &exporter the chart's job would ignore it. Use the values of prometheus.monitor in the same section
+  - path: 'prometheus-node-exporter\.prometheus\.podMonitor\.(metricRelabelings|relabelings|podTargetLabels|attachMetadata|params|proxyUrl|authorization|basicAuth|bearerTokenSecret|oauth2|tlsConfig)'
+    why: *exporter
+  - path: 'kubeScheduler\.serviceMonitor\.resource\.enabled'
+    why: /metrics/resources would not be scraped. Use prometheus.prometheusSpec.additionalScrapeConfigs
+  - path: 'prometheus\.prometheusSpec\.hostNetwork|alertmanager\.alertmanagerSpec\.hostNetwork'
+    why: the pods would not be in the network of their nodes, and might not reach their targets or receivers. Remove it if they do
+  - path: 'prometheus\.prometheusSpec\.ruleNamespaceSelector\.match(Labels|Expressions)'
+    why: the rules of all namespaces would be evaluated. Select them by their own labels, with ruleSelector
+  - path: 'prometheus\.prometheusSpec\.prometheusRulesExcludedFromEnforce'
+    why: these rules would be limited to their namespaces. Use excludedFromEnforcement
+  - path: 'prometheus\.prometheusSpec\.prometheusExternalLabelName'
+    why: alerts and remote writes would lack this label. Use externalLabels
+  - path: 'prometheus\.(agentMode|enabled)'
+    why: "the release would scrape, store and evaluate rules all the same. To only forward samples, see mode: edge"
+  - path: 'prometheus\.thanos(Ingress|Service|ServiceExternal)\.enabled'
+    why: there is no sidecar, so the results of Thanos would lack this cluster. Use prometheus.prometheusSpec.remoteWrite, or query Ringwood
+  - path: 'prometheusOperator\.(namespaces|denyNamespaces|alertmanagerConfigNamespaces)'
+    why: >-
+      the objects of all namespaces would be read. Use serviceMonitorNamespaceSelector and its like in prometheus.prometheusSpec, and
+      alertmanager.alertmanagerSpec.alertmanagerConfigNamespaceSelector
+  - path: 'prometheusOperator\.kubeletService\.selector'
+    why: the kubelets of all nodes would be scraped. Use kubelet.serviceMonitor.relabelings
+  - path: 'global\.rbac\.create|(grafana|kube-state-metrics)\.rbac\.(create|namespaced|useClusterRole|useExisting(Cluster)?Role)'
+    why: the chart would still grant its own rights in all namespaces. Remove it, or switch that part off and install its own chart
+  - path: 'grafana\.serviceAccount\.name'
+    why: Grafana would not have this identity. Use grafana.serviceAccount.annotations
+  - path: 'grafana\.sidecar\.dashboards\.provider\.orgid'
+    why: the dashboards would be shown to the first organization. Set grafana.enabled to false, and install Grafana's chart beside this one
+  - path: 'alertmanager\.alertmanagerSpec\.(scheme|tlsConfig)'
+    unless: http
+    why: alerts would be sent by plain HTTP. Use alertmanager.ingress.tls for clients from outside
+  - path: '(kube-state-metrics|prometheus-node-exporter)\.extraManifests'
+    why: these objects would be missing. Use extraManifests at the top level
+  - path: 'kube-state-metrics\.containers|prometheus-node-exporter\.(tlsSecret\.enabled|permissionInitContainer\.fixes)'
+    why: the exporter would run without it. Switch the exporter off, and install its own chart beside this one
+monitor: '(alertmanager|coreDns|grafana|kube(ApiServer|ControllerManager|Etcd|Proxy|Scheduler|StateMetrics|let)|nodeExporter|prometheus)\.serviceMonitor|(kube-state-metrics|prometheus-node-exporter)\.prometheus\.monitor(\.http|\.metrics)?'
 
 # Any other port than these is that of a proxy in front of the component.
 ports:

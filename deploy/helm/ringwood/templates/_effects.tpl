@@ -112,8 +112,9 @@ has it by default). Arguments: known, found, path, pattern, value, upstream, isI
 {{- end -}}
 {{- end -}}
 
-{{/* The result for all values: {idle, idleDefault}. */}}
+{{/* The result for all values: {idle, idleDefault}. It is computed once. */}}
 {{- define "ringwood.effects" -}}
+{{- if not (hasKey . "effects") -}}
 {{- $file := .Files.Get "known/applied.yaml" | fromYaml -}}
 {{- $groups := list (dict "section" "own" "paths" (list "prometheus.prometheusSpec") "names" $file.resource) -}}
 {{- range $section := list "own" "inherited" -}}
@@ -136,5 +137,7 @@ has it by default). Arguments: known, found, path, pattern, value, upstream, isI
 {{- range $key, $names := pick $theirs "collectors" "collectorsExtra" -}}
 {{- range $names }}{{ if not (has . $collectors) }}{{ $_ := set $found.idle (printf "kube-state-metrics.%s[%s]" $key .) "this version has no such collector" }}{{ end }}{{ end -}}
 {{- end -}}
-{{- toYaml $found -}}
+{{- $_ := set . "effects" (toYaml $found) -}}
+{{- end -}}
+{{- .effects -}}
 {{- end -}}

@@ -189,6 +189,9 @@ resources:
     - {name: REQ_SKIP_TLS_VERIFY, value: "true"}
     {{- end }}
     {{- $variables := dict }}
+    {{- with include "ringwood.generatedGrafanaPassword" .root }}
+    {{- $_ := set $variables "GF_SECURITY_ADMIN_PASSWORD" (dict "valueFrom" (dict "secretKeyRef" (dict "name" . "key" "GF_SECURITY_ADMIN_PASSWORD"))) }}
+    {{- end }}
     {{- range (include "ringwood.grafanaEnvironment" .root | fromYaml).env }}{{ $_ := set $variables .name . }}{{ end }}
     {{- range $name, $source := dict "REQ_USERNAME" "GF_SECURITY_ADMIN_USER" "REQ_PASSWORD" "GF_SECURITY_ADMIN_PASSWORD" }}
     - {{ set (get $variables $source | default (dict "value" "admin")) "name" $name | toJson }}
@@ -231,6 +234,15 @@ resources:
 {{- end -}}
 {{- end -}}
 
+{{/* The Secret with the generated password of Grafana's admin, or nothing if the values have a password. */}}
+{{- define "ringwood.generatedGrafanaPassword" -}}
+{{- $own := .Values.grafana -}}
+{{- $variables := keys ($own.env | default dict) ($own.envValueFrom | default dict) ($own.envRenderSecret | default dict) -}}
+{{- $isVariable := or (has "GF_SECURITY_ADMIN_PASSWORD" $variables) (has "GF_SECURITY_ADMIN_PASSWORD__FILE" $variables) -}}
+{{- $isGiven := or ($own.admin).existingSecret $own.adminPassword $isVariable ((get $own "grafana.ini" | default dict).security).admin_password -}}
+{{- if and (include "ringwood.hasGrafana" .) (not $isGiven) }}{{ include "ringwood.fullname" . }}-grafana-admin{{ end -}}
+{{- end -}}
+
 {{/* Grafana's environment: {env, envFrom}. */}}
 {{- define "ringwood.grafanaEnvironment" -}}
 {{- $own := .Values.grafana -}}
@@ -245,6 +257,15 @@ resources:
 {{- else if $own.adminPassword -}}
 {{- $_ := set $keys "GF_SECURITY_ADMIN_PASSWORD" (list $name "admin-password") -}}
 {{- end -}}
+{{- $from := list -}}
+{{- with include "ringwood.generatedGrafanaPassword" . -}}
+{{- /* These sources may have a password. They override an earlier source, but not a variable. */ -}}
+{{- if or $own.envFromSecret $own.envFromSecrets $own.envFromConfigMaps -}}
+{{- $from = list (dict "secretRef" (dict "name" .)) -}}
+{{- else -}}
+{{- $_ := set $keys "GF_SECURITY_ADMIN_PASSWORD" (list . "GF_SECURITY_ADMIN_PASSWORD") -}}
+{{- end -}}
+{{- end -}}
 {{- with ($own.smtp).existingSecret -}}
 {{- $_ := set $keys "GF_SMTP_USER" (list . ($own.smtp.userKey | default "user")) -}}
 {{- $_ := set $keys "GF_SMTP_PASSWORD" (list . ($own.smtp.passwordKey | default "password")) -}}
@@ -256,7 +277,6 @@ resources:
 {{- range $variable, $value := $own.env }}{{ $_ := set $variables $variable (dict "value" (kindIs "string" $value | ternary $value (toJson $value))) }}{{ end -}}
 {{- $env := list -}}
 {{- range $variable, $source := $variables }}{{ $env = append $env (set $source "name" $variable) }}{{ end -}}
-{{- $from := list -}}
 {{- with $own.envFromSecret }}{{ $from = append $from (dict "secretRef" (dict "name" .)) }}{{ end -}}
 {{- range $own.envFromSecrets }}{{ $from = append $from (merge (dict "secretRef" (pick . "name" "optional")) (pick . "prefix")) }}{{ end -}}
 {{- range $own.envFromConfigMaps }}{{ $from = append $from (merge (dict "configMapRef" (pick . "name" "optional")) (pick . "prefix")) }}{{ end -}}

@@ -83,8 +83,6 @@ podAffinity:
 {{- $access := include "ringwood.ingesterBucketAccess" (list . $own) | fromYaml -}}
 {{- $args := list "tool" "import" ($own.thanos.url | default "/source") (printf "--cluster.peers=%s" (include "ringwood.peers" .)) "--scratch-dir=/tmp" -}}
 {{- $args = concat $args (include "ringwood.bucketArgs" . | fromYamlArray) $access.args -}}
-{{- /* As variables, the keys of the stand-in would also be sent to the source. */ -}}
-{{- range include "ringwood.bucketEnv" . | fromYamlArray }}{{ $args = append $args (printf "--bucket.setting=%s=%s" (lower .name) .value) }}{{ end -}}
 {{- with $own.tenant }}{{ $args = append $args (printf "--tenant=%s" .) }}{{ end -}}
 {{- $env := concat $access.env ($own.extraEnv | default list) -}}
 
@@ -94,7 +92,7 @@ podAffinity:
 {{- $_ := set $secrets "/tls" ($own.tlsSecret | default (printf "%s-tls-ingester" (include "ringwood.fullname" .))) -}}
 {{- $env = concat (include "ringwood.tlsEnv" . | fromYamlArray) $env -}}
 {{- end -}}
-{{- with and $values.objectStorage.url $values.objectStorage.existingSecret -}}
+{{- with include "ringwood.bucketKeys" . -}}
 {{- $_ := set $secrets "/etc/bucket" . -}}
 {{- $args = append $args "--bucket.setting=credentials_path=/etc/bucket" -}}
 {{- end -}}

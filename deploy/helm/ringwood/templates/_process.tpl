@@ -1,7 +1,7 @@
 {{/* The pod template of a Ringwood process. Arguments: root, component, own, args, env, defaults, ports, resources, volumes, mounts, checksum, prefix, usesBucket, isEdge. */}}
 {{- define "ringwood.pod" -}}
 {{- $values := .root.Values -}}
-{{- $keys := and .usesBucket $values.objectStorage.url $values.objectStorage.existingSecret -}}
+{{- $keys := and .usesBucket (include "ringwood.bucketKeys" .root) -}}
 {{- /* A probe has its own grace period: that of an ingester is meant for moving its data, and is far longer. */ -}}
 {{- $grace := .own.terminationGracePeriodSeconds | min 60 | max 1 -}}
 {{- $hasAccess := include "ringwood.hasAccess" .root -}}
@@ -13,7 +13,7 @@ metadata:
 spec:
   serviceAccountName: {{ include (eq .component "scraper" | ternary "ringwood.scraperAccountName" "ringwood.serviceAccountName") .root }}
   {{- if eq .component "gateway" }}
-  # An account that is shared with scrapers may read all Secrets, including the key of the authority.
+  # A gateway can be reached from outside, and needs nothing from the API server.
   automountServiceAccountToken: false
   {{- end }}
   # The variables for Services named ringwood-… could be taken for flags.
@@ -48,6 +48,11 @@ spec:
         {{- $defaults := dict "LOG_LEVEL" $spec.logLevel "LOG_FORMAT" $spec.logFormat "ENABLE_FEATURE" (join "," ($spec.enableFeatures | default list)) }}
         {{- /* An address without a host stands for IPv4 and IPv6. */}}
         {{- $defaults = merge $defaults (dict "WEB_LISTEN_ADDRESS" ":9090" "GRPC_LISTEN_ADDRESS" ":9095") }}
+        {{- /* While certificates are being introduced, the values have --cluster.tls=optional. */}}
+        {{- $isOptional := regexMatch `--cluster\.tls[= ]optional` (join " " .own.extraArgs) }}
+        {{- if and (has .component (list "ingester" "gateway")) (or (eq $values.tls.provider "none") $isOptional) }}
+        {{- $_ := set $defaults "CLUSTER_INSECURE_FULL_ACCESS" "true" }}
+        {{- end }}
         {{- if $hasAccess }}
         {{- $defaults = merge $defaults (dict "ACCESS_FILE" (printf "/etc/access/%s" $accessFile) "HTTP_CONFIG_FILE" "/etc/access/client.yml") }}
         {{- end }}
@@ -185,12 +190,13 @@ edge site mean nothing to its cluster. Arguments: root, component, own, isEdge.
 {{- end }}
 {{- end -}}
 
-{{/* The keys of the stand-in. Queriers get them as flags instead: `sigv4` would sign with these variables. */}}
-{{- define "ringwood.bucketEnv" -}}
-{{- if not .Values.objectStorage.url }}
-- {name: AWS_ACCESS_KEY_ID, value: ringwood}
-- {name: AWS_SECRET_ACCESS_KEY, value: ringwood-secret}
-{{- end }}
+{{/* The Secret with the keys of the bucket, or nothing. Those of the stand-in are generated: see certificates.yaml. */}}
+{{- define "ringwood.bucketKeys" -}}
+{{- if .Values.objectStorage.url -}}
+{{- .Values.objectStorage.existingSecret | default "" -}}
+{{- else if eq .Values.mode "cluster" -}}
+{{- include "ringwood.fullname" . }}-store-keys
+{{- end -}}
 {{- end -}}
 
 {{/* A disruption budget. Arguments: root, component, name, own. */}}

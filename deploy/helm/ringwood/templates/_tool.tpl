@@ -26,8 +26,8 @@ containers:
     imagePullPolicy: {{ $values.image.pullPolicy }}
     args:
       {{- toYaml .args | nindent 6 }}
-    env: {{ concat (include "ringwood.bucketEnv" .root | fromYamlArray) $values.ingester.extraEnv | default list | toJson }}
-    {{- with $values.objectStorage.existingSecret }}
+    env: {{ $values.ingester.extraEnv | default list | toJson }}
+    {{- with include "ringwood.bucketKeys" .root }}
     envFrom:
       - secretRef: {name: {{ . }}}
     {{- end }}

@@ -4,17 +4,29 @@
 {{- end }}
 {{- $rings := .Values.gateway.rings | default list }}
 {{- $joins := include "ringwood.joins" . }}
-{{- if or $joins (and (eq .Values.tls.provider "ringwood") (eq .Values.mode "cluster")) }}
+{{- $signs := and (eq .Values.tls.provider "ringwood") (eq .Values.mode "cluster") }}
+{{- $hasStore := and (eq .Values.mode "cluster") (not .Values.objectStorage.url) }}
+{{- $grafanaPassword := include "ringwood.generatedGrafanaPassword" . }}
+{{- if or $joins $signs $hasStore $grafanaPassword }}
 {{- $full := include "ringwood.fullname" . }}
 {{- $namespace := include "ringwood.namespace" . }}
 {{- $name := printf "%s-certificates" $full }}
 {{- $object := dict "root" . "component" "certificates" "name" $name "own" dict }}
-{{- $secrets := list (printf "%s-authority" $full) }}
+{{- $secrets := list }}
+{{- if $signs }}
+{{- $secrets = list (printf "%s-authority" $full) }}
 {{- range list "ingester" "querier" "scraper" "compactor" "gateway" }}
 {{- $secrets = append $secrets (printf "%s-tls-%s" $full .) }}
 {{- end }}
 {{- range $rings }}
 {{- $secrets = append $secrets (printf "%s-tls-ring-%s" $full .) }}
+{{- end }}
+{{- end }}
+{{- if $hasStore }}
+{{- $secrets = concat $secrets (list (include "ringwood.bucketKeys" .) (printf "%s-store-users" $full)) }}
+{{- end }}
+{{- with $grafanaPassword }}
+{{- $secrets = append $secrets . }}
 {{- end }}
 {{- if $joins }}
 {{- $secrets = list (printf "%s-ring-key" $full) (printf "%s-tls-edge" $full) }}
@@ -45,6 +57,12 @@ rules:
     resources: [secrets]
     resourceNames: {{ $secrets | toJson }}
     verbs: [get, update]
+  {{- if $hasStore }}
+  # The store's former key is withdrawn when no pod uses it.
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [list]
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -54,7 +72,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ $namespace }}}
 ---
-# Makes the certificates, and renews them. Other pods start when theirs exist.
+# Makes the certificates and passwords, and renews the certificates. Other pods start when theirs exist.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -85,11 +103,19 @@ spec:
             - --token-file=/join/token
             {{- else }}
             - kubernetes-certificates
+            {{- if $signs }}
             {{- range $roles }}
             - {{ . }}
             {{- end }}
             {{- range $rings }}
             - --edge-ring={{ . }}
+            {{- end }}
+            {{- end }}
+            {{- if $hasStore }}
+            - --store-key
+            {{- end }}
+            {{- if $grafanaPassword }}
+            - --grafana-password
             {{- end }}
             {{- end }}
             - --secrets={{ $namespace }}/{{ $full }}

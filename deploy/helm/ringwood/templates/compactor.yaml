@@ -9,7 +9,6 @@
   (printf "--cluster.peers=%s" (include "ringwood.peers" .))
   (printf "--web.advertise-address=%s:9090" (include "ringwood.podHost" .)) }}
 {{- $args = concat $args (include "ringwood.bucketArgs" . | fromYamlArray) $access.args }}
-{{- $env := concat (include "ringwood.bucketEnv" . | fromYamlArray) $access.env }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -20,7 +19,7 @@ spec:
     matchLabels:
       {{- include "ringwood.selector" $object | nindent 6 }}
   template:
-    {{- include "ringwood.pod" (merge (dict "args" $args "env" $env "usesBucket" true) $object) | nindent 4 }}
+    {{- include "ringwood.pod" (merge (dict "args" $args "env" $access.env "usesBucket" true) $object) | nindent 4 }}
 {{ include "ringwood.autoscaler" $object }}
 {{ include "ringwood.budget" $object }}
 {{- end }}

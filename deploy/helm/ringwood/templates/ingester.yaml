@@ -15,7 +15,13 @@
   (printf "--cluster.zone=$(%s)" (ternary "ZONE" "NODE_NAME" (ne $own.zoneLabel "")))
   (printf "--kubernetes.statefulset=%s/%s" (include "ringwood.namespace" .) $name) }}
 {{- $args = concat $args (include "ringwood.bucketArgs" . | fromYamlArray) (include "ringwood.retentionArgs" . | fromYamlArray) }}
-{{- $env := include "ringwood.bucketEnv" . | fromYamlArray }}
+{{- $env := list }}
+{{- if not .Values.objectStorage.url }}
+{{- /* For commands that are run in this pod. */}}
+{{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
+{{- $env = append $env (dict "name" . "valueFrom" (dict "secretKeyRef" (dict "name" (include "ringwood.bucketKeys" $) "key" .))) }}
+{{- end }}
+{{- end }}
 {{- with $own.zoneLabel }}
 {{- $env = append $env (dict "name" "ZONE" "valueFrom" (dict "fieldRef" (dict "fieldPath" (printf "metadata.labels['%s']" .)))) }}
 {{- end }}

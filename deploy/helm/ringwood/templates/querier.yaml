@@ -51,9 +51,6 @@
 {{- end }}
 {{- range $own.extraArgs }}{{ $args = without $args . }}{{ end }}
 {{- $args = concat $args (include "ringwood.bucketArgs" . | fromYamlArray) (include "ringwood.retentionArgs" . | fromYamlArray) }}
-{{- range include "ringwood.bucketEnv" . | fromYamlArray }}
-{{- $args = append $args (printf "--bucket.setting=%s=%s" (lower .name) .value) }}
-{{- end }}
 {{- $sections := cat (include "ringwood.querierSections" .) (include "ringwood.alertmanagers" .) }}
 {{- $files := include "ringwood.files" (dict "root" . "sections" $sections) | fromYaml }}
 {{- /* The default rules also cover objects that a cluster may not have. */}}
@@ -61,6 +58,8 @@
 {{- $_ := set $defaults "RULES_WITH_SITE_LABELS" (include "ringwood.defaultRulePaths" .) }}
 {{- if include "ringwood.isOn" .Values.defaultRules.allowSiteChanges }}{{ $_ := set $defaults "RULES_SITES_MAY_CHANGE" (include "ringwood.defaultRulePaths" .) }}{{ end }}
 {{- if ($own.tenantRules).defaultRules }}{{ $_ := set $defaults "RULES_FOR_ALL_TENANTS" (include "ringwood.defaultRulePaths" .) }}{{ end }}
+{{- $switches := dict "SILENCES" $own.enableSilences "LIFECYCLE" $own.enableLifecycle "LOG_LEVELS" $own.enableLogLevels "ENDING_QUERIES" $own.enableEndingQueries }}
+{{- range $route, $isOn := $switches }}{{ $_ := set $defaults (printf "WEB_ENABLE_%s" $route) $isOn }}{{ end }}
 {{- if not $spec.externalUrl }}
 {{- $_ := set $defaults "WEB_EXTERNAL_URL" (include "ringwood.entranceUrl" (dict "root" . "values" .Values.prometheus "prefix" $prefix)) }}
 {{- end }}

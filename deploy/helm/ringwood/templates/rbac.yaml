@@ -59,11 +59,6 @@ rules:
     resources: [kcm/metrics, ksh/metrics]
     verbs: [get]
   {{- end }}
-  {{- if .Values.scraper.readSecrets }}
-  - apiGroups: [""]
-    resources: [secrets, configmaps]
-    verbs: [get, list, watch]
-  {{- end }}
   - nonResourceURLs: [/metrics, /metrics/cadvisor, /metrics/probes]
     verbs: [get]
   {{- range .Values.prometheus.additionalRulesForClusterRole }}
@@ -79,6 +74,26 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $clusterName }}}
 subjects:
   - {{ $scraper | toJson }}
+{{- if .Values.scraper.readSecrets }}
+{{- $reader := merge (dict "name" (printf "%s-secret-reader" $name)) $object }}
+---
+# Targets get the token of the scrapers' account. So another account reads the Secrets that monitors refer to.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  {{- include "ringwood.metadata" $reader | nindent 2 }}
+---
+# Kubernetes fills in the token. A short-lived token is available only for the account of the pod itself.
+apiVersion: v1
+kind: Secret
+type: kubernetes.io/service-account-token
+metadata:
+  {{- $annotations := dict "kubernetes.io/service-account.name" $reader.name }}
+  {{- include "ringwood.metadata" (merge (dict "extra" (dict "annotations" $annotations)) $reader) | nindent 2 }}
+---
+{{- $rule := dict "apiGroups" (list "") "resources" (list "secrets" "configmaps") "verbs" (list "get" "list" "watch") }}
+{{ include "ringwood.clusterRights" (merge (dict "rules" (list $rule)) $reader) }}
+{{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -22,7 +22,18 @@
 {{- $mounts := append $files.mounts (dict "name" "monitors" "mountPath" "/etc/monitors" "readOnly" true) }}
 {{- $monitors := include "ringwood.monitorFolder" . | fromJson | include "ringwood.folderVolume" | fromYaml }}
 {{- $volumes := append $files.volumes (set $monitors "name" "monitors") }}
-{{- $defaults := dict "KUBERNETES_MONITORS_PATH" "/etc/monitors" }}
+{{- $defaults := dict "KUBERNETES_MONITORS_PATH" "/etc/monitors" "KUBERNETES_MONITOR_FILES" (join "," $own.monitorFiles) }}
+{{- if $own.readSecrets }}
+{{- $token := dict "secretName" (printf "%s-secret-reader" (include "ringwood.fullname" .)) "defaultMode" 288 "items" (list (dict "key" "token" "path" "token")) }}
+{{- $volumes = append $volumes (dict "name" "secret-reader" "secret" $token) }}
+{{- $mounts = append $mounts (dict "name" "secret-reader" "mountPath" "/etc/secret-reader" "readOnly" true) }}
+{{- $_ := set $defaults "KUBERNETES_SECRETS_TOKEN_FILE" "/etc/secret-reader/token" }}
+{{- end }}
+{{- if not (include "ringwood.isOn" .Values.edge.enforceExternalLabels) }}
+{{- $_ := set $defaults "SCRAPE_ENFORCE_EXTERNAL_LABELS" "false" }}
+{{- else if $isEdge }}
+{{- $_ := set $defaults "SCRAPE_ENFORCE_EXTERNAL_LABELS" "true" }}
+{{- end }}
 {{- $buffer := include "ringwood.buffer" . | fromYaml }}
 {{- $mounts = append $mounts (dict "name" "buffer" "mountPath" "/buffer") }}
 {{- $room := include "ringwood.bytes" $buffer.size | int64 }}
@@ -38,7 +49,6 @@
 {{- if $isEdge }}
 {{- $args = append $args (printf "--cluster.gateway=%s" .Values.edge.gateway) }}
 {{- $args = append $args (printf "--kubernetes.rules=%s" (include "ringwood.ruleLabels" .)) }}
-{{- $_ := set $defaults "SCRAPE_ENFORCE_EXTERNAL_LABELS" (include "ringwood.isOn" .Values.edge.enforceExternalLabels | empty | not) }}
 {{- $_ := set $defaults "SCRAPE_TENANT" .Values.edge.tenant }}
 {{- $_ := set $defaults "RULES_ALERT_CHANGES" (include "ringwood.alertChanges" .) }}
 {{- with .Values.edge.tlsSecret | default (and (include "ringwood.joins" .) (printf "%s-tls-edge" (include "ringwood.fullname" .))) }}

@@ -36,8 +36,10 @@ spec:
           imagePullPolicy: {{ $own.image.pullPolicy }}
           args: ["--port", ":9000", "posix", "/store"]
           env:
-            - {name: ROOT_ACCESS_KEY, value: ringwood}
-            - {name: ROOT_SECRET_KEY, value: ringwood-secret}
+            - name: ROOT_ACCESS_KEY
+              valueFrom: {secretKeyRef: {name: {{ include "ringwood.bucketKeys" . }}, key: AWS_ACCESS_KEY_ID}}
+            - name: ROOT_SECRET_KEY
+              valueFrom: {secretKeyRef: {name: {{ include "ringwood.bucketKeys" . }}, key: AWS_SECRET_ACCESS_KEY}}
           ports:
             - {name: s3, containerPort: 9000}
           readinessProbe:
@@ -55,7 +57,7 @@ spec:
         - {name: root, emptyDir: {}}
   {{- include "ringwood.claimTemplate" (merge (dict "volume" "data") $object) | nindent 2 }}
 ---
-# The keys of the store are no secret.
+# Only the pods of the release have a reason to reach the store.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -53,6 +53,14 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, delete]
+  # The Job copies the stand-in with its key, and makes it accept the former key and the generated one during a rollout.
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [{{ $full }}-store-keys, {{ $full }}-store-users]
+    verbs: [get, update]
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [create]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -98,8 +98,15 @@ func (w *worker) environment(container container) (map[string]string, error) {
 	}
 	for _, variable := range container.Env {
 		value := expand(variable.Value, variables)
-		if variable.ValueFrom != nil {
-			value = w.field(variable.ValueFrom.FieldRef.FieldPath, variable.Name)
+		if from := variable.ValueFrom; from != nil && from.SecretKeyRef != nil {
+			secret, _ := w.secrets.get(w.pod.Namespace, from.SecretKeyRef.Name)
+			content, found := secret.Data[from.SecretKeyRef.Key]
+			if !found {
+				return nil, fmt.Errorf("there is no key %s in a Secret %s", from.SecretKeyRef.Key, from.SecretKeyRef.Name)
+			}
+			value = string(content)
+		} else if from != nil {
+			value = w.field(from.FieldRef.FieldPath, variable.Name)
 		}
 		variables[variable.Name] = value
 	}

@@ -29,7 +29,7 @@ func (c *Cluster) StartNodes(t *testing.T, zones []string, images map[string][]s
 	flags := []string{"--kubeconfig=kubeconfig", "--leader-elect=false", "--bind-address=" + c.address(),
 		"--tls-cert-file=tls.crt", "--tls-private-key-file=tls.key", "--authorization-always-allow-paths=/metrics"}
 	c.Run("kube-scheduler", flags...)
-	c.Run("kube-controller-manager", append(flags, "--root-ca-file=ca.crt", "--flex-volume-plugin-dir=plugins")...)
+	c.Run("kube-controller-manager", append(flags, controllerFlags...)...)
 	c.pods.follow(c, "/api/v1/pods")
 	c.secrets.follow(c, "/api/v1/secrets")
 	c.configMaps.follow(c, "/api/v1/configmaps")
@@ -141,3 +141,6 @@ func (c *Cluster) mayReadMetrics(token string) error {
 }
 
 func now() string { return time.Now().UTC().Format(time.RFC3339) }
+
+// controllerFlags are flags of kube-controller-manager. It fills the Secrets of service accounts only if it has the signing key.
+var controllerFlags = []string{"--root-ca-file=ca.crt", "--service-account-private-key-file=tls.key", "--flex-volume-plugin-dir=plugins"}

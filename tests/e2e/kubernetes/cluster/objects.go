@@ -46,7 +46,10 @@ type container struct {
 	Command, Args []string
 	Env           []struct {
 		Name, Value string
-		ValueFrom   *struct{ FieldRef struct{ FieldPath string } }
+		ValueFrom   *struct {
+			FieldRef     struct{ FieldPath string }
+			SecretKeyRef *struct{ Name, Key string }
+		}
 	}
 	EnvFrom []struct{ SecretRef struct{ Name string } }
 	Ports   []struct {
@@ -76,6 +79,7 @@ type volume struct {
 	Secret, ConfigMap *struct {
 		Name, SecretName string
 		DefaultMode      uint32
+		Items            []struct{ Key string }
 	}
 	PersistentVolumeClaim *struct{ ClaimName string }
 	HostPath              *struct{ Path string }

@@ -14,8 +14,7 @@ func (c *Cluster) ExpectRealNode(t *testing.T, name, address, dnsImage string) R
 	flags := []string{"--kubeconfig=kubeconfig", "--leader-elect=false", "--secure-port=0"}
 	c.Run("kube-scheduler", flags...)
 	// The clock of an emulated machine may be slow, and with it the heartbeats of its kubelet.
-	c.Run("kube-controller-manager",
-		append(flags, "--root-ca-file=ca.crt", "--flex-volume-plugin-dir=plugins", "--node-monitor-grace-period=1h")...)
+	c.Run("kube-controller-manager", append(append(flags, "--node-monitor-grace-period=1h"), controllerFlags...)...)
 	c.pods.follow(c, "/api/v1/pods")
 	check(run("", "ip", "route", "add", c.ip(0, 0)+"/16", "via", address))
 	c.Apply(t, strings.NewReplacer(

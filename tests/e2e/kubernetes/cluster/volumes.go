@@ -83,6 +83,11 @@ func (w *worker) prepare(volume volume) (string, error) {
 		if !found {
 			return "", fmt.Errorf("there is no Secret %s", volume.Secret.SecretName)
 		}
+		for _, item := range volume.Secret.Items {
+			if secret.Data[item.Key] == nil {
+				return "", fmt.Errorf("the Secret %s has no key %s", secret.Name, item.Key)
+			}
+		}
 		for name, content := range secret.Data {
 			write(name, content, volume.Secret.DefaultMode)
 		}
