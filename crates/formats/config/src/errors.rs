@@ -29,6 +29,9 @@ pub enum Problem {
     /// It has mistakes at these places.
     #[error(transparent)]
     Mistakes(#[from] Mistakes),
+    /// It is valid for Prometheus, but has settings at these places that Ringwood does not support and must not ignore.
+    #[error(transparent)]
+    Unsupported(Mistakes),
     /// It is valid by itself, but conflicts with another file's scrape configuration of the same name, or with agent mode.
     #[error("{0}")]
     Conflict(String),
@@ -39,7 +42,7 @@ impl Errors {
     pub fn mistakes(&self) -> impl Iterator<Item = (&PathBuf, &Mistake)> {
         self.0.iter().flat_map(|error| {
             let mistakes = match &error.problem {
-                Problem::Mistakes(mistakes) => mistakes.0.as_slice(),
+                Problem::Mistakes(mistakes) | Problem::Unsupported(mistakes) => mistakes.0.as_slice(),
                 Problem::Unreadable(_) | Problem::Conflict(_) => &[],
             };
             mistakes.iter().map(move |mistake| (&error.file, mistake))
@@ -65,6 +68,11 @@ impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.problem {
             Problem::Mistakes(mistakes) => write!(f, "parsing YAML file {}: {mistakes}", self.file.display()),
+            Problem::Unsupported(settings) => {
+                let lines: Vec<_> =
+                    settings.0.iter().map(|setting| format!("{}: {setting}", self.file.display())).collect();
+                f.write_str(&lines.join("\n"))
+            }
             Problem::Unreadable(problem) => f.write_str(problem),
             Problem::Conflict(problem) => f.write_str(problem),
         }

@@ -2,8 +2,8 @@
 //!
 //! Reading is strict, fills in every default, and finds all mistakes at once, each with its line and its path. The result is
 //! complete and valid; other crates use their parts of it: [`http::HttpSettings::client`],
-//! [`discovery::Discovery::mechanisms`], [`relabel::compile`]. All settings of Prometheus are read, checked and printed;
-//! [`Loaded::notices`] names those that Ringwood does not act on.
+//! [`discovery::Discovery::mechanisms`], [`relabel::compile`]. All settings of Prometheus are read and checked. A setting
+//! that Ringwood lacks is refused as [`Problem::Unsupported`], unless it is harmless to ignore: [`Loaded::notices`] names those.
 //!
 //! ```
 //! use std::path::Path;
@@ -43,9 +43,11 @@ pub mod sigv4;
 pub mod storage;
 pub mod tenants;
 pub mod tracing;
+mod unsupported;
 pub mod url;
 pub mod values;
 pub mod web;
+mod written;
 
 pub use config::Config;
 pub use errors::{Error, Errors, Problem};

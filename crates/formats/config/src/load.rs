@@ -12,8 +12,9 @@ use crate::config::{Config, ScrapeConfigFile, complete_scrape_configs};
 use crate::environment;
 use crate::errors::{Error, Errors, Problem};
 use crate::http::HttpSettings;
-use crate::notice::{Notice, inactive_settings};
+use crate::notice::{Notice, ignored_settings};
 use crate::scrape::ScrapeConfig;
+use crate::unsupported::refuse_unsupported;
 use crate::web::WebConfig;
 
 /// The file system and environment that configurations use, replaceable in tests and tools.
@@ -110,15 +111,19 @@ pub fn parse_with(
         let error = |key| Error { file: path.to_owned(), problem: problem(key) };
         return Err(Errors(forbidden.into_iter().map(error).collect()));
     }
-    let mut notices = inactive_settings(path, &root);
+    let mut notices = ignored_settings(path, &root);
     notices.extend(environment.missing().map(|name| Notice {
         file: path.to_owned(),
         line: root.get("global").and_then(|global| global.get("external_labels")).map_or(0, |node| node.line),
         path: "global.external_labels".to_owned(),
         message: format!("the environment has no variable {name}"),
     }));
-    let scrape_configs = include_scrape_configs(&config, files, &mut notices)?;
-    Ok(Loaded { config, scrape_configs, notices })
+    let included = include_scrape_configs(&config, files, &mut notices);
+    if let Err(own) = check_supported(path, &root) {
+        let of_included = included.err().into_iter().flat_map(|errors| errors.0);
+        return Err(Errors([own].into_iter().chain(of_included).collect()));
+    }
+    Ok(Loaded { config, scrape_configs: included?, notices })
 }
 
 /// Reads the settings of an HTTP client that are a file of their own, as `promtool --http.config.file` takes.
@@ -150,7 +155,15 @@ fn load_alone<T: Value + Default>(
     let mut value = T::default();
     reader.read(&root, &mut value);
     check(&mut value, &mut At::new(&mut reader, &root));
-    reader.finish(value).map_err(fail)
+    let value = reader.finish(value).map_err(fail)?;
+    check_supported(path, &root).map_err(|error| Errors(vec![error]))?;
+    Ok(value)
+}
+
+/// Checks that the valid document of the file `path` has no setting that Ringwood refuses.
+fn check_supported(path: &Path, root: &Node) -> Result<(), Error> {
+    refuse_unsupported(root)
+        .map_err(|settings| Error { file: path.to_owned(), problem: Problem::Unsupported(settings) })
 }
 
 /// The root of a document. One without anything in it is an empty mapping.
@@ -248,8 +261,10 @@ fn include(
     let mut file = ScrapeConfigFile::default();
     reader.read(&root, &mut file);
     complete_scrape_configs(&mut file.scrape_configs, &config.global, &mut At::new(&mut reader, &root));
-    notices.extend(inactive_settings(path, &root));
-    reader.finish(file.scrape_configs).map_err(fail)
+    let scrape_configs = reader.finish(file.scrape_configs).map_err(fail)?;
+    check_supported(path, &root)?;
+    notices.extend(ignored_settings(path, &root));
+    Ok(scrape_configs)
 }
 
 fn read_text(path: &Path, files: &dyn Files) -> Result<String, Error> {

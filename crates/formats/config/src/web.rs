@@ -166,7 +166,7 @@ impl TlsServer {
             if self.key.is_empty() && self.key_file.is_empty() {
                 at.invalid_key("key_file", "missing one of key or key_file");
             }
-        } else if has_authorities || self.client_auth_type != ClientAuth::None {
+        } else if has_authorities || self.client_auth_type != ClientAuth::None || !self.client_allowed_sans.is_empty() {
             at.invalid("missing one of cert or cert_file");
         }
         for (key, is_twice) in [

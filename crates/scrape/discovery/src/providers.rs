@@ -1,7 +1,7 @@
 //! The mechanisms that read their own settings from an entry of `<name>_sd_configs`.
 //!
 //! To add one, implement [`Provider`] in a file in `providers/`, and add its module and its line of [`PROVIDERS`] here. The crate
-//! `config` already validates the settings of every mechanism of Prometheus. Its notices, `/api/v1/features` and the check of
+//! `config` already validates the settings of every mechanism of Prometheus. Its refusals, `/api/v1/features` and the check of
 //! referenced files follow from this list.
 //!
 //! For the JSON API of a cloud, `hetzner.rs` is a short example.

@@ -4,12 +4,15 @@ use std::collections::HashMap;
 use std::path::Path;
 
 use config::scrape::ScrapeConfig;
-use config::{Mode, RealFiles};
+use config::{Mode, Problem, RealFiles};
 use model::Labels;
 use monitors::Translation;
 use yaml::Output;
 
 use crate::source::Rejected;
+
+/// The name in [`Rejected::object`] of the jobs in the Secret that the Prometheus resource names.
+pub(crate) const ADDITIONAL_JOBS: &str = "additionalScrapeConfigs";
 
 /// The outcome of reading one job.
 type Read = Result<Vec<ScrapeConfig>, config::Errors>;
@@ -40,7 +43,8 @@ impl Jobs {
         self.rejected
             .extend(invalid.map(|rejected| Rejected::new(rejected.object.to_string(), rejected.invalid.to_string())));
         for job in translation.jobs {
-            let object = job.object.map_or_else(|| "additionalScrapeConfigs".to_owned(), |object| object.to_string());
+            let object = job.object.map_or_else(|| ADDITIONAL_JOBS.to_owned(), |object| object.to_string());
+            let name = name_of(&job.config).to_owned();
             let entries = [("global", translation.global.clone()), ("scrape_configs", Output::List(vec![job.config]))];
             let text = Output::Map(entries.map(|(key, value)| (key.into(), value)).into()).to_text();
             let read = self.known.remove(&text).unwrap_or_else(|| read(&text, &object));
@@ -53,7 +57,7 @@ impl Jobs {
                         }
                     }
                 }
-                Err(errors) => self.rejected.push(Rejected::new(object, errors.to_string())),
+                Err(errors) => self.rejected.push(rejected(&object, &name, errors)),
             }
             self.next.insert(text, read);
         }
@@ -73,4 +77,57 @@ fn read(text: &str, object: &str) -> Read {
     let about_job = loaded.notices.iter().filter(|notice| !notice.path.starts_with("global."));
     about_job.for_each(|notice| tracing::warn!("{notice}"));
     Ok(loaded.scrape_configs)
+}
+
+fn name_of(job: &Output) -> &str {
+    let Output::Map(settings) = job else { return "" };
+    match settings.iter().find(|(key, _)| key == "job_name") {
+        Some((_, Output::Text(name) | Output::Plain(name))) => name,
+        _ => "",
+    }
+}
+
+/// Why a job is left out. An unsupported setting is named as the user wrote it, since nobody sees the generated document.
+fn rejected(object: &str, job: &str, errors: &config::Errors) -> Rejected {
+    if !errors.0.iter().all(|error| matches!(error.problem, Problem::Unsupported(_))) {
+        return Rejected::new(object, errors.to_string());
+    }
+    let reasons = errors.mistakes().map(|(_, mistake)| {
+        let path = mistake.path.trim_start_matches("scrape_configs[0].");
+        match monitors::ScrapeConfig::discovery_field(path) {
+            Some(field) if object != ADDITIONAL_JOBS => format!("spec.{field}: {}", mistake.message),
+            _ => format!("job {job}: {path}: {}", mistake.message),
+        }
+    });
+    Rejected::new(object, reasons.collect::<Vec<_>>().join("; "))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use monitors::{KnownReferences, Objects, Options, Prometheus, translate};
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    #[test]
+    fn an_object_with_an_unsupported_discovery_is_skipped_alone() {
+        let object = |name: &str, spec: Value| json!({"metadata": {"namespace": "shop", "name": name}, "spec": spec});
+        let prometheus = Prometheus::from_json(&object("main", json!({"scrapeConfigSelector": {}}))).unwrap();
+        let fixed = json!([{"targets": ["a:1"]}]);
+        let configs = [
+            object("eureka", json!({"eurekaSDConfigs": [{"server": "http://a"}], "staticConfigs": fixed})),
+            object("fixed", json!({"eurekaSDConfigs": [], "staticConfigs": fixed})),
+        ];
+        let configs = configs.map(|config| Arc::new(monitors::ScrapeConfig::from_json(&config).unwrap()));
+        let objects = Objects { scrape_configs: configs.into(), ..Objects::default() };
+        let mut jobs = Jobs::default();
+        jobs.add(translate(&prometheus, &objects, &KnownReferences::default(), &Options::default()).unwrap());
+
+        assert_eq!(jobs.configs.iter().map(|job| &job.job_name).collect::<Vec<_>>(), ["scrapeConfig/shop/fixed"]);
+        let [Rejected { object, reason }] = &jobs.rejected[..] else { panic!("{:?}", jobs.rejected) };
+        assert_eq!(object, "ScrapeConfig shop/eureka");
+        assert!(reason.starts_with("spec.eurekaSDConfigs: Ringwood does not support"), "{reason}");
+    }
 }

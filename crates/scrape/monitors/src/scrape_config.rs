@@ -71,6 +71,12 @@ settings! {
 }
 
 impl ScrapeConfig {
+    /// The field of `spec` that becomes this list of service discovery: `eurekaSDConfigs` for `eureka_sd_configs`.
+    pub fn discovery_field(key: &str) -> Option<&'static str> {
+        let discovery = Discovery::default();
+        discovery.settings().into_iter().find(|(_, written, _)| *written == key).map(|(field, ..)| field)
+    }
+
     /// Checks everything that can make the object invalid.
     pub(crate) fn check(&self, context: &Context<'_>) -> Result<(), Invalid> {
         self.spec.check(context.scope(&self.metadata.namespace)).at("spec")

@@ -11,7 +11,7 @@ use super::{Discovery, Entry, FileSd, HttpSd, KubernetesSd, Role, StaticGroup, m
 use crate::values::FilePath;
 
 impl Discovery {
-    /// The settings of the mechanisms that Ringwood supports; the notices of a configuration name the others.
+    /// The settings of the mechanisms. A configuration with one that Ringwood does not support is refused.
     pub fn mechanisms(&self) -> Vec<MechanismConfig> {
         let groups: Vec<_> = self.static_configs.iter().enumerate().map(|(index, group)| group.group(index)).collect();
         let fixed = (!groups.is_empty()).then_some(MechanismConfig::Static(groups));

@@ -9,8 +9,6 @@ use crate::values::{FilePath, Secret};
 
 impl HttpSettings {
     /// The settings for `http_client`.
-    ///
-    /// References to secret managers are left out, as these are not supported; a notice of the configuration reports them.
     pub fn client(&self) -> HttpClientConfig {
         HttpClientConfig {
             authentication: self.authentication(),

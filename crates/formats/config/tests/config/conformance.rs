@@ -1,15 +1,39 @@
-//! Prometheus' own configuration files: each loads, or fails with Prometheus' message.
+//! Prometheus' own configuration files: each loads, fails with Prometheus' message, or is refused for the settings listed here.
 
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
-use anyhow::anyhow;
+use anyhow::{anyhow, ensure};
 use config::discovery::StaticGroup;
 use config::{Errors, Loaded, Mode, RealFiles};
 use serde_json::Value;
+use yaml::Output;
+
+use crate::unsupported::refused_paths;
 
 const FOLDER: &str = "conformance/prometheus_config";
+
+/// The valid files that Ringwood refuses, with the keys that it names. `*` stands for `_sd_configs`.
+const REFUSED: [(&str, &str); 12] = [
+    (
+        "conf.good.yml",
+        "eureka* ionos* kuma* lightsail* linode* marathon* nerve* oci* outscale* ovhcloud* scaleway* stackit* triton* \
+         uyuni* vultr*",
+    ),
+    ("roundtrip.good.yml", "kuma* marathon* nerve* triton*"),
+    ("prometheus-eureka.yml", "eureka*"),
+    ("prometheus-ionos.yml", "ionos*"),
+    ("prometheus-linode.yml", "linode*"),
+    ("prometheus-marathon.yml", "marathon*"),
+    ("prometheus-outscale.yml", "outscale*"),
+    ("prometheus-ovhcloud.yml", "ovhcloud*"),
+    ("prometheus-scaleway.yml", "scaleway*"),
+    ("prometheus-stackit.yml", "stackit*"),
+    ("prometheus-uyuni.yml", "uyuni*"),
+    ("prometheus-vultr.yml", "vultr*"),
+];
 
 /// The files that have an expectation, with it.
 fn cases() -> Vec<(std::path::PathBuf, Value)> {
@@ -27,11 +51,33 @@ fn mode(expected: &Value) -> Mode {
     if expected["agent"] == true { Mode::Agent } else { Mode::Server }
 }
 
+/// Loads a file. One that is in [`REFUSED`] must be refused for exactly its keys, and is then loaded without them.
 fn load(path: &Path, mode: Mode) -> anyhow::Result<Loaded> {
     // The expectations are those of a version that does not have these protocols.
     let message =
         |errors: Errors| anyhow!(errors.to_string().replace("OpenMetricsText2.0.0 OpenMetricsText2.0.0-rc ", ""));
-    config::load(path, mode, &RealFiles).map_err(message)
+    let Some((_, keys)) = REFUSED.iter().find(|(name, _)| path.ends_with(name)) else {
+        return config::load(path, mode, &RealFiles).map_err(message);
+    };
+    let keys = keys.replace('*', "_sd_configs");
+    let keys: BTreeSet<_> = keys.split(' ').collect();
+    let errors = config::load(path, mode, &RealFiles).err().ok_or_else(|| anyhow!("{} loads", path.display()))?;
+    let named: BTreeSet<_> = refused_paths(&errors).into_iter().filter_map(|path| path.rsplit('.').next()).collect();
+    ensure!(named == keys, "{} is refused for {named:?}", path.display());
+    let mut document = Output::from_node(&yaml::parse(&std::fs::read_to_string(path)?)?.unwrap());
+    remove_keys(&mut document, &keys);
+    config::parse(&document.to_text(), path, mode, &RealFiles).map_err(message)
+}
+
+fn remove_keys(value: &mut Output, keys: &BTreeSet<&str>) {
+    match value {
+        Output::Map(entries) => {
+            entries.retain(|(key, _)| !keys.contains(&**key));
+            entries.iter_mut().for_each(|(_, value)| remove_keys(value, keys));
+        }
+        Output::List(items) | Output::FlowList(items) => items.iter_mut().for_each(|item| remove_keys(item, keys)),
+        Output::Plain(_) | Output::Text(_) => {}
+    }
 }
 
 /// The result of loading a file of the kind given by the case.

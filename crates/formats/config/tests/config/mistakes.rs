@@ -1,4 +1,4 @@
-//! Reports to users: every mistake at once with its position, and notices about unsupported settings.
+//! Reports to users: every mistake at once with its position, and notices about ignored settings.
 
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 
 use config::{Files, Loaded, Mode};
 use proptest::prelude::*;
+
+use crate::unsupported::refused_paths;
 
 /// Files and variables in memory. A pattern matches all files that begin with the text before its star.
 #[derive(Default)]
@@ -118,10 +120,10 @@ fn all_agent_mode_restrictions_are_reported() {
 }
 
 #[test]
-fn a_mode_of_remote_write_is_checked_and_has_a_notice() {
+fn a_mode_of_remote_write_is_checked_and_refused() {
     let with = |settings: &str| parse(&format!("remote_write: [{{url: 'http://a', {settings}}}]"));
-    let notices = with("protobuf_message: io.prometheus.write.v2.Request, mode: stateless-st").unwrap().notices;
-    assert_eq!(notices.iter().map(|notice| &notice.path).collect::<Vec<_>>(), ["remote_write[0].mode"]);
+    let errors = with("protobuf_message: io.prometheus.write.v2.Request, mode: stateless-st").unwrap_err();
+    assert_eq!(refused_paths(&errors), ["remote_write[0].mode"]);
     assert!(with("mode: none").is_ok());
     for (settings, mistake) in
         [("mode: stateless", "needs the protobuf_message"), ("mode: fast", "unknown remote write mode")]
@@ -131,42 +133,33 @@ fn a_mode_of_remote_write_is_checked_and_has_a_notice() {
 }
 
 #[test]
-fn amazon_mq_is_checked_and_has_a_notice() {
+fn amazon_mq_is_checked_and_refused() {
     let with = |settings: &str| parse(&format!("scrape_configs: [{{job_name: a, {settings}}}]"));
     for settings in ["mq_sd_configs: [{region: north, request_concurrency: 2}]", "aws_sd_configs: [{role: mq}]"] {
-        assert_eq!(with(settings).unwrap().notices.len(), 1, "{settings}");
+        assert_eq!(refused_paths(&with(settings).unwrap_err()).len(), 1, "{settings}");
     }
     let mistake = with("mq_sd_configs: [{request_concurrency: 0}]").err().unwrap().to_string();
     assert!(mistake.contains("mq_sd: request_concurrency must be positive"), "{mistake}");
 }
 
 #[test]
-fn notices_name_unsupported_settings_once() {
+fn notices_name_ignored_settings_once() {
     let text = "
 global: {scrape_failure_log_file: f, external_labels: {a: $NOTHING}}
-rule_files: [rules.yml]
-alerting: {alertmanagers: [{dns_sd_configs: [{names: [a]}], eureka_sd_configs: [{server: 'http://a'}]}]}
+runtime: {gogc: 50}
 scrape_configs:
-- job_name: a
-  file_sd_configs: [{files: [a.yml]}]
-  kubernetes_sd_configs: [{role: pod}]
-  dns_sd_configs: [{names: [a]}]
-  eureka_sd_configs: [{server: 'http://a'}]
-- job_name: b
-  eureka_sd_configs: [{server: 'http://b'}]
-  http_sd_configs:
-  - {url: 'http://a', basic_auth: {username: u, password_ref: p}}
+- {job_name: a, scrape_failure_log_file: f}
+- {job_name: b, scrape_failure_log_file: f}
 ";
     let notices = parse(text).unwrap().notices;
     let shown: Vec<_> = notices.iter().map(ToString::to_string).collect();
-    let inactive = "is valid, but Ringwood does not act on it yet";
+    let ignored = "is valid, but has no effect in Ringwood";
     assert_eq!(
         shown,
         [
-            format!("{MAIN}:2: global.scrape_failure_log_file: {inactive}"),
-            format!("{MAIN}:4: alerting.alertmanagers[0].eureka_sd_configs: {inactive}"),
-            format!("{MAIN}:10: scrape_configs[0].eureka_sd_configs: {inactive}"),
-            format!("{MAIN}:14: scrape_configs[1].http_sd_configs[0].basic_auth.password_ref: {inactive}"),
+            format!("{MAIN}:2: global.scrape_failure_log_file: {ignored}"),
+            format!("{MAIN}:3: runtime.gogc: {ignored}"),
+            format!("{MAIN}:5: scrape_configs[0].scrape_failure_log_file: {ignored}"),
             format!("{MAIN}:2: global.external_labels: the environment has no variable NOTHING"),
         ]
     );
@@ -220,6 +213,7 @@ fn web_configurations_are_checked() {
     assert!(!web("").unwrap().tls.is_on());
     for (text, message) in [
         ("tls_server_config: {cert_file: a}", "missing one of key or key_file"),
+        ("tls_server_config: {client_allowed_sans: [a]}", "missing one of cert or cert_file"),
         ("tls_server_config: {client_auth_type: x}", "Invalid ClientAuth: x"),
         (
             "http_server_config: {headers: {X-Frame-Options: a}}",
