@@ -106,16 +106,16 @@ tenants: {defaults: {max_global_series_per_user: 1000}, overrides: {a: {retentio
 prometheus: {prometheusSpec: {walCompression: false}}";
     let files = testkit::shared_files("corpus/helm-values", ".yaml");
     for values in files.iter().map(|file| std::fs::read_to_string(file).unwrap()).chain([own.to_owned()]) {
-        let Some(release) = Release::new(&values) else { return };
+        let mut values = parse(&values);
+        let Some(release) = Release::new(&values.to_string()) else { return };
         let heading = "These values have no effect here:";
         if !release.notes.contains(heading) {
             continue;
         }
-        let mut fewer = parse(&values);
         for path in paths(section(&release, heading)) {
-            remove(&mut fewer, path);
+            remove(&mut values, path);
         }
-        let without = Release::new(&fewer.to_string()).unwrap();
+        let without = Release::new(&values.to_string()).unwrap();
         assert!(without.objects == release.objects, "{}", section(&release, heading));
     }
 }
