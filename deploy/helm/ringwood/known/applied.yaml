@@ -60,8 +60,8 @@ resource: [apiserverConfig, arbitraryFSAccessThroughSMs, bodySizeLimit, convertC
   enforcedKeepDroppedTargets, enforcedLabelLimit, enforcedLabelNameLengthLimit, enforcedLabelValueLengthLimit, enforcedNamespaceLabel,
   enforcedSampleLimit, enforcedTargetLimit, evaluationInterval, excludedFromEnforcement, ignoreNamespaceSelectors, keepDroppedTargets,
   labelLimit, labelNameLengthLimit, labelValueLengthLimit, nameEscapingScheme, nameValidationScheme, overrideHonorLabels,
-  overrideHonorTimestamps, podTargetLabels, sampleLimit, scrapeClasses, scrapeClassicHistograms, scrapeInterval, scrapeNativeHistograms,
-  scrapeProtocols, scrapeTimeout, serviceDiscoveryRole, targetLimit]
+  overrideHonorTimestamps, podTargetLabels, prometheusRulesExcludedFromEnforce, sampleLimit, scrapeClasses, scrapeClassicHistograms,
+  scrapeInterval, scrapeNativeHistograms, scrapeProtocols, scrapeTimeout, serviceDiscoveryRole, targetLimit]
 
 # Further values of kube-prometheus-stack. The notes list those that are set for a part that is switched off.
 inherited:

@@ -104,8 +104,6 @@ ifIdle:
     why: the pods would not be in the network of their nodes, and might not reach their targets or receivers. Remove it if they do
   - path: 'prometheus\.prometheusSpec\.ruleNamespaceSelector\.match(Labels|Expressions)'
     why: the rules of all namespaces would be evaluated. Select them by their own labels, with ruleSelector
-  - path: 'prometheus\.prometheusSpec\.prometheusRulesExcludedFromEnforce'
-    why: these rules would be limited to their namespaces. Use excludedFromEnforcement
   - path: 'prometheus\.prometheusSpec\.prometheusExternalLabelName'
     why: alerts and remote writes would lack this label. Use externalLabels
   - path: 'prometheus\.(agentMode|enabled)'
