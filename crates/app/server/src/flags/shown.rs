@@ -35,6 +35,7 @@ pub fn read_command_line<T: Parser>(
     let wants_short_help = arguments.iter().any(|argument| argument == "-h");
     let parser = if wants_short_help { with_common_flags(command.clone()) } else { command.clone() };
     let matches = parser.try_get_matches_from(arguments)?;
+    shared_flags::check_path_arguments(&command, &matches)?;
     let mut parsed = T::from_arg_matches(&matches)?;
     let flags = server(&mut parsed);
     flags.shown = shown(&command, &matches);
