@@ -21,8 +21,6 @@ pub(crate) enum ReadError {
     Field(Invalid),
     #[error("{folder}: {kind:?} is not a kind of monitor")]
     UnknownKind { folder: PathBuf, kind: String },
-    #[error("it is not watched")]
-    NotWatched,
     #[error("{0}: {1}")]
     Watch(String, #[source] Failure),
     #[error("{0} does not exist")]

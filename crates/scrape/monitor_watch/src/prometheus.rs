@@ -1,7 +1,6 @@
 //! Follows the Prometheus resource.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use kubernetes::{ConnectError, Kubernetes, Selectors, Watch};
 use monitors::Prometheus;
@@ -11,10 +10,7 @@ use stdx::Clock;
 use crate::error::ReadError;
 use crate::manifests;
 use crate::resources::PrometheusObject;
-use crate::source::{Config, PrometheusSource};
-
-/// How often a file is read again.
-const FILE_INTERVAL: Duration = Duration::from_secs(30);
+use crate::source::{Config, FILE_INTERVAL, PrometheusSource};
 
 /// The Prometheus resource, in a file or in the API.
 pub struct PrometheusWatch(Place);

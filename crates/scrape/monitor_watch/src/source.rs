@@ -32,7 +32,7 @@ const SETTLE_TIME: Duration = Duration::from_secs(1);
 /// How long to wait at most until all objects are read for the first time, and likewise new Secrets and ConfigMaps.
 const FIRST_READ_LIMIT: Duration = Duration::from_secs(30);
 /// How often files are read again.
-const FILE_INTERVAL: Duration = Duration::from_secs(30);
+pub(crate) const FILE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// What to follow.
 #[derive(Clone, Debug)]
@@ -164,7 +164,7 @@ impl Source {
                     self.publish(monitored);
                 }
             }
-            let mut changes = self.watches.changes();
+            let mut changes = self.watches.changes(&self.clock);
             changes.extend(self.references.changes());
             changes.push(self.clock.sleep(FILE_INTERVAL).boxed());
             select_all(changes).await;
@@ -218,7 +218,7 @@ impl Source {
         let restricted = Options { file_directories: Some(self.config.file_directories.clone()), ..Options::default() };
         self.jobs.begin();
         let mut labels = Labels::empty();
-        match self.prometheus() {
+        match self.watches.prometheus.json() {
             Ok(prometheus) => {
                 let run = |prometheus: Result<Prometheus, Invalid>, objects: &Objects, options: &Options| {
                     translate(&prometheus?, objects, &asked, options)
@@ -249,25 +249,6 @@ impl Source {
         rejected.dedup();
         let without_targets = self.without_targets();
         Monitored { scrape_configs: self.jobs.configs.clone(), external_labels: labels, rejected, without_targets }
-    }
-
-    /// The Prometheus resource.
-    fn prometheus(&self) -> Result<Value, ReadError> {
-        match &self.config.prometheus {
-            PrometheusSource::File(path) => {
-                let objects = manifests::read(path)?;
-                objects.into_iter().next().ok_or_else(|| ReadError::Empty(path.clone()))
-            }
-            PrometheusSource::Api { namespace, name } => {
-                let watch = self.watches.prometheus.as_ref().ok_or(ReadError::NotWatched)?;
-                watch.take_changes();
-                let found = watch.objects().into_iter().next().map(|found| found.object.clone());
-                found.ok_or_else(|| match watch.status().failure {
-                    Some(failure) => ReadError::Watch(format!("{namespace}/{name}"), failure),
-                    None => ReadError::Missing(format!("{namespace}/{name}")),
-                })
-            }
-        }
     }
 }
 

@@ -7,14 +7,16 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use kubernetes::{ConnectError, Failure, Kind, Kubernetes, Namespace, Selectors, Watch};
 use monitors::{Objects, PodMonitor, Probe, ServiceMonitor};
+use stdx::Clock;
 
 use crate::events::Subject;
-use crate::resources::{Found, PrometheusObject, Resource};
-use crate::source::{Config, PrometheusSource, Rejected};
+use crate::prometheus::PrometheusWatch;
+use crate::resources::{Found, Resource};
+use crate::source::{Config, Rejected};
 
 /// The watches on all objects of each kind.
 pub(crate) struct Watches {
-    pub(crate) prometheus: Option<Watch<PrometheusObject>>,
+    pub(crate) prometheus: PrometheusWatch,
     namespaces: Watch<Namespace>,
     service_monitors: Watch<Found<ServiceMonitor>>,
     pod_monitors: Watch<Found<PodMonitor>>,
@@ -26,15 +28,8 @@ impl Watches {
     pub(crate) fn new(config: &Config, kubernetes: &Kubernetes) -> Result<Self, ConnectError> {
         let server = &config.server;
         let all = &Selectors::default();
-        let prometheus = match &config.prometheus {
-            PrometheusSource::File(_) => None,
-            PrometheusSource::Api { namespace, name } => {
-                let selectors = Selectors { field: format!("metadata.name={name}"), ..Selectors::default() };
-                Some(kubernetes.watch(server, Some(namespace), &selectors)?)
-            }
-        };
         Ok(Self {
-            prometheus,
+            prometheus: PrometheusWatch::new(config, kubernetes)?,
             namespaces: kubernetes.watch(server, None, all)?,
             service_monitors: kubernetes.watch(server, None, all)?,
             pod_monitors: kubernetes.watch(server, None, all)?,
@@ -44,7 +39,7 @@ impl Watches {
     }
 
     pub(crate) fn are_settled(&self) -> bool {
-        self.prometheus.as_ref().is_none_or(|watch| watch.status().is_settled())
+        self.prometheus.is_settled()
             && self.namespaces.status().is_settled()
             && self.service_monitors.status().is_settled()
             && self.pod_monitors.status().is_settled()
@@ -53,16 +48,15 @@ impl Watches {
     }
 
     /// Futures that complete when one of the objects changes.
-    pub(crate) fn changes(&self) -> Vec<BoxFuture<'_, ()>> {
-        let mut changes = vec![
+    pub(crate) fn changes<'a>(&'a self, clock: &'a Clock) -> Vec<BoxFuture<'a, ()>> {
+        vec![
+            self.prometheus.changed(clock).boxed(),
             self.namespaces.changed().boxed(),
             self.service_monitors.changed().boxed(),
             self.pod_monitors.changed().boxed(),
             self.probes.changed().boxed(),
             self.scrape_configs.changed().boxed(),
-        ];
-        changes.extend(self.prometheus.as_ref().map(|watch| watch.changed().boxed()));
-        changes
+        ]
     }
 
     /// The current objects. Unreadable ones are added to `rejected`.
