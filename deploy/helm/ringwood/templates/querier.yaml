@@ -9,6 +9,7 @@
   "--config.file=/etc/ringwood/querier.yml"
   "--storage.path=/tmp/ringwood"
   (printf "--cluster.peers=%s" (include "ringwood.peers" .))
+  "--kubernetes.prometheus-file=/etc/ringwood/prometheus-resource.yaml"
   (printf "--kubernetes.rules=%s" (include "ringwood.ruleLabels" .))
   (printf "--web.advertise-address=%s:9090%s" (include "ringwood.podHost" .) $prefix) }}
 {{- $query := $spec.query | default dict }}

@@ -15,7 +15,7 @@ const SHARED_DIRECTORIES: [&str; 2] = ["/var/run/secrets/kubernetes.io/serviceac
 #[derive(Clone, Debug, Args)]
 pub(crate) struct KubernetesFlags {
     /// Prometheus resource of prometheus-operator, as NAMESPACE/NAME: scrape what its ServiceMonitors, PodMonitors, Probes and
-    /// ScrapeConfigs describe, in addition to `--config.file`.
+    /// ScrapeConfigs describe, in addition to `--config.file`. Its enforcedNamespaceLabel also restricts `--kubernetes.rules`.
     #[arg(
         long = "kubernetes.prometheus",
         env = "RINGWOOD_KUBERNETES_PROMETHEUS",
