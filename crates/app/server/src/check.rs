@@ -7,8 +7,9 @@ mod references;
 use std::path::Path;
 use std::process::ExitCode;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 
+use crate::flags::refused;
 use crate::jobs::{ScrapeFeatures, job_of};
 use crate::services::features_of;
 use crate::settings;
@@ -16,6 +17,9 @@ use references::Findings;
 
 /// Checks a configuration file as a server does at startup, and the files that it refers to. Prints all errors.
 pub fn check_config(file: &Path, is_syntax_only: bool, features: &[String]) -> Result<ExitCode> {
+    if let Some(refusal) = refused::of_features(features).next() {
+        bail!(refusal);
+    }
     println!("Checking {}", file.display());
     let loaded = match settings::load(file) {
         Ok(loaded) => loaded,

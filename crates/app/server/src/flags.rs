@@ -10,6 +10,7 @@ mod metrics_api;
 mod prometheus;
 mod query;
 mod receiver;
+pub(crate) mod refused;
 mod remote;
 mod role;
 mod rules;

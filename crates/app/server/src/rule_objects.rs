@@ -77,14 +77,8 @@ pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<()> 
         settings.offering.confirm_labels();
     }
     let label = process.flags.kubernetes.rules();
-    match &process.flags.rules.alert_changes {
-        Some(_) if !is_of_ring => {
-            tracing::warn!("--rules.alert-changes has no effect: it is for scrapers with --scrape.ring");
-        }
-        Some(_) if label.is_none() || settings.ruler().is_some() => {
-            offer(RingRules::default(), settings, &process.flags)
-        }
-        _ => {}
+    if process.flags.rules.alert_changes.is_some() && (label.is_none() || settings.ruler().is_some()) {
+        offer(RingRules::default(), settings, &process.flags);
     }
     let Some(label) = label else { return Ok(()) };
     let kubernetes = match (settings.ruler(), settings.kubernetes()) {
@@ -96,10 +90,8 @@ pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<()> 
             }
             kubernetes
         }
-        _ => {
-            tracing::warn!("--kubernetes.rules has no effect: it is for rulers, and for scrapers with --scrape.ring");
-            return Ok(());
-        }
+        // The command line of any other process is refused.
+        _ => return Ok(()),
     };
     let selectors = Selectors { label, ..Selectors::default() };
     let objects = kubernetes.watch::<PrometheusRule>(&ApiServer::InCluster, None, &selectors);

@@ -277,9 +277,6 @@ pub(crate) fn features_of(names: &[String]) -> Features {
                 tracing::warn!(feature = name, "the feature is always on: its flag has no effect");
             }
             "auto-recording-metadata"
-            | "metadata-default-time-range"
-            | "metadata-relabeling"
-            | "promql-native-histograms-as-classic"
             | "native-histograms"
             | "memory-snapshot-on-shutdown"
             | "delayed-compaction"

@@ -6,6 +6,8 @@ use std::ffi::OsString;
 use anyhow::{Context, Result};
 use clap::{Arg, ArgAction, Command};
 
+use super::refused;
+
 const NO_TSDB: &str = "samples are stored in shards and a bucket, not in Prometheus' TSDB";
 const NO_GO: &str = "it is a setting of Go's runtime";
 const NO_CONSOLES: &str = "there are no console templates or user assets";
@@ -14,7 +16,8 @@ const ON_TICKS: &str = "scrapes are planned by ticks, which have their own toler
 const DRAINS_QUEUE: &str = "alertmanager.drain-notification-queue-on-shutdown";
 
 /// The flags of Prometheus that have no effect here, with the reason. Those with `=` take a value, and behind it is the one that
-/// `/api/v1/status/flags` shows. Debian's package has `use-lockfile` and `web.local-assets` in addition.
+/// `/api/v1/status/flags` shows. Debian's package has `use-lockfile` and `web.local-assets` in addition. Values that would change
+/// results are [`refused`].
 const WITHOUT_EFFECT: [(&[&str], &str); 16] = [
     (
         &[
@@ -87,6 +90,8 @@ pub(super) struct Translated {
     pub(super) arguments: Vec<OsString>,
     /// A sentence for each flag that has no effect, or another one than in Prometheus.
     pub(super) warnings: Vec<String>,
+    /// A sentence for each flag whose value must not be ignored.
+    pub(super) refusals: Vec<String>,
     /// Whether Prometheus would run as an agent.
     pub(super) is_agent: bool,
 }
@@ -119,7 +124,9 @@ pub(super) fn translate(arguments: Vec<OsString>, command: &Command) -> Translat
         if name == "agent" || negated == Some("agent") {
             is_agent = negated.is_none();
         } else if let Some((takes_value, reason)) = without_effect(negated.unwrap_or(name)) {
-            rest.next_if(|_| takes_value && value.is_none());
+            let separate = rest.next_if(|_| takes_value && value.is_none());
+            let value = value.or_else(|| separate.as_ref()?.to_str());
+            out.refusals.extend(value.and_then(|value| refused::of_prometheus_flag(name, value)));
             // A feature that is turned off is missing rightly.
             out.warnings.extend(negated.is_none().then(|| format!("--{name} has no effect: {reason}")));
         } else if let Some(switch) = negated.and_then(|name| switch(command, name)) {

@@ -5,42 +5,41 @@ use std::env;
 use std::ffi::OsString;
 use std::time::Duration;
 
+use clap::error::ErrorKind;
 use clap::{ArgMatches, Command, Parser};
 use stdx::ByteSize;
 use transport::Role;
 
 use super::prometheus::{Translated, translate};
 use super::short_help::with_common_flags;
-use super::{RoleFlag, ServerFlags, span};
-
-/// Environment variables that are no longer read, with their replacements. An unknown flag is an error, but an unknown variable
-/// can't be one: Kubernetes sets variables with the prefix `RINGWOOD_` for a Service of that name.
-const REMOVED_VARIABLES: [(&str, &str); 4] = [
-    ("RINGWOOD_STORAGE_SNAPSHOT_BYTES", "RINGWOOD_STORAGE_MAX_REPLAY_BYTES"),
-    ("RINGWOOD_REPLICATION", "RINGWOOD_REPLICATION_FACTOR"),
-    ("RINGWOOD_BLOCK_WINDOW", "RINGWOOD_BLOCK_DURATION"),
-    ("RINGWOOD_PLACEMENT_MOVE_BYTES_PER_SECOND", "RINGWOOD_PLACEMENT_COPY_RATE_LIMIT"),
-];
+use super::{RoleFlag, ServerFlags, refused, span};
 
 /// Parses a command line and the environment. `server` finds the flags of the server in the result.
 ///
 /// # Errors
-/// If they are invalid, or ask for help or the version.
+/// If they are invalid, have a setting that a server refuses, or ask for help or the version.
 pub fn read_command_line<T: Parser>(
     arguments: impl IntoIterator<Item = OsString>,
     server: fn(&mut T) -> &mut ServerFlags,
 ) -> Result<T, clap::Error> {
     let command = T::command();
-    let Translated { arguments, warnings, is_agent } = translate(arguments.into_iter().collect(), &command);
+    let Translated { arguments, warnings, mut refusals, is_agent } =
+        translate(arguments.into_iter().collect(), &command);
     let wants_short_help = arguments.iter().any(|argument| argument == "-h");
     let parser = if wants_short_help { with_common_flags(command.clone()) } else { command.clone() };
     let matches = parser.try_get_matches_from(arguments)?;
     shared_flags::check_path_arguments(&command, &matches)?;
     let mut parsed = T::from_arg_matches(&matches)?;
     let flags = server(&mut parsed);
+    refusals.extend(refused::of_features(&flags.enable_feature));
+    refusals.extend(refused::of_roles(flags));
+    refusals.extend(refused::of_variables(|variable| env::var_os(variable)));
+    // Other commands do not read the settings of a server.
+    if !refusals.is_empty() && matches.subcommand().is_none() {
+        return Err(clap::Error::raw(ErrorKind::InvalidValue, refusals.join("\n") + "\n"));
+    }
     flags.shown = shown(&command, &matches);
     flags.warnings = warnings;
-    flags.warnings.extend(warnings_of_removed_variables(|variable| env::var_os(variable).is_some()));
     flags.shown.insert("agent".to_owned(), is_agent.to_string());
     if flags.role.contains(&RoleFlag::One(Role::Receiver)) {
         enable_receivers(flags);
@@ -58,11 +57,6 @@ fn enable_receivers(flags: &mut ServerFlags) {
         *flag = true;
         flags.shown.insert(name.to_owned(), true.to_string());
     }
-}
-
-fn warnings_of_removed_variables(is_set: impl Fn(&str) -> bool) -> impl Iterator<Item = String> {
-    let set = REMOVED_VARIABLES.into_iter().filter(move |(variable, _)| is_set(variable));
-    set.map(|(variable, replacement)| format!("{variable} has no effect: {replacement} replaces it"))
 }
 
 /// All server flags by name. Flags with an alias are listed under both names.
@@ -139,17 +133,6 @@ mod tests {
         };
         assert_eq!(flags_in("-h"), 20);
         assert_eq!(flags_in("--help"), ServerFlags::command().get_arguments().filter(|it| !it.is_hide_set()).count());
-    }
-
-    #[test]
-    fn the_warning_about_a_removed_variable_names_one_that_is_read() {
-        let warnings: Vec<_> = warnings_of_removed_variables(|variable| variable == "RINGWOOD_BLOCK_WINDOW").collect();
-        assert_eq!(warnings, ["RINGWOOD_BLOCK_WINDOW has no effect: RINGWOOD_BLOCK_DURATION replaces it"]);
-        let command = ServerFlags::command();
-        let is_read = |variable: &str| command.get_arguments().any(|flag| flag.get_env() == Some(variable.as_ref()));
-        for (variable, replacement) in REMOVED_VARIABLES {
-            assert!(!is_read(variable) && is_read(replacement), "{variable}");
-        }
     }
 
     #[test]
