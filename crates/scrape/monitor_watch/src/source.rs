@@ -1,5 +1,7 @@
 //! Watches objects, and translates them after each change.
 
+mod server_fields;
+
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -8,18 +10,19 @@ use std::time::Duration;
 use config::scrape::ScrapeConfig;
 use futures::FutureExt;
 use futures::future::select_all;
-use kubernetes::{ApiServer, ConnectError, Kubernetes};
+use kubernetes::{ApiServer, ConnectError, Kubernetes, Metadata};
 use model::Labels;
 use monitors::{Invalid, Objects, Options, PodMonitor, Probe, Prometheus, ServiceMonitor, Translation, translate};
 use scraper::Scraper;
+use serde::Deserialize;
 use serde_json::Value;
 use stdx::{Clock, CpuPool, Tasks};
 use telemetry::Registry;
 use tokio::sync::watch;
 
 use crate::error::ReadError;
-use crate::events::{self, Event};
-use crate::jobs::{Jobs, external_labels};
+use crate::events::{self, Event, Subject};
+use crate::jobs::{ADDITIONAL_JOBS, Jobs, external_labels};
 use crate::metrics::Metrics;
 use crate::no_targets::EmptyJobs;
 use crate::references::{Asked, WatchedReferences};
@@ -72,7 +75,7 @@ pub struct Monitored {
     pub scrape_configs: Vec<ScrapeConfig>,
     /// The external labels of the Prometheus resource.
     pub external_labels: Labels,
-    /// The objects that are invalid.
+    /// The objects that are invalid, and the refused fields of the Prometheus resource.
     pub rejected: Vec<Rejected>,
     /// The valid objects with a job that has no targets.
     pub without_targets: Vec<Rejected>,
@@ -122,6 +125,7 @@ pub fn start(
         empty_jobs: EmptyJobs::default(),
         scraper,
         events,
+        resource: None,
         config,
         kubernetes,
         clock,
@@ -143,6 +147,8 @@ struct Source {
     scraper: Arc<Scraper>,
     empty_jobs: EmptyJobs,
     events: watch::Sender<BTreeSet<Event>>,
+    /// The Prometheus resource, if it is in the API and so can have events.
+    resource: Option<Subject>,
     sender: watch::Sender<Arc<Monitored>>,
     has_published: bool,
 }
@@ -179,14 +185,17 @@ impl Source {
         }
         for rejected in monitored.rejected.iter().filter(|rejected| !before.rejected.contains(rejected)) {
             let Rejected { object, reason } = rejected;
-            tracing::warn!(object, reason, "an object is invalid, and left out");
+            tracing::warn!(object, reason, "an object or one of its settings is invalid, and left out");
         }
         self.metrics.set(monitored.scrape_configs.len(), monitored.rejected.len());
         self.sender.send_replace(Arc::new(monitored));
     }
 
     fn events_about(&self, monitored: &Monitored) -> BTreeSet<Event> {
-        let subjects = self.watches.subjects();
+        let mut subjects = self.watches.subjects();
+        if let Some(resource) = &self.resource {
+            subjects.extend(["Prometheus", ADDITIONAL_JOBS].map(|name| (name.to_owned(), resource.clone())));
+        }
         // The first reason is that of prometheus-operator.
         let invalid = monitored.rejected.iter().map(|problem| ("InvalidConfiguration", problem));
         let all = invalid.chain(monitored.without_targets.iter().map(|problem| ("NoTargets", problem)));
@@ -217,9 +226,15 @@ impl Source {
         let trusted = Options::default();
         let restricted = Options { file_directories: Some(self.config.file_directories.clone()), ..Options::default() };
         self.jobs.begin();
+        self.resource = None;
         let mut labels = Labels::empty();
         match self.watches.prometheus.json() {
             Ok(prometheus) => {
+                if matches!(self.config.prometheus, PrometheusSource::Api { .. }) {
+                    let metadata = Metadata::deserialize(&prometheus["metadata"]).ok();
+                    self.resource = metadata.map(|metadata| Subject::of_kind("Prometheus", "v1", &metadata));
+                }
+                rejected.extend(server_fields::refused_fields(&prometheus));
                 let run = |prometheus: Result<Prometheus, Invalid>, objects: &Objects, options: &Options| {
                     translate(&prometheus?, objects, &asked, options)
                 };
