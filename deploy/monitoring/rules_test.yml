@@ -715,6 +715,24 @@ tests:
               runbook: docs/runbooks/RingwoodRetentionNeedsConfirmation.md
               runbook_url: "/docs/runbooks/RingwoodRetentionNeedsConfirmation.md"
       - {eval_time: 21m, alertname: RingwoodRetentionNeedsConfirmation}
+  - name: a history near the default size limit is one alert, whichever node leads meta, and ends with the first removal
+    interval: 1m
+    input_series:
+      - series: ringwood_retention_default_limit_near{job="ringwood", instance="a"}
+        values: 1x9 0x20
+      - series: ringwood_retention_default_limit_near{job="ringwood", instance="b"}
+        values: 0x9 1x9 0x10
+    alert_rule_test:
+      - {eval_time: 14m, alertname: RingwoodHistoryNearLimit}
+      - eval_time: 16m
+        alertname: RingwoodHistoryNearLimit
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: "The history is close to 80 % of the bucket's volume, at which its oldest days are removed."
+              runbook: docs/runbooks/RingwoodHistoryNearLimit.md
+              runbook_url: "/docs/runbooks/RingwoodHistoryNearLimit.md"
+      - {eval_time: 21m, alertname: RingwoodHistoryNearLimit}
   - name: an hourly attempt at a damaged input and a short outage of the bucket are not
     interval: 1m
     input_series:

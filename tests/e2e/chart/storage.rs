@@ -102,9 +102,20 @@ fn the_notes_tell_an_empty_class_from_the_default_one() {
 }
 
 #[test]
-fn the_notes_say_when_samples_are_kept_for_ever() {
-    for (values, is_said) in [("", true), ("prometheus: {prometheusSpec: {retention: 10d}}", false)] {
+fn only_a_store_with_a_real_size_and_no_retention_gets_the_default_size_limit() {
+    for (values, size, is_unset) in [
+        ("", Some("51200MiB"), true),
+        ("store: {persistentVolume: {size: 1Mi}}", None, true),
+        ("store: {persistentVolume: {storageClassName: local-path}}", None, true),
+        ("objectStorage: {url: 's3://metrics'}", None, true),
+        ("prometheus: {prometheusSpec: {retention: 10d}}", None, false),
+        ("prometheus: {prometheusSpec: {retentionSize: 0}}", None, true),
+    ] {
         let Some(release) = Release::new(values) else { return };
-        assert_eq!(release.notes.contains("No retention is set"), is_said, "{values}");
+        let variable =
+            items(&release.container("-ingester")["env"]).find(|it| it["name"] == "RINGWOOD_BUCKET_VOLUME_SIZE");
+        assert_eq!(variable.and_then(|it| it["value"].as_str()), size, "{values}");
+        assert_eq!(release.notes.contains("removes the oldest history"), size.is_some(), "{values}");
+        assert_eq!(release.notes.contains("No retention is set"), is_unset, "{values}");
     }
 }

@@ -7,7 +7,10 @@ use std::process::Command;
 use stdx::{Clock, Rng};
 use tempfile::TempDir;
 
+use crate::alerts::Monitor;
+use crate::backup::order;
 use crate::cluster::{TIMEOUT, wait_until};
+use crate::export::{self, DAY_MS, FLAGS, floats, start_single};
 use crate::http::{get_json, post_with, query};
 use crate::net::{SmallDisk, enter};
 use crate::remote_write::{compress, encode_series, write};
@@ -65,6 +68,25 @@ fn a_percentage_of_the_disk_replaces_the_size_limit() {
     assert_eq!(get_json(port, "/api/v1/status/runtimeinfo").unwrap()["data"]["storageRetention"], "100y or 48MiB");
     drop(running);
     disk.remove();
+}
+
+#[test]
+fn a_new_cluster_warns_of_its_default_size_limit_until_a_policy_turns_it_off() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let (_running, port) =
+        start_single(folder, &[&FLAGS[..], &["--bucket.volume-size=1280KiB", "--shards=1"]].concat());
+    let limit = || order(folder, port, &["retention", "show"])["defaultSizeLimitBytes"].as_u64();
+    assert_eq!(limit(), Some(1 << 20));
+
+    // Random values take eight bytes each, so these take almost half of the limit, within one day.
+    let (start_ms, rng) = (Clock::system().wall_ms() - DAY_MS / 2, Rng::from_entropy());
+    let points = (0..60_000).map(|step| (start_ms + step * 100, rng.u64() as f64));
+    export::write(port, "a", vec![floats(&[("__name__", "m")], points)]);
+    Monitor::of_ports(&[port]).wait_for_alerts(&["RingwoodHistoryNearLimit"]);
+
+    order(folder, port, &["retention", "set", "--yes", "raw: forever"]);
+    assert_eq!(limit(), None);
 }
 
 #[test]

@@ -85,7 +85,11 @@ fn the_retention_is_shown_as_it_applies() {
         let [time, size] = ["time", "size"].map(|limit| &flags["data"][format!("storage.tsdb.retention.{limit}")]);
         [time, size, &runtime["data"]["storageRetention"]].map(|value| value.as_str().unwrap().to_owned())
     };
-    assert_eq!(shown(), ["100y", "0B", "100y"]);
+    wait_until("meta has the default size limit", TIMEOUT, || shown()[2].starts_with("100y or ").then_some(()));
+    assert_eq!(shown()[..2], ["100y", "0B"]);
+    std::fs::write(&file, "storage: {tsdb: {retention: {size: 0}}}").unwrap();
+    assert_eq!(post_with(port, "/-/reload", &[], &[]).unwrap().0, 200);
+    wait_until("a size of 0 turns that limit off", TIMEOUT, || (shown() == ["100y", "0B", "100y"]).then_some(()));
     std::fs::write(&file, "storage: {tsdb: {retention: {time: 30d, size: 2GB}}}").unwrap();
     assert_eq!(post_with(port, "/-/reload", &[], &[]).unwrap().0, 200);
     wait_until("meta has the retention", TIMEOUT, || (shown() == ["30d", "2GiB", "30d or 2GiB"]).then_some(()));

@@ -1,5 +1,7 @@
 //! Loads and reloads the configuration, and applies it to the roles.
 
+mod volume;
+
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -19,6 +21,7 @@ use stdx::{ByteSize, Clock, error_chain, event};
 use telemetry::FloatGauge;
 use tokio::sync::watch;
 
+use self::volume::{Volume, disk_size};
 use crate::access_control;
 use crate::active_config::ActiveConfig;
 use crate::diagnosing::Diagnosing;
@@ -82,6 +85,8 @@ struct RetentionSettings {
     of_flags: Limits,
     /// The folder of the bucket; `None` for an object store.
     bucket_folder: Option<PathBuf>,
+    /// The volume for the default size limit, unless the flags rule that limit out.
+    volume: Option<Volume>,
     /// The limits for the ingester of this process, if it has one.
     limits: watch::Sender<Option<Limits>>,
 }
@@ -89,21 +94,22 @@ struct RetentionSettings {
 impl RetentionSettings {
     fn apply(&self, loaded: &Loaded) {
         let written = loaded.config.storage.tsdb.as_ref().and_then(|tsdb| tsdb.retention.as_ref());
-        let time = written.map(|retention| retention.time).filter(|time| !time.is_zero());
-        let size = written.and_then(|retention| u64::try_from(retention.size.0).ok()).filter(|size| *size > 0);
+        let time = written.and_then(|retention| retention.time).filter(|time| !time.is_zero());
+        let size = written.and_then(|retention| u64::try_from(retention.size?.0).ok()).filter(|size| *size > 0);
         // As in Prometheus, a percentage takes precedence over a size.
-        let percentage = written.map(|retention| retention.percentage).filter(|percentage| *percentage > 0.0);
+        let percentage = written.and_then(|retention| retention.percentage).filter(|percentage| *percentage > 0.0);
         let size = percentage.and_then(|percentage| self.share_of_disk(percentage)).or(size.map(ByteSize));
-        let limits = Limits { time: time.or(self.of_flags.time), size: size.or(self.of_flags.size) };
+        let is_set = written.is_some_and(|it| it.time.is_some() || it.size.is_some() || it.percentage.is_some());
+        let total = self.volume.as_ref().filter(|_| !is_set).and_then(Volume::limit);
+        let limits = Limits { time: time.or(self.of_flags.time), size: size.or(self.of_flags.size), total };
         self.limits.send_if_modified(|known| known.replace(limits) != Some(limits));
     }
 
     /// A percentage of the disk that has the bucket; `None`, with a warning, if the size of that disk is not known.
     fn share_of_disk(&self, percentage: f64) -> Option<ByteSize> {
-        let why = match self.bucket_folder.as_ref().map(rustix::fs::statvfs) {
-            Some(Ok(disk)) if disk.f_blocks > 0 => {
-                let disk_bytes = disk.f_blocks.saturating_mul(disk.f_frsize);
-                return Some(ByteSize((disk_bytes as f64 * percentage / 100.0) as u64));
+        let why = match self.bucket_folder.as_deref().map(disk_size) {
+            Some(Ok(disk)) if disk.bytes() > 0 => {
+                return Some(ByteSize((disk.bytes() as f64 * percentage / 100.0) as u64));
             }
             Some(Ok(_)) => "the file system of the bucket reports no size".to_owned(),
             Some(Err(error)) => format!("can't measure the disk of the bucket: {error}"),
@@ -155,6 +161,7 @@ impl Settings {
         };
         let has_node_exporter = Mutex::new(false);
         let state = Mutex::new(state);
+        let volume = Volume::of(process).inspect(|volume| volume.follow(process));
         let settings = Self {
             file: flags.config_file.clone(),
             own_address,
@@ -175,6 +182,7 @@ impl Settings {
             retention: RetentionSettings {
                 of_flags: flags.storage.retention(),
                 bucket_folder: bucket::folder_of(process.bucket.url()).map(PathBuf::from),
+                volume,
                 limits: process.retention.clone(),
             },
             last_success,

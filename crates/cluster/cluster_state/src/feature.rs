@@ -32,6 +32,8 @@ pub const JOIN_TOKENS: u32 = 6;
 pub const SITES: u32 = 7;
 /// From this level on, a new cluster places the elections of HA pairs by their sites.
 pub const PUSHING_SITES: u32 = 8;
+/// From this level on, a new cluster limits its history to a share of the volume of its bucket.
+pub const DEFAULT_SIZE_LIMIT: u32 = 10;
 
 /// The level of binaries and states that have no levels and report 0.
 const FIRST: u32 = 1;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use model::{Labels, Matcher, Selector, TenantId, TimeRange};
+use stdx::ByteSize;
 
 use crate::{FOREVER_MS, Limits, PauseKind, Policies, Policy, RetentionState};
 
@@ -87,6 +88,11 @@ impl Lifecycle {
     /// The limits that are in effect; `None` until the leader of meta has stored them.
     pub fn limits(&self) -> Option<Limits> {
         self.retention.as_ref().map(|retention| retention.configured.limits)
+    }
+
+    /// The default size limit, if it is in effect. Any policy turns it off, also one that a command only previews.
+    pub fn default_limit(&self) -> Option<ByteSize> {
+        self.limits()?.total.filter(|_| self.policies.is_empty())
     }
 
     /// The periods that are in effect for a tenant: its policy with the default. `None` if it has neither.

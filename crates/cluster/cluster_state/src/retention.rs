@@ -20,6 +20,8 @@ pub struct Limits {
     pub time: Option<Duration>,
     /// The size of all blocks and runs of a tenant; `None`: no limit.
     pub size: Option<ByteSize>,
+    /// The default size limit, which applies to all tenants together. Only a new cluster without any setting of retention has it.
+    pub total: Option<ByteSize>,
 }
 
 /// What flags and files say about retention.
@@ -40,6 +42,8 @@ pub enum Hold {
     Clock,
     /// Removed data were brought back, and would be removed again.
     Undo,
+    /// History was imported or restored into a cluster that has the default size limit.
+    Import,
 }
 
 /// The commands during which nothing is removed.
@@ -78,9 +82,9 @@ pub struct RetentionState {
 }
 
 impl Limits {
-    /// Whether there is any limit.
+    /// Whether the operator has set a limit.
     pub fn is_set(&self) -> bool {
-        *self != Self::default()
+        self.time.is_some() || self.size.is_some()
     }
 
     /// The limit by time as a period of a policy.
@@ -98,7 +102,8 @@ impl fmt::Display for Limits {
     /// Writes `15d or 512MB`, as Prometheus' status page does.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let time = self.time.map(|_| model::format_duration(self.time_ms()));
-        let limits: Vec<String> = time.into_iter().chain(self.size.map(|size| size.to_string())).collect();
+        let total = self.total.map(|total| format!("{} for all tenants together", total.rounded()));
+        let limits: Vec<String> = time.into_iter().chain(self.size.map(|size| size.to_string())).chain(total).collect();
         f.write_str(if limits.is_empty() { "unlimited" } else { "" })?;
         f.write_str(&limits.join(" or "))
     }
@@ -111,6 +116,7 @@ impl Hold {
             Self::Recovery => "recovery",
             Self::Clock => "clock",
             Self::Undo => "undo",
+            Self::Import => "import",
         }
     }
 }
@@ -121,6 +127,7 @@ impl fmt::Display for Hold {
             Self::Recovery => "the cluster was recovered",
             Self::Clock => "the clock has jumped",
             Self::Undo => "data that were brought back would be removed again",
+            Self::Import => "the default size limit may remove history that was imported or restored",
         })
     }
 }
@@ -129,6 +136,16 @@ impl RetentionState {
     /// Whether there is a hold or a pause.
     pub fn is_held(&self) -> bool {
         !self.holds.is_empty() || !self.pauses.is_empty()
+    }
+
+    /// Turns the default size limit off, with the hold that only this limit has.
+    pub fn end_default_limit(&mut self) {
+        self.configured.limits.total = None;
+        if let Some(waiting) = &mut self.waiting {
+            waiting.limits.total = None;
+        }
+        self.waiting.take_if(|waiting| *waiting == self.configured);
+        self.holds.remove(&Hold::Import);
     }
 
     /// A copy with the next revision, from which a change is made.
@@ -153,8 +170,8 @@ mod tests {
     fn limits_are_shown_as_in_prometheus() {
         let time = Some(Duration::from_secs(15 * 86_400));
         let size = Some(ByteSize::mib(512));
-        assert_eq!(Limits { time, size }.to_string(), "15d or 512MB");
-        assert_eq!(Limits { time, size: None }.to_string(), "15d");
+        assert_eq!(Limits { time, size, total: None }.to_string(), "15d or 512MB");
+        assert_eq!(Limits { time, ..Limits::default() }.to_string(), "15d");
         assert_eq!(Limits::default().to_string(), "unlimited");
     }
 }

@@ -92,6 +92,7 @@ pub(crate) const CHECKS: &[Advice] = &[
         "RingwoodRetentionNeedsConfirmation",
         "ringwood ctl retention confirm --dry-run",
     ),
+    advice(Check::HistoryNearLimit, "RingwoodHistoryNearLimit", "ringwood ctl retention show"),
     advice(Check::DeletionFailing, "RingwoodDeletionFailing", "ringwood ctl status"),
     advice(
         Check::SharedStateFilling,

@@ -44,12 +44,12 @@ record! {
 record! {
     /// Retention settings. The first limit that is reached applies.
     pub struct Retention: plain "config.TSDBRetentionConfig", check = validate {
-        /// The retention time; 0 for the value of the command line.
-        pub time: Duration,
+        /// The retention time; 0 for the value of the command line. A setting of 0 still turns the default size limit off.
+        pub time: Option<Duration>,
         /// The maximum size in bytes; 0 for no limit.
-        pub size: Bytes,
+        pub size: Option<Bytes>,
         /// The maximum share of the disk, in per cent; 0 for no limit.
-        pub percentage: f64,
+        pub percentage: Option<f64>,
     }
 }
 
@@ -104,13 +104,13 @@ impl Tsdb {
 
 impl Retention {
     fn validate(&mut self, at: &mut At<'_>) {
-        if self.size < Bytes(0) {
+        if let Some(size) = self.size.filter(|size| *size < Bytes(0)) {
             let message = "'storage.tsdb.retention.size' must be greater than or equal to 0, got";
-            at.invalid_key("size", format!("{message} {}", self.size.print()));
+            at.invalid_key("size", format!("{message} {}", size.print()));
         }
-        if !(0.0..=100.0).contains(&self.percentage) {
+        if let Some(percentage) = self.percentage.filter(|percentage| !(0.0..=100.0).contains(percentage)) {
             let message = "'storage.tsdb.retention.percentage' must be in the range [0, 100], got";
-            at.invalid_key("percentage", format!("{message} {}", go_compat::format_float_g(self.percentage)));
+            at.invalid_key("percentage", format!("{message} {}", go_compat::format_float_g(percentage)));
         }
     }
 }

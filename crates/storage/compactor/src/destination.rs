@@ -218,6 +218,7 @@ impl Destination {
     /// As [`Editor::check_not_abandoned`] and [`Editor::commit`].
     pub async fn commit(&self, edit: &Edit) -> Result<(), RunsError> {
         self.editor.check_not_abandoned(edit).await?;
+        self.hold_default_limit().await?;
         let mut backoff = Backoff::new(SHORTEST_PAUSE, LONGEST_PAUSE, self.rng.fork());
         for _ in 1..CONFLICTS {
             match self.editor.commit(&self.catalog, edit).await {
@@ -250,6 +251,18 @@ impl Destination {
             return Err(DestinationError::Size(tenant.clone(), limit));
         }
         Ok(())
+    }
+
+    /// Keeps the default size limit from removing anything until an operator confirms it, since added history is often the oldest.
+    async fn hold_default_limit(&self) -> Result<(), BucketError> {
+        // A cluster that has stored a retention without the limit never gets the limit, so an older state is good enough.
+        if self.catalog.0.state().lifecycle.limits().is_some_and(|limits| limits.total.is_none()) {
+            return Ok(());
+        }
+        match self.bucket().create(&self.keys.import_hold(), bytes::Bytes::new()).await {
+            Err(error) if error.kind() == bucket::ErrorKind::AlreadyExists => Ok(()),
+            created => created,
+        }
     }
 
     fn new_id(&self) -> BlockId {

@@ -170,7 +170,7 @@ impl Scheduler {
             state: state.clone(),
             now_ms,
             expiry_ms: self.expiry_ms(state),
-            limits: (self.env.limits)(),
+            limits: (self.env.limits)().within(state.lifecycle.default_limit()),
             open_day_runs: self.settings.open_day_runs,
             downsamples: self.settings.downsamples,
             settled_version: 0,

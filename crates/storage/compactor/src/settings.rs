@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use stdx::ByteSize;
+
 /// The settings of the scheduler. Those of the leader of meta apply.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
@@ -51,5 +53,11 @@ impl RunLimits {
             span_ms: time.map_or(u64::MAX, |time| u64::try_from(time.as_millis() / 10).unwrap_or(u64::MAX)),
             size_bytes: size_bytes.map_or(u64::MAX, |bytes| bytes / 10),
         }
+    }
+
+    /// These limits, lowered for a cluster that has the default size limit.
+    pub(crate) fn within(self, default_limit: Option<ByteSize>) -> Self {
+        let largest = Self::for_retention(None, default_limit.map(ByteSize::bytes));
+        Self { size_bytes: self.size_bytes.min(largest.size_bytes), ..self }
     }
 }

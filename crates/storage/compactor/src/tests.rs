@@ -225,7 +225,7 @@ async fn damaged_and_missing_blocks_stop_nothing_else_and_are_merged_once_restor
 #[tokio::test(start_paused = true)]
 async fn runs_stay_small_beside_a_short_retention_which_removes_them() {
     let mut cluster = Cluster::start(1, Settings::default());
-    cluster.limits.send_replace(Some(Limits { time: Some(Duration::from_secs(60 * 3600)), size: None }));
+    cluster.limits.send_replace(Some(Limits { time: Some(Duration::from_secs(60 * 3600)), ..Limits::default() }));
     let first_ms = cluster.days_ago(1);
     for window in 1..=12 {
         ship_window(&mut cluster, 5, first_ms + window * 2 * HOUR_MS).await;
@@ -243,7 +243,7 @@ async fn runs_stay_small_beside_a_short_retention_which_removes_them() {
     series.for_each(|samples| samples.retain(|time, _| *time > first_ms + DAY_MS / 2));
     cluster.assert_answers(&cluster.meta.state()).await;
 
-    cluster.limits.send_replace(Some(Limits { time: None, size: Some(stdx::ByteSize(1)) }));
+    cluster.limits.send_replace(Some(Limits { size: Some(stdx::ByteSize(1)), ..Limits::default() }));
     cluster.wait_until(|state| state.lifecycle.retention.as_ref().is_some_and(|it| it.waiting.is_some())).await;
     cluster.clock.sleep(2 * DELAY).await;
     cluster.assert_answers(&cluster.meta.state()).await;
@@ -263,7 +263,7 @@ async fn blocks_that_late_samples_connect_do_not_become_one_large_run() {
         cluster.ship(ShardId(1), end_ms, vec![("a", contents)]).await;
     }
     let limit_bytes = 2 * cluster.meta.state().blocks.size_bytes();
-    cluster.limits.send_replace(Some(Limits { time: None, size: Some(stdx::ByteSize(limit_bytes)) }));
+    cluster.limits.send_replace(Some(Limits { size: Some(stdx::ByteSize(limit_bytes)), ..Limits::default() }));
     let _worker = cluster.start_worker(cluster.bucket.clone(), false);
     cluster.wait_until(|state| state.blocks.is_empty()).await;
     let state = cluster.meta.state();

@@ -14,6 +14,7 @@ enum Setting {
     Policy(Option<TenantId>),
     Time,
     Size,
+    DefaultLimit,
 }
 
 /// What a change of a setting does to existing samples.
@@ -78,7 +79,12 @@ pub(crate) async fn accepted(
             Setting::Policy(Some(tenant)) => vec![tenant],
             _ => all.iter().collect(),
         };
-        match effect(Planner { lifecycle: &after, ..planner }, &before, catalog, tenants).await? {
+        let changed = Planner { lifecycle: &after, ..planner };
+        let effect = match setting {
+            Setting::DefaultLimit => effect_of_default_limit(changed, &before).await?,
+            _ => effect(changed, &before, catalog, tenants).await?,
+        };
+        match effect {
             Effect::Keeps => setting.copy(wanted, configured(&mut before)),
             Effect::Removes => setting.copy(configured(&mut before), configured(&mut after)),
             Effect::Unknown => return Ok(None),
@@ -124,12 +130,21 @@ async fn effect(
     Ok(effect)
 }
 
+/// What the default size limit of `planner` does to existing samples that `before` keeps.
+async fn effect_of_default_limit(planner: Planner<'_>, before: &Lifecycle) -> Result<Effect, RunsError> {
+    let bytes = |lifecycle: &Lifecycle| lifecycle.default_limit().map_or(u64::MAX, stdx::ByteSize::bytes);
+    let removes = bytes(planner.lifecycle) < bytes(before) && planner.due_count().await? > 0;
+    Ok(if removes { Effect::Removes } else { Effect::Keeps })
+}
+
 impl Setting {
-    /// Policies come first, because they may exempt series from a lower limit.
+    /// The default size limit comes first, because any other setting ends it. Policies come next, because they may exempt series from
+    /// a lower limit.
     fn differing(known: &Configured, wanted: &Configured) -> Vec<Self> {
         let tenants: BTreeSet<_> = known.policies.keys().chain(wanted.policies.keys()).collect();
         let changed = tenants.into_iter().rev().filter(|it| known.policies.get(*it) != wanted.policies.get(*it));
-        let mut settings: Vec<Self> = changed.cloned().map(Self::Policy).collect();
+        let mut settings = Vec::from_iter((known.limits.total != wanted.limits.total).then_some(Self::DefaultLimit));
+        settings.extend(changed.cloned().map(Self::Policy));
         settings.extend((known.limits.time != wanted.limits.time).then_some(Self::Time));
         settings.extend((known.limits.size != wanted.limits.size).then_some(Self::Size));
         settings
@@ -143,6 +158,7 @@ impl Setting {
             }
             Self::Time => to.limits.time = from.limits.time,
             Self::Size => to.limits.size = from.limits.size,
+            Self::DefaultLimit => to.limits.total = from.limits.total,
         }
     }
 }

@@ -10,6 +10,7 @@
 //! removed during a hold.
 
 mod configure;
+mod default_limit;
 mod deletions;
 mod discard;
 mod metrics;
@@ -22,6 +23,7 @@ mod sweep;
 mod time;
 
 pub use cluster_state::Limits;
+pub use default_limit::{DEFAULT_LIMIT_ADVICE, default_limit, wanted_retention};
 pub use deletions::{Progress, Stage, progress};
 pub use discard::Discarder;
 pub use pause::while_paused;

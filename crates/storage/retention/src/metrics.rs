@@ -12,6 +12,8 @@ pub(crate) struct Metrics {
     pub(crate) needs_confirmation: Gauge,
     pub(crate) removed_bytes: Gauge,
     pub(crate) unknown_blocks: Gauge,
+    pub(crate) default_limit_bytes: Gauge,
+    pub(crate) default_limit_near: Gauge,
 }
 
 impl Metrics {
@@ -45,12 +47,27 @@ impl Metrics {
                 "retention_unknown_blocks",
                 "Blocks in the bucket that are not in the catalog, and are never deleted.",
             ),
+            default_limit_bytes: gauge(
+                "retention_default_limit_bytes",
+                "The default size limit for the history of all tenants together; 0 if the cluster has none.",
+            ),
+            default_limit_near: gauge(
+                "retention_default_limit_near",
+                "Whether the default size limit will soon remove history for the first time.",
+            ),
         }
     }
 
     /// Clears what only the leader of meta reports.
     pub(crate) fn clear(&self) {
-        for gauge in [&self.unconfirmed_blocks, &self.needs_confirmation, &self.removed_bytes, &self.unknown_blocks] {
+        for gauge in [
+            &self.unconfirmed_blocks,
+            &self.needs_confirmation,
+            &self.removed_bytes,
+            &self.unknown_blocks,
+            &self.default_limit_bytes,
+            &self.default_limit_near,
+        ] {
             gauge.set(0);
         }
     }

@@ -1,5 +1,7 @@
 //! Plans what retention removes. The leader of meta carries the plan out, and commands show it.
 
+mod overflow;
+
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,6 +9,8 @@ use std::sync::Arc;
 use cluster_state::{Block, ClusterState, FOREVER_MS, Lifecycle, Policy, day_of};
 use model::{BlockId, TenantId, TimeRange, Timestamp};
 use runs::{Aggregates, Filter, Manifest, Manifests, RemovedRecord, RemovedRecords, Run, RunsError};
+
+use self::overflow::Overflow;
 
 /// Plans from one version of the catalog.
 #[derive(Clone, Copy)]
@@ -93,15 +97,39 @@ impl Planner<'_> {
     /// # Errors
     /// If a request fails.
     pub async fn plan(&self, tenant: &TenantId) -> Result<TenantPlan, RunsError> {
-        self.plan_after(tenant, Policy::shortest_ms).await
+        self.plan_after(tenant, Policy::shortest_ms, &self.overflow().await?).await
     }
 
-    /// The same, but without reading the manifests of which only compaction removes something.
-    pub(crate) async fn plan_whole_files(&self, tenant: &TenantId) -> Result<TenantPlan, RunsError> {
-        self.plan_after(tenant, Policy::longest_ms).await
+    /// What the default size limit removes. The plans of all tenants can share it.
+    pub(crate) async fn overflow(&self) -> Result<Overflow, RunsError> {
+        Overflow::of(self).await
     }
 
-    async fn plan_after(&self, tenant: &TenantId, age_ms: fn(&Policy) -> i64) -> Result<TenantPlan, RunsError> {
+    /// The number of blocks and runs of all tenants that would lose something.
+    pub(crate) async fn due_count(&self) -> Result<u64, RunsError> {
+        let overflow = self.overflow().await?;
+        let mut count = 0;
+        for tenant in self.tenants() {
+            count += self.plan_after(&tenant, Policy::shortest_ms, &overflow).await?.count;
+        }
+        Ok(count)
+    }
+
+    /// What is due of a tenant, without reading the manifests of which only compaction removes something.
+    pub(crate) async fn plan_whole_files(
+        &self,
+        tenant: &TenantId,
+        overflow: &Overflow,
+    ) -> Result<TenantPlan, RunsError> {
+        self.plan_after(tenant, Policy::longest_ms, overflow).await
+    }
+
+    async fn plan_after(
+        &self,
+        tenant: &TenantId,
+        age_ms: fn(&Policy) -> i64,
+        overflow: &Overflow,
+    ) -> Result<TenantPlan, RunsError> {
         let periods = self.periods_of(tenant);
         let age_ms = periods.filter.policy.as_deref().map_or(FOREVER_MS, age_ms);
         let blocks = self.state.blocks.overlapping(tenant, TimeRange::ALL);
@@ -113,7 +141,7 @@ impl Planner<'_> {
         for reference in references {
             let start = reference.range.start();
             let is_due = start.as_ms() < periods.oldest_ms || Policy::has_ended(age_ms, day_of(start), self.now_ms);
-            if !is_due && total_bytes <= periods.limit_bytes {
+            if !is_due && !overflow.reaches(start) && total_bytes <= periods.limit_bytes {
                 break;
             }
             match self.manifests.load(reference).await {
@@ -122,12 +150,12 @@ impl Planner<'_> {
                 Err(error) => return Err(error),
             }
         }
-        stored.sort_by_cached_key(|stored| Reverse((stored.range().end(), stored.id())));
+        stored.sort_by_cached_key(|stored| Reverse(stored.age_order()));
         let mut newer_bytes = 0u64;
         let mut kept_bytes = total_bytes;
         for stored in stored {
             newer_bytes = newer_bytes.saturating_add(stored.size_bytes());
-            if newer_bytes > periods.limit_bytes || periods.has_ended(stored.range()) {
+            if newer_bytes > periods.limit_bytes || periods.has_ended(stored.range()) || overflow.removes(&stored) {
                 kept_bytes = kept_bytes.saturating_sub(stored.size_bytes());
                 plan.remove(stored);
             } else {
@@ -136,6 +164,9 @@ impl Planner<'_> {
         }
         if periods.limit_bytes < u64::MAX {
             self.give_way(tenant, periods.limit_bytes.saturating_sub(kept_bytes), &mut plan);
+        }
+        for record in self.removed.of_tenant(tenant).iter().filter(|record| overflow.gives_up(record)) {
+            plan.give_up(record.clone());
         }
         Ok(plan)
     }
@@ -157,9 +188,7 @@ impl Planner<'_> {
         for record in RemovedRecords::oldest_first(self.removed.of_tenant(tenant)).into_iter().rev() {
             bytes += record.removed.size_bytes();
             if bytes > room_bytes {
-                let days = record.removed.range().into_iter().flat_map(ends_of);
-                plan.add(LossKind::Undo, days, record.removed.size_bytes());
-                plan.given_up.push(record);
+                plan.give_up(record);
             }
         }
     }
@@ -199,6 +228,12 @@ impl TenantPlan {
         loss.days.extend(days);
         loss.size_bytes += size_bytes;
         self.count += 1;
+    }
+
+    fn give_up(&mut self, record: Arc<RemovedRecord>) {
+        let days = record.removed.range().into_iter().flat_map(ends_of);
+        self.add(LossKind::Undo, days, record.removed.size_bytes());
+        self.given_up.push(record);
     }
 
     fn remove(&mut self, stored: Stored) {
@@ -268,6 +303,11 @@ impl Stored {
             Self::Run(run) => run.id,
             Self::Aggregates(_, aggregates) => aggregates.id,
         }
+    }
+
+    /// Sorts files by their newest samples, with the oldest file first.
+    fn age_order(&self) -> (Timestamp, BlockId) {
+        (self.range().end(), self.id())
     }
 
     fn range(&self) -> TimeRange {

@@ -2,6 +2,8 @@
 //!
 //! ```text
 //! retention/<cluster>/held                                         nothing is removed until a recovery is confirmed
+//! retention/<cluster>/imported                                     the default size limit waits for a confirmation
+//! retention/<cluster>/reached/<bytes>                              a default size limit of this size has removed history
 //! retention/<cluster>/time/<believed>_<waited>_<written>           the last credible time, in ms
 //! retention/<cluster>/confirmed                                    the limits apply; read until feature level 6 is reached
 //! retention/<cluster>/adopted                                      adopted blocks need a confirmation of their own
@@ -20,6 +22,7 @@ use runs::RunKeys;
 
 const CONFIRMED: &str = "confirmed";
 const ADOPTED: &str = "adopted";
+const REACHED: &str = "reached";
 const REMOVED: &str = "removed";
 const TIME: &str = "time";
 
@@ -28,6 +31,10 @@ const TIME: &str = "time";
 pub(crate) struct Records {
     /// Whether a recovery waits for its confirmation.
     pub(crate) is_held: bool,
+    /// Whether history was imported or restored since the last confirmation.
+    pub(crate) has_import: bool,
+    /// The largest default size limit that has removed history; 0 if none has.
+    pub(crate) reached_bytes: u64,
     pub(crate) times: Vec<NotedTime>,
     /// Whether the limits of the leader were in effect below feature level 6, so that they stay in effect after the upgrade.
     pub(crate) is_confirmed: bool,
@@ -73,6 +80,10 @@ impl Records {
                 records.is_adopting = true;
             } else if object.key == RunKeys(cluster_id).hold() {
                 records.is_held = true;
+            } else if object.key == RunKeys(cluster_id).import_hold() {
+                records.has_import = true;
+            } else if let Some(limit_bytes) = parse_reached(name) {
+                records.reached_bytes = records.reached_bytes.max(limit_bytes);
             } else if let Some((believed_ms, waited_ms)) = parse_time(name) {
                 records.times.push(NotedTime {
                     key: object.key,
@@ -123,17 +134,27 @@ pub(crate) async fn note_time(
     create(bucket, &key).await.map(|()| key)
 }
 
+/// Writes that a default size limit has removed history.
+pub(crate) async fn note_reached(bucket: &Bucket, cluster_id: u128, limit_bytes: u64) -> Result<(), BucketError> {
+    create(bucket, &format!("{}/{REACHED}/{limit_bytes}", folder(cluster_id))).await
+}
+
+fn parse_reached(name: &str) -> Option<u64> {
+    name.strip_prefix(REACHED)?.strip_prefix('/')?.parse().ok()
+}
+
 fn parse_time(name: &str) -> Option<(i64, u64)> {
     let mut parts = name.strip_prefix(TIME)?.strip_prefix('/')?.split('_');
     Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?))
 }
 
-/// Ends the hold after a recovery.
+/// Ends the holds after a recovery, an import and a restore.
 ///
 /// # Errors
 /// If the store can't be asked, or refuses.
 pub async fn confirm(bucket: &Bucket, cluster_id: u128) -> Result<(), BucketError> {
     bucket.delete(&format!("{}/{ADOPTED}", folder(cluster_id))).await?;
+    bucket.delete(&RunKeys(cluster_id).import_hold()).await?;
     bucket.delete(&RunKeys(cluster_id).hold()).await
 }
 

@@ -1,6 +1,7 @@
 //! The work of the leader of meta on retention.
 
 mod deciding;
+mod default_limit;
 mod deleting;
 mod full_store;
 mod purging;
@@ -18,13 +19,14 @@ use futures::future::BoxFuture;
 use model::BlockId;
 use runs::{Editor, Filter, LeaderCatalog, RunsError, SavedCatalog};
 use series::QueryError;
-use stdx::{Classified, Clock, ErrorClass, Instant};
+use stdx::{ByteSize, Classified, Clock, ErrorClass, Instant};
 use telemetry::Registry;
 use tokio::sync::watch;
 use transport::RpcError;
 
 use self::deciding::Decision;
 use self::purging::Purge;
+use crate::default_limit::{history_bytes, wanted_retention};
 use crate::deletions::begin_due;
 use crate::metrics::Metrics;
 use crate::pause::Renewals;
@@ -148,6 +150,8 @@ struct Term {
     renewals: Renewals,
     time: TimeCheck,
     warned: Option<(deciding::Waiting, Instant)>,
+    /// The default size limit that this leader has logged.
+    logged_limit: Option<ByteSize>,
     swept: Option<Instant>,
     /// The blocks, runs and aggregates that are due, and since when a full store has kept them from being removed.
     stuck: BTreeMap<BlockId, Instant>,
@@ -232,6 +236,7 @@ impl Retention {
         let is_urgent = || {
             !self.term.is_settled
                 || is_unsaved && has_retention(state, inputs.configured.limits)
+                || exceeds_default_limit(state)
                 || !self.removals.removed.is_empty() && self.lacking_bytes().is_ok_and(|bytes| bytes > 0)
         };
         if is_due || may_save && is_urgent() {
@@ -248,7 +253,7 @@ impl Retention {
         let stored = state.lifecycle.retention.as_ref().map(|it| it.waiting.as_ref().unwrap_or(&it.configured));
         let policies = self.settings.policies.borrow().clone().or_else(|| Some(stored?.policies.clone()))?;
         Some(Inputs {
-            configured: Configured { limits, policies },
+            configured: wanted_retention(state, Configured { limits, policies }),
             lifecycle: state.lifecycle.clone(),
             adopted_before_ms: state.adopted_before_ms,
         })
@@ -287,7 +292,8 @@ impl Retention {
         let has_retention = has_retention(state, wanted.limits);
         let sweeps = (has_retention || sequence > 0)
             && self.term.swept.is_none_or(|swept| now.duration_since(swept) >= SWEEP_INTERVAL);
-        let is_idle = !has_retention && self.term.is_clean && state.lifecycle.deletions.is_empty() && !sweeps;
+        let is_unlimited = !has_retention && state.lifecycle.default_limit().is_none();
+        let is_idle = is_unlimited && self.term.is_clean && state.lifecycle.deletions.is_empty() && !sweeps;
         if is_idle && is_unchanged && self.term.is_settled && self.term.saved_sequence == Some(sequence) {
             return Ok(());
         }
@@ -321,6 +327,7 @@ impl Retention {
         }
 
         let decision = self.decide(state, &records, &wanted, is_credible, now_ms).await?;
+        self.report_default_limit(state, &records, now_ms);
         let may_remove = decision == Decision::Remove;
         self.expiry_ms.send_replace(if may_remove && has_retention { now_ms } else { Filter::HELD_MS });
         let mut ended = Ok(());
@@ -351,7 +358,13 @@ impl Retention {
     }
 }
 
-/// Whether some period or size is limited, or is about to be. `own` are the limits of this node.
+/// Whether the default size limit has history to remove, and is not on hold.
+fn exceeds_default_limit(state: &ClusterState) -> bool {
+    let is_held = state.lifecycle.retention.as_ref().is_some_and(|retention| retention.is_held());
+    !is_held && state.lifecycle.default_limit().is_some_and(|limit| history_bytes(state) > limit.bytes())
+}
+
+/// Whether a setting limits some period or size, or is about to. `own` are the limits of this node.
 fn has_retention(state: &ClusterState, own: Limits) -> bool {
     let stored = state.lifecycle.retention.as_ref();
     own.is_set()

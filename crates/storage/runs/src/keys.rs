@@ -110,6 +110,11 @@ impl RunKeys {
         format!("{RETENTION_FOLDER}/{:032x}/held", self.0)
     }
 
+    /// The key of the object that holds the default size limit from an import or a restore until its confirmation.
+    pub fn import_hold(self) -> String {
+        format!("{RETENTION_FOLDER}/{:032x}/imported", self.0)
+    }
+
     pub(crate) fn removed_folder(self) -> String {
         format!("{CATALOG_FOLDER}/{:032x}/removed", self.0)
     }

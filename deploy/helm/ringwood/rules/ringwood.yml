@@ -134,6 +134,14 @@ groups:
           summary: "Retention waits for `ringwood ctl retention confirm`: the bucket grows."
           runbook: docs/runbooks/RingwoodRetentionNeedsConfirmation.md
           runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodRetentionNeedsConfirmation.md"
+      - alert: RingwoodHistoryNearLimit
+        expr: max(ringwood_retention_default_limit_near{job="ringwood"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The history is close to 80 % of the bucket's volume, at which its oldest days are removed."
+          runbook: docs/runbooks/RingwoodHistoryNearLimit.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodHistoryNearLimit.md"
       - alert: RingwoodDiskFilling
         expr: |
           ringwood_ingester_disk_bytes{job="ringwood"} / (ringwood_ingester_disk_limit_bytes{job="ringwood"} > 0) > 0.9

@@ -18,6 +18,25 @@
 {{- if lt (include "ringwood.bytes" . | int64) 1073741824 }}yes{{ end -}}
 {{- end -}}
 
+{{/*
+The size of the store's volume, from which a new cluster derives its default size limit. It is empty if the release has no store, if the
+values set a retention, even one of 0, or if the claim does not tell the real size.
+*/}}
+{{- define "ringwood.limitedVolume" -}}
+{{- $spec := .Values.prometheus.prometheusSpec -}}
+{{- $isRuledOut := or .Values.objectStorage.url (contains "--bucket.url" (toJson .Values.ingester.extraArgs)) -}}
+{{- range list $spec.retention $spec.retentionSize -}}
+{{- $isRuledOut = or $isRuledOut (not (or (kindIs "invalid" .) (eq (toString .) ""))) -}}
+{{- end -}}
+{{- with and (not $isRuledOut) (include "ringwood.claims" . | fromYaml).store -}}
+{{- $size := .resources.requests.storage -}}
+{{- $ignoresSize := regexMatch "(?i)local-path|hostpath|nfs|efs" (.storageClassName | default "") -}}
+{{- if not (or (include "ringwood.isNominal" $size) .volumeName .selector $ignoresSize) -}}
+{{- include "ringwood.shareOf" (dict "quantity" $size "share" 1) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* The scrapers' buffer: {size, persistentVolume, storageClassName}. */}}
 {{- define "ringwood.buffer" -}}
 {{- $buffer := merge (dict) (.Values.scraper.buffer | default dict) (dict "size" "2Gi") -}}

@@ -24,6 +24,8 @@ use crate::output::{CommandOutput, Consent, Output, confirm, confirm_on_terminal
 const FREEING_NOTE: &str = "The room is freed after the undo period, or at once by `ringwood ctl retention end-undo`. \
                             A full bucket keeps serving these samples until then.";
 
+const DEFAULT_LIMIT_NOTE: &str = "a policy turns the default size limit off for good, so the history of any tenant can then fill the bucket's volume";
+
 /// The arguments of all commands that change a policy.
 #[derive(Debug, Args)]
 pub(crate) struct PolicyChange {
@@ -95,7 +97,13 @@ pub(crate) async fn change(
             progress(output, FREEING_NOTE);
         }
     }
-    let notes = notes_of(&current.stored);
+    let mut stored = current.stored.clone();
+    let ends_default_limit = new.is_some() && lifecycle.default_limit().is_some();
+    if ends_default_limit {
+        stored.end_default_limit();
+    }
+    let mut notes = notes_of(&stored);
+    notes.extend(ends_default_limit.then(|| DEFAULT_LIMIT_NOTE.to_owned()));
     let data = json!({"entries": after.entries(), "deletes": losses, "unmatched": unmatched, "notes": notes});
     let notes: String = notes.iter().map(|note| format!("{note}\n")).collect();
     if dry_run {

@@ -136,6 +136,9 @@ impl StatusBackend for ProcessBackend {
     fn runtime_info(&self) -> RuntimeInfo {
         let (config_is_loaded, config_time) = self.settings.last_load();
         let metrics = tokio::runtime::Handle::current().metrics();
+        // Prometheus' syntax has one size, and a cluster never has both size limits.
+        let limits = self.retention();
+        let limits = retention::Limits { size: limits.size.or(limits.total), ..limits };
         RuntimeInfo {
             start_time: self.started,
             working_directory: std::env::current_dir()
@@ -146,7 +149,7 @@ impl StatusBackend for ProcessBackend {
             corruption_count: 0,
             task_count: metrics.num_alive_tasks() as u64,
             thread_count: metrics.num_workers() as u64,
-            storage_retention: ShownRetention::of(self.retention()).to_string(),
+            storage_retention: ShownRetention::of(limits).to_string(),
         }
     }
 
@@ -200,7 +203,9 @@ impl StatusBackend for ProcessBackend {
 impl ProcessBackend {
     /// The limits that are in effect. Until meta has them, those of this process stand in.
     fn retention(&self) -> retention::Limits {
-        self.client.state().retention_limits.unwrap_or_else(|| self.settings.retention())
+        // Only meta knows whether the default size limit applies to this cluster.
+        let own = || retention::Limits { total: None, ..self.settings.retention() };
+        self.client.state().retention_limits.unwrap_or_else(own)
     }
 }
 

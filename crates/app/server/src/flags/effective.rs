@@ -97,7 +97,7 @@ mod tests {
     fn a_retention_always_begins_with_a_duration() {
         let time = Some(Duration::from_secs(15 * 86_400));
         let size = Some(ByteSize::mib(1536));
-        let shown = |time, size| ShownRetention::of(Limits { time, size }).to_string();
+        let shown = |time, size| ShownRetention::of(Limits { time, size, total: None }).to_string();
         assert_eq!(
             [shown(time, size), shown(None, size), shown(None, None)],
             ["15d or 1GiB512MiB", "100y or 1GiB512MiB", "100y"]

@@ -31,7 +31,8 @@ pub(crate) struct StorageFlags {
     )]
     pub(crate) local_retention: Duration,
     /// How long samples are kept where no retention policy names a period, as in Prometheus. Set the same on all ingesters.
-    /// Default: forever.
+    /// Default: forever, but a new cluster with the default bucket keeps only as much as fits into 80 % of its disk. Any value, even
+    /// 0, turns that default size limit off.
     #[arg(long = "storage.tsdb.retention.time", env = "RINGWOOD_STORAGE_TSDB_RETENTION_TIME", value_parser = duration)]
     pub(crate) retention_time: Option<Duration>,
     /// Maximum size of the blocks of a tenant in the bucket. The oldest ones are removed. Set the same on all ingesters. Default: no limit.
@@ -54,6 +55,11 @@ pub(crate) struct StorageFlags {
     /// `--storage.path`.
     #[arg(long = "bucket.url", env = "RINGWOOD_BUCKET_URL", hide_env_values = true)]
     pub(crate) bucket_url: Option<String>,
+    /// Size of the volume that has the bucket of --bucket.url. A new cluster without any setting of retention removes its oldest
+    /// history when all tenants together exceed 80 % of this size. Set the same on all ingesters. Default: no such limit, except for
+    /// the default bucket, whose disk is measured.
+    #[arg(long = "bucket.volume-size", env = "RINGWOOD_BUCKET_VOLUME_SIZE")]
+    pub(crate) bucket_volume_size: Option<ByteSize>,
     /// Setting of the object storage client, such as aws_endpoint=http://localhost:9000. Defaults come from the usual
     /// environment variables AWS_…, GOOGLE_… and AZURE_….
     #[arg(long = "bucket.setting", env = "RINGWOOD_BUCKET_SETTING", hide_env_values = true, value_delimiter = ',', value_parser = setting)]
@@ -66,6 +72,7 @@ impl StorageFlags {
         retention::Limits {
             time: self.retention_time.filter(|time| !time.is_zero()),
             size: self.retention_size.filter(|size| size.bytes() > 0),
+            total: None,
         }
     }
 }

@@ -352,6 +352,12 @@ fn of_work(readings: &Readings, found: &mut Found) {
             value("retention_needs_confirmation") > 0.0,
             "waits for the confirmation of a retention",
         ),
+        (
+            Check::HistoryNearLimit,
+            value("retention_default_limit_near") > 0.0,
+            "will soon remove the oldest history, at the default size limit of 80 % of the bucket's volume: enlarge the volume, \
+             or set a retention",
+        ),
     ] {
         if has_failed {
             found.add(check, text, text.to_owned());

@@ -11,11 +11,19 @@ use crate::{Configured, Hold, Limits, Pause, PauseKind, RetentionState};
 
 pub(super) fn limits_to_proto(limits: Limits) -> wire::Limits {
     let time_ms = limits.time.map(|_| limits.time_ms().unsigned_abs());
-    wire::Limits { time_ms, size_bytes: limits.size.map(ByteSize::bytes) }
+    wire::Limits {
+        time_ms,
+        size_bytes: limits.size.map(ByteSize::bytes),
+        total_bytes: limits.total.map(ByteSize::bytes),
+    }
 }
 
 pub(super) fn limits_from_proto(message: wire::Limits) -> Limits {
-    Limits { time: message.time_ms.map(Duration::from_millis), size: message.size_bytes.map(ByteSize) }
+    Limits {
+        time: message.time_ms.map(Duration::from_millis),
+        size: message.size_bytes.map(ByteSize),
+        total: message.total_bytes.map(ByteSize),
+    }
 }
 
 fn configured_to_proto(configured: &Configured) -> wire::Configured {
@@ -50,6 +58,7 @@ pub(super) fn retention_to_proto(state: &RetentionState) -> wire::Retention {
         Hold::Recovery => wire::Hold::Recovery,
         Hold::Clock => wire::Hold::Clock,
         Hold::Undo => wire::Hold::Undo,
+        Hold::Import => wire::Hold::Import,
     };
     wire::Retention {
         revision: state.revision,
@@ -66,6 +75,7 @@ pub(super) fn retention_from_proto(message: &wire::Retention) -> Result<Retentio
         wire::Hold::Recovery => Hold::Recovery,
         wire::Hold::Clock => Hold::Clock,
         wire::Hold::Undo => Hold::Undo,
+        wire::Hold::Import => Hold::Import,
     };
     let pause = |it: &wire::Pause| (it.id, Pause { kind: pause_kind_from_proto(it.kind()), renewals: it.renewals });
     Ok(RetentionState {

@@ -97,6 +97,9 @@ fn apply(lifecycle: &mut Lifecycle, change: LifecycleChange, version: u64) -> Re
             if let Some(retention) = lifecycle.retention.as_mut().filter(|_| current.as_deref() != new.as_ref()) {
                 retention.revision += 1;
                 retention.before_upgrade.remove(&tenant);
+                if retention.configured.limits.total.is_some() {
+                    retention.end_default_limit();
+                }
             }
             if let Some(policy) = new {
                 policy.check()?;

@@ -70,7 +70,8 @@ impl CompactionService {
     fn is_reconfiguring(&self, state: &ClusterState) -> bool {
         let Some(policies) = self.policies.borrow().clone() else { return false };
         let Some(stored) = &state.lifecycle.retention else { return true };
-        let own = self.limits.borrow().map(|limits| Configured { limits, policies });
+        let own =
+            self.limits.borrow().map(|limits| retention::wanted_retention(state, Configured { limits, policies }));
         own.as_ref() != Some(stored.waiting.as_ref().unwrap_or(&stored.configured))
     }
 }

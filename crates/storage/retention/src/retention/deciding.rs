@@ -7,7 +7,6 @@ use cluster_state::{
     ClusterState, Configured, Hold, Lifecycle, LifecycleChange, Limits, PauseKind, Policies, RetentionState,
 };
 use model::TenantId;
-use runs::RunsError;
 use stdx::event;
 use transport::ErrorKind;
 
@@ -50,6 +49,7 @@ impl Retention {
     ) -> Result<Decision, RetentionError> {
         let mut holds = BTreeSet::new();
         holds.extend(records.is_held.then_some(Hold::Recovery));
+        holds.extend((records.has_import && wanted.limits.total.is_some()).then_some(Hold::Import));
         holds.extend((!is_time_credible).then_some(Hold::Clock));
         let (current, mut policies) = match &state.lifecycle.retention {
             Some(current) => (current.clone(), Policies::new()),
@@ -66,7 +66,7 @@ impl Retention {
             return Ok(Decision::Repeat);
         };
         let is_undoing = current.pauses.values().any(|pause| pause.kind == PauseKind::Undo);
-        if current.holds.contains(&Hold::Undo) && (is_undoing || due_count(planner).await? > 0) {
+        if current.holds.contains(&Hold::Undo) && (is_undoing || planner.due_count().await? > 0) {
             holds.insert(Hold::Undo);
         }
         let waiting = (configured != *wanted).then(|| wanted.clone());
@@ -79,7 +79,7 @@ impl Retention {
         waiting.holds.retain(|hold| *hold != Hold::Undo || !is_undoing);
         let confirmed = Lifecycle { retention: Some(new.confirmed()), ..lifecycle.clone() };
         let waits = waiting.has_settings || !waiting.holds.is_empty();
-        let count = if waits { due_count(Planner { lifecycle: &confirmed, ..planner }).await? } else { 0 };
+        let count = if waits { Planner { lifecycle: &confirmed, ..planner }.due_count().await? } else { 0 };
         self.report(waiting, count, wanted.limits);
         Ok(if new.is_held() { Decision::Hold } else { Decision::Remove })
     }
@@ -139,13 +139,4 @@ impl Retention {
             self.term.warned = Some((waiting, now));
         }
     }
-}
-
-/// The number of blocks and runs of all tenants that would lose something.
-async fn due_count(planner: Planner<'_>) -> Result<u64, RunsError> {
-    let mut count = 0;
-    for tenant in planner.tenants() {
-        count += planner.plan(&tenant).await?.count;
-    }
-    Ok(count)
 }

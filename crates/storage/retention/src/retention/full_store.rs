@@ -39,10 +39,11 @@ impl Retention {
     pub(super) async fn discard_stuck(&mut self, state: &ClusterState, now_ms: i64) -> Result<(), RetentionError> {
         let now = self.clock.now();
         let planner = self.planner(state, now_ms);
+        let overflow = planner.overflow().await?;
         let mut stuck = BTreeMap::new();
         let mut plans = Vec::new();
         for tenant in planner.tenants() {
-            let mut plan = planner.plan_whole_files(&tenant).await?;
+            let mut plan = planner.plan_whole_files(&tenant, &overflow).await?;
             plan.retain_whole(|id| {
                 let since = self.term.stuck.get(&id).copied().unwrap_or(now);
                 stuck.insert(id, since);

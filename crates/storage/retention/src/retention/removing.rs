@@ -9,22 +9,28 @@ use runs::{AggregatesChange, Edit, RunsError};
 use stdx::event;
 
 use super::{BLOCKS_PER_CHANGE, Retention, RetentionError, has_retention};
-use crate::TenantPlan;
+use crate::replaced::due_ms;
+use crate::{TenantPlan, records};
 
 impl Retention {
     /// Carries out the plans of all tenants, as far as they need no job.
     pub(super) async fn remove_due(&mut self, state: &ClusterState, now_ms: i64) -> Result<(), RetentionError> {
-        if !has_retention(state, Limits::default()) {
+        let default_limit = state.lifecycle.default_limit();
+        if !has_retention(state, Limits::default()) && default_limit.is_none() {
             return Ok(());
         }
+        let overflow = self.planner(state, now_ms).overflow().await?;
         for tenant in self.planner(state, now_ms).tenants() {
-            let plan = self.planner(state, now_ms).plan_whole_files(&tenant).await?;
+            let plan = self.planner(state, now_ms).plan_whole_files(&tenant, &overflow).await?;
             match self.carry_out(state, &tenant, plan, now_ms).await {
                 // Something has changed since the plan. The next check sees the result.
                 Err(RetentionError::Runs(RunsError::Gone(_))) => {}
-                Err(RetentionError::Runs(RunsError::Held)) => break,
+                Err(RetentionError::Runs(RunsError::Held)) => return Ok(()),
                 result => result?,
             }
+        }
+        if let Some(limit) = default_limit.filter(|_| overflow.removes_history()) {
+            records::note_reached(&self.bucket, state.cluster_id, limit.bytes()).await?;
         }
         Ok(())
     }
@@ -39,7 +45,9 @@ impl Retention {
         for error in &plan.damaged {
             tracing::warn!(%error, "retention skips a manifest");
         }
-        for record in &plan.given_up {
+        // No file is deleted within the deletion delay, so an undo stays possible for that long.
+        let due_ms = due_ms(now_ms, self.settings.deletion_delay);
+        for record in plan.given_up.iter().filter(|record| record.at_ms <= due_ms) {
             self.editor.release(state.cluster_id, record, record.at_ms).await?;
         }
         for part in plan.blocks.chunks(BLOCKS_PER_CHANGE) {

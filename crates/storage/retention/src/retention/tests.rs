@@ -11,11 +11,12 @@ use parking_lot::Mutex;
 use runs::Catalog;
 use runs::Manifests;
 use simd::xxhash::xxh3_128;
-use stdx::{ByteSize, Rng};
+use stdx::Rng;
 
 use super::*;
 use crate::records;
 
+mod default_limit;
 mod holds;
 
 const HOUR_MS: i64 = 3_600_000;
@@ -175,7 +176,7 @@ fn entry(uploaded: Uploaded) -> (BlockId, Block) {
 }
 
 fn hours(count: u64) -> Limits {
-    Limits { time: Some(Duration::from_secs(count * 3600)), size: None }
+    Limits { time: Some(Duration::from_secs(count * 3600)), ..Limits::default() }
 }
 
 #[tokio::test]
@@ -232,7 +233,7 @@ async fn files_of_interrupted_uploads_are_deleted() {
     }
     let objects = |bucket: Bucket| async move { bucket.list(BlockKeys::FOLDER).await.unwrap() };
     let written_ms = objects(fixture.bucket.clone()).await.iter().map(|object| object.modified_ms).max().unwrap();
-    fixture.limits.send_replace(Some(Limits { time: None, size: Some(ByteSize::gib(1)) }));
+    fixture.limits.send_replace(Some(Limits { size: Some(ByteSize::gib(1)), ..Limits::default() }));
     fixture.check(written_ms + HOUR_MS).await;
     assert_eq!(objects(fixture.bucket.clone()).await.len(), 6, "uploads may be under way");
     fixture.retention.term.swept = None;

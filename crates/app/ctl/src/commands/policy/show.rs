@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use anyhow::Result;
 use cluster_state::{Configured, FOREVER_MS, Limits, PauseKind, Policy, RetentionState};
 use model::TenantId;
+use retention::DEFAULT_LIMIT_ADVICE;
 use serde_json::json;
 
 use super::current::Current;
@@ -70,6 +71,7 @@ pub(crate) async fn show(cluster: &Cluster) -> Result<CommandOutput> {
     let data = json!({
         "policies": policies,
         "limits": {"timeMs": limits.time.map(|_| limits.time_ms()), "sizeBytes": limits.size.map(|size| size.bytes())},
+        "defaultSizeLimitBytes": limits.total.map(|total| total.bytes()),
         "waiting": waiting_of(stored),
         "holds": stored.holds.iter().map(|hold| hold.name()).collect::<Vec<_>>(),
         "paused": !stored.pauses.is_empty(),
@@ -86,7 +88,7 @@ fn origin_notes(current: &Current) -> Vec<String> {
     notes.extend(limits.time.map(|_| {
         format!(
             "{TIME_FLAG}={} is the period of raw samples where a policy names none",
-            Limits { size: None, ..limits }
+            Limits { time: limits.time, ..Limits::default() }
         )
     }));
     for tenant in stored.configured.policies.keys().filter(|it| current.state.lifecycle.policies.contains_key(*it)) {
@@ -110,6 +112,13 @@ pub(super) fn notes_of(stored: &RetentionState) -> Vec<String> {
     let mut notes = Vec::new();
     let limit = stored.configured.limits.size;
     notes.extend(limit.map(|size| format!("{SIZE_FLAG}={size} applies to each tenant, whatever its periods are")));
+    notes.extend(stored.configured.limits.total.map(|total| {
+        format!(
+            "the default size limit removes the oldest history when all tenants together exceed {}, which is 80 % of the bucket's \
+             volume; {DEFAULT_LIMIT_ADVICE}",
+            total.rounded()
+        )
+    }));
     notes.extend(waiting_of(stored).iter().map(|what| format!("waits for `ringwood ctl retention confirm`: {what}")));
     notes.extend(stored.holds.iter().map(|hold| format!("on hold until `ringwood ctl retention confirm`: {hold}")));
     notes.extend(stored.pauses.values().map(|pause| match pause.kind {
@@ -125,11 +134,15 @@ fn waiting_of(stored: &RetentionState) -> Vec<String> {
     let known = &stored.configured;
     let mut settings = Vec::new();
     settings.extend(
-        (limits.time != known.limits.time).then(|| format!("{TIME_FLAG}={}", Limits { size: None, ..*limits })),
+        (limits.time != known.limits.time)
+            .then(|| format!("{TIME_FLAG}={}", Limits { time: limits.time, ..Limits::default() })),
     );
     settings.extend(
-        (limits.size != known.limits.size).then(|| format!("{SIZE_FLAG}={}", Limits { time: None, ..*limits })),
+        (limits.size != known.limits.size)
+            .then(|| format!("{SIZE_FLAG}={}", Limits { size: limits.size, ..Limits::default() })),
     );
+    let total = limits.total.filter(|_| limits.total != known.limits.total);
+    settings.extend(total.map(|total| format!("a default size limit of {}, for a smaller volume", total.rounded())));
     let tenants: BTreeSet<_> = policies.keys().chain(known.policies.keys()).collect();
     for tenant in tenants.into_iter().filter(|it| policies.get(*it) != known.policies.get(*it)) {
         let entries = policies.get(tenant).map_or_else(|| "none".to_owned(), |policy| policy.entries().join(", "));

@@ -11,11 +11,11 @@ impl Fixture {
         records::confirm_limits(&self.bucket, CLUSTER).await.unwrap();
     }
 
-    fn stored(&self) -> RetentionState {
+    pub(super) fn stored(&self) -> RetentionState {
         self.catalog.0.lock().lifecycle.retention.clone().unwrap()
     }
 
-    async fn confirm(&mut self, now_ms: i64) {
+    pub(super) async fn confirm(&mut self, now_ms: i64) {
         let change = LifecycleChange::SetRetention { new: self.stored().confirmed(), policies: Policies::new() };
         self.catalog.change_lifecycle(change).await.unwrap();
         self.check(now_ms).await;
@@ -217,7 +217,7 @@ async fn the_oldest_blocks_of_a_tenant_are_beyond_its_size() {
     let mut fixture = Fixture::new(0).await;
     fixture.catalog.0.lock().cluster_id = CLUSTER;
 
-    fixture.limits.send_replace(Some(Limits { time: None, size: Some(ByteSize(15)) }));
+    fixture.limits.send_replace(Some(Limits { size: Some(ByteSize(15)), ..Limits::default() }));
     fixture.check(HOUR_MS).await;
     for (tenant, hour) in [("a", 0), ("a", 1), ("a", 2), ("b", 0), ("b", 1)] {
         let (meta, parts) = block(tenant, hour);
