@@ -10,7 +10,7 @@ use model::BlockId;
 /// How old a file is at least before it counts as abandoned: an upload takes minutes, and a compaction job at most 12 hours.
 const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3600);
 
-/// Whether an object is too old to belong to an upload or a job that is still under way.
+/// Whether an object is too old to belong to an upload or a job that is still under way. `now_ms` is by the clock of the store.
 pub(crate) fn is_abandoned(object: &Listed, now_ms: i64) -> bool {
     now_ms - object.modified_ms > ABANDONED_AFTER.as_millis() as i64
 }

@@ -145,10 +145,16 @@ impl Retention {
         of_blocks: bool,
         now_ms: i64,
     ) -> Result<(), RetentionError> {
+        // The store dates its objects by its own clock. The time that this check has noted shows how far the cluster's clock is ahead.
+        let noted = Records::read(&self.bucket, state.cluster_id).await?.times;
+        let Some(ahead_ms) = noted.iter().map(|it| it.believed_ms.saturating_sub(it.modified_ms)).max() else {
+            return Ok(());
+        };
+        let store_ms = now_ms.saturating_sub(ahead_ms.max(0));
         if of_blocks {
             let listed = self.bucket.list(BlockKeys::FOLDER).await?;
             let removed = records.removed.keys().copied().chain(self.removals.blocks()).collect();
-            let sweep = Sweep::of(&listed, state, &removed, now_ms);
+            let sweep = Sweep::of(&listed, state, &removed, store_ms);
             for key in &sweep.abandoned {
                 self.bucket.delete(key).await?;
                 self.metrics.deleted_files.inc();
@@ -156,7 +162,7 @@ impl Retention {
             self.metrics.unknown_blocks.set(sweep.unknown_blocks as i64);
         }
         self.term.swept = Some(self.clock.now());
-        self.metrics.deleted_files.inc_by(self.removals.sweep(self.editor.manifests(), state, now_ms).await?);
+        self.metrics.deleted_files.inc_by(self.removals.sweep(self.editor.manifests(), state, store_ms).await?);
         Ok(())
     }
 }

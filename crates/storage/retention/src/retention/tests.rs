@@ -222,7 +222,8 @@ async fn a_block_that_is_back_in_the_catalog_keeps_its_files() {
 
 #[tokio::test]
 async fn files_of_interrupted_uploads_are_deleted() {
-    let mut fixture = Fixture::new(1).await;
+    let folder = tempfile::tempdir().unwrap();
+    let mut fixture = Fixture::in_bucket(&format!("file://{}", folder.path().display()), 1).await;
     let id = *fixture.catalog.0.lock().blocks.keys().next().unwrap();
     let tenant = TenantId::default();
     let second_file = BlockKeys::new(&tenant, id).file("other.rwb");
@@ -236,6 +237,14 @@ async fn files_of_interrupted_uploads_are_deleted() {
     fixture.limits.send_replace(Some(Limits { size: Some(ByteSize::gib(1)), ..Limits::default() }));
     fixture.check(written_ms + HOUR_MS).await;
     assert_eq!(objects(fixture.bucket.clone()).await.len(), 6, "uploads may be under way");
+    fixture.retention.term.swept = None;
+    fixture.check(written_ms + 25 * HOUR_MS).await;
+    assert_eq!(objects(fixture.bucket.clone()).await.len(), 6, "only the cluster's clock is a day ahead");
+
+    let written = std::time::UNIX_EPOCH + Duration::from_millis((written_ms - 25 * HOUR_MS).unsigned_abs());
+    for object in objects(fixture.bucket.clone()).await {
+        std::fs::File::open(folder.path().join(object.key)).unwrap().set_modified(written).unwrap();
+    }
     fixture.retention.term.swept = None;
     fixture.check(written_ms + 25 * HOUR_MS).await;
     let left: Vec<String> = objects(fixture.bucket.clone()).await.into_iter().map(|object| object.key).collect();
