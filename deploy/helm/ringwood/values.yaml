@@ -408,7 +408,7 @@ prometheus:
     probeSelectorNilUsesHelmValues: false
     scrapeConfigSelectorNilUsesHelmValues: false
 
-    # How long blocks are kept in the bucket. Default: forever.
+    # How long blocks are kept in the bucket. Default: forever, but a new cluster keeps only what fits into 80 % of the store's volume.
     retention: ""
     # How large the blocks of a tenant may be. Default: no limit.
     retentionSize: ""

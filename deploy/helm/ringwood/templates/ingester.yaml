@@ -41,6 +41,7 @@
 {{- if not (include "ringwood.isNominal" $size) }}
 {{- $_ := set $defaults "STORAGE_DISK_LIMIT" (include "ringwood.shareOf" (dict "quantity" $size "share" 0.8)) }}
 {{- end }}
+{{- $_ := set $defaults "BUCKET_VOLUME_SIZE" (include "ringwood.limitedVolume" .) }}
 {{- $resources := include "ringwood.ingesterResources" . | include "ringwood.withoutNulls" | fromYaml }}
 {{- /* The limit is only checked. The process reads it from its cgroup, because a pod can be resized. */}}
 {{- with ($resources.limits).memory }}
