@@ -9,7 +9,7 @@ use tempfile::TempDir;
 
 use crate::alerts::Monitor;
 use crate::backup::order;
-use crate::cluster::{TIMEOUT, wait_until};
+use crate::cluster::{TIMEOUT, binary, wait_until};
 use crate::export::{self, DAY_MS, FLAGS, floats, start_single};
 use crate::http::{get_json, post_with, query};
 use crate::net::{SmallDisk, enter};
@@ -71,22 +71,31 @@ fn a_percentage_of_the_disk_replaces_the_size_limit() {
 }
 
 #[test]
-fn a_new_cluster_warns_of_its_default_size_limit_until_a_policy_turns_it_off() {
+fn the_default_size_limit_warns_is_held_by_an_import_and_ends_with_a_policy() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    let (_running, port) =
-        start_single(folder, &[&FLAGS[..], &["--bucket.volume-size=1280KiB", "--shards=1"]].concat());
-    let limit = || order(folder, port, &["retention", "show"])["defaultSizeLimitBytes"].as_u64();
-    assert_eq!(limit(), Some(1 << 20));
+    let (_running, port) = start_single(
+        folder,
+        &[&FLAGS[..], &["--bucket.volume-size=1280KiB", "--compaction.deletion-delay=4s", "--shards=1"]].concat(),
+    );
+    let shown = || order(folder, port, &["retention", "show"]);
+    assert_eq!(shown()["defaultSizeLimitBytes"], 1 << 20);
 
-    // Random values take eight bytes each, so these take almost half of the limit, within one day.
+    // Random values take eight bytes each, so these take about a quarter of the limit, within one day.
     let (start_ms, rng) = (Clock::system().wall_ms() - DAY_MS / 2, Rng::from_entropy());
-    let points = (0..60_000).map(|step| (start_ms + step * 100, rng.u64() as f64));
+    let points = (0..30_000).map(|step| (start_ms + step, rng.u64() as f64));
     export::write(port, "a", vec![floats(&[("__name__", "m")], points)]);
     Monitor::of_ports(&[port]).wait_for_alerts(&["RingwoodHistoryNearLimit"]);
 
+    fs::write(folder.join("old.om"), format!("orders 1 {}\n# EOF\n", export::days_ago(5) / 1000)).unwrap();
+    let url = format!("--url=http://127.0.0.1:{port}");
+    let (is_good, _, said) = export::run(&binary(), folder, &["tool", "import", "old.om", &url]);
+    assert!(is_good, "{said}");
+    wait_until("the import holds the limit", TIMEOUT, || (shown()["holds"][0] == "import").then_some(()));
+
     order(folder, port, &["retention", "set", "--yes", "raw: forever"]);
-    assert_eq!(limit(), None);
+    let shown = shown();
+    assert!(shown["defaultSizeLimitBytes"].is_null() && shown["holds"][0].is_null(), "{shown}");
 }
 
 #[test]
