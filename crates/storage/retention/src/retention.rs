@@ -235,7 +235,8 @@ impl Retention {
         // New runs may be beyond the retention, and the disk may be filling.
         let is_urgent = || {
             !self.term.is_settled
-                || is_unsaved && has_retention(state, inputs.configured.limits)
+                || is_unsaved
+                    && (has_retention(state, inputs.configured.limits) || state.lifecycle.default_limit().is_some())
                 || exceeds_default_limit(state)
                 || !self.removals.removed.is_empty() && self.lacking_bytes().is_ok_and(|bytes| bytes > 0)
         };
