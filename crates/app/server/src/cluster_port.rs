@@ -33,6 +33,11 @@ pub(crate) fn is_open_to_other_hosts(flags: &ServerFlags) -> bool {
     accepts_plain_text(flags) && !flags.cluster.grpc_listen_address.ip().to_canonical().is_loopback()
 }
 
+/// Whether the process takes calls in plain text from other hosts, or although it has a certificate.
+pub(crate) fn is_unprotected(flags: &ServerFlags) -> bool {
+    is_open_to_other_hosts(flags) || accepts_plain_text(flags) && flags.tls.is_on()
+}
+
 /// Whether the process has the port, and takes calls in plain text there.
 fn accepts_plain_text(flags: &ServerFlags) -> bool {
     (flags.has(Role::Ingester) || flags.has(Role::Gateway)) && plain_text_warning(flags).is_some()

@@ -2,10 +2,8 @@
 
 mod cluster_tls;
 mod paths;
-mod secrets;
 mod values;
 
 pub use cluster_tls::ClusterTlsFlags;
 pub use paths::{check_local_path, check_path_arguments};
-pub use secrets::{without_credentials, without_passwords, without_url_secrets};
 pub use values::{duration, host_and_port, name_in_namespace, ring, scrape_ring, setting, tenant, time};

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::checks::{CHECKS, CHECKS_OF_EDGES};
 use crate::missing::problem_of;
 use crate::rings::collisions_of;
-use crate::seen::seen;
+use crate::seen::{seen, unprotected_ports};
 use crate::{ClusterStatus, NodeState, NodeStatus, RingStatus, ShardStage};
 
 /// One block is uploaded at a time. More than one waits only if the bucket fails.
@@ -119,6 +119,7 @@ impl ClusterStatus {
             .into_iter()
             .chain(self.warnings.iter().cloned())
             .chain(waiting.map(|it| it.text.clone()))
+            .chain(unprotected_ports(findings))
             .collect();
         Self { seen: seen(&self, findings), warnings, problems: Some(found.0), ..self }
     }

@@ -172,7 +172,7 @@ impl StatusBackend for ProcessBackend {
     }
 
     fn recent_log(&self) -> String {
-        shared_flags::without_url_secrets(&telemetry::recent_log())
+        telemetry::recent_log()
     }
 
     fn profile(&self, kind: Profile) -> BoxFuture<'_, Result<Vec<u8>, BackendError>> {
@@ -190,11 +190,10 @@ impl StatusBackend for ProcessBackend {
         async {
             let status = ClusterStatus::load(&self.client, LEADER_LIMIT).await;
             let mut status = status.map_err(|error| QueryError::Unavailable(format!("meta: {error}")))?;
-            if !self.flags.tls.is_on() && !self.flags.is_single_process() {
-                let warning = "this process has no certificate, so its connections to other processes are plain text";
+            if let Some(warning) = crate::cluster_port::plain_text_warning(&self.flags) {
                 status.warnings.push(format!("{warning}: see SECURITY.md"));
             }
-            Ok(status.to_json().to_string())
+            Ok(stdx::without_url_secrets(&status.to_json().to_string()))
         }
         .boxed()
     }

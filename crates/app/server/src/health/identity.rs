@@ -4,6 +4,7 @@ use model::NodeId;
 use proto::health as wire;
 
 use crate::addresses::http_address;
+use crate::cluster_port;
 use crate::process::Process;
 
 const MAX_ERROR_CHARS: usize = 500;
@@ -15,6 +16,7 @@ pub(super) fn identity(Process { flags, rng, .. }: &Process, node: Option<NodeId
         roles: flags.role_names(),
         run_id: rng.u64(),
         version: flags.build.version(),
+        is_port_unprotected: cluster_port::is_unprotected(flags),
         ..wire::Process::default()
     }
 }
