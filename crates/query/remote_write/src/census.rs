@@ -18,6 +18,8 @@ const RECENT_MS: i64 = 90_000;
 
 /// A number for each class.
 pub(crate) type Counts = [u64; CLASSES];
+/// For each class, whether it is selected.
+pub(crate) type Classes = [bool; CLASSES];
 
 /// The numbers of sent samples, by period and class.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -62,8 +64,8 @@ impl Census {
         self.periods.entry(start_ms).or_insert([0; CLASSES])
     }
 
-    /// Merges the periods that are not recent any more, and forgets those before the floor.
-    pub(crate) fn advance(&mut self, position_ms: i64, floor_ms: i64) {
+    /// Merges the periods that are not recent any more, and returns those before the floor, which it forgets.
+    pub(crate) fn advance(&mut self, position_ms: i64, floor_ms: i64) -> BTreeMap<i64, Counts> {
         let from_ms = self.recent_from_ms;
         let to_ms = recent_from(position_ms).max(self.recent_from_ms);
         self.recent_from_ms = to_ms;
@@ -71,7 +73,7 @@ impl Census {
             let slice = self.counts_mut(slice_of(start_ms) * SLICE_MS);
             slice.iter_mut().zip(counts).for_each(|(sum, count)| *sum += count);
         }
-        self.periods = self.periods.split_off(&(slice_of(floor_ms) * SLICE_MS));
+        self.periods.extract_if(..slice_of(floor_ms) * SLICE_MS, |_, _| true).collect()
     }
 
     /// The periods of a time range, each with its start and the part of the range that it has.

@@ -10,6 +10,7 @@ use crate::census::{CLASSES, Census};
 use crate::endpoint::Endpoint;
 use crate::progress::Progress;
 use crate::selection::PARTITIONS;
+use crate::settled::{Period, Settled};
 
 /// How many of its own checkpoints a sender recognizes. One whose answer was lost may be the current one.
 const OWN_CHECKPOINTS: usize = 64;
@@ -36,6 +37,11 @@ pub(crate) fn encode(progress: &Progress, claim: Claim) -> Vec<u8> {
     let Census { complete_from_ms, recent_from_ms, ref periods } = progress.census;
     let starts_ms = periods.keys().copied().collect();
     let counts = periods.values().flatten().copied().collect();
+    let settled = progress.settled.0.iter().map(|(start_ms, period)| stored::SettledPeriod {
+        start_ms: *start_ms,
+        counts: period.counts.to_vec(),
+        fingerprint: period.fingerprint,
+    });
     let stored = stored::Checkpoint {
         floor_ms: progress.floor_ms,
         claimed_until_ms: claim.until_ms,
@@ -43,6 +49,7 @@ pub(crate) fn encode(progress: &Progress, claim: Claim) -> Vec<u8> {
         samples: Some(Newest::default()),
         exemplars: Some(Newest::default()),
         census: Some(stored::Census { complete_from_ms, recent_from_ms, starts_ms, counts }),
+        settled: settled.collect(),
         ..Default::default()
     };
     let mut bytes = progress.position_ms.to_le_bytes().to_vec();
@@ -69,8 +76,12 @@ fn decode(bytes: &[u8]) -> Option<(Progress, Claim, Detail)> {
         }
         None => (Census::starting_at(position_ms, position_ms), Detail::Series),
     };
+    let settled = stored.settled.into_iter().map(|stored::SettledPeriod { start_ms, counts, fingerprint }| {
+        Some((start_ms, Period { counts: counts.try_into().ok()?, fingerprint }))
+    });
     let progress = Progress {
         census,
+        settled: Settled(settled.collect::<Option<_>>()?),
         inherited_ms: 0,
         position_ms,
         floor_ms: stored.floor_ms,
@@ -189,6 +200,10 @@ mod tests {
         census.add(2, &[980, 990]);
         let golden =
             format!("e803000000000000080510cc08180122002a004a4a08011088271a01002240000002{}637e2c02", "00".repeat(61));
-        check(Progress { census, ..empty }, Detail::Census, &golden);
+        check(Progress { census: census.clone(), ..empty.clone() }, Detail::Census, &golden);
+        let settled = Settled([(2, Period { counts: [1; CLASSES], fingerprint: 3 })].into());
+        let golden =
+            format!("{}524d08021240{}190300000000000000eb7ca982", &golden[..golden.len() - 8], "01".repeat(64));
+        check(Progress { census, settled, ..empty }, Detail::Census, &golden);
     }
 }

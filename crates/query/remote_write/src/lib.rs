@@ -6,6 +6,7 @@
 //!
 //! A slow endpoint delays no other.
 
+mod backlog;
 mod batch;
 mod census;
 mod checkpoint;
@@ -25,6 +26,7 @@ mod rebuild;
 mod scan;
 mod selection;
 mod sender;
+mod settled;
 #[cfg(test)]
 mod tests;
 

@@ -80,6 +80,8 @@ struct Partition {
     is_saved: bool,
     last_audit: Instant,
     audited_slice: i64,
+    /// The slice of the position at the last audit of the periods before the late window.
+    settled_audit_slice: i64,
 }
 
 impl Partition {
@@ -134,6 +136,7 @@ impl Partition {
             is_saved: true,
             last_audit: endpoint.clock().now(),
             audited_slice: i64::MIN,
+            settled_audit_slice: i64::MIN,
         }
     }
 
@@ -201,6 +204,7 @@ impl Partition {
         self.reader.send_new(position_ms - OVERLAP_MS, end_ms).await?;
         let late_window = self.endpoint.shared.config.late_window.max(Duration::from_millis(OVERLAP_MS as u64));
         self.reader.progress.lock().advance(end_ms, late_window);
+        self.audit_settled(end_ms).await;
         let now = self.endpoint.clock().now();
         if now - self.last_audit < AUDIT_INTERVAL {
             return Ok(());
@@ -214,6 +218,18 @@ impl Partition {
         let next = self.audited_slice + 1;
         self.audited_slice = if complete.contains(&next) { next } else { complete.start };
         self.reader.audit(self.audited_slice).await
+    }
+
+    /// Looks for backlogs before the late window, once for each slice. A failure does not hold up current samples.
+    async fn audit_settled(&mut self, position_ms: i64) {
+        if self.settled_audit_slice == slice_of(position_ms) {
+            return;
+        }
+        self.settled_audit_slice = slice_of(position_ms);
+        if let Err(error) = self.reader.audit_settled().await {
+            self.endpoint.warn(format!("look for backlogs: {error}"));
+        }
+        self.reader.progress.lock().settled.expire(position_ms);
     }
 
     async fn wait_for_storage(&self, position_ms: i64, stop: &Tasks) {

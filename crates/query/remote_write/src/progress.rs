@@ -7,6 +7,7 @@ use model::{Labels, TimeRange, Timestamp};
 use simd::xxhash::xxh3_64;
 
 use crate::census::Census;
+use crate::settled::Settled;
 
 /// The length of the slices of time in which samples are counted. It is part of the format of checkpoints.
 pub(crate) const SLICE_MS: i64 = 15 * 60_000;
@@ -19,7 +20,7 @@ pub(crate) type Tally = BTreeMap<(i64, u32), u64>;
 pub(crate) struct Progress {
     /// Storage has been read up to this time.
     pub(crate) position_ms: i64,
-    /// Samples before this time are not sent any more.
+    /// The start of the late window. Only `settled` knows about earlier samples.
     pub(crate) floor_ms: i64,
     /// The time of the newest sample that was sent, by the hash of its series.
     pub(crate) samples: HashMap<u64, i64>,
@@ -29,6 +30,8 @@ pub(crate) struct Progress {
     pub(crate) tally: Tally,
     /// The same in the form that checkpoints have.
     pub(crate) census: Census,
+    /// How many samples before the floor were sent.
+    pub(crate) settled: Settled,
     /// Former owners have sent the exemplars before this time that came with the samples they sent.
     pub(crate) inherited_ms: i64,
 }
@@ -38,11 +41,12 @@ impl Progress {
         Self { position_ms: start_ms, floor_ms: start_ms, census: Census::starting_at(start_ms, 0), ..Self::default() }
     }
 
-    /// Moves the position, and forgets the slices that have left the window for late samples.
+    /// Moves the position, and keeps only counts of the slices that have left the late window.
     pub(crate) fn advance(&mut self, position_ms: i64, late_window: Duration) {
         self.position_ms = position_ms;
         // The floor is after the position if the clock was set back.
         self.floor_ms = self.floor_ms.min(position_ms);
+        let former_floor = Timestamp(self.floor_ms);
         let first = slice_of(Timestamp(position_ms).saturating_sub(late_window).as_ms().max(0));
         if first * SLICE_MS > self.floor_ms {
             self.floor_ms = first * SLICE_MS;
@@ -50,10 +54,11 @@ impl Progress {
             self.exemplars.retain(|_, sent_ms| *sent_ms >= self.floor_ms);
             self.tally = self.tally.split_off(&(first, 0));
         }
-        self.census.advance(position_ms, self.floor_ms);
+        let before_floor = self.census.advance(position_ms, self.floor_ms);
+        self.settled.extend(TimeRange::new(former_floor, Timestamp(self.floor_ms)), before_floor);
     }
 
-    /// The part of a time range whose samples are to be sent.
+    /// The part of a time range that is in the late window.
     pub(crate) fn range(&self, start_ms: i64, end_ms: i64) -> TimeRange {
         TimeRange::new(Timestamp(start_ms.max(self.floor_ms).min(end_ms)), Timestamp(end_ms))
     }

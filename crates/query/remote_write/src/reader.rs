@@ -41,7 +41,12 @@ impl Reader {
         let range = self.range(start_ms, end_ms);
         let scan = self.pass(&self.matchers, Scan::new(range, Wanted::Unsent)).await?;
         let before = self.range(i64::MIN, range.start().as_ms());
-        let new_from = if self.has_samples(&scan.new, before).await? { before.start() } else { range.start() };
+        let has_returned = self.has_samples(&scan.new, before).await?;
+        // Current samples do not wait for the bucket. The audit of the settled periods makes up for a failure.
+        if has_returned && let Err(error) = self.send_start_of_outage(&scan.new).await {
+            self.endpoint.warn(format!("read a backlog: {error}"));
+        }
+        let new_from = if has_returned { before.start() } else { range.start() };
         self.send_deferred(scan.resumed, scan.resumed_from_ms, end_ms).await?;
         self.send_deferred(scan.new, new_from.as_ms(), end_ms).await?;
         Ok((scan.seen, scan.seen_classes))
@@ -82,7 +87,7 @@ impl Reader {
         self.storage.select(select, &Budget::unlimited()).await?.try_for_each(|_| async { Ok(()) }).await
     }
 
-    async fn has_samples(&self, series: &SeriesSet, range: TimeRange) -> Result<bool, QueryError> {
+    pub(crate) async fn has_samples(&self, series: &SeriesSet, range: TimeRange) -> Result<bool, QueryError> {
         if series.hashes.is_empty() {
             return Ok(false);
         }
@@ -111,15 +116,17 @@ impl Reader {
     }
 
     /// Scans all matching series, and sends what is collected.
-    async fn pass(&self, matchers: &Arc<[Matcher]>, mut scan: Scan) -> Result<Scan, QueryError> {
+    pub(crate) async fn pass(&self, matchers: &Arc<[Matcher]>, mut scan: Scan) -> Result<Scan, QueryError> {
         if scan.range.is_empty() {
             return Ok(scan);
         }
         let repeats = match scan.wanted {
             Wanted::SentOf(_) => Repeats::Most,
+            // Any of these samples may be missing at the endpoint, so all that it rejects count as failed.
+            Wanted::AllOf(_) => Repeats::Before(i64::MIN),
             _ => Repeats::Before(self.uncertain_until_ms),
         };
-        if self.endpoint.remote().send_exemplars {
+        if self.endpoint.remote().send_exemplars && !matches!(scan.wanted, Wanted::AllOf(_)) {
             let start_ms = scan.range.start().as_ms();
             // The first samples of a series take along exemplars of any age.
             let may_begin = matches!(scan.wanted, Wanted::UnsentOf(_)) || start_ms <= self.progress.lock().floor_ms;

@@ -30,6 +30,7 @@ pub(crate) async fn rebuild(reader: &Reader, checkpoint: &Progress) -> Result<(P
     let counted = Census { recent_from_ms: census.recent_from_ms, ..Census::default() };
     let mut progress =
         Progress { position_ms, floor_ms, inherited_ms: position_ms, census: counted, ..Progress::default() };
+    progress.settled = checkpoint.settled.clone();
     let mut is_late = [false; CLASSES];
     let mut has_late = false;
     for (start_ms, range) in census.periods_of(checkpoint.range(floor_ms, position_ms)) {

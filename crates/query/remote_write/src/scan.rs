@@ -6,7 +6,7 @@ use model::{Exemplar, Labels, TimeRange};
 use series::{QueryError, Samples, Series};
 
 use crate::batch::Outgoing;
-use crate::census::{CLASSES, Counts, class_of};
+use crate::census::{CLASSES, Classes, Counts, class_of};
 use crate::progress::{Progress, Tally, metric_of, slice_of};
 use crate::selection::SeriesSet;
 
@@ -18,6 +18,8 @@ pub(crate) enum Wanted {
     UnsentOf(HashSet<u64>),
     /// Those that count as sent, of the metrics with these hashes.
     SentOf(BTreeSet<u32>),
+    /// All samples of these classes, in a range before the late window. The samples of all classes count as seen.
+    AllOf(Classes),
 }
 
 /// One pass over the series of a time range.
@@ -92,11 +94,18 @@ impl Scan {
             Wanted::SentOf(metrics) if !metrics.contains(&metric) => return Ok(()),
             _ => series.read(self.range, samples)?,
         }
+        let class = class_of(labels);
+        if let Wanted::AllOf(classes) = &self.wanted {
+            self.seen_classes[class] += (samples.float_times.len() + samples.histogram_times.len()) as u64;
+            if classes[class] && !samples.is_empty() {
+                self.collect(Outgoing::new(labels.clone(), samples.iter_with_starts().collect()));
+            }
+            return Ok(());
+        }
         let newest_ms = progress.samples.get(&hash).copied();
         let columns = [&samples.float_times, &samples.histogram_times];
         let columns = columns.map(|times| times.split_at(times.partition_point(|time| Some(*time) <= newest_ms)));
         let sent_count = columns.iter().map(|(sent, _)| sent.len()).sum();
-        let class = class_of(labels);
         self.seen_classes[class] += sent_count as u64;
         columns.iter().for_each(|(sent, _)| count(&mut self.seen, metric, sent));
         if let Wanted::SentOf(_) = self.wanted {

@@ -29,7 +29,7 @@ pub struct Config {
     pub address: String,
     /// The tenant of endpoints that name none. The senders of that tenant share all endpoints.
     pub tenant: TenantId,
-    /// How long after its timestamp a sample may be stored, and still be sent.
+    /// For how long the sender knows what it has sent of each series. Samples that are stored later are sent with duplicates.
     pub late_window: Duration,
 }
 

@@ -1,5 +1,6 @@
 //! Partitions between a storage and a receiver in memory, in virtual time. No test here opens a connection.
 
+mod backlogs;
 mod cloud;
 mod outages;
 mod protocol;

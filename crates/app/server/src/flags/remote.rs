@@ -32,7 +32,7 @@ pub(crate) struct RemoteFlags {
         default_value_t = 1 << 20
     )]
     pub(crate) read_max_bytes_in_frame: usize,
-    /// How long after its timestamp a sample may be stored, and still be sent by `remote_write`. Outages of the endpoint may be longer.
+    /// For how long `remote_write` knows what it has sent of each series. Older backlogs are sent too, but with duplicates.
     #[arg(
         long = "storage.remote.write-late-window",
         env = "RINGWOOD_STORAGE_REMOTE_WRITE_LATE_WINDOW",

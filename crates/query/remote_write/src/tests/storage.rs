@@ -8,9 +8,9 @@ use futures::{FutureExt, StreamExt};
 use model::{Labels, Metadata, MetricType, Sample, TenantId, TimeRange, Timestamp, Value};
 use parking_lot::Mutex;
 use series::{
-    Aggregated, Budget, Chunk, DivideRequest, Division, ExemplarQuery, History, HistoryEnd, LabelQuery, QueryError,
-    QueryFuture, Queryable, Samples, Select, Series, SeriesExemplars, SeriesStream, ShardResult, ShardWork, Texts,
-    unsupported,
+    Aggregated, Budget, Changes, Chunk, DataVersion, DivideRequest, Division, ExemplarQuery, History, HistoryEnd,
+    LabelQuery, QueryError, QueryFuture, Queryable, Samples, Select, Series, SeriesExemplars, SeriesStream,
+    ShardResult, ShardWork, Texts, unsupported,
 };
 
 use super::START_MS;
@@ -25,6 +25,8 @@ pub(super) struct State {
     pub(super) exemplars: Vec<SeriesExemplars>,
     /// Whether responses break after their first series.
     pub(super) is_failing: bool,
+    /// The earliest start of a selection.
+    pub(super) oldest_read_ms: Option<i64>,
 }
 
 /// The labels of `metric` or `metric/instance`.
@@ -62,7 +64,8 @@ impl Storage for Stored {
 
 impl Queryable for Stored {
     fn select(&self, select: Select, _: &Budget) -> QueryFuture<'_, SeriesStream> {
-        let state = self.0.lock();
+        let mut state = self.0.lock();
+        state.oldest_read_ms = state.oldest_read_ms.into_iter().chain([select.range.start().as_ms()]).min();
         let mut batches = Vec::new();
         let matches = |labels| select.matchers.iter().all(|matcher| matcher.matches_labels(labels));
         for (labels, all) in state.series.iter().filter(|(labels, _)| matches(labels)) {
@@ -103,10 +106,37 @@ impl Queryable for Stored {
     }
 
     fn history(&self, _: Option<HistoryEnd>) -> QueryFuture<'_, Option<Arc<dyn History>>> {
-        unsupported()
+        ready(Ok(Some(Arc::new(Shipped(self.clone(), TenantId::default())) as Arc<dyn History>))).boxed()
     }
 
     fn aggregated(&self, _: TimeRange) -> Aggregated {
         Aggregated::No
+    }
+}
+
+/// A bucket that has each sample at once.
+struct Shipped(Stored, TenantId);
+
+impl History for Shipped {
+    fn owner(&self) -> (u128, &TenantId) {
+        (1, &self.1)
+    }
+
+    fn end(&self) -> HistoryEnd {
+        HistoryEnd::EMPTY
+    }
+
+    fn storage(&self) -> Arc<dyn Queryable> {
+        Arc::new(self.0.clone())
+    }
+
+    fn fingerprint(&self, range: TimeRange) -> QueryFuture<'_, u128> {
+        let in_range =
+            |samples: &BTreeMap<i64, Value>| samples.range(range.start().as_ms()..range.end().as_ms()).count();
+        ready(Ok(self.0.0.lock().series.values().map(in_range).sum::<usize>() as u128)).boxed()
+    }
+
+    fn changes<'a>(&'a self, _: &'a DataVersion) -> QueryFuture<'a, Option<Changes>> {
+        unsupported()
     }
 }
