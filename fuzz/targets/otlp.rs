@@ -16,6 +16,7 @@ libfuzzer_sys::fuzz_target!(|input: (u16, &[u8])| {
         adds_suffixes: is_set(0),
         allows_utf8: is_set(1),
         promoted: if is_set(2) { Promoted::AllBut(BTreeSet::new()) } else { Promoted::default() },
+        site_label: Some("cluster".to_owned()),
         keeps_identifying_attributes: is_set(3),
         converts_histograms: is_set(4),
         promotes_scope: is_set(5),

@@ -160,7 +160,7 @@ fn apply(objects: &[Arc<PrometheusRule>], resource: &Resource, settings: &Settin
 }
 
 fn offer(mut rules: RingRules, settings: &Settings, flags: &ServerFlags) {
-    if flags.scrape.enforces_external_labels {
+    if flags.scrape.exports_labels() {
         rules.enforce_labels();
     }
     let changes = flags.rules.alert_changes.clone().unwrap_or_default();

@@ -8,6 +8,17 @@ use http_client::HttpClientConfig;
 use model::{Labels, NameScheme};
 use relabel::Rule;
 
+/// Which external labels replace another value of a series. That value is kept as `exported_NAME`. Federated series keep their labels.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Enforcement {
+    /// No label does.
+    Nothing,
+    /// The label of this name replaces a value that comes from the page. A value that the configuration sets stays.
+    SiteLabel(String),
+    /// All labels replace any value.
+    All,
+}
+
 /// A validated `scrape_config`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Job {
@@ -49,8 +60,8 @@ pub struct Job {
     pub metric_relabel_rules: Vec<Rule>,
     /// Labels that are added to all series that do not have them, after relabelling.
     pub external_labels: Labels,
-    /// Whether they replace other values, which are kept as `exported_NAME`. Federated series keep theirs.
-    pub enforces_external_labels: bool,
+    /// Which external labels replace other values.
+    pub enforcement: Enforcement,
     /// Limits.
     pub limits: Limits,
     /// How histograms are read.
@@ -131,7 +142,7 @@ impl Job {
             relabel_rules: Vec::new(),
             metric_relabel_rules: Vec::new(),
             external_labels: Labels::empty(),
-            enforces_external_labels: false,
+            enforcement: Enforcement::Nothing,
             limits: Limits::default(),
             histograms: Histograms::default(),
             start_timestamps: false,

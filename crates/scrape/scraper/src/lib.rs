@@ -34,7 +34,7 @@ mod target;
 mod tests;
 mod url;
 
-pub use job::{Histograms, Job, Limits};
+pub use job::{Enforcement, Histograms, Job, Limits};
 pub use memory::{MemoryLimits, Resident, ScrapeMemory};
 pub use scraper::{Config, Environment, MakeClient, Scraper};
 pub use status::{

@@ -32,6 +32,8 @@ pub struct OtlpSettings {
     pub allows_utf8: bool,
     /// The resource attributes that become labels of all series.
     pub promoted: Promoted,
+    /// The label that names sites. A resource attribute that becomes this label is promoted whatever `promoted` says.
+    pub site_label: Option<String>,
     /// Whether `target_info` also has the attributes that become `job` and `instance`.
     pub keeps_identifying_attributes: bool,
     /// Whether histograms with explicit buckets become native histograms.

@@ -41,6 +41,9 @@ const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(3);
 /// The longest pause before a scrape is sent again.
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
+/// Measures how many further bytes the files of a disk buffer may take of their disk.
+pub type SpareBytes = Arc<dyn Fn() -> u64 + Send + Sync>;
+
 /// The settings of a disk buffer.
 #[derive(Clone)]
 pub struct DiskBufferConfig {
@@ -48,10 +51,24 @@ pub struct DiskBufferConfig {
     pub folder: PathBuf,
     /// The maximum size of its files.
     pub limit: ByteSize,
+    /// A second bound on that size, for a disk that has other users.
+    pub spare_bytes: Option<SpareBytes>,
     /// The maximum memory for scrapes that wait for their answers.
     pub memory: ByteSize,
     /// The file system.
     pub disk: Arc<dyn Disk>,
+}
+
+impl DiskBufferConfig {
+    /// Whether the disk has room for further files.
+    pub fn has_room(&self) -> bool {
+        self.room_bytes(0) > 0
+    }
+
+    /// The size that the disk allows for the files, if they have `used_bytes` now.
+    fn room_bytes(&self, used_bytes: u64) -> u64 {
+        self.spare_bytes.as_ref().map_or(u64::MAX, |measure| used_bytes.saturating_add(measure()))
+    }
 }
 
 impl std::fmt::Debug for DiskBufferConfig {
@@ -104,7 +121,7 @@ impl DiskBuffer {
             tracing::info!(bytes = files.bytes(), "delivering the samples that were kept on disk");
         }
         metrics.disk_buffer_bytes.set(files.bytes() as i64);
-        metrics.disk_buffer_capacity_bytes.set(i64::try_from(config.limit.bytes()).unwrap_or(i64::MAX));
+        metrics.set_disk_buffer_capacity(config.limit.bytes().min(config.room_bytes(files.bytes())));
         Ok(Arc::new(Self {
             config,
             sink,
@@ -137,8 +154,11 @@ impl DiskBuffer {
         under_way.or(*self.last_read_ms.lock())
     }
 
-    /// Makes all scrapes pass through the files from now on.
+    /// Makes all scrapes pass through the files from now on. If the disk has no room, they wait in the memory of the sink instead.
     pub(crate) fn begin(&self) {
+        if self.is_in_use() || !self.config.has_room() {
+            return;
+        }
         let unsaved = self.unsaved.lock();
         if !self.in_use.send_replace(true) {
             let folder = self.config.folder.display();
@@ -250,9 +270,15 @@ impl DiskBuffer {
         if !kept.is_empty() {
             // Scrapes that waited for their answers were added in any order.
             kept.sort_by_key(|scrape| scrape.first().map(|part| part.scrape_id().1));
+            let used_bytes = self.files.lock().bytes();
+            let room_bytes = self.config.room_bytes(used_bytes);
             let files = self.files.clone();
             let to_save = kept.clone();
             let saved = self.cpu.run(move || {
+                // The new file would be removed at once, while memory can still hold its scrapes.
+                if to_save.iter().map(|scrape| size_bytes(scrape)).sum::<u64>() > room_bytes {
+                    return Err(io::ErrorKind::StorageFull.into());
+                }
                 let records: Vec<StoredRecord> = to_save.into_iter().flatten().map(Shipment::into_stored).collect();
                 files.lock().append(&records)
             });
@@ -260,7 +286,7 @@ impl DiskBuffer {
                 tracing::error!(%error, folder = %self.config.folder.display(), "cannot keep samples on disk");
                 self.return_unsaved(kept);
             }
-            self.remove_excess().await;
+            self.remove_excess(self.config.limit.bytes().min(room_bytes)).await;
         }
         self.metrics.disk_buffer_bytes.set(self.files.lock().bytes() as i64);
     }
@@ -280,9 +306,10 @@ impl DiskBuffer {
         *unsaved = kept;
     }
 
-    /// Removes the oldest files above the limit.
-    async fn remove_excess(&self) {
-        while self.files.lock().bytes() > self.config.limit.bytes() {
+    /// Removes the oldest files above the capacity.
+    async fn remove_excess(&self, capacity_bytes: u64) {
+        self.metrics.set_disk_buffer_capacity(capacity_bytes);
+        while self.files.lock().bytes() > capacity_bytes {
             let Some(oldest) = self.files.lock().numbers().next() else { return };
             // Records that are being delivered are in memory, too.
             if !self.under_way.lock().contains_key(&oldest) {

@@ -18,7 +18,7 @@ pub struct DeliveryMetrics {
     out_of_order: Counter,
     refused_series: Counter,
     pub(crate) disk_buffer_bytes: Gauge,
-    pub(crate) disk_buffer_capacity_bytes: Gauge,
+    disk_buffer_capacity_bytes: Gauge,
     dropped_by_disk_buffer: Family<FixedLabel, Counter>,
     pub(crate) damaged_buffer_files: Counter,
 }
@@ -58,6 +58,10 @@ impl DeliveryMetrics {
                 "Total number of damaged files in the disk buffer, whose samples are lost",
             ),
         }
+    }
+
+    pub(crate) fn set_disk_buffer_capacity(&self, bytes: u64) {
+        self.disk_buffer_capacity_bytes.set(i64::try_from(bytes).unwrap_or(i64::MAX));
     }
 
     /// Counts samples that the disk buffer could not keep.

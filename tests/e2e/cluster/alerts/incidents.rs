@@ -149,6 +149,15 @@ fn a_cluster_gets_slow_and_then_stops() {
     let fleet = Fleet::start(1);
     let flags = vec!["--scrape.buffer=256KiB".to_owned()];
     let mut cluster = Cluster::start(&fleet, Options { flags, ..Options::default() });
+    // A scraper whose folder is locked still scrapes, and only its memory can fill up.
+    cluster.end("scraper-1");
+    let lock = fs::File::create(cluster.path("scraper-1/scrape-buffer/lock")).unwrap();
+    lock.lock().unwrap();
+    cluster.restart("scraper-1");
+    wait_until("the doctor reports the buffer", TIMEOUT, || {
+        let (_, status) = get(cluster.querier_port, "/api/v1/status/cluster")?;
+        status.contains("has its buffer only in memory: can't use").then_some(())
+    });
     let monitor = Monitor::of_cluster(&cluster);
 
     // Only one scraper learns of the new targets.

@@ -84,6 +84,7 @@ impl WriteBackend for ProcessBackend {
                 true => Promoted::AllBut(names(&otlp.ignore_resource_attributes)),
                 false => Promoted::Only(names(&otlp.promote_resource_attributes)),
             },
+            site_label: Some(self.client.state().site_label().to_string()),
             keeps_identifying_attributes: otlp.keep_identifying_resource_attributes,
             converts_histograms: otlp.convert_histograms_to_nhcb,
             promotes_scope: otlp.promote_scope_metadata,

@@ -23,10 +23,17 @@ pub(crate) struct ScrapeFlags {
         value_parser = scrape_ring
     )]
     pub(crate) ring: RingName,
-    /// Store the external labels of a named ring also with series that have another value for one, and keep that value as
-    /// `exported_NAME`. Series from `/federate` keep their labels.
-    #[arg(long = "scrape.enforce-external-labels", env = "RINGWOOD_SCRAPE_ENFORCE_EXTERNAL_LABELS")]
-    pub(crate) enforces_external_labels: bool,
+    /// Whether the external labels of a named ring replace other values, which are kept as `exported_NAME`. true: all of them do,
+    /// except in series from `/federate`. false: none does. Default: only the label of the site does, and only values from a page.
+    #[arg(
+        long = "scrape.enforce-external-labels",
+        env = "RINGWOOD_SCRAPE_ENFORCE_EXTERNAL_LABELS",
+        value_name = "BOOL",
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "true"
+    )]
+    pub(crate) enforces_external_labels: Option<bool>,
     /// Tenant of the scraped samples, unless a target has the label `__tenant_id__` after relabelling.
     #[arg(
         long = "scrape.tenant",
@@ -43,10 +50,18 @@ pub(crate) struct ScrapeFlags {
     #[arg(long = "scrape.buffer", env = "RINGWOOD_SCRAPE_BUFFER")]
     pub(crate) buffer: Option<ByteSize>,
     /// Directory in which a scraper keeps scrapes that are not delivered within five seconds. After a restart they are delivered,
-    /// and the scraper continues with its last targets even if the cluster is not reachable.
+    /// and the scraper continues with its last targets even if the cluster is not reachable. Default: `scrape-buffer` in
+    /// `--storage.path`, where the buffer leaves a tenth of the disk and the reserve of an ingester free.
     #[arg(long = "scrape.buffer-path", env = "RINGWOOD_SCRAPE_BUFFER_PATH")]
     pub(crate) buffer_path: Option<PathBuf>,
-    /// Maximum size of the files in `--scrape.buffer-path`.
+    /// Maximum size of the files of the disk buffer.
     #[arg(long = "scrape.buffer-path-size", env = "RINGWOOD_SCRAPE_BUFFER_PATH_SIZE", default_value = "8GiB")]
     pub(crate) buffer_path_size: ByteSize,
+}
+
+impl ScrapeFlags {
+    /// Whether the scraper stores some values of external labels as `exported_NAME`.
+    pub(crate) fn exports_labels(&self) -> bool {
+        self.enforces_external_labels.unwrap_or(self.ring.is_named())
+    }
 }

@@ -186,6 +186,9 @@ impl Examiner {
     fn examine_configured(&mut self, settings: &Settings, found: &mut Found) {
         let pools = settings.scraper().map(|scraper| scraper.targets()).unwrap_or_default();
         let undiscovered = settings.scraper_role().map(|role| role.undiscovered_jobs()).unwrap_or_default();
+        if let Some(why) = settings.scraper_role().and_then(|role| role.why_buffer_is_in_memory()) {
+            found.add(Check::ScrapeBufferFilling, "in memory", format!("has its buffer only in memory: {why}"));
+        }
         of_overrides(&pools, found);
         of_scrape_losses(&self.readings, &pools, found);
         if let Some(undelivered) = &mut self.undelivered {

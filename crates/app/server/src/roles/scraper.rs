@@ -2,23 +2,26 @@
 //!
 //! Needs the distributor and service discovery. Starts the scraper, and a discovery for each job of the configuration.
 
+mod buffer;
 mod polls;
 mod reporting;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 
 use anyhow::{Context as _, Result, anyhow};
+use cluster_state::ClusterState;
 use config::Loaded;
 use discovery::{Context, Discoverer};
 use http_client::HttpClient;
 use model::{Labels, RingName};
 use parking_lot::Mutex;
-use row_writer::DiskBufferConfig;
-use scraper::{Environment, Job, Scraper};
-use stdx::RealDisk;
+use ring::SiteLabel;
+use scraper::{Enforcement, Environment, Job, Scraper};
+use tokio::sync::watch;
 
+use self::buffer::Buffer;
 use crate::addresses::{http_address, member_name};
 use crate::jobs::{ScrapeFeatures, job_of, stored_external_labels};
 use crate::process::Process;
@@ -29,10 +32,14 @@ pub(crate) struct ScraperRole {
     features: ScrapeFeatures,
     pub(crate) ring: RingName,
     pub(crate) is_behind_gateway: bool,
-    enforces_external_labels: bool,
+    enforces_external_labels: Option<bool>,
+    /// The label that names sites: that of the cluster, or `--rules.site-label` until the cluster is known.
+    site_label: Mutex<SiteLabel>,
+    buffer: Buffer,
     pub(crate) scraper: Arc<Scraper>,
     pub(crate) context: Context,
-    discoverers: Mutex<BTreeMap<String, Discoverer>>,
+    /// The jobs in the order of the configuration, each with its discovery.
+    jobs: Mutex<Vec<(Job, Discoverer)>>,
     /// Whether the monitors are not read yet. Until then no job is applied: a scraper with jobs reports that it has taken over its
     /// targets, and their former owners stop.
     pub(crate) awaits_monitors: AtomicBool,
@@ -56,9 +63,11 @@ impl ScraperRole {
             process.tasks.spawn_until_stopped("gateway-choice", choice.run());
         }
         let tasks = &process.tasks;
-        if flags.scrape.enforces_external_labels && !flags.scrape.ring.is_named() {
+        if flags.scrape.exports_labels() && !flags.scrape.ring.is_named() {
             tracing::warn!("--scrape.enforce-external-labels has no effect without --scrape.ring");
         }
+        let buffer = Buffer::choose(process);
+        let buffer_folder = buffer.on_disk().map(|config| config.folder.clone());
         let config = scraper::Config {
             ring: flags.scrape.ring.clone(),
             name: member_name(flags),
@@ -68,16 +77,11 @@ impl ScraperRole {
             is_behind_gateway: flags.cluster.gateway.is_some(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             journal: flags.scrape.journal.clone(),
-            disk_buffer: flags.scrape.buffer_path.clone().map(|folder| DiskBufferConfig {
-                folder,
-                limit: flags.scrape.buffer_path_size,
-                memory: process.sizes.scrape_buffer,
-                disk: Arc::new(RealDisk),
-            }),
+            disk_buffer: buffer.on_disk().cloned(),
             delay_buffer: stdx::ByteSize(process.sizes.scrape_buffer.bytes() / 2),
         };
         let environment = Environment {
-            cluster: reporting::ReportingCluster::start(process, services),
+            cluster: reporting::ReportingCluster::start(process, services, buffer_folder),
             sink: distributor.clone(),
             make_client: Arc::new(HttpClient::new),
             clock: clock.clone(),
@@ -88,7 +92,7 @@ impl ScraperRole {
             tasks: tasks.clone(),
         };
         let scraper = Scraper::new(config, environment).context("start the scraper")?;
-        Ok(Arc::new(Self {
+        let role = Arc::new(Self {
             features: ScrapeFeatures {
                 start_use: flags.start_use(),
                 synthesizes_starts: flags.enables("st-synthesis"),
@@ -99,16 +103,27 @@ impl ScraperRole {
             ring: flags.scrape.ring.clone(),
             is_behind_gateway: flags.cluster.gateway.is_some(),
             enforces_external_labels: flags.scrape.enforces_external_labels,
+            site_label: Mutex::new(flags.rules.label_of_sites()),
+            buffer,
             scraper: Arc::new(scraper),
             context: polls::shared_in_ring(process, services),
-            discoverers: Mutex::default(),
+            jobs: Mutex::default(),
             awaits_monitors: flags.kubernetes.monitors()?.is_some().into(),
-        }))
+        });
+        if flags.scrape.ring.is_named() && flags.scrape.enforces_external_labels.is_none() {
+            tasks.spawn_until_stopped("site-label", follow_site_label(Arc::downgrade(&role), services.client.watch()));
+        }
+        Ok(role)
+    }
+
+    /// Why the buffer is only in memory, if it is.
+    pub(crate) fn why_buffer_is_in_memory(&self) -> Option<String> {
+        self.buffer.why_in_memory()
     }
 
     /// The jobs whose discovery fails, or has no result yet.
     pub(crate) fn undiscovered_jobs(&self) -> BTreeSet<String> {
-        self.discoverers.lock().iter().filter(|(_, it)| !it.succeeds()).map(|(job, _)| job.clone()).collect()
+        self.jobs.lock().iter().filter(|(_, it)| !it.succeeds()).map(|(job, _)| job.name.clone()).collect()
     }
 
     /// Applies the scrape configurations.
@@ -123,17 +138,11 @@ impl ScraperRole {
         for scrape_config in &loaded.scrape_configs {
             let job =
                 job_of(scrape_config, self.features).with_context(|| format!("job {}", scrape_config.job_name))?;
-            let job = Job {
-                external_labels: external_labels.clone(),
-                enforces_external_labels: self.enforces_external_labels,
-                out_of_order_ms,
-                ..job
-            };
+            let job = Job { external_labels: external_labels.clone(), out_of_order_ms, ..job };
             jobs.push((job, scrape_config.discovery.mechanisms()));
         }
-        let mut discoverers = self.discoverers.lock();
-        let mut before = std::mem::take(&mut *discoverers);
-        let mut discovered = Vec::new();
+        let mut current = self.jobs.lock();
+        let mut before: BTreeMap<_, _> = current.drain(..).map(|(job, discoverer)| (job.name, discoverer)).collect();
         for (job, mechanisms) in jobs {
             let discoverer = match before.remove(&job.name) {
                 Some(mut discoverer) => {
@@ -142,16 +151,47 @@ impl ScraperRole {
                 }
                 None => Discoverer::start(&job.name, mechanisms, self.context.clone()),
             };
-            let found = discoverer.discovered();
-            discoverers.insert(job.name.clone(), discoverer);
-            discovered.push((job, found));
+            current.push((job, discoverer));
         }
+        self.scrape(&current)
+    }
+
+    /// Hands the jobs to the scraper, with the labels that they enforce.
+    fn scrape(&self, jobs: &[(Job, Discoverer)]) -> Result<()> {
         if self.awaits_monitors.load(Ordering::SeqCst) {
             return Ok(());
         }
-        self.scraper.apply(discovered).map_err(|failed| {
+        let enforcement = match self.enforces_external_labels {
+            Some(true) => Enforcement::All,
+            Some(false) => Enforcement::Nothing,
+            None => Enforcement::SiteLabel(self.site_label.lock().to_string()),
+        };
+        let jobs =
+            jobs.iter().map(|(job, it)| (Job { enforcement: enforcement.clone(), ..job.clone() }, it.discovered()));
+        self.scraper.apply(jobs.collect()).map_err(|failed| {
             let each = failed.iter().map(|(job, error)| format!("job {job}: {error}"));
             anyhow!(each.collect::<Vec<_>>().join("; "))
         })
+    }
+}
+
+/// Makes the jobs enforce the label by which the cluster names sites. The flags of an edge site usually do not name that label.
+async fn follow_site_label(role: Weak<ScraperRole>, mut states: watch::Receiver<Arc<ClusterState>>) {
+    states.mark_changed();
+    while states.changed().await.is_ok()
+        && let Some(role) = role.upgrade()
+    {
+        let state = states.borrow_and_update().clone();
+        let label = state.site_label();
+        if state.shard_map.is_none() || std::mem::replace(&mut *role.site_label.lock(), label.clone()) == label {
+            continue;
+        }
+        // Without jobs, the configuration may not be loaded yet, and the scraper must not report that it has taken over its targets.
+        let jobs = role.jobs.lock();
+        if !jobs.is_empty()
+            && let Err(error) = role.scrape(&jobs)
+        {
+            tracing::warn!(%error, %label, "some jobs do not enforce the label that names sites");
+        }
     }
 }

@@ -6,7 +6,7 @@ use model::{Labels, LabelsBuilder, METRIC_NAME, NameScheme};
 use relabel::Keep;
 
 use super::PageError;
-use crate::job::{Job, Limits};
+use crate::job::{Enforcement, Job, Limits};
 use crate::target::Target;
 
 /// The prefix for scraped labels that conflict with a label of the target.
@@ -39,7 +39,22 @@ pub(super) fn attach(series: &Series<'_>, job: &Job, target: &Target) -> Result<
     }
     check_names(&labels, job.names)?;
     check_limits(&labels, &job.limits)?;
-    Ok(Some(with_external(labels, job, target)))
+    Ok(Some(with_external(with_site(labels, &scraped, job, target), job, target)))
+}
+
+/// Replaces a value that the page has given to the label of the site. Two sites would otherwise write to one series.
+fn with_site(labels: Labels, scraped: &Labels, job: &Job, target: &Target) -> Labels {
+    let Enforcement::SiteLabel(name) = &job.enforcement else { return labels };
+    let Some(of_ring) = job.external_labels.get(name) else { return labels };
+    // A target may name another site than its ring, and its other series are then stored with that site.
+    let site = target.labels.get(name).unwrap_or(of_ring);
+    let is_from_page = scraped.get(name).is_some_and(|own| own != site && labels.get(name) == Some(own));
+    if !is_from_page || is_federation(&target.url) {
+        return labels;
+    }
+    let mut all = LabelsBuilder::from(&labels);
+    override_labels(&labels, &Labels::from_pairs([(name.as_str(), site)]), &mut all);
+    all.build()
 }
 
 /// The labels, and the external ones that are absent or enforced.
@@ -51,7 +66,7 @@ pub(super) fn with_external(labels: Labels, job: &Job, target: &Target) -> Label
     for (name, value) in job.external_labels.iter().filter(|(name, _)| labels.get(name).is_none()) {
         all.set(name, value);
     }
-    if job.enforces_external_labels && overridden(&labels, job, target).next().is_some() {
+    if job.enforcement == Enforcement::All && overridden(&labels, job, target).next().is_some() {
         override_labels(&labels, &Labels::from_pairs(overridden(&labels, job, target)), &mut all);
     }
     all.build()

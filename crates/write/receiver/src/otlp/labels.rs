@@ -25,6 +25,8 @@ pub(super) struct LabelSource<'a> {
     names: HashMap<String, String>,
     /// The labels that all series of the resource get unless they have a label of that name, ...
     promoted: Vec<(String, String)>,
+    /// ... the value of the label that names sites, which replaces that of a data point, ...
+    site: Option<String>,
     /// ... and `job` and `instance`.
     identity: Vec<(&'static str, String)>,
     /// The labels of the scope.
@@ -43,7 +45,7 @@ impl<'a> LabelSource<'a> {
         let promoted = Vec::new();
         let identity = Vec::new();
         let scope = Vec::new();
-        Self { settings, naming: settings.naming(), names: HashMap::new(), promoted, identity, scope }
+        Self { settings, naming: settings.naming(), names: HashMap::new(), promoted, site: None, identity, scope }
     }
 
     /// Begins a resource.
@@ -61,7 +63,11 @@ impl<'a> LabelSource<'a> {
         }
         self.identity.extend(instance.map(|instance| (INSTANCE, instance)));
         self.promoted = Vec::new();
+        self.site = None;
         for attribute in &resource.attributes {
+            if self.site.is_none() && self.names_site(&attribute.key) {
+                self.site = Some(text_of(attribute.value.as_ref())).filter(|site| !site.is_empty());
+            }
             let is_promoted = match &self.settings.promoted {
                 Promoted::Only(names) => names.contains(&attribute.key),
                 Promoted::AllBut(names) => !names.contains(&attribute.key),
@@ -72,6 +78,12 @@ impl<'a> LabelSource<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Whether an attribute becomes the label that names sites. An invalid name is an error only if the settings promote it.
+    fn names_site(&mut self, attribute: &str) -> bool {
+        let settings = self.settings;
+        settings.site_label.as_ref().is_some_and(|label| self.label(attribute).is_ok_and(|name| name == *label))
     }
 
     /// Begins a scope of the resource.
@@ -104,6 +116,9 @@ impl<'a> LabelSource<'a> {
             if labels.get(name).is_none_or(str::is_empty) {
                 labels.set(name, value);
             }
+        }
+        if let Some((name, site)) = self.settings.site_label.as_ref().zip(self.site.as_ref()) {
+            set_site(&mut labels, name, site);
         }
         let scope = self.scope.iter().map(|(name, value)| (name.as_str(), value));
         for (name, value) in self.identity.iter().map(|(name, value)| (*name, value)).chain(scope) {
@@ -164,4 +179,16 @@ impl<'a> LabelSource<'a> {
         self.names.insert(name.to_owned(), translated.clone());
         Ok(translated)
     }
+}
+
+/// Sets the label that names sites. As in a scraper, another value of a data point moves to the first free name `exported_NAME`.
+fn set_site(labels: &mut LabelsBuilder, name: &str, site: &str) {
+    if let Some(own) = labels.get(name).filter(|own| !own.is_empty() && *own != site).map(str::to_owned) {
+        let mut exported = format!("exported_{name}");
+        while labels.get(&exported).is_some() {
+            exported.insert_str(0, "exported_");
+        }
+        labels.set(&exported, &own);
+    }
+    labels.set(name, site);
 }

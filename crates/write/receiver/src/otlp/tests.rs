@@ -49,6 +49,24 @@ fn metrics(metrics: &str) -> String {
 }
 
 #[test]
+fn the_site_of_a_resource_is_kept_whatever_is_promoted() {
+    let attribute = |value| format!(r#""attributes":[{{"key":"k8s.cluster","value":{{"stringValue":"{value}"}}}}]"#);
+    let point = r#""timeUnixNano":"1000000","asInt":"1""#;
+    let metric = format!(r#"{{"name":"a","gauge":{{"dataPoints":[{{{point}}},{{{point},{}}}]}}}}"#, attribute("rook"));
+    let request =
+        metrics(&metric).replace(r#""scopeMetrics""#, &format!(r#""resource":{{{}}},"scopeMetrics""#, attribute("eu")));
+    for promoted in [Promoted::default(), Promoted::AllBut(["k8s.cluster".to_owned()].into())] {
+        let settings = OtlpSettings { promoted, site_label: Some("k8s_cluster".to_owned()), ..settings() };
+        let (mut series, _) = read_with(&request, &settings, 0);
+        series.sort();
+        assert_eq!(
+            series,
+            [r#"a{exported_k8s_cluster="rook", k8s_cluster="eu"} 1@1^0"#, r#"a{k8s_cluster="eu"} 1@1^0"#]
+        );
+    }
+}
+
+#[test]
 fn only_the_first_point_of_a_millisecond_is_kept() {
     let points =
         [1_000_000, 1_000_500, 2_000_000].map(|ns| format!(r#"{{"timeUnixNano":"{ns}","asInt":"{}"}}"#, ns % 7));

@@ -114,7 +114,13 @@ struct Scraper {
 }
 
 fn config(folder: &Path, limit: ByteSize) -> DiskBufferConfig {
-    DiskBufferConfig { folder: folder.to_owned(), limit, memory: ByteSize::mib(1), disk: Arc::new(RealDisk) }
+    DiskBufferConfig {
+        folder: folder.to_owned(),
+        limit,
+        spare_bytes: None,
+        memory: ByteSize::mib(1),
+        disk: Arc::new(RealDisk),
+    }
 }
 
 impl Scraper {
@@ -288,6 +294,32 @@ async fn a_full_buffer_drops_and_counts_the_oldest_samples() {
     // Each page has 16 series, and five about the scrape.
     assert_eq!(count as f64 + dropped, 60.0 * TARGETS as f64 * 21.0);
     scraper.tasks.stop();
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_files_take_only_the_spare_room_of_their_disk_and_memory_stands_in() {
+    for room_bytes in [0, 100, 32 << 10] {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().to_owned();
+        let used_bytes = move || -> u64 {
+            std::fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().metadata().unwrap().len()).sum()
+        };
+        let measure = used_bytes.clone();
+        let mut config = config(folder.path(), ByteSize::mib(64));
+        config.spare_bytes = Some(Arc::new(move || u64::saturating_sub(room_bytes, measure())));
+        let link = Link::new();
+        let mut scraper = Scraper::start(&link, config);
+        link.interrupt();
+        for tick in 0..150 {
+            scraper.scrape(tick).await;
+        }
+        assert!((room_bytes.saturating_sub(8 << 10)..=room_bytes).contains(&used_bytes()), "{}", used_bytes());
+        link.repair();
+        scraper.scrape(150).await;
+        let stored = link.shard.read().values().flatten().filter(|(_, value)| value.is_some()).count();
+        assert_eq!(stored, 151 * 63, "with room for {room_bytes} bytes");
+        scraper.tasks.stop();
+    }
 }
 
 #[tokio::test(start_paused = true)]

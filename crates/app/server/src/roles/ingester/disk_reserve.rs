@@ -49,7 +49,7 @@ impl Space {
     }
 
     fn reserve_bytes(self) -> u64 {
-        (self.disk_bytes / RESERVE_FRACTION).min(LARGEST_RESERVE.bytes())
+        reserve_bytes(self.disk_bytes)
     }
 
     /// Whether the disk has no room for samples. The margin beyond the reserve is larger for a disk that was full, so that the process
@@ -59,6 +59,11 @@ impl Space {
         let kept_bytes = if self.file_bytes > 0 { 0 } else { self.reserve_bytes() };
         self.free_bytes < kept_bytes + margin_bytes
     }
+}
+
+/// The size of the reserve on a disk of this size.
+pub(crate) fn reserve_bytes(disk_bytes: u64) -> u64 {
+    (disk_bytes / RESERVE_FRACTION).min(LARGEST_RESERVE.bytes())
 }
 
 /// Deletes the file of the reserve, so that a start has its space.

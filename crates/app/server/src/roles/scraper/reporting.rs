@@ -1,5 +1,6 @@
 //! Adds to the leases of a scraper what only its process knows, for rulers, the list of clusters and the doctor.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -33,7 +34,7 @@ pub(super) struct ReportingCluster {
 }
 
 impl ReportingCluster {
-    pub(super) fn start(process: &Process, services: &Services) -> Arc<Self> {
+    pub(super) fn start(process: &Process, services: &Services, buffer_folder: Option<PathBuf>) -> Arc<Self> {
         let cluster = Arc::new(Self {
             client: services.client.clone(),
             tls: process.nodes.net().tls(),
@@ -44,7 +45,7 @@ impl ReportingCluster {
             problems: services.lease_problems.subscribe(),
             offering: process.offering.clone(),
         });
-        let Some(folder) = process.flags.scrape.buffer_path.clone() else { return cluster };
+        let Some(folder) = buffer_folder else { return cluster };
         let measured = cluster.clone();
         let pool = process.pools.reading.clone();
         let clock = process.clock.clone();
@@ -54,7 +55,7 @@ impl ReportingCluster {
                 let folder = folder.clone();
                 match pool.run(move || bytes_at(&folder)).await {
                     Ok(bytes) => measured.disk_bytes.store(bytes, Ordering::Relaxed),
-                    Err(error) => tracing::warn!(%error, "can't measure --scrape.buffer-path"),
+                    Err(error) => tracing::warn!(%error, "can't measure the disk buffer"),
                 }
                 clock.sleep(INTERVAL).await;
             }

@@ -60,7 +60,7 @@ fn changes() -> Vec<Change> {
         http: _,
         // These come from flags.
         enable_zstd: _,
-        enforces_external_labels: _,
+        enforcement: _,
         start_timestamps: _,
         start_use: _,
         synthesizes_starts: _,
