@@ -8,10 +8,10 @@ use anyhow::{Context, Result};
 use stdx::Clock;
 use tenant_settings::Document;
 
-pub(crate) fn tenants(file: &Path) -> Result<ExitCode> {
+pub(crate) fn tenants(file: &Path, site_label: &str) -> Result<ExitCode> {
     let name = || file.display().to_string();
     let bytes = std::fs::read(file).with_context(name)?;
-    if let Some(warning) = Document::parse(&bytes).with_context(name)?.warning() {
+    if let Some(warning) = Document::parse_for(&bytes, site_label).with_context(name)?.warning() {
         eprintln!("warning: {warning}");
     }
     println!("{} is valid", file.display());

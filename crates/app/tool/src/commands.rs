@@ -81,7 +81,7 @@ pub fn run(tool: Tool) -> Result<ExitCode> {
         ToolCommand::KubernetesMetricsApi(options) => {
             runtime.block_on(until_terminated(kubernetes_metrics_api::run(&options)))
         }
-        ToolCommand::CheckTenants { file } => check_files::tenants(&file),
+        ToolCommand::CheckTenants { file, site_label } => check_files::tenants(&file, &site_label),
         ToolCommand::CheckAccess { file } => runtime.block_on(check_files::access(&file)),
         ToolCommand::WebConfig { file } => web_config::run(file.as_deref()),
         ToolCommand::FormatQuery { expression } => {

@@ -25,6 +25,9 @@ pub(crate) enum ToolCommand {
     CheckTenants {
         /// File to check.
         file: PathBuf,
+        /// Label that names sites, as in the ingesters' --rules.site-label.
+        #[arg(long, value_name = "LABEL", default_value = tenant_settings::USUAL_SITE_LABEL)]
+        site_label: String,
     },
     /// Check a file for --access.file, and the files that it names.
     CheckAccess {

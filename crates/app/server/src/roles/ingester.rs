@@ -53,8 +53,8 @@ impl IngesterRole {
         disk_reserve::release(process)?;
         let scaling = Scaling::of(process)?.map(Arc::new);
         let has_run = process.flags.storage.path.join("node").try_exists().context("--storage.path")?;
-        let tenants_file =
-            process.flags.tenants_file.as_deref().map(|path| TenantsFile::read(path, has_run)).transpose()?;
+        let read_tenants = |path| TenantsFile::read(path, process.flags.rules.label_of_sites().to_string(), has_run);
+        let tenants_file = process.flags.tenants_file.as_deref().map(read_tenants).transpose()?;
         if let Some(file) = &tenants_file {
             file.offer_policies(&process.retention_policies);
         }

@@ -20,6 +20,7 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// The last valid content of the file.
 pub(super) struct TenantsFile {
     path: PathBuf,
+    site_label: String,
     bytes: Vec<u8>,
     /// `None` if it has not been valid since the start.
     document: Option<Document>,
@@ -28,8 +29,8 @@ pub(super) struct TenantsFile {
 impl TenantsFile {
     /// # Errors
     /// If it can't be read, or has mistakes, at the first start of a node. One that has run goes on with the settings in meta.
-    pub(super) fn read(path: &Path, has_run: bool) -> Result<Self> {
-        let mut file = Self { path: path.to_owned(), bytes: Vec::new(), document: None };
+    pub(super) fn read(path: &Path, site_label: String, has_run: bool) -> Result<Self> {
+        let mut file = Self { path: path.to_owned(), site_label, bytes: Vec::new(), document: None };
         match file.read_again() {
             Err(error) if !has_run => Err(error),
             // `follow` reads it again, and reports the error.
@@ -44,7 +45,7 @@ impl TenantsFile {
         if bytes == self.bytes && self.document.is_some() {
             return Ok(false);
         }
-        let document = Document::parse(&bytes).with_context(file)?;
+        let document = Document::parse_for(&bytes, &self.site_label).with_context(file)?;
         if let Some(why) = document.warning() {
             tracing::warn!(file = %self.path.display(), why, "some settings of tenants are ignored");
         }
