@@ -7,7 +7,7 @@ const UPDATE: &str = "UPDATE_EXPECT=1 cargo test --workspace --test cluster refe
 const FLAGS: &str = "# Flags
 
 These are the flags of the server, `ringwood`. A change needs a restart.
-The other flags of Prometheus are accepted, and the log names each that has no effect.
+The other flags of Prometheus are accepted unless ignoring them would change results, and the log names each that has no effect.
 ";
 
 const COMMANDS: &str = "# Commands
