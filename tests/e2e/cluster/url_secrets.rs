@@ -56,6 +56,7 @@ fn commands_hide_the_secrets_of_their_input() {
         &format!("--query.timeout=http://{place}"),
         &format!("--web.listen-address=127.0.0.1:0 --bucket.url=ftp://{place}"),
         &format!("ctl status --url={place}"),
+        "ctl status --url=ann:hush@in^valid",
         &format!("ctl status --output=json --url=http://{place}"),
     ] {
         let output = Command::new(binary()).args(command.split(' ')).current_dir(folder.path()).output().unwrap();

@@ -203,7 +203,11 @@ impl IntoResponse for NotReady {
 
 /// An error of an endpoint without JSON, in the format of Go's servers.
 pub(crate) fn failure(status: StatusCode, message: &str) -> Response {
-    let message = stdx::without_url_secrets(message);
+    let message = match status {
+        // These errors quote the request and the labels of series, but no setting.
+        StatusCode::BAD_REQUEST => message.to_owned(),
+        _ => stdx::without_url_secrets(message),
+    };
     (status, [(header::X_CONTENT_TYPE_OPTIONS, "nosniff")], format!("{message}\n")).into_response()
 }
 

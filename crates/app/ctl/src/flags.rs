@@ -1,5 +1,7 @@
 //! The flags that several commands share.
 
+use std::convert::Infallible;
+
 use anyhow::{Context, Result};
 use clap::Args;
 use model::TenantId;
@@ -13,13 +15,19 @@ pub struct Place {
     pub(crate) peers: Vec<String>,
     /// HTTP URL of any process of the cluster, to find its ingesters. Not used if --cluster.peers is set.
     /// [default: http://localhost:9090]
-    #[arg(long = "url", env = "RINGWOOD_URL", hide_env_values = true, global = true)]
+    #[arg(long = "url", env = "RINGWOOD_URL", hide_env_values = true, global = true, value_parser = with_scheme)]
     pub url: Option<String>,
     /// HTTP client configuration file for --url, as `promtool` takes it: credentials and TLS settings.
     #[arg(long = "http.config.file", env = "RINGWOOD_HTTP_CONFIG_FILE", global = true)]
     pub http_config: Option<std::path::PathBuf>,
     #[command(flatten)]
     pub(crate) tls: ClusterTlsFlags,
+}
+
+/// Adds the default scheme. Without it, an error could not tell `ann:password@host` from other text, and would show the password.
+#[expect(clippy::unnecessary_wraps, reason = "clap's parsers return a result")]
+fn with_scheme(url: &str) -> Result<String, Infallible> {
+    Ok(if url.contains("://") { url.to_owned() } else { format!("http://{url}") })
 }
 
 impl Place {

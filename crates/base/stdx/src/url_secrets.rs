@@ -5,13 +5,18 @@ const HIDDEN: &str = "<secret>";
 const PUNCTUATION: [char; 8] = ['.', ',', ':', ';', '?', ')', '\'', '`'];
 /// In `abfs://container@account`, the name before the `@` is no credential.
 const AZURE_SCHEMES: [&str; 3] = ["abfs", "abfss", "az"];
+/// How far a password may extend beyond its first space. Without a limit, a line of many URLs would take quadratic time.
+const MAX_PASSWORD_BYTES: usize = 128;
+/// An `@` in the address of a target, and a `?` in its path, are escaped when they become part of a URL.
+const ESCAPED_AT: &str = "%40";
+const ESCAPED_QUESTION_MARK: &str = "%3F";
 
 /// Hides the user, the password and the query of each URL in a text, because each of them may be a token.
 ///
 /// `ask http://ann:pw@db/read?key=k: refused` becomes `ask http://<secret>@db/read?<secret>: refused`. A text in JSON, in logfmt or
 /// in the format of metrics stays valid. Invalid URLs are covered too, since errors quote them.
 pub fn without_url_secrets(text: &str) -> String {
-    if !text.contains(['@', '?']) {
+    if !text.contains(['@', '?', '%']) {
         return text.to_owned();
     }
     let mut shown = String::with_capacity(text.len());
@@ -44,14 +49,15 @@ fn word_end(text: &str) -> usize {
 fn word_end_after_password(text: &str) -> usize {
     let end = word_end(text);
     let Some((_, url)) = text[..end].trim_end_matches(PUNCTUATION).split_once("://") else { return end };
-    let authority = url.split(['/', '?']).next().unwrap_or(url);
+    let authority = url.split(['/', '?', ',']).next().unwrap_or(url);
     let has_password = !authority.starts_with('[')
         && authority.split_once(':').is_some_and(|(_, port)| !port.bytes().all(|byte| byte.is_ascii_digit()));
-    if url.contains('@') || !has_password {
+    if url.contains('@') || authority.contains(ESCAPED_AT) || !has_password {
         return end;
     }
     let ends_password = |&(at, found): &(usize, &str)| found != "\"" || !text[..at].ends_with('\\');
-    match text.match_indices(['@', '\n', '"']).find(ends_password) {
+    let nearby = &text[..text.floor_char_boundary(end + MAX_PASSWORD_BYTES)];
+    match nearby.match_indices(['@', '\n', '"']).find(ends_password) {
         Some((at, "@")) => at + word_end(&text[at..]),
         _ => end,
     }
@@ -90,10 +96,17 @@ fn host_and_path(url: &str) -> String {
         Some((place, _)) => (place, format!("?{HIDDEN}")),
         None => (url, String::new()),
     };
+    let authority = place.split('/').next().unwrap_or(place);
     // A secret key may have an unescaped slash, so the host is what follows the last `@`.
-    match place.rsplit_once('@') {
-        Some((_, host)) => format!("{HIDDEN}@{host}{query}"),
-        None => format!("{place}{query}"),
+    let start_of_host =
+        place.rfind('@').map(|at| at + 1).or_else(|| Some(authority.rfind(ESCAPED_AT)? + ESCAPED_AT.len()));
+    let (user, place) = match start_of_host {
+        Some(start) => (format!("{HIDDEN}@"), &place[start..]),
+        None => (String::new(), place),
+    };
+    match place.split_once(ESCAPED_QUESTION_MARK) {
+        Some((path, _)) => format!("{user}{path}{ESCAPED_QUESTION_MARK}{HIDDEN}"),
+        None => format!("{user}{place}{query}"),
     }
 }
 
@@ -108,6 +121,8 @@ mod tests {
             ("(https://token@db/w?sig=s), again", "(https://<secret>@db/w?<secret>), again"),
             ("http://db?user=a@b&key=k failed", "http://<secret> failed"),
             ("abfs://metrics@account/a?sig=s", "abfs://metrics@account/a?<secret>"),
+            ("http://ann:pw%40am:9093/a%40b of ann@example.org", "http://<secret>@am:9093/a%40b of ann@example.org"),
+            ("http://ann:a%3Fb@db/metrics%3Fkey=k", "http://<secret>@db/metrics%3F<secret>"),
             ("abfs://key:pw@account/a", "abfs://<secret>@account/a"),
             (r#"a{url="http://u:p@db/w?key=k"} 1"#, r#"a{url="http://<secret>@db/w?<secret>"} 1"#),
             (r#"["http://key@a","\"http://b?key\""]"#, r#"["http://<secret>@a","\"http://b?<secret>\""]"#),
@@ -126,10 +141,17 @@ mod tests {
         for text in [
             "http://db:80/a and http://[::1]:80  for\nann@example.org? \\",
             "user=oidc:ann@example.org image=a:1@sha256:12ab job:rate5m @ 100",
+            "http://a:80,http://b:80 of ann@example.org, at 100% of http://db/a%40b",
             "Is it file:///a:b@c?d, or http://db?",
             r#"{"form":"http://HOST:PORT","user":"ann@example.org"}"#,
         ] {
             assert_eq!(without_url_secrets(text), text);
         }
+    }
+
+    #[test]
+    fn a_password_does_not_extend_through_a_long_line() {
+        let text = format!("{}ann@example.org", "http://HOST:PORT ".repeat(1000));
+        assert!(without_url_secrets(&text).starts_with(&text[..text.len() - 2 * MAX_PASSWORD_BYTES]));
     }
 }

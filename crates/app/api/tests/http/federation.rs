@@ -64,3 +64,9 @@ fn invalid_selectors_have_plain_text_errors() {
     assert_eq!(answer.status, 400);
     assert_eq!(answer.body, "1:3: parse error: unexpected end of input inside braces\n");
 }
+
+#[test]
+fn an_error_quotes_a_url_in_a_selector_unchanged() {
+    let answer = block_on(Server::over(storage()).get("/federate?match[]=a%7Bb=~%22(http://c/%3Fd%22%7D"));
+    assert!(answer.body.contains("(http://c/?d"), "{}", answer.body);
+}
