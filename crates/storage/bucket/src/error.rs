@@ -188,6 +188,8 @@ pub(crate) enum Failure {
     Url(String),
     #[error("unsupported scheme {0:?}")]
     Scheme(String),
+    #[error("the URL has credentials: give them as settings of the bucket or in environment variables instead")]
+    CredentialsInUrl,
     #[error("unknown setting {0:?}")]
     UnknownSetting(String),
     #[error("folder {0:?}: {1}")]
@@ -229,6 +231,7 @@ impl Failure {
             )
             | Self::Url(_)
             | Self::Scheme(_)
+            | Self::CredentialsInUrl
             | Self::UnknownSetting(_)
             | Self::Folder(..)
             | Self::Key

@@ -43,7 +43,11 @@ fn open_remote(config: &BucketConfig, clock: &Clock) -> Result<Arc<dyn ObjectSto
     let Some((scheme, rest)) = config.url.split_once("://") else {
         return Err(Failure::Url(config.url.clone()));
     };
-    let (_, prefix) = rest.split_once('/').unwrap_or((rest, ""));
+    let (name, prefix) = rest.split_once('/').unwrap_or((rest, ""));
+    // The client would send `key:secret` as the name of the bucket, and quote it in errors. A secret key may have a slash.
+    if name.contains(':') && rest.contains('@') {
+        return Err(Failure::CredentialsInUrl);
+    }
     let variables = variables_of_process();
     match scheme {
         "memory" => Ok(Arc::new(MemoryStore::new(clock.clone()))),

@@ -106,3 +106,12 @@ fn a_command_takes_the_location_of_a_bucket_and_no_credentials() {
     assert_eq!(located("", "endpoint=https://s3.a.vpce.amazonaws.com region=a"), pairs("aws_region=a"));
     assert_eq!(config("").located(pairs("aws_proxy_url=http://other")).settings, pairs(""));
 }
+
+#[test]
+fn credentials_in_the_url_are_refused() {
+    let is_refused = |url| matches!(open(&BucketConfig::new(url), &Clock::system()), Err(Failure::CredentialsInUrl));
+    assert!(is_refused("s3://key:secret@metrics"));
+    assert!(is_refused("s3://key:sec/ret@metrics/prefix"));
+    assert!(!is_refused("memory://tenant:metrics/prefix"));
+    assert!(!is_refused("memory://metrics/ann@example.org"));
+}
