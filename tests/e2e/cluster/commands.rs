@@ -201,6 +201,19 @@ impl Site {
     }
 }
 
+/// The link stands for two machines whose processes have the same `--storage.path`.
+#[test]
+fn a_command_for_a_single_process_does_not_change_another_one() {
+    let [named, other] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let (_named, port) = Running::single(named.path(), &[]);
+    let (_other, _) = Running::single(other.path(), &[]);
+    fs::remove_file(named.path().join("data/ctl.sock")).unwrap();
+    std::os::unix::fs::symlink(other.path().join("data/ctl.sock"), named.path().join("data/ctl.sock")).unwrap();
+
+    let (has_succeeded, output) = run(named.path(), &format!("ctl drop add up --yes --url=http://127.0.0.1:{port}"));
+    assert!(!has_succeeded && output.contains("belongs to another process"), "{output}");
+}
+
 fn tls_flags(stem: &str) -> String {
     let authority = Path::new(stem).with_file_name("ca.pem");
     format!("--cluster.tls-cert={stem}.pem --cluster.tls-key={stem}-key.pem --cluster.tls-ca={}", authority.display())

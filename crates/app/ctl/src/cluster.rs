@@ -57,10 +57,12 @@ impl Cluster {
     }
 
     async fn follow(place: &Place, catalog: bool) -> Result<Self> {
-        let seeds = if place.peers.is_empty() { addresses(place).await? } else { place.peers.clone() };
+        let at_url = if place.peers.is_empty() { Some(status_at_url(place).await?) } else { None };
+        let seeds = at_url.as_ref().map_or_else(|| place.peers.clone(), addresses);
+        let is_single_process = seeds.iter().all(|address| address == IN_MEMORY_ADDRESS);
         let clock = Clock::system();
         let tasks = Tasks::new();
-        let net = match seeds.iter().all(|address| address == IN_MEMORY_ADDRESS) {
+        let net = match is_single_process {
             false => place.tls.net(Arc::new(TcpNet), &clock)?,
             true if catalog => Arc::new(socket_of(place).await?),
             // The other commands move data between nodes.
@@ -77,7 +79,15 @@ impl Cluster {
             clock: clock.clone(),
             rng: Rng::from_entropy(),
         };
-        Ok(Self { client: Client::start(config, &tasks), nodes, clock, _tasks: tasks })
+        let cluster = Self { client: Client::start(config, &tasks), nodes, clock, _tasks: tasks };
+        // The process at the URL may run on another machine, while a process of this machine has the same `--storage.path`.
+        if is_single_process
+            && let Some(at_url) = at_url.filter(|status| !status.cluster_id.is_empty())
+            && cluster.status().await?.cluster_id != at_url.cluster_id
+        {
+            bail!("{} (here, its data directory belongs to another process)", run_there(url_of(place)));
+        }
+        Ok(cluster)
     }
 
     /// The current state of the cluster; with the catalog, if [`Self::with_catalog`] made the connection.
@@ -245,11 +255,10 @@ pub(crate) fn url_of(place: &Place) -> &str {
     place.url.as_deref().unwrap_or(DEFAULT_URL)
 }
 
-/// The addresses of the ingesters, from the process at the URL.
-async fn addresses(place: &Place) -> Result<Vec<String>> {
-    let status = status_at_url(place).await?;
-    let nodes = status.nodes.into_iter().filter(|node| node.state != NodeState::Gone);
-    Ok(nodes.map(|node| node.address).collect())
+/// The addresses of the ingesters.
+fn addresses(status: &ClusterStatus) -> Vec<String> {
+    let nodes = status.nodes.iter().filter(|node| node.state != NodeState::Gone);
+    nodes.map(|node| node.address.clone()).collect()
 }
 
 /// The socket in the data directory of a cluster that is one process.
@@ -257,10 +266,16 @@ async fn socket_of(place: &Place) -> Result<Socket> {
     let url = url_of(place).trim_end_matches('/');
     let api = ApiClient::new(place.http_config.as_deref(), Clock::system())?;
     let socket = Socket(api.data_directory(url).await.with_context(|| url.to_owned())?);
-    socket.connect(IN_MEMORY_ADDRESS).await.map_err(|error| anyhow!("the cluster at {url} is a single process: run this command on its machine or in its container, as its user \
-             (connect to the socket in {}: {error})",
-            socket.0.display()))?;
+    let connected = socket.connect(IN_MEMORY_ADDRESS).await;
+    connected
+        .map_err(|error| anyhow!("{} (connect to the socket in {}: {error})", run_there(url), socket.0.display()))?;
     Ok(socket)
+}
+
+fn run_there(url: &str) -> String {
+    format!(
+        "the cluster at {url} is a single process: run this command on its machine or in its container, as its user"
+    )
 }
 
 /// The error of a failed request to meta, with what to do about it.
