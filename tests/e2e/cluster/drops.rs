@@ -125,6 +125,9 @@ fn relabelling_names_the_sites_and_drops_the_label_of_pairs_after_their_election
     let mut labels = Vec::from_iter(stored["data"]["result"].as_array().unwrap().iter().map(|it| it["metric"].clone()));
     labels.sort_by_key(Value::to_string);
     assert_eq!(labels, ["eu", "us"].map(|site| json!({"cluster": site, "instance": "i", "job": "shop"})));
+
+    let (status, why) = post_with(port, "/write", &[], b"orders,__meta_ha_pair=a,__replica__=a value=1").unwrap();
+    assert!(status == 400 && why.contains("__meta_ha_pair"), "{status}: {why}");
 }
 
 #[test]
@@ -146,6 +149,7 @@ fn relabelling_does_not_let_a_user_write_to_another_site() {
     let is_refused = |(status, why): (u16, String)| status == 400 && why.contains(r#"cluster="us""#);
     wait_until("the file is applied", TIMEOUT, || is_refused(push("/write", "a,cluster=eu,k8s=us b=1")).then_some(()));
     assert!(is_refused(push("/metrics/job/a/cluster/eu", "a{k8s=\"us\"} 1\n")));
+    assert!(is_refused(push("/metrics/job/a/cluster/eu/k8s/us", "")));
     assert_eq!(push("/write", "a,cluster=eu,k8s=eu b=1").0, 204);
 }
 

@@ -15,6 +15,7 @@ const HARMLESS: &[&str] = &[
     "alertmanager_max_(alerts|dispatcher_aggregation_groups|silences|templates)(_count)?",
     "alertmanager_max_(alerts|config|grafana_config|grafana_state|silence|template)_size_bytes",
     "alertmanager_notification_rate_limit(_per_integration)?",
+    "alertmanager_notify_hook_(receivers|timeout)",
     "blocked_label_names_for_label_value_bytes",
     "cache_unaligned_requests",
     "cardinality_(analysis_enabled|analysis_max_results|sharding_max_sharded_queries)",
@@ -84,6 +85,7 @@ const FIREWALL: &str = "notifications are sent by your Alertmanager, so restrict
 /// The other limits, each with its harmless value and with what a user can do instead of setting another value.
 const RESTRICTED: &[(&str, Harmless, &str)] = &[
     ("accept_ha_samples", Harmless::Flag(true), PAIRS),
+    ("alertmanager_notify_hook_url", Harmless::Empty, "notifications are sent by your Alertmanager"),
     ("alertmanager_receivers_firewall_block_cidr_networks", Harmless::Empty, FIREWALL),
     ("alertmanager_receivers_firewall_block_private_addresses", Harmless::Flag(false), FIREWALL),
     ("align_queries_with_step", Harmless::Flag(false), "a query is evaluated at the times that its client asks for"),

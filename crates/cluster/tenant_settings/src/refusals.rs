@@ -62,7 +62,8 @@ fn item_refusal(settings: &Settings, key: &str, index: usize, item: &Node, site_
         }
         "metric_relabel_configs" => {
             let rule = settings.metric_relabel_configs.get(index)?.compile(NameScheme::Utf8).ok()?;
-            Some(if common_value(&rule, site_label)?.is_empty() {
+            let removes_from_some = rule.config().target_label == site_label && rule.config().replacement.is_empty();
+            Some(if removes_from_some || common_value(&rule, site_label)?.is_empty() {
                 let how = "Let the rule keep that label. A rule that copies another label to it needs regex: (.+)";
                 merges("the rule can remove", how)
             } else {
@@ -110,6 +111,7 @@ mod tests {
     fn limits_of_mimir_that_change_results_need_the_value_that_describes_ringwood() {
         for (key, refused, harmless) in [
             ("accept_ha_samples", "false", "true"),
+            ("alertmanager_notify_hook_url", "http://hook", "''"),
             ("align_queries_with_step", "yes", "false"),
             ("blocked_requests", "[{path: /api/v1/series}]", "[]"),
             ("ha_replica_label", "replica", "__replica__"),
@@ -132,7 +134,10 @@ mod tests {
             ("{action: labeldrop, regex: 'clu.*'}", "can remove"),
             ("{action: labelkeep, regex: '__name__|job'}", "can remove"),
             ("{source_labels: [k8s_cluster], target_label: cluster}", "regex: (.+)"),
+            ("{source_labels: [job], regex: ceph, target_label: cluster, replacement: ''}", "can remove"),
             ("{target_label: cluster, replacement: prod}", "one value"),
+            ("{source_labels: [__name__], regex: '.+', target_label: cluster, replacement: prod}", "one value"),
+            ("{source_labels: [__meta_tenant_id], regex: '(.+)', target_label: cluster}", "one value"),
             ("{source_labels: [cluster], regex: '.+', target_label: cluster, replacement: prod}", "one value"),
         ] {
             assert_refused(&format!("metric_relabel_configs: [{rule}]"), expected);

@@ -8,11 +8,11 @@ use crate::index::Index;
 use crate::merging::common_value;
 
 /// If the relabelling changes or removes the label that names an HA pair, this label carries the name to the election of a replica.
-/// The series is stored without this label.
+/// The series is stored without this label, and receivers refuse it from senders.
 pub const SENT_PAIR_LABEL: &str = "__meta_ha_pair";
 
 /// Relabelling rules find the name of the tenant in this label, as in Mimir.
-const TENANT_LABEL: &str = "__meta_tenant_id";
+pub(crate) const TENANT_LABEL: &str = "__meta_tenant_id";
 
 /// Mimir's settings for changing the series of a tenant.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! The writes of a user with matchers.
 
 use model::{Labels, LabelsRef, Matcher, Value};
-use receiver::{GroupLabels, PushedFamily, Received, Refusal};
+use receiver::{GroupLabels, Received, Refusal};
 use series_filter::{Context, Verdict};
 
 use super::{covers, passes, shown};
@@ -18,13 +18,17 @@ pub(crate) fn admitted_after_relabelling(app: &App, caller: &Caller, received: R
     reject(caller.matchers(), received, moved_to_other_site(app, caller))
 }
 
-/// Checks the metrics for a group of Pushgateway's API.
+/// Checks series for a group of Pushgateway's API.
 ///
 /// # Errors
 /// If the relabelling of the tenant moves one of the series to a site that the user may not write.
-pub(crate) fn check_relabelled(app: &App, caller: &Caller, families: &[PushedFamily]) -> Result<(), Refusal> {
+pub(crate) fn check_relabelled<'a>(
+    app: &App,
+    caller: &Caller,
+    series: impl IntoIterator<Item = &'a (Labels, Value)>,
+) -> Result<(), Refusal> {
     let moved = moved_to_other_site(app, caller);
-    match families.iter().flat_map(|family| &family.series).find_map(|(labels, _)| moved(labels.borrowed())) {
+    match series.into_iter().find_map(|(labels, _)| moved(labels.borrowed())) {
         Some(labels) => Err(Refusal::Invalid(fault_of(caller.matchers(), &labels))),
         None => Ok(()),
     }

@@ -9,7 +9,7 @@ use futures::future::BoxFuture;
 use model::{TenantId, Timestamp};
 use push_writer::{PairLabels, WriteOptions, filter_pushed};
 use receiver::{Deltas, GroupChange, GroupLabels, OtlpSettings, Promoted, PushedGroup, Rejection, Written};
-use series_filter::Context;
+use series_filter::{Context, SENT_PAIR_LABEL};
 use shared_state::StateError;
 
 use super::ProcessBackend;
@@ -23,6 +23,9 @@ impl WriteBackend for ProcessBackend {
         async move {
             let absent = || WriteError::Unavailable("this process does not store samples".to_owned());
             let writer = self.writer.as_ref().ok_or_else(absent)?;
+            if written.series.iter().any(|series| series.labels.get(SENT_PAIR_LABEL).is_some()) {
+                return Err(WriteError::Invalid(format!("the label {SENT_PAIR_LABEL} is reserved: rename it")));
+            }
             let label = self.client.state().site_label();
             let out_of_order_window = self.settings.current().config.storage.out_of_order_window();
             let pairs =

@@ -86,6 +86,9 @@ async fn push(
 ) -> Result<(), Refusal> {
     let tenant = tenant_of(caller)?;
     let group = restriction::writes::own_group(caller.matchers(), read_group(group)?)?;
+    // Even an empty or a failed push stores its time.
+    let times = PushedGroup { labels: group.clone(), ..PushedGroup::default() }.times();
+    restriction::writes::check_relabelled(app, caller, &times)?;
     let content_type =
         headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned();
     let compression = compression_of(headers)?;
@@ -95,7 +98,7 @@ async fn push(
         app.pool.run(move || compression.decompress(body).map(|body| read_pushed(&body, &content_type, &labels)));
     let outcome = match reading.await? {
         Ok(families) => {
-            restriction::writes::check_relabelled(app, caller, &families)?;
+            restriction::writes::check_relabelled(app, caller, families.iter().flat_map(|family| &family.series))?;
             change(app, tenant, &group, of(families)).await.map_err(|mut refusal| {
                 if let Refusal::Invalid(fault) = &mut refusal {
                     restriction::hide_growth(caller.matchers(), fault);
