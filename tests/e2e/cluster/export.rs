@@ -183,6 +183,7 @@ fn prometheus_gives_the_same_answers_from_exports_and_snapshots() {
         (&["ftp://thanos/blocks"], "ftp"),
         (&["s3:/thanos"], "looks like a URL"),
         (&["s3://thanos/all.parquet"], "only blocks go to a bucket"),
+        (&["s3://thanos/blocks?region=eu"], "use --destination.setting"),
         (&["memory://"], "would be gone"),
         (&["none", "--scratch-dir=s3://thanos"], "--scratch-dir: expected a local path"),
         (&["all.parquet"], "exists already"),

@@ -64,7 +64,10 @@ impl Location {
 fn canonical_url(location: &str) -> Result<String> {
     let Some(folder) = bucket::folder_of(location).or_else(|| (!location.contains("://")).then(|| Path::new(location)))
     else {
-        return Ok(location.trim_end_matches('/').to_owned());
+        // A store reads s3://bucket//prefix/ as s3://bucket/prefix.
+        let (scheme, path) = location.split_once("://").unwrap_or_default();
+        let path = Vec::from_iter(path.split('/').filter(|part| !part.is_empty())).join("/");
+        return Ok(format!("{scheme}://{path}").trim_end_matches('/').to_owned());
     };
     shared_flags::check_local_path(folder)?;
     let folder = resolved(folder).with_context(|| format!("{location:?}"))?;
@@ -87,4 +90,16 @@ fn resolved(path: &Path) -> io::Result<PathBuf> {
         }
     }
     Ok(resolved)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn slashes_do_not_make_another_location() {
+        for url in ["s3://own/a/b", "s3://own//a/b", "s3://own/a/b//"] {
+            assert_eq!(Location::new(url, &[]).unwrap().url(), "s3://own/a/b");
+        }
+    }
 }

@@ -6,13 +6,14 @@ use anyhow::{Result, bail};
 use clap::error::ErrorKind;
 use clap::{ArgMatches, Command};
 
-/// Refuses a path that begins like a URL, even with a single slash.
+/// Refuses a path that begins like a URL, even with a single slash, or like `s3:bucket`, as rclone and restic name a bucket.
 ///
 /// # Errors
 /// If it does. The message has only the scheme, because the rest may have a password.
 pub fn check_local_path(path: &Path) -> Result<()> {
     let is_of_scheme = |character: char| character.is_ascii_alphanumeric() || "+-.".contains(character);
-    if let Some((scheme, _)) = path.to_string_lossy().split_once(":/")
+    if let Some((scheme, rest)) = path.to_string_lossy().split_once(':')
+        && (rest.starts_with('/') || ["s3", "gs", "az"].contains(&scheme))
         && scheme.starts_with(|first: char| first.is_ascii_alphabetic())
         && scheme.chars().all(is_of_scheme)
     {
@@ -63,6 +64,7 @@ mod tests {
         }
         for (line, expected) in [
             ("x --storage.path=s3://key:secret@a", "for --storage.path: expected a local path, but s3:/… looks"),
+            ("x tool s3:secret/a", "for <FILES>: expected a local path"),
             ("x tool a gs:/b", "for <FILES>: expected a local path, but gs:/… looks"),
         ] {
             let error = check(line).unwrap_err();

@@ -179,6 +179,9 @@ impl Options {
             None if name.starts_with("memory://") => {
                 Err(anyhow!("an export in memory would be gone when this command ends"))
             }
+            None if name.contains('?') => {
+                Err(anyhow!("the URL of the destination takes no parameters: use --destination.setting"))
+            }
             None if has_blocks => Ok(Output::Bucket(location.open()?)),
             None => {
                 Err(anyhow!("{name}: only blocks go to a bucket; name a local file, or - for a pipe to an uploader"))
