@@ -47,7 +47,7 @@ pub(super) fn of_variables(value_of: impl Fn(&str) -> Option<OsString>) -> impl 
     set.map(|(variable, replacement)| format!("{variable} is no longer read: rename it to {replacement}"))
 }
 
-/// The refusals of flags for rules that the roles of the process would ignore.
+/// The refusals of flags that the process would ignore, because of its roles or because another flag is missing.
 pub(super) fn of_roles(flags: &ServerFlags) -> impl Iterator<Item = String> + use<> {
     let is_ruler = flags.has(Role::Ruler);
     let is_of_ring = flags.has(Role::Scraper) && flags.scrape.ring.is_named();
@@ -64,6 +64,14 @@ pub(super) fn of_roles(flags: &ServerFlags) -> impl Iterator<Item = String> + us
         (
             reads_objects && !is_ruler && !flags.rules.namespace_tenants.is_empty(),
             "--rules.namespace-tenant: set it only on rulers. All objects of a ring belong to its --scrape.tenant",
+        ),
+        (
+            flags.has(Role::Scraper) && !is_of_ring && flags.scrape.exports_labels(),
+            "--scrape.enforce-external-labels: remove it, or set --scrape.ring. Only a named ring stores its external labels",
+        ),
+        (
+            flags.has(Role::Ingester) && flags.storage.bucket_url.is_none() && !flags.storage.bucket_setting.is_empty(),
+            "--bucket.setting: remove it, or set --bucket.url. Without that flag, blocks are stored in --storage.path",
         ),
     ];
     refusals.into_iter().filter(|(applies, _)| *applies).map(|(_, refusal)| refusal.to_owned())
@@ -89,6 +97,8 @@ mod tests {
             ("--query.convert-classic-histograms-from=nhcb", "--query.convert-classic-histograms-from"),
             ("--role=scraper --kubernetes.rules", "--kubernetes.rules"),
             ("--role=scraper --scrape.ring=a --kubernetes.rules --rules.namespace-tenant=b=c", "namespace-tenant"),
+            ("--scrape.enforce-external-labels", "--scrape.ring"),
+            ("--bucket.setting=aws_region=a", "--bucket.url"),
         ] {
             assert!(refusal(line).is_some_and(|refusal| refusal.contains(name)), "{line}");
         }
@@ -101,6 +111,7 @@ mod tests {
             "--scrape.name-escaping-scheme=values --query.convert-classic-histograms-from=",
             "--role=scraper --scrape.ring=a --kubernetes.rules",
             "--role=ruler --kubernetes.rules --rules.namespace-tenant=b=c",
+            "--scrape.enforce-external-labels=false --bucket.url=s3://a --bucket.setting=aws_region=a",
         ] {
             assert_eq!(refusal(line), None, "{line}");
         }

@@ -137,7 +137,8 @@ mod tests {
 
     #[test]
     fn secrets_of_a_store_are_not_shown() {
-        let shown = read(&["--bucket.setting=aws_region=x,aws_secret_access_key=hush"]).shown;
+        let shown =
+            read(&["--bucket.url=s3://metrics", "--bucket.setting=aws_region=x,aws_secret_access_key=hush"]).shown;
         assert_eq!(shown["bucket.setting"], "aws_region,aws_secret_access_key");
         for (url, expected) in [
             ("s3://key:hu/sh@metrics/a", "s3://<secret>@metrics/a"),
