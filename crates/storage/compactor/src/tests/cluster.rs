@@ -20,7 +20,7 @@ use proto::meta::command::Command;
 use retention::{Limits, Retention};
 use runs::{Catalog, Editor, LeaderCatalog, Manifests};
 use series::{Budget, Hints, Samples, Select};
-use stdx::{Clock, CpuPool, Instant, RealDisk, Rng, Tasks};
+use stdx::{Clock, CpuPool, Instant, RealDisk, Rng, Tasks, TimeSource};
 use telemetry::Registry;
 use tokio::sync::watch;
 use transport::{ErrorKind, RpcError};
@@ -36,10 +36,21 @@ pub(super) const UNDO_PERIOD: Duration = Duration::from_secs(6 * 3600);
 /// The samples of series, with their start timestamps.
 pub(super) type Contents = BTreeMap<Labels, BTreeMap<i64, (Value, i64)>>;
 
+/// A wall time that passes with tokio's paused time. Meta and the store share it.
+struct PausedTime {
+    clock: Clock,
+    began: (Instant, i64),
+}
+
+impl TimeSource for PausedTime {
+    fn wall_ms(&self) -> i64 {
+        self.began.1 + self.clock.now().duration_since(self.began.0).as_millis() as i64
+    }
+}
+
 pub(super) struct Meta {
     machine: Mutex<MetaMachine>,
     clock: Clock,
-    began: (Instant, i64),
 }
 
 impl Meta {
@@ -54,7 +65,7 @@ impl Meta {
     }
 
     pub(super) fn now_ms(&self) -> i64 {
-        self.began.1 + self.clock.now().duration_since(self.began.0).as_millis() as i64
+        self.clock.wall_ms()
     }
 }
 
@@ -103,9 +114,9 @@ impl Cluster {
         let rng = Rng::from_seed(seed);
         let registry = Registry::new();
         let tasks = Tasks::new();
-        let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &rng, &registry).unwrap();
-        let began = (clock.now(), clock.wall_ms());
-        let meta = Arc::new(Meta { machine: Mutex::default(), clock: clock.clone(), began });
+        let paused = Clock::new(PausedTime { clock: clock.clone(), began: (clock.now(), clock.wall_ms()) });
+        let bucket = Bucket::open(BucketConfig::new("memory://"), paused.clone(), &rng, &registry).unwrap();
+        let meta = Arc::new(Meta { machine: Mutex::default(), clock: paused });
         let params = messages::ClusterParams { shards: SHARDS, replication: 1, block_window_ms: 2 * HOUR_MS };
         let cluster =
             messages::Cluster { cluster_id: wire::id_to_proto(CLUSTER), params: Some(params), founders: vec![1] };
