@@ -36,8 +36,9 @@ impl Links {
         let sizes = stored.iter().map(|link| link.size_bytes).chain([target.len() as u64]);
         if sizes.map(|size| size.max(MIN_COUNTED_BYTES)).sum::<u64>() > MAX_TOTAL.bytes() {
             let why = format!(
-                "short links have reached their limit of {MAX_TOTAL} in total: share the full URL, or ask an operator to delete \
-                 old objects below {FOLDER}/ in the bucket"
+                "short links have reached their limit of {} in total: share the full URL, or ask an operator to delete \
+                 old objects below {FOLDER}/ in the bucket",
+                MAX_TOTAL.rounded()
             );
             return Err(BackendError::new(ErrorClass::Input, why));
         }
@@ -80,7 +81,7 @@ mod tests {
 
         let refusal = first.save("c", "query?c").await.unwrap_err();
         assert_eq!(refusal.class(), ErrorClass::Input);
-        assert!(refusal.to_string().contains("limit of 16MiB"), "{refusal}");
+        assert!(refusal.to_string().contains("limit of 16.0 MiB"), "{refusal}");
         assert_eq!(first.load("c").await.unwrap(), None);
         second.save("a", "query?a").await.unwrap();
         assert_eq!(second.load("a").await.unwrap().as_deref(), Some("query?a"));
