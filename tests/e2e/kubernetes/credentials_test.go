@@ -42,7 +42,8 @@ func TestStoreKeyChanges(t *testing.T) {
 	r.Do(t, "kubectl", "delete", "pod/ringwood-store-0")
 	r.waitForStore(t, published, "403")
 
-	r.Do(t, "helm", "rollback", "ringwood", "1")
+	// The Job of chart 0.6.0 needs the program of that release. It does not touch the keys.
+	r.Do(t, "helm", "rollback", "ringwood", "1", "--no-hooks")
 	r.waitForRollout(t)
 	r.waitForStore(t, published, "200")
 	r.waitForStore(t, generated, "200")

@@ -89,7 +89,7 @@ func (w *worker) environment(container container) (map[string]string, error) {
 	variables := map[string]string{"KUBERNETES_SERVICE_HOST": w.ip(serviceNet, 1), "KUBERNETES_SERVICE_PORT": "443"}
 	for _, source := range container.EnvFrom {
 		secret, found := w.secrets.get(w.pod.Namespace, source.SecretRef.Name)
-		if !found {
+		if !found && !source.SecretRef.Optional {
 			return nil, fmt.Errorf("there is no Secret %s", source.SecretRef.Name)
 		}
 		for name, value := range secret.Data {

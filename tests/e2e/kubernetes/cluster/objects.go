@@ -51,8 +51,13 @@ type container struct {
 			SecretKeyRef *struct{ Name, Key string }
 		}
 	}
-	EnvFrom []struct{ SecretRef struct{ Name string } }
-	Ports   []struct {
+	EnvFrom []struct {
+		SecretRef struct {
+			Name     string
+			Optional bool
+		}
+	}
+	Ports []struct {
 		Name          string
 		ContainerPort int
 	}
