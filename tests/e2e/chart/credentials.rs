@@ -52,6 +52,21 @@ fn passwords_are_generated_with_every_provider_of_certificates() {
     }
 }
 
+/// The API server refuses a variable that has gained a source and kept its value.
+#[test]
+fn variables_that_had_a_published_password_replace_it_with_an_empty_value() {
+    let Some(release) = Release::new("") else { return };
+    let sidecar = with(&release.pod("-grafana")["containers"], "name", "watch-datasources");
+    for (container, variable) in [
+        (release.container("-store"), "ROOT_ACCESS_KEY"),
+        (release.container("-store"), "ROOT_SECRET_KEY"),
+        (release.container("-ingester"), "AWS_SECRET_ACCESS_KEY"),
+        (sidecar, "REQ_PASSWORD"),
+    ] {
+        assert_eq!(with(&container["env"], "name", variable)["value"], "", "{variable}");
+    }
+}
+
 #[test]
 fn a_given_password_of_grafana_takes_precedence() {
     for grafana in [

@@ -193,6 +193,8 @@ resources:
     {{- $_ := set $variables "GF_SECURITY_ADMIN_PASSWORD" (dict "valueFrom" (dict "secretKeyRef" (dict "name" . "key" "GF_SECURITY_ADMIN_PASSWORD"))) }}
     {{- end }}
     {{- range (include "ringwood.grafanaEnvironment" .root | fromYaml).env }}{{ $_ := set $variables .name . }}{{ end }}
+    {{- /* See store.yaml for the empty value. */}}
+    {{- with get $variables "GF_SECURITY_ADMIN_PASSWORD" }}{{ if .valueFrom }}{{ $_ := set . "value" "" }}{{ end }}{{ end }}
     {{- range $name, $source := dict "REQ_USERNAME" "GF_SECURITY_ADMIN_USER" "REQ_PASSWORD" "GF_SECURITY_ADMIN_PASSWORD" }}
     - {{ set (get $variables $source | default (dict "value" "admin")) "name" $name | toJson }}
     {{- end }}

@@ -17,9 +17,9 @@
 {{- $args = concat $args (include "ringwood.bucketArgs" . | fromYamlArray) (include "ringwood.retentionArgs" . | fromYamlArray) }}
 {{- $env := list }}
 {{- if not .Values.objectStorage.url }}
-{{- /* For commands that are run in this pod. */}}
+{{- /* For commands that are run in this pod. See store.yaml for the empty values. */}}
 {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
-{{- $env = append $env (dict "name" . "valueFrom" (dict "secretKeyRef" (dict "name" (include "ringwood.bucketKeys" $) "key" .))) }}
+{{- $env = append $env (dict "name" . "value" "" "valueFrom" (dict "secretKeyRef" (dict "name" (include "ringwood.bucketKeys" $) "key" .))) }}
 {{- end }}
 {{- end }}
 {{- with $own.zoneLabel }}

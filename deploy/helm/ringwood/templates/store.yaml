@@ -36,9 +36,12 @@ spec:
           imagePullPolicy: {{ $own.image.pullPolicy }}
           args: ["--port", ":9000", "posix", "/store"]
           env:
+            {{- /* The empty values replace those of chart 0.6.0, which `kubectl apply` keeps if another tool has made the object. */}}
             - name: ROOT_ACCESS_KEY
+              value: ""
               valueFrom: {secretKeyRef: {name: {{ include "ringwood.bucketKeys" . }}, key: AWS_ACCESS_KEY_ID}}
             - name: ROOT_SECRET_KEY
+              value: ""
               valueFrom: {secretKeyRef: {name: {{ include "ringwood.bucketKeys" . }}, key: AWS_SECRET_ACCESS_KEY}}
           ports:
             - {name: s3, containerPort: 9000}
