@@ -103,10 +103,15 @@ fn the_notes_tell_an_empty_class_from_the_default_one() {
 
 #[test]
 fn only_a_store_with_a_real_size_and_no_retention_gets_the_default_size_limit() {
+    let nominal = "
+prometheus: {prometheusSpec: {storageSpec: {volumeClaimTemplate: {spec: {resources: {requests: {storage: 1Mi}}}}}}}";
+    let of_other_class = format!("store: {{persistentVolume: {{storageClassName: disks}}}}{nominal}");
     for (values, size, is_unset) in [
         ("", Some("51200MiB"), true),
         ("store: {persistentVolume: {size: 1Mi}}", None, true),
         ("store: {persistentVolume: {storageClassName: local-path}}", None, true),
+        (nominal, None, true),
+        (&of_other_class, Some("51200MiB"), true),
         ("objectStorage: {url: 's3://metrics'}", None, true),
         ("prometheus: {prometheusSpec: {retention: 10d}}", None, false),
         ("prometheus: {prometheusSpec: {retentionSize: 0}}", None, true),

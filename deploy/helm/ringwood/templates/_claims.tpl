@@ -28,11 +28,16 @@ values set a retention, even one of 0, or if the claim does not tell the real si
 {{- range list $spec.retention $spec.retentionSize -}}
 {{- $isRuledOut = or $isRuledOut (not (or (kindIs "invalid" .) (eq (toString .) ""))) -}}
 {{- end -}}
-{{- with and (not $isRuledOut) (include "ringwood.claims" . | fromYaml).store -}}
-{{- $size := .resources.requests.storage -}}
-{{- $ignoresSize := regexMatch "(?i)local-path|hostpath|nfs|efs" (.storageClassName | default "") -}}
-{{- if not (or (include "ringwood.isNominal" $size) .volumeName .selector $ignoresSize) -}}
-{{- include "ringwood.shareOf" (dict "quantity" $size "share" 1) -}}
+{{- $claims := include "ringwood.claims" . | fromYaml -}}
+{{- with and (not $isRuledOut) $claims.store -}}
+{{- $class := .storageClassName | default "" -}}
+{{- $ignoresSize := regexMatch "(?i)local-path|hostpath|nfs|efs" $class -}}
+{{- /* A nominal size in storageSpec reaches only the ingesters, but it says the same about a store of their class. */ -}}
+{{- range list . $claims.ingester -}}
+{{- if and (eq (.storageClassName | default "") $class) (include "ringwood.isNominal" .resources.requests.storage) }}{{ $ignoresSize = true }}{{ end -}}
+{{- end -}}
+{{- if not (or .volumeName .selector $ignoresSize) -}}
+{{- include "ringwood.shareOf" (dict "quantity" .resources.requests.storage "share" 1) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
