@@ -64,7 +64,16 @@ fn rules_follow_objects_in_kubernetes() {
     wait_for("the selected object has rules", &["PrometheusRule shop/valid: vector(1)"], 0);
     wait_until("the rule is evaluated", TIMEOUT, || (value()? == "1").then_some(()));
 
+    let (sender, events) = std::sync::mpsc::channel();
+    server.answer("/api/v1/namespaces/shop/events", move |event| {
+        sender.send(event.clone()).unwrap();
+        event.clone()
+    });
     server.put(RESOURCE, object("invalid", "x", "vector("));
+    let event = events.recv_timeout(TIMEOUT).unwrap();
+    assert_eq!(event["involvedObject"]["kind"], "PrometheusRule");
+    assert_eq!(event["involvedObject"]["name"], "invalid");
+    assert!(event["message"].as_str().unwrap().contains("could not parse expression"), "{event}");
     let warnings = wait_for("the invalid object is reported", &["PrometheusRule shop/valid: vector(1)"], 1);
     let expected = "PrometheusRule shop/invalid: 1:";
     assert!(warnings[0].starts_with(expected) && warnings[0].contains("could not parse expression"), "{warnings:?}");

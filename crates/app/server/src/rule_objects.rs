@@ -2,16 +2,20 @@
 
 mod enforcing;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use kubernetes::{ApiServer, Failure, Kind, Metadata, Selectors};
 use model::Labels;
-use monitor_watch::{Prometheus, PrometheusWatch};
+use monitor_watch::{Event, Prometheus, PrometheusWatch, Subject, write_events};
+use promql::ParseOptions;
 use ruler::{Offer, RingRules};
+use rules::FileOptions;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use tokio::sync::watch;
 
 use self::enforcing::{Enforcing, Resource};
 use crate::edge_alertmanager_configs;
@@ -64,10 +68,21 @@ impl PrometheusRule {
         let file = self.file(prometheus);
         self.enforced_label(prometheus).and_then(|_| rules::without_enforced_namespace(&file)).unwrap_or(file)
     }
+
+    /// The event that tells its author why rulers skip it, if it is invalid.
+    fn event(&self, syntax: ParseOptions) -> Option<Event> {
+        let options = FileOptions { syntax, ..FileOptions::default() };
+        let mistakes = rules::read_file(&rule_file(&self.spec).to_string(), &options).err()?;
+        Some(Event {
+            subject: Subject::of_kind("PrometheusRule", Self::VERSION, &self.metadata),
+            reason: "InvalidConfiguration",
+            message: format!("all rules of this object are skipped: {}", mistakes.first()?.message),
+        })
+    }
 }
 
 /// Follows the objects that the flags select. A ruler evaluates their rules; a scraper without one offers them to all rulers,
-/// together with its changes to the central alerts.
+/// together with its changes to the central alerts. An invalid object gets an event.
 ///
 /// # Errors
 /// If the settings for the API server can't work.
@@ -98,6 +113,11 @@ pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<()> 
     let objects = objects.context("--kubernetes.rules")?;
     let prometheus = process.flags.kubernetes.monitors()?.map(|config| PrometheusWatch::new(&config, kubernetes));
     let prometheus = prometheus.transpose().context("--kubernetes.prometheus")?;
+    let requests = kubernetes.requests(&ApiServer::InCluster).context("--kubernetes.rules")?;
+    let (events, current) = watch::channel(BTreeSet::new());
+    process.tasks.spawn_until_stopped("rule-events", write_events(current, requests, process.clock.clone()));
+    // A scraper does not know which features the rulers of the centre have.
+    let syntax = settings.ruler().map_or(ParseOptions::ALL, |ruler| ruler.syntax);
     let settings = settings.clone();
     let clock = process.clock.clone();
     let cpu = process.pools.evaluating.clone();
@@ -121,7 +141,11 @@ pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<()> 
                 let resource = enforcing.resource.clone();
                 let settings = settings.clone();
                 let flags = flags.clone();
-                cpu.run(move || apply(&found, &resource, &settings, &flags)).await;
+                let invalid = cpu.run(move || {
+                    apply(&found, &resource, &settings, &flags);
+                    found.iter().filter_map(|object| object.event(syntax)).collect()
+                });
+                events.send_replace(invalid.await);
             }
             needs_applying = tokio::select! {
                 biased;

@@ -105,6 +105,10 @@ rules:
   - apiGroups: [monitoring.coreos.com]
     resources: [prometheusrules]
     verbs: [get, list, watch]
+  # An invalid PrometheusRule gets an event.
+  - apiGroups: [""]
+    resources: [events]
+    verbs: [create]
   # A process reads the zone of its node.
   - apiGroups: [""]
     resources: [nodes]

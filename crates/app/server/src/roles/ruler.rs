@@ -53,7 +53,7 @@ pub(crate) struct RulerRole {
     /// The external URL, without a slash at its end.
     external_url: String,
     /// The syntax that expressions may use.
-    syntax: ParseOptions,
+    pub(crate) syntax: ParseOptions,
     tenants_path: Option<PathBuf>,
     queue_capacity: usize,
     batch_size: usize,
