@@ -19,6 +19,7 @@ pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<()> 
     else {
         return Ok(());
     };
+    let config = monitor_watch::Config { defaults: settings.defaults, ..config };
     let clock = process.clock.clone();
     let cpu = process.pools.scraping.clone();
     let started =

@@ -39,7 +39,7 @@ pub(crate) struct Settings {
     file: Option<PathBuf>,
     /// The address at which this process scrapes itself if it has no configuration file.
     own_address: OwnAddress,
-    defaults: config::Defaults,
+    pub(crate) defaults: config::Defaults,
     has_node_exporter: Mutex<bool>,
     /// The users of the HTTP server.
     pub(crate) access: Option<Access>,

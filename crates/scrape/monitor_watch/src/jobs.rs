@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::path::Path;
 
 use config::scrape::ScrapeConfig;
-use config::{Mode, Problem, RealFiles};
+use config::{Defaults, Mode, Problem, RealFiles};
 use model::Labels;
 use monitors::Translation;
 use yaml::Output;
@@ -20,6 +20,7 @@ type Read = Result<Vec<ScrapeConfig>, config::Errors>;
 /// Reads translated jobs. Those that are unchanged are not read again.
 #[derive(Default)]
 pub(crate) struct Jobs {
+    defaults: Defaults,
     known: HashMap<String, Read>,
     next: HashMap<String, Read>,
     /// The object that describes each job, by the job's name.
@@ -29,6 +30,10 @@ pub(crate) struct Jobs {
 }
 
 impl Jobs {
+    pub(crate) fn new(defaults: Defaults) -> Self {
+        Self { defaults, ..Self::default() }
+    }
+
     /// Begins the next translation.
     pub(crate) fn begin(&mut self) {
         self.known = std::mem::take(&mut self.next);
@@ -47,7 +52,7 @@ impl Jobs {
             let name = name_of(&job.config).to_owned();
             let entries = [("global", translation.global.clone()), ("scrape_configs", Output::List(vec![job.config]))];
             let text = Output::Map(entries.map(|(key, value)| (key.into(), value)).into()).to_text();
-            let read = self.known.remove(&text).unwrap_or_else(|| read(&text, &object));
+            let read = self.known.remove(&text).unwrap_or_else(|| read(&text, &object, self.defaults));
             match &read {
                 Ok(configs) => {
                     for config in configs {
@@ -71,8 +76,8 @@ pub(crate) fn external_labels(translation: &Translation) -> Labels {
     loaded.map_or_else(|_| Labels::empty(), |loaded| loaded.config.global.external_labels())
 }
 
-fn read(text: &str, object: &str) -> Read {
-    let loaded = config::parse(text, Path::new(object), Mode::Server, &RealFiles)?;
+fn read(text: &str, object: &str, defaults: Defaults) -> Read {
+    let loaded = config::parse_with(text, Path::new(object), Mode::Server, defaults, &RealFiles)?;
     // The global settings are those of the Prometheus resource, and the same for all jobs.
     let about_job = loaded.notices.iter().filter(|notice| !notice.path.starts_with("global."));
     about_job.for_each(|notice| tracing::warn!("{notice}"));
@@ -110,6 +115,23 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+
+    #[test]
+    fn the_feature_flag_the_resource_and_an_object_each_add_the_extra_scrape_metrics() {
+        let has_metrics = |by_flag: bool, by_resource: Option<bool>, by_object: Option<bool>| {
+            let object = |spec: Value| json!({"metadata": {"namespace": "shop", "name": "a"}, "spec": spec});
+            let resource = object(json!({"scrapeConfigSelector": {}, "extraScrapeMetrics": by_resource}));
+            let config = monitors::ScrapeConfig::from_json(&object(json!({"extraScrapeMetrics": by_object}))).unwrap();
+            let objects = Objects { scrape_configs: vec![Arc::new(config)], ..Objects::default() };
+            let prometheus = Prometheus::from_json(&resource).unwrap();
+            let mut jobs = Jobs::new(Defaults { extra_scrape_metrics: by_flag });
+            jobs.add(translate(&prometheus, &objects, &KnownReferences::default(), &Options::default()).unwrap());
+            jobs.configs[0].extra_scrape_metrics
+        };
+        assert!(has_metrics(true, None, None) && has_metrics(false, Some(true), None));
+        assert!(has_metrics(false, None, Some(true)));
+        assert!(!has_metrics(false, None, None) && !has_metrics(true, Some(true), Some(false)));
+    }
 
     #[test]
     fn an_object_with_an_unsupported_discovery_is_skipped_alone() {

@@ -52,6 +52,8 @@ pub struct Config {
     pub objects: Option<PathBuf>,
     /// Whether to create the definitions of the kinds that the cluster lacks.
     pub creates_definitions: bool,
+    /// The defaults of jobs that feature flags change.
+    pub defaults: config::Defaults,
 }
 
 /// Where the Prometheus resource is.
@@ -120,7 +122,7 @@ pub fn start(
     let source = Source {
         watches: Watches::new(&config, &kubernetes)?,
         references: WatchedReferences::default(),
-        jobs: Jobs::default(),
+        jobs: Jobs::new(config.defaults),
         metrics: Metrics::register(registry),
         empty_jobs: EmptyJobs::default(),
         scraper,

@@ -14,6 +14,8 @@ object! {
         label_name_length: Option<i64> = "labelNameLengthLimit",
         label_value_length: Option<i64> = "labelValueLengthLimit",
         dropped_targets: Option<i64> = "keepDroppedTargets",
+        /// Whether each scrape adds series that show how close the target is to its limits.
+        has_extra_metrics: Option<bool> = "extraScrapeMetrics",
     }
 }
 
@@ -45,6 +47,7 @@ impl Limits {
             };
             section.put_if(context.since(since), key, limit);
         }
+        self.write_extra_metrics(section, context);
     }
 
     /// Adds these limits as those of all jobs.
@@ -54,6 +57,11 @@ impl Limits {
             let limit = positive(own).into_iter().chain(positive(enforced)).min();
             section.put_if(context.since(since.max(GLOBAL_LIMITS)), key, limit);
         }
+        self.write_extra_metrics(section, context);
+    }
+
+    fn write_extra_metrics(&self, section: &mut Section, context: &Context<'_>) {
+        section.put_if(context.since([3, 10, 0]), "extra_scrape_metrics", self.has_extra_metrics);
     }
 }
 

@@ -99,6 +99,7 @@ impl KubernetesFlags {
             prometheus,
             objects: self.monitors_path.clone(),
             creates_definitions: self.create_definitions,
+            defaults: config::Defaults::default(),
         }))
     }
 

@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::source::Rejected;
 
 /// Each refused field below `spec`, with the setting that replaces it.
-const REFUSED: [(&str, &str); 15] = [
+const REFUSED: [(&str, &str); 18] = [
     ("additionalAlertManagerConfigs", "alerting.alertmanagers in --config.file"),
     ("additionalAlertRelabelConfigs", "alerting.alert_relabel_configs in --config.file"),
     ("additionalArgs", "the flags of the processes"),
@@ -22,6 +22,9 @@ const REFUSED: [(&str, &str); 15] = [
     ("ruleNamespaceSelector", "--kubernetes.rules"),
     ("ruleQueryOffset", "global.rule_query_offset in --config.file"),
     ("ruleSelector", "--kubernetes.rules"),
+    ("rules.alert", "--rules.alert.for-outage-tolerance and the other flags for alerts"),
+    ("thanos.objectStorageConfig", "--bucket.url"),
+    ("thanos.objectStorageConfigFile", "--bucket.url"),
     ("tsdb.outOfOrderTimeWindow", "storage.tsdb.out_of_order_time_window in --config.file"),
     ("web.tlsConfig", "--web.config.file"),
 ];
@@ -104,8 +107,10 @@ mod tests {
             "alerting": {"alertmanagers": [{"name": "pager", "port": "web"}]},
             "remoteWrite": [{"url": "http://a"}],
             "ruleSelector": {"matchLabels": {"team": "a"}},
+            "rules": {"alert": {"forGracePeriod": "1m"}},
             "enforcedNamespaceLabel": "namespace",
         });
-        assert_eq!(refused(&spec), ["spec.alerting.alertmanagers", "spec.remoteWrite", "spec.ruleSelector"]);
+        let expected = ["spec.alerting.alertmanagers", "spec.remoteWrite", "spec.ruleSelector", "spec.rules.alert"];
+        assert_eq!(refused(&spec), expected);
     }
 }
