@@ -139,10 +139,15 @@ fn values_that_would_change_targets_alerts_or_rights_are_refused() {
         "grafana.serviceMonitor.scheme=https",
         "kube-state-metrics.prometheus.monitor.http.bearerTokenSecret.name=a",
         "kubeApiServer.jobNameOverride=api",
+        "kubeApiServer.tlsConfig.ca.configMap.name=other",
         "kubelet.serviceMonitor.attachMetadata.node=true",
+        "kubelet.serviceMonitor.authorization.credentials.name=other",
+        "kubelet.serviceMonitor.scrapeClass=mesh",
         "prometheus.agentMode=true",
         "prometheus.prometheusSpec.prometheusExternalLabelName=cluster",
+        "prometheus.prometheusSpec.retentionPercentage=50",
         "prometheus.prometheusSpec.ruleNamespaceSelector.matchLabels.team=a",
+        "prometheus.prometheusSpec.rules.alert.forGracePeriod=1m",
         "prometheus.thanosService.enabled=true",
         "prometheusOperator.namespaces.releaseNamespace=true",
         "edge.tenant=a",
@@ -162,6 +167,20 @@ prometheus-node-exporter:
   kubeRBACProxy: {enabled: true}
   prometheus: {monitor: {scheme: https, tlsConfig: {insecureSkipVerify: true}}}";
     assert!(Release::new(harmless).unwrap().notes.contains("kubeProxy.serviceMonitor.port"));
+}
+
+#[test]
+fn each_form_of_an_exclusion_exempts_a_rule_file_from_the_enforced_namespace() {
+    for (exclusion, is_restricted) in [
+        ("excludedFromEnforcement: [{resource: prometheusrules, namespace: other}]", true),
+        ("excludedFromEnforcement: '[{resource: prometheusrules, namespace: {{ .Release.Namespace }}}]'", false),
+        ("prometheusRulesExcludedFromEnforce: [{ruleNamespace: '{{ .Release.Namespace }}', ruleName: k-mine}]", false),
+    ] {
+        let spec = format!("{{enforcedNamespaceLabel: namespace, {exclusion}}}");
+        let files = "additionalPrometheusRulesMap: {mine: {groups: []}}";
+        let Some(release) = Release::new(&format!("{files}\nprometheus: {{prometheusSpec: {spec}}}")) else { return };
+        assert_eq!(release.manifest.contains("enforced_namespace:"), is_restricted, "{exclusion}");
+    }
 }
 
 #[test]

@@ -1,5 +1,6 @@
 # The names and defaults of the values of kube-prometheus-stack 88.5 and of its subcharts, without relabelling rules and configuration
-# files. The notes list values at these defaults apart from those that were changed.
+# files. The notes list values at these defaults apart from those that were changed. Of the values that were added until 97.3, it has
+# those that would otherwise be refused.
 additionalPrometheusRulesMap: {}
 alertmanager:
   additionalLabels: {}
@@ -53,7 +54,9 @@ commonLabels: {}
 coreDns:
   enabled: true
   service: {enabled: true, ipDualStack: {enabled: false, ipFamilies: [IPv6, IPv4], ipFamilyPolicy: PreferDualStack}, port: 9153, targetPort: 9153}
-  serviceMonitor: {additionalLabels: {}, bearerTokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token, enabled: true, interval: '',
+  serviceMonitor: {authorization: &token {credentials: {key: token, name: '{{ include "kube-prometheus-stack.prometheus.tokenSecretName" . }}'},
+      type: Bearer},
+      additionalLabels: {}, bearerTokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token, enabled: true, interval: '',
       jobLabel: jobLabel, labelLimit: 0, labelNameLengthLimit: 0, labelValueLengthLimit: 0, metricRelabelings: [], port: http-metrics,
       proxyUrl: '', relabelings: [], sampleLimit: 0, selector: {}, targetLabels: [], targetLimit: 0}
 crds:
@@ -91,7 +94,7 @@ defaultRules:
   kubeletClientCertificateExpiration: {critical: 86400, warning: 604800}
   kubeletServerCertificateExpiration: {critical: 86400, warning: 604800}
   labels: {}
-  node: {fsSelector: fstype!=""}
+  node: {diskDeviceSelector: 'device=~"(/dev/)?(mmcblk.p.+|nvme.+|rbd.+|sd.+|vd.+|xvd.+|dm-.+|md.+|dasd.+)"', fsSelector: fstype!=""}
   rules: {alertmanager: true, configReloaders: true, etcd: true, general: true, k8sContainerCpuUsageSecondsTotal: true, k8sContainerMemoryCache: true,
       k8sContainerMemoryRss: true, k8sContainerMemorySwap: true, k8sContainerMemoryWorkingSetBytes: true, k8sContainerResource: true,
       k8sPodOwner: true, kubeApiserverAvailability: true, kubeApiserverBurnrate: true, kubeApiserverHistogram: true, kubeApiserverSlos: true,
@@ -312,16 +315,18 @@ kube-state-metrics:
 kubeApiServer:
   enabled: true
   jobNameOverride: ''
-  serviceMonitor: {additionalLabels: {}, enabled: true, interval: '', jobLabel: component, labelLimit: 0, labelNameLengthLimit: 0, labelValueLengthLimit: 0,
+  serviceMonitor: {authorization: *token,
+      additionalLabels: {}, enabled: true, interval: '', jobLabel: component, labelLimit: 0, labelNameLengthLimit: 0, labelValueLengthLimit: 0,
       metricRelabelings: [], proxyUrl: '', relabelings: [], sampleLimit: 0, selector: {matchLabels: {component: apiserver, provider: kubernetes}},
       targetLabels: [], targetLimit: 0}
-  tlsConfig: {insecureSkipVerify: false, serverName: kubernetes}
+  tlsConfig: {ca: &ca {configMap: {key: ca.crt, name: kube-root-ca.crt}}, insecureSkipVerify: false, serverName: kubernetes}
 kubeControllerManager:
   enabled: true
   endpoints: []
   jobNameOverride: ''
   service: {enabled: true, ipDualStack: {enabled: false, ipFamilies: [IPv6, IPv4], ipFamilyPolicy: PreferDualStack}, port: null, targetPort: null}
-  serviceMonitor: {additionalLabels: {}, enabled: true, https: null, insecureSkipVerify: null, interval: '', jobLabel: jobLabel, labelLimit: 0,
+  serviceMonitor: {authorization: *token, tlsConfig: {ca: *ca, insecureSkipVerify: true},
+      additionalLabels: {}, enabled: true, https: null, insecureSkipVerify: null, interval: '', jobLabel: jobLabel, labelLimit: 0,
       labelNameLengthLimit: 0, labelValueLengthLimit: 0, metricRelabelings: [], port: http-metrics, proxyUrl: '', relabelings: [], sampleLimit: 0,
       selector: {}, serverName: null, targetLabels: [], targetLimit: 0}
 kubeDns:
@@ -335,7 +340,8 @@ kubeEtcd:
   enabled: true
   endpoints: []
   service: {enabled: true, ipDualStack: {enabled: false, ipFamilies: [IPv6, IPv4], ipFamilyPolicy: PreferDualStack}, port: 2381, targetPort: 2381}
-  serviceMonitor: {additionalLabels: {}, bearerTokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token, caFile: '', certFile: '',
+  serviceMonitor: {authorization: *token,
+      additionalLabels: {}, bearerTokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token, caFile: '', certFile: '',
       enabled: true, insecureSkipVerify: false, interval: '', jobLabel: jobLabel, keyFile: '', labelLimit: 0, labelNameLengthLimit: 0,
       labelValueLengthLimit: 0, metricRelabelings: [], port: http-metrics, proxyUrl: '', relabelings: [], sampleLimit: 0, scheme: http,
       selector: {}, serverName: '', targetLabels: [], targetLimit: 0}
@@ -344,7 +350,8 @@ kubeProxy:
   endpoints: []
   jobNameOverride: ''
   service: {enabled: true, ipDualStack: {enabled: false, ipFamilies: [IPv6, IPv4], ipFamilyPolicy: PreferDualStack}, port: 10249, targetPort: 10249}
-  serviceMonitor: {additionalLabels: {}, bearerTokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token, enabled: true, https: false,
+  serviceMonitor: {authorization: *token, tlsConfig: {ca: *ca},
+      additionalLabels: {}, bearerTokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token, enabled: true, https: false,
       interval: '', jobLabel: jobLabel, labelLimit: 0, labelNameLengthLimit: 0, labelValueLengthLimit: 0, metricRelabelings: [], port: http-metrics,
       proxyUrl: '', relabelings: [], sampleLimit: 0, selector: {}, targetLabels: [], targetLimit: 0}
 kubeScheduler:
@@ -352,7 +359,8 @@ kubeScheduler:
   endpoints: []
   jobNameOverride: ''
   service: {enabled: true, ipDualStack: {enabled: false, ipFamilies: [IPv6, IPv4], ipFamilyPolicy: PreferDualStack}, port: null, targetPort: null}
-  serviceMonitor: {additionalLabels: {}, enabled: true, https: null, insecureSkipVerify: null, interval: '', jobLabel: jobLabel, labelLimit: 0,
+  serviceMonitor: {authorization: *token, tlsConfig: {ca: *ca, insecureSkipVerify: true},
+      additionalLabels: {}, enabled: true, https: null, insecureSkipVerify: null, interval: '', jobLabel: jobLabel, labelLimit: 0,
       labelNameLengthLimit: 0, labelValueLengthLimit: 0, metricRelabelings: [], port: http-metrics, proxyUrl: '', relabelings: [], resource: {
         enabled: false, interval: '', metricRelabelings: [], relabelings: []}, sampleLimit: 0, selector: {}, serverName: null, targetLabels: [],
       targetLimit: 0}
@@ -364,7 +372,8 @@ kubelet:
   enabled: true
   jobNameOverride: ''
   namespace: kube-system
-  serviceMonitor: {additionalLabels: {}, attachMetadata: {node: false}, cAdvisor: true, cAdvisorInterval: 10s, cAdvisorMetricRelabelings: [],
+  serviceMonitor: {authorization: *token, tlsConfig: {ca: *ca, insecureSkipVerify: true},
+      additionalLabels: {}, attachMetadata: {node: false}, cAdvisor: true, cAdvisorInterval: 10s, cAdvisorMetricRelabelings: [],
       cAdvisorRelabelings: [{action: replace, sourceLabels: [__metrics_path__], targetLabel: metrics_path}], enabled: true, honorLabels: true,
       honorTimestamps: true, https: true, insecureSkipVerify: true, interval: '', kubelet: true, labelLimit: 0, labelNameLengthLimit: 0,
       labelValueLengthLimit: 0, metricRelabelings: [], probes: true, probesMetricRelabelings: [], probesRelabelings: [{action: replace,

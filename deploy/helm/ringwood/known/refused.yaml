@@ -42,7 +42,8 @@ always:
   thanosRuler.enabled: its rules might not be evaluated. Queriers evaluate those that prometheus.prometheusSpec.ruleSelector selects
   windowsMonitoring.enabled: Windows nodes would not be scraped. Install the chart prometheus-windows-exporter, whose monitor is found
 withoutBucket:
-  prometheus.prometheusSpec.thanos.objectStorageConfig: blocks would not reach that bucket. Set objectStorage.url, and import.thanos.url for the history
+  prometheus.prometheusSpec.thanos.objectStorageConfig: &blocks blocks would not reach that bucket. Set objectStorage.url, and import.thanos.url for the history
+  prometheus.prometheusSpec.thanos.objectStorageConfigFile: *blocks
 withoutConfigObjects:
   alertmanager.alertmanagerSpec.alertmanagerConfiguration: &objects >-
     AlertmanagerConfig objects are not read, so their receivers would get nothing. Set alertmanager.configObjects.enabled
@@ -80,8 +81,12 @@ ifIdle:
     why: &job >-
       the chart's job would ignore it. Switch that job off, and describe its targets in prometheus.additionalServiceMonitors or
       prometheus.prometheusSpec.additionalScrapeConfigs
-  - path: 'MONITOR\.(authorization|basicAuth|bearerTokenSecret|oauth2|tlsConfig)'
+  - path: 'MONITOR\.(authorization|basicAuth|bearerTokenSecret|oauth2|scrapeClass|tlsConfig)|kubeApiServer\.tlsConfig'
     why: *job
+  - path: 'prometheus\.controlPlaneScrapeClass\.(metricRelabelings|relabelings|tlsConfig|authorization\.credentials)'
+    why: the chart's jobs would ignore it. Use the default class of prometheus.prometheusSpec.scrapeClasses
+  - path: '(MONITOR|prometheus\.prometheusSpec)\.extraScrapeMetrics'
+    why: these series would be missing. Add extra-scrape-metrics to prometheus.prometheusSpec.enableFeatures
   - path: 'MONITOR\.bearerTokenFile'
     unless: /var/run/secrets/kubernetes.io/serviceaccount/token
     why: *job
@@ -106,9 +111,17 @@ ifIdle:
     why: the rules of all namespaces would be evaluated. Select them by their own labels, with ruleSelector
   - path: 'prometheus\.prometheusSpec\.prometheusExternalLabelName'
     why: alerts and remote writes would lack this label. Use externalLabels
+  - path: 'prometheus\.prometheusSpec\.rules\.alert'
+    why: alerts would fire and be sent at other times. Use the flags --rules.alert.* in querier.extraArgs
+  - path: 'prometheus\.prometheusSpec\.retentionPercentage'
+    why: another amount of history would be kept. Use retentionSize
+  - path: 'defaultRules\.node\.diskDeviceSelector'
+    why: the default rules would read other disks. Use --collector.diskstats.device-include in prometheus-node-exporter.extraArgs
+  - path: 'kube-state-metrics\.(metricOptInList|trackUnscheduledPods)'
+    why: these series would be missing. Use its flag in kube-state-metrics.extraArgs
   - path: 'prometheus\.(agentMode|enabled)'
     why: "the release would scrape, store and evaluate rules all the same. To only forward samples, see mode: edge"
-  - path: 'prometheus\.thanos(Ingress|Service|ServiceExternal)\.enabled'
+  - path: 'prometheus\.thanos(Ingress|Route\.[^.]+|Service|ServiceExternal)\.enabled'
     why: there is no sidecar, so the results of Thanos would lack this cluster. Use prometheus.prometheusSpec.remoteWrite, or query Ringwood
   - path: 'prometheusOperator\.(namespaces|denyNamespaces|alertmanagerConfigNamespaces)'
     why: >-
@@ -125,6 +138,10 @@ ifIdle:
   - path: 'alertmanager\.alertmanagerSpec\.(scheme|tlsConfig)'
     unless: http
     why: alerts would be sent by plain HTTP. Use alertmanager.ingress.tls for clients from outside
+  - path: 'alertmanager\.alertmanagerSpec\.clusterAdvertiseAddress'
+    why: other Alertmanagers might not reach these, and notify twice. Use cluster.advertise-address in alertmanagerSpec.additionalArgs
+  - path: 'alertmanager\.alertmanagerSpec\.alertmanagerConfigFileSystemMode'
+    why: objects in the namespace of the release, and only these, could name files of Alertmanager. Remove it if that suits you
   - path: '(kube-state-metrics|prometheus-node-exporter)\.extraManifests'
     why: these objects would be missing. Use extraManifests at the top level
   - path: 'kube-state-metrics\.containers|prometheus-node-exporter\.(tlsSecret\.enabled|permissionInitContainer\.fixes)'

@@ -16,6 +16,12 @@
 {{- with get $spec $key }}{{ $_ := set $resource $key . }}{{ end -}}
 {{- end -}}
 {{- with include "ringwood.scrapeTimeout" . }}{{ $_ := set $resource "scrapeTimeout" . }}{{ end -}}
+{{- /* kube-prometheus-stack also takes this list as a template. */ -}}
+{{- if kindIs "string" $resource.excludedFromEnforcement -}}
+{{- $excluded := tpl $resource.excludedFromEnforcement . | fromYamlArray -}}
+{{- range $excluded }}{{ if not (kindIs "map" .) }}{{ fail (printf "prometheus.prometheusSpec.excludedFromEnforcement is not a list of objects: %v" .) }}{{ end }}{{ end -}}
+{{- $_ := set $resource "excludedFromEnforcement" $excluded -}}
+{{- end -}}
 {{- range $kind := list "serviceMonitor" "podMonitor" "probe" "scrapeConfig" -}}
 {{- $selector := printf "%sSelector" $kind -}}
 {{- $byRelease := and (get $spec (printf "%sNilUsesHelmValues" $selector)) (dict "matchLabels" (dict "release" ($.Values.edge.exportersOf | default $.Release.Name))) -}}

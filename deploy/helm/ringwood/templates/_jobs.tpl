@@ -274,7 +274,8 @@ relabel_configs:
 {{/* A job with the values of its monitor and of the scrape class applied. Arguments: root, job, class. */}}
 {{- define "ringwood.withMonitor" -}}
 {{- $job := omit .job "monitor" -}}
-{{- $monitor := include "ringwood.expand" (list .root .job.monitor) | fromYaml -}}
+{{- /* The default of `authorization` in kube-prometheus-stack has a template that only that chart defines. */ -}}
+{{- $monitor := include "ringwood.expand" (list .root (omit .job.monitor "authorization")) | fromYaml -}}
 {{- range $key, $value := pick $monitor "sampleLimit" "targetLimit" "labelLimit" "labelNameLengthLimit" "labelValueLengthLimit" "proxyUrl" -}}
 {{- with $value }}{{ $_ := set $job (snakecase $key) . }}{{ end -}}
 {{- end -}}

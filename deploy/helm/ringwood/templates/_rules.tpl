@@ -31,6 +31,7 @@ namespace of the release, whose name ends with that of the file. Arguments: root
 {{- $namespace := include "ringwood.namespace" .root -}}
 {{- $excluded := list -}}
 {{- range $spec.excludedFromEnforcement }}{{ if and (eq (toString .resource) "prometheusrules") (eq (toString .namespace) $namespace) }}{{ $excluded = append $excluded (.name | default "") }}{{ end }}{{ end -}}
+{{- range $spec.prometheusRulesExcludedFromEnforce }}{{ if and .ruleName (eq (toString .ruleNamespace) $namespace) }}{{ $excluded = append $excluded .ruleName }}{{ end }}{{ end -}}
 {{- $label := $spec.enforcedNamespaceLabel -}}
 {{- range $excluded }}{{ if or (not .) (hasSuffix (printf "-%v" $.name) (printf "-%v" .)) }}{{ $label = "" }}{{ end }}{{ end -}}
 {{- with $label }}{{ dict "label" . "namespace" $namespace | toYaml }}{{ end -}}
