@@ -42,11 +42,8 @@ impl Buffer {
         if let Some(folder) = &flags.scrape.buffer_path {
             return on_disk(folder.clone(), None);
         }
-        let owner = Owner {
-            ring: flags.scrape.ring.as_str().to_owned(),
-            tenant: flags.scrape.tenant.as_str().to_owned(),
-            addresses: flags.cluster.gateway.iter().chain(&flags.cluster.peers).cloned().collect(),
-        };
+        let owner =
+            Owner { ring: flags.scrape.ring.as_str().to_owned(), tenant: flags.scrape.tenant.as_str().to_owned() };
         let root = flags.storage.path.join(FOLDER);
         let opened = open(&root, &owner).and_then(|(folder, lock)| {
             // A scraper does not start with a buffer whose membership it can't read.
@@ -77,15 +74,12 @@ impl Buffer {
     }
 }
 
-/// Whose scrapes a folder has. The scraper's name is no part of it: samples do not have that name, and its default changes with the
-/// host name of a container.
-#[derive(Debug, Deserialize, Serialize)]
+/// Whose scrapes a folder has. The cluster's address is no part of it, because an outage often ends with a restart that gives the
+/// scraper another gateway or the peers of a recovered cluster. Nor is the scraper's name, which changes with a container's host name.
+#[derive(Debug, PartialEq, Deserialize, Serialize)]
 struct Owner {
     ring: String,
     tenant: String,
-    /// The gateway or the peers, and none for a single process. The id of the cluster would not do: it is unknown at a start during an
-    /// outage, and it changes with a recovery, after which the buffer is to be delivered.
-    addresses: Vec<String>,
 }
 
 impl Owner {
@@ -95,13 +89,6 @@ impl Owner {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             read => Ok(serde_json::from_slice(&read?).ok()),
         }
-    }
-
-    /// Whether this scraper may deliver the scrapes of a former one. A cluster stays the same while peers are added and removed.
-    fn continues(&self, former: &Self) -> bool {
-        let is_same_cluster =
-            self.addresses == former.addresses || self.addresses.iter().any(|it| former.addresses.contains(it));
-        self.ring == former.ring && self.tenant == former.tenant && is_same_cluster
     }
 }
 
@@ -121,11 +108,11 @@ fn open(root: &Path, owner: &Owner) -> Result<(PathBuf, File)> {
         last_number = last_number.max(u64::from(number));
         let folder = root.join(&entry.name);
         match Owner::read(&folder)? {
-            Some(former) if own.is_none() && owner.continues(&former) => own = Some(folder),
+            Some(former) if former == *owner => own = Some(folder),
             former if has_recent_scrapes(&folder)? => tracing::warn!(
                 folder = %folder.display(),
                 owner = ?former,
-                "buffered scrapes of another ring, tenant or cluster are not delivered: start with the former flags to deliver them"
+                "buffered scrapes of another ring or tenant are not delivered: start with the former flags to deliver them"
             ),
             _ => RealDisk.remove_folder(&folder)?,
         }
@@ -164,21 +151,20 @@ fn spare_bytes(lock: File) -> SpareBytes {
 mod tests {
     use super::*;
 
-    fn owner(ring: &str, tenant: &str, addresses: &[&str]) -> Owner {
-        let addresses = addresses.iter().copied().map(str::to_owned).collect();
-        Owner { ring: ring.to_owned(), tenant: tenant.to_owned(), addresses }
+    fn owner(ring: &str, tenant: &str) -> Owner {
+        Owner { ring: ring.to_owned(), tenant: tenant.to_owned() }
     }
 
     #[test]
     fn only_one_scraper_at_a_time_has_the_folder() {
         let root = tempfile::tempdir().unwrap();
-        let _first = open(root.path(), &owner("eu", "a", &[])).unwrap();
-        let error = open(root.path(), &owner("us", "a", &[])).unwrap_err();
+        let _first = open(root.path(), &owner("eu", "a")).unwrap();
+        let error = open(root.path(), &owner("us", "a")).unwrap_err();
         assert!(error.to_string().starts_with("another scraper has locked it"), "{error}");
     }
 
     #[test]
-    fn scrapes_wait_for_their_own_ring_tenant_and_cluster_until_they_are_too_old() {
+    fn scrapes_wait_for_their_own_ring_and_tenant_until_they_are_too_old() {
         let root = tempfile::tempdir().unwrap();
         let folder_of = |owner: Owner| {
             let (folder, lock) = open(root.path(), &owner).unwrap();
@@ -186,15 +172,15 @@ mod tests {
             lock.unlock().unwrap();
             folder
         };
-        let first = folder_of(owner("eu", "a", &["one:1"]));
+        let first = folder_of(owner("eu", "a"));
         let records = File::create(first.join("0000000000000001.records")).unwrap();
-        for other in [owner("us", "a", &["one:1"]), owner("eu", "b", &["one:1"]), owner("eu", "a", &["two:1"])] {
+        for other in [owner("us", "a"), owner("eu", "b")] {
             assert_ne!(folder_of(other), first);
         }
-        assert_eq!(folder_of(owner("eu", "a", &["three:1", "one:1"])), first);
+        assert_eq!(folder_of(owner("eu", "a")), first);
         assert_eq!(RealDisk.entries(root.path()).unwrap().len(), 2, "folders without scrapes are removed");
         records.set_modified(std::time::UNIX_EPOCH).unwrap();
-        folder_of(owner("us", "a", &["one:1"]));
+        folder_of(owner("us", "a"));
         assert!(!first.try_exists().unwrap());
     }
 }
