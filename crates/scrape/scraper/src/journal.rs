@@ -1,10 +1,13 @@
 //! A log of acknowledged scrapes, for cluster tests.
 
+use std::collections::HashMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::Path;
 
+use model::{Labels, TargetId};
 use parking_lot::Mutex;
+use proto::entry::Outcome;
 use row_writer::Shipped;
 
 use crate::target::Target;
@@ -15,20 +18,38 @@ use crate::target::Target;
 /// whose samples may have another timestamp. Each line is one write, directly after the response is received: the file is
 /// complete even if the process is killed.
 #[derive(Debug)]
-pub(crate) struct Journal(Mutex<File>);
+pub(crate) struct Journal {
+    file: Mutex<File>,
+    /// The labels of the targets that this process has scraped. The disk buffer knows only their ids.
+    labels: Mutex<HashMap<TargetId, Labels>>,
+}
 
 impl Journal {
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
         let opened = OpenOptions::new().create(true).append(true).open(path);
         let file = opened.map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
-        Ok(Self(Mutex::new(file)))
+        Ok(Self { file: Mutex::new(file), labels: Mutex::default() })
     }
 
-    /// Logs an acknowledged part of a scrape.
-    pub(crate) fn note(&self, target: &Target, shipped: &Shipped, outcome: &str) {
-        let Shipped { part, stamp, samples, .. } = shipped;
-        let id = target.id;
-        let labels = &target.labels;
+    /// Logs the acknowledged parts of a scrape of this target.
+    pub(crate) fn note(&self, target: &Target, shipped: &[Shipped]) {
+        self.labels.lock().insert(target.id, target.labels.clone());
+        self.note_by_id(shipped);
+    }
+
+    /// The same for a scrape from the disk buffer. It is left out if only an earlier process has scraped its target.
+    pub(crate) fn note_by_id(&self, shipped: &[Shipped]) {
+        shipped.iter().for_each(|part| self.note_part(part));
+    }
+
+    fn note_part(&self, shipped: &Shipped) {
+        let Shipped { target: id, part, stamp, samples, delivery: Some(Ok(answer)), .. } = shipped else { return };
+        let outcome = match answer.outcome() {
+            Outcome::Stored => "stored",
+            Outcome::Duplicate => "duplicate",
+            _ => return,
+        };
+        let Some(labels) = self.labels.lock().get(id).cloned() else { return };
         let pairs: Vec<String> =
             labels.iter().map(|(name, value)| format!("{}:{}", json_text(name), json_text(value))).collect();
         let line = format!(
@@ -38,7 +59,7 @@ impl Journal {
             stamp.tick_ms,
             stamp.timestamp_ms,
         );
-        if let Err(error) = self.0.lock().write_all(line.as_bytes()) {
+        if let Err(error) = self.file.lock().write_all(line.as_bytes()) {
             tracing::error!(%error, "cannot write journal");
         }
     }

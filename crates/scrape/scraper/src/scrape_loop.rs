@@ -57,7 +57,7 @@ pub(crate) struct Shared {
     pub(crate) cpu: CpuPool,
     pub(crate) memory: ScrapeMemory,
     pub(crate) metrics: Metrics,
-    pub(crate) journal: Option<Journal>,
+    pub(crate) journal: Option<Arc<Journal>>,
     /// A pool of unused tools.
     pub(crate) tools: Mutex<Vec<Tools>>,
     /// The seed of all tools.
@@ -357,6 +357,9 @@ impl ScrapeLoop {
 
     /// Handles the outcome of a scrape.
     fn settle(&mut self, shipped: Vec<Shipped>) {
+        if let (Some(journal), Some(settings)) = (&self.shared.journal, &self.read_by) {
+            journal.note(&settings.target, &shipped);
+        }
         for shipped in shipped {
             self.pages.layouts.on_shipped(&shipped);
             let Some(delivery) = &shipped.delivery else { continue };
@@ -364,16 +367,8 @@ impl ScrapeLoop {
             // Dropped samples are counted where they are dropped.
             let Ok(answer) = delivery else { continue };
             self.shared.metrics.delivery.count_answer(answer);
-            let outcome = match answer.outcome() {
-                Outcome::Stored => {
-                    self.note_stored(&shipped, answer);
-                    "stored"
-                }
-                Outcome::Duplicate => "duplicate",
-                _ => continue,
-            };
-            if let (Some(journal), Some(settings)) = (&self.shared.journal, &self.read_by) {
-                journal.note(&settings.target, &shipped, outcome);
+            if answer.outcome() == Outcome::Stored {
+                self.note_stored(&shipped, answer);
             }
         }
     }

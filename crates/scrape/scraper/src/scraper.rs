@@ -12,7 +12,7 @@ use http_client::{HttpClient, HttpClientConfig, HttpError};
 use membership::{Cluster, Identity, LastMembership, LeaseKeeper, Ownership};
 use model::{RingName, TenantId};
 use parking_lot::Mutex;
-use row_writer::{DiskBufferConfig, Outbox, Pacing, Sink};
+use row_writer::{DiskBufferConfig, OnDelivery, Outbox, Pacing, Shipped, Sink};
 use stdx::{ByteSize, Clock, CpuPool, Rng, Tasks};
 use telemetry::Registry;
 use tokio::sync::watch;
@@ -126,10 +126,14 @@ impl Scraper {
             tasks.spawn_until_stopped("scraper-filters", file.keep(&filters, cpu.clone()));
         }
         let cluster = Arc::new(FilteringCluster { cluster, filters: filters.clone() });
+        let journal = journal.as_deref().map(Journal::open).transpose()?.map(Arc::new);
         let mut outbox = Outbox::new(sink, clock.clone());
         let buffering = tasks.child();
         if let Some(config) = disk_buffer {
-            outbox = outbox.with_disk_buffer(config, cpu.clone(), metrics.delivery.clone(), &buffering)?;
+            let note = journal
+                .clone()
+                .map(|journal| Arc::new(move |shipped: &[Shipped]| journal.note_by_id(shipped)) as OnDelivery);
+            outbox = outbox.with_disk_buffer(config, cpu.clone(), metrics.delivery.clone(), note, &buffering)?;
         }
         let progress = Arc::new(Progress::default());
         let worker = ScrapeWorker {
@@ -166,7 +170,7 @@ impl Scraper {
             cpu,
             memory,
             metrics,
-            journal: journal.as_deref().map(Journal::open).transpose()?,
+            journal,
             tools: Mutex::default(),
             seed: rng.u64(),
         };

@@ -44,6 +44,9 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// Measures how many further bytes the files of a disk buffer may take of their disk.
 pub type SpareBytes = Arc<dyn Fn() -> u64 + Send + Sync>;
 
+/// Gets the outcomes of a scrape that was kept on disk, which its sender no longer waits for.
+pub type OnDelivery = Arc<dyn Fn(&[Shipped]) + Send + Sync>;
+
 /// The settings of a disk buffer.
 #[derive(Clone)]
 pub struct DiskBufferConfig {
@@ -84,6 +87,7 @@ pub(crate) struct DiskBuffer {
     clock: Clock,
     cpu: CpuPool,
     metrics: DeliveryMetrics,
+    on_delivery: Option<OnDelivery>,
     files: Arc<Mutex<Files>>,
     /// Whether scrapes pass through the files.
     in_use: watch::Sender<bool>,
@@ -112,6 +116,7 @@ impl DiskBuffer {
         clock: Clock,
         cpu: CpuPool,
         metrics: DeliveryMetrics,
+        on_delivery: Option<OnDelivery>,
     ) -> io::Result<Arc<Self>> {
         let in_folder =
             |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", config.folder.display()));
@@ -128,6 +133,7 @@ impl DiskBuffer {
             clock,
             cpu,
             metrics,
+            on_delivery,
             files: Arc::new(Mutex::new(files)),
             in_use: watch::channel(has_records).0,
             unsaved: Mutex::default(),
@@ -247,7 +253,7 @@ impl DiskBuffer {
     }
 
     /// Sends scrapes directly again, if all earlier ones are in the sink, which keeps their order.
-    fn end(&self, tasks: &Tasks) {
+    fn end(self: &Arc<Self>, tasks: &Tasks) {
         let mut unsaved = self.unsaved.lock();
         if !self.sink.is_ready() || !self.is_all_under_way() || !*self.in_use.borrow() {
             return;
@@ -255,13 +261,20 @@ impl DiskBuffer {
         // The last ones are being sent before any later one, because these need the lock.
         for shipments in mem::take(&mut *unsaved) {
             let sent = ship(self.sink.clone(), shipments, PartOrder::AfterParents);
-            let metrics = self.metrics.clone();
-            tasks.spawn("deliver-scrape", async move { metrics.count_answers(&sent.await) });
+            let buffer = self.clone();
+            tasks.spawn("deliver-scrape", async move { buffer.report(&sent.await) });
         }
         self.in_use.send_replace(false);
         *self.last_read_ms.lock() = None;
         *self.sent_layouts.lock() = HashMap::new();
         tracing::info!("all samples that were kept on disk are delivered");
+    }
+
+    fn report(&self, shipped: &[Shipped]) {
+        self.metrics.count_answers(shipped);
+        if let Some(on_delivery) = &self.on_delivery {
+            on_delivery(shipped);
+        }
     }
 
     /// Writes the scrapes that are not in a file yet.
@@ -392,7 +405,7 @@ impl DiskBuffer {
             let mut backoff = Backoff::up_to(LONGEST_PAUSE);
             loop {
                 let shipped = sent.await;
-                self.metrics.count_answers(&shipped);
+                self.report(&shipped);
                 if !shipped.iter().any(Shipped::may_be_sent_again) {
                     break;
                 }

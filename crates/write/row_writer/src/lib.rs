@@ -38,7 +38,7 @@ mod sink;
 mod target_rows;
 
 pub use computed::{BufferedSeries, ComputedSeries, ComputedTick, NotStored, Stored};
-pub use disk_buffer::{DiskBufferConfig, SpareBytes};
+pub use disk_buffer::{DiskBufferConfig, OnDelivery, SpareBytes};
 pub use families::{Families, KnownFamilies};
 pub use metrics::DeliveryMetrics;
 pub use numbers::{IncreaseSamples, NumberedExemplar, Numbers, Stamp};

@@ -12,7 +12,7 @@ use model::{RingName, TenantId};
 use proto::meta::Shortfall;
 use stdx::{Clock, CpuPool, Tasks};
 
-use crate::disk_buffer::{DiskBuffer, DiskBufferConfig};
+use crate::disk_buffer::{DiskBuffer, DiskBufferConfig, OnDelivery};
 use crate::flow::Flow;
 use crate::metrics::DeliveryMetrics;
 use crate::shipment::{PartOrder, Shipment, Shipped, ship_within};
@@ -62,9 +62,10 @@ impl Outbox {
         config: DiskBufferConfig,
         cpu: CpuPool,
         metrics: DeliveryMetrics,
+        on_delivery: Option<OnDelivery>,
         tasks: &Tasks,
     ) -> io::Result<Self> {
-        let disk = DiskBuffer::open(config, self.sink.clone(), self.clock.clone(), cpu, metrics)?;
+        let disk = DiskBuffer::open(config, self.sink.clone(), self.clock.clone(), cpu, metrics, on_delivery)?;
         tasks.spawn("scraper-disk-buffer", disk.clone().run(tasks.clone()));
         Ok(Self { disk: Some(disk), ..self })
     }

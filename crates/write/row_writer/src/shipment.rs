@@ -75,6 +75,8 @@ pub struct Shipment {
 /// The outcome of a part of a result.
 #[derive(Clone, Debug)]
 pub struct Shipped {
+    /// The target.
+    pub target: TargetId,
     /// The number of the part.
     pub part: u32,
     /// The times of the result.
@@ -235,7 +237,7 @@ impl Shipment {
         let part = self.part;
         let stamp = self.header.stamp;
         let samples = self.outgoing.samples;
-        Shipped { part, stamp, samples, reply, delivery: Some(delivery) }
+        Shipped { target: self.header.target, part, stamp, samples, reply, delivery: Some(delivery) }
     }
 
     /// The outcome if it is kept on disk.
@@ -244,7 +246,7 @@ impl Shipment {
         let stamp = self.header.stamp;
         let samples = self.outgoing.samples;
         let reply = Reply { exchange: self.exchange, outcome: None, reported_parts: None };
-        Shipped { part, stamp, samples, reply, delivery: None }
+        Shipped { target: self.header.target, part, stamp, samples, reply, delivery: None }
     }
 }
 

@@ -109,6 +109,8 @@ type Sent = FuturesUnordered<BoxFuture<'static, Vec<Shipped>>>;
 struct Scraper {
     outbox: Outbox,
     registry: Registry,
+    /// The ticks of the scrapes that the disk buffer has reported as delivered.
+    delivered: Arc<Mutex<Vec<i64>>>,
     tasks: Tasks,
     targets: BTreeMap<u128, (Target, Sent)>,
 }
@@ -130,8 +132,11 @@ impl Scraper {
         let registry = Registry::new();
         let outbox = Outbox::new(link.clone(), clock);
         let metrics = DeliveryMetrics::register(&registry);
-        let outbox = outbox.with_disk_buffer(config, CpuPool::inline(), metrics, &tasks).unwrap();
-        Self { outbox, registry, tasks, targets: BTreeMap::new() }
+        let delivered = Arc::new(Mutex::new(Vec::new()));
+        let ticks = delivered.clone();
+        let note = move |shipped: &[Shipped]| ticks.lock().extend(shipped.iter().map(|it| it.stamp.tick_ms));
+        let outbox = outbox.with_disk_buffer(config, CpuPool::inline(), metrics, Some(Arc::new(note)), &tasks).unwrap();
+        Self { outbox, registry, delivered, tasks, targets: BTreeMap::new() }
     }
 
     /// Scrapes all targets at this tick, and handles answers until the next one.
@@ -183,6 +188,20 @@ async fn undisturbed(folder: PathBuf, ticks: i64, restart: Option<i64>) -> BTree
     }
     assert_eq!(std::fs::read_dir(&folder).unwrap().count(), 0, "without an outage, nothing is written");
     link.shard.read()
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_delivery_of_kept_scrapes_is_reported() {
+    let folder = tempfile::tempdir().unwrap();
+    let link = Link::new();
+    let mut scraper = Scraper::start(&link, config(folder.path(), ByteSize::mib(64)));
+    link.interrupt();
+    scraper.scrape(0).await;
+    scraper.scrape(1).await;
+    assert!(scraper.delivered.lock().is_empty());
+    link.repair();
+    scraper.scrape(2).await;
+    assert_eq!(scraper.delivered.lock().iter().filter(|it| **it == tick_ms(1)).count(), TARGETS as usize);
 }
 
 #[tokio::test(start_paused = true)]
