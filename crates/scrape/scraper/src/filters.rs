@@ -16,6 +16,7 @@ use model::{TenantId, Timestamp};
 use parking_lot::{Mutex, RwLock};
 use prost::Message;
 use proto::meta::{self, LeaseReply, LeaseRequest, LeaveRequest};
+use ring::SiteLabel;
 use series_filter::{Context, EntryId, SeriesFilter};
 use stdx::{CpuPool, Disk};
 use tenant_settings::{Stored, Tenants};
@@ -71,6 +72,11 @@ impl Filters {
     pub(crate) fn of_tenant(&self, tenant: &TenantId, now: Timestamp) -> Option<TargetFilter> {
         let compiled = self.compiled.read();
         Some(TargetFilter { filter: compiled.tenants.filter(tenant)?, site_label: compiled.site_label.clone(), now })
+    }
+
+    /// The label by which the cluster names sites. The flags of an edge site usually do not name it.
+    pub(crate) fn site_label(&self) -> SiteLabel {
+        SiteLabel::new(&self.compiled.read().site_label)
     }
 
     /// Replaces the filters. Returns false, without any change, if the message is damaged.

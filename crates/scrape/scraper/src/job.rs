@@ -9,12 +9,12 @@ use model::{Labels, NameScheme};
 use relabel::Rule;
 
 /// Which external labels replace another value of a series. That value is kept as `exported_NAME`. Federated series keep their labels.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Enforcement {
     /// No label does.
     Nothing,
-    /// The label of this name replaces a value that comes from the page. A value that the configuration sets stays.
-    SiteLabel(String),
+    /// The label by which the cluster names sites replaces a value that comes from the page. A value that the configuration sets stays.
+    SiteLabel,
     /// All labels replace any value.
     All,
 }

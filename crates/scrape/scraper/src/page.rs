@@ -20,6 +20,7 @@ use std::sync::Arc;
 use distributor::PushedSeries;
 use exposition::{Format, PageReader, ParseError};
 use model::Labels;
+use ring::SiteLabel;
 use row_writer::{KnownFamilies, Numbers, PartRow, ResultSeries, Scratch, Stamp, TargetRows};
 use series_filter::EntryId;
 
@@ -123,6 +124,8 @@ pub(crate) struct Pages {
     pub(crate) overrides: Overrides,
     pub(crate) examples: Examples,
     synthesis: synthesis::Synthesis,
+    /// The label by which the cluster names sites.
+    site_label: SiteLabel,
     /// The filter of the target's tenant.
     pub(crate) filter: Option<TargetFilter>,
     /// How many series of the last valid page each entry of that filter has dropped or summed.
@@ -180,6 +183,14 @@ impl Pages {
         self.forget_shape();
         self.has_report_series = false;
         self.sums.note_new_settings();
+    }
+
+    /// Sets the label that names sites for the next page.
+    pub(crate) fn set_site_label(&mut self, label: SiteLabel) {
+        if self.site_label != label {
+            self.site_label = label;
+            self.reconfigure();
+        }
     }
 
     /// Sets the filter for the next page.
@@ -252,7 +263,7 @@ impl Pages {
             Ok(mut parsed) => {
                 self.read_method = ReadMethod::Parsed;
                 self.synthesis.apply(&mut parsed, page.job, stamp.timestamp_ms);
-                self.known = Known::of(page, self.filter.as_ref(), &parsed, reader);
+                self.known = Known::of(page, self.filter.as_ref(), &self.site_label, &parsed, reader);
                 self.filtered_series = series_by_entry(&parsed.dropped, &parsed.sums);
                 self.overrides.clone_from(&parsed.overrides);
                 let series = &parsed.series;
@@ -286,7 +297,7 @@ impl Pages {
 
     /// Parses a whole page, and reserves the memory for its layouts.
     fn parse(&self, page: Page<'_>, charge: &mut Charge) -> Result<Parsed, (Counts, PageError)> {
-        let parsed = parse(page, self.filter.as_ref(), &self.sums, charge)?;
+        let parsed = parse(page, self.filter.as_ref(), &self.site_label, &self.sums, charge)?;
         match charge.set_series(parsed.cost.in_parts(self.layouts.parts_for(parsed.series.len()))) {
             Ok(()) => Ok(parsed),
             Err(error) => Err((parsed.counts, error.with_metric_of_series(&parsed.series).into())),

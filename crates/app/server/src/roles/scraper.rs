@@ -7,19 +7,16 @@ mod polls;
 mod reporting;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
 
 use anyhow::{Context as _, Result, anyhow};
-use cluster_state::ClusterState;
 use config::Loaded;
 use discovery::{Context, Discoverer};
 use http_client::HttpClient;
 use model::{Labels, RingName};
 use parking_lot::Mutex;
-use ring::SiteLabel;
 use scraper::{Enforcement, Environment, Job, Scraper};
-use tokio::sync::watch;
 
 use self::buffer::Buffer;
 use crate::addresses::{http_address, member_name};
@@ -32,14 +29,11 @@ pub(crate) struct ScraperRole {
     features: ScrapeFeatures,
     pub(crate) ring: RingName,
     pub(crate) is_behind_gateway: bool,
-    enforces_external_labels: Option<bool>,
-    /// The label that names sites: that of the cluster, or `--rules.site-label` until the cluster is known.
-    site_label: Mutex<SiteLabel>,
+    enforcement: Enforcement,
     buffer: Buffer,
     pub(crate) scraper: Arc<Scraper>,
     pub(crate) context: Context,
-    /// The jobs in the order of the configuration, each with its discovery.
-    jobs: Mutex<Vec<(Job, Discoverer)>>,
+    discoverers: Mutex<BTreeMap<String, Discoverer>>,
     /// Whether the monitors are not read yet. Until then no job is applied: a scraper with jobs reports that it has taken over its
     /// targets, and their former owners stop.
     pub(crate) awaits_monitors: AtomicBool,
@@ -92,7 +86,7 @@ impl ScraperRole {
             tasks: tasks.clone(),
         };
         let scraper = Scraper::new(config, environment).context("start the scraper")?;
-        let role = Arc::new(Self {
+        Ok(Arc::new(Self {
             features: ScrapeFeatures {
                 start_use: flags.start_use(),
                 synthesizes_starts: flags.enables("st-synthesis"),
@@ -102,18 +96,17 @@ impl ScraperRole {
             },
             ring: flags.scrape.ring.clone(),
             is_behind_gateway: flags.cluster.gateway.is_some(),
-            enforces_external_labels: flags.scrape.enforces_external_labels,
-            site_label: Mutex::new(flags.rules.label_of_sites()),
+            enforcement: match flags.scrape.enforces_external_labels {
+                Some(true) => Enforcement::All,
+                Some(false) => Enforcement::Nothing,
+                None => Enforcement::SiteLabel,
+            },
             buffer,
             scraper: Arc::new(scraper),
             context: polls::shared_in_ring(process, services),
-            jobs: Mutex::default(),
+            discoverers: Mutex::default(),
             awaits_monitors: flags.kubernetes.monitors()?.is_some().into(),
-        });
-        if flags.scrape.ring.is_named() && flags.scrape.enforces_external_labels.is_none() {
-            tasks.spawn_until_stopped("site-label", follow_site_label(Arc::downgrade(&role), services.client.watch()));
-        }
-        Ok(role)
+        }))
     }
 
     /// Why the buffer is only in memory, if it is.
@@ -123,7 +116,7 @@ impl ScraperRole {
 
     /// The jobs whose discovery fails, or has no result yet.
     pub(crate) fn undiscovered_jobs(&self) -> BTreeSet<String> {
-        self.jobs.lock().iter().filter(|(_, it)| !it.succeeds()).map(|(job, _)| job.name.clone()).collect()
+        self.discoverers.lock().iter().filter(|(_, it)| !it.succeeds()).map(|(job, _)| job.clone()).collect()
     }
 
     /// Applies the scrape configurations.
@@ -138,11 +131,13 @@ impl ScraperRole {
         for scrape_config in &loaded.scrape_configs {
             let job =
                 job_of(scrape_config, self.features).with_context(|| format!("job {}", scrape_config.job_name))?;
-            let job = Job { external_labels: external_labels.clone(), out_of_order_ms, ..job };
+            let job =
+                Job { external_labels: external_labels.clone(), enforcement: self.enforcement, out_of_order_ms, ..job };
             jobs.push((job, scrape_config.discovery.mechanisms()));
         }
-        let mut current = self.jobs.lock();
-        let mut before: BTreeMap<_, _> = current.drain(..).map(|(job, discoverer)| (job.name, discoverer)).collect();
+        let mut discoverers = self.discoverers.lock();
+        let mut before = std::mem::take(&mut *discoverers);
+        let mut discovered = Vec::new();
         for (job, mechanisms) in jobs {
             let discoverer = match before.remove(&job.name) {
                 Some(mut discoverer) => {
@@ -151,47 +146,16 @@ impl ScraperRole {
                 }
                 None => Discoverer::start(&job.name, mechanisms, self.context.clone()),
             };
-            current.push((job, discoverer));
+            let found = discoverer.discovered();
+            discoverers.insert(job.name.clone(), discoverer);
+            discovered.push((job, found));
         }
-        self.scrape(&current)
-    }
-
-    /// Hands the jobs to the scraper, with the labels that they enforce.
-    fn scrape(&self, jobs: &[(Job, Discoverer)]) -> Result<()> {
         if self.awaits_monitors.load(Ordering::SeqCst) {
             return Ok(());
         }
-        let enforcement = match self.enforces_external_labels {
-            Some(true) => Enforcement::All,
-            Some(false) => Enforcement::Nothing,
-            None => Enforcement::SiteLabel(self.site_label.lock().to_string()),
-        };
-        let jobs =
-            jobs.iter().map(|(job, it)| (Job { enforcement: enforcement.clone(), ..job.clone() }, it.discovered()));
-        self.scraper.apply(jobs.collect()).map_err(|failed| {
+        self.scraper.apply(discovered).map_err(|failed| {
             let each = failed.iter().map(|(job, error)| format!("job {job}: {error}"));
             anyhow!(each.collect::<Vec<_>>().join("; "))
         })
-    }
-}
-
-/// Makes the jobs enforce the label by which the cluster names sites. The flags of an edge site usually do not name that label.
-async fn follow_site_label(role: Weak<ScraperRole>, mut states: watch::Receiver<Arc<ClusterState>>) {
-    states.mark_changed();
-    while states.changed().await.is_ok()
-        && let Some(role) = role.upgrade()
-    {
-        let state = states.borrow_and_update().clone();
-        let label = state.site_label();
-        if state.shard_map.is_none() || std::mem::replace(&mut *role.site_label.lock(), label.clone()) == label {
-            continue;
-        }
-        // Without jobs, the configuration may not be loaded yet, and the scraper must not report that it has taken over its targets.
-        let jobs = role.jobs.lock();
-        if !jobs.is_empty()
-            && let Err(error) = role.scrape(&jobs)
-        {
-            tracing::warn!(%error, %label, "some jobs do not enforce the label that names sites");
-        }
     }
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use prost::Message;
 use proto::meta::{Filters, LeaseRequest};
-use ring::SiteLabel;
+use ring::{SITE_LABEL, SiteLabel};
 use shared_state::{Space, Table};
 
 use crate::machine::MetaView;
@@ -52,9 +52,23 @@ impl FilterCache {
     }
 }
 
+/// A scraper enforces the label of its site even without any settings, so it must learn of another label than the default.
 fn with_digest(filters: Filters) -> Filters {
-    if filters.documents.is_empty() {
+    if filters.documents.is_empty() && filters.site_label == SITE_LABEL {
         return Filters::default();
     }
     Filters { digest: simd::xxhash::xxh3_64(&filters.encode_to_vec()), ..filters }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_scraper_without_settings_is_told_only_of_another_site_label() {
+        let sent = |label: &str| with_digest(Filters { site_label: label.to_owned(), ..Filters::default() });
+        assert_eq!(sent("cluster"), Filters::default());
+        assert_ne!(sent("site").digest, 0);
+        assert_eq!(sent("site").site_label, "site");
+    }
 }

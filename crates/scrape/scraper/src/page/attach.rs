@@ -4,6 +4,7 @@ use exposition::Series;
 use go_compat::quote;
 use model::{Labels, LabelsBuilder, METRIC_NAME, NameScheme};
 use relabel::Keep;
+use ring::SiteLabel;
 
 use super::PageError;
 use crate::job::{Enforcement, Job, Limits};
@@ -16,7 +17,12 @@ const EXPORTED_PREFIX: &str = "exported_";
 ///
 /// # Errors
 /// If the labels are invalid, too many or too long.
-pub(super) fn attach(series: &Series<'_>, job: &Job, target: &Target) -> Result<Option<Labels>, PageError> {
+pub(super) fn attach(
+    series: &Series<'_>,
+    job: &Job,
+    target: &Target,
+    site_label: &SiteLabel,
+) -> Result<Option<Labels>, PageError> {
     let scraped = series.labels();
     if let Some(name) = series.repeated_label() {
         return Err(PageError::RepeatedLabel(name));
@@ -39,13 +45,14 @@ pub(super) fn attach(series: &Series<'_>, job: &Job, target: &Target) -> Result<
     }
     check_names(&labels, job.names)?;
     check_limits(&labels, &job.limits)?;
-    Ok(Some(with_external(with_site(labels, &scraped, job, target), job, target)))
+    Ok(Some(with_external(with_site(labels, &scraped, job, target, site_label.as_str()), job, target)))
 }
 
 /// Replaces a value that the page has given to the label of the site. Two sites would otherwise write to one series.
-fn with_site(labels: Labels, scraped: &Labels, job: &Job, target: &Target) -> Labels {
-    let Enforcement::SiteLabel(name) = &job.enforcement else { return labels };
-    let Some(of_ring) = job.external_labels.get(name) else { return labels };
+fn with_site(labels: Labels, scraped: &Labels, job: &Job, target: &Target, name: &str) -> Labels {
+    let (Enforcement::SiteLabel, Some(of_ring)) = (job.enforcement, job.external_labels.get(name)) else {
+        return labels;
+    };
     // A target may name another site than its ring, and its other series are then stored with that site.
     let site = target.labels.get(name).unwrap_or(of_ring);
     let is_from_page = scraped.get(name).is_some_and(|own| own != site && labels.get(name) == Some(own));
@@ -53,7 +60,7 @@ fn with_site(labels: Labels, scraped: &Labels, job: &Job, target: &Target) -> La
         return labels;
     }
     let mut all = LabelsBuilder::from(&labels);
-    override_labels(&labels, &Labels::from_pairs([(name.as_str(), site)]), &mut all);
+    override_labels(&labels, &Labels::from_pairs([(name, site)]), &mut all);
     all.build()
 }
 

@@ -2,6 +2,7 @@
 
 use exposition::{Changes, Columns, Format, Lines, PageReader, Shape};
 use model::Labels;
+use ring::SiteLabel;
 use row_writer::{NumberedExemplar, Numbers, TargetRows};
 use series_filter::EntryId;
 
@@ -28,6 +29,8 @@ pub(super) struct Known {
     pub(super) repeated: Option<Labels>,
     /// The memory that the full parser would need for the page.
     pub(super) cost: Cost,
+    /// The label that named sites when the page was read.
+    site_label: SiteLabel,
     /// The filter of the tenant by which the page was read.
     filter: Option<TargetFilter>,
     /// The samples that this filter drops, each with the entry that does so.
@@ -41,6 +44,7 @@ impl Known {
     pub(super) fn of(
         page: Page<'_>,
         filter: Option<&TargetFilter>,
+        site_label: &SiteLabel,
         parsed: &Parsed,
         reader: &mut PageReader,
     ) -> Option<Self> {
@@ -58,6 +62,7 @@ impl Known {
             lines,
             repeated: parsed.repeated.clone(),
             cost: parsed.cost,
+            site_label: site_label.clone(),
             filter: filter.cloned(),
             dropped: parsed.dropped.clone(),
             sums: parsed.sums.clone(),
@@ -84,7 +89,8 @@ impl Known {
         let Changes { shape, lines, moved, new_samples, excerpt } = changes;
         let Parsed {
             mut series, mut duplicates, families, several, overrides, repeated, mut cost, dropped, sums, ..
-        } = parse(Page { body: &excerpt, ..page }, self.filter.as_ref(), &Sums::default(), charge).ok()?;
+        } = parse(Page { body: &excerpt, ..page }, self.filter.as_ref(), &self.site_label, &Sums::default(), charge)
+            .ok()?;
         if !sums.is_empty() {
             return None;
         }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use exposition::{Item, Parser, Sample};
 use foldhash::fast::RandomState;
 use model::{Histogram, Labels, LabelsBuilder, Metadata, MetricType, Timestamp, Value};
+use ring::SiteLabel;
 use row_writer::{NumberedExemplar, Numbers, Several};
 use series_filter::{EntryId, Verdict};
 
@@ -102,12 +103,14 @@ fn push_sparse<T: Clone>(list: &mut Vec<Option<T>>, number: u32, item: Option<T>
 pub(super) fn parse(
     page: Page<'_>,
     filter: Option<&TargetFilter>,
+    site_label: &SiteLabel,
     earlier_sums: &Sums,
     charge: &mut Charge,
 ) -> Result<Parsed, (Counts, PageError)> {
     let mut reading = Reading {
         page,
         filter,
+        site_label,
         earlier_sums,
         sums: SumPlanner::default(),
         parsed: Parsed::default(),
@@ -158,6 +161,7 @@ pub(super) fn parse(
 struct Reading<'a> {
     page: Page<'a>,
     filter: Option<&'a TargetFilter>,
+    site_label: &'a SiteLabel,
     earlier_sums: &'a Sums,
     sums: SumPlanner,
     parsed: Parsed,
@@ -181,13 +185,13 @@ impl Reading<'_> {
         self.parsed.counts.scraped += 1;
         if self.exceeded == Some(PageError::SampleLimit) {
             // Nothing of the page will be stored, so its other samples are only counted and take no memory.
-            let labels = attach(&sample.series, job, target)?;
+            let labels = attach(&sample.series, job, target, self.site_label)?;
             self.parsed.counts.post_relabel += u32::from(labels.is_some_and(|labels| self.filtered(labels).is_ok()));
             return Ok(());
         }
         self.parsed.cost.add_sample(sample);
         self.parsed.push_numbers(sample, job.honor_timestamps);
-        let Some(labels) = attach(&sample.series, job, target)? else { return Ok(()) };
+        let Some(labels) = attach(&sample.series, job, target, self.site_label)? else { return Ok(()) };
         let labels = match self.filtered(labels) {
             Ok(labels) => labels,
             Err(entry) => {

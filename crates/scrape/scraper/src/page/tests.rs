@@ -575,7 +575,7 @@ async fn external_labels_are_added_where_they_are_absent() {
 async fn the_label_of_the_site_replaces_only_values_from_the_page() {
     let stored = async |change: fn(&mut Bench)| {
         let external_labels = Labels::from_pairs([("cluster", "east"), ("zone", "1")]);
-        let enforcement = Enforcement::SiteLabel("cluster".to_owned());
+        let enforcement = Enforcement::SiteLabel;
         let mut bench = Bench::new(Job { external_labels, enforcement, honor_labels: true, ..Job::new("j") });
         bench.target.labels = Labels::empty();
         change(&mut bench);
@@ -586,6 +586,8 @@ async fn the_label_of_the_site_replaces_only_values_from_the_page() {
     let enforced = "a{cluster=east, exported_cluster=rook, zone=2} b{cluster=east, zone=1}";
     assert_eq!(stored(|_| {}).await, enforced);
     assert_eq!(stored(|it| it.job.honor_labels = false).await, enforced);
+    let by_zone = stored(|it| it.pages.set_site_label(ring::SiteLabel::new("zone"))).await;
+    assert_eq!(by_zone, "a{cluster=rook, exported_zone=2, zone=1} b{cluster=east, zone=1}");
     let of_target = stored(|it| it.target.labels = Labels::from_pairs([("cluster", "west")])).await;
     assert_eq!(of_target, enforced.replace("east", "west"));
     let federated = stored(|it| it.target.url = "http://i/federate?match[]=a".to_owned()).await;

@@ -72,6 +72,7 @@ impl Shared {
     ) -> Outcomes {
         let Settings { job, target, .. } = settings;
         let Fetched { response, mut charge } = fetched;
+        pages.set_site_label(self.filters.site_label());
         pages.set_filter(self.filters.of_tenant(&target.tenant, Timestamp(stamp.wall_ms)));
         let taken = self.tools.lock().pop();
         let mut tools = taken.unwrap_or_else(|| Tools::new(self.seed));
