@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use cluster_state::Client;
 use model::NodeId;
 use ownership::{Reporter, Settings};
-use transport::Role;
 
 use crate::addresses::http_address;
 use crate::flags::effective::ShownRetention;
@@ -23,8 +22,6 @@ pub(crate) fn reporter(
     health: Box<dyn Fn() -> proto::health::Process + Send + Sync>,
 ) -> Reporter {
     let flags = &process.flags;
-    let uses_bucket =
-        [Role::Ingester, Role::Querier, Role::Ruler, Role::Compactor].into_iter().any(|role| flags.has(role));
     let of_flags = if node.is_some() { of_ingester(flags) } else { Settings::new() };
     let retention = process.retention.subscribe();
     let settings = move || {
@@ -38,7 +35,7 @@ pub(crate) fn reporter(
         client: client.clone(),
         process: http_address(flags),
         node,
-        bucket: uses_bucket.then(|| process.bucket.clone()),
+        bucket: flags.uses_bucket().then(|| process.bucket.clone()),
         settings: Box::new(settings),
         in_effect: process.agreed_settings.clone(),
         standing: process.standing.clone(),

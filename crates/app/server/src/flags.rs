@@ -148,6 +148,11 @@ impl ServerFlags {
         self.role.iter().any(|own| own.includes(role)) || role == Role::Receiver && self.receiver.has_protocol()
     }
 
+    /// Whether a role of the process reads or writes the history.
+    pub(crate) fn uses_bucket(&self) -> bool {
+        [Role::Ingester, Role::Querier, Role::Ruler, Role::Compactor].into_iter().any(|role| self.has(role))
+    }
+
     /// The value of `--role`.
     pub(crate) fn role_names(&self) -> String {
         self.shown.get("role").cloned().unwrap_or_default()

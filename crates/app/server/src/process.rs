@@ -187,14 +187,40 @@ async fn log_repeats(clock: Clock) {
 fn open_bucket(flags: &ServerFlags, clock: &Clock, rng: &Rng, registry: &Registry) -> Result<Bucket> {
     let url = match &flags.storage.bucket_url {
         Some(url) => url.clone(),
-        None => {
-            let folder = flags.storage.path.join("bucket");
-            std::fs::create_dir_all(&folder).with_context(|| format!("make {}", folder.display()))?;
-            let folder = folder.canonicalize().with_context(|| format!("find {}", folder.display()))?;
-            format!("file://{}", folder.display())
-        }
+        None => match default_bucket_url(flags) {
+            // A scraper needs no bucket, and still has to scrape if its `--storage.path` is read-only.
+            Err(_) if !flags.uses_bucket() => "memory://".to_owned(),
+            url => url?,
+        },
     };
     let settings = flags.storage.bucket_setting.iter().cloned().collect();
     let config = BucketConfig { settings, ..BucketConfig::new(&url) };
     Bucket::open(config, clock.clone(), rng, registry).context("--bucket.url")
+}
+
+/// Creates the folder of the default bucket.
+fn default_bucket_url(flags: &ServerFlags) -> Result<String> {
+    let folder = flags.storage.path.join("bucket");
+    std::fs::create_dir_all(&folder).with_context(|| format!("make {}", folder.display()))?;
+    let folder = folder.canonicalize().with_context(|| format!("find {}", folder.display()))?;
+    Ok(format!("file://{}", folder.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn only_roles_that_use_the_bucket_need_a_writable_storage_path() {
+        // Even root can't create a folder in a regular file.
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let path = format!("--storage.path={}", file.path().display());
+        let opens = |role| {
+            let flags = ServerFlags::parse_from(["ringwood", role, path.as_str()]);
+            open_bucket(&flags, &Clock::system(), &Rng::from_entropy(), &Registry::new()).is_ok()
+        };
+        assert_eq!(["--role=scraper", "--role=scraper,ingester"].map(opens), [true, false]);
+    }
 }
