@@ -93,6 +93,15 @@ fn the_default_size_limit_warns_is_held_by_an_import_and_ends_with_a_policy() {
     assert!(is_good, "{said}");
     wait_until("the import holds the limit", TIMEOUT, || (shown()["holds"][0] == "import").then_some(()));
 
+    order(folder, port, &["retention", "confirm", "--yes"]);
+    wait_until("the hold ends", TIMEOUT, || shown()["holds"][0].is_null().then_some(()));
+    fs::write(folder.join("past.yml"), "groups: [{name: g, rules: [{record: one, expr: vector(1)}]}]").unwrap();
+    let [start, end] = [0, 600].map(|seconds| (export::days_ago(4) / 1000 + seconds).to_string());
+    let backfill = ["tool", "backfill-rules", "past.yml", "--start", &start, "--end", &end, &url];
+    let (is_good, _, said) = export::run(&binary(), folder, &backfill);
+    assert!(is_good, "{said}");
+    wait_until("the backfill holds the limit", TIMEOUT, || (shown()["holds"][0] == "import").then_some(()));
+
     order(folder, port, &["retention", "set", "--yes", "raw: forever"]);
     let shown = shown();
     assert!(shown["defaultSizeLimitBytes"].is_null() && shown["holds"][0].is_null(), "{shown}");

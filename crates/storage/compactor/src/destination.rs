@@ -254,7 +254,10 @@ impl Destination {
     }
 
     /// Keeps the default size limit from removing anything until an operator confirms it, since added history is often the oldest.
-    async fn hold_default_limit(&self) -> Result<(), BucketError> {
+    ///
+    /// # Errors
+    /// If the hold can't be written to the bucket.
+    pub async fn hold_default_limit(&self) -> Result<(), BucketError> {
         // A cluster that has stored a retention without the limit never gets the limit, so an older state is good enough.
         if self.catalog.0.state().lifecycle.limits().is_some_and(|limits| limits.total.is_none()) {
             return Ok(());

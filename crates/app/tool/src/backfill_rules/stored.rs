@@ -67,6 +67,7 @@ impl Store {
         let id = origin.block_id(contents.end_ms);
         let uploaded = bucket::upload_block(destination.bucket(), id, &origin, summary, &parts).await;
         let uploaded = uploaded.context("write a block")?;
+        destination.hold_default_limit().await.context("put the default size limit on hold")?;
         repair_catalog(&self.cluster, CatalogMend { blocks: vec![entry_of(&uploaded)], ..CatalogMend::default() })
             .await?;
         let after = self.compare(&expected).await?;
