@@ -164,7 +164,8 @@ impl Files {
     /// # Errors
     /// If the file is damaged.
     pub(super) fn read(&mut self, number: u64) -> Result<Vec<StoredRecord>, Damage> {
-        let bytes = self.disk.map(&self.path(number, "records"))?;
+        // Records may wait for a whole outage. If they referred to the mapped file, its removal would not free the disk.
+        let bytes = Bytes::copy_from_slice(&self.disk.map(&self.path(number, "records"))?);
         let mut records = Vec::new();
         for mut entry in entries(bytes, RECORDS)? {
             let samples = entry.try_get_u32_le().map_err(|_| Damage::ShortEntry)?;
@@ -316,6 +317,18 @@ mod tests {
             );
         }
         records.iter().map(StoredRecord::tick_ms).collect()
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn records_that_were_read_do_not_keep_their_removed_file_on_the_disk() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut files = open(folder.path());
+        files.append(&[record(1_000)]).unwrap();
+        let _waiting = files.read(1).unwrap();
+        files.remove(1).unwrap();
+        let mapped = fs::read_to_string("/proc/self/maps").unwrap();
+        assert!(!mapped.contains(files.path(1, "records").to_str().unwrap()), "{mapped}");
     }
 
     #[test]
