@@ -57,9 +57,6 @@ impl ScraperRole {
             process.tasks.spawn_until_stopped("gateway-choice", choice.run());
         }
         let tasks = &process.tasks;
-        if flags.scrape.exports_labels() && !flags.scrape.ring.is_named() {
-            tracing::warn!("--scrape.enforce-external-labels has no effect without --scrape.ring");
-        }
         let buffer = Buffer::choose(process);
         let buffer_folder = buffer.on_disk().map(|config| config.folder.clone());
         let config = scraper::Config {
