@@ -62,7 +62,8 @@ fn start(root: &Path, name: &str, port: u16, pages: u16, flags: &str) -> Running
     };
     let rule =
         |namespace: &str| format!("{{alert: {namespace}, expr: 'vector(1)', labels: {{namespace: {namespace}}}}}");
-    let global = "global: {scrape_interval: 1s, evaluation_interval: 1s}\nrule_files: [rules.yml]";
+    let rule_files = if flags.contains("--cluster.gateway") { "[]" } else { "[rules.yml]" };
+    let global = format!("global: {{scrape_interval: 1s, evaluation_interval: 1s}}\nrule_files: {rule_files}");
     for (file, text) in [
         ("prometheus.yml", format!("{global}\nscrape_configs: [{}, {}]", job(OWN), job(HIDDEN))),
         ("rules.yml", format!("groups: [{{name: all, rules: [{}, {}]}}]", rule(OWN), rule(HIDDEN))),

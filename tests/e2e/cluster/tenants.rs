@@ -47,10 +47,14 @@ fn start(folder: &Path, fleet: &Fleet, name: &str, port: u16, flags: &str) -> Ru
     fs::create_dir(&folder).unwrap();
     let target = |labels: &str| format!("{{targets: ['127.0.0.1:{}'], labels: {{{labels}}}}}", fleet.port);
     let of_team = target(&format!("__tenant_id__: {}", OWNERS[1]));
+    let of_rulers = format!(
+        "rule_files: [rules.yml]
+alerting: {{alertmanagers: [{{path_prefix: /{MARK}, static_configs: [{{targets: ['127.0.0.1:{port}']}}]}}]}}"
+    );
+    let of_rulers = if flags.contains("--cluster.gateway") { "" } else { &of_rulers };
     let config = format!(
         "global: {{scrape_interval: 1s, evaluation_interval: 1s}}
-rule_files: [rules.yml]
-alerting: {{alertmanagers: [{{path_prefix: /{MARK}, static_configs: [{{targets: ['127.0.0.1:{port}']}}]}}]}}
+{of_rulers}
 scrape_configs:
 - {{job_name: {MARK}-default, metrics_path: /0, static_configs: [{}]}}
 - {{job_name: {MARK}-team-{name}, metrics_path: /0, static_configs: [{of_team}]}}

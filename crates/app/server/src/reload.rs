@@ -320,9 +320,10 @@ impl Settings {
         for notice in &loaded.notices {
             tracing::warn!("{notice}");
         }
-        let is_edge = self.roles.scraper.as_ref().is_some_and(|scraper| scraper.is_behind_gateway);
-        if is_edge && !loaded.config.remote_write.is_empty() {
-            tracing::warn!("remote_write has no effect in an edge scraper: give it to the queriers of the centre");
+        if let Some(file) = &self.file
+            && self.scraper_role().is_some_and(|scraper| scraper.is_behind_gateway)
+        {
+            settings::check_for_edge(file, &loaded.config)?;
         }
         let query_log = self.open_query_log(loaded.config.global.query_log_file.as_str())?;
         // A mistake in a rule file keeps the active configuration as a whole.

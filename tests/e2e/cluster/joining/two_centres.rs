@@ -39,8 +39,7 @@ fn start_centre(pages: &Pages, alerting: u16) -> (Centre, Running) {
     let interval = format!("{INTERVAL_S}s");
     let targets: Vec<_> = TARGETS.into_iter().enumerate().map(target).collect();
     let job = json!({"job_name": "app", "scrape_interval": interval, "static_configs": targets});
-    let unused = json!([{"url": "http://127.0.0.1:1/write"}]);
-    centre.write("scrape.yml", &json!({"scrape_configs": [job], "remote_write": unused}).to_string());
+    centre.write("scrape.yml", &json!({"scrape_configs": [job]}).to_string());
     let rules = json!([
         {"record": "size", "expr": "max_over_time(scrape_samples_scraped[5s])"},
         {"alert": "Large", "expr": format!("size > {FINE}")},
@@ -85,8 +84,6 @@ fn no_notification_and_no_sample_is_lost_with_one_of_two_centres() {
     for centre in [&kept, &lost] {
         wait_until("the centre has results", TIMEOUT, || centre.value("min(count_over_time(size[1m])) > 4"));
     }
-    let log = fs::read_to_string(kept.path("shop/a/log")).unwrap();
-    assert!(log.contains("remote_write has no effect in an edge scraper"));
     change("before", FIRING);
     wait_for_firing(&lost, 1.0);
     lost.kill();
