@@ -140,6 +140,7 @@ spec:
 {{- if and (eq .Values.tls.provider "cert-manager") (eq .Values.mode "cluster") }}
 {{- $name := include "ringwood.fullname" . }}
 {{- $object := dict "root" . "component" "certificates" }}
+---
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
