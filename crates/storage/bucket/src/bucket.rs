@@ -310,17 +310,21 @@ impl Bucket {
         }
     }
 
-    /// Makes one attempt to read the first byte of an object. It does not queue behind other operations, which may all hang.
-    pub(crate) async fn read_first_byte(&self, key: &str, limit: Duration) -> Result<Bytes, BucketError> {
+    /// Makes one attempt to read a key that no object has. It does not queue behind other operations, which may all hang.
+    pub(crate) async fn read_absent_key(&self, limit: Duration) -> Result<Bytes, BucketError> {
+        let key = crate::keys::ABSENT;
         let read = |_| async {
             let path = Path::parse(key).map_err(object_store::Error::from)?;
             Ok(self.store.get_range(&path, 0..1).await?)
         };
         let tried = self.core.clock.timeout(limit, self.attempt(Operation::Read, key, limit, read)).await;
         let result = tried.unwrap_or(Err(Failure::TimedOut(limit)));
-        result
-            .map_err(|failure| self.error(Operation::Read, key, failure))
-            .inspect_err(|error| self.core.metrics.failed(Operation::Read, error.kind()))
+        result.map_err(|failure| self.error(Operation::Read, key, failure)).inspect_err(|error| {
+            // "Not found" is the expected answer, and so is "denied" without the right to list.
+            if error.is_retryable() {
+                self.core.metrics.failed(Operation::Read, error.kind());
+            }
+        })
     }
 
     /// Retries an operation until it succeeds, fails permanently, or reaches its deadline.

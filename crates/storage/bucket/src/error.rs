@@ -96,6 +96,11 @@ impl BucketError {
         }
     }
 
+    /// The same failure of the store, as the error of another key.
+    pub(crate) fn with_key(self, key: &str) -> Self {
+        Self { key: key.to_owned(), ..self }
+    }
+
     /// The kind of the error.
     pub fn kind(&self) -> ErrorKind {
         self.kind

@@ -16,6 +16,8 @@ use model::{BlockId, TenantId};
 pub(crate) const BLOCKS: &str = "blocks";
 /// The prefix of all packs. No tenant can have this name.
 const PACKS: &str = "blocks/=packs/";
+/// A key that no object has. A read of it shows whether the store answers.
+pub(crate) const ABSENT: &str = "blocks/=absent";
 /// The prefix of all runs and their manifests.
 pub const RUNS_FOLDER: &str = "runs";
 /// The prefix of all saved catalogs.

@@ -2,6 +2,9 @@
 //!
 //! A read that waits for the store keeps the place of its query or rule in a queue. Without the breaker, each read would find out
 //! about an outage by itself, and queries that need no bucket would wait for all of them.
+//!
+//! Probes ask for a key that no object has, which a working store answers with "not found". A probe of a real object could not
+//! tell an outage from the loss of that object, for which some stores answer 503 or hang.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -14,7 +17,7 @@ use tokio::sync::watch;
 use crate::error::Failure;
 use crate::{Bucket, BucketError, Operation};
 
-/// If the store answers no read for this long, it is probed with reads of one byte. So a slow transfer is no outage.
+/// If the store answers no read for this long, it is probed. So a slow transfer or an unreadable object is no outage.
 const SUSPECT_AFTER: Duration = Duration::from_secs(3);
 /// If the store answers no probe for this long either, it has an outage.
 const CONFIRM_AFTER: Duration = Duration::from_secs(2);
@@ -22,7 +25,7 @@ const CONFIRM_AFTER: Duration = Duration::from_secs(2);
 const PROBE_LIMIT: Duration = Duration::from_secs(10);
 /// The pause after a failed probe.
 const PROBE_PAUSE: Duration = Duration::from_millis(500);
-/// The timeout of a read during an outage: about as long as a usual read takes. Such a read may be the first to find the store back.
+/// The timeout of a read during an outage. If the store is fast, such a read finds it back before the next probe does.
 const TRIAL_LIMIT: Duration = Duration::from_millis(100);
 
 /// The circuit breaker of some handles of a bucket.
@@ -62,11 +65,11 @@ impl Breaker {
         let started = clock.now();
         let known = self.health.outage.borrow().clone();
         let result = match known {
-            Some(error) => clock.timeout(TRIAL_LIMIT, read).await.unwrap_or(Err(error)),
+            Some(error) => clock.timeout(TRIAL_LIMIT, read).await.unwrap_or(Err(error.with_key(key))),
             None => tokio::select! {
                 biased;
                 result = read => result,
-                error = self.health.next_outage() => Err(error),
+                error = self.health.next_outage() => Err(error.with_key(key)),
                 never = self.look_for_outage(bucket, key, started) => match never {},
             },
         };
@@ -86,7 +89,7 @@ impl Breaker {
             if quiet_since() > since {
                 continue;
             }
-            self.start_probing(bucket, key);
+            self.start_probing(bucket);
             // A store that is slow, but answers, would otherwise have one outage after the other.
             let patience = CONFIRM_AFTER.max(self.health.observed.lock().latency.min(PROBE_LIMIT) * 2);
             clock.sleep(patience).await;
@@ -99,11 +102,11 @@ impl Breaker {
         }
     }
 
-    fn start_probing(&self, bucket: &Bucket, key: &str) {
+    fn start_probing(&self, bucket: &Bucket) {
         let mut prober = self.prober.lock();
         if !std::mem::replace(&mut self.health.observed.lock().is_probing, true) {
             // The task must not keep its own owner alive.
-            *prober = Some(Driven::new(self.health.clone().probe(bucket.without_breaker(), key.to_owned())));
+            *prober = Some(Driven::new(self.health.clone().probe(bucket.without_breaker())));
         }
     }
 }
@@ -120,11 +123,11 @@ impl Health {
     }
 
     /// Probes the store until it answers a probe or another read.
-    async fn probe(self: Arc<Self>, bucket: Bucket, key: String) {
+    async fn probe(self: Arc<Self>, bucket: Bucket) {
         let clock = &bucket.core.clock;
         while self.observed.lock().is_probing {
             let started = clock.now();
-            let result = bucket.read_first_byte(&key, PROBE_LIMIT).await;
+            let result = bucket.read_absent_key(PROBE_LIMIT).await;
             if is_answer(&result) {
                 return self.note_answer(started, clock.now());
             }

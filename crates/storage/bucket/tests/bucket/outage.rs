@@ -60,6 +60,46 @@ async fn only_the_first_reads_wait_for_a_store_that_refuses_or_hangs() {
     }
 }
 
+/// A store with this latency, in which each key that begins with "broken" has a fault.
+struct BrokenObjects {
+    fault: Fault,
+    latency: Duration,
+}
+
+impl Faults for BrokenObjects {
+    fn next(&self, _operation: Operation, key: &str) -> Fault {
+        if key.starts_with("broken") { self.fault } else { Fault::Slow(self.latency) }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn unreadable_objects_are_no_outage_at_any_latency() {
+    for fault in [Fault::Refused, Fault::Slow(3600 * SECOND)] {
+        for latency in [10, 150, 1500, 4000].map(Duration::from_millis) {
+            let (bucket, _) = bucket_with(Fault::None, Fault::None).await;
+            let bucket = bucket.with_faults(Arc::new(BrokenObjects { fault, latency }));
+            assert_eq!(read(&bucket).await, (None, latency));
+            let healthy = async {
+                for _ in 0..5 {
+                    Clock::system().sleep(6 * SECOND).await;
+                    assert_eq!(read(&bucket).await, (None, latency), "{fault:?}");
+                }
+            };
+            let broken = async |key| assert_eq!(bucket.read_range(key, 0..4).await.unwrap_err().key(), key);
+            tokio::join!(broken("broken-1"), broken("broken-2"), healthy);
+            assert_eq!(read(&bucket).await, (None, latency), "{fault:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_read_names_its_own_object_during_an_outage() {
+    let (bucket, _) = bucket_with(Fault::Refused, Fault::Refused).await;
+    for key in ["first", "second"] {
+        assert_eq!(bucket.read_range(key, 0..4).await.unwrap_err().key(), key);
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_slow_transfer_is_no_outage() {
     let (bucket, _) = bucket_with(Fault::Slow(20 * SECOND), Fault::None).await;
