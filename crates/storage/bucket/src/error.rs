@@ -195,6 +195,12 @@ pub(crate) enum Failure {
     Scheme(String),
     #[error("the URL has credentials: give them as settings of the bucket or in environment variables instead")]
     CredentialsInUrl,
+    /// The error leaves out the value, which may have a password or a signature.
+    #[error(
+        "the endpoint in the setting {setting}, or in its environment variable, is not a URL with a scheme: write it as \
+         https://HOST:PORT, or as http://HOST:PORT for a store without TLS"
+    )]
+    Endpoint { setting: String },
     #[error("unknown setting {0:?}")]
     UnknownSetting(String),
     #[error("folder {0:?}: {1}")]
@@ -237,6 +243,7 @@ impl Failure {
             | Self::Url(_)
             | Self::Scheme(_)
             | Self::CredentialsInUrl
+            | Self::Endpoint { .. }
             | Self::UnknownSetting(_)
             | Self::Folder(..)
             | Self::Key

@@ -215,6 +215,7 @@ builder!(MicrosoftAzureBuilder, AzureConfigKey, azure, "AZURE_", with_container_
 fn builder_for<B: Builder>(config: &BucketConfig, variables: Vec<(String, String)>) -> Result<B, Failure> {
     install_crypto();
     let builder: B = configured(config, &variables, &Files::new())?;
+    check_endpoints(&builder)?;
     let logins = StoreLogins::new(&config.settings, Environment::of_process(Clock::system()));
     let Some(folder) = config.settings.get(key_files::SETTING) else { return Ok(builder.with_logins(&logins)?) };
     let config = config.clone();
@@ -224,6 +225,18 @@ fn builder_for<B: Builder>(config: &BucketConfig, variables: Vec<(String, String
         configured::<B>(&config, &variables, files).map_err(invalid)?.with_logins(&logins)
     };
     Ok(builder.with_key_files(folder, create))
+}
+
+/// Refuses an endpoint such as `minio:9000`. `object_store` would accept it, and then fail each request as in an outage.
+fn check_endpoints<B: Builder>(builder: &B) -> Result<(), Failure> {
+    for key in B::ENDPOINTS {
+        let Some(endpoint) = builder.get(key).filter(|endpoint| !endpoint.is_empty()) else { continue };
+        let uri = endpoint.trim().parse::<http::Uri>();
+        if !uri.is_ok_and(|uri| matches!(uri.scheme_str(), Some("http" | "https"))) {
+            return Err(Failure::Endpoint { setting: key.as_ref().to_owned() });
+        }
+    }
+    Ok(())
 }
 
 /// A builder with the variables that apply, then the settings, and then the files, which have the names of variables. An endpoint

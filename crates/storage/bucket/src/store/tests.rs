@@ -94,6 +94,31 @@ fn a_plain_http_endpoint_enables_http() {
 }
 
 #[test]
+fn an_endpoint_without_a_scheme_is_refused() {
+    fn check_setting<B: Builder>(name: &str) {
+        let refusal = |variables: &str, settings: &str| {
+            let config = BucketConfig { settings: pairs(settings), ..BucketConfig::new("any://a") };
+            builder_for::<B>(&config, pairs(variables)).err().map(|failure| failure.to_string())
+        };
+        for endpoint in ["localhost", "localhost:9000", "127.0.0.1:9000/a", "s3://localhost", "https://"] {
+            let setting = format!("{name}={endpoint}");
+            let variable = format!("{}={endpoint}", name.to_uppercase());
+            for message in [refusal("", &setting), refusal(&variable, "")] {
+                assert!(message.is_some_and(|it| it.contains(name) && it.contains("https://HOST")), "{setting}");
+            }
+            for valid in ["https://localhost", "http://[::1]:9000/a/"] {
+                assert_eq!(refusal(&variable, &format!("{name}={valid}")), None, "{name}={valid}");
+            }
+        }
+    }
+    for name in ["aws_endpoint", "aws_endpoint_url_s3", "aws_endpoint_url_sts"] {
+        check_setting::<AmazonS3Builder>(name);
+    }
+    check_setting::<GoogleCloudStorageBuilder>("google_base_url");
+    check_setting::<MicrosoftAzureBuilder>("azure_storage_endpoint");
+}
+
+#[test]
 fn a_command_takes_the_location_of_a_bucket_and_no_credentials() {
     let config = |settings| BucketConfig { settings: pairs(settings), ..BucketConfig::new("s3://metrics") };
     let located = |own, cluster| config(own).located(location_of(&config(cluster))).settings;
