@@ -57,6 +57,11 @@ pub(crate) const TRAILER_BYTES: usize = 28;
 /// The maximum number of stripes, pages of a kind and label names that a reader accepts: it bounds allocations for
 /// corrupt input.
 const MAX_LISTED: usize = 1 << 20;
+/// The most bytes that the numbers of a label and its values page take in the footer. Those of a stripe take twice as many.
+const ENTRY_BYTES: usize = 32;
+/// The size of the decompressed footer at which a block is full. Such a footer lists at most half of [`MAX_LISTED`] label names and
+/// takes a quarter of [`MAX_PAGE`], so that the block's last series may have 500,000 labels, or a name of 20 MB.
+pub(crate) const FULL_FOOTER_BYTES: usize = MAX_LISTED / 2 * ENTRY_BYTES;
 
 const IN_LABEL_ORDER: u8 = 1;
 
@@ -109,6 +114,20 @@ pub(crate) struct PageEntry {
     /// The number of items in it.
     pub(crate) held: u64,
     pub(crate) checksum: u64,
+}
+
+impl StripeEntry {
+    /// The approximate size of an entry in the decompressed footer.
+    pub(crate) fn encoded_bytes(first_metric: &str, last_metric: &str) -> usize {
+        first_metric.len() + last_metric.len() + 2 * ENTRY_BYTES
+    }
+}
+
+impl LabelEntry {
+    /// The approximate size of an entry with one page in the decompressed footer.
+    pub(crate) fn encoded_bytes(name: &str) -> usize {
+        name.len() + ENTRY_BYTES
+    }
 }
 
 impl PageEntry {

@@ -9,11 +9,11 @@ use model::Labels;
 use simd::xxhash::{Xxh3_128, xxh3_64};
 
 use crate::error::WriteError;
-use crate::footer::{Footer, LabelEntry, MAGIC, PageEntry, StripeEntry};
+use crate::footer::{FULL_FOOTER_BYTES, Footer, LabelEntry, MAGIC, PageEntry, StripeEntry};
 use crate::label_hints::{HintsBuilder, LabelHints, Occurrences};
 use crate::page::compress;
 use crate::stripe::{Divider, NewChunk, StripeBuilder};
-use crate::times::TimesBuilder;
+use crate::times::{MAX_COLUMNS, TimesBuilder};
 use crate::{BlockSummary, TimesRef, texts};
 
 /// The size in bytes of the label values that share a page.
@@ -46,6 +46,8 @@ pub struct BlockWriter<W> {
     values: BTreeMap<Box<str>, Occurrences>,
     /// The approximate memory of `index` and `values`.
     index_bytes: usize,
+    /// The approximate size of `stripes` and of the label names in the decompressed footer.
+    footer_bytes: usize,
     previous: Option<Labels>,
     in_label_order: bool,
     chunk_count: u64,
@@ -68,6 +70,7 @@ impl<W: Write> BlockWriter<W> {
             index: Vec::new(),
             values: BTreeMap::new(),
             index_bytes: 0,
+            footer_bytes: 0,
             previous: None,
             in_label_order: true,
             chunk_count: 0,
@@ -103,7 +106,7 @@ impl<W: Write> BlockWriter<W> {
         if checked.is_empty() {
             return Ok(());
         }
-        if self.stripe.is_full() {
+        if !self.stripe.has_room_for(labels) {
             self.finish_stripe()?;
         }
         self.chunk_count += checked.len() as u64;
@@ -121,10 +124,16 @@ impl<W: Write> BlockWriter<W> {
         self.index_bytes + self.times.size_bytes()
     }
 
+    /// Whether the block is near a limit of the format, so that further series belong in another block. It takes about half a
+    /// million label names, 16 MiB of label and metric names, or two million columns of timestamps to fill a block.
+    pub fn is_full(&self) -> bool {
+        self.footer_bytes + self.stripe.footer_bytes() >= FULL_FOOTER_BYTES || self.times.len() >= MAX_COLUMNS / 2
+    }
+
     /// Finishes the block, and returns `W` with the summary.
     ///
     /// # Errors
-    /// If writing fails, or a stripe has more labels than readers accept.
+    /// If writing fails, or the block exceeds a limit of the format: see [`Self::is_full`].
     pub fn finish(mut self) -> Result<(W, BlockSummary), WriteError> {
         if !self.stripe.is_empty() {
             self.finish_stripe()?;
@@ -191,9 +200,14 @@ impl<W: Write> BlockWriter<W> {
         let series = std::mem::take(&mut self.stripe);
         for stripe in self.divider.stripes(&series.sorted())? {
             for (name, values) in &stripe.labels {
-                let occurrences = self.values.entry((*name).into()).or_default();
+                let occurrences = self.values.entry((*name).into()).or_insert_with(|| {
+                    self.footer_bytes += LabelEntry::encoded_bytes(name);
+                    self.index_bytes += name.len() + size_of::<(Box<str>, Occurrences)>();
+                    Occurrences::default()
+                });
                 self.index_bytes += occurrences.add(self.stripes.len() as u32, values);
             }
+            self.footer_bytes += StripeEntry::encoded_bytes(&stripe.entry.first_metric, &stripe.entry.last_metric);
             self.stripes.push(StripeEntry { data_start: self.out.write(stripe.data)?, ..stripe.entry });
             self.index_bytes += stripe.index.len();
             self.index.push(stripe.index);

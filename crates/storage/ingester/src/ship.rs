@@ -1,4 +1,4 @@
-//! Cuts and ships blocks: each window becomes one block per tenant in the bucket, exactly once.
+//! Cuts and ships blocks: each window becomes a block per tenant in the bucket, exactly once.
 //!
 //! The leader does this, and the next leader can repeat every step: a cut has a number and is made once, the ids of its blocks
 //! derive from it, the store keeps the first upload of an id, the catalog accepts a cut once, and `Shipped` drops only data
@@ -33,6 +33,9 @@ use crate::replica::Replica;
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The longest pause after failures.
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+/// If a cut has several blocks of a tenant, the times in their ids are this far apart. The ids between them stay free for
+/// [`Uploads`], which takes the previous millisecond if a recovered shard repeats the number of a cut.
+const ID_SPACING_MS: i64 = 100;
 
 /// Cuts and ships blocks when they are due and this node leads. Never returns.
 pub(crate) async fn run(env: ShipEnv, replica: Arc<Replica>) {
@@ -119,10 +122,14 @@ async fn ship(env: &ShipEnv, replica: &Replica, view: &ShardView, cut: u64, end_
     for contents in view.cut_contents(cut)? {
         let origin =
             BlockOrigin { cluster_id: env.cluster_id, tenant: contents.tenant.clone(), shard: replica.shard, cut };
-        let id = origin.block_id(contents.end_ms);
-        let scratch = Scratch::new(env.disk.clone(), env.folder.join(format!("block-{}.tmp", replica.shard)));
-        let (parts, summary) = env.building.run(move || build_in_scratch(&contents, scratch)).await?;
-        uploads.add(BlockMeta::new(id, origin, summary), parts).await?;
+        let mut id_ms = contents.end_ms;
+        let disk = env.disk.clone();
+        let path = env.folder.join(format!("block-{}.tmp", replica.shard));
+        let new_scratch = move || Scratch::new(disk.clone(), path.clone());
+        for (parts, summary) in env.building.run(move || build_in_scratch(&contents, new_scratch)).await? {
+            uploads.add(BlockMeta::new(origin.block_id(id_ms), origin.clone(), summary), parts).await?;
+            id_ms -= ID_SPACING_MS;
+        }
     }
     let mut blocks = Vec::new();
     for uploaded in uploads.finish().await? {

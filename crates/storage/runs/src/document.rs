@@ -30,6 +30,14 @@ pub(crate) fn encode(message: &impl Message) -> Bytes {
 }
 
 pub(crate) fn decode<M: Message + Default>(bytes: &[u8]) -> Result<M, DocumentError> {
+    let (compressed, length) = compressed_message(bytes)?;
+    let mut plain = Vec::with_capacity(length);
+    zstd::zstd_safe::decompress(&mut plain, compressed).map_err(DocumentError::Compression)?;
+    M::decode(&plain[..]).map_err(DocumentError::from)
+}
+
+/// The compressed message of a document, and its size once decompressed.
+fn compressed_message(bytes: &[u8]) -> Result<(&[u8], usize), DocumentError> {
     let (checked, sum) = bytes.split_last_chunk().ok_or(DocumentError::TooShort)?;
     if xxh3_64(checked) != u64::from_le_bytes(*sum) {
         return Err(DocumentError::Checksum);
@@ -37,9 +45,7 @@ pub(crate) fn decode<M: Message + Default>(bytes: &[u8]) -> Result<M, DocumentEr
     let compressed = checked.strip_prefix(MAGIC).ok_or(DocumentError::UnknownFormat)?;
     let length = zstd::zstd_safe::get_frame_content_size(compressed).ok().flatten();
     let length = length.filter(|length| *length <= LIMIT_BYTES as u64).ok_or(DocumentError::Size)?;
-    let mut plain = Vec::with_capacity(length as usize);
-    zstd::zstd_safe::decompress(&mut plain, compressed).map_err(DocumentError::Compression)?;
-    M::decode(&plain[..]).map_err(DocumentError::from)
+    Ok((compressed, length as usize))
 }
 
 /// Reads one object, and parses it.
@@ -70,6 +76,8 @@ pub(crate) async fn read_any<T>(
 
 /// Writes both copies of a document, and reads them back.
 pub(crate) async fn write_both(bucket: &Bucket, key: &str, bytes: Bytes) -> Result<(), RunsError> {
+    // A manifest that is too large for readers must not replace a readable one. Metric names of many megabytes can cause that.
+    compressed_message(&bytes).map_err(|what| RunsError::Damaged { key: key.to_owned(), what })?;
     let write = |key: String| {
         let bytes = bytes.clone();
         async move {

@@ -124,3 +124,11 @@ async fn only_the_newest_catalog_is_kept_and_an_older_state_changes_nothing() {
     assert!(matches!(editor.prepare(&state(11), 0, &Edit::default()).await, Err(RunsError::Outdated { .. })));
     assert_eq!(bucket.list("").await.unwrap().len(), 2);
 }
+
+#[tokio::test]
+async fn a_document_that_is_too_large_for_readers_is_not_written() {
+    let bucket = bucket();
+    let result = document::write_both(&bucket, "large", document::encode(&vec![0u8; 256 << 20])).await;
+    assert!(matches!(result, Err(RunsError::Damaged { what: DocumentError::Size, .. })), "{result:?}");
+    assert_eq!(bucket.read("large", u64::MAX).await.unwrap_err().kind(), bucket::ErrorKind::NotFound);
+}

@@ -181,8 +181,11 @@ impl Label<'_> {
         if self.values.len() >= list::MAX_VALUES {
             return None;
         }
-        let lacking = (0..stripes).filter(|stripe| self.complete.binary_search(stripe).is_err());
-        let mut values = vec![("", runs(lacking))];
+        // The gaps between the complete stripes. A visit of each stripe for each label name would take quadratic time.
+        let starts = [0].into_iter().chain(self.complete.iter().map(|stripe| stripe + 1));
+        let ends = self.complete.iter().copied().chain([stripes]);
+        let lacking = starts.zip(ends).map(|(start, end)| start..end).filter(|gap| !gap.is_empty());
+        let mut values = vec![("", lacking.collect::<Vec<_>>())];
         values.extend(self.stripes_of_values().map(|(value, stripes)| (value, runs(stripes))));
         let run_count: usize = values.iter().map(|(_, runs)| runs.len()).sum();
         (run_count <= list::MAX_RUNS).then(|| list::encode(&values)).filter(|raw| raw.len() <= RAW_LIST_BYTES)

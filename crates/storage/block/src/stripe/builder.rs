@@ -7,15 +7,20 @@ use model::Labels;
 
 use super::MAX_SERIES;
 use super::encode::{SortedLabel, Unencoded};
+use crate::footer::{LabelEntry, StripeEntry};
 
 /// The size in bytes of chunks, or of label texts, at which a stripe is full: readers hold several stripes at once.
 pub(crate) const FULL_BYTES: usize = 1 << 20;
+/// An index page has an id for each series and each label name, also where the series lacks the label. So series that have
+/// label names of their own take the square of their number, which this limit bounds.
+const MAX_IDS: usize = 1 << 20;
 
 /// Collects series until they fill a stripe.
 #[derive(Default)]
 pub(crate) struct StripeBuilder {
     labels: BTreeMap<Box<str>, LabelBuilder>,
     text_bytes: usize,
+    footer_bytes: usize,
     series: Vec<NewSeries>,
     chunks: Vec<NewChunk>,
     data: Vec<u8>,
@@ -54,17 +59,31 @@ impl StripeBuilder {
         self.series.is_empty()
     }
 
-    pub(crate) fn is_full(&self) -> bool {
-        self.series.len() == MAX_SERIES || self.data.len() >= FULL_BYTES || self.text_bytes >= FULL_BYTES
+    /// Whether a series with these labels may be added. An empty stripe takes any series.
+    pub(crate) fn has_room_for(&self, labels: &Labels) -> bool {
+        if self.series.len() == MAX_SERIES || self.data.len() >= FULL_BYTES || self.text_bytes >= FULL_BYTES {
+            return false;
+        }
+        let ids_fit = |new_names: usize| (self.labels.len() + new_names) * (self.series.len() + 1) <= MAX_IDS;
+        let new_names = labels.iter().filter(|(name, _)| !self.labels.contains_key(*name));
+        // Few stripes get near the limit, so the names are rarely looked up.
+        self.is_empty() || ids_fit(labels.len()) || ids_fit(new_names.count())
+    }
+
+    /// The most bytes that the series add to the footer, however they are divided into stripes.
+    pub(crate) fn footer_bytes(&self) -> usize {
+        self.footer_bytes
     }
 
     /// Adds a series with at least one chunk. `previous` is the series before it in the block.
     pub(crate) fn add_series(&mut self, labels: &Labels, previous: Option<&Labels>, chunks: Vec<(NewChunk, &[u8])>) {
         let series = self.series.len();
+        self.footer_bytes += StripeEntry::encoded_bytes(labels.metric(), labels.metric());
         for (name, value) in labels {
             if !self.labels.contains_key(name) {
                 self.labels.insert(name.into(), LabelBuilder::default());
                 self.text_bytes += name.len();
+                self.footer_bytes += LabelEntry::encoded_bytes(name);
             }
             let label = self.labels.get_mut(name).expect("the label exists");
             let next = label.ids.len() as u32 + 1;

@@ -8,6 +8,7 @@ mod golden;
 mod hints;
 mod keys;
 mod model;
+mod shapes;
 mod sites;
 mod source;
 mod trips;

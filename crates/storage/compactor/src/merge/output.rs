@@ -16,7 +16,7 @@ use super::digest::Digest;
 use super::encode::Encoder;
 use super::source::Source;
 
-/// A file is also full when its writer holds this much. That keeps it far below the most timestamp columns that the format allows.
+/// A file is also full when its writer holds this much memory.
 const HELD_BYTES: usize = 64 << 20;
 
 /// A file that is being written. It has either samples or aggregates.
@@ -73,7 +73,7 @@ impl Output {
     }
 
     pub(super) fn is_full(&self, file_bytes: u64) -> bool {
-        self.writer.written_bytes() >= file_bytes || self.writer.held_bytes() >= HELD_BYTES
+        self.writer.is_full() || self.writer.written_bytes() >= file_bytes || self.writer.held_bytes() >= HELD_BYTES
     }
 
     /// The complete file; `None` if it has no series.
