@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use chunk::{DecodeError, Kind, Markers};
-use model::{Histogram, Labels, Sample, TimeRange, Timestamp, Value};
+use model::{CounterReset, Histogram, Labels, Sample, TimeRange, Timestamp, Value};
 
 use crate::order::put_in_order;
 use crate::{Hourly, QueryError, Samples, Times};
@@ -92,14 +92,21 @@ impl Series {
     fn read_with(&self, range: TimeRange, hints: ResetHints, samples: &mut Samples) -> Result<usize, QueryError> {
         samples.clear();
         let mut in_order = true;
+        // Whether a chunk continues from a histogram before the range, although another chunk has had a later one.
+        let mut is_interleaved = false;
         for chunk in &self.chunks {
             let [floats, histograms] = [samples.float_times.len(), samples.histogram_times.len()];
             chunk.append_to(range, hints, samples)?;
             in_order &= follows(&samples.float_times, floats) && follows(&samples.histogram_times, histograms);
+            let first = samples.histograms.get(histograms);
+            is_interleaved |= histograms > 0 && first.is_some_and(|it| it.counter_reset == CounterReset::NotReset);
         }
         let count = samples.len();
         if !in_order || !samples.floats.is_empty() && !samples.histograms.is_empty() {
             put_in_order(samples);
+        }
+        if hints == ResetHints::Observed && (!in_order || is_interleaved || samples.len() < count) {
+            observe_resets_again(&mut samples.histograms);
         }
         Ok(count)
     }
@@ -134,6 +141,17 @@ impl Series {
     /// The approximate size in memory, without timestamp columns.
     pub fn size_bytes(&self) -> usize {
         self.labels.size_bytes() + self.chunks.iter().map(Chunk::size_bytes).sum::<usize>() + 64
+    }
+}
+
+/// Checks the hints "no reset" of merged histograms. Such a hint is about the previous histogram of the same chunk, and the merge may
+/// have put a late one in between, or removed that one.
+fn observe_resets_again(histograms: &mut [Arc<Histogram>]) {
+    for at in 1..histograms.len() {
+        let (earlier, rest) = histograms.split_at_mut(at);
+        if rest[0].counter_reset == CounterReset::NotReset {
+            Arc::make_mut(&mut rest[0]).observe_reset(Some(&earlier[at - 1]));
+        }
     }
 }
 

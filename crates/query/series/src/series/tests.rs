@@ -28,7 +28,7 @@ fn histogram(sum: f64) -> Histogram {
         counter_reset: CounterReset::Unknown,
         zero_threshold: 0.0,
         zero_count: 0.0,
-        count: 0.0,
+        count: if is_stale(sum) { 0.0 } else { sum.abs() },
         sum,
         positive_spans: Vec::new(),
         positive_buckets: Vec::new(),
@@ -213,6 +213,29 @@ proptest! {
         let series = Series { labels: Labels::empty(), chunks: vec![Chunk::Encoded { times, bytes: bytes.into() }] };
         let _ = series.read(TimeRange::ALL, &mut Samples::new());
     }
+}
+
+/// The number of counter resets between the histograms that are read from a time on, of chunks with these times and counts.
+fn resets_from(start_ms: i64, chunks: &[(Kind, &[(i64, i8)])]) -> usize {
+    let chunk = |(kind, rows): &(Kind, &[(i64, i8)])| {
+        let numbers = rows.iter().map(|(time, count)| (*time, Row::Number(*count)));
+        Rows { kind: *kind, encoded: true, rows: numbers.collect() }.chunk()
+    };
+    let series = Series { labels: Labels::empty(), chunks: chunks.iter().map(chunk).collect() };
+    let mut samples = Samples::new();
+    series.read(TimeRange::inclusive(Timestamp(start_ms), Timestamp(100)), &mut samples).unwrap();
+    samples.histograms.windows(2).filter(|pair| pair[1].is_reset_after(&pair[0])).count()
+}
+
+#[test]
+fn a_merge_of_chunks_hides_no_reset() {
+    use Kind::{Floats, Histograms};
+    let late = [(Histograms, &[(2, 40), (5, 10)][..]), (Histograms, &[(1, 30), (3, 30), (4, 60)])];
+    assert_eq!(resets_from(0, &late), 2);
+    // Within the range, the chunks follow each other.
+    assert_eq!(resets_from(2, &[(Histograms, &[(2, 50)]), (Histograms, &[(1, 30), (3, 40)])]), 1);
+    // A float replaces the histogram at which the counter was reset.
+    assert_eq!(resets_from(0, &[(Histograms, &[(1, 30), (2, 10), (3, 20)]), (Floats, &[(2, 1)])]), 1);
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Tests of the head through its public interface.
 
+mod arrival;
 mod backlog;
 mod deltas;
 mod golden;
