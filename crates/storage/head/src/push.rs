@@ -175,8 +175,15 @@ impl<'r> Push<'_, 'r, '_> {
         }
         appended.count(&mut self.answer);
         // A receiver sends an out-of-order sample again to fill a gap, unless the reason says that the series has no gap there.
-        if appended == Appended::OutOfOrder
-            && !self.legacy.ignores_collisions
+        let reports_gaps = !self.legacy.ignores_collisions && !self.rules.takes_out_of_order();
+        if reports_gaps
+            && matches!(appended, Appended::OutOfOrder | Appended::TooOld)
+            && sample.value.is_stale()
+            && rejections.interrupts(sample.time, series, self.closed.all())
+        {
+            rejections.add(&sample.value, record::INTERRUPTING_MARKER.into());
+        } else if reports_gaps
+            && appended == Appended::OutOfOrder
             && rejections.collides(sample.time, series, self.closed.all())
         {
             rejections.add(&sample.value, record::COLLIDING_SAMPLE.into());

@@ -2,14 +2,15 @@
 //!
 //! A sender with parallel queues, such as vmagent, delivers the requests of an outage in any order. All requests are first sent to
 //! the shards without a window, so a sender that keeps the order costs nothing. The series that shards reject as out of order are
-//! sent again with a window, unless a shard has found another sender's samples in their place. The decision is thus made here, and
-//! the replicas of a shard apply only records that every release treats alike.
+//! sent again with a window, unless a shard has found another sender's samples in their place. A staleness marker is not sent again
+//! if its series has continued without a break. The decision is thus made here, and the replicas of a shard apply only records that
+//! every release treats alike.
 
 use std::collections::HashSet;
 
 use model::{Labels, LabelsRef};
 use receiver::Rejection;
-use record::{COLLIDING_SAMPLE, OUT_OF_BOUNDS, OUT_OF_ORDER_SAMPLE, PushedBatch, TOO_OLD_SAMPLE};
+use record::{COLLIDING_SAMPLE, INTERRUPTING_MARKER, OUT_OF_BOUNDS, OUT_OF_ORDER_SAMPLE, PushedBatch, TOO_OLD_SAMPLE};
 
 /// The series of a request that get a second attempt with a window.
 pub(crate) struct Overtaken {
@@ -31,10 +32,17 @@ impl Overtaken {
         if hashes.is_empty() {
             return overtaken;
         }
+        let is_marker = |rejection: &Rejection| rejection.reason == INTERRUPTING_MARKER;
+        let continued: HashSet<_> = rejections.iter().filter(|it| is_marker(it)).filter_map(hash_of).collect();
         for series in sent.iter().filter(|series| hashes.contains(&series.labels.series_hash())) {
-            overtaken.series.add_series(series, |_| true);
+            // A rejection has no time, so all markers of its series are left out.
+            let omits_markers = continued.contains(&series.labels.series_hash());
+            let omitted = series.samples.iter().filter(|(_, value)| omits_markers && value.is_stale());
+            let omitted: HashSet<_> = omitted.map(|(time, _)| *time).collect();
+            overtaken.series.add_series(series, |time| !omitted.contains(&time));
         }
-        let taken = rejections.extract_if(.., |it| hash_of(it).is_some_and(|hash| hashes.contains(&hash)));
+        let taken =
+            rejections.extract_if(.., |it| !is_marker(it) && hash_of(it).is_some_and(|hash| hashes.contains(&hash)));
         overtaken.sample_count = taken.filter(is_late).map(|it| sample_count(&it)).sum();
         overtaken
     }
@@ -55,4 +63,38 @@ pub(crate) fn expired(rejections: &[Rejection]) -> impl Iterator<Item = (LabelsR
 
 pub(crate) fn sample_count(rejection: &Rejection) -> u64 {
     rejection.floats + rejection.histograms
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{STALE_NAN, Value};
+
+    use super::*;
+
+    #[test]
+    fn late_samples_are_sent_again_without_a_marker_that_interrupts_their_series() {
+        let labels = |name| Labels::from_pairs([("__name__", name)]);
+        let mut sent = PushedBatch::default();
+        for name in ["continued", "failed"] {
+            sent.begin(labels(name).borrowed());
+            sent.add_sample(1, Value::Float(1.0), 0);
+            sent.add_sample(2, Value::Float(STALE_NAN), 0);
+        }
+        let rejection = |name, reason: &str, floats| Rejection {
+            series: Some(labels(name)),
+            reason: reason.to_owned(),
+            floats,
+            histograms: 0,
+            exemplars: 0,
+        };
+        let mut rejections = vec![
+            rejection("continued", OUT_OF_ORDER_SAMPLE, 1),
+            rejection("continued", INTERRUPTING_MARKER, 1),
+            rejection("failed", OUT_OF_ORDER_SAMPLE, 2),
+        ];
+        let overtaken = Overtaken::take(&sent, &mut rejections);
+        assert_eq!(Vec::from_iter(overtaken.series.times()), [1, 1, 2]);
+        assert_eq!(overtaken.sample_count, 3);
+        assert_eq!(Vec::from_iter(rejections.iter().map(|it| &*it.reason)), [INTERRUPTING_MARKER]);
+    }
 }

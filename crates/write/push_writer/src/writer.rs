@@ -12,8 +12,8 @@ use proto::entry::{Families, Outcome, Record, RecordAnswer};
 use proto::quota::RateRequest;
 use receiver::{Rejection, WriteError, Written};
 use record::{
-    BACKLOG_MS, COLLIDING_SAMPLE, OUT_OF_BOUNDS, OUT_OF_ORDER_SAMPLE, POSTPONED, PushedBatch, StartUse, TOO_OLD_SAMPLE,
-    WAITS_FOR_ROOM,
+    BACKLOG_MS, COLLIDING_SAMPLE, INTERRUPTING_MARKER, OUT_OF_BOUNDS, OUT_OF_ORDER_SAMPLE, POSTPONED, PushedBatch,
+    StartUse, TOO_OLD_SAMPLE, WAITS_FOR_ROOM,
 };
 use stdx::{Backoff, Clock};
 use telemetry::{Counter, Family, Registry};
@@ -190,6 +190,7 @@ impl Writer {
         })??;
         // Clients get the words of Prometheus.
         reword(&mut rejections, COLLIDING_SAMPLE, OUT_OF_ORDER_SAMPLE);
+        reword(&mut rejections, INTERRUPTING_MARKER, OUT_OF_ORDER_SAMPLE);
         self.count_by_site(&self.expired_samples, tenant, expired(&rejections));
         Ok(rejections)
     }

@@ -33,12 +33,12 @@ pub use references::{
 pub use routing::{METADATA_SLOT, Route, decode_routing, decode_slot, key_of, key_of_claim, key_slot, route, site_of};
 pub use row::{
     AWAITED_PARTS, BACKLOG_MS, BACKLOGS, CARRIED_REFERENCES, COLLIDING_SAMPLE, COLLISIONS, CONTINUED_SERIES,
-    COVERED_TIMES, EARLY_CUTS, EXEMPLAR_OUT_OF_ORDER, FAILED_SCRAPES, INCREASES, Increases, LATE_EXEMPLARS,
-    LATE_SCRAPED_SAMPLES, LONG_INTERVALS, LayoutChange, LayoutDefinition, OLD_SCRAPED_SAMPLES, OUT_OF_BOUNDS,
-    OUT_OF_ORDER_SAMPLE, Outcome, PARTS_ARE_KEPT, PLACED_SITES, POSTPONED, PROMPT_RETRIES, PUSH_OPTIONS, PushOptions,
-    REFUSED_ARE_ASKED_FOR, RESERVATIONS, REWINDS, RecordResult, Rejected, SHARED_GRANULES, SINGLE_REFUSALS,
-    START_ZEROS, SUMMED_DELTAS, ScrapeKind, ScrapeRow, SentExemplar, TIME_GROUPS, TOO_OLD_SAMPLE, WHOLE_SCRAPES,
-    carried_reference, reference_hash, without_slots,
+    COVERED_TIMES, EARLY_CUTS, EXEMPLAR_OUT_OF_ORDER, FAILED_SCRAPES, INCREASES, INTERRUPTING_MARKER, Increases,
+    LATE_EXEMPLARS, LATE_SCRAPED_SAMPLES, LONG_INTERVALS, LayoutChange, LayoutDefinition, OLD_SCRAPED_SAMPLES,
+    OUT_OF_BOUNDS, OUT_OF_ORDER_SAMPLE, Outcome, PARTS_ARE_KEPT, PLACED_SITES, POSTPONED, PROMPT_RETRIES, PUSH_OPTIONS,
+    PushOptions, REFUSED_ARE_ASKED_FOR, RESERVATIONS, REWINDS, RecordResult, Rejected, SHARED_GRANULES,
+    SINGLE_REFUSALS, START_ZEROS, SUMMED_DELTAS, ScrapeKind, ScrapeRow, SentExemplar, TIME_GROUPS, TOO_OLD_SAMPLE,
+    WHOLE_SCRAPES, carried_reference, reference_hash, without_slots,
 };
 pub use site_names::site_names;
 pub use times::{decode_times, pack_times};

@@ -56,7 +56,7 @@ pub const CARRIED_REFERENCES: u32 = 6;
 pub const SINGLE_REFUSALS: u32 = 9;
 /// From this feature level on, a shard that is short of memory cuts and drops its samples early.
 pub const EARLY_CUTS: u32 = 9;
-/// From this feature level on, shards give the reason [`COLLIDING_SAMPLE`].
+/// From this feature level on, shards give the reasons [`COLLIDING_SAMPLE`] and [`INTERRUPTING_MARKER`].
 pub const COLLISIONS: u32 = 9;
 /// From this feature level on, a scraped sample with a timestamp of its own may be as old as a pushed sample.
 pub const OLD_SCRAPED_SAMPLES: u32 = 9;
@@ -75,6 +75,9 @@ pub const POSTPONED: &str = "new series wait while the receiver is overloaded";
 pub const OUT_OF_ORDER_SAMPLE: &str = "out of order sample";
 /// The reason that replaces [`OUT_OF_ORDER_SAMPLE`] if the series has no gap at the sample's time, so that it has another sender.
 pub const COLLIDING_SAMPLE: &str = "out of order sample that fills no gap";
+/// The reason that replaces [`OUT_OF_ORDER_SAMPLE`] and [`OUT_OF_BOUNDS`] for a staleness marker if its series has continued
+/// without a break.
+pub const INTERRUPTING_MARKER: &str = "out of order staleness marker";
 /// Prometheus' reason for rejecting a sample for its age, if the record has no window.
 pub const OUT_OF_BOUNDS: &str = "out of bounds";
 /// Prometheus' reason for rejecting a sample that is older than the window of its record.

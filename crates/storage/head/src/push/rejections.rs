@@ -17,6 +17,8 @@ use crate::store::time_rules::Appended;
 const SURROUNDINGS: Duration = Duration::from_secs(600);
 /// With fewer stored samples, all intervals between them may be gaps that parallel queues have left.
 const MIN_SAMPLES_FOR_INTERVAL: usize = 9;
+/// This many samples on each side of a staleness marker show the interval of its series.
+const MARKER_NEIGHBOURS: usize = 8;
 
 /// Gathers the rejected samples of one pushed series.
 pub(super) struct Rejections<'a> {
@@ -26,6 +28,8 @@ pub(super) struct Rejections<'a> {
     stored: Option<Samples>,
     /// The times of `stored`, once they are needed.
     spacing: Option<Spacing>,
+    /// The times of `stored` and of the pushed samples, ascending and distinct, once they are needed.
+    all_times: Option<Vec<i64>>,
 }
 
 /// The times of the stored samples of a series.
@@ -38,7 +42,7 @@ struct Spacing {
 
 impl<'a> Rejections<'a> {
     pub(super) fn new(pushed: &'a PushedRef<'a>) -> Self {
-        Self { pushed, rejected: Vec::new(), stored: None, spacing: None }
+        Self { pushed, rejected: Vec::new(), stored: None, spacing: None, all_times: None }
     }
 
     /// Adds a rejected sample.
@@ -95,6 +99,22 @@ impl<'a> Rejections<'a> {
         self.spacing.insert(spacing).is_occupied(time)
     }
 
+    /// Whether the series continues without a break around a late staleness marker. Such a marker ends a former target with the same
+    /// labels.
+    ///
+    /// The state of the head must not depend on this, because damaged data can't be compared.
+    pub(super) fn interrupts(&mut self, time: i64, series: Option<StandaloneSeries<'_>>, granules: &Granules) -> bool {
+        let times = self.all_times.take().unwrap_or_else(|| {
+            let mut times = Vec::from_iter(self.pushed.samples.iter().map(|(time, _)| *time));
+            let stored = self.stored(series, granules);
+            times.extend(stored.float_times.iter().chain(&stored.histogram_times));
+            times.sort_unstable();
+            times.dedup();
+            times
+        });
+        is_unbroken_around(self.all_times.insert(times), time)
+    }
+
     pub(super) fn into_rejected(self) -> Vec<Rejected> {
         self.rejected
     }
@@ -109,6 +129,24 @@ impl<'a> Rejections<'a> {
             read.and_then(Result::ok).unwrap_or_default()
         })
     }
+}
+
+/// Whether no scrape is missing between the last of the ascending `times` before `time` and the first one after it.
+fn is_unbroken_around(times: &[i64], time: i64) -> bool {
+    let before = &times[..times.partition_point(|other| *other < time)];
+    let before = &before[before.len().saturating_sub(MARKER_NEIGHBOURS)..];
+    let after = &times[times.partition_point(|other| *other <= time)..];
+    let after = &after[..after.len().min(MARKER_NEIGHBOURS)];
+    let distance = |from: i64, to: i64| Duration::from_millis(from.abs_diff(to));
+    let mut distances = Vec::from_iter(before.windows(2).chain(after.windows(2)).map(|it| distance(it[0], it[1])));
+    distances.sort_unstable();
+    // The new target is scraped at other times than the former one, so the shortest distance is not the interval. The median is.
+    let (Some(last), Some(next), Some(interval)) = (before.last(), after.first(), distances.get(distances.len() / 2))
+    else {
+        return false;
+    };
+    // A failed scrape leaves two intervals, and a change of the target leaves less. The margin is for jitter.
+    distance(*last, *next) < *interval * 9 / 5
 }
 
 impl Spacing {

@@ -3,10 +3,11 @@
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
 use head::{Head, HeadLimits, MemoryUse, SegmentFile};
-use model::{Exemplar, Labels, TenantId, TimeRange, Timestamp, Value};
+use model::{Exemplar, Labels, STALE_NAN, TenantId, TimeRange, Timestamp, Value};
 use proto::entry::Shipped;
 use record::{
-    COLLIDING_SAMPLE, COLLISIONS, OUT_OF_ORDER_SAMPLE, PushOptions, PushedSeries, RecordResult, Rejected, SentExemplar,
+    COLLIDING_SAMPLE, COLLISIONS, INTERRUPTING_MARKER, OUT_OF_BOUNDS, OUT_OF_ORDER_SAMPLE, PushOptions, PushedSeries,
+    RecordResult, Rejected, SentExemplar,
 };
 
 const MINUTE: i64 = 60_000;
@@ -87,6 +88,42 @@ fn a_late_sample_collides_unless_its_series_has_a_gap_for_it() {
     }
     assert_eq!(reason_at(&[100, 120, 140], 110, COLLISIONS), OUT_OF_ORDER_SAMPLE, "the interval is unknown");
     assert_eq!(reason_at(&with_gap, 125, COLLISIONS - 1), OUT_OF_ORDER_SAMPLE, "the receiver knows no other reason");
+}
+
+#[test]
+fn a_late_marker_interrupts_a_series_that_has_continued_without_a_break() {
+    // The marker is at 150 s. It is sent with the samples of `sent_seconds`.
+    let reason = |stored_seconds: &[i64], sent_seconds: &[i64]| {
+        let mut head = Head::new(HeadLimits::default());
+        let samples = |all: &[i64]| Vec::from_iter(all.iter().map(|seconds| (seconds * 1000, 1.0)));
+        push(&mut head, "a", samples(stored_seconds));
+        let before = head.view().digest();
+        let samples = samples(sent_seconds).into_iter().chain([(150_000, STALE_NAN)]);
+        let samples = samples.map(|(time, value)| (time, Value::Float(value))).collect();
+        let labels = Labels::from_pairs([("__name__", "a")]);
+        let series = PushedSeries { labels, samples, starts: vec![], exemplars: vec![] };
+        let options = PushOptions { feature_level: COLLISIONS, ..PushOptions::default() };
+        let answer = head.append_pushed(&TenantId::default(), &[series], &options);
+        assert_eq!(head.view().digest(), before, "only the answer differs");
+        answer.rejected.last().unwrap().reason.to_string()
+    };
+    // Another target with the same labels has taken over.
+    for stored in [
+        &[0, 30, 60, 90, 120, 140, 170][..],
+        &[60, 90, 120, 121, 151],
+        &[90, 120, 170, 200],
+        &[120, 140, 170],
+        &[90, 120, 140, 170, 200, 10_000],
+    ] {
+        assert_eq!(reason(stored, &[]), INTERRUPTING_MARKER, "{stored:?}");
+    }
+    assert_eq!(reason(&[60, 90, 120, 200], &[140]), OUT_OF_ORDER_SAMPLE, "the scrape at 170 s is missing");
+    assert_eq!(reason(&[30, 60, 90, 170, 200], &[120, 140]), INTERRUPTING_MARKER);
+    // A scrape has failed, the series has ended for a while, or its interval is unknown.
+    for stored in [&[60, 90, 121, 179, 210][..], &[90, 120, 600, 630], &[120, 180], &[170, 200]] {
+        assert_eq!(reason(stored, &[]), OUT_OF_ORDER_SAMPLE, "{stored:?}");
+    }
+    assert_eq!(reason(&[90, 120, 180, 210, 10_000], &[]), OUT_OF_BOUNDS);
 }
 
 #[test]
