@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use model::Timestamp;
-use receiver::{Compression, Deltas, OtlpEncoding, OtlpSettings, Promoted, Protocol, Received, read_otlp};
-use series::Budget;
+use receiver::{
+    Compression, Deltas, OtlpEncoding, OtlpSettings, Promoted, Protocol, Received, RequestMemory, read_otlp,
+};
 
 libfuzzer_sys::fuzz_target!(|input: (u16, &[u8])| {
     let (bits, bytes) = input;
@@ -28,8 +29,8 @@ libfuzzer_sys::fuzz_target!(|input: (u16, &[u8])| {
     };
     for encoding in [OtlpEncoding::Protobuf, OtlpEncoding::Json] {
         let mut received = Received::new(Protocol::Otlp, Timestamp(0), is_set(9));
-        let mut charge = Budget::unlimited().charge(0, String::new).expect("there is no limit");
+        let mut memory = RequestMemory::unlimited();
         let body = Bytes::copy_from_slice(bytes);
-        drop(read_otlp(body, encoding, Compression::None, &settings, &mut received, &mut charge));
+        drop(read_otlp(body, encoding, Compression::None, &settings, &mut received, &mut memory));
     }
 });

@@ -5,7 +5,10 @@ use std::io::Read;
 use bytes::Bytes;
 use flate2::read::MultiGzDecoder;
 
-use crate::{MAX_REQUEST_BYTES, Refusal};
+use crate::{MAX_REQUEST_BYTES, Refusal, RequestMemory};
+
+/// How many bytes are decompressed at a time.
+const PIECE_BYTES: usize = 32 << 10;
 
 /// How the body of a request is compressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,25 +38,34 @@ impl Compression {
         }
     }
 
-    /// Decompresses the body of a request.
+    /// Decompresses the body of a request, and charges the result as it grows.
     ///
     /// # Errors
-    /// If it is not compressed in this way, or too large.
-    pub fn decompress(self, body: Bytes) -> Result<Bytes, Refusal> {
+    /// If it is not compressed in this way, or too large, always or at the moment.
+    pub fn decompress(self, body: Bytes, memory: &mut RequestMemory) -> Result<Bytes, Refusal> {
         match self {
             Self::None => Ok(body),
-            Self::Gzip => read_all("gzip", MultiGzDecoder::new(&*body)),
-            Self::Snappy => read_all("snappy", snap::read::FrameDecoder::new(&*body)),
+            Self::Gzip => read_all("gzip", MultiGzDecoder::new(&*body), memory),
+            Self::Snappy => read_all("snappy", snap::read::FrameDecoder::new(&*body), memory),
         }
     }
 }
 
-fn read_all(name: &str, decoder: impl Read) -> Result<Bytes, Refusal> {
+fn read_all(name: &str, mut decoder: impl Read, memory: &mut RequestMemory) -> Result<Bytes, Refusal> {
     let mut decompressed = Vec::new();
-    let read = decoder.take(MAX_REQUEST_BYTES as u64 + 1).read_to_end(&mut decompressed);
-    read.map_err(|error| Refusal::Invalid(format!("{name}: {error}")))?;
-    if decompressed.len() > MAX_REQUEST_BYTES {
-        return Err(Refusal::TooLarge(format!("decoded size exceeds the {MAX_REQUEST_BYTES} bytes limit")));
+    let mut piece = vec![0; PIECE_BYTES];
+    let mut size = 0;
+    loop {
+        let length = decoder.read(&mut piece).map_err(|error| Refusal::Invalid(format!("{name}: {error}")))?;
+        if length == 0 {
+            return memory.check().map(|()| decompressed.into());
+        }
+        size += length;
+        if size > MAX_REQUEST_BYTES {
+            return Err(Refusal::TooLarge(format!("decoded size exceeds the {MAX_REQUEST_BYTES} bytes limit")));
+        }
+        if memory.try_grow(length as u64) {
+            decompressed.extend_from_slice(&piece[..length]);
+        }
     }
-    Ok(decompressed.into())
 }

@@ -5,11 +5,9 @@ use std::borrow::Cow;
 use bytes::Bytes;
 use go_compat::quote_bytes;
 use model::{METRIC_NAME, Timestamp};
-use series::Charge;
 
 use crate::received::{InvalidLabels, Timed, series_labels};
-use crate::refusal::charge_memory;
-use crate::{Received, Refusal};
+use crate::{Received, Refusal, RequestMemory};
 
 /// The label for the database that a request names.
 const DATABASE: &str = "db";
@@ -99,23 +97,23 @@ pub fn read_influx(
     precision: Precision,
     now: Timestamp,
     received: &mut Received,
-    charge: &mut Charge,
+    memory: &mut RequestMemory,
 ) -> Result<(), Refusal> {
-    charge_memory(charge, body.len() as u64 * MEMORY_PER_BYTE)?;
+    memory.grow(body.len() as u64 * MEMORY_PER_BYTE)?;
     let mut rest = stdx::without_byte_order_mark(body);
     let mut number = 1;
     while !rest.is_empty() {
         let (whole, later) = rest.split_at(line_length(rest));
         let line = whole.trim_ascii();
         if line.first().is_some_and(|first| *first != b'#')
-            && let Err(fault) = read_line(line, database, precision, now, received)
+            && let Err(fault) = read_line(line, database, precision, now, received, memory)
         {
             received.reject(1, format!("line {number}: {fault}: {}", quote_bytes(&line[..line.len().min(100)])));
         }
         rest = later;
         number += whole.iter().filter(|byte| **byte == b'\n').count();
     }
-    charge_memory(charge, received.text_bytes)
+    memory.cover_texts(received.text_bytes)
 }
 
 /// The length of the first line with its line break. The value of a field may have line breaks in its quotes.
@@ -167,6 +165,7 @@ fn read_line(
     precision: Precision,
     now: Timestamp,
     received: &mut Received,
+    memory: &mut RequestMemory,
 ) -> Result<(), InvalidLine> {
     let line = std::str::from_utf8(line)?;
     let (key, rest) = split(line, b' ', Part::Key).ok_or(InvalidLine::NoFields)?;
@@ -209,6 +208,7 @@ fn read_line(
         if received.is_too_large() {
             break;
         }
+        memory.keep_up(received);
         let Some(value) = value else {
             received.string_fields += 1;
             continue;
@@ -290,7 +290,6 @@ fn number(value: &str) -> Result<Option<f64>, InvalidLine> {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use series::Budget;
 
     use super::*;
     use crate::Protocol;
@@ -299,9 +298,9 @@ mod tests {
     fn read(lines: &[u8], database: &str) -> (Vec<String>, String) {
         let now = Timestamp(1_700_000_000_000);
         let mut received = Received::new(Protocol::Influx, now, false);
-        let mut charge = Budget::unlimited().charge(0, String::new).unwrap();
+        let mut memory = RequestMemory::unlimited();
         let body = Bytes::copy_from_slice(lines);
-        read_influx(&body, database, Precision::Unknown, now, &mut received, &mut charge).unwrap();
+        read_influx(&body, database, Precision::Unknown, now, &mut received, &mut memory).unwrap();
         let shown = received.series.iter().map(|series| match series.samples {
             [(time, model::Value::Float(value))] => format!("{} {value}@{time}", series.labels),
             other => panic!("not one float: {other:?}"),

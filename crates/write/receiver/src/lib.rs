@@ -4,12 +4,13 @@
 //! ```
 //! # use bytes::Bytes;
 //! # use model::Timestamp;
-//! # use receiver::{Protocol, Received, Refusal};
+//! # use receiver::{Protocol, Received, Refusal, RequestMemory};
 //! # use series::Budget;
 //! fn read(body: &[u8], now: Timestamp, budget: &Budget) -> Result<Received, Refusal> {
 //!     let mut received = Received::new(Protocol::RemoteWrite2, now, false);
-//!     let mut charge = budget.charge(body.len() as u64, String::new).expect("the budget has room for the body");
-//!     receiver::read_remote_write(body, false, &mut received, &mut charge)?;
+//!     let mut memory = RequestMemory::new(budget, budget.limit());
+//!     memory.grow(body.len() as u64)?;
+//!     receiver::read_remote_write(body, false, &mut received, &mut memory)?;
 //!     Ok(received)
 //! }
 //! ```
@@ -20,6 +21,7 @@ mod compression;
 mod faults;
 mod footprint;
 mod influx;
+mod memory;
 mod otlp;
 mod pushgateway;
 mod received;
@@ -30,6 +32,7 @@ mod wire;
 pub use compression::Compression;
 pub use faults::Faults;
 pub use influx::{Precision, read_influx};
+pub use memory::RequestMemory;
 pub use otlp::{Deltas, OtlpEncoding, OtlpSettings, Promoted, otlp_response, read_otlp};
 pub use pushgateway::{
     GroupChange, GroupLabels, InvalidGroup, InvalidPush, PushedFamily, PushedGroup, read_group, read_pushed,

@@ -15,10 +15,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message;
-use series::Charge;
 
-use crate::refusal::{charge_memory, charge_message};
-use crate::{Compression, Faults, Received, Refusal};
+use crate::footprint::footprint;
+use crate::{Compression, Faults, Received, Refusal, RequestMemory};
 use messages::{ExportRequest, ExportResponse, PartialSuccess};
 use names::Naming;
 use points::Converter;
@@ -98,21 +97,21 @@ pub fn read_otlp(
     compression: Compression,
     settings: &OtlpSettings,
     received: &mut Received,
-    charge: &mut Charge,
+    memory: &mut RequestMemory,
 ) -> Result<(), Refusal> {
-    let body = compression.decompress(body)?;
+    let body = compression.decompress(body, memory)?;
     let request = match encoding {
         OtlpEncoding::Protobuf => {
-            charge_message(charge, &body, &messages::EXPORT)?;
+            memory.grow(body.len() as u64 + footprint(&body, &messages::EXPORT))?;
             ExportRequest::decode(body).map_err(Refusal::invalid)?
         }
         OtlpEncoding::Json => {
-            charge_memory(charge, body.len() as u64 + messages::json_footprint(&body))?;
+            memory.grow(body.len() as u64 + messages::json_footprint(&body))?;
             let request = serde_json::from_slice::<Option<ExportRequest>>(&body);
             request.map_err(Refusal::invalid)?.unwrap_or_default()
         }
     };
-    Converter::new(settings, received, charge).convert(&request)
+    Converter::new(settings, received, memory).convert(&request)
 }
 
 /// The response to an export request in protobuf, which reports a partial success if there are faults.

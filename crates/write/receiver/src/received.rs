@@ -8,7 +8,7 @@ use record::{PushedBatch, SentExemplar};
 use stdx::{Classified, ErrorClass};
 
 use crate::Faults;
-use crate::refusal::MAX_MEMORY_BYTES;
+use crate::memory::MAX_MEMORY_BYTES;
 
 /// How far samples may be ahead of this server's clock, in ms.
 const AHEAD_MS: i64 = 600_000;

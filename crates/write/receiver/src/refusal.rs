@@ -2,16 +2,12 @@
 
 use std::time::Duration;
 
-use series::Charge;
 use stdx::{Classified, ErrorClass};
 
 use crate::WriteError;
-use crate::footprint::{Shape, footprint};
 
 /// The maximum size of a request, before and after decompression.
 pub const MAX_REQUEST_BYTES: usize = 32 << 20;
-/// The maximum memory that a request may take once it is decoded.
-pub(crate) const MAX_MEMORY_BYTES: u64 = 256 << 20;
 
 /// Why a request was not accepted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -54,34 +50,4 @@ impl From<WriteError> for Refusal {
             WriteError::Invalid(fault) => Self::Invalid(fault),
         }
     }
-}
-
-/// Charges the memory of a message and of its decoded form.
-///
-/// # Errors
-/// If it is too much, always or at the moment.
-pub(crate) fn charge_message(charge: &mut Charge, message: &[u8], shape: &Shape) -> Result<(), Refusal> {
-    charge_memory(charge, message.len() as u64 + footprint(message, shape))
-}
-
-/// Charges the memory of a request.
-///
-/// # Errors
-/// If it is too much, always or at the moment.
-pub(crate) fn charge_memory(charge: &mut Charge, needed: u64) -> Result<(), Refusal> {
-    check_memory(needed)?;
-    let busy = |_| Refusal::Busy("too many requests with samples are being received".to_owned());
-    charge.grow(needed, String::new).map_err(busy)
-}
-
-/// Checks the memory of a request against the limit for one request.
-///
-/// # Errors
-/// If the request needs more.
-pub(crate) fn check_memory(needed: u64) -> Result<(), Refusal> {
-    if needed > MAX_MEMORY_BYTES {
-        let fault = format!("the request needs {needed} bytes of memory, {MAX_MEMORY_BYTES} are allowed");
-        return Err(Refusal::TooLarge(format!("{fault}: send fewer series at a time")));
-    }
-    Ok(())
 }

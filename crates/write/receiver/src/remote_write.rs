@@ -4,11 +4,9 @@ mod decode;
 mod messages;
 
 use bytes::Bytes;
-use series::Charge;
 
 use crate::footprint::footprint;
-use crate::refusal::{charge_memory, charge_message};
-use crate::{MAX_REQUEST_BYTES, Protocol, Received, Refusal};
+use crate::{MAX_REQUEST_BYTES, Protocol, Received, Refusal, RequestMemory};
 
 /// Reads a request, which is a Snappy block, and adds its series to `received`, whose protocol is the version. With `adds_types`,
 /// the type and the unit of a series of version 2 become labels.
@@ -19,28 +17,28 @@ pub fn read_remote_write(
     body: &[u8],
     adds_types: bool,
     received: &mut Received,
-    charge: &mut Charge,
+    memory: &mut RequestMemory,
 ) -> Result<(), Refusal> {
-    let message = decompress(body)?;
-    let decoded = if received.protocol == Protocol::RemoteWrite1 {
+    let message = decompress(body, memory)?;
+    if received.protocol == Protocol::RemoteWrite1 {
         let mut rest = &message[..];
         let of_usual = decode::take_usual_v1(&mut rest, received);
-        charge_memory(charge, message.len() as u64 + of_usual + footprint(rest, &messages::PLAIN))?;
-        decode::v1(rest, received)
+        memory.grow(of_usual + footprint(rest, &messages::PLAIN))?;
+        decode::v1(rest, received, memory).map_err(Refusal::invalid)?;
     } else {
-        charge_message(charge, &message, &messages::SYMBOLS)?;
-        decode::v2(message, adds_types, received)
-    };
-    decoded.map_err(Refusal::invalid)?;
-    charge_memory(charge, received.text_bytes)
+        memory.grow(footprint(&message, &messages::SYMBOLS))?;
+        decode::v2(message, adds_types, received, memory)?;
+    }
+    memory.cover_texts(received.text_bytes)
 }
 
-fn decompress(body: &[u8]) -> Result<Bytes, Refusal> {
+fn decompress(body: &[u8], memory: &mut RequestMemory) -> Result<Bytes, Refusal> {
     let corrupt = |_| Refusal::Invalid("snappy: corrupt input".to_owned());
     let size = snap::raw::decompress_len(body).map_err(corrupt)?;
     if size > MAX_REQUEST_BYTES {
         return Err(Refusal::Invalid(format!("decoded size exceeds the {MAX_REQUEST_BYTES} bytes limit")));
     }
+    memory.grow(size as u64)?;
     Ok(snap::raw::Decoder::new().decompress_vec(body).map_err(corrupt)?.into())
 }
 
@@ -59,8 +57,8 @@ mod tests {
         let request = prompb::SymbolRequest { symbols: symbols.to_vec(), series: vec![series; 10_000] };
         let body = snap::raw::Encoder::new().compress_vec(&prost::Message::encode_to_vec(&request)).unwrap();
         let mut received = Received::new(Protocol::RemoteWrite2, Timestamp(0), false);
-        let mut charge = series::Budget::unlimited().charge(0, String::new).unwrap();
-        let read = read_remote_write(&body, false, &mut received, &mut charge);
+        let mut memory = RequestMemory::unlimited();
+        let read = read_remote_write(&body, false, &mut received, &mut memory);
         assert!(matches!(read, Err(Refusal::TooLarge(_))) && received.series.is_empty(), "{read:?}");
     }
 
@@ -83,12 +81,12 @@ mod tests {
             bytes::encode(1, &series, &mut message);
         }
         let [mut plain, mut mixed] = [(); 2].map(|()| Received::new(Protocol::RemoteWrite1, Timestamp(0), false));
-        decode::v1(&message, &mut plain).unwrap();
+        decode::v1(&message, &mut plain, &mut RequestMemory::unlimited()).unwrap();
         let mut rest = &message[..];
         let of_usual = decode::take_usual_v1(&mut rest, &mut mixed);
         assert_eq!(mixed.series.sample_count(), 2);
         assert_eq!(of_usual + footprint(rest, &messages::PLAIN), footprint(&message, &messages::PLAIN));
-        decode::v1(rest, &mut mixed).unwrap();
+        decode::v1(rest, &mut mixed, &mut RequestMemory::unlimited()).unwrap();
         assert_eq!(format!("{mixed:?}"), format!("{plain:?}"));
     }
 
@@ -96,11 +94,12 @@ mod tests {
         #[test]
         fn arbitrary_bytes_do_not_panic(bytes: Vec<u8>, is_compressed: bool) {
             let body = if is_compressed { snap::raw::Encoder::new().compress_vec(&bytes).unwrap() } else { bytes };
-            if let Ok(bytes) = decompress(&body) {
+            let mut memory = RequestMemory::unlimited();
+            if let Ok(bytes) = decompress(&body, &mut memory) {
                 let mut received = Received::new(Protocol::RemoteWrite2, Timestamp(0), true);
                 decode::take_usual_v1(&mut &bytes[..], &mut received);
-                let _ = decode::v1(&bytes, &mut received);
-                let _ = decode::v2(bytes, true, &mut received);
+                let _ = decode::v1(&bytes, &mut received, &mut memory);
+                let _ = decode::v2(bytes, true, &mut received, &mut memory);
             }
         }
     }

@@ -10,9 +10,8 @@ use http_body_util::{BodyExt, Full};
 use http_client::{Body, HttpError, Outgoing, Transport};
 use model::{Labels, Timestamp, Value};
 use parking_lot::Mutex;
-use receiver::{Protocol, Received, read_remote_write};
+use receiver::{Protocol, Received, RequestMemory, read_remote_write};
 use record::{PushedRef, PushedSeries};
-use series::Budget;
 use stdx::Clock;
 
 #[derive(Debug)]
@@ -63,8 +62,7 @@ impl State {
         let is_v2 = head.headers["x-prometheus-remote-write-version"] == "2.0.0";
         let mut received =
             Received::new(if is_v2 { Protocol::RemoteWrite2 } else { Protocol::RemoteWrite1 }, Timestamp(now_ms), true);
-        read_remote_write(&body, true, &mut received, &mut Budget::unlimited().charge(0, String::new).unwrap())
-            .unwrap();
+        read_remote_write(&body, true, &mut received, &mut RequestMemory::unlimited()).unwrap();
         assert!(received.faults.is_empty(), "{}", received.faults);
         let key = |series: &PushedSeries| series.labels.without(&["dc", "__type__", "__unit__"]);
         let is_late = |series: &PushedSeries| {

@@ -8,7 +8,6 @@ use model::{
     STALE_NAN, Timestamp,
 };
 use record::DeltaRange;
-use series::Charge;
 use simd::xxhash::xxh3_128;
 
 use super::histograms::{of_explicit, of_exponential};
@@ -23,13 +22,10 @@ use super::target_info::Span;
 use super::values::text_of;
 use super::{Deltas, OtlpSettings};
 use crate::received::{Timed, UnusableHistogram, normal};
-use crate::refusal::{charge_memory, check_memory};
-use crate::{Received, Refusal};
+use crate::{Received, Refusal, RequestMemory};
 
 const TRACE_ID: &str = "trace_id";
 const SPAN_ID: &str = "span_id";
-/// How many bytes of labels are converted before they are charged to the memory for requests.
-const CHARGE_STEP_BYTES: u64 = 1 << 20;
 
 /// Converts the metrics of one request.
 pub(super) struct Converter<'a> {
@@ -42,9 +38,7 @@ pub(super) struct Converter<'a> {
     seen: foldhash::HashSet<(u128, i64)>,
     /// The time that the current point covers, if it is a delta that its shards add up.
     delta: Option<DeltaRange>,
-    charge: &'a mut Charge,
-    /// The part of `received.text_bytes` that `charge` covers, or why no more could be charged.
-    charged_bytes: Result<u64, Refusal>,
+    pub(super) memory: &'a mut RequestMemory,
 }
 
 /// A metric, and the name of its family.
@@ -68,7 +62,7 @@ enum InvalidMetric {
 }
 
 impl<'a> Converter<'a> {
-    pub(super) fn new(settings: &'a OtlpSettings, received: &'a mut Received, charge: &'a mut Charge) -> Self {
+    pub(super) fn new(settings: &'a OtlpSettings, received: &'a mut Received, memory: &'a mut RequestMemory) -> Self {
         Self {
             settings,
             labels: LabelSource::new(settings),
@@ -76,29 +70,15 @@ impl<'a> Converter<'a> {
             infos: HashSet::new(),
             seen: Default::default(),
             delta: None,
-            charge,
-            charged_bytes: Ok(0),
-        }
-    }
-
-    /// Charges the labels that were converted since the last charge, if they have at least `least_bytes`.
-    ///
-    /// Each series repeats the labels of its resource and its data point, so a small request can need hundreds of megabytes.
-    fn charge_labels(&mut self, least_bytes: u64) {
-        let text_bytes = self.received.text_bytes;
-        if let Ok(charged_bytes) = self.charged_bytes
-            && text_bytes - charged_bytes >= least_bytes
-        {
-            self.charged_bytes = charge_memory(self.charge, text_bytes - charged_bytes).map(|()| text_bytes);
+            memory,
         }
     }
 
     /// Whether the series has no sample in this millisecond yet. Points have nanoseconds, so a second one is no mistake of the client:
     /// as in Prometheus, it is left out without an error, unless it is added to a total.
     fn is_first(&mut self, labels: &Labels, time_ms: i64) -> bool {
-        self.charge_labels(CHARGE_STEP_BYTES);
         // Without memory, series are only measured. The sum tells whether the sender should repeat the request or split it.
-        let is_first = self.charged_bytes.is_ok()
+        let is_first = self.memory.keep_up(self.received)
             && (self.delta.is_some() || self.seen.insert((xxh3_128(labels.canonical_bytes()), time_ms)));
         if !is_first {
             self.received.rejected += 1;
@@ -136,9 +116,7 @@ impl<'a> Converter<'a> {
             }
             self.target_info(&resource, span);
         }
-        check_memory(self.received.text_bytes)?;
-        self.charge_labels(0);
-        self.charged_bytes.map(drop)
+        self.memory.cover_texts(self.received.text_bytes)
     }
 
     /// `origin` is the hash of the resource and the scope if shards add up deltas.

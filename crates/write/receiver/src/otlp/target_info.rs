@@ -8,6 +8,8 @@ use crate::received::Timed;
 const TARGET_INFO: &str = "target_info";
 /// The most samples for one resource. Shards accept none that are as old as the first ones of more.
 const MOST: u64 = 1000;
+/// The memory of a sample, with its entry in the set of written samples.
+const SAMPLE_BYTES: u64 = 96;
 
 /// The time span of data points, in ns.
 #[derive(Clone, Copy, Debug, Default)]
@@ -38,6 +40,12 @@ impl Converter<'_> {
         }
         let interval = (self.settings.lookback.as_nanos() as u64 / 2).max(1_000_000);
         let steps = (last - first).div_ceil(interval);
+        // Two data points can stand for a thousand samples.
+        self.received.text_bytes += steps.min(MOST) * SAMPLE_BYTES;
+        if !self.memory.keep_up(self.received) || self.received.is_too_large() {
+            self.received.text_bytes += labels.size_bytes() as u64;
+            return;
+        }
         let times = (steps.saturating_sub(MOST)..steps).map(|step| first + step * interval).chain([last]);
         let mut times: Vec<i64> = times.map(to_ms).collect();
         // Several resources of a request may have the same attributes.

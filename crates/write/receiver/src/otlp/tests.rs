@@ -1,6 +1,5 @@
 use model::{Timestamp, Value};
 use proptest::prelude::*;
-use series::Budget;
 
 use super::names::Suffix;
 use super::*;
@@ -27,9 +26,9 @@ fn read(request: &str) -> (Vec<String>, String) {
 
 fn read_with(request: &str, settings: &OtlpSettings, now_ms: i64) -> (Vec<String>, String) {
     let mut received = Received::new(Protocol::Otlp, Timestamp(now_ms), true);
-    let mut charge = Budget::unlimited().charge(0, String::new).unwrap();
+    let mut memory = RequestMemory::unlimited();
     let body = Bytes::copy_from_slice(request.as_bytes());
-    if let Err(refusal) = read_otlp(body, OtlpEncoding::Json, Compression::None, settings, &mut received, &mut charge) {
+    if let Err(refusal) = read_otlp(body, OtlpEncoding::Json, Compression::None, settings, &mut received, &mut memory) {
         return (Vec::new(), refusal.to_string());
     }
     let shown = received.series.iter().map(|series| {
@@ -190,27 +189,8 @@ proptest! {
     fn arbitrary_bytes_do_not_panic(bytes: Vec<u8>, is_json: bool, is_gzip: bool) {
         let encoding = if is_json { OtlpEncoding::Json } else { OtlpEncoding::Protobuf };
         let mut received = Received::new(Protocol::Otlp, Timestamp(0), true);
-        let mut charge = Budget::unlimited().charge(0, String::new).unwrap();
+        let mut memory = RequestMemory::unlimited();
         let compression = if is_gzip { Compression::Gzip } else { Compression::None };
-        let _ = read_otlp(bytes.into(), encoding, compression, &settings(), &mut received, &mut charge);
+        let _ = read_otlp(bytes.into(), encoding, compression, &settings(), &mut received, &mut memory);
     }
-}
-
-#[test]
-fn series_that_repeat_a_long_label_are_converted_only_while_there_is_memory_for_them() {
-    let read_within_10_mb = |bucket_count: usize| {
-        let bounds = Vec::from_iter(0..bucket_count);
-        let attribute = format!(r#"{{"key":"long","value":{{"stringValue":"{}"}}}}"#, "x".repeat(500_000));
-        let point = format!(r#"{{"attributes":[{attribute}],"explicitBounds":{bounds:?},"bucketCounts":{bounds:?}}}"#);
-        let metric = format!(r#"{{"name":"h","histogram":{{"aggregationTemporality":2,"dataPoints":[{point}]}}}}"#);
-        let body = Bytes::from(format!(r#"{{"resourceMetrics":[{{"scopeMetrics":[{{"metrics":[{metric}]}}]}}]}}"#));
-        let mut received = Received::new(Protocol::Otlp, Timestamp(0), true);
-        let mut charge = Budget::new(10_000_000).charge(0, String::new).unwrap();
-        let encoding = OtlpEncoding::Json;
-        let read = read_otlp(body, encoding, Compression::None, &settings(), &mut received, &mut charge);
-        (read, received.series.sample_count())
-    };
-    assert_eq!(read_within_10_mb(5), (Ok(()), 7));
-    assert!(matches!(read_within_10_mb(100), (Err(Refusal::Busy(_)), ..25)));
-    assert!(matches!(read_within_10_mb(1000), (Err(Refusal::TooLarge(_)), ..25)));
 }

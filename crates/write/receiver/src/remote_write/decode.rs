@@ -9,10 +9,9 @@ use prompb::{
 use prost::Message;
 
 use super::messages::{METADATA_FIELD, PlainSeries, SERIES_FIELD, decode, read_usual, usual_footprint};
-use crate::Received;
 use crate::received::{InvalidLabels, Timed, UnusableHistogram, normal, series_labels};
-use crate::refusal::MAX_MEMORY_BYTES;
 use crate::wire::{InvalidMessage, read_fields, take_short_field};
+use crate::{Received, Refusal, RequestMemory};
 
 /// The names of the labels for type and unit.
 const TYPE_LABEL: &str = "__type__";
@@ -72,14 +71,17 @@ pub(super) fn take_usual_v1(message: &mut &[u8], received: &mut Received) -> u64
 ///
 /// # Errors
 /// If it is no such message.
-pub(super) fn v1(message: &[u8], received: &mut Received) -> Result<(), InvalidMessage> {
+pub(super) fn v1(message: &[u8], received: &mut Received, memory: &mut RequestMemory) -> Result<(), InvalidMessage> {
     let mut series = PlainSeries::default();
     let mut pairs = Vec::new();
     let mut scratch = Vec::new();
-    read_fields(message, |number, content| match number {
-        SERIES_FIELD => series.read(content).map(|()| add_plain(&series, &mut pairs, &mut scratch, received)),
-        METADATA_FIELD => decode(content).map(|metadata| describe_plain(&metadata, received)),
-        _ => Ok(()),
+    read_fields(message, |number, content| {
+        memory.keep_up(received);
+        match number {
+            SERIES_FIELD => series.read(content).map(|()| add_plain(&series, &mut pairs, &mut scratch, received)),
+            METADATA_FIELD => decode(content).map(|metadata| describe_plain(&metadata, received)),
+            _ => Ok(()),
+        }
     })
 }
 
@@ -129,17 +131,21 @@ fn plain_exemplar(exemplar: &PlainExemplar) -> Option<Exemplar> {
 /// Reads a request of version 2. With `adds_types`, the type and the unit of a series become labels.
 ///
 /// # Errors
-/// If it is no such message.
-pub(super) fn v2(message: Bytes, adds_types: bool, received: &mut Received) -> Result<(), InvalidMessage> {
-    let request = SymbolRequest::decode(message)?;
+/// If it is no such message, or if there is no memory for its labels.
+pub(super) fn v2(
+    message: Bytes,
+    adds_types: bool,
+    received: &mut Received,
+    memory: &mut RequestMemory,
+) -> Result<(), Refusal> {
+    let request = SymbolRequest::decode(message).map_err(InvalidMessage::Content).map_err(Refusal::invalid)?;
     let symbols: Vec<Option<&str>> = request.symbols.iter().map(|symbol| std::str::from_utf8(symbol).ok()).collect();
     let size_of = |at: &u32| request.symbols.get(*at as usize).map_or(0, |symbol| symbol.len() as u64);
     let exemplars = request.series.iter().flat_map(|series| &series.exemplars);
     received.text_bytes += exemplars.flat_map(|exemplar| &exemplar.labels).map(size_of).sum::<u64>();
     let label_bytes: u64 = request.series.iter().flat_map(|series| &series.labels).map(size_of).sum();
-    if label_bytes > MAX_MEMORY_BYTES {
-        received.text_bytes += label_bytes;
-    }
+    // A single series can repeat a long symbol in all its labels, so labels are charged in advance.
+    memory.cover_texts(received.text_bytes + label_bytes)?;
     let mut pairs = Vec::new();
     let (mut texts, mut scratch) = (Vec::new(), Vec::new());
     let mut described = HashSet::default();
@@ -154,6 +160,7 @@ pub(super) fn v2(message: Bytes, adds_types: bool, received: &mut Received) -> R
         if received.is_too_large() {
             break;
         }
+        memory.keep_up(received);
         if !adds_types && let Some(metric) = add_usual(&symbols, series, &mut texts, &mut scratch, received) {
             describe_once(metric, series, received);
             continue;

@@ -91,15 +91,15 @@ async fn receive(app: &App, caller: &Caller, query: &str, headers: &HeaderMap, b
     let database = [params.first("db"), params.first("bucket")].into_iter().find(|name| !name.is_empty());
     let database = database.unwrap_or_default().to_owned();
     let compression = compression_of(headers)?;
-    let Push { body, mut charge, in_flight } = read_samples(app, caller, body).await?;
+    let Push { body, mut memory, in_flight } = read_samples(app, caller, body).await?;
     let now = app.now();
     let mut received = Received::new(Protocol::Influx, now, app.config.start_timestamps_are_stored);
     let decoding = app.pool.run(move || {
-        let body = compression.decompress(body)?;
-        read_influx(&body, &database, precision, now, &mut received, &mut charge)?;
-        Ok::<_, Refusal>((received, charge))
+        let body = compression.decompress(body, &mut memory)?;
+        read_influx(&body, &database, precision, now, &mut received, &mut memory)?;
+        Ok::<_, Refusal>((received, memory))
     });
-    let (received, charge) = decoding.await?;
+    let (received, memory) = decoding.await?;
     let received = restriction::writes::admitted(caller.matchers(), received);
-    store(app, caller, received, &charge, in_flight).await.map(|(_, faults)| faults)
+    store(app, caller, received, &memory, in_flight).await.map(|(_, faults)| faults)
 }

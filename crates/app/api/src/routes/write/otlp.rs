@@ -7,8 +7,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, StatusCode, header};
-use receiver::{Compression, Faults, OtlpEncoding, Protocol, Received, Refusal, read_otlp};
-use series::Charge;
+use receiver::{Compression, Faults, OtlpEncoding, Protocol, Received, Refusal, RequestMemory, read_otlp};
 
 use super::receive::{Push, read_samples, refuse, store, tenant_of};
 use crate::app::App;
@@ -58,9 +57,9 @@ async fn write(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMap, 
 async fn receive(app: &App, caller: &Caller, headers: &HeaderMap, body: Body) -> Result<Faults, Refusal> {
     tenant_of(caller)?;
     let (encoding, compression) = encoding_of(headers)?;
-    let Push { body, charge, in_flight } = read_samples(app, caller, body).await?;
-    let (received, charge) = convert(app, caller, body, encoding, compression, charge).await?;
-    store(app, caller, received, &charge, in_flight).await.map(|(_, faults)| faults)
+    let Push { body, memory, in_flight } = read_samples(app, caller, body).await?;
+    let (received, memory) = convert(app, caller, body, encoding, compression, memory).await?;
+    store(app, caller, received, &memory, in_flight).await.map(|(_, faults)| faults)
 }
 
 /// The series of a request, and the charge for their memory.
@@ -70,16 +69,16 @@ pub(super) async fn convert(
     body: Bytes,
     encoding: OtlpEncoding,
     compression: Compression,
-    mut charge: Charge,
-) -> Result<(Received, Charge), Refusal> {
+    mut memory: RequestMemory,
+) -> Result<(Received, RequestMemory), Refusal> {
     let settings = app.backend.otlp_settings();
     let mut received = Received::new(Protocol::Otlp, app.now(), app.config.start_timestamps_are_stored);
     let decoding = app.pool.run(move || {
-        read_otlp(body, encoding, compression, &settings, &mut received, &mut charge)?;
-        Ok::<_, Refusal>((received, charge))
+        read_otlp(body, encoding, compression, &settings, &mut received, &mut memory)?;
+        Ok::<_, Refusal>((received, memory))
     });
-    let (received, charge) = decoding.await?;
-    Ok((restriction::writes::admitted(caller.matchers(), received), charge))
+    let (received, memory) = decoding.await?;
+    Ok((restriction::writes::admitted(caller.matchers(), received), memory))
 }
 
 /// The encoding and the compression that the headers announce. Errors have the words of Prometheus.

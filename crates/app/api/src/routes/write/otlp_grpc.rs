@@ -83,11 +83,11 @@ async fn export(State(app): State<Arc<App>>, mut request: Parts, body: Body) -> 
 }
 
 async fn receive(app: &App, caller: &Caller, headers: &HeaderMap, body: Body) -> Result<Response, Status> {
-    let Push { body, charge, in_flight } = read_samples(app, caller, body).await?;
+    let Push { body, memory, in_flight } = read_samples(app, caller, body).await?;
     let (message, compression) = unframe(body, headers)?;
-    let (received, charge) = convert(app, caller, message, OtlpEncoding::Protobuf, compression, charge).await?;
+    let (received, memory) = convert(app, caller, message, OtlpEncoding::Protobuf, compression, memory).await?;
     let sent = received.counts.samples + received.counts.histograms + received.rejected;
-    let (stored, faults) = store(app, caller, received, &charge, in_flight).await?;
+    let (stored, faults) = store(app, caller, received, &memory, in_flight).await?;
     let stored = stored.samples + stored.histograms;
     // Many exporters do not show a partial success.
     if stored == 0 && !faults.is_empty() {

@@ -92,11 +92,14 @@ async fn push(
     let content_type =
         headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned();
     let compression = compression_of(headers)?;
-    let (body, charge) = read_body(app, caller, body).await?;
+    let (body, mut memory) = read_body(app, caller, body).await?;
     let labels = group.clone();
-    let reading =
-        app.pool.run(move || compression.decompress(body).map(|body| read_pushed(&body, &content_type, &labels)));
-    let outcome = match reading.await? {
+    let reading = app.pool.run(move || {
+        let body = compression.decompress(body, &mut memory)?;
+        Ok::<_, Refusal>((read_pushed(&body, &content_type, &labels), memory))
+    });
+    let (read, memory) = reading.await?;
+    let outcome = match read {
         Ok(families) => {
             restriction::writes::check_relabelled(app, caller, families.iter().flat_map(|family| &family.series))?;
             change(app, tenant, &group, of(families)).await.map_err(|mut refusal| {
@@ -112,7 +115,7 @@ async fn push(
             Err(Refusal::invalid(error))
         }
     };
-    drop(charge);
+    drop(memory);
     outcome
 }
 

@@ -6,8 +6,7 @@ use bytes::{Bytes, BytesMut};
 use http::{HeaderMap, StatusCode, header};
 use http_body_util::BodyExt;
 use model::TenantId;
-use receiver::{Compression, Counts, Faults, MAX_REQUEST_BYTES, Received, Refusal, Written};
-use series::Charge;
+use receiver::{Compression, Counts, Faults, MAX_REQUEST_BYTES, Received, Refusal, RequestMemory, Written};
 
 use crate::app::App;
 use crate::app::receiving::InFlight;
@@ -57,14 +56,13 @@ pub(crate) fn compression_of(headers: &HeaderMap) -> Result<Compression, Refusal
     Compression::of(headers.get(header::CONTENT_ENCODING).and_then(|value| value.to_str().ok()).unwrap_or_default())
 }
 
-/// Reads the body of a request. Its memory is charged until the charge is dropped.
+/// Reads the body of a request. Also returns the memory of the request, to which the body is charged.
 ///
 /// # Errors
 /// If it names several tenants, if it is too large, or if there is no memory for it at the moment.
-pub(crate) async fn read_body(app: &App, caller: &Caller, mut body: Body) -> Result<(Bytes, Charge), Refusal> {
-    let busy = |_| Refusal::Busy("too many requests with samples are being received".to_owned());
+pub(crate) async fn read_body(app: &App, caller: &Caller, mut body: Body) -> Result<(Bytes, RequestMemory), Refusal> {
     let budget = app.receiving.budget(tenant_of(caller)?, app.clock.now())?;
-    let mut charge = budget.charge(0, String::new).map_err(busy)?;
+    let mut memory = RequestMemory::new(&budget, app.config.receiving_memory.bytes());
     let mut read = BytesMut::new();
     while let Some(frame) = body.frame().await {
         let frame = frame.map_err(Refusal::invalid)?;
@@ -72,16 +70,16 @@ pub(crate) async fn read_body(app: &App, caller: &Caller, mut body: Body) -> Res
         if read.len() + bytes.len() > MAX_REQUEST_BYTES {
             return Err(Refusal::TooLarge(format!("request body exceeds the {MAX_REQUEST_BYTES} bytes limit")));
         }
-        charge.grow(bytes.len() as u64, String::new).map_err(busy)?;
+        memory.grow(bytes.len() as u64)?;
         read.extend_from_slice(&bytes);
     }
-    Ok((read.freeze(), charge))
+    Ok((read.freeze(), memory))
 }
 
 /// A request with samples whose turn has come.
 pub(crate) struct Push {
     pub(crate) body: Bytes,
-    pub(crate) charge: Charge,
+    pub(crate) memory: RequestMemory,
     pub(crate) in_flight: Option<InFlight>,
 }
 
@@ -91,9 +89,9 @@ pub(crate) struct Push {
 /// Also if the tenant is known to be above its rate, which spares decoding the request.
 pub(crate) async fn read_samples(app: &App, caller: &Caller, body: Body) -> Result<Push, Refusal> {
     // A client that is still sending might not read the response.
-    let (body, charge) = read_body(app, caller, body).await?;
+    let (body, memory) = read_body(app, caller, body).await?;
     let in_flight = app.receiving.enter(&caller.tenant, body.len() as u64, &app.clock).await;
-    let push = Push { body, charge, in_flight };
+    let push = Push { body, memory, in_flight };
     let Err(refusal) = app.receiving.check_rate(&caller.tenant, app.clock.now()) else { return Ok(push) };
     drop(push);
     Err(delayed(app, caller, refusal).await)
@@ -107,7 +105,7 @@ async fn delayed(app: &App, caller: &Caller, refusal: Refusal) -> Refusal {
     refusal
 }
 
-/// Stores the series of a request, whose memory is in `charge`. Returns what is stored, and what was rejected.
+/// Stores the series of a request, which are charged to `memory`. Returns what is stored, and what was rejected.
 ///
 /// # Errors
 /// If it is not known whether everything else is stored.
@@ -115,14 +113,14 @@ pub(crate) async fn store(
     app: &App,
     caller: &Caller,
     received: Received,
-    charge: &Charge,
+    memory: &RequestMemory,
     in_flight: Option<InFlight>,
 ) -> Result<(Counts, Faults), Refusal> {
     let Received { series, metadata, mut counts, mut faults, rejected, string_fields, protocol, .. } =
         admitted_after_relabelling(app, caller, received);
     let before = counts.samples + counts.histograms;
     // A large request by itself is no overload: it would never be accepted.
-    let is_overloaded = app.receiving.used().saturating_sub(charge.bytes()) > app.receiving.quarters(OVERLOAD_QUARTERS);
+    let is_overloaded = app.receiving.used().saturating_sub(memory.bytes()) > app.receiving.quarters(OVERLOAD_QUARTERS);
     let rejections = match series.is_empty() && metadata.is_empty() {
         true => Vec::new(),
         false => {

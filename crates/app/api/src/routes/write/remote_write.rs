@@ -76,16 +76,16 @@ async fn write(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMap, 
 /// Stores what is valid of a request.
 async fn receive(app: &App, caller: &Caller, protocol: Protocol, body: Body) -> Result<(Counts, Faults), Refusal> {
     tenant_of(caller)?;
-    let Push { body, mut charge, in_flight } = read_samples(app, caller, body).await?;
+    let Push { body, mut memory, in_flight } = read_samples(app, caller, body).await?;
     let mut received = Received::new(protocol, app.now(), app.config.start_timestamps_are_stored);
     let adds_types = app.engine.options().features.type_and_unit_labels;
     let decoding = app.pool.run(move || {
-        read_remote_write(&body, adds_types, &mut received, &mut charge)?;
-        Ok::<_, Refusal>((received, charge))
+        read_remote_write(&body, adds_types, &mut received, &mut memory)?;
+        Ok::<_, Refusal>((received, memory))
     });
-    let (received, charge) = decoding.await?;
+    let (received, memory) = decoding.await?;
     let received = restriction::writes::admitted(caller.matchers(), received);
-    store(app, caller, received, &charge, in_flight).await
+    store(app, caller, received, &memory, in_flight).await
 }
 
 /// Why the headers announce no supported protocol, in the words of Prometheus.
