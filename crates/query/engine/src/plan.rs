@@ -40,6 +40,9 @@ use crate::vector::sort::SortBy;
 
 pub(crate) use builder::{Settings, plan};
 
+/// A subquery may have this many steps even if the sample limit is lower. That is a month in seconds, with room to spare.
+const ALWAYS_ALLOWED_STEPS: u64 = 5_000_000;
+
 /// The plan of a query.
 #[derive(Debug)]
 pub(crate) struct Plan {
@@ -60,6 +63,16 @@ pub(crate) struct Plan {
     /// The nodes that are scalars: one value at each step.
     pub(crate) scalar_nodes: Vec<NodeId>,
     pub(crate) scopes: Vec<Scope>,
+}
+
+impl Plan {
+    /// Whether the query is refused before it begins, as `x[1y:1ms]` is.
+    ///
+    /// Prometheus counts only the steps that have a value against `max_samples`, and so does the ledger. But each step takes
+    /// time and memory even if it is empty, so the number of steps needs a bound too.
+    pub(crate) fn has_too_many_steps(&self, max_samples: u64) -> bool {
+        self.scopes.iter().any(|scope| scope.grid.len() as u64 > max_samples.max(ALWAYS_ALLOWED_STEPS))
+    }
 }
 
 /// The result of the query.

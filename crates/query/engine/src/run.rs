@@ -341,9 +341,8 @@ impl Run {
     }
 
     /// # Errors
-    /// If a single vector would have more steps than the sample limit allows.
+    /// If a subquery has too many steps.
     fn check_steps(&self) -> Result<(), QueryError> {
-        let most = self.plan.scopes.iter().map(|scope| scope.grid.len()).max().unwrap_or(0);
-        if most as u64 > self.max_samples { Err(QueryError::TooManySamples) } else { Ok(()) }
+        if self.plan.has_too_many_steps(self.max_samples) { Err(QueryError::TooManySamples) } else { Ok(()) }
     }
 }

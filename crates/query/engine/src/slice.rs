@@ -66,11 +66,10 @@ impl Engine {
             return None;
         }
         let plan = self.plan(query).ok()?;
-        let has_too_many_steps = plan.scopes.iter().any(|scope| scope.grid.len() as u64 > self.options().max_samples);
         let is_local = locality::has_local_steps(&plan)
             && locality::has_local_syntax(&query.expr)
             && (plan.naming == Naming::Eager || locality::drops_names_alike(&query.expr));
-        if has_too_many_steps || !is_local {
+        if plan.has_too_many_steps(self.options().max_samples) || !is_local {
             return None;
         }
         let written = promql::parse(&query.request.text, &self.options().features.parse).ok()?;

@@ -87,6 +87,23 @@ async fn too_many_samples_are_refused_as_prometheus_counts_them() {
 }
 
 #[tokio::test]
+async fn empty_steps_of_a_subquery_are_no_samples() {
+    let instant = async |text: &str, memory_bytes| {
+        let request = QueryRequest { budget: Budget::new(memory_bytes), ..QueryRequest::instant(text, 600_000) };
+        let result = run(EngineOptions { max_samples: 1000, ..EngineOptions::default() }, request).await?;
+        let Value::Vector(vector) = &result.value else { panic!("{text} returns no vector") };
+        Ok(Vec::from_iter(vector.iter().map(|sample| format!("{:?}", sample.value))))
+    };
+    let sparse = "count_over_time(max(x_total{instance='1'})[30d:1m])";
+    assert_eq!(instant(sparse, 8 << 20).await, Ok(vec!["Float(11.0)".to_owned()]));
+    for full in ["count_over_time(vector(1)[30d:1m])", "vector(1)[1h:1s]"] {
+        assert_eq!(instant(full, 8 << 20).await, Err(QueryError::TooManySamples), "{full}");
+    }
+    let refused = instant("count_over_time(vector(1)[30d:1s])", 8 << 20).await;
+    assert!(matches!(refused, Err(QueryError::OverBudget { .. })), "{refused:?}");
+}
+
+#[tokio::test]
 async fn a_canceled_query_returns_at_once() {
     let cancel = Cancel::new();
     cancel.cancel();

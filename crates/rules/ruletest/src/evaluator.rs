@@ -9,6 +9,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{Labels, STALE_NAN};
 use rules::{Alerts, At, Context, Group, Queries, QueryFailure, Rule};
+use series::Budget;
 use stdx::{Clock, CpuPool};
 use template::Sample;
 
@@ -17,6 +18,8 @@ use crate::storage::Storage;
 
 /// The maximum number of samples that a query may hold at once: the limit of promtool.
 const MAX_SAMPLES: u64 = 10_000;
+/// The maximum memory of a query. Samples are counted only after they are computed, which takes much memory in a long subquery.
+const MAX_QUERY_BYTES: u64 = 1 << 30;
 
 /// The engine over series in memory.
 pub(crate) struct Database {
@@ -63,6 +66,7 @@ impl Database {
     async fn evaluate(&self, expression: &str, time_ms: i64) -> Result<Vec<Sample>, QueryFailure> {
         let mut request = QueryRequest::instant(expression, time_ms);
         request.push_down = PushDown::Never;
+        request.budget = Budget::new(MAX_QUERY_BYTES);
         let query = self.engine.prepare(request)?;
         let result = self.engine.run(query, self.storage.clone()).await?;
         match result.value {
