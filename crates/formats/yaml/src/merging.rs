@@ -45,7 +45,7 @@ impl Library {
         let mut own_group = 0;
         for (key, value) in entries {
             let Some(sources) = merged_mappings(key, value) else {
-                groups[own_group].push((key.clone(), self.resolve(value)));
+                groups[own_group].push((key.clone(), if key.is_merge() { value.clone() } else { self.resolve(value) }));
                 continue;
             };
             // The first mapping of a list has precedence.
@@ -72,7 +72,7 @@ impl Library {
 
 /// The entries of each mapping that a merge key names; `None` for another key, or if the value is no mapping or list of mappings.
 fn merged_mappings<'a>(key: &Node, value: &'a Node) -> Option<Vec<&'a [Entry]>> {
-    if !key.is_merge() || value.text().is_some() {
+    if !key.is_merge() {
         return None;
     }
     let entries_of = |source: &'a Node| match &source.content {

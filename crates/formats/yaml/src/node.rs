@@ -111,9 +111,9 @@ impl Node {
         }
     }
 
-    /// The mappings in the value of a merge key, in order of precedence.
+    /// The mappings in the value of a merge key, in order of precedence. In an invalid document, they are other nodes.
     pub(crate) fn merged(&self) -> impl Iterator<Item = &Node> {
-        let only = matches!(self.content, Content::Mapping(_)).then_some(self);
+        let only = (!matches!(self.content, Content::Sequence(_))).then_some(self);
         only.into_iter().chain(self.items())
     }
 }
@@ -122,12 +122,33 @@ const MERGE: &str = "<<";
 
 #[cfg(test)]
 mod tests {
-    use crate::parse;
+    use std::collections::BTreeMap;
+
+    use crate::{Library, Reader, parse};
 
     #[test]
     fn keys_include_those_of_merged_mappings() {
         let node = parse("{c: 1, <<: [{a: 2, b: 3}, {b: 4, d: 5}], a: 6}").unwrap().unwrap();
         assert_eq!(node.keys(), ["c", "a", "b", "d"]);
         assert_eq!(node.get("a").and_then(|value| value.text()), Some("6"));
+    }
+
+    #[test]
+    fn only_mappings_can_be_merged() {
+        crate::record! {
+            struct Rule: "Rule" {
+                /// Its labels.
+                labels: BTreeMap<String, String>,
+            }
+        }
+        let is_valid = |text: &str| {
+            let mut reader = Reader::default();
+            reader.read(&Library::V3.resolve(&parse(text).unwrap().unwrap()), &mut Rule::default());
+            reader.finish(()).is_ok()
+        };
+        for (value, expected) in [("{}", true), ("[{}]", true), ("1", false), ("~", false), ("[~]", false)] {
+            assert_eq!(is_valid(&format!("<<: {value}")), expected, "{value}");
+            assert_eq!(is_valid(&format!("labels: {{<<: {value}}}")), expected, "{value} in labels");
+        }
     }
 }
