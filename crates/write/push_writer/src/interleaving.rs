@@ -7,8 +7,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use model::{TenantId, Timestamp};
+use model::{LabelsRef, TenantId, Timestamp};
 use parking_lot::Mutex;
+use record::PushedBatch;
+
+use crate::reordering::has_one_source;
 
 /// At most this many series are followed at a time. Each request adds one at most, so that one backlog can't take all places.
 const MAX_SERIES: usize = 4096;
@@ -39,9 +42,23 @@ struct LateSample {
 }
 
 impl Interleaving {
-    /// Notes the series of one request that were stored out of order, each as its hash and the time of its oldest sample. Returns
-    /// the positions of the series that seem to have two senders.
-    pub(crate) fn note(&self, tenant: &TenantId, series: &[(u64, Timestamp)], now: Timestamp) -> Vec<usize> {
+    /// Notes the series of one request that were stored out of order. Returns the series that seem to have two senders, each with
+    /// the number of its samples.
+    pub(crate) fn note<'a>(
+        &self,
+        tenant: &TenantId,
+        reordered: &'a PushedBatch,
+        now: Timestamp,
+    ) -> Vec<(LabelsRef<'a>, u64)> {
+        // Exemplars may come in entries without samples.
+        let series = Vec::from_iter(reordered.iter().filter(|it| !it.samples.is_empty() && has_one_source(it.labels)));
+        let oldest = Vec::from_iter(series.iter().map(|it| (it.labels.series_hash().0, Timestamp(it.samples[0].0))));
+        let positions = self.follow(tenant, &oldest, now);
+        positions.into_iter().map(|at| (series[at].labels, series[at].samples.len() as u64)).collect()
+    }
+
+    /// Takes each series as its hash and the time of its oldest sample. Returns the positions of those with two senders.
+    fn follow(&self, tenant: &TenantId, series: &[(u64, Timestamp)], now: Timestamp) -> Vec<usize> {
         let mut streaks = self.0.lock();
         let mut interleaved = Vec::new();
         for (position, &(hash, time)) in series.iter().enumerate() {
@@ -102,6 +119,8 @@ impl LateSample {
 
 #[cfg(test)]
 mod tests {
+    use model::{Labels, METRIC_NAME, Value};
+
     use super::*;
 
     /// When a series is first taken for one with two senders. Each late sample has its time and its arrival, in seconds.
@@ -109,7 +128,7 @@ mod tests {
         let interleaving = Interleaving::default();
         let is_noticed = |&(time, arrival): &(i64, i64)| {
             let series = [(1, Timestamp(time * 1000))];
-            !interleaving.note(&TenantId::default(), &series, Timestamp(arrival * 1000)).is_empty()
+            !interleaving.follow(&TenantId::default(), &series, Timestamp(arrival * 1000)).is_empty()
         };
         late.into_iter().find(is_noticed).map(|(_, arrival)| arrival)
     }
@@ -120,6 +139,26 @@ mod tests {
         assert_eq!(noticed_at(delayed_by(3)), Some(30));
         assert_eq!(noticed_at(delayed_by(7200)), Some(100));
         assert_eq!(noticed_at(delayed_by(-60)), Some(30));
+    }
+
+    #[test]
+    fn late_samples_of_target_info_are_no_second_sender_and_hide_none() {
+        let noticed = |metrics: &[&str]| {
+            let interleaving = Interleaving::default();
+            let mut noticed = Vec::new();
+            for time in (0..20).map(|scrape| scrape * 10_000) {
+                let mut late = PushedBatch::default();
+                for metric in metrics {
+                    late.begin(Labels::from_pairs([(METRIC_NAME, *metric)]).borrowed());
+                    late.add_sample(time, Value::Float(1.0), 0);
+                }
+                let series = interleaving.note(&TenantId::default(), &late, Timestamp(time + 700));
+                noticed = Vec::from_iter(series.iter().map(|(labels, _)| labels.get(METRIC_NAME).unwrap().to_owned()));
+            }
+            noticed
+        };
+        assert_eq!(noticed(&["target_info"]), [""; 0]);
+        assert_eq!(noticed(&["target_info", "up"]), ["up"]);
     }
 
     #[test]

@@ -8,7 +8,7 @@
 
 use std::collections::HashSet;
 
-use model::{Labels, LabelsRef};
+use model::{Labels, LabelsRef, METRIC_NAME};
 use receiver::Rejection;
 use record::{COLLIDING_SAMPLE, INTERRUPTING_MARKER, OUT_OF_BOUNDS, OUT_OF_ORDER_SAMPLE, PushedBatch, TOO_OLD_SAMPLE};
 
@@ -22,10 +22,16 @@ pub(crate) struct Overtaken {
 impl Overtaken {
     /// Finds these series by the rejections of the first attempt. Removes their rejections, since the second attempt has its own.
     pub(crate) fn take(sent: &PushedBatch, rejections: &mut Vec<Rejection>) -> Self {
-        let is_late = |rejection: &Rejection| [OUT_OF_ORDER_SAMPLE, OUT_OF_BOUNDS].contains(&&*rejection.reason);
+        let collides = |rejection: &Rejection| {
+            rejection.reason == COLLIDING_SAMPLE
+                && rejection.series.as_ref().is_none_or(|series| has_one_source(series.borrowed()))
+        };
+        let is_late = |rejection: &Rejection| {
+            [OUT_OF_ORDER_SAMPLE, OUT_OF_BOUNDS, COLLIDING_SAMPLE].contains(&&*rejection.reason) && !collides(rejection)
+        };
         let hash_of = |rejection: &Rejection| rejection.series.as_ref().map(Labels::series_hash);
         let mut hashes: HashSet<_> = rejections.iter().filter(|it| is_late(it)).filter_map(hash_of).collect();
-        for colliding in rejections.iter().filter(|it| it.reason == COLLIDING_SAMPLE).filter_map(hash_of) {
+        for colliding in rejections.iter().filter(|it| collides(it)).filter_map(hash_of) {
             hashes.remove(&colliding);
         }
         let mut overtaken = Self { series: PushedBatch::default(), sample_count: 0 };
@@ -46,6 +52,14 @@ impl Overtaken {
         overtaken.sample_count = taken.filter(is_late).map(|it| sample_count(&it)).sum();
         overtaken
     }
+}
+
+/// Whether the samples of a series come from one source, so that samples between them point to a second sender.
+///
+/// `target_info` is the exception. It is derived from each batch of an OpenTelemetry resource, by the receiver or by a collector
+/// that uses remote write. For example, the scrapes of three paths of a kubelet all write it, each with its own delay.
+pub(crate) fn has_one_source(series: LabelsRef<'_>) -> bool {
+    series.get(METRIC_NAME) != Some("target_info")
 }
 
 /// Replaces a reason in all rejections that have it.
@@ -96,5 +110,23 @@ mod tests {
         assert_eq!(Vec::from_iter(overtaken.series.times()), [1, 1, 2]);
         assert_eq!(overtaken.sample_count, 3);
         assert_eq!(Vec::from_iter(rejections.iter().map(|it| &*it.reason)), [INTERRUPTING_MARKER]);
+    }
+
+    #[test]
+    fn only_target_info_is_sent_again_although_it_fills_no_gap() {
+        let mut sent = PushedBatch::default();
+        let mut rejections = Vec::new();
+        for metric in ["target_info", "up"] {
+            let labels = Labels::from_pairs([(METRIC_NAME, metric), ("job", "kubelet")]);
+            sent.begin(labels.borrowed());
+            sent.add_sample(1000, Value::Float(1.0), 0);
+            let reason = COLLIDING_SAMPLE.to_owned();
+            rejections.push(Rejection { series: Some(labels), reason, floats: 1, histograms: 0, exemplars: 0 });
+        }
+        let of_up = rejections[1].clone();
+        let overtaken = Overtaken::take(&sent, &mut rejections);
+        let metrics = Vec::from_iter(overtaken.series.iter().map(|series| series.labels.get(METRIC_NAME)));
+        assert_eq!((metrics, overtaken.sample_count), (vec![Some("target_info")], 1));
+        assert_eq!(rejections, [of_up]);
     }
 }

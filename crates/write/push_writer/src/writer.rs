@@ -345,18 +345,10 @@ impl Writer {
         let stored_count = overtaken.sample_count.saturating_sub(rejections.iter().map(sample_count).sum());
         if stored_count > 0 {
             self.reordered_samples.inc_by(stored_count);
-            self.count_interleaved(tenant, &series);
+            let interleaved = self.interleaving.note(tenant, &series, Timestamp(self.clock.wall_ms()));
+            self.count_by_site(&self.interleaved_samples, tenant, interleaved.into_iter());
         }
         Ok(rejections)
-    }
-
-    fn count_interleaved(&self, tenant: &TenantId, reordered: &PushedBatch) {
-        // Exemplars may come in entries without samples.
-        let series = Vec::from_iter(reordered.iter().filter(|series| !series.samples.is_empty()));
-        let oldest = Vec::from_iter(series.iter().map(|it| (it.labels.series_hash().0, Timestamp(it.samples[0].0))));
-        let positions = self.interleaving.note(tenant, &oldest, Timestamp(self.clock.wall_ms()));
-        let counts = positions.into_iter().map(|at| (series[at].labels, series[at].samples.len() as u64));
-        self.count_by_site(&self.interleaved_samples, tenant, counts);
     }
 
     /// Adds a number for each series to the counter of its site.
