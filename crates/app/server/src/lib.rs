@@ -37,6 +37,7 @@ mod prometheus_metrics;
 mod pushing_sites;
 mod queries;
 mod reload;
+mod reserve_size;
 mod roles;
 mod rule_files;
 mod rule_limits;

@@ -6,8 +6,6 @@ use std::ffi::OsString;
 use anyhow::{Context, Result};
 use clap::{Arg, ArgAction, Command};
 
-use super::refused;
-
 const NO_TSDB: &str = "samples are stored in shards and a bucket, not in Prometheus' TSDB";
 const NO_GO: &str = "it is a setting of Go's runtime";
 const NO_CONSOLES: &str = "there are no console templates or user assets";
@@ -17,7 +15,7 @@ const DRAINS_QUEUE: &str = "alertmanager.drain-notification-queue-on-shutdown";
 
 /// The flags of Prometheus that have no effect here, with the reason. Those with `=` take a value, and behind it is the one that
 /// `/api/v1/status/flags` shows. Debian's package has `use-lockfile` and `web.local-assets` in addition. Values that would change
-/// results are [`refused`].
+/// results are [refused](refusal_of).
 const WITHOUT_EFFECT: [(&[&str], &str); 16] = [
     (
         &[
@@ -126,7 +124,7 @@ pub(super) fn translate(arguments: Vec<OsString>, command: &Command) -> Translat
         } else if let Some((takes_value, reason)) = without_effect(negated.unwrap_or(name)) {
             let separate = rest.next_if(|_| takes_value && value.is_none());
             let value = value.or_else(|| separate.as_ref()?.to_str());
-            out.refusals.extend(value.and_then(|value| refused::of_prometheus_flag(name, value)));
+            out.refusals.extend(value.and_then(|value| refusal_of(name, value)));
             // A feature that is turned off is missing rightly.
             out.warnings.extend(negated.is_none().then(|| format!("--{name} has no effect: {reason}")));
         } else if let Some(switch) = negated.and_then(|name| switch(command, name)) {
@@ -186,6 +184,19 @@ fn switch<'a>(command: &'a Command, name: &str) -> Option<&'a Arg> {
     let takes_false = |flag: &Arg| flag.get_possible_values().iter().any(|value| value.get_name() == "false");
     let flag = command.get_arguments().find(|flag| flag.get_long() == Some(name));
     flag.filter(|flag| matches!(flag.get_action(), ArgAction::SetTrue) || takes_false(flag))
+}
+
+/// The refusal of a flag of Prometheus that has no effect here, if its value would change results.
+fn refusal_of(name: &str, value: &str) -> Option<String> {
+    let remedy = match (name, value) {
+        (_, "") | ("scrape.name-escaping-scheme", "values" | "allow-utf-8") => return None,
+        ("web.metadata.default-time-range", "0" | "0s") => return None,
+        ("scrape.name-escaping-scheme", _) => "set global.metric_name_escaping_scheme in the configuration file",
+        ("web.metadata.default-time-range", _) => "remove it, and pass start and end with each request",
+        ("query.convert-classic-histograms-from", _) => "remove it, and query the native histograms",
+        _ => return None,
+    };
+    Some(format!("--{name}: Ringwood does not support this flag: {remedy}"))
 }
 
 #[cfg(test)]

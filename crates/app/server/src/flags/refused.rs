@@ -27,19 +27,6 @@ pub(crate) fn of_features(features: &[String]) -> impl Iterator<Item = String> {
     missing.map(|feature| format!("--enable-feature: Ringwood does not support {feature}: remove it"))
 }
 
-/// The refusal of a flag of Prometheus that has no effect here, if its value would change results.
-pub(super) fn of_prometheus_flag(name: &str, value: &str) -> Option<String> {
-    let remedy = match (name, value) {
-        (_, "") | ("scrape.name-escaping-scheme", "values" | "allow-utf-8") => return None,
-        ("web.metadata.default-time-range", "0" | "0s") => return None,
-        ("scrape.name-escaping-scheme", _) => "set global.metric_name_escaping_scheme in the configuration file",
-        ("web.metadata.default-time-range", _) => "remove it, and pass start and end with each request",
-        ("query.convert-classic-histograms-from", _) => "remove it, and query the native histograms",
-        _ => return None,
-    };
-    Some(format!("--{name}: Ringwood does not support this flag: {remedy}"))
-}
-
 /// The refusals of removed variables. `value_of` reads the environment.
 pub(super) fn of_variables(value_of: impl Fn(&str) -> Option<OsString>) -> impl Iterator<Item = String> {
     let is_set = move |variable: &str| value_of(variable).is_some_and(|value| !value.is_empty());

@@ -3,7 +3,7 @@
 //! Needs the data directory, the bucket and `--grpc.listen-address`. Starts the Raft log, the replicas of this node, the
 //! measurement of their files, and the import of a former Prometheus.
 
-pub(super) mod disk_reserve;
+mod disk_reserve;
 mod disk_usage;
 mod location;
 mod scaling;

@@ -16,13 +16,10 @@ use rustix::fs::FallocateFlags;
 use stdx::{ByteSize, event};
 
 use crate::process::Process;
+use crate::reserve_size::reserve_bytes;
 
 /// The name of the file in the data directory.
 const FILE: &str = "reserve";
-/// The reserve is this fraction of the disk, ...
-const RESERVE_FRACTION: u64 = 10;
-/// ... and at most this large. A start rewrites the newest part of the log, and saves the heads.
-const LARGEST_RESERVE: ByteSize = ByteSize::mib(512);
 /// The file exists only on a disk with less room than this, so that it costs nothing on other disks.
 const LITTLE_ROOM: ByteSize = ByteSize::gib(2);
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -59,11 +56,6 @@ impl Space {
         let kept_bytes = if self.file_bytes > 0 { 0 } else { self.reserve_bytes() };
         self.free_bytes < kept_bytes + margin_bytes
     }
-}
-
-/// The size of the reserve on a disk of this size.
-pub(crate) fn reserve_bytes(disk_bytes: u64) -> u64 {
-    (disk_bytes / RESERVE_FRACTION).min(LARGEST_RESERVE.bytes())
 }
 
 /// Deletes the file of the reserve, so that a start has its space.

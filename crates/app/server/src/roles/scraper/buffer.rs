@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use stdx::{Disk, RealDisk};
 
 use crate::process::Process;
-use crate::roles::ingester::disk_reserve::reserve_bytes;
+use crate::reserve_size::reserve_bytes;
 
 /// The folder in `--storage.path`. It has a numbered folder for each [`Owner`].
 const FOLDER: &str = "scrape-buffer";
