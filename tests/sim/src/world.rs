@@ -176,6 +176,7 @@ impl World {
             digest_every: if self.is_idle { IDLE_PERIOD } else { DIGEST_EVERY },
             scrub_every: if self.is_idle { IDLE_PERIOD } else { SCRUB_EVERY },
             max_exemplars: self.max_exemplars.subscribe(),
+            refusal_of_samples: watch::Sender::new(None).subscribe(),
             retention: self.retention.subscribe(),
             retention_policies: watch::Sender::new(Some(cluster_state::Policies::default())).subscribe(),
             compaction: crate::compactors::config(self.has_compaction),

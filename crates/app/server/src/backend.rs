@@ -49,6 +49,8 @@ pub(crate) struct ProcessBackend {
     pub(crate) gateway: Option<Arc<Gateway>>,
     /// Delivers samples that clients write.
     pub(crate) writer: Option<Arc<push_writer::Writer>>,
+    /// Why pushes are refused, while the disk of a single process is full.
+    pub(crate) refusal_of_samples: tokio::sync::watch::Receiver<Option<String>>,
     pub(crate) pushing_sites: crate::pushing_sites::PushingSites,
     /// Keeps the metrics of batch jobs.
     pub(crate) pushgateway: Option<Arc<Pushgateway>>,

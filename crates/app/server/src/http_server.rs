@@ -127,6 +127,7 @@ fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Re
         querier: services.querier.clone(),
         gateway: roles.gateway.as_ref().map(|role| role.gateway.clone()),
         writer: services.writer.clone(),
+        refusal_of_samples: process.refusal_of_samples.subscribe(),
         pushing_sites: services.pushing_sites.clone(),
         pushgateway: roles.receiver.as_ref().and_then(|role| role.pushgateway.clone()),
         bucket: process.bucket.clone(),

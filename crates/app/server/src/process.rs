@@ -41,6 +41,8 @@ pub(crate) struct Process {
     pub(crate) scrape_memory: ScrapeMemory,
     /// How many exemplars all shards keep together, once the configuration is loaded.
     pub(crate) max_exemplars: watch::Sender<Option<u64>>,
+    /// Why a single process stores no samples, while its disk is full.
+    pub(crate) refusal_of_samples: watch::Sender<Option<String>>,
     /// The retention of the flags and of the configuration, once that is loaded.
     pub(crate) retention: watch::Sender<Option<Limits>>,
     /// The retention policies of the tenants' file.
@@ -103,6 +105,7 @@ impl Process {
             registry,
             tasks,
             max_exemplars: watch::Sender::new(None),
+            refusal_of_samples: watch::Sender::default(),
             retention: watch::Sender::default(),
             retention_policies: watch::Sender::new(Some(cluster_state::Policies::default())),
             agreed_settings: watch::Sender::default(),

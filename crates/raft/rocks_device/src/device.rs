@@ -16,15 +16,18 @@ use raftlog::{Completion, GroupState, LogDevice, LogLost, Write};
 use rocksdb::{ColumnFamilyDescriptor, DB, DBRecoveryMode, Direction, IteratorMode, Options, ReadOptions};
 use telemetry::{Counter, Histogram, Registry, latency_histogram};
 
+use self::database::Database;
 use self::synced::SyncedMark;
 use self::writer::Writer;
 
 mod check;
+mod database;
 mod records;
 mod synced;
 mod writer;
 
 pub use check::{GroupCheck, LogCheck, LogFault, check_log};
+pub use database::WhenFull;
 
 /// Entries: key = group, log index (both big endian); value = the encoded entry.
 const LOG: &str = "log";
@@ -116,7 +119,7 @@ impl LogMetrics {
 /// All writes go through one thread, which writes everything that is queued as one batch and syncs once. The more groups and
 /// clients there are, the more writes share an fsync.
 pub struct RocksDevice {
-    db: Arc<DB>,
+    db: Arc<Database>,
     queue: Mutex<Option<Sender<(Write, Completion)>>>,
     writer: Mutex<Option<JoinHandle<Result<(), LogLost>>>>,
 }
@@ -128,17 +131,19 @@ impl RocksDevice {
     ///
     /// # Errors
     /// [`OpenError::Lost`] if synced data is damaged or missing. Blocks.
-    pub fn open(folder: &Path, durability: Durability, metrics: LogMetrics) -> Result<Self, OpenError> {
+    pub fn open(
+        folder: &Path,
+        durability: Durability,
+        when_full: WhenFull,
+        metrics: LogMetrics,
+    ) -> Result<Self, OpenError> {
         let failed = |source| OpenError::Io { folder: folder.display().to_string(), source };
         fs::create_dir_all(folder).map_err(failed)?;
-        let mark = SyncedMark::open(&folder.join("SYNCED")).map_err(failed)?;
-        let db = open_db(&folder.join("db"))?;
-        let recovered = db.latest_sequence_number();
-        if recovered < mark.get() {
-            let text = format!("only {recovered} of {} synced operations are left", mark.get());
-            return Err(LogLost(text).into());
-        }
-        let db = Arc::new(db);
+        let mark = SyncedMark::open(&folder.join("SYNCED")).map_err(|error| match error.kind() {
+            io::ErrorKind::WouldBlock => OpenError::InUse { folder: folder.display().to_string() },
+            _ => failed(error),
+        })?;
+        let db = Arc::new(Database::open(&folder.join("db"), when_full, mark.get())?);
         let (sender, receiver) = channel();
         let writer = spawn_writer(Writer::new(db.clone(), mark, durability, metrics), receiver).map_err(failed)?;
         Ok(Self { db, queue: Mutex::new(Some(sender)), writer: Mutex::new(Some(writer)) })
@@ -152,14 +157,15 @@ impl RocksDevice {
         options.set_iterate_lower_bound(low);
         options.set_iterate_upper_bound(high);
         let start = if matches!(direction, Direction::Forward) { &low } else { &high };
-        let mut items = self.db.iterator_cf_opt(handle(&self.db, LOG)?, options, IteratorMode::From(start, direction));
+        let db = self.db.get()?;
+        let mut items = db.iterator_cf_opt(handle(&db, LOG)?, options, IteratorMode::From(start, direction));
         let first = items.next().transpose().map_err(to_io)?;
         Ok(first.and_then(|(key, _)| read_log_index(&key)))
     }
 
     fn message<M: Message + Default>(&self, group: u32, kind: u8) -> io::Result<Option<M>> {
-        let state = handle(&self.db, STATE)?;
-        let value = self.db.get_cf(state, state_key(group, kind)).map_err(to_io)?;
+        let db = self.db.get()?;
+        let value = db.get_cf(handle(&db, STATE)?, state_key(group, kind)).map_err(to_io)?;
         value.map(|bytes| M::decode(&bytes[..]).map_err(invalid)).transpose()
     }
 }
@@ -181,8 +187,8 @@ impl LogDevice for RocksDevice {
         // An entry is read about once.
         options.fill_cache(false);
         let start = log_key(group, range.start);
-        let log = handle(&self.db, LOG)?;
-        let items = self.db.iterator_cf_opt(log, options, IteratorMode::From(&start, Direction::Forward));
+        let db = self.db.get()?;
+        let items = db.iterator_cf_opt(handle(&db, LOG)?, options, IteratorMode::From(&start, Direction::Forward));
         let mut entries = Vec::new();
         let mut bytes = 0;
         for (item, log_index) in items.zip(range.start..) {
@@ -207,6 +213,7 @@ impl LogDevice for RocksDevice {
     }
 
     fn close(&self) -> Result<(), LogLost> {
+        self.db.begin_closing();
         // Dropping the sender ends the writer once its queue is empty.
         drop(self.queue.lock().take());
         match self.writer.lock().take().map(JoinHandle::join) {
@@ -243,6 +250,9 @@ fn open_db(path: &Path) -> Result<DB, OpenError> {
     // Recovers up to the first damage. The synced mark decides whether that is a torn tail or lost data.
     options.set_wal_recovery_mode(DBRecoveryMode::PointInTime);
     options.set_max_total_wal_size(256 << 20);
+    // This also keeps RocksDB from resuming by itself after a torn write. It would flush one column family after the other, and call
+    // the database corrupt if the disk were full again in between.
+    options.set_manual_wal_flush(true);
     // By default RocksDB adds 8 kB of statistics to its diagnostic file `LOG` every ten minutes, and begins a new file only when
     // it is opened. Its manifest, which lists each flush, would grow to 1 GiB.
     options.set_log_level(rocksdb::LogLevel::Warn);
@@ -252,13 +262,24 @@ fn open_db(path: &Path) -> Result<DB, OpenError> {
     options.set_keep_log_file_num(4);
     options.set_max_manifest_file_size(1 << 20);
     options.set_max_background_jobs(2);
-    let families = [(LOG, log_options()), (STATE, state_options())]
-        .map(|(name, options)| ColumnFamilyDescriptor::new(name, options));
-    DB::open_cf_descriptors(&options, path, families).map_err(|error| match error.kind() {
+    DB::open_cf_descriptors(&options, path, families()).map_err(|error| match error.kind() {
         rocksdb::ErrorKind::Corruption => OpenError::Lost(LogLost(error.to_string())),
         _ if is_locked(&error) => OpenError::InUse { folder: path.display().to_string() },
         _ => failed(to_io(error)),
     })
+}
+
+/// Opens the database without changing or locking it.
+fn open_read_only(path: &Path) -> Result<DB, rocksdb::Error> {
+    let mut options = Options::default();
+    options.set_wal_recovery_mode(DBRecoveryMode::PointInTime);
+    DB::open_cf_descriptors_read_only(&options, path, families(), false)
+}
+
+/// The default family is empty. RocksDB allocates a write-ahead log as large as the largest memtable, which would be its 64 MiB.
+fn families() -> [ColumnFamilyDescriptor; 3] {
+    [(LOG, log_options()), (STATE, state_options()), (rocksdb::DEFAULT_COLUMN_FAMILY_NAME, state_options())]
+        .map(|(name, options)| ColumnFamilyDescriptor::new(name, options))
 }
 
 /// Whether the folder is open in another process or in this one. RocksDB reports that only in its message, which also has
@@ -312,8 +333,12 @@ fn state_key(group: u32, kind: u8) -> [u8; 5] {
 }
 
 fn to_io(error: rocksdb::Error) -> io::Error {
+    // RocksDB reports the error of the operating system only in its message.
+    let message = error.to_string();
     let kind = match error.kind() {
         rocksdb::ErrorKind::Corruption => io::ErrorKind::InvalidData,
+        _ if message.contains("No space left on device") => io::ErrorKind::StorageFull,
+        _ if message.contains("quota exceeded") => io::ErrorKind::QuotaExceeded,
         _ => io::ErrorKind::Other,
     };
     io::Error::new(kind, error)

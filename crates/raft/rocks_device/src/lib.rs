@@ -5,5 +5,6 @@
 mod device;
 
 pub use device::{
-    Durability, GroupCheck, LogCheck, LogFault, LogMetrics, OpenError, RocksDevice, UnknownDurability, check_log,
+    Durability, GroupCheck, LogCheck, LogFault, LogMetrics, OpenError, RocksDevice, UnknownDurability, WhenFull,
+    check_log,
 };

@@ -55,6 +55,9 @@ pub struct IngesterConfig {
     /// How many exemplars all shards of the cluster keep together. `None` until the configuration is loaded, so that no stored
     /// exemplars are dropped by mistake. The value of a shard's leader applies.
     pub max_exemplars: watch::Receiver<Option<u64>>,
+    /// A message while the disk has no room for samples. The shards that this node leads then refuse all samples, which their senders
+    /// keep and repeat, and the node compacts nothing.
+    pub refusal_of_samples: watch::Receiver<Option<String>>,
     /// How long blocks are kept in the bucket. The value of the leader of meta applies.
     pub retention: watch::Receiver<Option<Limits>>,
     /// The retention policies of the tenants' file. Those of the leader of meta apply.

@@ -192,6 +192,7 @@ impl Ingester {
             reading: env.reading.clone(),
             query_memory: env.query_memory.clone(),
             damage: Damage::default(),
+            refusal_of_samples: config.refusal_of_samples.clone(),
         });
         let supervisor_env = SupervisorEnv {
             shipping,
@@ -265,11 +266,6 @@ impl Ingester {
     /// Makes the shards that this node leads refuse new series for lack of a resource, with a message; `None` ends that.
     pub fn refuse_new_series(&self, resource: Resource, reason: Option<String>) {
         self.replicas.budget().set_refusal(resource, reason);
-    }
-
-    /// Makes the shards that this node leads refuse all samples, with a message; `None` ends that. Senders keep and repeat them.
-    pub fn refuse_samples(&self, reason: Option<String>) {
-        self.replicas.set_refusal_of_samples(reason);
     }
 
     /// Changes the memory of the heads above which new series are refused.

@@ -15,6 +15,7 @@ use parking_lot::{Mutex, RwLock};
 use ring::Shard;
 use series::MemoryPool;
 use stdx::{Clock, CpuPool, Tasks};
+use tokio::sync::watch;
 use transport::{ErrorKind, Nodes, RpcError};
 
 use crate::damage::Damage;
@@ -39,6 +40,8 @@ pub(crate) struct ReplicasEnv {
     pub(crate) reading: CpuPool,
     pub(crate) query_memory: MemoryPool,
     pub(crate) damage: Damage,
+    /// Why the node stores no samples.
+    pub(crate) refusal_of_samples: watch::Receiver<Option<String>>,
 }
 
 /// The replicas of this node.
@@ -47,26 +50,15 @@ pub(crate) struct Replicas {
     open: RwLock<BTreeMap<ShardId, Arc<Replica>>>,
     /// Shards that will be rebuilt on this node, and whose old data are removed.
     pub(crate) dropped: Mutex<BTreeSet<ShardId>>,
-    /// Why the node stores no samples.
-    refusal_of_samples: RwLock<Option<String>>,
 }
 
 impl Replicas {
     pub(crate) fn new(env: ReplicasEnv) -> Arc<Self> {
-        Arc::new(Self {
-            env,
-            open: RwLock::default(),
-            dropped: Mutex::default(),
-            refusal_of_samples: RwLock::default(),
-        })
+        Arc::new(Self { env, open: RwLock::default(), dropped: Mutex::default() })
     }
 
     pub(crate) fn refusal_of_samples(&self) -> Option<String> {
-        self.refusal_of_samples.read().clone()
-    }
-
-    pub(crate) fn set_refusal_of_samples(&self, reason: Option<String>) {
-        *self.refusal_of_samples.write() = reason;
+        self.env.refusal_of_samples.borrow().clone()
     }
 
     /// Makes a replica that was just opened available to requests.

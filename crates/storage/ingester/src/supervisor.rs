@@ -220,7 +220,9 @@ impl Supervisor {
     /// The initial voters of a shard; empty if this node has entries of it.
     async fn initial_voters_if_empty(&self, id: ShardId) -> Result<Vec<NodeId>, OpenError> {
         let log = self.replicas.group_env().log.clone();
-        let state = self.replicas.group_env().saving.run(move || log.state(id.0)).await?;
+        // The snapshots of other shards may occupy their pool until the disk has room.
+        let reads = self.replicas.group_env().saving.sibling("log reads");
+        let state = reads.run(move || log.state(id.0)).await?;
         if state.entries.is_some() || state.purged.is_some() {
             return Ok(Vec::new());
         }

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api::{WriteBackend, WriteError};
-use futures::FutureExt;
 use futures::future::BoxFuture;
+use futures::{FutureExt, TryFutureExt};
 use model::{TenantId, Timestamp};
 use push_writer::{PairLabels, WriteOptions, filter_pushed};
 use receiver::{Deltas, GroupChange, GroupLabels, OtlpSettings, Promoted, PushedGroup, Rejection, Written};
@@ -13,6 +13,19 @@ use series_filter::{Context, SENT_PAIR_LABEL};
 use shared_state::StateError;
 
 use super::ProcessBackend;
+
+impl ProcessBackend {
+    /// Runs a write, which fails as soon as the disk is full. Its sender repeats it, so it need not wait for room.
+    async fn unless_full<T>(&self, write: impl Future<Output = Result<T, WriteError>>) -> Result<T, WriteError> {
+        let mut refusal = self.refusal_of_samples.clone();
+        let refused = async { refusal.wait_for(Option::is_some).await.ok()?.clone() };
+        tokio::select! {
+            biased;
+            Some(why) = refused => Err(WriteError::Unavailable(why)),
+            written = write => written,
+        }
+    }
+}
 
 impl WriteBackend for ProcessBackend {
     fn write<'a>(
@@ -43,7 +56,7 @@ impl WriteBackend for ProcessBackend {
             let rate = self.tenants.of(tenant).ingestion_rate;
             let start_use = self.flags.start_use().unwrap_or_default();
             let options = WriteOptions { out_of_order_window, pairs, rate, start_use };
-            writer.write(tenant, written, options).await.map_err(|error| match (error, site) {
+            self.unless_full(writer.write(tenant, written, options)).await.map_err(|error| match (error, site) {
                 (WriteError::Unavailable(why), Some(site)) if !site.is_empty() => {
                     WriteError::Unavailable(format!("series with {label} {site:?}: {why}"))
                 }
@@ -62,10 +75,11 @@ impl WriteBackend for ProcessBackend {
         async move {
             let disabled = || WriteError::Invalid("this process does not take pushed metrics".to_owned());
             let pushgateway = self.pushgateway.as_ref().ok_or_else(disabled)?;
-            pushgateway.change(tenant, group, change).await.map_err(|error| match error {
+            let changed = pushgateway.change(tenant, group, change).map_err(|error| match error {
                 StateError::Refused(fault) => WriteError::Invalid(fault),
                 _ => WriteError::Unavailable(error.to_string()),
-            })
+            });
+            self.unless_full(changed).await
         }
         .boxed()
     }

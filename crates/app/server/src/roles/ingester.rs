@@ -8,6 +8,7 @@ mod disk_usage;
 mod location;
 mod scaling;
 mod tenants_file;
+mod waiting_disk;
 
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
@@ -19,14 +20,16 @@ use cluster_state::ClusterParams;
 use consensus::{GroupError, LOG_TAIL, Timing};
 use ingester::{CompactionConfig, Directory, Ingester, IngesterConfig, IngesterEnv, IngesterError};
 use ring::ShardCount;
-use rocks_device::{LogMetrics, OpenError, RocksDevice};
-use stdx::{CpuPool, RealDisk};
+use rocks_device::{LogMetrics, OpenError, RocksDevice, WhenFull};
+use stdx::{CpuPool, Disk, RealDisk};
 use tokio::sync::watch;
 use transport::{Role, Socket};
 
+use self::disk_reserve::DiskReserve;
 use self::location::Location;
 use self::scaling::Scaling;
 use self::tenants_file::TenantsFile;
+use self::waiting_disk::WaitingDisk;
 use crate::addresses::grpc_address;
 use crate::process::Process;
 use crate::prometheus_import::{self, ImportNotice};
@@ -50,7 +53,7 @@ pub(crate) struct IngesterRole {
 impl IngesterRole {
     /// Returns when the node belongs to a cluster.
     pub(super) async fn start(process: &Process) -> Result<Self> {
-        disk_reserve::release(process)?;
+        let reserve = DiskReserve::of(process)?;
         let scaling = Scaling::of(process)?.map(Arc::new);
         let has_run = process.flags.storage.path.join("node").try_exists().context("--storage.path")?;
         let read_tenants = |path| TenantsFile::read(path, process.flags.rules.label_of_sites().to_string(), has_run);
@@ -60,7 +63,7 @@ impl IngesterRole {
         }
         let decision = prometheus_import::decide(process, &process.flags.storage.path.join("node"))?;
         let directory = watch::Sender::new(Location::compare(process)?);
-        let ingester = Arc::new(join_cluster(process, scaling.as_deref(), directory.clone()).await?);
+        let ingester = Arc::new(join_cluster(process, scaling.as_deref(), reserve.as_ref(), directory.clone()).await?);
         Location::record_when_owner(process, ingester.client(), directory)?;
         let shards = process.flags.shards.count.unwrap_or_default();
         match scaling.clone() {
@@ -72,8 +75,10 @@ impl IngesterRole {
             }
             None => ingester.configure_shards(shards, true),
         }
+        if let Some(reserve) = reserve {
+            reserve.keep(process, ingester.clone());
+        }
         if process.flags.is_single_process() {
-            disk_reserve::keep(process, ingester.clone());
             let socket = Socket(process.flags.storage.path.clone());
             if let Err(error) = socket.forward(process.nodes.net().clone(), IN_MEMORY_ADDRESS, &process.tasks) {
                 tracing::warn!(%error, "can't create the socket in the data directory; imports, deletions and backups by command need it");
@@ -98,6 +103,7 @@ impl IngesterRole {
 async fn join_cluster(
     process: &Process,
     scaling: Option<&Scaling>,
+    reserve: Option<&Arc<DiskReserve>>,
     directory: watch::Sender<Directory>,
 ) -> Result<Ingester> {
     let flags = &process.flags;
@@ -105,7 +111,8 @@ async fn join_cluster(
     if let Some(scaling) = scaling {
         scaling.forget_drained_node(&folder)?;
     }
-    let log = open_log(process, &folder).await?;
+    let (when_full, disk) = writes_on_full_disk(process, reserve);
+    let log = open_log(process, &folder, when_full).await?;
     let expect = flags.cluster.bootstrap_expect.unwrap_or(if flags.is_single_process() { 1 } else { 0 });
     let address = if flags.is_single_process() { IN_MEMORY_ADDRESS.to_owned() } else { grpc_address(flags) };
     let config = IngesterConfig {
@@ -131,6 +138,7 @@ async fn join_cluster(
         digest_every: DIGEST_EVERY,
         scrub_every: ingester::scrub_interval(flags.storage.local_retention),
         max_exemplars: process.max_exemplars.subscribe(),
+        refusal_of_samples: process.refusal_of_samples.subscribe(),
         retention: process.retention.subscribe(),
         retention_policies: process.retention_policies.subscribe(),
         compaction: CompactionConfig {
@@ -158,7 +166,7 @@ async fn join_cluster(
     let env = IngesterEnv {
         nodes: process.nodes.clone(),
         log,
-        disk: Arc::new(RealDisk),
+        disk,
         bucket: process.bucket.clone(),
         clock: process.clock.clone(),
         rng: process.rng.fork(),
@@ -188,15 +196,26 @@ async fn join_cluster(
     ))
 }
 
+/// What the Raft log does when the disk is full, and a disk for snapshots that does the same. With a reserve, they wait for room.
+fn writes_on_full_disk(process: &Process, reserve: Option<&Arc<DiskReserve>>) -> (WhenFull, Arc<dyn Disk>) {
+    let Some(reserve) = reserve.cloned() else { return (WhenFull::Fail, Arc::new(RealDisk)) };
+    let disk = WaitingDisk { reserve: reserve.clone(), tasks: process.tasks.clone() };
+    (WhenFull::Wait(Arc::new(move || reserve.wait_for_room_for_log())), Arc::new(disk))
+}
+
 /// Opens the Raft log. If synced entries are damaged, the node's identity can't be used any more: its data are moved aside, and
 /// the process joins as a new node, if the cluster has other nodes.
-async fn open_log(process: &Process, folder: &Path) -> Result<Arc<RocksDevice>> {
-    let metrics = LogMetrics::new(&process.registry);
-    match open_device(process, folder, &metrics).await {
+async fn open_log(process: &Process, folder: &Path, when_full: WhenFull) -> Result<Arc<RocksDevice>> {
+    let (durability, metrics) = (process.flags.storage.durability, LogMetrics::new(&process.registry));
+    let open = || {
+        let (folder, when_full, metrics) = (folder.join("raft"), when_full.clone(), metrics.clone());
+        process.pools.applying.run(move || RocksDevice::open(&folder, durability, when_full, metrics))
+    };
+    match open().await {
         Err(OpenError::Lost(lost)) => {
             let aside = end_identity(process, folder, &lost.to_string())?;
             tracing::error!(%lost, aside = %aside.display(), "the Raft log is damaged; joining as a new node");
-            Ok(Arc::new(open_device(process, folder, &metrics).await?))
+            Ok(Arc::new(open().await?))
         }
         opened => Ok(Arc::new(opened?)),
     }
@@ -211,11 +230,4 @@ fn end_identity(process: &Process, folder: &Path, lost: &str) -> Result<PathBuf>
     let aside = folder.with_file_name(format!("node-lost-{}", process.clock.wall_ms()));
     std::fs::rename(folder, &aside).with_context(|| format!("move {} aside", folder.display()))?;
     Ok(aside)
-}
-
-async fn open_device(process: &Process, folder: &Path, metrics: &LogMetrics) -> Result<RocksDevice, OpenError> {
-    let folder = folder.join("raft");
-    let durability = process.flags.storage.durability;
-    let metrics = metrics.clone();
-    process.pools.applying.run(move || RocksDevice::open(&folder, durability, metrics)).await
 }

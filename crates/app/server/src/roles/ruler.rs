@@ -8,6 +8,7 @@ mod earlier_alerts;
 mod in_meta;
 pub(super) mod ring_rules;
 mod silences;
+mod storage;
 mod tenant_files;
 mod tenants;
 
@@ -102,7 +103,6 @@ impl RulerRole {
         };
         let notifiers = Notifiers::new(Notifier::new(clock.clone(), registry, tasks), own.clone());
         let state = process.shared_state(client);
-        let querier = services.querier().clone();
         let silences = Silences::new(process, notifiers.clone(), state.clone());
         let query_log = watch::Sender::new(None);
         let environment = ruler::Environment {
@@ -120,10 +120,7 @@ impl RulerRole {
             ),
             result_memory: process.sizes.rule_results,
             settings: services.tenants.clone(),
-            storage: Arc::new(move |tenant, consistency, batch| match batch {
-                Some(metrics) => querier.storage_for(tenant, consistency, metrics),
-                None => querier.storage(tenant, consistency),
-            }),
+            storage: storage::of_rules(services.querier().clone(), process.refusal_of_samples.subscribe()),
             import: process.import.clone(),
             notifiers: notifiers.clone(),
             clock: clock.clone(),

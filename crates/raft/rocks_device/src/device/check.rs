@@ -9,11 +9,11 @@ use bytes::Bytes;
 use prost::Message;
 use proto::raft;
 use raftlog::{GroupState, entry_from_proto};
-use rocksdb::{ColumnFamilyDescriptor, DB, DBRecoveryMode, IteratorMode, Options, ReadOptions};
+use rocksdb::{DB, IteratorMode, ReadOptions};
 use simd::xxhash::xxh3_64_with_seed;
 
 use super::synced::SyncedMark;
-use super::{COMMITTED, LOG, PROMISED, PURGED, STATE, VOTE, handle, log_options, records, state_options, to_io};
+use super::{COMMITTED, LOG, PROMISED, PURGED, STATE, VOTE, handle, open_read_only, records, to_io};
 
 /// The content of a log and its faults.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -73,11 +73,7 @@ pub fn check_log<E: Display>(folder: &Path, decodes: impl Fn(u32, Bytes) -> Resu
         check.fault(DB_FOLDER, None, None, damage);
         return Ok(check);
     }
-    let mut options = Options::default();
-    options.set_wal_recovery_mode(DBRecoveryMode::PointInTime);
-    let families = [(LOG, log_options()), (STATE, state_options())]
-        .map(|(name, options)| ColumnFamilyDescriptor::new(name, options));
-    let db = match DB::open_cf_descriptors_read_only(&options, &database, families, false) {
+    let db = match open_read_only(&database) {
         Ok(db) => db,
         Err(error) => {
             check.fault(DB_FOLDER, None, None, format!("it can't be opened: {error}"));

@@ -22,8 +22,13 @@ pub(super) struct SyncedMark {
 const SYNC_EVERY: u32 = 256;
 
 impl SyncedMark {
+    /// Opens and locks the file. RocksDB's own lock is not held while the log waits for room on its disk.
+    ///
+    /// # Errors
+    /// `WouldBlock` if the file is locked.
     pub(super) fn open(path: &Path) -> io::Result<Self> {
         let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
+        file.try_lock()?;
         let mut bytes = [0; 16];
         let value = match file.read_exact_at(&mut bytes, 0) {
             // The file is 16 bytes in one sector: it is either intact, or damaged by the disk.

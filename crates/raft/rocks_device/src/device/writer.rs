@@ -7,6 +7,7 @@ use std::sync::mpsc::Receiver;
 use prost::Message;
 use rocksdb::{DB, WriteBatch, WriteOptions};
 
+use super::database::Database;
 use super::synced::SyncedMark;
 use super::{COMMITTED, Durability, LOG, LogMetrics, PROMISED, PURGED, STATE, VOTE, handle, log_key, state_key, to_io};
 use raftlog::{Completion, LogLost, Write};
@@ -15,8 +16,10 @@ use raftlog::{Completion, LogLost, Write};
 const BATCH_BYTES: usize = 8 << 20;
 
 pub(super) struct Writer {
-    db: Arc<DB>,
+    db: Arc<Database>,
     mark: SyncedMark,
+    /// How many operations the database had after the last successful write.
+    written_operations: u64,
     durability: Durability,
     metrics: LogMetrics,
     /// The first failure. All later writes fail too: the content of the disk is undefined after a failed fsync.
@@ -24,8 +27,8 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    pub(super) fn new(db: Arc<DB>, mark: SyncedMark, durability: Durability, metrics: LogMetrics) -> Self {
-        Self { db, mark, durability, metrics, failed: None }
+    pub(super) fn new(db: Arc<Database>, mark: SyncedMark, durability: Durability, metrics: LogMetrics) -> Self {
+        Self { db, written_operations: mark.get(), mark, durability, metrics, failed: None }
     }
 
     /// Writes what is queued until all senders are dropped.
@@ -49,7 +52,7 @@ impl Writer {
 
     fn write_and_report(&mut self, waiting: Vec<(Write, Completion)>, bytes: usize) {
         if self.failed.is_none()
-            && let Err(error) = self.write(&waiting, bytes)
+            && let Err(error) = self.write_when_room(&waiting, bytes)
         {
             tracing::error!(%error, "writing the Raft log failed; this node must stop");
             self.failed = Some(error.to_string());
@@ -59,10 +62,19 @@ impl Writer {
         }
     }
 
+    /// Repeating the writes is safe even if the database has kept them, because each sets or deletes keys.
+    fn write_when_room(&mut self, waiting: &[(Write, Completion)], bytes: usize) -> io::Result<()> {
+        while let Err(error) = self.write(waiting, bytes) {
+            self.db.recover_from(error, self.written_operations)?;
+        }
+        Ok(())
+    }
+
     fn write(&mut self, waiting: &[(Write, Completion)], bytes: usize) -> io::Result<()> {
+        let db = self.db.get()?;
         let mut batch = WriteBatch::default();
         for (write, _) in waiting {
-            self.add(&mut batch, write)?;
+            Self::add(&db, &mut batch, write)?;
         }
         let durable = waiting.iter().any(|(write, _)| write.must_be_durable());
         let sync = durable && self.durability == Durability::Fsync;
@@ -70,17 +82,20 @@ impl Writer {
         options.set_sync(sync);
         #[expect(clippy::disallowed_methods, reason = "the duration of a disk write affects only a metric")]
         let began = std::time::Instant::now();
-        self.db.write_opt(batch, &options).map_err(to_io)?;
+        db.write_opt(batch, &options).map_err(to_io)?;
         if sync {
             self.metrics.synced(began.elapsed(), waiting.len(), bytes);
-            self.mark.advance(self.db.latest_sequence_number())?;
+            self.mark.advance(db.latest_sequence_number())?;
+        } else {
+            db.flush_wal(false).map_err(to_io)?;
         }
+        self.written_operations = db.latest_sequence_number();
         Ok(())
     }
 
-    fn add(&self, batch: &mut WriteBatch, write: &Write) -> io::Result<()> {
-        let log = handle(&self.db, LOG)?;
-        let state = handle(&self.db, STATE)?;
+    fn add(db: &DB, batch: &mut WriteBatch, write: &Write) -> io::Result<()> {
+        let log = handle(db, LOG)?;
+        let state = handle(db, STATE)?;
         match write {
             Write::Append { group, first, entries } => {
                 for (log_index, entry) in (*first..).zip(entries) {
@@ -115,8 +130,9 @@ impl Writer {
 
     /// The last step of a shutdown: syncs everything and then the mark.
     fn write_out(&mut self) -> io::Result<()> {
-        self.db.flush_wal(true).map_err(to_io)?;
-        self.mark.advance(self.db.latest_sequence_number())?;
+        let db = self.db.get()?;
+        db.flush_wal(true).map_err(to_io)?;
+        self.mark.advance(db.latest_sequence_number())?;
         self.mark.sync()
     }
 }

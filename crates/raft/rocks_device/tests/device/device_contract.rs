@@ -12,11 +12,11 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use proto::raft;
 use raftlog::{GroupState, LogDevice, MemoryDevice, Write};
-use rocks_device::{Durability, LogMetrics, OpenError, RocksDevice};
+use rocks_device::{Durability, LogMetrics, OpenError, RocksDevice, WhenFull};
 use telemetry::Registry;
 
 fn open(folder: &Path) -> Result<RocksDevice, OpenError> {
-    RocksDevice::open(folder, Durability::Fsync, LogMetrics::new(&Registry::new()))
+    RocksDevice::open(folder, Durability::Fsync, WhenFull::Fail, LogMetrics::new(&Registry::new()))
 }
 
 /// Submits a write and waits until it is done.

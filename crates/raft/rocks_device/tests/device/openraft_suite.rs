@@ -12,7 +12,7 @@ use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder, StorageError};
 use parking_lot::Mutex;
 use raftlog::{CommandReply, GroupLog, LogDevice, LogId, MemoryDevice, StoredMembership, TypeConfig};
-use rocks_device::{Durability, LogMetrics, RocksDevice};
+use rocks_device::{Durability, LogMetrics, RocksDevice, WhenFull};
 use stdx::CpuPool;
 use telemetry::Registry;
 
@@ -107,7 +107,7 @@ async fn the_rocksdb_device_passes() {
     let fresh = Fresh(|| {
         let folder = tempfile::tempdir().unwrap();
         let metrics = LogMetrics::new(&Registry::new());
-        let device = RocksDevice::open(folder.path(), Durability::Fsync, metrics).unwrap();
+        let device = RocksDevice::open(folder.path(), Durability::Fsync, WhenFull::Fail, metrics).unwrap();
         (folder, Arc::new(device) as Arc<dyn LogDevice>)
     });
     Suite::test_all(fresh).await.unwrap();

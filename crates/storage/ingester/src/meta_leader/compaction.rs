@@ -1,10 +1,13 @@
 //! An ingester's part in compaction and retention: it schedules and deletes while it leads meta, and merges while no compactor does.
 
+use std::future::ready;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bucket::Bucket;
 use cluster_state::{Client, ClusterState, Configured, Policies};
 use compactor::{Merger, RunLimits, Scheduler, SchedulerEnv, ThroughMeta, WorkSource, Worker};
+use futures::future::BoxFuture;
 use meta::MetaService;
 use model::{NodeId, TenantId};
 use proto::compaction as wire;
@@ -17,6 +20,9 @@ use transport::{ErrorKind, RECEIVERS, RpcError, check_writer};
 
 use super::catalog::OwnedCatalog;
 use crate::config::{IngesterConfig, IngesterEnv};
+
+/// How often a paused worker checks whether it may go on.
+const PAUSE: Duration = Duration::from_secs(1);
 
 /// Answers compactors, if this node leads meta.
 pub(crate) struct CompactionService {
@@ -119,6 +125,22 @@ impl Compaction for CompactionService {
     }
 }
 
+/// Pauses a worker while the disk is too full for samples, because a task needs room before it frees any. The worker abandons its task,
+/// which the scheduler hands out again.
+struct UnlessFull {
+    scheduler: ThroughMeta,
+    refusal_of_samples: watch::Receiver<Option<String>>,
+}
+
+impl WorkSource for UnlessFull {
+    fn work(&self, request: wire::WorkRequest) -> BoxFuture<'_, Result<wire::WorkReply, RpcError>> {
+        if self.refusal_of_samples.borrow().is_none() {
+            return self.scheduler.work(request);
+        }
+        Box::pin(ready(Ok(wire::WorkReply { task: None, continues: false, wait_ms: PAUSE.as_millis() as u32 })))
+    }
+}
+
 /// Starts the worker of this node.
 pub(crate) fn start_worker(node: NodeId, client: &Client, config: &IngesterConfig, env: &IngesterEnv) {
     let cpu = env.saving.sibling("compaction");
@@ -127,7 +149,10 @@ pub(crate) fn start_worker(node: NodeId, client: &Client, config: &IngesterConfi
         name: format!("node {node}"),
         incarnation: env.rng.u64(),
         is_stand_in: !config.compaction.is_compactor,
-        source: Arc::new(ThroughMeta(client.clone())),
+        source: Arc::new(UnlessFull {
+            scheduler: ThroughMeta(client.clone()),
+            refusal_of_samples: config.refusal_of_samples.clone(),
+        }),
         merger: Merger::new(env.bucket.clone(), cpu, env.disk.clone(), scratch_file, &env.registry),
         clock: env.clock.clone(),
     };

@@ -6,12 +6,13 @@ use raftlog::{LogDevice, LogLost, Write};
 use telemetry::Registry;
 
 use super::*;
-use crate::{Durability, LogMetrics, OpenError, RocksDevice};
+use crate::{Durability, LogMetrics, OpenError, RocksDevice, WhenFull};
 
 /// A log with two groups, one of them purged up to its third entry. `flushed`: also in SST files, not in the WAL alone.
 fn write_log(folder: &Path, flushed: bool) {
     for round in 0..if flushed { 2 } else { 1 } {
-        let device = RocksDevice::open(folder, Durability::Fsync, LogMetrics::new(&Registry::new())).unwrap();
+        let device =
+            RocksDevice::open(folder, Durability::Fsync, WhenFull::Fail, LogMetrics::new(&Registry::new())).unwrap();
         let (sender, done) = channel();
         let submit = |write| {
             let sender = sender.clone();
@@ -123,7 +124,7 @@ fn a_record_that_makes_rocksdb_loop_is_a_fault_and_ends_the_identity() {
     let [fault] = &check(folder.path()).faults[..] else { panic!("one fault") };
     let reported = format!("the record at byte {second} of {} has kind 5, which Ringwood never writes", path.display());
     assert_eq!(fault.what, reported);
-    let opened = RocksDevice::open(folder.path(), Durability::Fsync, LogMetrics::new(&Registry::new()));
+    let opened = RocksDevice::open(folder.path(), Durability::Fsync, WhenFull::Fail, LogMetrics::new(&Registry::new()));
     assert!(matches!(opened, Err(OpenError::Lost(LogLost(what))) if what == reported));
     std::fs::write(&path, &whole).unwrap();
     assert_eq!(check(folder.path()).faults, []);
