@@ -1,4 +1,4 @@
-//! Evaluates PromQL over [`series::Queryable`] with the answers that Prometheus 3.16 gives.
+//! Evaluates PromQL over [`series::Queryable`] with the answers that Prometheus 3.17 gives.
 //!
 //! ```
 //! # use std::sync::Arc;

@@ -33,8 +33,15 @@ impl Builder {
         }
         let context = self.context;
         self.context.function = aggregation.op.as_str();
-        // `count_values` formats whole histograms, with all their buckets.
-        self.context.wants_buckets |= aggregation.op == AggregateOp::CountValues;
+        self.context.wants_statistics &= matches!(
+            aggregation.op,
+            AggregateOp::Sum
+                | AggregateOp::Avg
+                | AggregateOp::Count
+                | AggregateOp::Group
+                | AggregateOp::Limitk
+                | AggregateOp::LimitRatio
+        );
         let planned = self.vector(operand, scope);
         self.context = context;
         let pipe = planned?;

@@ -13,10 +13,10 @@ use crate::vector::{RowOp, WithScalar};
 impl Builder {
     pub(super) fn binary(&mut self, binary: &Binary, scope: ScopeId) -> Result<Pipe, QueryError> {
         let context = self.context;
-        let looks_at_buckets = [BinaryOp::TrimUpper, BinaryOp::TrimLower, BinaryOp::Equal, BinaryOp::NotEqual];
-        self.context.wants_buckets |= looks_at_buckets.contains(&binary.op);
-        // Histograms without buckets get explicit reset hints, which may conflict in a sum or a difference.
-        self.context.wants_statistics &= !matches!(binary.op, BinaryOp::Add | BinaryOp::Sub);
+        // Comparisons and trimming read the buckets. Histograms without buckets get explicit reset hints, which may conflict
+        // in a sum or a difference.
+        self.context.wants_statistics &=
+            matches!(binary.op, BinaryOp::Mul | BinaryOp::Div | BinaryOp::And | BinaryOp::Or | BinaryOp::Unless);
         let pipe = self.binary_of(binary, scope);
         self.context = context;
         pipe

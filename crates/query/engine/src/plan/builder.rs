@@ -72,8 +72,8 @@ pub(super) struct PlanContext {
     pub(super) function: &'static str,
     /// Whether an enclosing function needs only the counts and sums of histograms, and nothing within it needs more.
     pub(super) wants_statistics: bool,
-    /// Whether an enclosing function or operator needs the buckets of histograms.
-    pub(super) wants_buckets: bool,
+    /// Whether a subquery encloses the expression. Between its steps, resets can only be detected by comparing buckets.
+    pub(super) is_in_subquery: bool,
     /// The first and last time at which values are needed: steps beyond, which a subquery with an `@` has in a range
     /// query, find no samples.
     pub(super) times: (i64, i64),

@@ -18,24 +18,39 @@ use crate::scalar::ScalarExpr;
 use crate::vector::sort::SortBy;
 use crate::vector::{HistogramFunction, RowOp};
 
+/// The functions that return floats, and read at most the counts and sums of histograms.
+const READING_ONLY_STATISTICS: [&str; 6] =
+    ["histogram_count", "histogram_sum", "histogram_avg", "timestamp", "start_timestamp", "absent"];
+
+/// The functions whose results have the same counts and sums if their input lacks its buckets.
+const INDEPENDENT_OF_BUCKETS: [&str; 19] = [
+    "absent_over_time",
+    "avg_over_time",
+    "count_over_time",
+    "delta",
+    "first_over_time",
+    "idelta",
+    "increase",
+    "info",
+    "irate",
+    "label_join",
+    "label_replace",
+    "last_over_time",
+    "present_over_time",
+    "rate",
+    "sort_by_label",
+    "sort_by_label_desc",
+    "sum_over_time",
+    "ts_of_first_over_time",
+    "ts_of_last_over_time",
+];
+
 impl Builder {
     pub(super) fn call(&mut self, call: &Call, scope: ScopeId) -> Result<Pipe, QueryError> {
         let context = self.context;
         self.context.function = call.function.name;
-        match call.function.name {
-            "histogram_count" | "histogram_sum" | "histogram_avg" | "timestamp" | "start_timestamp" | "absent" => {
-                self.context.wants_statistics = true;
-            }
-            // A reset may show only in the buckets, and gauge histograms have no hint that records it.
-            "resets" => self.context.wants_statistics = false,
-            "changes"
-            | "histogram_quantile"
-            | "histogram_quantiles"
-            | "histogram_fraction"
-            | "histogram_stddev"
-            | "histogram_stdvar" => self.context.wants_buckets = true,
-            _ => {}
-        }
+        self.context.wants_statistics &= INDEPENDENT_OF_BUCKETS.contains(&call.function.name);
+        self.context.wants_statistics |= READING_ONLY_STATISTICS.contains(&call.function.name);
         let pipe = self.call_of(call, scope);
         self.context = context;
         pipe

@@ -44,7 +44,11 @@ impl Builder {
             ("min_of", [left, right]) => return self.scalar_operation(ScalarOperation::MinOf, left, right, scope),
             ("max_of", [left, right]) => return self.scalar_operation(ScalarOperation::MaxOf, left, right, scope),
             ("scalar", [vector]) if vector.value_type() == ValueType::Vector => {
-                let pipe = self.vector(vector.without_parens(), scope)?;
+                let context = self.context;
+                self.context.wants_statistics = false;
+                let planned = self.vector(vector.without_parens(), scope);
+                self.context = context;
+                let pipe = planned?;
                 let operand = pipe.node;
                 let stage = self.close(pipe, SinkPlan::Scalar, None);
                 let node = self.scalar_node(NodeKind::Vector, vec![operand], scope);

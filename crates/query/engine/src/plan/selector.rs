@@ -60,7 +60,7 @@ impl Builder {
         let detail = if selector.extension.is_none() { resolution.detail(&reader, grid) } else { Detail::Raw };
         self.plan.is_approximate |= detail == Detail::Estimates;
         let selection = self.selection(selector, &reader, grid, reference, detail);
-        let only_statistics = self.context.wants_statistics && !self.context.wants_buckets;
+        let only_statistics = self.context.wants_statistics && !self.context.is_in_subquery;
         let source = Source::Select { selection, reader, only_statistics, args };
         Pipe::new(source, grid, node)
     }
@@ -168,8 +168,7 @@ impl Builder {
         let grid = Grid::range(start, end, step);
         let inner = self.scope(grid, start < end, scope, relation);
         let context = self.context;
-        // Between the steps of a subquery, resets can only be detected by comparing buckets.
-        self.context.wants_buckets = true;
+        self.context.is_in_subquery = true;
         self.context.times = self.times_within(subquery);
         self.context.drift = self.drift_within(subquery, outer.start(), start);
         let pipe = self.vector(&subquery.expr, inner);
