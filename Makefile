@@ -313,7 +313,7 @@ fuzz-monitors: tools ## Compare the translation of random monitoring objects wit
 	CLUSTERS=$${CLUSTERS:-5000} cargo test --package ringwood-monitors --test operator -- --nocapture --ignored random
 	cargo test --package ringwood-alertmanager_config --test config_objects -- --ignored
 
-# Three expectations of the scripts are results that Prometheus 3.17 has corrected: see docs/reference/promql.md.
+# Three expectations of the scripts are results that Prometheus 3.17 has corrected: see docs/internals/testing.md.
 promqltest-cluster: release ## Run Prometheus' PromQL test scripts on clusters: make promqltest-cluster RINGWOOD_SHARED=DIR (has conformance/promqltest).
 	@[ -n "$(SHARED)" ] || { $(call skip,there is no shared folder); exit; }; \
 	scripts=$$(mktemp -d) && trap 'rm -r "$$scripts"' EXIT && cp "$(SHARED)"/conformance/promqltest/*.test "$$scripts" && \

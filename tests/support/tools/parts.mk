@@ -80,7 +80,7 @@ $(TOOLS)/alertmanager: $(GO_PINS) $(PARTS)/build-alertmanager
 
 # Without optimization, it compiles faster.
 $(TOOLS)/kube-state-metrics: $(PINS)
-	GOGC=400 GOBIN=$(CURDIR)/$(TOOLS) go install -ldflags=-s '-gcflags=all=-dwarf=false -N -l' k8s.io/kube-state-metrics/v2@v2.19.1
+	GOGC=400 GOBIN=$(CURDIR)/$(TOOLS) go install -ldflags=-s '-gcflags=all=-dwarf=false -N -l' k8s.io/kube-state-metrics/v2@v2.21.0
 
 # From Debian's packages, which are not installed
 
@@ -126,9 +126,9 @@ $(TOOLS)/mdbook/bin/mdbook: $(PINS)
 
 $(TOOLS)/helm: $(PINS)
 ifneq ($(shell command -v micromamba),)
-	@$(call conda,$@-package,kubernetes-helm=3.19) && cp $@-package/bin/helm $@
+	@$(call conda,$@-package,kubernetes-helm=4.2) && cp $@-package/bin/helm $@
 else
-	$(call with-go,$(GO_ENV) GOBIN=$(CURDIR)/$(TOOLS) go install helm.sh/helm/v3/cmd/helm@v3.22.0)
+	$(call with-go,$(GO_ENV) GOBIN=$(CURDIR)/$(TOOLS) go install helm.sh/helm/v4/cmd/helm@v4.3.3)
 endif
 
 $(NEXTEST): $(PARTS)/install-nextest

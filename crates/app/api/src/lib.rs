@@ -1,4 +1,4 @@
-//! The HTTP API of Prometheus 3.16, and the web pages.
+//! The HTTP API of Prometheus 3.17, and the web pages.
 //!
 //! ```
 //! # use std::sync::Arc;

@@ -26,11 +26,12 @@ impl fmt::Display for Notice {
     }
 }
 
-/// The settings that Ringwood ignores, each with its section. They concern only Prometheus' own logs, runtime and storage. Other
+/// The settings that Ringwood ignores, each with its section. They concern only Prometheus' own logs, queues, runtime and storage. Other
 /// settings that Ringwood lacks belong in [`crate::unsupported`].
-const HARMLESS: [(&str, &str); 5] = [
+const HARMLESS: [(&str, &str); 6] = [
     ("global", "scrape_failure_log_file"),
     ("scrape_configs", "scrape_failure_log_file"),
+    ("remote_write.queue_config", "shard_by_labels"),
     ("runtime", "gogc"),
     ("storage.tsdb", "chunk_encoding"),
     ("storage.tsdb", "stale_series_compaction_threshold"),

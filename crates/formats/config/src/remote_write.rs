@@ -1,6 +1,6 @@
 //! Remote write settings.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use model::NameScheme;
@@ -13,6 +13,7 @@ use crate::relabel::{RelabelRule, validate_rules};
 use crate::sigv4::SigV4;
 use crate::tenants;
 use crate::url::Url;
+use crate::values::LabelName;
 
 record! {
     /// A remote write endpoint.
@@ -79,6 +80,8 @@ record! {
         pub retry_on_http_429: bool,
         /// The maximum age of a sample; 0 for no limit.
         pub sample_age_limit: Duration,
+        /// The labels by which Prometheus assigns series to its queues. Ringwood ignores them.
+        pub shard_by_labels: Vec<LabelName>,
     }
 }
 
@@ -187,6 +190,8 @@ impl Queue {
             refuse("capacity", "remote write queue capacity must be positive")
         } else if self.max_backoff < self.min_backoff {
             refuse("max_backoff", "remote write queue max_backoff must not be less than min_backoff")
+        } else if BTreeSet::from_iter(&self.shard_by_labels).len() < self.shard_by_labels.len() {
+            refuse("shard_by_labels", "remote write queue shard_by_labels must not repeat a label name")
         } else {
             Ok(())
         }

@@ -178,7 +178,7 @@ impl EscapingScheme {
 
 /// The `Accept` header for these protocols, most preferred first, followed by `*/*`.
 pub fn accept_header(protocols: &[ScrapeProtocol], escaping: EscapingScheme) -> String {
-    // The weights begin at 0.7, as in Prometheus 3.16, unless the last one would then be 0.
+    // The weights begin at 0.7, as in Prometheus 3.17, unless the last one would then be 0.
     let mut weight = (protocols.len() + 1).max(7);
     let mut header = String::new();
     for protocol in protocols {

@@ -1,4 +1,4 @@
-//! PromQL as in Prometheus 3.16: lexer, parser, syntax tree, type checker and printers.
+//! PromQL as in Prometheus 3.17: lexer, parser, syntax tree, type checker and printers.
 //!
 //! ```
 //! use promql::{ParseOptions, ValueType};

@@ -1,4 +1,4 @@
-//! Recording and alerting rules with the behaviour of Prometheus 3.16.
+//! Recording and alerting rules with the behaviour of Prometheus 3.17.
 //!
 //! [`read_file`] reads a rule file, and [`Group::new`] prepares one of its groups. [`Rule::evaluate`] evaluates a rule at one time:
 //! it returns the series to store, and keeps the states of alerts in [`Alerts`]. The crate has neither clock nor network: the caller

@@ -1,4 +1,4 @@
-//! Unit tests for rules, in the format and with the verdicts of promtool 3.16.
+//! Unit tests for rules, in the format and with the verdicts of promtool 3.17.
 //!
 //! A [`TestFile`] and the groups of its rule files make a [`Suite`]. It runs a test in memory: the groups are evaluated step by
 //! step over the input series, and the alerts and the results of expressions are compared with what the test expects. The crate

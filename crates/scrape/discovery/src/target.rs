@@ -56,4 +56,9 @@ impl Target {
         labels.set("__address__", &host_and_port(host, port));
         labels.build()
     }
+
+    /// The labels of a target whose address relabeling has to set.
+    pub(crate) fn build_without_address(&self) -> Labels {
+        self.labels.clone().build()
+    }
 }

@@ -1,4 +1,4 @@
-//! OTLP metrics, converted like in Prometheus 3.16.
+//! OTLP metrics, converted like in Prometheus 3.17.
 
 mod histograms;
 mod json;

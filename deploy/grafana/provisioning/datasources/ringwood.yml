@@ -8,5 +8,5 @@ datasources:
     jsonData:
       httpMethod: POST
       prometheusType: Prometheus
-      prometheusVersion: 3.16.0
+      prometheusVersion: 3.17.1
       timeInterval: 15s

@@ -75,26 +75,6 @@ const SHORT_TIMEOUT: &str =
 
 const KNOWN: &[Known] = &[
     Known {
-        reason: "a name with Unicode letters needs no quotes here, as in Prometheus 3.17",
-        fields: &["body.error"],
-        own_statuses: &[200, 400],
-        applies: |_, expected, got| {
-            let is_refused = |answer: &Answer| answer.text().contains("1:1: parse error: unexpected character: 'é'");
-            is_refused(expected) && !is_refused(got)
-        },
-    },
-    Known {
-        reason: "a name with dots needs no quotes here, as in Prometheus 3.17, so a later mistake is reported",
-        fields: &["body.error", "body"],
-        own_statuses: &[],
-        applies: |_, expected, got| {
-            let has = |answer: &Answer, text: &str| answer.text().contains(text);
-            let after_dot = [r#".\" in label matching"#, r#"." in label matching"#];
-            has(got, "in label matching")
-                && (has(expected, "inside braces: '.'") || after_dot.iter().any(|text| has(got, text)))
-        },
-    },
-    Known {
         reason: "times outside of 1678 to 2262 overflow Go's 64-bit nanoseconds, but not our milliseconds",
         fields: &["body.data.result", "body.data", "body.error", "body"],
         own_statuses: &[200, 400],

@@ -1,4 +1,4 @@
-//! Known differences that are accepted. [`corrected`](crate::corrected) has those that come from Prometheus 3.17.
+//! Known differences that are accepted.
 
 use engine::QueryTimes;
 use model::Labels;

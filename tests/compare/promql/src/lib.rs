@@ -9,7 +9,6 @@ mod campaign;
 mod case;
 mod compare;
 mod corpus;
-mod corrected;
 mod data;
 mod dice;
 mod known;

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use engine::QueryTimes;
 
-use crate::corrected::{exact_floats, inner_quantiles, restated, without_positions, without_quantiles};
 use crate::known::may_differ;
 use crate::{Case, Data, Difference, Kind, Mode, Oracle, OracleError, Ours, Outcome, compare};
 
@@ -91,8 +90,8 @@ impl Pair {
         Ok(if difference.is_some() && self.is_undecided(case, &expected)? { None } else { difference })
     }
 
-    /// Whether a difference is not significant: the oracle returns different results when the query is repeated, it
-    /// is a known difference, or Prometheus 3.17 has corrected the oracle's result.
+    /// Whether a difference is not significant: the oracle returns different results when the query is repeated, or it
+    /// is a known difference.
     ///
     /// # Errors
     /// As [`Self::load`].
@@ -104,35 +103,9 @@ impl Pair {
         if may_differ(case) {
             return Ok(true);
         }
-        if self.has_rounded_quantile(case)?
-            && let Some(query) = without_quantiles(&case.query)
-        {
-            return Ok(self.difference(&Case { query, ..case.clone() })?.is_none());
-        }
-        let Some(query) = restated(&case.query) else { return self.varies(&case.query, case, answered) };
-        let expected = self.oracle.ask(&query, case.times, case.mode)?;
-        let corrected = without_positions(expected.clone());
-        let is_corrected_result = |outcome| compare(&case.query, &corrected, &without_positions(outcome)).is_none();
-        let is_corrected = is_corrected_result(got) && !is_corrected_result(answered.clone());
-        Ok(is_corrected || self.varies(&query, case, &expected)?)
-    }
-
-    /// Whether the oracle gives another result when a form of the case's query is repeated.
-    fn varies(&mut self, query: &str, case: &Case, answered: &Outcome) -> Result<bool, OracleError> {
         for _ in 0..ASK_AGAIN {
-            let again = self.oracle.ask(query, case.times, case.mode)?;
+            let again = self.oracle.ask(&case.query, case.times, case.mode)?;
             if compare(&case.query, answered, &again).is_some() {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
-    /// Whether a quantile within the query differs, and only by rounding errors.
-    fn has_rounded_quantile(&mut self, case: &Case) -> Result<bool, OracleError> {
-        for (query, times) in inner_quantiles(&case.query, case.times) {
-            let (expected, got) = self.ask_loaded(&query, times, case.mode)?;
-            if compare(&query, &expected, &got).is_none() && exact_floats(&expected) != exact_floats(&got) {
                 return Ok(true);
             }
         }
@@ -152,36 +125,6 @@ mod tests {
             starts: None,
         };
         Data { interval_ms: 1000, series: vec![one(r#"a{n="1"}"#, "3"), one(r#"a{n="2"}"#, "3"), one("b", b)] }
-    }
-
-    #[test]
-    fn a_corrected_result_hides_no_other_fault_of_its_query() {
-        let Some(program) = Oracle::find() else {
-            return testkit::skip("corrected results", "there is no oracle: `make tools` builds it");
-        };
-        let mut pair = Pair::start(&program).unwrap();
-        for query in [
-            "floor(quantile(0.3, a)) * on () b",
-            "max(floor(quantile_over_time(0.3, a[2s:1s]))) * on () b",
-            "min_of(NaN, 3) * b",
-            "year(vector(-0.5)) * on () b",
-            "(b % 256) bitand 63",
-            "(b % 256) bitor 1",
-            "(b % 256) bitxor 255",
-        ] {
-            let times = QueryTimes::Instant(1000);
-            let case = Case { data: data("2"), query: query.to_owned(), times, mode: Mode::default() };
-            let (expected, got) = pair.ask(&case).unwrap();
-            assert!(compare(query, &expected, &got).is_some(), "3.16 has another result for {query}");
-            assert_eq!(pair.difference(&case).unwrap(), None, "{query}");
-
-            // The fault is that our engine reads another value.
-            pair.ours.load(&data("5").to_string()).unwrap();
-            // A difference is reported against the oracle's own result, which is a parse error for a bitwise operator.
-            let kind = if query.contains(" bit") { Kind::Failure } else { Kind::Number };
-            assert_eq!(pair.difference(&case).unwrap().map(|it| it.kind), Some(kind), "{query}");
-            pair.loaded.clear();
-        }
     }
 
     #[test]

@@ -181,7 +181,7 @@ pub struct BuildInfo {
 }
 
 /// The version of Prometheus with the same API.
-const PROMETHEUS_VERSION: &str = "3.16.0";
+const PROMETHEUS_VERSION: &str = "3.17.1";
 
 impl Default for BuildInfo {
     fn default() -> Self {

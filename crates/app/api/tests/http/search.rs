@@ -32,36 +32,50 @@ fn check(path: &str, lines: &[&str]) {
     assert_eq!(answer.headers["content-type"], "application/x-ndjson; charset=utf-8", "{path}");
 }
 
-const END: &str = r#"{"status":"success","has_more":false}"#;
-const MORE: &str = r#"{"status":"success","has_more":true}"#;
+fn last_line(has_more: bool, returned: usize) -> String {
+    format!(r#"{{"status":"success","has_more":{has_more},"returned":{returned}}}"#)
+}
 
 #[test]
 fn hits_are_returned_in_batches() {
     let names = r#"{"name":"\u003cx\u003e"},{"name":"Go_up"},{"name":"go_gc"},{"name":"go_goroutines"},{"name":"up"}"#;
-    check("metric_names", &[&format!(r#"{{"results":[{names}]}}"#), END]);
+    check("metric_names", &[&format!(r#"{{"results":[{names}]}}"#), &last_line(false, 5)]);
     check(
         "metric_names?match[]=%7Bjob=~%22a|b%22%7D&batch_size=2&limit=3",
-        &[r#"{"results":[{"name":"Go_up"},{"name":"go_gc"}]}"#, r#"{"results":[{"name":"go_goroutines"}]}"#, MORE],
+        &[
+            r#"{"results":[{"name":"Go_up"},{"name":"go_gc"}]}"#,
+            r#"{"results":[{"name":"go_goroutines"}]}"#,
+            &last_line(true, 3),
+        ],
     );
-    check("metric_names?batch_size=1&limit=1", &[r#"{"results":[{"name":"\u003cx\u003e"}]}"#, MORE]);
-    check("metric_names?search[]=nothing", &[r#"{"results":[]}"#, END]);
-    check("metric_names?sort_by=alpha&sort_dir=dsc&limit=1", &[r#"{"results":[{"name":"up"}]}"#, MORE]);
-    check("label_names", &[r#"{"results":[{"name":"__name__"},{"name":"job"}]}"#, END]);
-    check("label_values?label=job", &[r#"{"results":[{"value":"a"},{"value":"b"},{"value":"c"}]}"#, END]);
-    check("label_values?label=job&match[]=up&match[]=go_goroutines&limit=1", &[r#"{"results":[{"value":"a"}]}"#, MORE]);
+    check("metric_names?batch_size=1&limit=1", &[r#"{"results":[{"name":"\u003cx\u003e"}]}"#, &last_line(true, 1)]);
+    check("metric_names?search[]=nothing", &[r#"{"results":[]}"#, &last_line(false, 0)]);
+    check("metric_names?sort_by=alpha&sort_dir=dsc&limit=1", &[r#"{"results":[{"name":"up"}]}"#, &last_line(true, 1)]);
+    check("label_names", &[r#"{"results":[{"name":"__name__"},{"name":"job"}]}"#, &last_line(false, 2)]);
+    check(
+        "label_values?label=job",
+        &[r#"{"results":[{"value":"a"},{"value":"b"},{"value":"c"}]}"#, &last_line(false, 3)],
+    );
+    check(
+        "label_values?label=job&match[]=up&match[]=go_goroutines&limit=1",
+        &[r#"{"results":[{"value":"a"}]}"#, &last_line(true, 1)],
+    );
 }
 
 #[test]
 fn hits_have_scores_and_metadata() {
     check(
         "metric_names?search[]=up&sort_by=score&include_score=1&fuzz_alg=jarowinkler",
-        &[r#"{"results":[{"name":"up","score":1},{"name":"Go_up","score":0.09999999999999998}]}"#, END],
+        &[
+            r#"{"results":[{"name":"up","score":1},{"name":"Go_up","score":0.09999999999999998}]}"#,
+            &last_line(false, 2),
+        ],
     );
     check(
         "metric_names?search[]=GO_G&case_sensitive=F&include_metadata=true",
         &[
             r#"{"results":[{"name":"go_gc","type":"counter","help":"Runs \u003cb\u003e"},{"name":"go_goroutines"}]}"#,
-            END,
+            &last_line(false, 2),
         ],
     );
 }

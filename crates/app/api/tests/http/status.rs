@@ -16,7 +16,7 @@ fn status_endpoints_return_the_state_of_the_process() {
         (
             "status/buildinfo",
             concat!(
-                r#"{"version":"3.16.0","revision":"","branch":"","buildUser":"","buildDate":"","goVersion":"","#,
+                r#"{"version":"3.17.1","revision":"","branch":"","buildUser":"","buildDate":"","goVersion":"","#,
                 r#""ringwoodVersion":""#,
                 env!("CARGO_PKG_VERSION"),
                 r#""}"#
@@ -40,7 +40,7 @@ fn status_endpoints_return_the_state_of_the_process() {
         server.check_data(&format!("/api/v1/{path}"), data);
     }
     let version = block_on(server.get("/version"));
-    assert!(version.body.starts_with(r#"{"version":"3.16.0","#), "{}", version.body);
+    assert!(version.body.starts_with(r#"{"version":"3.17.1","#), "{}", version.body);
 }
 
 #[test]

@@ -150,6 +150,7 @@ runtime: {gogc: 50}
 scrape_configs:
 - {job_name: a, scrape_failure_log_file: f}
 - {job_name: b, scrape_failure_log_file: f}
+remote_write: [{url: 'http://store', queue_config: {shard_by_labels: [job]}}]
 ";
     let notices = parse(text).unwrap().notices;
     let shown: Vec<_> = notices.iter().map(ToString::to_string).collect();
@@ -160,6 +161,7 @@ scrape_configs:
             format!("{MAIN}:2: global.scrape_failure_log_file: {ignored}"),
             format!("{MAIN}:3: runtime.gogc: {ignored}"),
             format!("{MAIN}:5: scrape_configs[0].scrape_failure_log_file: {ignored}"),
+            format!("{MAIN}:7: remote_write[0].queue_config.shard_by_labels: {ignored}"),
             format!("{MAIN}:2: global.external_labels: the environment has no variable NOTHING"),
         ]
     );

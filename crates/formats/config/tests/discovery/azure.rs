@@ -99,7 +99,7 @@ fn resource(call: &Call) -> Reply {
         ("shop", "2018-10-01", ["compute", _, "pool", _, number, "networkinterfaces", "nic"]) if is_expanded => {
             interface(json!(true), json!({"privateIPAddress": format!("10.1.0.{number}")}))
         }
-        ("net", "2025-03-01", ["network", "networkinterfaces", name]) if is_expanded => match *name {
+        ("net", "2026-05-01", ["network", "networkinterfaces", name]) if is_expanded => match *name {
             "public" => {
                 let public = json!({"properties": {"ipAddress": "192.0.2.1"}});
                 interface(json!(true), json!({"privateIPAddress": "10.0.0.1", "publicIPAddress": public}))

@@ -60,9 +60,7 @@ async fn targets_are_those_of_prometheus() {
     let expected = complete(&pools).await;
     let count: usize = expected.values().map(Vec::len).sum();
     assert!(count > 300, "{count} targets");
-    let mut addresses = values_of(&expected["service"], "__meta_kubernetes_service_loadbalancer_ips");
-    addresses.dedup();
-    assert_eq!(addresses, [",198.51.100.1,198.51.100.2,"]);
+    assert!(values_of(&expected["service"], crate::LOAD_BALANCER_IP).contains(&"198.51.100.1,198.51.100.2"));
     // Prometheus builds the targets of endpoints again only when they change, and does not wait for replica sets and jobs before. So
     // the endpoints change until it has seen everything.
     compare(&expected, &pools, &prometheus, || objects::touch(&server)).await;

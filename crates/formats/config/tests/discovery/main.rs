@@ -39,8 +39,8 @@ type Targets = Vec<BTreeMap<String, String>>;
 /// How long to wait for both to have the same targets.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Labels of Prometheus 3.17, which the compared 3.16 lacks.
-const NEWER_LABELS: [&str; 2] = ["__meta_azure_machine_state", "__meta_kubernetes_service_loadbalancer_ips"];
+/// Ringwood has the assigned addresses in this label, and Prometheus has the requested one.
+const LOAD_BALANCER_IP: &str = "__meta_kubernetes_service_loadbalancer_ip";
 
 /// A configuration with these settings of a mechanism, each in a scrape pool with its name. It drops all targets, because nothing may
 /// be scraped.
@@ -108,14 +108,14 @@ async fn complete(pools: &[Pool]) -> BTreeMap<String, Targets> {
 async fn compare(expected: &BTreeMap<String, Targets>, pools: &[Pool], prometheus: &Prometheus, again: impl Fn()) {
     let clock = Clock::system();
     let end = clock.now() + PATIENCE;
-    let older = without_newer_labels(expected.clone());
+    let comparable = without_assigned_addresses(expected.clone());
     loop {
-        let mut theirs = prometheus.targets().await;
+        let mut theirs = without_assigned_addresses(prometheus.targets().await);
         for pool in expected.keys() {
             theirs.entry(pool.clone()).or_default();
         }
         let ours: BTreeMap<_, _> = pools.iter().map(|pool| (pool.name.clone(), pool.targets())).collect();
-        if ours == *expected && theirs == older {
+        if ours == *expected && theirs == comparable {
             return;
         }
         assert!(
@@ -125,7 +125,7 @@ async fn compare(expected: &BTreeMap<String, Targets>, pools: &[Pool], prometheu
                 .keys()
                 .map(|pool| {
                     difference(pool, "the running pool", &expected[pool], &ours[pool])
-                        + &difference(pool, "Prometheus", &older[pool], &theirs[pool])
+                        + &difference(pool, "Prometheus", &comparable[pool], &theirs[pool])
                 })
                 .collect::<String>(),
             prometheus.log()
@@ -135,10 +135,11 @@ async fn compare(expected: &BTreeMap<String, Targets>, pools: &[Pool], prometheu
     }
 }
 
-fn without_newer_labels(mut pools: BTreeMap<String, Targets>) -> BTreeMap<String, Targets> {
+/// Removes [`LOAD_BALANCER_IP`] from the targets whose load balancer has assigned addresses.
+fn without_assigned_addresses(mut pools: BTreeMap<String, Targets>) -> BTreeMap<String, Targets> {
     for targets in pools.values_mut() {
-        for target in targets.iter_mut() {
-            target.retain(|name, _| !NEWER_LABELS.contains(&name.as_str()));
+        for target in targets.iter_mut().filter(|target| target.contains_key(&format!("{LOAD_BALANCER_IP}s"))) {
+            target.remove(LOAD_BALANCER_IP);
         }
         targets.sort();
     }

@@ -20,8 +20,6 @@ use crate::target::Target;
 
 const CLOUD_URL: &str = "https://api.hetzner.cloud/v1";
 const ROBOT_URL: &str = "https://robot-ws.your-server.de/server";
-/// Prometheus' value for a public address that a cloud server lacks. Relabeling rules may match it.
-const NO_ADDRESS: &str = "<nil>";
 
 const CLOUD_FIELDS: &[(&str, &str)] = &[
     ("server_id", "id"),
@@ -140,7 +138,7 @@ impl Source for Servers {
 
 fn cloud_target(server: &Value, network_names: &BTreeMap<u64, &str>, port: u16) -> Labels {
     let mut target = Target::new(HetznerConfig::NAME);
-    target.set("role", "hcloud").set("public_ipv4", NO_ADDRESS).set("public_ipv6_network", NO_ADDRESS);
+    target.set("role", "hcloud");
     target.copy(server, CLOUD_FIELDS).copy_map("hcloud_label", server.at("labels"));
     for (name, key) in
         [("hcloud_cpu_cores", "cores"), ("hcloud_memory_size_gb", "memory"), ("hcloud_disk_size_gb", "disk")]
@@ -155,7 +153,10 @@ fn cloud_target(server: &Value, network_names: &BTreeMap<u64, &str>, port: u16) 
             target.set_keyed("hcloud_private_ipv4", name, attachment.text("ip"));
         }
     }
-    target.build(server.at("public_net.ipv4.ip").as_str().unwrap_or(NO_ADDRESS), port)
+    match server.at("public_net.ipv4.ip").as_str() {
+        Some(address) => target.build(address, port),
+        None => target.build_without_address(),
+    }
 }
 
 fn robot_target(server: &Value, port: u16) -> Labels {

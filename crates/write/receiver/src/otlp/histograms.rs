@@ -9,7 +9,7 @@ use crate::received::UnusableHistogram;
 /// The schemas that are stored.
 const COARSEST_SCHEMA: i32 = -4;
 const FINEST_SCHEMA: i32 = 8;
-/// OTLP does not say which observations are in the zero bucket.
+/// The sender's threshold is usually 0. Lowering the threshold of an existing series would be a counter reset.
 const ZERO_THRESHOLD: f64 = 1e-128;
 /// Longer gaps between populated buckets begin a new span.
 const LONGEST_GAP: i64 = 2;

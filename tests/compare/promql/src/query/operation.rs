@@ -48,7 +48,7 @@ impl Grammar<'_> {
     /// An operation on a vector and a scalar.
     pub(super) fn scalar_operation(&mut self, depth: usize, taste: Taste) -> String {
         if self.dice.one_in(8) {
-            // The oracle lacks these operators, and arithmetic gives their results only for such bytes and masks.
+            // These operators return NaN unless both operands are whole numbers that are not negative.
             let operation = self.dice.pick(&["bitand 1", "bitand 63", "bitor 7", "bitor 255", "bitxor 255"]);
             return format!("((abs(floor({})) % 256) {operation})", self.vector(depth, taste));
         }

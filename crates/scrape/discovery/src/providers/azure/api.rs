@@ -10,7 +10,7 @@ use tokio::sync::Semaphore;
 use crate::error::{BuildError, RefreshError};
 use crate::pages::Pages;
 
-/// The version of the compute API that Prometheus 3.16 requests.
+/// The version of the compute API that Prometheus 3.17 requests.
 const COMPUTE_VERSION: &str = "2026-04-01";
 /// The maximum number of concurrent requests. Each machine needs one, and Azure throttles a client that sends all at once.
 const CONCURRENCY: usize = 16;

@@ -8,8 +8,8 @@ use crate::error::RefreshError;
 use crate::providers::Provider;
 use crate::target::Target;
 
-/// The versions of the network API that Prometheus 3.16 requests. Interfaces in scale sets have no later one.
-const NETWORK_VERSION: &str = "2025-03-01";
+/// The versions of the network API that Prometheus 3.17 requests. Interfaces in scale sets have no later one.
+const NETWORK_VERSION: &str = "2026-05-01";
 const SCALE_SET_NETWORK_VERSION: &str = "2018-10-01";
 
 const FIELDS: &[(&str, &str)] = &[

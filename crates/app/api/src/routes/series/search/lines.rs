@@ -17,6 +17,7 @@ pub(super) fn respond(key: &'static str, hits: Hits, request: &SearchRequest, me
     let batch_size = request.batch_size;
     let shows_score = request.shows_score;
     let has_more = hits.has_more;
+    let returned = hits.hits.len() as u64;
     let warnings = hits.warnings;
     let mut rest = hits.hits.into_iter();
     let mut is_first = true;
@@ -29,7 +30,7 @@ pub(super) fn respond(key: &'static str, hits: Hits, request: &SearchRequest, me
         is_over = batch.is_empty() && !is_first;
         is_first = false;
         if is_over {
-            return Some(line(|json| write_end(json, has_more, &warnings)));
+            return Some(line(|json| write_end(json, has_more, returned, &warnings)));
         }
         Some(line(|json| {
             json.key("results").open_array();
@@ -65,9 +66,10 @@ fn write_hit(json: &mut Json, key: &'static str, hit: &Hit, shows_score: bool, m
     }
 }
 
-fn write_end(json: &mut Json, has_more: bool, warnings: &[String]) {
+fn write_end(json: &mut Json, has_more: bool, returned: u64, warnings: &[String]) {
     json.member("status", "success");
     json.member("has_more", has_more);
+    json.member("returned", returned);
     if !warnings.is_empty() {
         json.key("warnings").list(warnings);
     }
