@@ -165,6 +165,36 @@ fn if_both_replicas_fail_a_killed_receiver_loses_neither_the_failure_nor_its_mar
 }
 
 #[test]
+fn a_marker_that_arrives_before_its_up_is_stored_only_if_its_scrape_has_succeeded() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("empty.yml"), "scrape_configs: []\n").unwrap();
+    let flags = ["--config.file=empty.yml", "--storage.path=data", "--web.enable-remote-write-receiver"];
+    let (_receiver, port) = Running::single(folder.path(), &flags);
+    let start = stdx::Clock::system().wall_ms() / 1000 - 250;
+    let send = |replica, metric, second: i64, value| {
+        let labels =
+            [("__name__", metric), ("__replica__", replica), ("cluster", "east"), ("instance", "a"), ("job", "j")];
+        assert_eq!(write(port, &labels, &[(value, (start + second) * 1000)], &[]).0, 204);
+    };
+    let exists = |second: i64| {
+        let answer = get_json(port, &format!("/api/v1/query?query=orders&time={}", start + second)).unwrap();
+        answer["data"]["result"] != json!([])
+    };
+    let succeed = |replica, second| ["orders", "up"].into_iter().for_each(|metric| send(replica, metric, second, 1.0));
+    for (replica, second) in [("a", 0), ("b", 20), ("a", 60), ("b", 80)] {
+        succeed(replica, second);
+    }
+    send("a", "orders", 120, model::STALE_NAN);
+    send("a", "up", 120, 0.0);
+    succeed("b", 140);
+    succeed("a", 180);
+    send("b", "orders", 200, model::STALE_NAN);
+    send("b", "up", 200, 1.0);
+    wait_until("the series ends", TIMEOUT, || (!exists(205)).then_some(()));
+    assert!(exists(125), "the failed scrape has ended the series");
+}
+
+#[test]
 fn pairs_with_one_name_in_two_sites_are_both_stored() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("empty.yml"), "scrape_configs: []\n").unwrap();

@@ -67,7 +67,8 @@ pub(crate) fn forecast(election: Option<&Election>, target: TargetId, sent: &Cla
     let is_measured = |probe: &Probe| probe.replica == sent.replica && probe.times_ms.len() == PROBE_TIMES;
     let is_standby = election.is_some_and(|it| it.probes.iter().any(is_measured));
     let is_stored = |time_ms: &i64| terms.iter().any(|term| distance(term, *time_ms) == 0);
-    let has_failed = !sent.failed_times_ms.is_empty() || copy.get(&target).is_some_and(|it| it.undecided_ms(sent) > 0);
+    let has_failed = !sent.failed_times_ms.is_empty()
+        || copy.get(&target).is_some_and(|it| it.undecided_ms(sent, feature_level) > 0);
     let is_covered = is_standby && !has_failed && !sent.times_ms.iter().chain(&sent.unknown_times_ms).any(is_stored);
     if is_covered { Forecast::Covered(terms) } else { Forecast::Open }
 }
@@ -77,7 +78,7 @@ fn claim(elections: &mut Elections, target: TargetId, claim: &Claim, feature_lev
     if claim.is_answered {
         // The sender has got a forecast as its answer, and has dropped the samples. So the claim must not elect its replica.
         if let Some(election) = elections.get_mut(&target) {
-            election.measure_replica(claim);
+            election.measure_replica(claim, feature_level);
             election.note_scrapes(claim);
         }
         return Vec::new();
@@ -93,7 +94,7 @@ fn claim(elections: &mut Elections, target: TargetId, claim: &Claim, feature_lev
     let Some(election) = elections.get_mut(&target) else { return Vec::new() };
     let mut terms = election.cover(claim, feature_level);
     if feature_level >= FAILED_SCRAPES {
-        terms.extend(election.judge_failures(claim));
+        terms.extend(election.judge_failures(claim, feature_level));
     }
     terms
 }

@@ -97,7 +97,7 @@ fn apply_claim(
     let Some(terms) = head.claim(tenant, &options.routing, target, site, claim, options.feature_level) else {
         return Ok(answer_to_proto(RecordResult::of(Outcome::Moved)));
     };
-    let undecided_ms = head.undecided_ms(tenant, target, claim);
+    let undecided_ms = head.undecided_ms(tenant, target, claim, options.feature_level);
     let is_wanted = options.feature_level >= REFERENCES
         && options.routing.sites.has_elections_with_series(site)
         && record::is_elected_throughout(claim, &terms);

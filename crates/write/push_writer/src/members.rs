@@ -5,14 +5,20 @@ use record::{PushedBatch, PushedRef};
 use ring::{Origin, SITE_LABEL};
 use series_filter::SENT_PAIR_LABEL;
 
-/// The series besides `up` that Prometheus stores for each scrape, even a failed one.
-const REPORT_METRICS: [&str; 7] = [
+/// The series besides `up` that Prometheus and vmagent send for each scrape, even a failed one.
+const REPORT_METRICS: [&str; 13] = [
     "scrape_body_size_bytes",
     "scrape_duration_seconds",
+    "scrape_labels_limit",
+    "scrape_response_size_bytes",
     "scrape_sample_limit",
+    "scrape_samples_limit",
     "scrape_samples_post_metric_relabeling",
     "scrape_samples_scraped",
     "scrape_series_added",
+    "scrape_series_current",
+    "scrape_series_limit",
+    "scrape_series_limit_samples_dropped",
     "scrape_timeout_seconds",
 ];
 
@@ -64,6 +70,8 @@ impl Kind {
     fn of(metric: &str) -> Self {
         match metric {
             "up" => Self::Up,
+            // OpenTelemetry derives this series from the labels of the target.
+            "target_info" => Self::Report,
             _ if metric.starts_with("scrape_") && REPORT_METRICS.contains(&metric) => Self::Report,
             _ if metric.starts_with("ALERTS") || metric.bytes().fold(false, |has, byte| has | (byte == b':')) => {
                 Self::Rule

@@ -42,13 +42,13 @@ pub(crate) struct Paired<'a> {
 pub(crate) struct Kept {
     /// Those of elected replicas, without the label of the replica.
     pub(crate) elected: PushedBatch,
-    /// Their staleness markers that are stored only if their series has no later sample.
-    pub(crate) ends: PushedBatch,
+    /// Their staleness markers that come without a successful scrape. These may be of a former target with the same labels.
+    pub(crate) markers: PushedBatch,
     /// Those of no pair.
     pub(crate) others: PushedBatch,
-    /// Failed scrapes, as they were sent, that are stored unless the other replica has a result for their time, ...
+    /// The samples, as they were sent, about which the election can decide only after further requests.
     pub(crate) undecided: PushedBatch,
-    /// ... which is known after this long.
+    /// How long the election may take to decide about the undecided samples.
     pub(crate) undecided_for: Duration,
     /// The number of samples that shards have taken with their claims.
     pub(crate) stored_with_claims: usize,
@@ -57,7 +57,7 @@ pub(crate) struct Kept {
 impl Kept {
     /// The number of samples that are not dropped.
     pub(crate) fn sample_count(&self) -> usize {
-        self.elected.sample_count() + self.ends.sample_count() + self.others.sample_count() + self.stored_with_claims
+        self.elected.sample_count() + self.markers.sample_count() + self.others.sample_count() + self.stored_with_claims
     }
 }
 
@@ -106,7 +106,7 @@ impl<'a> Paired<'a> {
             let with = with.filter(|with| {
                 with.sites.has_elections_with_series(SiteId::of(tenant.as_str(), site))
                     && series[0].is_of_target
-                    && has_no_ends(series, &claim)
+                    && fits_in_claim(series, &claim)
             });
             claim.samples =
                 with.and_then(|it| samples_of_claim(tenant, series.iter().map(Member::stored), it.settings));
@@ -156,7 +156,7 @@ impl<'a> Paired<'a> {
         let mut others = PushedBatch::default();
         self.others.into_iter().for_each(|series| others.add_series(series, |_| true));
         let mut elected = PushedBatch::default();
-        let mut ends = PushedBatch::default();
+        let mut markers = PushedBatch::default();
         let mut undecided = PushedBatch::default();
         let mut stored_with_claims = 0;
         for (series, answer) in self.paired.into_values().zip(answers) {
@@ -171,22 +171,25 @@ impl<'a> Paired<'a> {
             if !has_elected_samples && !has_exemplars && answer.undecided_ms == 0 {
                 continue;
             }
-            let end_times = end_times(&series, answer);
-            let is_end = |time| end_times.contains(&time);
+            let scrapes = scrapes(&series);
+            let has_succeeded = |time| scrapes.get(&time) == Some(&Scrape::Succeeded);
             for Member { labels, sent, .. } in series {
                 if answer.undecided_ms > 0 {
-                    undecided.add_series(PushedRef { exemplars: &[], ..sent }, |time| !is_elected(time));
+                    let is_undecided = |time| !is_elected(time) && !has_succeeded(time);
+                    undecided.add_series(PushedRef { exemplars: &[], ..sent }, is_undecided);
                 }
                 let sent = PushedRef { labels, ..sent };
-                ends.add_series(PushedRef { exemplars: &[], ..sent }, is_end);
-                elected.add_series(PushedRef { exemplars: &[], ..sent }, |time| is_elected(time) && !is_end(time));
+                let samples = PushedRef { exemplars: &[], ..sent };
+                let lone_markers = BTreeSet::from_iter(marker_times(sent).filter(|time| !has_succeeded(*time)));
+                markers.add_series(samples, |time| is_elected(time) && lone_markers.contains(&time));
+                elected.add_series(samples, |time| is_elected(time) && !lone_markers.contains(&time));
                 elected.add_series(PushedRef { samples: &[], ..sent }, |time| has_elected_samples || is_elected(time));
             }
         }
         let undecided_ms = answers.iter().map(|answer| answer.undecided_ms).max().unwrap_or(0);
         Kept {
             elected,
-            ends,
+            markers,
             others,
             undecided,
             undecided_for: Duration::from_millis(undecided_ms),
@@ -200,26 +203,10 @@ fn has_stored_samples(answer: &RecordAnswer) -> bool {
     answer.has_applied_samples && answer.rejected.iter().all(|rejected| rejected.reason != WAITS_FOR_ROOM)
 }
 
-/// Whether a target has samples, and [`end_times`] is empty whatever the terms are.
-fn has_no_ends(series: &[Member<'_>], claim: &Claim) -> bool {
-    let mut markers = series.iter().flat_map(|one| one.sent.samples).filter(|(_, value)| value.is_stale());
-    series.iter().flat_map(times).next().is_some()
-        && markers.all(|(time, _)| claim.times_ms.binary_search(time).is_ok())
-}
-
-/// The times of a target that have only staleness markers, although its replica has scraped it without a break before and after.
-/// These end a former target with the same labels, and fill no gap.
-fn end_times(series: &[Member<'_>], answer: &RecordAnswer) -> BTreeSet<i64> {
-    let samples = || series.iter().flat_map(|one| one.sent.samples);
-    let is_within_term = |time: &i64| answer.terms.iter().any(|term| term.first_ms < *time && *time < term.last_ms);
-    let markers = samples().filter(|(_, value)| value.is_stale());
-    let mut times: BTreeSet<i64> = markers.map(|(time, _)| *time).filter(is_within_term).collect();
-    if !times.is_empty() {
-        for (time, _) in samples().filter(|(_, value)| !value.is_stale()) {
-            times.remove(time);
-        }
-    }
-    times
+/// Whether a target has samples, and none of them belongs to [`Kept::markers`].
+fn fits_in_claim(series: &[Member<'_>], claim: &Claim) -> bool {
+    let mut markers = series.iter().flat_map(|one| marker_times(one.sent));
+    series.iter().flat_map(times).next().is_some() && markers.all(|time| claim.times_ms.binary_search(&time).is_ok())
 }
 
 /// The hash of the series that share an election with this one.
@@ -247,14 +234,7 @@ fn claim(target: u128, replica: u64, series: &[Member<'_>]) -> Claim {
     probe_times_ms.drain(..probe_times_ms.len().saturating_sub(PROBE_TIMES));
     let exemplar_times =
         || series.iter().flat_map(|one| one.sent.exemplars).map(|sent| sent.exemplar.timestamp.as_ms());
-    let mut scrapes: BTreeMap<i64, Scrape> = BTreeMap::new();
-    for one in series {
-        for (time_ms, value) in one.sent.samples {
-            let shown = scrape_of(one.kind, value);
-            let known = scrapes.entry(*time_ms).or_insert(shown);
-            *known = shown.max(*known);
-        }
-    }
+    let scrapes = scrapes(series);
     let times_of = |kind| scrapes.iter().filter(|(_, scrape)| **scrape == kind).map(|(time_ms, _)| *time_ms).collect();
     Claim {
         target_id: target.to_be_bytes().to_vec().into(),
@@ -269,6 +249,19 @@ fn claim(target: u128, replica: u64, series: &[Member<'_>]) -> Claim {
     }
 }
 
+/// What the series of one target show about its scrapes, by their times in ms.
+fn scrapes(series: &[Member<'_>]) -> BTreeMap<i64, Scrape> {
+    let mut scrapes: BTreeMap<i64, Scrape> = BTreeMap::new();
+    for one in series {
+        for (time_ms, value) in one.sent.samples {
+            let shown = scrape_of(one.kind, value);
+            let known = scrapes.entry(*time_ms).or_insert(shown);
+            *known = shown.max(*known);
+        }
+    }
+    scrapes
+}
+
 fn scrape_of(kind: Kind, value: &Value) -> Scrape {
     match value {
         _ if value.is_stale() || kind == Kind::Report => Scrape::Unknown,
@@ -280,3 +273,10 @@ fn scrape_of(kind: Kind, value: &Value) -> Scrape {
 fn times(series: &Member<'_>) -> impl Iterator<Item = i64> {
     series.sent.samples.iter().map(|(time, _)| *time)
 }
+
+fn marker_times(series: PushedRef<'_>) -> impl Iterator<Item = i64> {
+    series.samples.iter().filter(|(_, value)| value.is_stale()).map(|(time, _)| *time)
+}
+
+#[cfg(test)]
+mod tests;

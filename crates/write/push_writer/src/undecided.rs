@@ -1,6 +1,7 @@
-//! Keeps the failed scrapes of an HA pair until it is known whether the other replica has stopped.
+//! Keeps the samples of an HA pair about which its election can't decide yet, and asks again.
 //!
-//! Prometheus sends the staleness markers of a target only once. They are kept in memory, so a crash loses them.
+//! A staleness marker waits for the result of its scrape, and a failed scrape waits for the result of the other replica. Those results
+//! come in later requests, perhaps to another receiver. The samples are kept in memory, so a crash loses them.
 
 use std::time::Duration;
 
@@ -9,13 +10,15 @@ use futures::channel::mpsc;
 use model::TenantId;
 use parking_lot::Mutex;
 use record::PushedBatch;
-use stdx::Clock;
+use stdx::{Backoff, Clock};
 use tokio::sync::watch;
 
 use crate::members::PairLabels;
 
 /// About 50 MiB. Further samples are dropped, as they would be if the other replica works.
 const MOST_SAMPLES: usize = 250_000;
+/// The shortest and the longest pause between two attempts. The requests of one scrape are at most a few seconds apart.
+pub(crate) const PAUSES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(4));
 
 pub(crate) struct Undecided {
     sender: mpsc::UnboundedSender<Scrapes>,
@@ -28,6 +31,8 @@ pub(crate) struct Undecided {
 pub(crate) struct Scrapes {
     pub(crate) tenant: TenantId,
     pub(crate) series: PushedBatch,
+    /// Whether the wait is over, so that the election has to decide with what it knows.
+    pub(crate) is_final: bool,
     cluster_label: String,
     replica_label: String,
     wait: Duration,
@@ -61,23 +66,31 @@ impl Undecided {
         drop(self.sender.unbounded_send(Scrapes {
             tenant: tenant.clone(),
             series,
+            is_final: false,
             cluster_label,
             replica_label,
             wait,
         }));
     }
 
-    /// Passes each request to `decide` after its wait. Only the first call does that, and it never returns.
-    pub(crate) async fn run<F: Future<Output = ()>>(&self, clock: &Clock, decide: impl Fn(Scrapes) -> F) {
+    /// Passes each request to `decide` again and again, until its wait is over. `decide` returns the request with the samples that
+    /// are still undecided. Only the first call does that, and it never returns.
+    pub(crate) async fn run<F: Future<Output = Scrapes>>(&self, clock: &Clock, decide: impl Fn(Scrapes) -> F) {
         let Some(receiver) = self.receiver.lock().take() else { return };
         let decide = &decide;
-        let after_wait = |scrapes: Scrapes| async move {
+        let repeat = |mut scrapes: Scrapes| async move {
             let count = scrapes.series.sample_count();
-            clock.timeout(scrapes.wait, self.stopping()).await;
-            decide(scrapes).await;
+            let until = clock.now() + scrapes.wait;
+            let mut backoff = Backoff::without_jitter(PAUSES.0, PAUSES.1);
+            while !scrapes.is_final && !scrapes.series.is_empty() {
+                let pause = backoff.next_pause().min(until.saturating_duration_since(clock.now()));
+                let is_stopping = clock.timeout(pause, self.stopping()).await.is_some();
+                scrapes.is_final = is_stopping || clock.now() >= until;
+                scrapes = decide(scrapes).await;
+            }
             self.sample_count.send_modify(|kept| *kept -= count);
         };
-        receiver.for_each_concurrent(None, after_wait).await;
+        receiver.for_each_concurrent(None, repeat).await;
     }
 
     async fn stopping(&self) {

@@ -126,15 +126,20 @@ impl Writer {
         }
     }
 
-    /// Stores the failed scrapes of HA pairs whose other replica turns out to have stopped. Never returns.
+    /// Stores the samples of HA pairs that wait for further requests of their pair, once these have decided. Never returns.
     pub async fn run(&self) {
-        let decide = |scrapes: Scrapes| async move {
+        let decide = |mut scrapes: Scrapes| async move {
             let timed_out = || Err(WriteError::Unavailable("the shards did not answer in time".to_owned()));
-            if let Err(error) =
-                self.clock.timeout(LIMIT, self.store_undecided(&scrapes)).await.unwrap_or_else(timed_out)
-            {
-                tracing::warn!(tenant = %scrapes.tenant, %error, "can't store the failed scrapes of an HA pair");
+            match self.clock.timeout(LIMIT, self.store_undecided(&scrapes)).await.unwrap_or_else(timed_out) {
+                Ok(undecided) => scrapes.series = undecided,
+                Err(error) if scrapes.is_final => {
+                    tracing::warn!(tenant = %scrapes.tenant, %error, "can't store the failed scrapes of an HA pair");
+                }
+                Err(error) => {
+                    tracing::debug!(tenant = %scrapes.tenant, %error, "the claims of an HA pair are repeated")
+                }
             }
+            scrapes
         };
         self.undecided.run(&self.clock, decide).await;
     }
@@ -146,19 +151,20 @@ impl Writer {
         }
     }
 
-    async fn store_undecided(&self, scrapes: &Scrapes) -> Result<(), WriteError> {
-        let Some(stored) = scrapes.pairs().without_replicas(&scrapes.series) else { return Ok(()) };
-        let paired = Paired::new(&scrapes.series, &stored, scrapes.pairs(), &self.client.state());
-        let answers = self.append(&scrapes.tenant, paired.claims(&scrapes.tenant, true, None)).await?;
+    /// Repeats the claims of undecided samples, and stores the elected samples. Returns those that are still undecided.
+    async fn store_undecided(&self, scrapes: &Scrapes) -> Result<PushedBatch, WriteError> {
+        let Scrapes { tenant, series, is_final, .. } = scrapes;
+        let Some(stored) = scrapes.pairs().without_replicas(series) else { return Ok(PushedBatch::default()) };
+        let paired = Paired::new(series, &stored, scrapes.pairs(), &self.client.state());
+        let answers = self.append(tenant, paired.claims(tenant, *is_final, None)).await?;
         let settings = PushSettings { out_of_order_window: BACKLOG, ..PushSettings::default() };
-        let Kept { mut elected, ends, .. } = paired.keep_elected(&answers);
-        // All these markers are of failed scrapes.
-        ends.iter().for_each(|series| elected.add_series(series, |_| true));
-        let rejections = self.store_series(&scrapes.tenant, elected, settings, LateSamples::WithinWindow).await?;
+        let Kept { elected, markers, undecided, .. } = paired.keep_elected(&answers);
+        let mut rejections = self.store_markers(tenant, markers, settings).await?;
+        rejections.extend(self.store_series(tenant, elected, settings, LateSamples::WithinWindow).await?);
         if let Some(first) = rejections.first() {
-            tracing::debug!(tenant = %scrapes.tenant, first.reason, "shards reject the failed scrapes of an HA pair");
+            tracing::debug!(%tenant, first.reason, "shards reject the failed scrapes of an HA pair");
         }
-        Ok(())
+        Ok(undecided)
     }
 
     /// Stores a request, and returns what the shards have rejected.
@@ -214,11 +220,11 @@ impl Writer {
         let pair_settings = PushSettings { out_of_order_window: window.max(BACKLOG), ..settings };
         let (kept, rejected_with_claims) = self.admit(tenant, series, options, pair_settings).await?;
         let dropped = sent - kept.sample_count();
-        let Kept { elected, ends, others, undecided, undecided_for, .. } = kept;
+        let Kept { elected, markers, others, undecided, undecided_for, .. } = kept;
         self.undecided.add(tenant, undecided, options.pairs, undecided_for);
 
         // The staleness markers go first, because the later samples of this request would make them out of order.
-        let rejected_markers = self.store_series(tenant, ends, settings, LateSamples::WithinWindow).await?;
+        let rejected_markers = self.store_markers(tenant, markers, settings).await?;
         // Queries read the metadata of all shards, so these go to one that the request needs anyway, or that has just worked.
         let metadata_site = site.clone().unwrap_or_else(|| self.stored_metadata.last_site(tenant));
         let late = options.out_of_order_window.map_or(LateSamples::FillGaps, |_| LateSamples::WithinWindow);
@@ -307,6 +313,18 @@ impl Writer {
             Err(error) => tracing::debug!(%tenant, %error, "samples pass without their rate limit"),
         }
         Ok(())
+    }
+
+    /// Stores staleness markers of HA pairs like those of a single sender. The window of pairs would let a late marker interrupt its
+    /// series.
+    async fn store_markers(
+        &self,
+        tenant: &TenantId,
+        markers: PushedBatch,
+        settings: PushSettings,
+    ) -> Result<Vec<Rejection>, WriteError> {
+        let without_window = PushSettings { out_of_order_window: Duration::ZERO, ..settings };
+        self.store_series(tenant, markers, without_window, LateSamples::FillGaps).await
     }
 
     async fn store_series(

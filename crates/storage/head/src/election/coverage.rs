@@ -8,7 +8,7 @@ use proto::entry::{Claim, Term};
 use proto::head::Probe;
 use record::{FAILED_SCRAPES, WHOLE_SCRAPES};
 
-use super::state::{DEFAULT_INTERVAL_MS, Election, PROBE_TIMES, keep_last};
+use super::state::{AWAITED_RESULTS, DEFAULT_INTERVAL_MS, Election, PROBE_TIMES, keep_last};
 
 /// How many terms are kept. The time of an older one is not covered, so that a backlog for it is stored, if need be twice.
 pub(super) const TERMS: usize = 32;
@@ -18,7 +18,7 @@ pub(super) const PROBES: usize = 4;
 impl Election {
     /// Adds the successful scrapes of a claim to the terms, unless they are covered. Returns the terms of the claiming replica.
     pub(super) fn cover(&mut self, claim: &Claim, feature_level: u32) -> Vec<Term> {
-        self.measure_replica(claim);
+        self.measure_replica(claim, feature_level);
         let mut terms = std::mem::take(&mut self.past);
         terms.push(self.current);
         let interval_ms = self.interval_ms.unsigned_abs();
@@ -44,9 +44,12 @@ impl Election {
     }
 
     /// Measures the interval at every replica, elected or not: with too short an estimate they would be elected in turn.
-    pub(super) fn measure_replica(&mut self, claim: &Claim) {
+    pub(super) fn measure_replica(&mut self, claim: &Claim, feature_level: u32) {
         let distances = |probe: &Probe| {
-            let pairs = probe.times_ms.windows(2);
+            // vmagent ends a removed target at any time between two scrapes.
+            let is_marker = |time: &i64| feature_level >= AWAITED_RESULTS && claim.unknown_times_ms.contains(time);
+            let scrape_count = probe.times_ms.len() - usize::from(probe.times_ms.last().is_some_and(is_marker));
+            let pairs = probe.times_ms[..scrape_count].windows(2);
             pairs.map(|pair| pair[1].saturating_sub(pair[0])).collect::<Vec<_>>()
         };
         let was_measured = self.probes.iter().any(|probe| probe.times_ms.len() > 1);

@@ -1,80 +1,165 @@
 //! Stores a failed scrape of an HA pair only if the other replica does not reach the target either.
 //!
 //! Failed scrapes cover no time for successful ones. They have terms of their own, so that only one replica's are stored.
+//!
+//! A scrape arrives in many requests, in any order. Staleness markers and series such as `scrape_duration_seconds` do not show whether
+//! their scrape has succeeded, so a request with nothing else waits until a request with `up` or with a scraped sample has shown that.
 
 use proto::entry::{Claim, Term};
 use proto::head::LastScrapes;
 
 use super::coverage::{PROBES, TERMS, add_time, distance};
-use super::state::{Election, keep_last};
+use super::state::{AWAITED_RESULTS, Election, keep_last};
 
 /// How much later than those of the other the samples of a working replica may arrive, in ms. Prometheus waits five seconds for a
 /// full request.
 const SENDING_MS: i64 = 10_000;
 
+/// What happens to the samples of a time for which a claim shows no successful scrape.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Verdict {
+    Stored,
+    /// The samples are stored, unless a failed scrape of the other replica is stored for their time.
+    Failure,
+    /// The receiver keeps the samples, and repeats the claim.
+    Undecided,
+    Dropped,
+}
+
 impl Election {
     /// Returns the times of a claim without a successful scrape that are stored.
-    pub(super) fn judge_failures(&mut self, claim: &Claim) -> Vec<Term> {
+    pub(super) fn judge_failures(&mut self, claim: &Claim, feature_level: u32) -> Vec<Term> {
         let replica = claim.replica;
-        let own = self.note_scrapes(claim);
-        // Prometheus spreads the samples of a scrape over several requests.
-        let is_failing_at = |time_ms: &i64| own.failed_ms == Some(*time_ms) || own.failed_ms > own.succeeded_ms;
-        let (also_failed, others): (Vec<i64>, Vec<i64>) =
-            claim.unknown_times_ms.iter().copied().partition(is_failing_at);
-        let mut stored: Vec<i64> = others.into_iter().filter(|time_ms| !self.is_covered(replica, *time_ms)).collect();
-        for time_ms in claim.failed_times_ms.iter().copied().chain(also_failed) {
-            if self.is_covered(replica, time_ms) || !claim.is_final && self.expects_success(replica, time_ms) {
-                continue;
-            }
-            add_time(&mut self.failures, replica, time_ms, self.interval_ms.unsigned_abs(), false);
-            let is_own = self.failures.iter().any(|term| term.replica == replica && distance(term, time_ms) == 0);
-            stored.extend(is_own.then_some(time_ms));
+        self.note_scrapes(claim);
+        let mut stored = Vec::new();
+        for time_ms in times_without_success(claim) {
+            let is_stored = match self.verdict(claim, time_ms, feature_level) {
+                Verdict::Stored => true,
+                Verdict::Failure => {
+                    add_time(&mut self.failures, replica, time_ms, self.interval_ms.unsigned_abs(), false);
+                    self.failures.iter().any(|term| term.replica == replica && distance(term, time_ms) == 0)
+                }
+                Verdict::Undecided | Verdict::Dropped => false,
+            };
+            stored.extend(is_stored.then_some(Term { replica, first_ms: time_ms, last_ms: time_ms }));
         }
         keep_last(&mut self.failures, TERMS);
-        stored.into_iter().map(|time_ms| Term { replica, first_ms: time_ms, last_ms: time_ms }).collect()
+        stored
     }
 
-    /// After how many ms a claim with failed scrapes should be repeated; 0: its answer is final.
+    /// For how many ms at most a claim has to be repeated; 0: its answer is final.
     ///
     /// The other replica may have stopped. That shows once this one has sent two more scrapes.
-    pub(crate) fn undecided_ms(&self, claim: &Claim) -> u64 {
-        let own = self.last_scrapes.iter().find(|last| last.replica == claim.replica);
-        let is_failing = own.is_some_and(|own| own.failed_ms > own.succeeded_ms);
-        let also_failed: &[i64] = if is_failing { &claim.unknown_times_ms } else { &[] };
-        let mut failed = claim.failed_times_ms.iter().chain(also_failed);
-        let waits = failed
-            .any(|time_ms| !self.is_covered(claim.replica, *time_ms) && self.expects_success(claim.replica, *time_ms));
-        if waits { self.interval_ms.saturating_add(SENDING_MS).saturating_mul(2).unsigned_abs() } else { 0 }
+    pub(crate) fn undecided_ms(&self, claim: &Claim, feature_level: u32) -> u64 {
+        let is_undecided = |time_ms| self.verdict(claim, time_ms, feature_level) == Verdict::Undecided;
+        if times_without_success(claim).any(is_undecided) {
+            self.overdue_ms().saturating_mul(2).unsigned_abs()
+        } else {
+            0
+        }
     }
 
-    pub(super) fn note_scrapes(&mut self, claim: &Claim) -> LastScrapes {
+    pub(super) fn note_scrapes(&mut self, claim: &Claim) {
         let known = self.last_scrapes.iter().position(|last| last.replica == claim.replica);
         let before = known.map(|at| self.last_scrapes.remove(at)).unwrap_or_default();
-        let last = LastScrapes {
+        self.last_scrapes.push(LastScrapes {
             replica: claim.replica,
             succeeded_ms: before.succeeded_ms.max(claim.times_ms.last().copied()),
             failed_ms: before.failed_ms.max(claim.failed_times_ms.last().copied()),
-        };
-        self.last_scrapes.push(last);
+        });
         keep_last(&mut self.last_scrapes, PROBES);
-        last
+    }
+
+    fn verdict(&self, claim: &Claim, time_ms: i64, feature_level: u32) -> Verdict {
+        if feature_level < AWAITED_RESULTS {
+            return self.legacy_verdict(claim, time_ms);
+        }
+        let replica = claim.replica;
+        // vmagent rounds the time of a scrape by up to a tenth of the interval, but gives its markers the exact time.
+        let rounding_ms = self.interval_ms / 10;
+        if self.terms().any(|term| term.replica == replica && distance(&term, time_ms) <= rounding_ms.unsigned_abs()) {
+            return Verdict::Stored;
+        }
+        let recent = self.oldest_recent_ms(replica, time_ms)..=time_ms.saturating_add(self.overdue_ms());
+        let others = self.last_scrapes.iter().filter(|last| last.replica != replica);
+        let working = others.filter(|last| last.succeeded_ms > self.lost_target_ms(last));
+        let other_success_ms = working.filter_map(|last| last.succeeded_ms).filter(|it| recent.contains(it)).max();
+        // The next scrape of the other replica counts even if it is not stored, because that of this replica has arrived first.
+        let has_continued = other_success_ms > Some(time_ms) && self.current.last_ms > time_ms;
+        if has_continued || self.is_covered(replica, time_ms) {
+            return Verdict::Dropped;
+        }
+        let has_failed =
+            self.lost_target_ms(&self.last_scrapes_of(replica)) >= Some(time_ms.saturating_sub(rounding_ms));
+        // A success would be stored beside a failure of the other replica, and a failure would not.
+        let needs_result = !has_failed && self.failures.iter().any(|term| self.covers(term, replica, time_ms));
+        if !claim.is_final && (other_success_ms.is_some() || needs_result) {
+            Verdict::Undecided
+        } else if has_failed {
+            Verdict::Failure
+        } else {
+            Verdict::Stored
+        }
+    }
+
+    /// The verdict below the feature level [`AWAITED_RESULTS`], where a scrape without a result has that of the last scrape.
+    fn legacy_verdict(&self, claim: &Claim, time_ms: i64) -> Verdict {
+        let own = self.last_scrapes_of(claim.replica);
+        let has_failed = claim.failed_times_ms.binary_search(&time_ms).is_ok()
+            || own.failed_ms == Some(time_ms)
+            || own.failed_ms > own.succeeded_ms;
+        let recent = self.oldest_recent_ms(claim.replica, time_ms)..=time_ms;
+        let others = self.last_scrapes.iter().filter(|last| last.replica != claim.replica);
+        let working = others.filter(|last| last.succeeded_ms > last.failed_ms);
+        if self.is_covered(claim.replica, time_ms) {
+            Verdict::Dropped
+        } else if !has_failed {
+            Verdict::Stored
+        } else if !claim.is_final && working.filter_map(|last| last.succeeded_ms).any(|it| recent.contains(&it)) {
+            Verdict::Undecided
+        } else {
+            Verdict::Failure
+        }
+    }
+
+    fn last_scrapes_of(&self, replica: u64) -> LastScrapes {
+        self.last_scrapes.iter().copied().find(|last| last.replica == replica).unwrap_or_default()
+    }
+
+    /// The time of a replica's last failed scrape, or of the staleness marker that has ended its probe, in ms.
+    ///
+    /// A removed target has a marker instead of the value 0 in `up`, and a series with an election of its own has no `up` at all.
+    fn lost_target_ms(&self, last: &LastScrapes) -> Option<i64> {
+        let probe = self.probes.iter().find(|probe| probe.replica == last.replica);
+        let probed_ms = probe.and_then(|probe| probe.times_ms.last().copied());
+        if probed_ms > last.succeeded_ms { probed_ms.max(last.failed_ms) } else { last.failed_ms }
     }
 
     /// Whether a successful scrape of another replica is stored less than an interval away.
     fn is_covered(&self, replica: u64, time_ms: i64) -> bool {
-        self.terms().any(|term| term.replica != replica && distance(&term, time_ms) < self.interval_ms.unsigned_abs())
+        self.terms().any(|term| self.covers(&term, replica, time_ms))
     }
 
-    /// Whether another replica has reached the target before a time, and its next scrape is not overdue. If that fails, it is stored.
-    fn expects_success(&self, replica: u64, time_ms: i64) -> bool {
-        let own = self.last_scrapes.iter().find(|last| last.replica == replica);
-        let newest_ms =
-            own.and_then(|own| own.succeeded_ms.max(own.failed_ms)).map_or(time_ms, |newest_ms| newest_ms.max(time_ms));
-        let since_ms = newest_ms.saturating_sub(self.interval_ms).saturating_sub(SENDING_MS);
-        let working =
-            self.last_scrapes.iter().filter(|last| last.replica != replica && last.succeeded_ms > last.failed_ms);
-        working.filter_map(|last| last.succeeded_ms).any(|succeeded_ms| (since_ms..=time_ms).contains(&succeeded_ms))
+    /// Whether a term is of another replica, and less than an interval away.
+    fn covers(&self, term: &Term, replica: u64, time_ms: i64) -> bool {
+        term.replica != replica && distance(term, time_ms) < self.interval_ms.unsigned_abs()
     }
+
+    /// How long after a scrape of a working replica its next scrape has arrived, in ms.
+    fn overdue_ms(&self) -> i64 {
+        self.interval_ms.saturating_add(SENDING_MS)
+    }
+
+    /// Another replica has stopped if its last scrape is older than this time, judged by the newest scrape of `replica`.
+    fn oldest_recent_ms(&self, replica: u64, time_ms: i64) -> i64 {
+        let own = self.last_scrapes_of(replica);
+        let newest_ms = own.succeeded_ms.max(own.failed_ms).map_or(time_ms, |newest_ms| newest_ms.max(time_ms));
+        newest_ms.saturating_sub(self.interval_ms).saturating_sub(SENDING_MS)
+    }
+}
+
+fn times_without_success(claim: &Claim) -> impl Iterator<Item = i64> {
+    claim.failed_times_ms.iter().chain(&claim.unknown_times_ms).copied()
 }
 
 #[cfg(test)]
@@ -84,7 +169,6 @@ mod tests {
     use imbl::OrdMap;
     use model::TargetId;
     use proptest::prelude::*;
-    use record::FAILED_SCRAPES;
 
     use super::*;
     use crate::election::claim;
@@ -97,7 +181,15 @@ mod tests {
     }
     use Sent::*;
 
-    fn is_stored(elections: &mut OrdMap<TargetId, Election>, (replica, second, sent): (u64, i64, Sent)) -> bool {
+    fn is_stored(elections: &mut OrdMap<TargetId, Election>, request: (u64, i64, Sent)) -> bool {
+        is_stored_at_level(elections, request, AWAITED_RESULTS)
+    }
+
+    fn is_stored_at_level(
+        elections: &mut OrdMap<TargetId, Election>,
+        (replica, second, sent): (u64, i64, Sent),
+        feature_level: u32,
+    ) -> bool {
         let times = |kinds: &[Sent]| Vec::from_iter(kinds.contains(&sent).then_some(second * 1000));
         let sent = Claim {
             replica,
@@ -107,7 +199,7 @@ mod tests {
             probe_times_ms: times(&[Success, Failure]),
             ..Claim::default()
         };
-        claim(elections, TargetId(1), &sent, FAILED_SCRAPES).iter().any(|term| distance(term, second * 1000) == 0)
+        claim(elections, TargetId(1), &sent, feature_level).iter().any(|term| distance(term, second * 1000) == 0)
     }
 
     /// Which of these requests, each with its replica and its time in seconds, are stored.
@@ -158,8 +250,35 @@ mod tests {
 
     #[test]
     fn a_series_that_ends_gets_the_marker_of_the_elected_replica() {
-        let requests = [(1, 20, Markers), (1, 20, Success), (2, 23, Markers), (2, 23, Success)];
-        assert_eq!(stored_next(&requests), [(1, 20, Markers), (1, 20, Success)]);
+        // The receiver repeats the first request.
+        let requests = [(1, 20, Markers), (1, 20, Success), (1, 20, Markers), (2, 23, Markers), (2, 23, Success)];
+        assert_eq!(stored_next(&requests), [(1, 20, Success), (1, 20, Markers)]);
+    }
+
+    #[test]
+    fn a_failure_gives_way_to_a_replica_whose_next_scrape_was_overtaken() {
+        let requests = [(1, 20, Failure), (1, 30, Success), (2, 23, Success), (1, 20, Failure)];
+        assert_eq!(stored_next(&requests), [(1, 30, Success)]);
+    }
+
+    #[test]
+    fn the_entries_of_an_earlier_level_keep_their_results() {
+        let requests = [
+            ((1, 20, Markers), true),
+            ((1, 20, Failure), false),
+            ((1, 20, Markers), false),
+            ((1, 30, Success), true),
+            ((2, 23, Success), false),
+            ((1, 20, Failure), true),
+            ((1, 40, Failure), false),
+            ((2, 43, Failure), true),
+            ((1, 50, Markers), false),
+            ((2, 53, Markers), true),
+        ];
+        let mut elections = OrdMap::new();
+        let mut is_stored = |request| is_stored_at_level(&mut elections, request, AWAITED_RESULTS - 1);
+        assert_eq!(BEGINNING.map(&mut is_stored), [true, false, true, false]);
+        assert_eq!(requests.map(|(request, _)| (request, is_stored(request))), requests);
     }
 
     #[test]

@@ -7,6 +7,9 @@ use ring::{Key, SiteId};
 
 use crate::encoding::error::{SegmentError, damaged};
 
+/// From this feature level on, staleness markers wait for the result of their scrape, and do not measure the interval.
+pub(super) const AWAITED_RESULTS: u32 = 10;
+
 /// The scrape interval until it is measured, in ms: the default of Prometheus.
 pub(super) const DEFAULT_INTERVAL_MS: i64 = 60_000;
 

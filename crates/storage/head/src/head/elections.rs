@@ -29,10 +29,10 @@ impl Head {
         }))
     }
 
-    /// After how many ms a claim that was just handled should be repeated; 0: its answer is final.
-    pub fn undecided_ms(&self, tenant: &TenantId, target: TargetId, claim: &Claim) -> u64 {
+    /// For how many ms at most a claim that was just handled has to be repeated; 0: its answer is final.
+    pub fn undecided_ms(&self, tenant: &TenantId, target: TargetId, claim: &Claim, feature_level: u32) -> u64 {
         let election = self.tenants.get(tenant).and_then(|head| head.elections.get(&target));
-        election.map_or(0, |election| election.undecided_ms(claim))
+        election.map_or(0, |election| election.undecided_ms(claim, feature_level))
     }
 }
 
