@@ -73,6 +73,7 @@ impl Common {
                 name: config.name.clone(),
                 process: xxh3_64_with_seed(config.name.as_bytes(), config.incarnation).max(1),
                 tenant: tenant.clone(),
+                site_label: config.site_label.clone(),
                 sink: environment.sink.clone(),
                 outage: storage.outage.clone(),
                 clock: environment.clock.clone(),

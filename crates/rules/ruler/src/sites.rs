@@ -20,6 +20,8 @@ use crate::groups::division::{Division, Subgroup};
 
 /// Longer values of the label name no site.
 const SITE_BYTES: usize = 128;
+/// The most sites without a ring that rulers tell apart. The series of others are evaluated and stored together.
+pub(crate) const MOST_SITES: usize = 1000;
 
 /// What was known about the senders of a site, from each of some times in ms on.
 pub(crate) type SenderHistory = BTreeMap<i64, Senders>;

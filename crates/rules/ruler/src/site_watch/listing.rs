@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use super::report::{Names, Pushing};
 use crate::services::Services;
-use crate::sites::is_site;
+use crate::sites::{MOST_SITES, is_site};
 
 /// The range of the period at which the list is read. Within it, that is the shortest interval of a divisible group.
 const SHORTEST_PERIOD: Duration = Duration::from_secs(2);
@@ -21,8 +21,6 @@ const LONGEST_PERIOD: Duration = Duration::from_secs(60);
 const SEARCH_PERIODS: u32 = 4;
 /// A site without series for this long is removed, unless it may still return with a backlog.
 const ACTIVE_FOR: Duration = Duration::from_secs(3600);
-/// The most sites in the list. The series of others are evaluated together.
-const MOST_SITES: usize = 1000;
 /// A label with more values in the series of a failing rule may mean something else than a site.
 const MOST_SUSPECTS: usize = 200;
 /// How long the first reading may delay the start of groups.

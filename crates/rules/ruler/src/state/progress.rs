@@ -10,7 +10,6 @@ use std::time::Duration;
 use futures::future::try_join_all;
 use go_compat::quote;
 use model::{Labels, METRIC_NAME, TargetId, Timestamp, Value};
-use row_writer::ComputedSeries;
 use rules::Group;
 use series::Consistency;
 
@@ -20,7 +19,7 @@ use crate::groups::division::Subgroup;
 use crate::groups::ids::derived_id;
 use crate::groups::schedule::{Schedule, Tick, at};
 use crate::metrics::group_label;
-use crate::output::results::ResultWriter;
+use crate::output::results::{ResultTarget, ResultWriter};
 use crate::reading::storage::Storage;
 use crate::services::Services;
 use crate::time::{between, just_before, milliseconds, wall_time};
@@ -34,9 +33,9 @@ const KNOWN_FOR: Duration = Duration::from_secs(86_400);
 /// The finished evaluations of a group.
 #[derive(Debug)]
 pub(crate) struct Progress {
-    rest_row: ComputedSeries,
-    /// The sites of this ruler share one row; `None` until it has had one.
-    sites_row: Option<ComputedSeries>,
+    rest_row: ResultTarget,
+    /// The sites of this ruler share one target; `None` until it has had one.
+    sites_row: Option<ResultTarget>,
     id: TargetId,
     /// A subgroup is missing until storage was read for it.
     histories: BTreeMap<Subgroup, History>,
@@ -221,9 +220,11 @@ impl Progress {
             complete.into_iter().partition(|(subgroup, _)| **subgroup == Subgroup::Rest);
         if !sites_row.is_empty() {
             let id = derived_id(self.id, &format!("sites of {}", writer.name));
-            self.sites_row.get_or_insert_with(|| writer.target(id));
+            // If the label of sites is `site`, each site has a row in its own shards. A site that is missing may have no leader there.
+            let is_complete = |site: &str| sites_row.iter().any(|(subgroup, _)| subgroup.site() == Some(site));
+            self.sites_row.get_or_insert_with(|| writer.target(id)).keep_sites(is_complete);
         }
-        let store_row = async |series: Option<&mut ComputedSeries>, subgroups: Vec<(&Subgroup, Duration)>| {
+        let store_row = async |series: Option<&mut ResultTarget>, subgroups: Vec<(&Subgroup, Duration)>| {
             if subgroups.is_empty() {
                 return Ok(());
             }

@@ -7,19 +7,19 @@ use std::time::Duration;
 
 use model::{Labels, TargetId, Timestamp, Value};
 use parking_lot::Mutex;
-use row_writer::ComputedSeries;
 use rules::{Alerts, At, Class, Group, Rule};
 use series::Charge;
 use shared_state::StateError;
 use stdx::Instant;
 use tokio::sync::Semaphore;
 
+use super::former_sites;
 use super::requests::PastRule;
 use crate::failure::Failure;
 use crate::groups::division::Subgroup;
 use crate::groups::order::Order;
 use crate::groups::schedule::Tick;
-use crate::output::results::{ResultWriter, ending};
+use crate::output::results::{ResultTarget, ResultWriter, ending};
 use crate::output::saved::{AlertStore, Loaded, Saved};
 use crate::reading::rule_queries::RuleQueries;
 use crate::reading::sets::{Found, SetQueries};
@@ -35,7 +35,9 @@ const ANSWER_LIMIT: Duration = Duration::from_millis(250);
 #[derive(Debug)]
 pub(crate) struct RuleState {
     subgroup: Subgroup,
-    series: ComputedSeries,
+    series: ResultTarget,
+    /// Whether a former owner may have written rows for sites that `series` does not know.
+    lacks_former_sites: bool,
     /// The id under which the previous tick was stored, if that was another one.
     predecessor: Option<TargetId>,
     /// The series of the replay that present queries see. Those that the next result lacks end with it.
@@ -100,13 +102,16 @@ pub(crate) struct Turn<'a> {
 
 impl RuleState {
     /// `id` is that of the rule in its group. The results are stored with the site of the subgroup, or else with that of the group's
-    /// `scope`.
+    /// `scope`, or else each with the site that it names.
     pub(crate) fn new(services: &Services, id: TargetId, subgroup: &Subgroup, scope: &Labels) -> Self {
-        let site = subgroup.site_within(scope, &services.sites.label);
-        let series = services.writer.target(subgroup.id(id)).written_by(services.writer.process).of_site(site);
+        let mut series = services.writer.target(subgroup.id(id)).written_by(services.writer.process);
+        if *subgroup != Subgroup::Rest || !scope.is_empty() || services.sites.label.is_empty() {
+            series = series.in_one_row(subgroup.site_within(scope, &services.sites.label));
+        }
         Self {
             subgroup: subgroup.clone(),
             series,
+            lacks_former_sites: false,
             predecessor: None,
             replayed: BTreeSet::new(),
             class: None,
@@ -134,12 +139,13 @@ impl RuleState {
         scope: &Labels,
     ) -> Self {
         let knowledge = if rule.alerting().is_some() { Knowledge::Missing } else { Knowledge::Complete };
-        Self { knowledge, ..Self::new(services, id, subgroup, scope) }
+        let new = Self::new(services, id, subgroup, scope);
+        Self { knowledge, lacks_former_sites: new.series.is_split(), ..new }
     }
 
     /// Another target that writes series of the same subgroup.
-    pub(crate) fn sibling(&self, id: TargetId, writer: &ResultWriter) -> ComputedSeries {
-        writer.target(self.subgroup.id(id)).written_by(writer.process).of_site(self.series.site())
+    pub(crate) fn sibling(&self, id: TargetId, writer: &ResultWriter) -> ResultTarget {
+        writer.target(self.subgroup.id(id)).written_by(writer.process).placed_like(&self.series)
     }
 
     /// Continues the series that were stored under another id: those that the next result lacks end with it.
@@ -319,6 +325,9 @@ impl RuleState {
             let _permit = services.permits.present.acquire().await;
             Box::pin(self.results(rule, group, tick.at, services, input)).await
         };
+        if evaluated.is_ok() && std::mem::take(&mut self.lacks_former_sites) {
+            Box::pin(former_sites::add(&mut self.series, rule, tick, services)).await;
+        }
         if !evaluated.as_ref().is_err_and(|error| error.is_temporary) {
             self.alerts_tick_ms = tick.at.tick_ms;
         }

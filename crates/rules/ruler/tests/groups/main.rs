@@ -12,6 +12,7 @@ mod mixed;
 mod on_call;
 mod order;
 mod outage;
+mod placement;
 mod pushing;
 mod renames;
 mod replay;

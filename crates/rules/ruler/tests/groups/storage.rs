@@ -1,5 +1,6 @@
 //! One shard in memory, which can be away.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +9,8 @@ use distributor::{Delivery, Dropped, Outgoing, PushedSeries};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
 use head::HeadLimits;
-use model::{RingName, TenantId};
+use membership::WorkerRing;
+use model::{MatchOp, Matcher, RingName, TenantId, TimeRange};
 use parking_lot::Mutex;
 use prost::Message;
 use proto::entry;
@@ -33,6 +35,13 @@ pub(crate) struct FakeStorage {
     copies: Mutex<Option<CopyOf>>,
     write_time: Mutex<Duration>,
     refusal: Mutex<String>,
+    placement: Mutex<Option<Placement>>,
+}
+
+/// A copy of the records of rulers, with a shard for each site that these records are sent to.
+struct Placement {
+    label: &'static str,
+    shards: BTreeMap<String, ShardMachine>,
 }
 
 /// The sender of a copy that the shard gets before each record.
@@ -54,7 +63,24 @@ impl FakeStorage {
             copies: Mutex::default(),
             write_time: Mutex::default(),
             refusal: Mutex::default(),
+            placement: Mutex::default(),
         })
+    }
+
+    /// Begins to collect what [`Self::placed_sites`] returns, for this label of sites.
+    pub(crate) fn check_placement(&self, label: &'static str) {
+        *self.placement.lock() = Some(Placement { label, shards: BTreeMap::new() });
+    }
+
+    /// For each site to whose shard rulers have sent series, the sites that these series name. The empty name stands for no site.
+    pub(crate) fn placed_sites(&self) -> BTreeMap<String, BTreeSet<String>> {
+        let Placement { label, shards } = self.placement.lock().take().unwrap();
+        let with_site = [Matcher::new(MatchOp::NotEqual, label, "").unwrap()];
+        let named = |shard: ShardMachine| {
+            let series = shard.view().select(&self.tenant, &with_site, TimeRange::ALL).next_batch(usize::MAX).unwrap();
+            series.iter().map(|series| series.labels.value(label).to_owned()).collect()
+        };
+        shards.into_iter().map(|(site, shard)| (site, named(shard))).collect()
     }
 
     /// Makes all records duplicates, or ends that.
@@ -95,6 +121,7 @@ impl FakeStorage {
             copies: Mutex::default(),
             write_time: Mutex::default(),
             refusal: Mutex::default(),
+            placement: Mutex::default(),
         })
     }
 
@@ -110,12 +137,22 @@ impl FakeStorage {
             }
             copy
         });
-        let records = copy.into_iter().chain([outgoing.record]).collect();
-        let batch = entry::Batch { records, feature_level: record::PARTS_ARE_KEPT, ..entry::Batch::default() };
-        let command = entry::Entry { entry: Some(entry::entry::Entry::Batch(batch)) };
-        let answer = self.shard.lock().apply(1, command.encode_to_vec().into()).unwrap();
-        Ok(entry::Answer::decode(answer).unwrap().records.pop().unwrap())
+        if let Some(placement) = &mut *self.placement.lock()
+            && outgoing.record.ring == WorkerRing::Rulers.name().as_str()
+        {
+            let shard = placement.shards.entry(outgoing.record.site.clone());
+            apply(shard.or_insert_with(|| ShardMachine::new(HeadLimits::default())), vec![outgoing.record.clone()]);
+        }
+        Ok(apply(&mut self.shard.lock(), copy.into_iter().chain([outgoing.record]).collect()))
     }
+}
+
+/// Returns the answer to the last record.
+fn apply(shard: &mut ShardMachine, records: Vec<entry::Record>) -> entry::RecordAnswer {
+    let batch = entry::Batch { records, feature_level: record::PARTS_ARE_KEPT, ..entry::Batch::default() };
+    let command = entry::Entry { entry: Some(entry::entry::Entry::Batch(batch)) };
+    let answer = shard.apply(1, command.encode_to_vec().into()).unwrap();
+    entry::Answer::decode(answer).unwrap().records.pop().unwrap()
 }
 
 impl Sink for FakeStorage {
